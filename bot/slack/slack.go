@@ -127,7 +127,7 @@ func checkToken(token ops.Secret, prefix, name, kind string) error {
 		return &ops.Error{Message: name + " is empty.", Hint: "Set it to the app's " + kind + ", which begins with " + prefix + "."}
 	case !strings.HasPrefix(value, prefix):
 		return &ops.Error{
-			Message: name + " is not a " + kind + ".",
+			Message: name + " is not the " + kind + ".",
 			Hint:    "The " + kind + " begins with " + prefix + ". The two tokens may be swapped.",
 		}
 	case strings.ContainsAny(value, " \t\r\n"):

@@ -64,6 +64,12 @@ func (e Environment) WithEnvFile(path string) (Environment, error) {
 	}, nil
 }
 
+// ReadTextFile reads the beginning of an application's file, in UTF-8 or UTF-16, with or without a byte-order mark.
+func ReadTextFile(path string, maxBytes int64) (string, error) {
+	content, err := readFileUpTo(path, maxBytes)
+	return decodeText(content), err
+}
+
 // applicationPrefix before a name asks for a variable only in the file of WithEnvFile. No real name contains a space.
 const applicationPrefix = "application "
 
@@ -116,11 +122,8 @@ func parseVariables(text string, env Environment) map[string]string {
 // envFileHint returns a hint if a missing variable is in a file of the application, in the current folder.
 func envFileHint(name string) string {
 	for _, file := range envFiles {
-		content, err := readFileUpTo(file, maxSecretFileBytes)
-		if err != nil {
-			continue
-		}
-		if _, isInFile := parseVariables(decodeText(content), emptyEnvironment)[name]; isInFile {
+		text, _ := ReadTextFile(file, maxSecretFileBytes) // a missing file has no variables
+		if _, isInFile := parseVariables(text, emptyEnvironment)[name]; isInFile {
 			return " " + name + " is in " + file + ". To use that file, add --env-file=" + file + "."
 		}
 	}
@@ -160,8 +163,8 @@ func FindDatabaseAddress(env Environment, folders ...string) (dsn ops.Secret, so
 	for _, folder := range folders {
 		for _, name := range envFiles {
 			file := filepath.Join(folder, name)
-			content, _ := readFileUpTo(file, maxSecretFileBytes) // a missing file has no variables
-			values := parseVariables(decodeText(content), env)
+			text, _ := ReadTextFile(file, maxSecretFileBytes) // a missing file has no variables
+			values := parseVariables(text, env)
 			names := slices.Concat(addressVariables, findOnlyAddressVariable(values))
 			best = findBestAddress(best, Environment(emptyEnvironment).withFallback(values), names, " of "+file)
 		}

@@ -1,6 +1,7 @@
 package initcmd
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,13 +12,16 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+
+	"github.com/jackc/pgerrcode"
 )
 
 // findOrAskForDatabaseAddress returns the database's address with the owner's login: from the environment or from an application's
 // file of variables, else from somebody who types it.
-func (s *setupRun) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Secret, address *connect.Address, err error) {
+func (s *setupRun) findOrAskForDatabaseAddress(
+	ctx context.Context, migrationsDir string,
+) (dsn ops.Secret, address *connect.Address, err error) {
 	checkout := foldersUpToCheckoutRoot(".")
 	root := checkout[len(checkout)-1]
 	if !filepath.IsAbs(migrationsDir) { // it is in the repository
@@ -33,32 +37,75 @@ func (s *setupRun) findOrAskForDatabaseAddress(migrationsDir string) (dsn ops.Se
 		return "", nil, err
 	}
 	if dsn == "" {
-		dsn = s.askForAddress("The database's address, with the owner's login: postgres://user:password@host:5432/name")
-	}
-	if dsn == "" {
-		return "", nil, terminal.NewUsageError("The database's address is missing.",
-			"Set DATABASE_URL to postgres://user:password@host:5432/database, or name a file that contains it: --env-file=.env")
+		return s.requireAddress(ctx)
 	}
 	address, err = parseOwnerAddress(dsn)
-	if err != nil || source == "" {
-		return dsn, address, err
+	if err != nil {
+		return "", nil, err
 	}
 
-	description := ops.PrintableName(address.Database) + " at " + ops.PrintableName(address.Host)
-	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, description)
+	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, describeAddress(address))
 	hasPulledFile := func(folder string) bool { return !isFileMissing(filepath.Join(folder, ".env.local")) }
 	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(listLocalPackages(), hasPulledFile) {
 		fmt.Fprintln(s.process.Stderr, "Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
 	}
+	if s.process.IsInteractive && s.findConfiguredDatabase(address).Name == "" {
+		if err := tryOwnerAddress(ctx, dsn); err != nil {
+			terminal.PrintError(s.process.Stderr, err)
+			return s.requireAddress(ctx)
+		}
+	}
 	return dsn, address, nil
 }
 
-func (s *setupRun) askForAddress(question string) ops.Secret {
-	typed := s.prompt.readSecret(question)
-	if match := pastedAddressPattern.FindStringSubmatch(typed.Reveal()); match != nil {
-		return ops.Secret(match[1])
+func (s *setupRun) requireAddress(ctx context.Context) (ops.Secret, *connect.Address, error) {
+	dsn := s.askForAddress(ctx, "The database's address, with the owner's login: postgres://user:password@host:5432/name")
+	if dsn == "" {
+		return "", nil, terminal.NewUsageError("The database's address is missing.",
+			"Set DATABASE_URL to postgres://user:password@host:5432/database, or name a file that contains it: --env-file=.env")
 	}
-	return typed
+
+	address, err := parseOwnerAddress(dsn)
+	return dsn, address, err
+}
+
+// askForAddress tries the address at once. At a terminal, it asks until one works, or somebody gives none.
+func (s *setupRun) askForAddress(ctx context.Context, question string) ops.Secret {
+	for {
+		dsn := s.prompt.readSecret(question)
+		if dsn == "" || !s.process.IsInteractive {
+			return dsn
+		}
+
+		err := tryOwnerAddress(ctx, dsn)
+		if err == nil {
+			return dsn
+		}
+		terminal.PrintError(s.process.Stderr, err)
+	}
+}
+
+func tryOwnerAddress(ctx context.Context, dsn ops.Secret) error {
+	address, err := parseOwnerAddress(dsn)
+	if err != nil {
+		return err
+	}
+
+	conn, err := connect.Open(ctx, connect.Options{URL: dsn, DisplayName: describeAddress(address), URLSetting: "the address"})
+	if connect.RefusalCode(err) == pgerrcode.InvalidPassword { // the usual hint is for dbbot's own roles, and changes the password
+		return &ops.Error{
+			Message: describeAddress(address) + " refused the password of " + ops.PrintableName(address.RoleName()) + ".",
+			Hint:    "Copy the address again, with the password shown.",
+		}
+	}
+	if err == nil {
+		connect.Close(conn)
+	}
+	return err
+}
+
+func describeAddress(address *connect.Address) string {
+	return ops.PrintableName(address.Database) + " at " + ops.PrintableName(address.Host)
 }
 
 func parseOwnerAddress(dsn ops.Secret) (*connect.Address, error) {
@@ -159,7 +206,3 @@ func (s *setupRun) chooseAddressOfPackages(root string) (dsn ops.Secret, source 
 	}
 	return "", "", nil
 }
-
-// pastedAddressPattern accepts the forms in which services offer an address for copying: in quotation marks, as
-// DATABASE_URL="…", and as psql '…'.
-var pastedAddressPattern = lazyregexp.New(`^(?:psql +|(?:export +)?[A-Z_]+ *= *)?["']?(postgres(?:ql)?://.*?)["']?$`)

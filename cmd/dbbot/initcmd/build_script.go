@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -17,9 +19,16 @@ import (
 
 // buildMigration is a command with which the application's build changes the database.
 type buildMigration struct {
-	file    string
-	script  string // the script or setting with which the build starts
+	start   string // the script or setting with which the build starts, and its file
+	place   string // where the command stands
 	command string
+}
+
+func (bm buildMigration) String() string {
+	if bm.place == bm.start {
+		return bm.start + " runs " + bm.command
+	}
+	return bm.start + " runs " + bm.command + ", through " + bm.place
 }
 
 func (s *setupRun) warnAboutMigratingBuilds(context.Context) error {
@@ -27,77 +36,180 @@ func (s *setupRun) warnAboutMigratingBuilds(context.Context) error {
 	if len(found) == 0 {
 		found = findBuildMigrations(".", listLocalPackages())
 	}
-	for _, m := range found {
-		fmt.Fprintf(s.process.Stderr, "\nWarning: “%s” in %s runs %s. This bypasses every approval.\n"+
-			"Remove that command from the build. dbbot runs the migrations after a lead has approved them.\n",
-			m.script, ops.PrintableName(m.file), m.command)
+	for _, migration := range found {
+		fmt.Fprintf(s.process.Stderr, "\nWarning: %s. This bypasses every approval.\n"+
+			"Remove that step from the build. dbbot runs the migrations after a lead has approved them.\n", migration)
 	}
 	return nil
 }
 
+// buildSearch follows the commands of a build through the packages of a repository.
+type buildSearch struct {
+	root     string
+	packages []*nodePackage
+	visited  map[string]bool // by place
+	start    string
+	found    []buildMigration
+}
+
 // findBuildMigrations reads what Vercel runs for each package: the installation, and then the first of buildCommand in vercel.json,
 // the script vercel-build and the script build (https://vercel.com/docs/builds/configure-a-build).
-func findBuildMigrations(root string, packages []string) (found []buildMigration) {
-	for _, dir := range packages {
-		var manifest struct{ Scripts packageScripts }
-		var settings struct{ BuildCommand string }
-		manifestFile, settingsFile := filepath.Join(dir, "package.json"), filepath.Join(dir, "vercel.json")
-		readJSONFile(filepath.Join(root, manifestFile), &manifest)
-		readJSONFile(filepath.Join(root, settingsFile), &settings)
+func findBuildMigrations(root string, folders []string) []buildMigration {
+	search := &buildSearch{root: terminal.AbsolutePath(root), visited: map[string]bool{}}
+	search.packages = ops.Map(folders, func(dir string) *nodePackage { return readPackage(filepath.Join(search.root, dir)) })
+	// The innermost package comes first, so that a warning names the application rather than the root that builds it.
+	slices.SortStableFunc(search.packages, func(a, b *nodePackage) int { return cmp.Compare(len(b.dir), len(a.dir)) })
 
-		add := func(file, script, command string) {
-			if command != "" {
-				found = append(found, buildMigration{file, script, command})
-			}
+	for _, p := range search.packages {
+		var settings struct{ InstallCommand, BuildCommand string }
+		settingsFile := filepath.Join(p.dir, "vercel.json")
+		readJSONFile(settingsFile, &settings)
+
+		startAtSetting := func(name, line string) {
+			search.start = search.describePlace(name, settingsFile)
+			search.followCommands(p.dir, search.start, line)
 		}
-		scripts, visited := manifest.Scripts, map[string]bool{}
-		add(manifestFile, "postinstall", scripts.searchScript("postinstall", visited))
+		startAtScript := func(name string) {
+			search.start = search.describePlace(name, p.manifestFile())
+			search.followScript(p, name)
+		}
+
+		startAtSetting("installCommand", settings.InstallCommand)
+		startAtScript("postinstall")
 		switch {
 		case settings.BuildCommand != "":
-			add(settingsFile, "buildCommand", scripts.searchLine(settings.BuildCommand, visited))
-		case scripts["vercel-build"] != "":
-			add(manifestFile, "vercel-build", scripts.searchScript("vercel-build", visited))
+			startAtSetting("buildCommand", settings.BuildCommand)
+		case p.Scripts["vercel-build"] != "":
+			startAtScript("vercel-build")
 		default:
-			add(manifestFile, "build", scripts.searchScript("build", visited))
+			startAtScript("build")
 		}
 	}
-	return found
+	return search.found
 }
 
-const maxJSONFileBytes = 1 << 20
-
-// readJSONFile leaves out what it cannot read, because init works without the application's files.
-func readJSONFile(path string, value any) {
-	file, err := os.Open(path)
+func (bs *buildSearch) describeFile(file string) string {
+	relative, err := filepath.Rel(bs.root, file)
 	if err != nil {
+		relative = file
+	}
+	return ops.PrintableName(relative)
+}
+
+func (bs *buildSearch) describePlace(name, file string) string {
+	return "“" + ops.PrintableName(name) + "” in " + bs.describeFile(file)
+}
+
+// visit returns false if the search has been at this place before.
+func (bs *buildSearch) visit(place string) bool {
+	isNew := !bs.visited[place]
+	bs.visited[place] = true
+	return isNew
+}
+
+func (bs *buildSearch) addMigration(place, command string) {
+	if found := (buildMigration{bs.start, place, command}); command != "" && !slices.Contains(bs.found, found) {
+		bs.found = append(bs.found, found)
+	}
+}
+
+// followScript includes the scripts that npm runs before and after this one.
+func (bs *buildSearch) followScript(p *nodePackage, script string) {
+	if p.Scripts[script] == "" {
 		return
 	}
-	defer file.Close()
-	_ = json.NewDecoder(io.LimitReader(file, maxJSONFileBytes)).Decode(value)
-}
-
-// packageScripts are the command lines of a package.json, by name.
-type packageScripts map[string]string
-
-// searchScript returns the first migration command of a script, including those that npm runs before and after it.
-func (ps packageScripts) searchScript(name string, visited map[string]bool) string {
-	if ps[name] == "" || visited[name] {
-		return ""
-	}
-	visited[name] = true
-	return ps.searchLine(ps["pre"+name]+";"+ps[name]+";"+ps["post"+name], visited)
-}
-
-// scriptRunnerPattern matches a program that runs other scripts. Its group has the arguments.
-var scriptRunnerPattern = lazyregexp.New(`\b(?:npm|pnpm|yarn|bun|turbo|run-s|run-p|npm-run-all)\s([^&|;]*)`)
-
-// searchLine also searches the scripts that the line runs.
-func (ps packageScripts) searchLine(line string, visited map[string]bool) string {
-	command := vercel.FindMigrationCommand(line)
-	for _, match := range scriptRunnerPattern.FindAllStringSubmatch(line, -1) {
-		for name := range strings.FieldsSeq(match[1]) {
-			command = cmp.Or(command, ps.searchScript(name, visited))
+	for _, name := range []string{"pre" + script, script, "post" + script} {
+		if place := bs.describePlace(name, p.manifestFile()); bs.visit(place) {
+			bs.followCommands(p.dir, place, p.Scripts[name])
 		}
 	}
-	return command
+}
+
+var (
+	shellCommentPattern = lazyregexp.New(`(?m)(?:^|\s)#.*$`)
+	shellCommandPattern = lazyregexp.New(`[^&|;()\r\n]+`)
+	versionedTool       = lazyregexp.New(`\b(prisma|drizzle-kit|turbo)@\S+`)
+)
+
+// followCommands reads a text for the shell, which starts in the folder dir.
+func (bs *buildSearch) followCommands(dir, place, text string) {
+	text = versionedTool.ReplaceAllString(shellCommentPattern.ReplaceAllString(text, ""), "$1")
+	text = strings.NewReplacer("\\\r\n", " ", "\\\n", " ", `"`, "", "'", "").Replace(text)
+
+	for _, command := range shellCommandPattern.FindAllString(text, -1) {
+		words := strings.Fields(command)
+		switch {
+		case len(words) == 0 || words[0] == "echo":
+		case len(words) == 2 && words[0] == "cd":
+			dir = filepath.Join(dir, words[1])
+		default:
+			bs.addMigration(place, vercel.FindMigrationCommand(strings.Join(words, " ")))
+			bs.followPrograms(dir, words)
+		}
+	}
+}
+
+// followPrograms looks at every word, because programs such as dotenv and cross-env run the rest of their line.
+func (bs *buildSearch) followPrograms(dir string, words []string) {
+	for i, word := range words {
+		arguments := words[i+1:]
+		switch word {
+		case "turbo":
+			bs.followTurbo(dir, arguments)
+			return
+		case "npm", "pnpm", "yarn", "bun", "run-s", "run-p", "npm-run-all":
+			for _, p := range bs.selectPackages(dir, arguments) {
+				for _, name := range arguments {
+					bs.followScript(p, name)
+				}
+			}
+		case "node", "tsx", "ts-node":
+			bs.followProgramFile(dir, arguments)
+		}
+
+		if word == "bun" {
+			bs.followProgramFile(dir, arguments)
+		}
+		if file := filepath.Join(dir, word); strings.HasSuffix(word, ".sh") && bs.visit(file) {
+			bs.followCommands(dir, bs.describeFile(file), readProjectFile(file))
+		}
+	}
+}
+
+var (
+	programCommentPattern  = lazyregexp.New(`(?m)^\s*(?://|/?\*).*$`)
+	drizzleMigratorPattern = lazyregexp.New(`["']drizzle-orm/[\w/-]+/migrator["']`)
+)
+
+// followProgramFile reads a program in JavaScript or TypeScript, but not the files that it imports.
+func (bs *buildSearch) followProgramFile(dir string, arguments []string) {
+	for _, argument := range arguments {
+		for _, extension := range []string{"", ".ts", ".js"} {
+			file := filepath.Join(dir, argument+extension)
+			text := programCommentPattern.ReplaceAllString(readProjectFile(file), "")
+
+			command := vercel.FindMigrationCommand(text)
+			if drizzleMigratorPattern.MatchString(text) {
+				command = "Drizzle's migrator"
+			}
+			bs.addMigration(bs.describeFile(file), command)
+		}
+	}
+}
+
+const maxProjectFileBytes = 1 << 20
+
+// readProjectFile returns "" for what it cannot read, because init works without the application's files.
+func readProjectFile(path string) string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	text, _ := config.ReadTextFile(path, maxProjectFileBytes)
+	return text
+}
+
+// readJSONFile accepts lines with comments, which turbo.json may have.
+func readJSONFile(path string, value any) {
+	text := programCommentPattern.ReplaceAllString(readProjectFile(path), "")
+	_ = json.Unmarshal([]byte(text), value) // as for a file that cannot be read
 }

@@ -37,7 +37,7 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	dsn, address, err := s.findOrAskForDatabaseAddress(folder.Dir)
+	dsn, address, err := s.findOrAskForDatabaseAddress(ctx, folder.Dir)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,8 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 
 func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) error {
 	settings := s.missingSettings(d)
-	if settings == "" {
+	mayLackRoles := !isFileMissing(s.pathInConfigFolder(rolesFile))
+	if settings == "" && !mayLackRoles {
 		s.databases = append(s.databases, d)
 		return nil
 	}
@@ -78,6 +79,10 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 		return err
 	}
 	plan := s.planRoles(d, missing)
+	if settings == "" {
+		s.databases = append(s.databases, d)
+		return s.createPostponedRoles(ctx, d, missing, plan)
+	}
 	if s.cfg.Audit.Key == "" {
 		plan.secrets["DBBOT_AUDIT_KEY"], err = s.readAskForOrCreateAuditKey(ctx, d.ownerURL)
 		if err != nil {
@@ -105,6 +110,7 @@ func (s *setupRun) askForBackupStore() string {
 		if !isUnusable || !isAnswered {
 			return store
 		}
+		fmt.Fprintln(s.process.Stderr, "Begin a folder with /, as in /var/backups/dbbot. For no backups, only press Enter.")
 	}
 }
 

@@ -26,7 +26,7 @@ func (s *setupRun) offerOtherEnvironments(ctx context.Context) error {
 func (s *setupRun) offerEnvironment(ctx context.Context, environment string) {
 	for {
 		d := databaseSetup{Database: config.Database{Environment: environment}}
-		d.ownerURL = s.askForAddress("To add " + environment + ", paste its database's address with the owner's login (Enter: none)")
+		d.ownerURL = s.askForAddress(ctx, "To add "+environment+", paste its database's address with the owner's login (Enter: none)")
 		if d.ownerURL == "" {
 			return
 		}
@@ -55,8 +55,7 @@ func (s *setupRun) addEnvironment(ctx context.Context, d databaseSetup) (err err
 	if from := first.Migrations; from != nil {
 		d.newMigrations = &config.Migrations{Tool: from.Tool, Dir: from.Dir, Table: from.Table}
 		if from.Git != nil {
-			branch, _ := s.prompt.readLine("Which git branch has the migrations for " + d.Environment + "? (Enter: the default branch)")
-			d.newMigrations.Git = &config.Git{URL: from.Git.URL, Branch: branch}
+			d.newMigrations.Git = &config.Git{URL: from.Git.URL, Branch: s.askForBranch(ctx, from.Git.URL, d.Environment)}
 		}
 	}
 	if d.Target().IsProduction() {

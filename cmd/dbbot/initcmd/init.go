@@ -32,7 +32,11 @@ type Command struct {
 	Environment string `placeholder:"NAME" help:"The database's environment, which selects the policy. Without a terminal, the default is production."`
 	App         string `default:"dbbot" help:"The name of the app in Slack."`
 	Migrations  string `placeholder:"FOLDER"`
+	Repository  string `placeholder:"URL" help:"The application's repository, on a machine without a copy. For a private one, set GIT_TOKEN."`
 	Backups     string `placeholder:"STORE" help:"The store for backups: /var/backups/dbbot, s3://bucket/path, gs://… or azblob://…"`
+	Vercel      string `placeholder:"PAGE" help:"Sets up releases for a project, such as https://vercel.com/acme/web. Set VERCEL_TOKEN."`
+	Query       string `placeholder:"GROUPS" help:"Turns on /db query for these groups, such as leads or everyone."`
+	Hide        string `placeholder:"COLUMNS" help:"With --query: more columns to hide, such as users.email,*.phone."`
 	VercelAPI   string `name:"vercel-api" placeholder:"URL" help:"Replaces the address of Vercel's API."`
 	terminal.EnvFlag
 }
@@ -72,6 +76,9 @@ type setupRun struct {
 
 // Run asks for everything that is not known yet, in the order in which people can answer, and does the work itself.
 func (c Command) Run(ctx context.Context, p *terminal.Process) error {
+	if err := c.checkFlags(); err != nil {
+		return err
+	}
 	if c.Dir == "" {
 		c.Dir = filepath.Dir(config.SystemFile)
 		if terminal.ExplainUnreadableFolder(c.Dir) != "" {
@@ -85,7 +92,8 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	defer unlock()
 
 	s := &setupRun{
-		Command: c, process: p, prompt: prompter{p, bufio.NewReader(p.Stdin)}, newSecrets: map[string]string{}, unlockFolder: unlock,
+		Command: c, process: p, newSecrets: map[string]string{}, unlockFolder: unlock,
+		prompt: prompter{process: p, input: bufio.NewReader(p.Stdin), interrupted: ctx.Done()},
 	}
 	steps := []func(context.Context) error{
 		s.readConfig,
@@ -96,12 +104,30 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 		s.chooseApproversAndChannel,
 		s.offerQueries,
 		s.warnAboutMigratingBuilds,
-		s.checkAndOfferToStart,
 	}
 	for _, step := range steps {
-		if err := step(ctx); err != nil {
+		err := step(ctx)
+		if s.prompt.isInterrupted() {
+			return errInterrupted
+		}
+		if err != nil {
 			return err
 		}
+	}
+	return s.checkAndOfferToStart(ctx)
+}
+
+var errInterrupted = &ops.Error{Message: "The setup has stopped.", Hint: "Run the same command again. It asks only for what is missing."}
+
+func (c Command) checkFlags() error {
+	_, areColumnsValid := parseColumns(c.Hide)
+	switch {
+	case c.Repository != "" && c.Migrations != "":
+		return terminal.NewUsageError("--repository and --migrations both say where the migrations are.", "Remove one of them.")
+	case c.Hide != "" && c.Query == "":
+		return terminal.NewUsageError("--hide needs --query.", "Add --query with a group, such as --query leads.")
+	case !areColumnsValid:
+		return terminal.NewUsageError("--hide has a name that is no column.", columnRule)
 	}
 	return nil
 }
@@ -167,6 +193,9 @@ func (s *setupRun) validateConfig(text string, secrets map[string]string) error 
 
 // writeConfig writes the text and the new secrets if dbbot would accept them, and reads everything again.
 func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
+	if s.prompt.isInterrupted() { // the text has defaults for the unanswered questions, and the next run would not ask them
+		return errInterrupted
+	}
 	if err := s.validateConfig(text, secrets); err != nil {
 		return err
 	}
@@ -227,9 +256,13 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 	p := *s.process
 	p.Env = s.lookupUnlessStored
 	if err := (check.Command{ConfigFlag: file}).Run(ctx, &p); err != nil {
+		fmt.Fprintf(s.process.Stdout, "\nWritten: %s. dbbot was not started.\nCorrect what is critical, then run the same command again.\n", file.Config)
 		return err
 	}
 	s.offerLiveCheck(ctx, &p, file)
+	if s.prompt.isInterrupted() {
+		return errInterrupted
+	}
 	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\nIn each channel that dbbot should post in: /invite @%s\n", s.App)
 	for _, a := range s.cfg.Apps {
 		if a.Release == config.ReleaseAfterMigrations {
@@ -260,10 +293,15 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 
 // offerLiveCheck must run before dbbot starts, which would get the click. dbbot can start whatever the result is.
 func (s *setupRun) offerLiveCheck(ctx context.Context, p *terminal.Process, file terminal.ConfigFlag) {
-	hasRecipient := len(s.cfg.Groups) > 0
-	if p.IsInteractive && hasRecipient && s.prompt.askNoYes("\nTry the real services now, with dbbot check --live? It first says what it will do.") {
-		terminal.PrintError(p.Stderr, check.Command{ConfigFlag: file, Live: true}.Run(ctx, p))
+	if !s.prompt.onlyAtTerminal().askNoYes("\nTry the real services now, with dbbot check --live? It first says what it will do.") {
+		return
 	}
+
+	user, err := s.askWhoOperates(ctx)
+	if err == nil && user != "" {
+		err = check.Command{ConfigFlag: file, Live: true, User: user}.Run(ctx, p)
+	}
+	terminal.PrintError(p.Stderr, err)
 }
 
 func shellQuote(path string) string {

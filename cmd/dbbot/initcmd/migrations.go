@@ -1,10 +1,13 @@
 package initcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -14,6 +17,13 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+)
+
+const (
+	gitTokenVariable = "GIT_TOKEN"
+	gitKeyVariable   = "GIT_SSH_KEY"
+	gitHubPrefix     = "https://github.com/"
+	gitHubSSHPrefix  = "git@github.com:"
 )
 
 // findMigrations returns the given folder of migrations, else one in the current git checkout, else one in a repository that
@@ -27,11 +37,33 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 		return found, err
 	}
 
-	folders, searchError := gitrepo.FindMigrationsInCheckout(".")
+	if s.Repository != "" {
+		folders := s.searchTypedRepository(ctx, s.Repository)
+		if len(folders) == 0 {
+			return found, terminal.NewUsageError("--repository leads to no migrations.", "Check the address. For a private repository, set GIT_TOKEN.")
+		}
+		return s.chooseMigrations(folders, nil), nil
+	}
+
+	var folders []migrate.Folder
+	var searchError error
+	if !isInOwnSource(".") {
+		folders, searchError = gitrepo.FindMigrationsInCheckout(".")
+	}
 	if len(folders) == 0 && searchError == nil && s.process.IsInteractive && s.needsMigrations() {
 		folders = s.askForRepository(ctx)
 	}
 	return s.chooseMigrations(folders, searchError), nil
+}
+
+var modulePattern = lazyregexp.New(`(?m)^module +(\S+)`)
+
+// isInOwnSource reports whether a folder is in a copy of dbbot's source. People build dbbot there, and its migrations are not
+// those of their application.
+func isInOwnSource(dir string) bool {
+	folders := foldersUpToCheckoutRoot(dir)
+	module := modulePattern.FindStringSubmatch(readProjectFile(filepath.Join(folders[len(folders)-1], "go.mod")))
+	return module != nil && strings.HasPrefix(reflect.TypeFor[Command]().PkgPath(), module[1]+"/cmd/")
 }
 
 func (s *setupRun) needsMigrations() bool {
@@ -67,8 +99,18 @@ func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.F
 	}
 
 	settings.Git = &config.Git{URL: folder.Repository.Address()}
-	if s.process.IsInteractive && !s.isRepositoryTried {
-		s.searchRepository(ctx, settings.Git.URL)
+	if !s.process.IsInteractive || s.isRepositoryTried {
+		s.keepSecret(gitTokenVariable, cmp.Or(ops.Secret(s.newSecrets[gitTokenVariable]), s.readKnownSecret(gitTokenVariable)))
+		return settings
+	}
+
+	// The service does not have the ssh keys of the person who cloned the repository, and releases need a token anyway.
+	address := settings.Git.URL
+	if path, isOverSSH := strings.CutPrefix(address, gitHubSSHPrefix); isOverSSH && s.readKnownSecret(gitKeyVariable) == "" {
+		address = gitHubPrefix + path
+	}
+	if len(s.searchRepository(ctx, address)) > 0 {
+		settings.Git.URL = address
 	}
 	return settings
 }
@@ -80,19 +122,37 @@ func (s *setupRun) askForRepository(ctx context.Context) []migrate.Folder {
 		if address == "" {
 			return nil
 		}
-		if problem, fix := gitrepo.CheckRepositoryURL(address); problem != "" {
-			fmt.Fprintln(s.process.Stderr, "This "+problem+". "+fix)
-			continue
-		}
-		if folders := s.searchRepository(ctx, address); len(folders) > 0 {
+		if folders := s.searchTypedRepository(ctx, address); len(folders) > 0 {
 			return folders
 		}
 	}
 }
 
+func (s *setupRun) searchTypedRepository(ctx context.Context, typed string) []migrate.Folder {
+	address := completeRepositoryAddress(typed)
+	if problem, fix := gitrepo.CheckRepositoryURL(address); problem != "" {
+		fmt.Fprintln(s.process.Stderr, "This "+problem+". "+fix)
+		return nil
+	}
+	return s.searchRepository(ctx, address)
+}
+
+// gitHubPagePattern matches each page of a repository at GitHub, also without the scheme. Its group is OWNER/NAME.
+var gitHubPagePattern = lazyregexp.New(`(?i)^(?:https?://)?(?:www\.)?github\.com/([\w.-]+/[\w.-]+)(?:[/?#].*)?$`)
+
+// completeRepositoryAddress accepts what people copy from a browser or from a command that clones.
+func completeRepositoryAddress(typed string) string {
+	address := unwrapPastedValue(strings.TrimPrefix(typed, "git clone "))
+	if match := gitHubPagePattern.FindStringSubmatch(address); match != nil {
+		return gitHubPrefix + match[1]
+	}
+	return address
+}
+
 // projectFilePattern matches the files from which dbbot recognises migrations and build scripts.
 var projectFilePattern = lazyregexp.New(
-	`(?i)\.(?:sql|prisma|toml)$|(?:^|/)(?:drizzle\.config\.\w+|(?:package|vercel|_journal|snapshot)\.json)$`)
+	`(?i)\.(?:sql|prisma|toml|sh)$|(?:^|/)(?:drizzle\.config\.\w+|(?:package|vercel|turbo|_journal|snapshot)\.json)$` +
+		`|(?:migrat|build|deploy)[^/]*\.[cm]?[jt]s$`)
 
 // searchRepository returns the folders with migrations, and remembers the build scripts that migrate. If it finds no folder, it
 // says why.
@@ -117,14 +177,37 @@ func (s *setupRun) searchRepository(ctx context.Context, address string) []migra
 	return folders
 }
 
+func (s *setupRun) newRepositoryConfig(address string) gitrepo.Config {
+	return gitrepo.Config{URL: address, Token: s.readKnownSecret(gitTokenVariable), Key: s.readKnownSecret(gitKeyVariable)}
+}
+
+// askForBranch returns "" for the default branch. dbbot does not start while a configured branch is missing.
+func (s *setupRun) askForBranch(ctx context.Context, address, environment string) string {
+	settings := s.newRepositoryConfig(address)
+	for {
+		settings.Branch, _ = s.prompt.readLine("Which git branch has the migrations for " + environment + "? (Enter: the default branch)")
+		if settings.Branch == "" {
+			return ""
+		}
+
+		err := gitrepo.New(settings).CopyFiles(ctx, os.TempDir(), func(string) bool { return false })
+		if err == nil {
+			return settings.Branch
+		}
+		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the branch."))
+		if s.prompt.askNoYes("Use it anyway?") {
+			return settings.Branch
+		}
+	}
+}
+
 // copyProjectFiles asks for a token if the repository cannot be read without one.
 func (s *setupRun) copyProjectFiles(ctx context.Context, address, dir string) (isCopied bool) {
-	const tokenVariable = "GIT_TOKEN"
-	settings := gitrepo.Config{URL: address, Token: s.readKnownSecret(tokenVariable), Key: s.readKnownSecret("GIT_SSH_KEY")}
+	settings := s.newRepositoryConfig(address)
 	for {
 		err := gitrepo.New(settings).CopyFiles(ctx, dir, projectFilePattern.MatchString)
 		if err == nil {
-			s.keepSecret(tokenVariable, settings.Token)
+			s.keepSecret(gitTokenVariable, settings.Token)
 			return true
 		}
 
@@ -134,7 +217,7 @@ func (s *setupRun) copyProjectFiles(ctx context.Context, address, dir string) (i
 			return false
 		}
 		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the repository."))
-		settings.Token = s.prompt.readSecret("At GitHub, a token needs Contents: read, and for releases also Commit statuses: write.\n" +
+		settings.Token = s.prompt.onlyAtTerminal().readSecret("At GitHub, a token needs Contents: read, and for releases also Commit statuses: write.\n" +
 			"A token that can read the repository (Enter: later)")
 		if settings.Token == "" {
 			return false

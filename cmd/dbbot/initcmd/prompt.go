@@ -2,31 +2,71 @@ package initcmd
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 
 	"golang.org/x/term"
 )
 
 // prompter asks a person questions at the terminal. If the input is no terminal, each line of the input is an answer.
 type prompter struct {
-	process *terminal.Process
-	input   *bufio.Reader
+	process     *terminal.Process
+	input       *bufio.Reader
+	interrupted <-chan struct{} // closed by Ctrl-C; no question is asked afterwards
+	isSilent    bool            // all questions stay unasked and unanswered
 }
 
-// readLine returns what somebody types. isAnswered is false at the end of the input.
-func (p prompter) readLine(question string) (typed string, isAnswered bool) {
+// onlyAtTerminal is for the questions that are not in the fixed order of piped answers.
+func (p prompter) onlyAtTerminal() prompter {
+	p.isSilent = !p.process.IsInteractive
+	return p
+}
+
+func (p prompter) isInterrupted() bool {
+	select {
+	case <-p.interrupted:
+		return true
+	default:
+		return false
+	}
+}
+
+// ask prints the question and waits for read. isAnswered is false at the end of the input, and after an interruption.
+func (p prompter) ask(question string, read func() (string, error)) (typed string, isAnswered bool) {
+	if p.isSilent || p.isInterrupted() {
+		return "", false
+	}
 	fmt.Fprint(p.process.Stderr, question+" ")
-	typed, err := p.input.ReadString('\n')
-	if err != nil {
+
+	lines := make(chan string, 1)
+	go func() { // after an interruption, this goroutine waits until the program ends
+		defer close(lines)
+		if line, err := read(); err == nil || line != "" {
+			lines <- line
+		}
+	}()
+	select {
+	case typed, isAnswered = <-lines:
+	case <-p.interrupted:
+	}
+
+	hasEchoedLineBreak := p.process.IsInteractive && strings.HasSuffix(typed, "\n")
+	if !hasEchoedLineBreak {
 		fmt.Fprintln(p.process.Stderr)
 	}
-	return strings.TrimSpace(typed), err == nil || typed != ""
+	return strings.TrimSpace(strings.TrimPrefix(typed, "\uFEFF")), isAnswered
+}
+
+func (p prompter) readLine(question string) (typed string, isAnswered bool) {
+	return p.ask(question, func() (string, error) { return p.input.ReadString('\n') })
 }
 
 // askYesNo asks a question to which Enter means yes, and the end of the input means no.
@@ -46,12 +86,28 @@ func (p prompter) readSecret(question string) ops.Secret {
 	input, isFile := p.process.Stdin.(*os.File)
 	if !isFile || !term.IsTerminal(int(input.Fd())) {
 		answer, _ := p.readLine(question)
-		return ops.Secret(answer)
+		return ops.Secret(unwrapPastedValue(answer))
 	}
-	fmt.Fprint(p.process.Stderr, question+" ")
-	answer, _ := term.ReadPassword(int(input.Fd())) // after an error, the answer is empty
-	fmt.Fprintln(p.process.Stderr)
-	return ops.Secret(strings.TrimSpace(string(answer)))
+
+	descriptor := int(input.Fd())
+	if state, err := term.GetState(descriptor); err == nil {
+		defer func() { _ = term.Restore(descriptor, state) }() // an interruption would leave the terminal without echo
+	}
+	answer, _ := p.ask(question, func() (string, error) {
+		secret, err := term.ReadPassword(descriptor)
+		return string(secret), err
+	})
+	return ops.Secret(unwrapPastedValue(answer))
+}
+
+// pastedValuePattern matches the forms in which services and .env files offer a value: NAME=…, psql … and quotation marks.
+var pastedValuePattern = lazyregexp.New(`^(?:psql +|(?:export +)?[A-Z_]+ *= *)?(?:"(.+)"|'(.+)'|([^=].*))$`)
+
+func unwrapPastedValue(pasted string) string {
+	if match := pastedValuePattern.FindStringSubmatch(pasted); match != nil {
+		return cmp.Or(match[1:]...)
+	}
+	return pasted
 }
 
 // maxListedNames limits the printed list of names. People can still choose the others by a part of their names.
@@ -74,6 +130,9 @@ func findNamesByNumberOrPart(names []string, lowerCaseWord string) (matches []in
 
 // chooseFromList lets somebody choose from a list, and returns the indexes of the chosen names. An empty answer chooses nothing.
 func (p prompter) chooseFromList(question string, names []string) []int {
+	if p.isSilent || p.isInterrupted() {
+		return nil
+	}
 	for i, name := range names[:min(len(names), maxListedNames)] {
 		fmt.Fprintf(p.process.Stderr, "%4d  %s\n", i+1, ops.Printable(name, 80))
 	}
@@ -84,7 +143,7 @@ func (p prompter) chooseFromList(question string, names []string) []int {
 		answer, isAnswered := p.readLine(question)
 		chosen, problem := parseChosenNames(names, answer)
 		if problem != "" {
-			fmt.Fprintln(p.process.Stderr, problem+". Type the number or more of the name.")
+			fmt.Fprintln(p.process.Stderr, problem+". Type the number or more of the name. Separate several with commas.")
 		}
 		isValid := problem == "" && (len(chosen) > 0 || answer == "")
 		if isValid || !isAnswered {
@@ -93,10 +152,14 @@ func (p prompter) chooseFromList(question string, names []string) []int {
 	}
 }
 
-// parseChosenNames parses numbers and parts of names, separated by commas. If one does not mean exactly one name, it returns the problem.
+// nameSeparatorPattern matches what people type between names, and the signs before Slack's people and channels. A space may be
+// part of a name.
+var nameSeparatorPattern = lazyregexp.New(`[,;]|(?:^|\s)[@#]|\sand\s`)
+
+// parseChosenNames parses numbers and parts of names. If one does not mean exactly one name, it returns the problem.
 func parseChosenNames(names []string, answer string) (chosen []int, problem string) {
-	for word := range strings.SplitSeq(answer, ",") {
-		word = strings.ToLower(strings.TrimSpace(word))
+	for word := range strings.SplitSeq(nameSeparatorPattern.ReplaceAllString(answer, ","), ",") {
+		word = strings.ToLower(strings.Trim(word, " \t@#"))
 		if word == "" {
 			continue
 		}
@@ -105,7 +168,9 @@ func parseChosenNames(names []string, answer string) (chosen []int, problem stri
 		case 0:
 			return nil, "No name matches “" + ops.Printable(word, 80) + "”"
 		case 1:
-			chosen = append(chosen, matches[0])
+			if !slices.Contains(chosen, matches[0]) {
+				chosen = append(chosen, matches[0])
+			}
 		default:
 			return nil, "Several names match “" + ops.Printable(word, 80) + "”"
 		}

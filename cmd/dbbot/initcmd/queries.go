@@ -21,16 +21,30 @@ import (
 
 const queryRole = "dbbot_query"
 
-// offerQueries offers /db query for each database of this run. dbbot works without it, so init goes on after an error.
+// offerQueries offers /db query for each database of this run. dbbot works without it, so init goes on after an error, unless
+// --query has asked for it.
 func (s *setupRun) offerQueries(ctx context.Context) error {
-	if !s.process.IsInteractive || s.cfg.Policy == nil || s.remainingTask != "" {
+	if s.cfg.Policy == nil || s.remainingTask != "" {
+		if s.Query != "" {
+			fmt.Fprintln(s.process.Stderr, "/db query stays off until dbbot has its roles and its approvers.")
+		}
 		return nil
 	}
+
 	for _, d := range s.databases {
 		question := "Turn on /db query for " + d.Name + "? People can then read rows, which pass through Slack."
-		if d.QueryURL == "" && s.prompt.askNoYes(question) {
+		switch {
+		case d.QueryURL != "":
+		case s.Query != "":
+			if err := s.turnOnQueries(ctx, d); err != nil {
+				return err
+			}
+		case s.prompt.onlyAtTerminal().askNoYes(question):
 			terminal.PrintError(s.process.Stderr, s.turnOnQueries(ctx, d))
 		}
+	}
+	if s.Query == "" && !s.process.IsInteractive && s.databases[0].QueryURL == "" {
+		fmt.Fprintln(s.process.Stderr, "/db query is off. To let people read rows, add --query with their group, such as --query leads.")
 	}
 	return nil
 }
@@ -80,7 +94,13 @@ func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
 	}
 
 	groups := append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
-	chosen := s.prompt.chooseFromList("Who can read rows? (Enter: nobody)", groups)
+	chosen, problem := parseChosenNames(groups, s.Query)
+	if problem != "" {
+		return "", terminal.NewUsageError(problem+" in --query.", "Name "+policy.JoinWithOr(groups)+".")
+	}
+	if s.Query == "" {
+		chosen = s.prompt.chooseFromList("Who can read rows? (Enter: nobody)", groups)
+	}
 	if len(chosen) == 0 {
 		return "", &ops.Error{Message: "/db query stays off."}
 	}
@@ -100,22 +120,32 @@ func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
 
 // askForHiddenColumns returns the setting hide, or "".
 func (s *setupRun) askForHiddenColumns() string {
-	isInvalid := func(column string) bool {
-		_, isValid := query.ParsePattern(column)
-		return !isValid
-	}
+	answer := s.Hide
 	for {
-		answer, _ := s.prompt.readLine("Columns named like a password, token or key stay hidden.\n" +
-			"Which others, such as users.email, *.phone? (Enter: none)")
-		columns := strings.Fields(strings.ReplaceAll(answer, ",", " "))
+		if s.Hide == "" {
+			answer, _ = s.prompt.onlyAtTerminal().readLine("Columns named like a password, token or key stay hidden.\n" +
+				"Which others, such as users.email, *.phone? (Enter: none)")
+		}
+
+		columns, areValid := parseColumns(answer)
 		switch {
 		case len(columns) == 0:
 			return ""
-		case !slices.ContainsFunc(columns, isInvalid):
+		case areValid || s.Hide != "": // Run has checked the flag
 			return "hide: [" + strings.Join(ops.Map(columns, strconv.Quote), ", ") + "]\n"
 		}
-		fmt.Fprintln(s.process.Stderr, "Write each column as table.column.")
+		fmt.Fprintln(s.process.Stderr, columnRule)
 	}
+}
+
+const columnRule = "Write each column as table.column."
+
+func parseColumns(list string) (columns []string, areValid bool) {
+	columns = strings.Fields(strings.ReplaceAll(list, ",", " "))
+	return columns, !slices.ContainsFunc(columns, func(column string) bool {
+		_, isValid := query.ParsePattern(column)
+		return !isValid
+	})
 }
 
 // createQueryRole also accepts an existing role: another database of the server may use it, and a branch at Neon has its parent's roles.
@@ -137,7 +167,7 @@ func (s *setupRun) createQueryRole(ctx context.Context, d databaseSetup, passwor
 	if exists && s.findConfiguredPassword(d.owner, queryRole) == password {
 		return execRoleSQL(ctx, d.directOwnerURL(), sql)
 	}
-	if exists && !s.prompt.askYesNo("The role "+queryRole+" exists already. Give it a new password?") {
+	if exists && !s.prompt.onlyAtTerminal().askYesNo("The role "+queryRole+" exists already. Give it a new password?") {
 		return errors.New("it exists, and dbbot does not know its password")
 	}
 	return execRoleSQL(ctx, d.directOwnerURL(), sql+"\n"+setPasswordSQL(queryRole, password))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,25 +12,46 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-// linkedProject is the file .vercel/project.json, which `vercel link` writes.
+// linkedProject is a project that `vercel link` has written to the folder .vercel.
 type linkedProject struct {
 	ProjectID string
 	OrgID     string // the id of a team or of a person
 
-	file string
+	source string // where it was found
 }
 
 func findLinkedProjects() (projects []linkedProject) {
 	for _, dir := range listLocalPackages() {
-		project := linkedProject{file: filepath.Join(dir, ".vercel", "project.json")}
-		readJSONFile(project.file, &project)
-		isKnown := slices.ContainsFunc(projects, func(other linkedProject) bool { return other.ProjectID == project.ProjectID })
-		if project.ProjectID != "" && !isKnown {
-			projects = append(projects, project)
+		for _, project := range readLinkedProjects(dir) {
+			isKnown := slices.ContainsFunc(projects, func(other linkedProject) bool { return other.ProjectID == project.ProjectID })
+			if project.ProjectID != "" && !isKnown {
+				projects = append(projects, project)
+			}
 		}
+	}
+	return projects
+}
+
+// readLinkedProjects reads project.json, and repo.json, in which `vercel link --repo` lists all projects of a repository.
+func readLinkedProjects(dir string) []linkedProject {
+	single := linkedProject{source: filepath.Join(dir, ".vercel", "project.json")}
+	readJSONFile(single.source, &single)
+
+	var repository struct {
+		OrgID    string // older versions of the file have it only here
+		Projects []struct{ ID, Name, OrgID string }
+	}
+	file := filepath.Join(dir, ".vercel", "repo.json")
+	readJSONFile(file, &repository)
+
+	projects := []linkedProject{single}
+	for _, p := range repository.Projects {
+		projects = append(projects, linkedProject{p.ID, cmp.Or(p.OrgID, repository.OrgID), file + " (" + p.Name + ")"})
 	}
 	return projects
 }
@@ -45,12 +67,8 @@ func (lp linkedProject) toSetting() config.VercelProject {
 func (s *setupRun) offerReleases(ctx context.Context) error {
 	index := slices.IndexFunc(s.databases, func(d databaseSetup) bool { return d.Target().IsProduction() })
 	if index < 0 || len(s.cfg.Apps) > 0 {
-		return nil
-	}
-	linked := findLinkedProjects()
-	if !s.process.IsInteractive {
-		if len(linked) > 0 {
-			fmt.Fprintf(s.process.Stderr, "Found %s. To set up releases, run dbbot init at a terminal.\n", ops.PrintableName(linked[0].file))
+		if s.Vercel != "" {
+			fmt.Fprintln(s.process.Stderr, "--vercel has no effect: it adds only the first application, and only for a production database.")
 		}
 		return nil
 	}
@@ -58,58 +76,104 @@ func (s *setupRun) offerReleases(ctx context.Context) error {
 		return terminal.NewUsageError("--vercel-api would send the token unencrypted.", "Use an address with https://.")
 	}
 
-	project := s.chooseVercelProject(linked)
+	project := s.chooseVercelProject()
 	if project.Project == "" {
 		return nil
 	}
-	projectName, token := s.askForVercelToken(ctx, project)
+	projectName, token := s.askForVercelToken(ctx, &project)
+	if token == "" && !s.process.IsInteractive {
+		return terminal.NewUsageError("Releases are not set up.", "Check --vercel, and set VERCEL_TOKEN to a token for that project.")
+	}
 	if token == "" {
 		fmt.Fprintln(s.process.Stderr, "Releases are not set up. To add them, run dbbot init again.")
 		return nil
 	}
 
-	settings := s.formatAppSettings(s.databases[index].Database, project, projectName)
+	database := s.databases[index].Database
+	s.askForCommitStatusToken(database)
+	settings := s.formatAppSettings(database, project, projectName)
 	return s.writeConfig(appendSection(s.configText, settings), map[string]string{"VERCEL_TOKEN": token.Reveal()})
 }
 
 // chooseVercelProject returns the zero project if nobody wants releases.
-func (s *setupRun) chooseVercelProject(linked []linkedProject) (none config.VercelProject) {
-	switch len(linked) {
-	case 0:
-		project, _ := s.prompt.readLine("To set up releases, paste your project's page, such as https://vercel.com/acme/web (Enter: none)")
-		return config.VercelProject{Project: project}
-	case 1:
-		if s.prompt.askYesNo("Set up releases for the Vercel project in " + ops.PrintableName(linked[0].file) + "?") {
-			return linked[0].toSetting()
-		}
-		return none
+func (s *setupRun) chooseVercelProject() (none config.VercelProject) {
+	if s.Vercel != "" {
+		return parseVercelProject(s.Vercel)
 	}
 
-	files := ops.Map(linked, func(project linkedProject) string { return project.file })
-	if chosen := s.prompt.chooseFromList("Which Vercel project should dbbot release? Type one number (Enter: none)", files); len(chosen) == 1 {
-		return linked[chosen[0]].toSetting()
+	linked := findLinkedProjects()
+	sources := ops.Map(linked, func(project linkedProject) string { return project.source })
+	switch {
+	case len(linked) == 0:
+		page, _ := s.prompt.onlyAtTerminal().readLine(
+			"To set up releases, paste your project's page, such as https://vercel.com/acme/web (Enter: none)")
+		return parseVercelProject(page)
+	case !s.process.IsInteractive:
+		fmt.Fprintf(s.process.Stderr, "Found %s. To set up releases, run dbbot init at a terminal, or add --vercel.\n", ops.PrintableName(sources[0]))
+	case len(linked) == 1:
+		if s.prompt.askYesNo("Set up releases for the Vercel project in " + ops.PrintableName(sources[0]) + "?") {
+			return linked[0].toSetting()
+		}
+	default:
+		if chosen := s.prompt.chooseFromList("Which Vercel project should dbbot release? Type one number (Enter: none)", sources); len(chosen) == 1 {
+			return linked[chosen[0]].toSetting()
+		}
 	}
 	return none
 }
 
-// askForVercelToken returns a token that can read the project, or an empty one.
-func (s *setupRun) askForVercelToken(ctx context.Context, project config.VercelProject) (projectName string, _ ops.Secret) {
-	settings := s.cfg.VercelConfig(config.App{Vercel: &project})
-	settings.APIURL = cmp.Or(settings.APIURL, s.VercelAPI)
+// vercelPagePattern matches TEAM/PROJECT, and each page of a project in Vercel's dashboard.
+var vercelPagePattern = lazyregexp.New(`(?i)^(?:(?:https?://)?(?:www\.)?vercel\.com/)?([\w-]+)/([\w.-]+)(?:[/?#].*)?$`)
+
+// parseVercelProject takes everything else as a project's name or id.
+func parseVercelProject(typed string) config.VercelProject {
+	typed = unwrapPastedValue(typed)
+	if match := vercelPagePattern.FindStringSubmatch(typed); match != nil {
+		return config.VercelProject{Team: match[1], Project: match[2]}
+	}
+	return config.VercelProject{Project: typed}
+}
+
+// askForVercelToken returns a token that can read the project, or an empty one. If Vercel does not find the project, somebody can
+// correct it.
+func (s *setupRun) askForVercelToken(ctx context.Context, project *config.VercelProject) (projectName string, _ ops.Secret) {
+	prompt, token := s.prompt.onlyAtTerminal(), s.cfg.VercelConfig(config.App{Vercel: project}).Token
 	for {
-		if settings.Token == "" {
-			settings.Token = s.prompt.readSecret("A Vercel token for this project, from https://vercel.com/account/tokens (Enter: later)")
+		if token == "" {
+			token = prompt.readSecret("A Vercel token for this project, from https://vercel.com/account/tokens (Enter: later)")
 		}
-		if settings.Token == "" {
+		if token == "" {
 			return "", ""
 		}
 
+		settings := s.cfg.VercelConfig(config.App{Vercel: project})
+		settings.APIURL, settings.Token = cmp.Or(settings.APIURL, s.VercelAPI), token
 		found, err := vercel.New(settings).ReadProduction(ctx)
 		if err == nil {
-			return found.ProjectName, settings.Token
+			return found.ProjectName, token
 		}
 		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the project."))
-		settings.Token = ""
+
+		page := ""
+		if rest.RefusalStatus(err) == http.StatusNotFound {
+			page, _ = prompt.readLine("Paste the project's page, such as https://vercel.com/acme/web (Enter: try another token)")
+		}
+		if page == "" {
+			token = ""
+		} else {
+			*project = parseVercelProject(page)
+		}
+	}
+}
+
+// askForCommitStatusToken is for a repository at GitHub that dbbot could read without a token.
+func (s *setupRun) askForCommitStatusToken(d config.Database) {
+	if d.Migrations == nil || d.Migrations.Git == nil || s.readKnownSecret(gitTokenVariable) != "" {
+		return
+	}
+	if address := d.Migrations.Git.URL; strings.HasPrefix(address, gitHubPrefix) || strings.HasPrefix(address, gitHubSSHPrefix) {
+		s.keepSecret(gitTokenVariable, s.prompt.onlyAtTerminal().readSecret(
+			"To hold builds, dbbot needs a GitHub token with Contents: read and Commit statuses: write (Enter: later)"))
 	}
 }
 

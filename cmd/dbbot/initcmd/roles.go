@@ -90,6 +90,12 @@ func (s *setupRun) planRoles(d databaseSetup, missing postgres.MissingSetup) rol
 		passwords[account.Role] = password
 		plan.secrets[s.secretVariableName(d.Database, variables[account.Duty])] = d.urlForRole(account.Role, password)
 	}
+	for _, role := range plan.created {
+		// An earlier run has stored this password, but has not created the role.
+		if password := s.findConfiguredPassword(d.owner, role); password != "" {
+			plan.sql += "\n" + setPasswordSQL(role, password)
+		}
+	}
 	plan.sql = strings.TrimSpace(plan.sql)
 	return plan
 }
@@ -151,6 +157,19 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, d databaseSetup
 	s.remainingTask = "Ask somebody who can create roles to run " + shellQuote(s.pathInConfigFolder(rolesFile)) + " in the database " + database +
 		", in psql or in your provider's SQL editor. "
 	return os.WriteFile(s.pathInConfigFolder(rolesFile), []byte(content), 0o600)
+}
+
+// createPostponedRoles offers the roles again if nobody has run the script of an earlier run.
+func (s *setupRun) createPostponedRoles(ctx context.Context, d databaseSetup, missing postgres.MissingSetup, plan rolePlan) error {
+	isConfigured := func(role string) bool { return s.findConfiguredPassword(d.owner, role) != "" }
+	if !slices.ContainsFunc(plan.created, isConfigured) {
+		return nil
+	}
+
+	if err := s.createRolesOrWriteScript(ctx, d, missing, plan); err != nil || s.remainingTask != "" {
+		return err
+	}
+	return os.Remove(s.pathInConfigFolder(rolesFile))
 }
 
 // tryCreatingExtensions runs what PostgreSQL allows only to a superuser, but providers such as Neon also allow to their

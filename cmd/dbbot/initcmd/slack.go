@@ -113,15 +113,50 @@ policy:
     run: [rows, upkeep, rights, schema]
 `
 
+func (s *setupRun) newSlackClient() (*slack.Client, error) {
+	settings := s.cfg.Slack
+	return slack.New(slack.Config{APIURL: settings.API, BotToken: settings.BotToken, AppToken: settings.AppToken, Team: settings.Team})
+}
+
+// askWhoOperates returns the member id of the person at the terminal, or "".
+func (s *setupRun) askWhoOperates(ctx context.Context) (string, error) {
+	client, err := s.newSlackClient()
+	if err != nil {
+		return "", err
+	}
+	people, err := client.ListFullMembers(ctx)
+	if err != nil {
+		return "", err
+	}
+
+	names := ops.Map(people, func(person ops.Person) string { return person.Name })
+	if chosen := s.prompt.chooseFromList("Who are you in Slack? You get a message with a button (Enter: skip the test)", names); len(chosen) > 0 {
+		return people[chosen[0]].ID.User, nil
+	}
+	return "", nil
+}
+
+// chooseApprovers asks again if somebody does not want a single approver after all.
+func (s *setupRun) chooseApprovers(names []string) []int {
+	for {
+		chosen := s.prompt.chooseFromList("Who can approve changes? Nobody can approve their own requests, so enter at least two people, "+
+			"with commas (Enter: decide later)", names)
+		if len(chosen) != 1 || len(names) == 1 {
+			return chosen
+		}
+		if !s.prompt.onlyAtTerminal().askYesNo("Nobody could approve the changes of " + ops.PrintableName(names[chosen[0]]) + ". Choose again?") {
+			return chosen
+		}
+	}
+}
+
 // chooseApproversAndChannel lets somebody choose who approves changes, and where dbbot posts, from the people and channels
 // of the workspace.
 func (s *setupRun) chooseApproversAndChannel(ctx context.Context) error {
 	if s.cfg.Policy != nil || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
 		return nil
 	}
-	client, err := slack.New(slack.Config{
-		APIURL: s.cfg.Slack.API, BotToken: s.cfg.Slack.BotToken, AppToken: s.cfg.Slack.AppToken, Team: s.cfg.Slack.Team,
-	})
+	client, err := s.newSlackClient()
 	if err != nil {
 		return err
 	}
@@ -133,8 +168,7 @@ func (s *setupRun) chooseApproversAndChannel(ctx context.Context) error {
 	for _, person := range people {
 		names = append(names, person.Name)
 	}
-	chosen := s.prompt.chooseFromList("Who can approve changes? Nobody can approve their own requests, so enter at least two people, "+
-		"with commas (Enter: decide later)", names)
+	chosen := s.chooseApprovers(names)
 	if len(chosen) == 0 {
 		return nil
 	}

@@ -1,12 +1,20 @@
 package initcmd
 
 import (
+	"context"
+	"errors"
+	"io"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -122,7 +130,8 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 		return programtest.RunAtTerminal(t, in.vars, append(skipped, replies(answers...)...), "init", in.dir, "--migrations", in.app)
 	}
 
-	expectParts(t, run("Turn on /db query for orders?", "", "Try the real services", "y"), "The live check changes no data", "To start it")
+	expectParts(t, run("Turn on /db query for orders?", "", "Try the real services", "y", "Who are you", "ben"),
+		"a file to ben in Slack", "To start it")
 	roleCount := clustertest.QueryText(t, databases.Server.URL("orders"), "SELECT count(*)::text FROM pg_roles WHERE rolname = 'dbbot_query'")
 	if got := in.readFile(t, "dbbot.yml"); got != before || roleCount != "0" {
 		t.Errorf("want no change without a yes, got %s roles and:\n%s", roleCount, got)
@@ -146,33 +155,155 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 	}
 }
 
-func TestInitFindsMigrationsThatBuildRuns(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct{ scripts, buildCommand, want string }{
-		{`"build": "drizzle-kit migrate && next build"`, "", "build: drizzle-kit migrate"},
-		{`"build": "next build", "vercel-build": "npx prisma db push && npm run build"`, "", "vercel-build: prisma db push"},
-		{`"build": "pnpm db:push && next build", "db:push": "drizzle-kit push"`, "", "build: drizzle-kit push"},
-		{`"build": "next build", "prebuild": "prisma migrate deploy"`, "", "build: prisma migrate deploy"},
-		{`"postinstall": "prisma generate; prisma migrate deploy"`, "", "postinstall: prisma migrate deploy"},
-		{`"migrate": "prisma migrate deploy"`, "yarn migrate && next build", "buildCommand: prisma migrate deploy"},
-		{`"build": "prisma generate && next build", "db:push": "prisma db push"`, "", ""},
-		{`"build": "prisma migrate deploy && next build", "vercel-build": "next build"`, "", ""},
-		{`"build": "turbo run build"`, "", ""},
-		{`not JSON`, "", ""},
-	} {
-		root := t.TempDir()
-		writeProjectFiles(t, root, map[string]string{
-			"package.json":                `{"scripts": {` + test.scripts + `}}`,
-			"vercel.json":                 `{"buildCommand": "` + test.buildCommand + `"}`,
-			"node_modules/x/package.json": `{"scripts": {"build": "prisma db push"}}`,
+func TestInitAsksAgainAfterMistakes(t *testing.T) {
+	databases := programtest.StartDatabases(t)
+	in, slack := newInstaller(t, "")
+	vercel := &emulator.Vercel{Token: "the right token", Team: "team_1", TeamSlug: "acme", Project: "store"}
+	site := httptest.NewServer(vercel)
+	defer site.Close()
+	commitProject(t, in.app)
+	t.Chdir(t.TempDir())
+
+	output := programtest.RunAtTerminal(t, in.vars, replies(
+		"repository, such as", "git clone "+in.app,
+		"The database's address", "orders", "The database's address", databases.Server.URL("ordres"),
+		"The database's address", `export DATABASE_URL="`+databases.Server.URL("orders")+`"`,
+		"Which environment", "Prod", "Which name", "", "store backups", "no", "store backups", "", "Create the roles", "",
+		"To add staging", databases.Server.URL("reporting"), "Which name", "",
+		"Which git branch", "stagng", "Use it anyway?", "", "Which git branch", "main", "Set up the existing roles", "",
+		"To set up releases", "vercel.com/acme/stroe", "A Vercel token", "VERCEL_TOKEN='"+vercel.Token+"'",
+		"Paste the project's page", "https://vercel.com/acme/store/settings?tab=git",
+		"The app-level token", `"`+slack["SLACK_APP_TOKEN"]+`"`, "The bot token", "SLACK_BOT_TOKEN="+slack["SLACK_BOT_TOKEN"],
+		"Who can approve", "lee", "Choose again?", "", "Who can approve", "@lee @mia, lee", "In which channel", "#orders",
+	), "init", in.dir, "--vercel-api", site.URL)
+
+	expectParts(t, output, "For no backups, only press Enter", "has no branch stagng", "cannot find the project “stroe”")
+	expectParts(t, in.readFile(t, "dbbot.yml"), `branch: "main"`, `vercel: {project: "store", team: "acme"}`,
+		"users: [U0LEE, U0MIA]", "channel: C0ORDERS")
+}
+
+func TestInitIgnoresMigrationsInOwnSource(t *testing.T) {
+	ownModule, err := os.ReadFile(filepath.Join(programtest.Root, "go.mod"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for module, question := range map[string]string{string(ownModule): "repository, such as", "module example.com/shop\n": "The database's address"} {
+		in, _ := newInstaller(t, "")
+		writeProjectFiles(t, in.app, map[string]string{"go.mod": module})
+		commitProject(t, in.app)
+		t.Run(question, func(t *testing.T) {
+			t.Chdir(in.app)
+			programtest.RunAtTerminal(t, in.vars, replies(question, ""), "init", in.dir)
 		})
-		got := ""
-		for _, found := range findBuildMigrations(root, listPackages(root)) {
-			got += found.script + ": " + found.command
+	}
+}
+
+func commitProject(t *testing.T, dir string) {
+	t.Helper()
+	checkout := programtest.Shop{Repository: dir}
+	checkout.RunGit(t, "init", "--quiet", "--initial-branch=main")
+	checkout.Commit(t, "The store")
+}
+
+func TestInitSetsUpRepositoryReleasesAndQueriesWithoutTerminal(t *testing.T) {
+	t.Parallel()
+	databases := programtest.StartDatabases(t)
+	clustertest.Exec(t, databases.OwnerURL("orders"), "CREATE TABLE users (id int, email text)")
+	in, slack := newInstaller(t, databases.Server.URL("orders"))
+	vercel := &emulator.Vercel{Token: "the right token", Team: "team_1", TeamSlug: "acme", Project: "store"}
+	site := httptest.NewServer(vercel)
+	defer site.Close()
+	commitProject(t, in.app)
+	in.vars["VERCEL_TOKEN"] = vercel.Token
+
+	command := Command{Dir: in.dir, Repository: in.app, Vercel: "acme/store", VercelAPI: site.URL, Query: "leads", Hide: "users.email"}
+	answers := []string{"\uFEFF", "yes", slack["SLACK_APP_TOKEN"], slack["SLACK_BOT_TOKEN"], "lee and mia", "orders", "no"}
+	var output strings.Builder
+	err := command.Run(t.Context(), &terminal.Process{
+		Env: configtest.NewEnvironment(in.vars), Stdin: strings.NewReader(strings.Join(answers, "\r\n")), Stdout: &output, Stderr: &output,
+	})
+	if err != nil {
+		t.Fatalf("got %v, want no error:\n%s", err, &output)
+	}
+
+	expectParts(t, output.String(), "Hidden: users.email.", "To start it")
+	expectParts(t, in.readFile(t, "dbbot.yml"), "release: after migrations", "query: {allow: [leads]}", `hide: ["users.email"]`)
+	expectParts(t, in.readFile(t, "credentials/VERCEL_TOKEN"), vercel.Token)
+}
+
+func TestInitCreatesPostponedRolesWithTheirStoredPasswords(t *testing.T) {
+	t.Parallel()
+	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
+	in.runInit(t, "\nno\n")
+
+	expectParts(t, in.runInit(t, "\nyes\n"), "Create the roles dbbot")
+	in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "orders")
+	if programtest.FileExists(filepath.Join(in.dir, rolesFile)) {
+		t.Error("the script with the passwords still exists, want it removed")
+	}
+}
+
+// interruptingInput is a person who presses Ctrl-C at the first question.
+type interruptingInput struct {
+	interrupt func()
+	testEnded <-chan struct{}
+}
+
+func (ii interruptingInput) Read([]byte) (int, error) {
+	ii.interrupt()
+	<-ii.testEnded
+	return 0, io.EOF
+}
+
+func TestInitStopsAtInterruptionAndWritesNoDefaults(t *testing.T) {
+	t.Parallel()
+	in, _ := newInstaller(t, clustertest.NewDatabase(t))
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+
+	var output strings.Builder
+	err := Command{Dir: in.dir, Migrations: in.app}.Run(ctx, &terminal.Process{
+		Env: configtest.NewEnvironment(in.vars), Stdin: interruptingInput{interrupt, t.Context().Done()},
+		Stdout: &output, Stderr: &output, IsInteractive: true,
+	})
+	if !errors.Is(err, errInterrupted) || strings.Contains(output.String(), "Which name") || programtest.FileExists(in.dir) {
+		t.Errorf("got %v, want an interruption without further questions and files:\n%s", err, &output)
+	}
+}
+
+func TestInitAcceptsValuesAsPeopleCopyThem(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		read        func(string) string
+		typed, want string
+	}{
+		{unwrapPastedValue, "psql 'postgres://ana:a=b@db/shop'", "postgres://ana:a=b@db/shop"},
+		{unwrapPastedValue, "host=db password='x'", "host=db password='x'"},
+		{unwrapPastedValue, "ABCD==", "ABCD=="},
+		{completeRepositoryAddress, "github.com/acme/shop", "https://github.com/acme/shop"},
+		{completeRepositoryAddress, "https://GitHub.com/acme/shop/tree/main/prisma", "https://github.com/acme/shop"},
+		{completeRepositoryAddress, "https://github.com/acme/shop?tab=readme-ov-file", "https://github.com/acme/shop"},
+		{completeRepositoryAddress, "git clone git@github.com:acme/shop.git", "git@github.com:acme/shop.git"},
+		{completeRepositoryAddress, "https://gitlab.com/acme/web/shop.git", "https://gitlab.com/acme/web/shop.git"},
+	} {
+		if got := test.read(test.typed); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.typed, got, test.want)
 		}
-		if got != test.want {
-			t.Errorf("%s: got %q, want %q", test.scripts, got, test.want)
-		}
+	}
+}
+
+func TestInitReadsProjectsOfLinkedRepository(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	writeProjectFiles(t, root, map[string]string{
+		".vercel/project.json": "\uFEFF{\"projectId\": \"prj_root\",\r\n\"orgId\": \"ana\"}",
+		".vercel/repo.json":    `{"orgId": "team_1", "projects": [{"id": "prj_web"}, {"id": "prj_docs", "orgId": "team_2"}]}`,
+	})
+
+	got := ops.Map(readLinkedProjects(root), func(p linkedProject) string { return p.ProjectID + " " + p.toSetting().Team })
+	if want := []string{"prj_root ", "prj_web team_1", "prj_docs team_2"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
