@@ -57,6 +57,9 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 		fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
 		d.newMigrations = s.chooseMigrationSettings(ctx, folder)
 	}
+	if d.Migrations != nil && d.Migrations.Git != nil {
+		s.addPostponedGitToken(ctx, *d.Migrations.Git)
+	}
 	if d.Backup == nil {
 		d.newStore = s.Backups
 		if d.newStore == "" {

@@ -1,7 +1,6 @@
 package initcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +75,7 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 	if len(folders) == 1 {
 		return folders[0]
 	}
-	if !s.needsMigrations() {
+	if !s.needsMigrations() || s.prompt.isInterrupted() {
 		return none
 	}
 	if len(folders) > 1 {
@@ -100,7 +99,7 @@ func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.F
 
 	settings.Git = &config.Git{URL: folder.Repository.Address()}
 	if !s.process.IsInteractive || s.isRepositoryTried {
-		s.keepSecret(gitTokenVariable, cmp.Or(ops.Secret(s.newSecrets[gitTokenVariable]), s.readKnownSecret(gitTokenVariable)))
+		s.keepKnownGitToken()
 		return settings
 	}
 
@@ -113,6 +112,21 @@ func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.F
 		settings.Git.URL = address
 	}
 	return settings
+}
+
+// keepKnownGitToken stores the token of the environment, unless somebody has typed another one.
+func (s *setupRun) keepKnownGitToken() {
+	if s.newSecrets[gitTokenVariable] == "" {
+		s.keepSecret(gitTokenVariable, s.readKnownSecret(gitTokenVariable))
+	}
+}
+
+// addPostponedGitToken is for a repository that an earlier run has configured.
+func (s *setupRun) addPostponedGitToken(ctx context.Context, repository config.Git) {
+	s.keepKnownGitToken()
+	if s.process.IsInteractive && repository.Token == "" && repository.Key == "" && strings.HasPrefix(repository.URL, "https://") {
+		s.searchRepository(ctx, repository.URL)
+	}
 }
 
 // askForRepository is for a machine without a copy of the application.

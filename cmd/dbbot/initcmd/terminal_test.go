@@ -230,6 +230,10 @@ func TestInitSetsUpRepositoryReleasesAndQueriesWithoutTerminal(t *testing.T) {
 	expectParts(t, output.String(), "Hidden: users.email.", "To start it")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "release: after migrations", "query: {allow: [leads]}", `hide: ["users.email"]`)
 	expectParts(t, in.readFile(t, "credentials/VERCEL_TOKEN"), vercel.Token)
+
+	in.vars["GIT_TOKEN"] = "added-later"
+	in.runInit(t, "")
+	expectParts(t, in.readFile(t, "credentials/GIT_TOKEN"), "added-later")
 }
 
 func TestInitCreatesPostponedRolesWithTheirStoredPasswords(t *testing.T) {
