@@ -30,6 +30,8 @@ type envelopeRefusal struct {
 	reason string // one of the constants below, for the metric
 	detail string
 	isForm bool // the sender of a form must get an error text in the ack
+
+	sender *bot.Invocation // who may be a person that wrote through another app, and where; otherwise nil
 }
 
 func (er *envelopeRefusal) Error() string { return er.reason + ": " + er.detail }
@@ -224,6 +226,19 @@ func (own ownIdentity) checkAddressee(outer slackevents.EventsAPICallbackEvent) 
 // /me. A workflow can have the same subtypes, but it has a bot id.
 var personSubtypes = []string{"", "file_share", "thread_broadcast", "me_message"}
 
+// refuseMessageOfApp names the sender, because a person's message also has a bot id if another app has sent it for them.
+// The location is never a direct message, so that the reply is ephemeral and no app can react to it.
+func refuseMessageOfApp(p mentionEvent, outer slackevents.EventsAPICallbackEvent, self ownIdentity) (bot.UserAction, error) {
+	refusal := &envelopeRefusal{reason: reasonNoPerson, detail: "a workflow or another bot mentioned dbbot, which answers people alone"}
+	if p.User != "" && p.Channel != "" && p.Edited.TimeStamp == "" && areValidIDs(p.TimeStamp, p.User, p.Channel, p.ThreadTimeStamp) {
+		refusal.sender = &bot.Invocation{
+			Who:      self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
+			Location: bot.Location{Team: self.team, Channel: p.Channel, Thread: p.ThreadTimeStamp},
+		}
+	}
+	return bot.UserAction{}, refusal
+}
+
 // decodeMessageToBot decodes "@dbbot status orders" and direct messages to dbbot. It ignores messages of bots, because two bots could answer
 // each other forever.
 func decodeMessageToBot(
@@ -237,10 +252,10 @@ func decodeMessageToBot(
 	isDirectMessageByPerson := slices.Contains(personSubtypes, p.Subtype) && p.ChannelType == "im"
 	isEdit := p.Edited.TimeStamp != ""
 	switch {
-	case p.User == self.botUser, p.BotID != "" && isMessage:
+	case p.User == self.botUser, p.BotID != "" && isMessage && !isDirectMessageByPerson:
 		return refuse(reasonIgnored, "a message by a bot")
 	case p.BotID != "":
-		return refuse(reasonNoPerson, "a workflow or another bot mentioned dbbot, which answers people alone")
+		return refuseMessageOfApp(p, outer, self)
 	case isMessage && !isDirectMessageByPerson:
 		return refuse(reasonIgnored, "a message that is not written to dbbot")
 	case isEdit && secondsBetween(p.TimeStamp, p.Edited.TimeStamp) > maxEditDelay.Seconds():

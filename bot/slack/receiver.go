@@ -45,6 +45,7 @@ const (
 const (
 	busyText           = "dbbot is busy. Nothing was done. Try again in a few seconds."
 	stoppingText       = "dbbot is restarting. Nothing was done. Try again in a minute."
+	sentByAppText      = "Another app sent this message for you, so dbbot did nothing. Type the command in Slack yourself."
 	unreadableFormText = "dbbot could not read this form. Nothing was done. Close it and press the button again."
 )
 
@@ -95,6 +96,9 @@ func (r *receiver) handleEnvelope(s *socket, e envelope, receivedAt time.Time) {
 	if refusal, ok := errors.AsType[*envelopeRefusal](err); ok {
 		r.client.recordRefusedEnvelope(refusal)
 		r.sendAck(s, e, receivedAt, refusal.ackReply(e))
+		if refusal.sender != nil {
+			r.notify(bot.UserAction{Invocation: refusal.sender}, bot.Post{View: answer.View{Lead: answer.PlainText(sentByAppText)}})
+		}
 		return
 	}
 	if action.Submission != nil || r.handler.MustAcceptBeforeAck(action) {

@@ -254,3 +254,22 @@ func TestStoppingSlackClientCancelsHangingHandlerAfterDrainTimeout(t *testing.T)
 	}
 	receiveOrFail(t, ended, "the handler's context to end")
 }
+
+func TestPersonWhoWritesThroughAnotherAppLearnsWhyNothingHappens(t *testing.T) {
+	t.Parallel()
+	r := newScriptedClient(t, nil)
+	r.handler.onHandle = func(context.Context) { t.Error("the message was handled, want it refused") }
+	r.startClient()
+	p := r.waitForSocket()
+
+	mention := strings.Replace(goodMention, `"user":"U0ANA"`, `"user":"U0ANA","bot_id":"B1"`, 1)
+	direct := strings.NewReplacer(`"app_mention"`, `"message","channel_type":"im"`, "C0ORDERS", "D0ANA").Replace(mention)
+	for i, payload := range []string{mention, direct} {
+		p.sendFrame(fmt.Sprintf(`{"envelope_id":"e%d","type":"events_api","payload":%s}`, i, payload))
+		p.waitForAck()
+		waitUntil(t, "the person was told", func() bool { return r.countCalls("chat.postEphemeral") == i+1 })
+		if body := r.sentBodies("chat.postEphemeral")[i]; !strings.Contains(body, "Another") || !strings.Contains(body, "U0ANA") {
+			t.Errorf("sent %s, want the reason for U0ANA", body)
+		}
+	}
+}
