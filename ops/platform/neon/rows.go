@@ -7,11 +7,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/platform/rest"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
@@ -85,11 +87,23 @@ func (r RowSource) createExpiringBranch(ctx context.Context, name string) error 
 	if err != nil {
 		return err
 	}
+
+	create := func(fields map[string]any) error {
+		return r.runChange(ctx, func(string) {}, projectChange{
+			resultName: "branch", isDone: hasBranch(name), method: http.MethodPost, path: r.projectPath + "/branches",
+			body: newBranchBody(fields),
+		})
+	}
 	expiresAt := formatTime(time.Now().Add(rehearsalBranchTTL).Truncate(time.Second))
-	return r.runChange(ctx, func(string) {}, projectChange{
-		resultName: "branch", isDone: hasBranch(name), method: http.MethodPost, path: r.projectPath + "/branches",
-		body: newBranchBody(map[string]any{"name": name, "parent_id": live.ID, "expires_at": expiresAt}),
-	})
+	err = create(map[string]any{"name": name, "parent_id": live.ID, "expires_at": expiresAt})
+
+	// Neon's SDK limits expires_at to its early access program, and does not say how others are refused. dbbot deletes
+	// orphaned branches itself.
+	refusals := []int{http.StatusBadRequest, http.StatusForbidden, http.StatusPreconditionFailed, http.StatusUnprocessableEntity}
+	if slices.Contains(refusals, rest.RefusalStatus(err)) {
+		return create(map[string]any{"name": name, "parent_id": live.ID})
+	}
+	return err
 }
 
 // readBranchURL returns the address of a branch's compute, with the live role and database.

@@ -2,6 +2,7 @@ package neon
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"slices"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
@@ -78,6 +80,20 @@ func TestRehearsalBranchURLUsesItsOwnHostAndPassword(t *testing.T) {
 		got, err := RowSource{Branch: newTestBranch(t, n, "only-for-tests", "")}.readBranchURL(t.Context(), name, live)
 		if err != nil || got.Reveal() != tt.want {
 			t.Errorf("%s: URL = %s, %v, want %s", tt.live, got.Reveal(), err, tt.want)
+		}
+	}
+}
+
+func TestBranchIsCreatedWithoutExpiryOnlyAfterRefusal(t *testing.T) {
+	t.Parallel()
+	const name = "dbbot-look-0-20261201-030000-abc"
+	for _, status := range []int{0, http.StatusBadRequest, http.StatusForbidden} {
+		n := newEmulator()
+		n.InjectFaults(emulator.InjectedFault{Method: http.MethodPost, Status: status})
+
+		err := RowSource{Branch: newTestBranch(t, n, "only-for-tests", "")}.createExpiringBranch(t.Context(), name)
+		if err != nil || !slices.Contains(n.BranchNames(), name) || n.BranchExpiry(name).IsZero() == (status == 0) {
+			t.Errorf("status %d: got %v and %q, want the branch, with an expiry only if Neon accepts it", status, err, n.BranchNames())
 		}
 	}
 }
