@@ -1,0 +1,95 @@
+package rds
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// oneOrMany is a field of an IAM policy that has a text or a list of texts.
+type oneOrMany []string
+
+func (o *oneOrMany) UnmarshalJSON(b []byte) error {
+	if b[0] == '"' {
+		b = slices.Concat([]byte("["), b, []byte("]"))
+	}
+	return json.Unmarshal(b, (*[]string)(o))
+}
+
+type iamPolicy struct {
+	Statement []struct{ Action, Resource oneOrMany }
+}
+
+func readPolicyOfManual(t *testing.T) (policy iamPolicy) {
+	t.Helper()
+	page, err := os.ReadFile("../../../cmd/dbbot/docs/providers.md")
+	start := bytes.Index(page, []byte(`{"Version": "2012-10-17"`))
+	if err != nil || start < 0 {
+		t.Fatalf("got %v, want a page with a policy", err)
+	}
+
+	if err := json.NewDecoder(bytes.NewReader(page[start:])).Decode(&policy); err != nil {
+		t.Fatal(err)
+	}
+	return policy
+}
+
+func (p iamPolicy) allows(action, resource string) bool {
+	matches := func(pattern string) bool { isMatch, _ := path.Match(pattern, resource); return isMatch }
+	for _, s := range p.Statement {
+		if slices.Contains(s.Action, "rds:"+action) && slices.ContainsFunc(s.Resource, matches) {
+			return true
+		}
+	}
+	return false
+}
+
+// Amazon does not say whether it checks a server's new name, so the policy must allow that too.
+func TestPolicyOfManualAllowsRestoreAndDeletionOfKeptServer(t *testing.T) {
+	t.Parallel()
+	policy := readPolicyOfManual(t)
+	for _, isAurora := range []bool{false, true} {
+		r := newEmulator(isAurora, 7)
+		amazon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+			body, _ := io.ReadAll(request.Body) // the emulator refuses a broken request
+			form, _ := url.ParseQuery(string(body))
+			for parameter := range form {
+				for suffix, kind := range map[string]string{"DBInstanceIdentifier": "db", "DBClusterIdentifier": "cluster"} {
+					resource := "arn:aws:rds:eu-central-1:123456789012:" + kind + ":" + form.Get(parameter)
+					if strings.HasSuffix(parameter, suffix) && !policy.allows(form.Get("Action"), resource) {
+						t.Errorf("got %s on %s, want only what the policy allows", form.Get("Action"), resource)
+					}
+				}
+			}
+
+			request.Body = io.NopCloser(bytes.NewReader(body))
+			r.ServeHTTP(w, request)
+		}))
+		t.Cleanup(amazon.Close)
+
+		s := newTestServer(t, r)
+		s.service.BaseURL = amazon.URL
+		err := s.RestoreInPlace(t.Context(), anHourAgo(), retainedName, ignoreProgress)
+		unprotect := newActionForm("ModifyDBInstance", "DBInstanceIdentifier", retainedName, "DeletionProtection", "false")
+		if isAurora {
+			unprotect = newActionForm("ModifyDBCluster", "DBClusterIdentifier", retainedName, "DeletionProtection", "false")
+		}
+		unprotect.Set("ApplyImmediately", "true") // the operator does this in Amazon's console
+
+		if err == nil {
+			err = errors.Join(s.sendChange(t.Context(), unprotect), s.DeleteCopy(t.Context(), retainedName))
+		}
+		if deletions := r.CountRequests("DeleteDBInstance"); err != nil || deletions == 0 {
+			t.Errorf("Aurora %t: got %v and %d deletions, want the kept server deleted", isAurora, err, deletions)
+		}
+	}
+}
