@@ -92,18 +92,25 @@ func (s *Scheduler) findSlowerStatements(
 	return view, found, nil
 }
 
-// addSlowerStatements adds what has become slower since a change to the result of its last check.
+// addSlowerStatements adds what has become slower since a change to the result of its last check, or why that is unknown.
 func (s *Scheduler) addSlowerStatements(
 	ctx context.Context, state StateDB, change incidents.DatabaseChange, changes []incidents.DatabaseChange, now time.Time, result *incidents.FollowUp,
-) (found bool, err error) {
+) (hasAdded bool, err error) {
 	view, found, err := s.findSlowerStatements(ctx, state, change, changes, now)
-	if !found {
+	if !found && len(view.Lead) == 0 {
 		return false, err
 	}
+
 	card := &result.CardSection
 	if card.Title == "" {
 		card.Title = incidents.FollowUpTitle
 	}
+	if !found {
+		lines := answer.NonEmptyTexts(slices.Concat([]answer.Text{card.Summary}, card.Lines, []answer.Text{view.Lead})...)
+		card.Summary, card.Lines = lines[0], lines[1:]
+		return true, nil
+	}
+
 	if card.Severity <= ops.OK {
 		card.Severity, card.Summary = ops.Warning, view.Lead
 	} else {

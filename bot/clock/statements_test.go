@@ -27,11 +27,14 @@ func TestStatementsSlowerAfterMigrationAreReportedOnCardAndInThread(t *testing.T
 		isSlower       bool
 		hasProblem     bool // other checks have found a problem
 		card, messages string
+		unknownReason  answer.Text
 	}{
-		{"nothing", true, false, false, "Since then: no new errors", ""},
-		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower"},
-		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower"},
-		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, update: 7 new errors / 2 statements are slower"},
+		{"nothing", true, false, false, "Since then: no new errors", "", nil},
+		{"erased", true, false, false, "Since then: no new errors|  not checked", "", answer.PlainText("not checked")},
+		{"erased, and nothing else is known", false, false, false, "Since then: not checked", "", answer.PlainText("not checked")},
+		{"slower", true, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower", nil},
+		{"slower, and nothing else is known", false, true, false, "Since then: warning, 2 statements are slower", "C0ORDERS, thread reply: orders is slower since this change: warning / 2 statements are slower", nil},
+		{"slower, and errors", true, true, true, "Since then: critical, 7 new errors|  2 statements are slower", "C0ORDERS, update: 7 new errors / 2 statements are slower", nil},
 	} {
 		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 		n.Databases[1].OnlyOnRequest = true
@@ -53,7 +56,10 @@ func TestStatementsSlowerAfterMigrationAreReportedOnCardAndInThread(t *testing.T
 				t.Errorf("%s: got %d readings after %s, want one before and one after the change, after %s",
 					tt.name, len(history), after, incidents.FollowUpDuration)
 			}
-			return answer.View{Lead: answer.PlainText("2 statements are slower")}, tt.isSlower
+			if !tt.isSlower {
+				return answer.View{Lead: tt.unknownReason}, false
+			}
+			return answer.View{Lead: answer.PlainText("2 statements are slower")}, true
 		}
 		n.advanceAndTick(t, 20*minute)
 		n.now = n.now.Add(minute)

@@ -73,7 +73,8 @@ func (t Tools) ReadStatementCosts(ctx context.Context, database string) (trend.S
 }
 
 // FindSlowerStatements says in one line which statements have become slower since a change, and which index is missing. The view has a button
-// that requests this index. It returns false if no statement is slower, or if dbbot cannot know.
+// that requests this index. It returns false if no statement is slower, or if dbbot cannot know. If the server has erased its
+// statistics, the view then says so.
 func (t Tools) FindSlowerStatements(
 	ctx context.Context, change DatabaseChange, history []trend.StatementReading, now time.Time,
 ) (view answer.View, found bool) {
@@ -92,6 +93,11 @@ func (t Tools) FindSlowerStatements(
 		}
 		latest = history[len(history)-1]
 	}
+	if trend.WereCountersReset(history, change.EndedAt, latest) {
+		view.Lead = answer.PlainText("dbbot could not check for slower statements: a restart or a suspension erased the statistics.")
+		return view, false
+	}
+
 	slower, explained := t.explainStatements(ctx, change.Target.Database, trend.FindSlowerStatements(history, change.StartedAt, change.EndedAt, latest))
 	if len(slower) == 0 {
 		return view, false

@@ -90,3 +90,17 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 		}
 	}
 }
+
+func TestErasedStatisticsAreReportedAsNotChecked(t *testing.T) {
+	t.Parallel()
+	after, _ := statementReading(t, Noon.Add(time.Minute), 1100, 4400, 13_200)
+	_, latest := statementReading(t, Noon.Add(30*time.Minute), 10, 40, 120)
+	after.ServerStartedAt = after.ServerStartedAt.Add(-time.Hour)
+	tools := Tools{Targets: ShopTargets, Reader: FakeJSONQuerier{"orders": latest}}
+
+	change := incidents.DatabaseChange{Target: Orders, StartedAt: Noon, EndedAt: Noon}
+	view, found := tools.Wire().Incidents.FindSlowerStatements(t.Context(), change, []trend.StatementReading{after}, Noon.Add(30*time.Minute))
+	if found || !strings.Contains(view.Lead.String(), "erased the statistics") {
+		t.Errorf("got %q, found = %t, want that the statistics were erased", view.Lead, found)
+	}
+}

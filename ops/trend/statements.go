@@ -89,6 +89,17 @@ func FindSlowerStatements(history []StatementReading, changeStartedAt, changeEnd
 	return slower
 }
 
+// WereCountersReset reports whether the server has restarted, or reset its counters, between the first reading after a
+// moment and the latest one. Neon does so whenever it suspends a database.
+func WereCountersReset(history []StatementReading, moment time.Time, latest StatementReading) bool {
+	first := slices.IndexFunc(history, func(r StatementReading) bool { return !r.At.Before(moment) })
+	return first >= 0 && !latest.continues(history[first])
+}
+
+func (s StatementReading) continues(earlier StatementReading) bool {
+	return s.ServerStartedAt.Equal(earlier.ServerStartedAt) && s.CountedSince.Equal(earlier.CountedSince)
+}
+
 // CanCompareSince reports whether the readings cover a time before a moment, and the time since then without a restart.
 func CanCompareSince(history []StatementReading, moment time.Time) bool {
 	first := slices.IndexFunc(history, func(r StatementReading) bool { return !r.At.Before(moment) })
@@ -163,7 +174,7 @@ func (s statementPeriod) callsPerSecond() float64 { return float64(s.total.Calls
 // because they were evicted or cheap, unless the earlier reading is the beginning of the counters.
 func (s StatementReading) costsSince(earlier StatementReading) statementPeriod {
 	p := statementPeriod{costs: map[int64]StatementCost{}, seconds: s.At.Sub(earlier.At).Seconds()}
-	if !s.ServerStartedAt.Equal(earlier.ServerStartedAt) || !s.CountedSince.Equal(earlier.CountedSince) {
+	if !s.continues(earlier) {
 		return p
 	}
 	for id, cost := range s.Statements {
