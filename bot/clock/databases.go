@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -154,8 +155,9 @@ func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []al
 
 	switch {
 	case len(findings) > 0:
-		observation.Problem, observation.Cause = "the release "+findings[0].Summary, findings[0].Why
-		observation.Fix = findings[0].Fix.String()
+		observation.Problem, observation.Cause = findings[0].Title+": "+findings[0].Summary, findings[0].Why
+		observation.Fix = "Run the migration, or roll the release back."
+		observation.Suggestion = &ops.Suggestion{Name: "Request migration", Call: command.DatabaseCall("migrate up", target.Database)}
 	case err != nil:
 		return nil
 	}

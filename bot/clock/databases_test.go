@@ -129,7 +129,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status {
 		return postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()}, MigrationTool: "golang-migrate"}
 	}
-	findings, fault := []ops.Finding{{Summary: "1f0c3ab is live, and not all of its migrations have run"}}, error(nil)
+	findings, fault := []ops.Finding{{Topic: ops.Topic{Title: "Release of web"}, Summary: "1f0c3ab is live, but 0002_step has not run"}}, error(nil)
 	n.MergedMigrations = MergedMigrations{
 		Databases: []ops.Target{orders},
 		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (m migrations.MergedMigrations, err error) {
@@ -137,7 +137,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return findings, fault },
 	}
-	if messages := n.advanceAndTick(t, 0); !strings.Contains(messages, "elease 1f0c3ab is live, and not all") {
+	if messages := n.advanceAndTick(t, 0); !strings.Contains(messages, "Release of web: 1f0c3ab is live, but 0002_step has not run.") {
 		t.Errorf("messages = %q, want that a release is live without its migrations", messages)
 	}
 	findings, fault = nil, ops.ErrUnavailable

@@ -118,6 +118,7 @@ type rolledBackApp struct {
 	promotedAt time.Time // when somebody promoted the newest deployment
 	readCount  int
 	err        error
+	stagingErr error
 }
 
 func (r *rolledBackApp) ReadProduction(context.Context) (vercel.Production, error) {
@@ -141,6 +142,12 @@ func (r *rolledBackApp) FetchLog(context.Context, time.Time) ([]logsource.Line, 
 }
 func (*rolledBackApp) FindBuildMigration(context.Context, string) (string, error) { return "", nil }
 func (*rolledBackApp) HasHeldBuild(context.Context) (bool, error)                 { return false, nil }
+
+func (*rolledBackApp) IsHeldOnlyByDbbot(context.Context, string) (bool, error) { return false, nil }
+
+func (r *rolledBackApp) KeepBuildsStaged(context.Context, func() error) error { return r.stagingErr }
+
+func (*rolledBackApp) ReportWaitingBuild(context.Context, vercel.Deployment) error { return nil }
 
 func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error) { return false, nil }
 func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error { return nil }
@@ -170,7 +177,7 @@ func TestDeploymentsHeldBackAfterRollbackAreReportedInOneMessage(t *testing.T) {
 		t.Errorf("messages about the deployment that was rolled back = %s, want none", messages)
 	}
 	web.builds = append([]vercel.Deployment{push("dpl_fix", 5)}, web.builds...)
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS: A deployment of web waits: warning / c0ffee1 “Fix the checkout” by ben") || !strings.Contains(messages, "is ready but not live") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS: A deployment of web waits: warning / c0ffee1 “Fix the checkout” is ready but not live.") || !strings.Contains(messages, "Built by ben") {
 		t.Errorf("messages = %s, want that a deployment is ready but not live", messages)
 	}
 	if messages := n.advanceAndTick(t, minute); messages != "" {

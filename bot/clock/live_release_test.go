@@ -39,7 +39,7 @@ func TestChannelLearnsOfMissingMigrationWithinMinuteIfVercelIgnoresCheck(t *test
 		FindUnmigratedReleases: tools.FindUnmigratedReleases,
 	}
 
-	const want = "not all of its migrations have run"
+	const want = "but 0002_step has not run"
 	if messages := n.advanceAndTick(t, 0); strings.Contains(messages, want) {
 		t.Errorf("before the release: got %q, want no alarm", messages)
 	}

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -21,8 +22,41 @@ import (
 func (s *Scheduler) releaseApps(ctx context.Context, state StateDB) error {
 	apps := slices.DeleteFunc(slices.Clone(s.Apps), func(a command.App) bool { return !a.ReleaseAfterMigrations })
 	return forEachConcurrently(apps, func(app command.App) error {
-		return bot.CatchPanic(s.Log.With("app", app.Name), func() error { return s.releaseMigratedAppAndAnnounce(ctx, state, app) })
+		return bot.CatchPanic(s.Log.With("app", app.Name), func() error {
+			return errors.Join(s.keepBuildsStaged(ctx, state, app), s.releaseMigratedAppAndAnnounce(ctx, state, app))
+		})
 	})
+}
+
+// keepBuildsStaged posts once if new builds would go live at once and dbbot cannot change that. It updates the message
+// when they wait again.
+func (s *Scheduler) keepBuildsStaged(ctx context.Context, state StateDB, app command.App) error {
+	key := "unstaged " + app.Name
+	messageKey, isAnnounced := s.noticeStates.Load(key)
+	err := app.Deployments.KeepBuildsStaged(ctx, func() error {
+		if isAnnounced { // the audit log has the first attempt
+			return nil
+		}
+		return state.RecordAuditEntry(ctx, audit.Entry{
+			Event: audit.BuildsStaged, Database: app.Target.Database, Environment: app.Target.Environment, Detail: app.Name,
+		})
+	})
+
+	switch {
+	case errors.Is(err, vercel.ErrNotStaged) && !isAnnounced:
+		messageKey = key + " " + s.Now().UTC().Format(time.RFC3339)
+		s.noticeStates.Store(key, messageKey)
+	case err != nil:
+		s.Log.Warn("could not make sure that new builds wait", "app", app.Name, "error", err)
+		return nil
+	case !isAnnounced:
+		return nil
+	default:
+		s.noticeStates.Delete(key)
+	}
+
+	slot := statedb.ScheduleSlot{Key: key, Due: s.Now()}
+	return s.postOrUpdateNotice(ctx, state, app.Target, messageKey.(string), slot, releases.StagingView(app, err), audit.BuildsStaged)
 }
 
 func (s *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state StateDB, app command.App) error {
@@ -39,6 +73,9 @@ func (s *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state Sta
 	for _, id := range outcome.WaitingIDs {
 		s.noticeStates.Store(id, waitsForMigrations)
 	}
+	if outcome.StatusErr != nil {
+		s.Log.Warn("could not show at the git host that a build waits", "app", app.Name, "error", outcome.StatusErr)
+	}
 	if err != nil { // the builds still wait, and the next check tries again
 		s.Log.Warn("could not check if a build can go live", "app", app.Name, "error", err)
 		return nil
@@ -49,9 +86,13 @@ func (s *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state Sta
 	var deployment vercel.Deployment
 	var view answer.View
 	waitedFor, _ := s.noticeStates.LoadAndDelete(outcome.Live.ID)
-	if waitedFor == waitsForVercel {
+	_, wasBlocked := s.noticeStates.LoadAndDelete("stuck " + outcome.Live.ID)
+	switch {
+	case waitedFor == waitsForVercel:
 		deployment, view = outcome.Live, releases.MigratedReleaseView(app, outcome.Live)
-	} else if outcome.Blocked.ID != "" {
+	case wasBlocked:
+		deployment, view = outcome.Live, releases.UnblockedReleaseView(app, outcome.Live)
+	case outcome.Blocked.ID != "":
 		if _, wasAnnounced := s.noticeStates.LoadOrStore("stuck "+outcome.Blocked.ID, true); !wasAnnounced {
 			deployment, view = outcome.Blocked, releases.BlockedReleaseView(app, outcome)
 		}

@@ -37,10 +37,41 @@ func TestHeldReleaseIsAnnouncedOnceWhenItGoesLive(t *testing.T) {
 		{"without migrations", releases.ReleaseOutcome{Live: build("dpl_2"), Released: build("dpl_2")}, ""},
 		{"another one waits", releases.ReleaseOutcome{Live: build("dpl_2"), WaitingIDs: []string{"dpl_3"}}, ""},
 		{"somebody forces it", releases.ReleaseOutcome{Live: build("dpl_3")}, ""},
+		{"one needs a person", releases.ReleaseOutcome{Live: build("dpl_3"), Blocked: build("dpl_4"), BlockedReason: "No commit."}, "dpl_4 is not live."},
+		{"a person promotes it", releases.ReleaseOutcome{Live: build("dpl_4")}, "dpl_4 is live, and waits no longer."},
+		{"it stays live too", releases.ReleaseOutcome{Live: build("dpl_4")}, ""},
 	} {
 		outcome = tt.outcome
 		if messages := n.advanceAndTick(t, minute); (messages == "") != (tt.want == "") || !strings.Contains(messages, tt.want) {
 			t.Errorf("%s: messages = %q, want %q", tt.name, messages, tt.want)
+		}
+	}
+}
+
+func TestBuildsThatAreNoLongerStagedAreReportedInOneMessage(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+	project := &rolledBackApp{}
+	n.Apps = []command.App{{Name: "web", Target: orders, Deployments: project, ReleaseAfterMigrations: true}}
+	n.MergedMigrations.ReleaseApp = func(context.Context, command.App, func(vercel.Deployment) error) (r releases.ReleaseOutcome, _ error) {
+		return r, nil
+	}
+
+	for i, tt := range []struct {
+		err  error
+		want string // empty if nobody is told
+	}{
+		{nil, ""},
+		{ops.ErrUnavailable, ""},
+		{vercel.ErrNotStaged, "C0ORDERS: New builds of web do not wait for their migrations"},
+		{vercel.ErrNotStaged, ""},
+		{ops.ErrUnavailable, ""},
+		{nil, "C0ORDERS, update: New builds of web wait again"},
+		{nil, ""},
+		{vercel.ErrNotStaged, "C0ORDERS: New builds of web do not wait for their migrations"},
+	} {
+		project.stagingErr = tt.err
+		if messages := n.advanceAndTick(t, minute); (messages == "") != (tt.want == "") || !strings.HasPrefix(messages, tt.want) {
+			t.Errorf("minute %d: messages = %q, want %q", i, messages, tt.want)
 		}
 	}
 }

@@ -37,6 +37,12 @@ type deploymentService interface {
 	SetWaitForMigrations(ctx context.Context, wait bool) error
 	// HasHeldBuild reports whether a recent build has really waited for dbbot.
 	HasHeldBuild(ctx context.Context) (bool, error)
+	// IsHeldOnlyByDbbot reports whether dbbot's check is the only one that a build has not passed.
+	IsHeldOnlyByDbbot(ctx context.Context, deployment string) (bool, error)
+	// KeepBuildsStaged makes new builds wait again if they wait for dbbot's promotion, and somebody has changed that.
+	KeepBuildsStaged(ctx context.Context, beforeChange func() error) error
+	// ReportWaitingBuild tells the git host that a build waits for its migrations.
+	ReportWaitingBuild(ctx context.Context, build vercel.Deployment) error
 	// ReleaseDeployment stops holding a build back, and returns what visitors get then. The older ones can no longer be released.
 	ReleaseDeployment(ctx context.Context, deployment string, older []string, beforeChange func() error) (vercel.BuildRelease, error)
 	// FindBuildMigration returns the command with which a build migrated the database, or an empty string.

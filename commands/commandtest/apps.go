@@ -36,6 +36,12 @@ func (*FakeDeployments) HasHeldBuild(context.Context) (bool, error) { return fal
 
 func (*FakeDeployments) SetWaitForMigrations(context.Context, bool) error { return nil }
 
+func (*FakeDeployments) IsHeldOnlyByDbbot(context.Context, string) (bool, error) { return false, nil }
+
+func (*FakeDeployments) KeepBuildsStaged(context.Context, func() error) error { return nil }
+
+func (*FakeDeployments) ReportWaitingBuild(context.Context, vercel.Deployment) error { return nil }
+
 func (*FakeDeployments) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {
 	return r, nil
 }

@@ -58,14 +58,21 @@ type ReleaseFixture struct {
 
 func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
 	t.Helper()
+	return NewReleaseFixtureWith(t, vercel.Config{})
+}
+
+// NewReleaseFixtureWith sets the address, the token and the name of the project itself.
+func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture, func()) {
+	t.Helper()
 	r := &ReleaseFixture{
 		MigrationFixture: NewMigrationFixture(t, migrate.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
 		Vercel: &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"},
 	}
 	server := httptest.NewServer(r.Vercel)
+	project.APIURL, project.Token, project.Project = server.URL, "token", "web"
 	r.App = command.App{
 		Name: "web", Target: Orders, ReleaseAfterMigrations: true,
-		Deployments: vercel.New(vercel.Config{APIURL: server.URL, Token: "token", Project: "web"}),
+		Deployments: vercel.New(project),
 	}
 	r.Tools.Configure("orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &r.Branch}

@@ -124,3 +124,11 @@ func DeploymentName(d vercel.Deployment) answer.Text {
 
 	return answer.Textf("%v%s", answer.LiteralSpan(d.ShortName()), subject)
 }
+
+// subjectOrName names a deployment below a title that has its commit already.
+func subjectOrName(d vercel.Deployment) answer.Text {
+	if d.Commit.Subject == "" {
+		return DeploymentName(d)
+	}
+	return answer.PlainText(answer.InCurlyQuotes(d.Commit.Subject))
+}

@@ -20,6 +20,7 @@ type buildKey struct {
 
 type buildCheck struct {
 	hasRun    bool
+	missing   []string // names of the migrations that a live build lacks
 	err       error
 	lastRunAt time.Time // end of the last request that ran on the database before the check
 	expiresAt time.Time

@@ -102,7 +102,7 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 	}
 	to, err := wanted.findWantedDeployment(r)
 	if err == nil && wanted.Kind == vercel.Promote && app.ReleaseAfterMigrations {
-		err = t.checkMigrationsRan(ctx, app, to)
+		err = t.checkMigrationsRan(ctx, r.AppDeployments, to)
 	}
 	if err != nil {
 		return planned, err
@@ -116,7 +116,7 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 		To:              to.ID,
 		Commit:          to.Commit.SHA,
 		LastChangeAt:    production.LastChange.At,
-		ManualPromotion: !production.DeploysAutomatically && !production.HoldsPushesSinceRollback(),
+		ManualPromotion: production.IsPromotedByHand(),
 		FromLiveSince:   r.LiveSince(),
 	}
 	planned.View = t.deploymentChangePlanView(ctx, wanted.Kind, r, to)
@@ -148,6 +148,14 @@ func (d deployPlan) findWantedDeployment(r AppReleases) (to vercel.Deployment, e
 	case d.Kind == vercel.Rollback:
 		return to, checkCanRollBackTo(r, to)
 	}
+
+	// Vercel would queue the promotion, and start it at a time when the approved plan may no longer be true.
+	if rolling, isActive := vercel.FindRollingRelease(r.Builds); isActive {
+		return to, &ops.Error{
+			Message: "A rolling release of " + DeploymentName(rolling).String() + " is active.",
+			Hint:    "Finish or abort it at Vercel first.",
+		}
+	}
 	return to, nil
 }
 
@@ -156,7 +164,7 @@ func (a AppReleases) describePushesAfter(kind vercel.ChangeKind) answer.Text {
 	switch {
 	case kind == vercel.Rollback:
 		return answer.Textf("After this, new pushes do not go live until someone promotes a deployment: %v", promoteCommandText(a.App.Name))
-	case !a.Production.DeploysAutomatically && !a.Production.HoldsPushesSinceRollback():
+	case a.Production.IsPromotedByHand():
 		return answer.PlainText("New pushes still go live only when someone promotes them.")
 	}
 	return answer.PlainText("After this, new pushes go live automatically.")
@@ -198,7 +206,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 			Lines:   answer.NonEmptyLines("If this code needs them, run them first."),
 		})
 	}
-	if to.WaitsForChecks || to.FailedChecks {
+	if hasOpenChecksOfOthers(ctx, r.App, to) {
 		view.AddWithSeverity(&answer.Section{
 			ID: "checks", Title: "Checks", Severity: ops.Warning,
 			Summary: answer.PlainText("not all of Vercel's checks of this build have succeeded"),
@@ -225,6 +233,16 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	view.Notes = []answer.Text{answer.PlainText("Environment variables and cron jobs are from that build. The database does not change.")}
 	view.Short = shortDeploymentPlanView(view, to, live)
 	return view
+}
+
+// hasOpenChecksOfOthers ignores dbbot's own check, because the plan says whether the migrations have run.
+func hasOpenChecksOfOthers(ctx context.Context, app command.App, d vercel.Deployment) bool {
+	if !d.WaitsForChecks && !d.FailedChecks {
+		return false
+	}
+
+	isOnlyOwn, err := app.Deployments.IsHeldOnlyByDbbot(ctx, d.ID)
+	return err != nil || !isOnlyOwn || !app.ReleaseAfterMigrations
 }
 
 func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request, p deployPlan, progress ops.Progress) (answer.View, error) {
@@ -275,7 +293,12 @@ func (t Tools) liveDeploymentView(ctx context.Context, p deployPlan) answer.View
 	case p.ManualPromotion:
 		pushes = answer.PlainText("go live only when someone promotes them, as before.")
 	}
-	view.Lead = answer.Textf("%s now runs %v. New pushes %v", name, answer.LiteralSpan(planned.ShortName()), pushes)
+
+	builds, _ := app.Deployments.ListDeployments(ctx) // without the list, the outcome only lacks the commit's subject
+	if i := slices.IndexFunc(builds, func(d vercel.Deployment) bool { return d.ID == p.To }); i >= 0 {
+		planned = builds[i]
+	}
+	view.Lead = answer.Textf("%v is live. New pushes %v", subjectOrName(planned), pushes)
 	if p.Kind == vercel.Rollback {
 		t.addEarlierDataSection(&view, p)
 	}
@@ -293,7 +316,7 @@ func (t Tools) addEarlierDataSection(view *answer.View, p deployPlan) {
 	since := p.FromLiveSince.UTC().Format(command.PointTimeFormat)
 	view.AddSection(answer.Section{
 		ID: "data", Title: "Data",
-		Summary: answer.PlainText("the data that the release wrote to " + answer.ShortName(app.Target.Database) + " is unchanged"),
+		Summary: answer.PlainText("the rollback does not undo what the release wrote to " + answer.ShortName(app.Target.Database)),
 		Buttons: []answer.Button{{Name: backups.ViewPastDataButtonName, Call: command.NewCall("rewind look", since, app.Target.Database)}},
 	})
 }
@@ -355,6 +378,11 @@ func (t Tools) waitForOrphanedDeploymentChange(ctx context.Context, _ approval.R
 		return command.ChangeDone, withShortOutcome(t.liveDeploymentView(ctx, p)), nil
 	case outcome == vercel.ChangeNotSeen && err == nil:
 		return command.ChangeNotDone, answer.View{Title: "Nothing was changed", Lead: answer.PlainText("Vercel has not received this change.")}, nil
+	case outcome == vercel.ChangeQueued:
+		return command.ChangeUnclear, answer.View{
+			Title: "The promotion waits for a rolling release",
+			Lead:  answer.PlainText("Vercel may start it when the rolling release has finished. dbbot does not report that."),
+		}, nil
 	case outcome == vercel.ChangeFailed:
 		return unclear("Vercel could not finish. Some domains may show the new deployment.")
 	case outcome == vercel.ChangeReplaced:

@@ -52,7 +52,7 @@ type rollbackHold struct {
 	Deployments   command.AppDeployments
 	Active        bool
 	Since         time.Time   // time of the rollback, or of the promotion that ended the hold; zero if Vercel does not say
-	NewestReadyAt time.Time   // when the newest waiting deployment was ready; zero if none waits
+	NewestReadyAt time.Time   // when the newest deployment began to wait for a promotion; zero if none waits
 	View          answer.View // the notice for people: a deployment waits, or none waits any more
 }
 
@@ -73,24 +73,29 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 		return hold, nil
 	}
 	hold.Since = r.Production.LastChange.At
-	waiting := slices.DeleteFunc(r.Builds, func(d vercel.Deployment) bool {
-		return d.State != vercel.Ready || d.WasLive || !d.ReadyAt.After(hold.Since)
+	sinceRolledBack := r.Builds[:max(r.IndexOf(r.Production.LastChange.From), 0)]
+	waiting := ops.Filter(r.Builds, func(d vercel.Deployment) bool {
+		wasWaitingBefore := slices.ContainsFunc(sinceRolledBack, func(newer vercel.Deployment) bool { return newer.ID == d.ID })
+		return d.State == vercel.Ready && !d.WasLive && (d.ReadyAt.After(hold.Since) || wasWaitingBefore)
 	})
 	if len(waiting) == 0 {
 		return hold, nil
 	}
 	newest, promote := waiting[0], command.CallButton(command.AppCall("deploy promote", a.Name))
-	promote.Style = answer.Primary
-	hold.NewestReadyAt = newest.ReadyAt
+	hold.NewestReadyAt = hold.Since
+	if newest.ReadyAt.After(hold.Since) { // an earlier build is unlikely to have the fix
+		promote.Style, hold.NewestReadyAt = answer.Primary, newest.ReadyAt
+	}
 	hold.View = answer.View{
 		TitleIsSentence: true,
 		Title:           "A deployment of " + answer.ShortName(a.Name) + " waits", Severity: ops.Warning,
 		Buttons: []answer.Button{promote, command.CallButton(command.AppCall("deploy list", a.Name))},
-		Lead: answer.Textf("%v %v, is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
-			DeploymentName(newest), describeBuild(newest), answer.MomentSpan(hold.Since)),
+		Lead: answer.Textf("%v is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
+			DeploymentName(newest), answer.MomentSpan(hold.Since)),
+		Notes: []answer.Text{answer.Textf("Built %v", describeBuild(newest))},
 	}
 	if len(waiting) > 1 {
-		hold.View.Notes = []answer.Text{answer.Textf("%d deployments are waiting. This is the newest one.", len(waiting))}
+		hold.View.Notes = append(hold.View.Notes, answer.Textf("%d deployments are waiting. This is the newest one.", len(waiting)))
 	}
 	return hold, nil
 }
@@ -299,6 +304,8 @@ func (a AppReleases) explainNotLive(d vercel.Deployment) string {
 	switch {
 	case a.describeHeldPushes() != nil || !a.isNewerThanLive(d):
 		return ""
+	case a.Production.IsStaged:
+		return "dbbot promotes it when its migrations have run."
 	case d.WaitsForChecks:
 		return "It waits for Vercel's checks, for example until its migrations have run."
 	case d.FailedChecks:
@@ -312,6 +319,8 @@ func (a AppReleases) explainNotLive(d vercel.Deployment) string {
 func (a AppReleases) goLiveButton(d vercel.Deployment) (b answer.Button, isUseful bool) {
 	switch {
 	case d.State != vercel.Ready || d.ID == a.Production.LiveDeployment || d.IsRolling || d.WaitsForChecks:
+		return b, false
+	case a.isNewerThanLive(d) && a.Production.IsStaged && a.Production.DeploysAutomatically: // dbbot does it
 		return b, false
 	case a.isNewerThanLive(d):
 		return answer.Button{Name: "Promote " + d.ShortName(), Call: a.deploymentCall("deploy promote", d)}, true

@@ -26,11 +26,11 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := r.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders)
-	if len(got) != 2 || got[0].Summary != "it runs prisma migrate deploy itself" || !strings.Contains(got[1].Summary, "and not all of its migrations have run") {
+	if len(got) != 2 || got[0].Summary != "it runs prisma migrate deploy itself" || !strings.Contains(got[1].Summary, "but 0002_step has not run") {
 		t.Errorf("findings = %+v, want a build that migrates, and missing migrations", got)
 	}
 	r.Tools.Reader = FakeStatus{"orders": {ReportHeader: postgres.ReportHeader{Target: Orders, At: Noon}}}
-	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Orders).BuildReport().SummarizeProblems().String(); !strings.Contains(output, "not all of its migrations have run") {
+	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Orders).BuildReport().SummarizeProblems().String(); !strings.Contains(output, "but 0002_step has not run") {
 		t.Errorf("status = %s, want the missing migrations", output)
 	}
 }

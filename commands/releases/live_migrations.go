@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // FindUnmigratedReleases finds the live releases on a database whose migrations have not all run. If it returns an
@@ -21,44 +23,59 @@ func (t Tools) FindUnmigratedReleases(ctx context.Context, target ops.Target) (f
 			continue
 		}
 
-		key := buildKey{database: target.Database, deployment: releases.Production.LiveDeployment, liveSince: releases.LiveSince()}
-		hasRun, err := t.checkBuildSparingly(ctx, target, key, time.Since(key.liveSince), func() (bool, error) {
-			return t.hasMigrationsOfLiveBuild(ctx, releases)
-		})
-		if err == nil && !hasRun {
-			findings = append(findings, newUnmigratedReleaseFinding(releases))
+		for _, d := range listVisitedBuilds(releases) {
+			key := buildKey{database: target.Database, deployment: d.ID, liveSince: releases.LiveSince()}
+			if d.IsRolling {
+				key.liveSince = d.ReadyAt
+			}
+
+			check := t.checkBuildSparingly(ctx, target, key, time.Since(key.liveSince), func() buildCheck {
+				return t.checkMigrationsOfLiveBuild(ctx, target, d)
+			})
+			if check.err == nil && !check.hasRun {
+				findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.missing))
+			}
+			readError = cmp.Or(check.err, readError)
 		}
-		readError = cmp.Or(err, readError)
 	}
 	return findings, readError
 }
 
-// hasMigrationsOfLiveBuild ignores later migrations that run or have failed, because the live code does not need them.
-// It also returns true if dbbot cannot know the build's migrations.
-func (t Tools) hasMigrationsOfLiveBuild(ctx context.Context, releases command.AppDeployments) (bool, error) {
-	live, _ := releases.LiveDeployment()
-	target := releases.App.Target
+// listVisitedBuilds returns the live build, and the one that a rolling release gives to some of the visitors.
+func listVisitedBuilds(releases command.AppDeployments) []vercel.Deployment {
+	return ops.Filter(releases.Builds, func(d vercel.Deployment) bool { return d.ID == releases.Production.LiveDeployment || d.IsRolling })
+}
+
+// checkMigrationsOfLiveBuild ignores later migrations that run or have failed, because the live code does not need them.
+// It finds nothing missing if dbbot cannot know the build's migrations.
+func (t Tools) checkMigrationsOfLiveBuild(ctx context.Context, target ops.Target, live vercel.Deployment) buildCheck {
 	if live.Commit.SHA == "" || t.Databases[target.Database].Migrations.Repository == nil {
-		return true, nil
+		return buildCheck{hasRun: true}
 	}
 
 	set, status, err := t.compareCommitWithHistory(ctx, target, live.Commit.SHA)
 	if err != nil {
-		return false, err
+		return buildCheck{err: err}
 	}
 
-	hasFailed := slices.ContainsFunc(set.Migrations, func(m migrate.Migration) bool {
-		return slices.Contains(status.Failed, m.Name) || slices.Contains(status.Failed, status.RecordedVersion(m))
+	pending, deferred := migrate.Names(status.Pending), migrate.Names(status.DeferredMigrations())
+	missing := ops.Filter(set.Migrations, func(m migrate.Migration) bool {
+		hasFailed := slices.Contains(status.Failed, m.Name) || slices.Contains(status.Failed, status.RecordedVersion(m))
+		return hasFailed || slices.Contains(pending, m.Name) && !slices.Contains(deferred, m.Name)
 	})
-	return len(status.Pending) == len(status.DeferredMigrations()) && !hasFailed, nil
+	return buildCheck{hasRun: len(missing) == 0, missing: migrate.Names(missing)}
 }
 
-func newUnmigratedReleaseFinding(releases command.AppDeployments) ops.Finding {
-	live, _ := releases.LiveDeployment()
+func newUnmigratedReleaseFinding(releases command.AppDeployments, d vercel.Deployment, missing []string) ops.Finding {
+	state := " is live"
+	if d.IsRolling {
+		state += " for some visitors"
+	}
+
 	f := ops.Finding{
 		Topic: ops.Topic{ID: "app_release", Title: "Release of " + releases.App.Name}, Severity: ops.Critical,
-		Summary: live.ShortName() + " is live since " + releases.LiveSince().UTC().Format("2006-01-02 15:04 UTC") +
-			", and not all of its migrations have run",
+		Summary: DeploymentName(d).String() + state + ", but " + answer.JoinFewNames(missing) +
+			ops.Plural(len(missing), " has", " have") + " not run",
 		Why: "Its code may need columns that do not exist yet.",
 	}
 	command.SetFixCall(&f, command.DatabaseCall("migrate plan", releases.App.Target.Database))

@@ -70,3 +70,18 @@ func TestSleepingDatabaseIsReadOncePerLiveBuildAndAfterRun(t *testing.T) {
 	database.lastRunAt = Noon
 	expect("after the migration", 0, 3)
 }
+
+func TestRollingReleaseWithoutItsMigrationsIsFound(t *testing.T) {
+	t.Parallel()
+	r, end := NewReleaseFixture(t)
+	defer end()
+	r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 3}
+	r.StartBuild(1)
+	r.FinishBuild(1)
+	r.Vercel.StartRollingRelease("dpl_1")
+
+	const want = "0000000 “Step” is live for some visitors, but 0002_step, 0003_step have not run"
+	if got, err := r.Tools.Wire().Releases.FindUnmigratedReleases(t.Context(), Orders); err != nil || len(got) != 1 || got[0].Summary != want {
+		t.Errorf("got %+v, %v, want %q", got, err, want)
+	}
+}

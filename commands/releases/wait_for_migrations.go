@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -24,6 +23,13 @@ type ReleaseOutcome struct {
 	WaitingIDs    []string          // deployments whose migrations have not run
 	Blocked       vercel.Deployment // a deployment that needs a person; zero if there is none
 	BlockedReason string            // a sentence
+
+	CanPromoteBlocked bool  // a person may solve it with a promotion
+	StatusErr         error // why the git host does not show that a build waits; the build waits anyway
+}
+
+func (o *ReleaseOutcome) block(d vercel.Deployment, reason string) {
+	o.Blocked, o.BlockedReason, o.CanPromoteBlocked = d, reason, true
 }
 
 // ReleaseNewestMigratedBuild lets the newest build go live whose migrations have run. The build's commit must contain the commit of the
@@ -51,41 +57,58 @@ func (t Tools) ReleaseNewestMigratedBuild(
 		if err != nil && time.Since(d.ReadyAt) < releaseWarningDelay {
 			return outcome, err
 		}
-		if !hasRun || err != nil {
-			outcome.WaitingIDs = append(outcome.WaitingIDs, d.ID)
-			if reason := t.explainWhyBuildWaits(ctx, app.Target, d, err); i == 0 && reason != "" {
-				outcome.Blocked, outcome.BlockedReason = d, reason
-			}
-			continue
-		}
-		reason, err := t.explainWhyPersonMustRelease(ctx, releases, d)
-		if err != nil || reason != "" {
-			outcome.Blocked, outcome.BlockedReason = d, reason
+		if hasRun && err == nil {
+			err = t.releaseBuild(ctx, releases, waiting[i:], beforeRelease, &outcome)
 			return outcome, err
 		}
-		older := ops.Map(waiting[i+1:], func(o vercel.Deployment) string { return o.ID })
-		release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error {
-			if err := t.confirmStoredBuildCheck(ctx, app.Target, d); err != nil {
-				return err
-			}
-			return beforeRelease(d)
-		})
-		if errors.Is(err, vercel.ErrStatusNotWritten) && time.Since(d.ReadyAt) > releaseWarningDelay {
-			outcome.Blocked, outcome.BlockedReason = d, ops.ErrorMessageWithHint(err, "")
-			return outcome, nil
+
+		outcome.WaitingIDs = append(outcome.WaitingIDs, d.ID)
+		if err == nil {
+			outcome.StatusErr = cmp.Or(outcome.StatusErr, app.Deployments.ReportWaitingBuild(ctx, d))
 		}
-		if err != nil {
-			return outcome, err
+		if reason := t.explainWhyBuildWaits(ctx, app.Target, d, err); i == 0 && reason != "" {
+			outcome.block(d, reason)
+			outcome.CanPromoteBlocked = err != nil || d.Commit.SHA == "" // otherwise it is known to lack migrations
 		}
-		outcome.Released = d
-		if release.IsLive {
-			outcome.Live = d
-		} else if reason := explainWhyVercelWaits(releases.Production, d, release); reason != "" {
-			outcome.Blocked, outcome.BlockedReason = d, reason
-		}
-		return outcome, nil
 	}
 	return outcome, nil
+}
+
+// releaseBuild releases the first of the builds, whose migrations have run. The others are older.
+func (t Tools) releaseBuild(
+	ctx context.Context, releases command.AppDeployments, builds []vercel.Deployment,
+	beforeRelease func(vercel.Deployment) error, outcome *ReleaseOutcome,
+) error {
+	app, d := releases.App, builds[0]
+	reason, err := t.explainWhyPersonMustRelease(ctx, releases, d)
+	if err != nil || reason != "" {
+		outcome.block(d, reason)
+		return err
+	}
+
+	older := ops.Map(builds[1:], func(o vercel.Deployment) string { return o.ID })
+	release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error {
+		if err := t.confirmStoredBuildCheck(ctx, app.Target, d); err != nil {
+			return err
+		}
+		return beforeRelease(d)
+	})
+	if errors.Is(err, vercel.ErrStatusNotWritten) && time.Since(d.ReadyAt) > releaseWarningDelay {
+		outcome.block(d, ops.ErrorMessageWithHint(err, ""))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	outcome.Released = d
+	if release.IsLive {
+		outcome.Live = d
+	} else if reason := explainWhyVercelWaits(releases.Production, d, release); reason != "" {
+		outcome.block(d, reason)
+		outcome.CanPromoteBlocked = !release.IsQueued
+	}
+	return nil
 }
 
 // explainWhyPersonMustRelease says why dbbot must not replace the live deployment with a build. It returns an empty string if it may.
@@ -101,6 +124,12 @@ func (t Tools) explainWhyPersonMustRelease(ctx context.Context, releases command
 			return "Someone put " + live.ShortName() + " live after this build. Only a person can replace it.", err
 		}
 	}
+	// Vercel may not list its last change. Then only this shows a rollback, which has no other effect on staged builds.
+	newer := releases.Builds[:max(releases.IndexOf(live.ID), 0)]
+	if releases.Production.IsStaged && last.At.IsZero() && slices.ContainsFunc(newer, func(b vercel.Deployment) bool { return b.WasLive }) {
+		return "Someone went back to " + live.ShortName() + ". Only a person can replace it.", nil
+	}
+
 	isNewer, err := t.Databases[releases.App.Target.Database].Migrations.Repository.HasRecentAncestor(ctx, d.Commit.SHA, live.Commit.SHA)
 	switch {
 	case err != nil && time.Since(d.ReadyAt) < releaseWarningDelay:
@@ -131,6 +160,10 @@ const maxSearchedAuditEntries = 200
 func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, release vercel.BuildRelease) string {
 	isOverdue := func(since time.Time) bool { return !since.IsZero() && time.Since(since) > releaseWarningDelay }
 	switch {
+	case release.IsQueued:
+		return "Its migrations have run. It goes live after the active rolling release."
+	case isOverdue(release.UnreadStatusAt):
+		return "Its migrations have run, but Vercel has not reacted to dbbot's commit status."
 	case len(release.OpenChecks) > 0 && isOverdue(d.ReadyAt):
 		return "Its migrations have run, but Vercel still waits for " + answer.JoinNames(release.OpenChecks) + "."
 	case len(release.OpenChecks) == 0 && !production.DeploysAutomatically:
@@ -164,33 +197,22 @@ func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d ve
 	return ""
 }
 
-// MigratedReleaseView announces a build that went live after its migrations.
-func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
-	return answer.View{
-		Title: answer.ShortName(app.Name) + " runs " + live.ShortName(), Severity: ops.OK, TitleIsSentence: true,
-		Lead: append(DeploymentName(live), answer.Span{Text: " is live. Its migrations ran first."}),
-	}
-}
-
-// BlockedReleaseView announces a build that needs a person.
-func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
-	return answer.View{
-		Title: "A build of " + answer.ShortName(app.Name) + " is waiting", Severity: ops.Warning, TitleIsSentence: true,
-		Lead:    append(DeploymentName(r.Blocked), answer.Span{Text: " is not live. " + r.BlockedReason}),
-		Buttons: []answer.Button{command.CallButton(command.AppCall("deploy promote", app.Name)), command.CallButton(command.AppCall("deploy list", app.Name))},
-	}
-}
-
 // checkMigrationsRan refuses to release a build before its migrations, even if people ask for it. If dbbot cannot know, people
 // may decide.
-func (t Tools) checkMigrationsRan(ctx context.Context, app command.App, d vercel.Deployment) error {
+func (t Tools) checkMigrationsRan(ctx context.Context, releases command.AppDeployments, d vercel.Deployment) error {
+	app := releases.App
 	hasRun, err := t.hasMigrationsOfCommit(ctx, app.Target, d.Commit.SHA)
 	if hasRun || err != nil || d.Commit.SHA == "" {
 		return nil
 	}
+
+	next := "It goes live automatically after them."
+	if !releases.Production.DeploysAutomatically {
+		next = "Run them first, then promote it."
+	}
 	return &ops.Error{
 		Message: DeploymentName(d).String() + " needs migrations that have not run.",
-		Hint:    "It goes live automatically after them. To see them: /db migrate plan " + command.QuoteArg(app.Target.Database),
+		Hint:    next + " To see them: /db migrate plan " + command.QuoteArg(app.Target.Database),
 	}
 }
 
@@ -213,8 +235,10 @@ func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Fin
 						Why:     SelfMigratingBuildRisk, Fix: ops.Words(SelfMigratingBuildFix),
 					})
 				}
-				if hasRun, err := t.hasMigrationsOfLiveBuild(ctx, releases); err == nil && !hasRun {
-					findings = append(findings, newUnmigratedReleaseFinding(releases))
+				for _, d := range listVisitedBuilds(releases) {
+					if check := t.checkMigrationsOfLiveBuild(ctx, target, d); check.err == nil && !check.hasRun {
+						findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.missing))
+					}
 				}
 			},
 			func() { variableFindings = AppReleases{AppDeployments: releases}.missingVariableFindings(ctx) })
@@ -227,110 +251,3 @@ const (
 	SelfMigratingBuildRisk = "The database changes before anyone has approved it."
 	SelfMigratingBuildFix  = "Remove it from the build command, but keep prisma generate."
 )
-
-// HoldNotProvenText applies until dbbot has seen Vercel hold a build.
-const HoldNotProvenText = "This is not yet proven: dbbot has not seen Vercel hold a build."
-
-// describeHoldProof says whether dbbot has seen that builds really wait.
-func describeHoldProof(ctx context.Context, app command.App) string {
-	switch isProven, err := app.Deployments.HasHeldBuild(ctx); {
-	case err != nil:
-		return "dbbot could not check if Vercel has held a build."
-	case isProven:
-		return "dbbot has seen Vercel hold a build."
-	}
-	return HoldNotProvenText
-}
-
-type waitForMigrationsPlan struct {
-	App                string `json:"app"`
-	WaitsForMigrations bool   `json:"wait"`
-}
-
-// withShortWaitPlan gives the card a title in the imperative, because the title of the details is the new state.
-func withShortWaitPlan(details answer.View, plan waitForMigrationsPlan) answer.View {
-	title, severity := "Make builds of "+answer.ShortName(plan.App)+" wait for their migrations", ops.NoSeverity
-	if !plan.WaitsForMigrations {
-		title, severity = "Let builds of "+answer.ShortName(plan.App)+" go live without waiting", ops.Warning
-	}
-
-	details.Short = answer.NewShort(severity, title)
-	details.Short.AddParagraph(severity, details.Lead)
-	return details
-}
-
-// SetWaitForMigrationsCommand changes the setting at Vercel that `release: after migrations` needs.
-func SetWaitForMigrationsCommand(t Tools) command.Command {
-	off := command.Arg{Name: "off", Kind: command.FlagArg, Hint: "let builds go live without waiting again"}
-	view := func(plan waitForMigrationsPlan) answer.View {
-		if !plan.WaitsForMigrations {
-			return answer.View{
-				Title: "Builds of " + answer.ShortName(plan.App) + " go live without waiting", Severity: ops.Warning,
-				Lead: answer.PlainText("Code may go live before its migrations."),
-			}
-		}
-		return answer.View{
-			Title: "Builds of " + answer.ShortName(plan.App) + " wait for their migrations", Severity: ops.OK,
-			Lead: answer.PlainText("Vercel puts a production build live after dbbot confirms that its migrations ran. " +
-				"dbbot checks every minute."),
-		}
-	}
-	return command.ChangeCommand(command.Change[waitForMigrationsPlan, waitForMigrationsPlan]{
-		CommandInfo: command.DeployWaitInfo,
-		Parse: func(v command.Values) (waitForMigrationsPlan, ops.Target, error) {
-			app, err := command.FindApp(t.Apps, v.Word(command.RequiredAppArg.Name))
-			return waitForMigrationsPlan{App: app.Name, WaitsForMigrations: v.Word(off.Name) == ""}, app.Target, err
-		},
-		Plan: func(ctx context.Context, plan waitForMigrationsPlan) (command.PlannedChange[waitForMigrationsPlan], error) {
-			app, _ := command.FindApp(t.Apps, plan.App) // Parse has checked the name, here and below
-			if !app.ReleaseAfterMigrations && plan.WaitsForMigrations {
-				return command.PlannedChange[waitForMigrationsPlan]{}, &ops.Error{
-					Message: "dbbot does not control the releases of " + answer.ShortName(plan.App) + ".",
-					Hint:    "dbbot's operator sets release: after migrations for this application.",
-				}
-			}
-			isWaiting, err := app.Deployments.WaitsForMigrations(ctx)
-			if err == nil && isWaiting == plan.WaitsForMigrations {
-				refusal := &ops.Error{Message: view(plan).Title + " already."}
-				if isWaiting {
-					refusal.Hint = describeHoldProof(ctx, app)
-				}
-				err = refusal
-			}
-			identity := approval.DatabaseIdentity{System: "vercel", Database: plan.App}
-			return command.PlannedChange[waitForMigrationsPlan]{Plan: plan, View: withShortWaitPlan(view(plan), plan), DatabaseIdentity: identity}, err
-		},
-		Run: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan, _ ops.Progress) (answer.View, error) {
-			app, _ := command.FindApp(t.Apps, plan.App)
-			if err := app.Deployments.SetWaitForMigrations(ctx, plan.WaitsForMigrations); err != nil {
-				return answer.View{}, err
-			}
-			isWaiting, err := app.Deployments.WaitsForMigrations(ctx)
-			production, readErr := app.Deployments.ReadProduction(ctx)
-			if err := cmp.Or(err, readErr); err != nil {
-				return answer.View{}, &ops.Error{
-					Message: "Vercel accepted the change, but dbbot could not read the result.", Hint: "Check the deployment checks of the project at Vercel.",
-					Cause: errors.Join(ops.ErrOutcomeUnclear, err),
-				}
-			}
-			result := view(waitForMigrationsPlan{plan.App, isWaiting})
-			if isWaiting {
-				result.Lead = answer.Textf("%v %s", result.Lead, describeHoldProof(ctx, app))
-			}
-			if isWaiting && !production.DeploysAutomatically {
-				result.Severity = ops.Warning
-				result.Lead = answer.PlainText("But at Vercel, new pushes go live only when someone promotes them. " +
-					"Turn on the automatic assignment of production domains.")
-			}
-			return withShortOutcome(result), nil
-		},
-		InspectOrphaned: func(ctx context.Context, _ approval.Request, plan waitForMigrationsPlan) (command.ChangeOutcome, answer.View, error) {
-			app, _ := command.FindApp(t.Apps, plan.App)
-			isWaiting, err := app.Deployments.WaitsForMigrations(ctx)
-			if err != nil || isWaiting != plan.WaitsForMigrations {
-				return command.ChangeNotDone, answer.View{Title: "Nothing was changed"}, err
-			}
-			return command.ChangeDone, withShortOutcome(view(plan)), nil
-		},
-	})
-}

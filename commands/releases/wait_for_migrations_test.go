@@ -287,14 +287,14 @@ func TestDeployWaitTurnsWaitingForMigrationsOnAndOff(t *testing.T) {
 	defer end()
 	r.Tools.Apps = []command.App{r.App}
 	for _, tt := range []struct{ line, before, after string }{
-		{"deploy wait web", "Builds of web wait for their migrations already.", ""},
+		{"deploy wait web", "Builds of web are already set to wait for their migrations.", ""},
 		{"deploy wait off web", "", "Builds of web go live without waiting"},
 		{"deploy wait web", "", "Builds of web wait for their migrations"},
 	} {
 		change := r.ParseChange(t, tt.line)
 		planned, err := change.Plan(t.Context())
 		if tt.before != "" {
-			if ops.ErrorMessageWithHint(err, "") != tt.before+" "+releases.HoldNotProvenText {
+			if !strings.HasPrefix(ops.ErrorMessageWithHint(err, ""), tt.before+" "+releases.HoldNotProvenText) {
 				t.Errorf("%s: got %+v, %v, want %q", tt.line, planned, err, tt.before)
 			}
 			continue

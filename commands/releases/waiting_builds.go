@@ -21,44 +21,47 @@ const migratedLiveBuildTTL = 30 * 24 * time.Hour
 
 func (t Tools) hasMigrationsOfWaitingBuild(ctx context.Context, target ops.Target, d vercel.Deployment) (bool, error) {
 	key := buildKey{database: target.Database, deployment: d.ID}
-	return t.checkBuildSparingly(ctx, target, key, time.Since(d.ReadyAt), func() (bool, error) {
-		return t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+	check := t.checkBuildSparingly(ctx, target, key, time.Since(d.ReadyAt), func() (check buildCheck) {
+		check.hasRun, check.err = t.hasMigrationsOfCommit(ctx, target, d.Commit.SHA)
+		return check
 	})
+	return check.hasRun, check.err
 }
 
 // checkBuildSparingly reads a database that suspends when idle only for a new build, after a request has run on
 // it, and otherwise rarely. waited is how long the build has been in its state.
 func (t Tools) checkBuildSparingly(
-	ctx context.Context, target ops.Target, key buildKey, waited time.Duration, hasMigrations func() (bool, error),
-) (bool, error) {
+	ctx context.Context, target ops.Target, key buildKey, waited time.Duration, checkMigrations func() buildCheck,
+) buildCheck {
 	if !t.Databases[target.Database].SuspendsWhenIdle {
-		return hasMigrations()
+		return checkMigrations()
 	}
 
 	lastRunAt, err := t.findLastRunTime(ctx, target)
 	if err != nil {
-		return false, err
+		return buildCheck{err: err}
 	}
 
 	now := time.Now()
 	if check, isValid := t.BuildChecks.find(key, lastRunAt, now); isValid {
-		return check.hasRun, check.err
+		return check
 	}
 
-	hasRun, err := hasMigrations()
-	if err != nil && waited < releaseWarningDelay {
-		return false, err // the database may only be waking up, so the next check tries again
+	check := checkMigrations()
+	if check.err != nil && waited < releaseWarningDelay {
+		return check // the database may only be waking up, so the next check tries again
 	}
 
 	ttl := minBuildCheckTTL
 	switch {
-	case hasRun && !key.liveSince.IsZero():
+	case check.hasRun && !key.liveSince.IsZero():
 		ttl = migratedLiveBuildTTL
-	case err == nil:
+	case check.err == nil:
 		ttl = min(max(waited, minBuildCheckTTL), maxBuildCheckTTL)
 	}
-	t.BuildChecks.store(key, buildCheck{hasRun: hasRun, err: err, lastRunAt: lastRunAt, expiresAt: now.Add(ttl)})
-	return hasRun, err
+	check.lastRunAt, check.expiresAt = lastRunAt, now.Add(ttl)
+	t.BuildChecks.store(key, check)
+	return check
 }
 
 func (t Tools) findLastRunTime(ctx context.Context, target ops.Target) (last time.Time, _ error) {

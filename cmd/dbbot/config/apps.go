@@ -31,6 +31,7 @@ type VercelProject struct {
 	Project string     `yaml:"project"` // its name, its id or the address of its page
 	Team    string     `yaml:"team"`    // id or slug of the team that owns it; default: platform.vercel.team
 	Token   ops.Secret `yaml:"token"`   // a token for this project only; default: platform.vercel.token
+	Staged  bool       `yaml:"staged"`  // builds wait without a Deployment Check: Vercel assigns no domains, and dbbot promotes them
 }
 
 // Platform has the access data of external services.
@@ -101,10 +102,31 @@ func (c *checker) checkAppsAndSetDatabases() {
 			continue
 		}
 		c.requireValue(path+".vercel.project", a.Vercel.Project, "Write the project's name in Vercel, or its id.")
+		c.checkWhoReleases(path, a, c.config.Apps[:i])
 		c.refuseLiteralToken(path+".vercel.token", "WEB_VERCEL_TOKEN")
 		if c.config.vercelToken(a) == "" {
 			c.addFault(path+".vercel.token", "is missing, and so is VERCEL_TOKEN",
 				"Create a token for this project in Vercel, and set VERCEL_TOKEN or VERCEL_TOKEN_FILE for dbbot.")
+		}
+	}
+}
+
+// checkWhoReleases makes sure that exactly one application releases the builds that wait. With two, the migrations of
+// staging would release the code of production.
+func (c *checker) checkWhoReleases(path string, a App, earlier []App) {
+	if a.Vercel.Staged && a.Release == "" {
+		c.addFault(path+".vercel.staged", "would hold every build, and dbbot would release none",
+			"Write release: "+ReleaseAfterMigrations+" for this application, or remove the line.")
+	}
+
+	team, project := c.config.vercelTeamAndProject(a)
+	for _, other := range earlier {
+		if a.Release == "" || other.Release == "" || other.Vercel == nil || other.Database == a.Database {
+			continue
+		}
+		if otherTeam, otherProject := c.config.vercelTeamAndProject(other); otherTeam == team && otherProject == project {
+			c.addFault(path+".release", "would release the production builds of "+other.Name+" without the migrations of "+other.Database,
+				"Both applications have the same project at Vercel. Keep release only for the production database.")
 		}
 	}
 }
@@ -147,18 +169,26 @@ func (c Config) SentryConfig(a App) sentry.Config {
 	}
 }
 
-// VercelConfig returns the settings for an application's project. The project may be configured as the address of its page.
-func (c Config) VercelConfig(a App) vercel.Config {
-	team, project := cmp.Or(a.Vercel.Team, c.Platform.Vercel.Team), a.Vercel.Project
+// vercelTeamAndProject also understands the address of the project's page.
+func (c Config) vercelTeamAndProject(a App) (team, project string) {
+	team, project = cmp.Or(a.Vercel.Team, c.Platform.Vercel.Team), a.Vercel.Project
 	if page, isAddress := strings.CutPrefix(project, "https://vercel.com/"); isAddress {
 		parts := strings.Split(page, "/")
 		if len(parts) > 1 {
 			team, project = cmp.Or(team, parts[0]), parts[1]
 		}
 	}
+	return team, project
+}
 
+// VercelConfig returns the settings for an application's project.
+func (c Config) VercelConfig(a App) vercel.Config {
+	team, project := c.vercelTeamAndProject(a)
 	repository, _ := c.MigrationFolders()[a.Database].Repository.(vercel.StatusWriter)
-	return vercel.Config{APIURL: c.Platform.Vercel.API, Token: c.vercelToken(a), Team: team, Project: project, Repository: repository}
+	return vercel.Config{
+		APIURL: c.Platform.Vercel.API, Token: c.vercelToken(a), Team: team, Project: project,
+		Repository: repository, IsStaged: a.Vercel.Staged,
+	}
 }
 
 // variableNamePattern accepts environment variables and the settings of applications.

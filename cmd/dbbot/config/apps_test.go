@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
@@ -34,6 +35,7 @@ func TestInvalidAppSettingsAreRefused(t *testing.T) {
 		"a token in it":            {"apps: [{name: web, vercel: {project: web, token: swordfish}}]", "apps[0].vercel.token", "must not be in the file itself"},
 		"shared token in the file": {"platform: {vercel: {token: swordfish}}", "platform.vercel.token", "must not be in the file itself"},
 		"twice":                    {"apps: [{name: web, vercel: {project: a}}, {name: web, vercel: {project: b}}]", "apps[1].name", "is already the name of apps[0]"},
+		"staged without release":   {"apps: [{name: web, vercel: {project: web, staged: true}}]", "apps[0].vercel.staged", "would hold every build"},
 		"an unknown page":          {"platform: {status_pages: [vercel, nobody]}", "platform.status_pages[1]", "is not a provider that dbbot knows"},
 		"unencrypted API":          {"platform: {vercel: {api: 'http://vercel.example.com'}}", "platform.vercel.api", "can safely send a token"},
 	} {
@@ -45,4 +47,26 @@ func TestInvalidAppSettingsAreRefused(t *testing.T) {
 	}
 	_, err := Load(configtest.WriteFile(t, configtest.SmallFile+"apps: [{name: web, vercel: {project: web}}]\n"), configtest.NewEnvironment(configtest.ExampleVariables), Need{})
 	expectOneFault(t, err, "apps[0].vercel.token", "set VERCEL_TOKEN or VERCEL_TOKEN_FILE")
+}
+
+func TestStagingCannotReleaseTheProjectOfProduction(t *testing.T) {
+	t.Parallel()
+	const file = `databases:
+  - {name: orders, environment: production, url: "postgres://db/orders", migrations: {tool: prisma, dir: db, git: {url: /srv/shop}}}
+  - {name: test, environment: staging, url: "postgres://db/test", migrations: {tool: prisma, dir: db, git: {url: /srv/shop}}}
+apps:
+  - {name: web, database: orders, release: after migrations, vercel: {project: web, team: acme}}
+  - {name: web-test, database: test, release: after migrations, vercel: {project: %s}}
+`
+	environment := configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all"))
+	for project, isRefused := range map[string]bool{
+		"web, team: acme": true, "https://vercel.com/acme/web": true, "web-test, team: acme": false, "web, team: other": false,
+	} {
+		_, err := Load(configtest.WriteFile(t, fmt.Sprintf(file, project)), environment, Need{})
+		if isRefused {
+			expectOneFault(t, err, "apps[1].release", "would release the production builds of web without the migrations of orders")
+		} else if err != nil {
+			t.Errorf("%s: got %v, want no fault", project, err)
+		}
+	}
 }

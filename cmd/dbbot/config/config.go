@@ -129,6 +129,8 @@ type Git struct {
 	Token  ops.Secret `yaml:"token"`  // with the right to read the repository; default: GIT_TOKEN
 	Key    ops.Secret `yaml:"key"`    // a deploy key for ssh; default: GIT_SSH_KEY
 	Quiet  bool       `yaml:"quiet"`  // do not post a card for merged migrations
+
+	GitHubAPI string `yaml:"github_api"` // the address of GitHub's API, if url is an alias for GitHub; default: from url
 }
 
 type Backup struct {

@@ -115,6 +115,9 @@ func (c *checker) checkGit(path string, g *Git) {
 	if problem, fix := git.CheckRepositoryURL(g.URL); g.URL != "" && problem != "" {
 		c.addFault(path+".url", problem, fix)
 	}
+	if g.GitHubAPI != "" && !IsSafeForToken(g.GitHubAPI) {
+		c.addFault(path+".github_api", "is not an address to which dbbot can safely send a token", "Write https://api.github.com, or remove the line.")
+	}
 	c.refuseLiteralToken(path+".token", "GIT_TOKEN")
 	c.refuseLiteralToken(path+".key", "GIT_SSH_KEY")
 }

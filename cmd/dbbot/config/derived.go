@@ -55,7 +55,10 @@ func (c Config) MigrationFolders() map[string]migrate.Folder {
 		}
 		folder := migrate.Folder{Tool: d.Migrations.Tool, Dir: c.ResolvePath(d.Migrations.Dir)}
 		if g := d.Migrations.Git; g != nil {
-			settings := git.Config{URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key, AnswerTimeout: c.GitAnswerTimeout}
+			settings := git.Config{
+				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,
+				GitHubAPI: g.GitHubAPI, AnswerTimeout: c.GitAnswerTimeout,
+			}
 			if repositories[settings] == nil {
 				repositories[settings] = git.New(settings)
 			}

@@ -58,6 +58,7 @@ databases:
       #   user: x-access-token             # the token's user. Default: what the host expects
       #   token: ${GIT_TOKEN}              # default: GIT_TOKEN. It must be able to read the contents
       #   key: ${GIT_SSH_KEY}              # a deploy key. Default: GIT_SSH_KEY
+      #   github_api: https://api.github.com    # if url is an alias for GitHub. Default: from url
       #   quiet: true                      # after a merge, post a card only if a release waits for it
       # table: public.schema_migrations    # the tool's history table. Default: the tool's own default
       rehearse: true                       # first run them in a scratch database. Default: false. rows: also on rows of a backup
@@ -91,6 +92,7 @@ databases:
 #       project: web                     # the project's name or id at Vercel
 #       # team: acme                     # default: platform.vercel.team
 #       # token: ${WEB_VERCEL_TOKEN}     # a token for this project. Default: platform.vercel.token
+#       # staged: true                   # dbbot promotes each build, instead of answering a Deployment Check
 # platform:                              # access to other services. api: replaces a service's address
 #   vercel: {team: acme, token: "${VERCEL_TOKEN}"}    # default: VERCEL_TOKEN
 #   sentry:                              # default: SENTRY_AUTH_TOKEN. environments: only errors from these

@@ -20,8 +20,9 @@ import (
 var databasesSectionPattern = regexp.MustCompile(`(?ms)^databases:\n.*?^platform:`)
 
 // followReleasesPage does the first four steps of docs/releases.md, with the configuration on that page. A local git server
-// and an emulator replace GitHub and Vercel, and accept no more than the real ones.
-func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases) {
+// and an emulator replace GitHub and Vercel, and accept no more than the real ones. replacements are pairs of old and new text
+// in the configuration.
+func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases, replacements ...string) {
 	t.Helper()
 	shop := programtest.NewPrismaShop(t, databases)
 	hub := t.TempDir()
@@ -43,6 +44,7 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 	token := rand.Text()
 	github := startGitServer(t, hub, token)
 	w.shop, w.Vercel = shop, &emulator.Vercel{Token: rand.Text(), Team: "team_1", TeamSlug: "acme", Project: "web", Domain: "shop.example.com"}
+	w.Vercel.GitHubName = "acme/shop"
 	vercel := httptest.NewServer(w.Vercel)
 	t.Cleanup(vercel.Close)
 	for name, value := range map[string]string{
@@ -60,7 +62,7 @@ func (w *world) followReleasesPage(t *testing.T, databases programtest.Databases
 		t.Fatal("the page has no configuration any more")
 	}
 	_, typed, _ := strings.Cut(strings.ReplaceAll(page[2], "https://github.com", github), "\ndatabases:")
-	typed = "databases:" + typed
+	typed = strings.NewReplacer(replacements...).Replace("databases:" + typed)
 	w.file = configtest.WriteFile(t, databasesSectionPattern.ReplaceAllLiteralString(string(around), typed+"platform:"))
 
 	built.LogLines = []string{"> web@1.0.0 vercel-build", "> prisma generate && prisma migrate deploy && next build"}

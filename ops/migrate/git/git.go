@@ -27,6 +27,9 @@ type Config struct {
 	Token  ops.Secret // for https; empty if the repository is public
 	Key    ops.Secret // a private key for ssh; empty to use the keys of the user who runs dbbot
 
+	// GitHubAPI is the address of GitHub's API if the URL does not tell it, as with an alias for ssh. It may be empty.
+	GitHubAPI string
+
 	// AnswerTimeout is how long ReadFolder waits for the newest commit if it could answer with the last known folder. 0 means 1.5
 	// seconds. At a terminal, it is longer, since no other process refreshes the cache there.
 	AnswerTimeout time.Duration

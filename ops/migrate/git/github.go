@@ -1,6 +1,7 @@
 package git
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -24,10 +25,15 @@ func findGitHubAPIURL(host string) string {
 	return "https://" + host + "/api/v3"
 }
 
+func (r *Repository) gitHubAPIURL() string {
+	host, _ := r.hostAndPath()
+	return cmp.Or(strings.TrimRight(r.GitHubAPI, "/"), findGitHubAPIURL(host))
+}
+
 // newGitHubAPI returns the part of GitHub's API that is about the repository. permission is what the caller needs.
 func (r *Repository) newGitHubAPI(permission string) (*rest.Service, error) {
-	host, path := r.hostAndPath()
-	apiURL := findGitHubAPIURL(host)
+	_, path := r.hostAndPath()
+	apiURL := r.gitHubAPIURL()
 	hint := "dbbot's operator gives GIT_TOKEN the permission “" + permission + "” for " + r.String() + "."
 
 	switch {
@@ -87,7 +93,7 @@ func (r *Repository) FindMerger(ctx context.Context, c migrate.Commit) (Merger, 
 // branch. The commit alone proves nothing, since anybody can write any name into it. So without GitHub or a token,
 // nobody is the author, and that is no error.
 func (r *Repository) FindVerifiedAuthorEmail(ctx context.Context, c migrate.Commit) (string, error) {
-	if host, _ := r.hostAndPath(); findGitHubAPIURL(host) == "" || r.Token == "" {
+	if r.gitHubAPIURL() == "" || r.Token == "" {
 		return "", nil
 	}
 
@@ -98,22 +104,22 @@ func (r *Repository) FindVerifiedAuthorEmail(ctx context.Context, c migrate.Comm
 	return c.Email, nil
 }
 
-// GitHubName returns "acme/shop" for a repository at github.com with a token, and otherwise "".
+// GitHubName returns "acme/shop" for a repository with a token that is at github.com or has GitHubAPI, and otherwise "".
 func (r *Repository) GitHubName() string {
 	host, path := r.hostAndPath()
-	if host != "github.com" || r.Token == "" {
+	if host != "github.com" && r.GitHubAPI == "" || r.Token == "" {
 		return ""
 	}
 	return path
 }
 
-// WriteSuccessStatus gives a commit a successful status (https://docs.github.com/en/rest/commits/statuses).
-func (r *Repository) WriteSuccessStatus(ctx context.Context, commit, name, description string) error {
+// WriteStatus gives a commit a status, such as pending or success (https://docs.github.com/en/rest/commits/statuses).
+func (r *Repository) WriteStatus(ctx context.Context, commit, name, state, description string) error {
 	api, err := r.newGitHubAPI("Commit statuses: write")
 	if err != nil {
 		return err
 	}
 
-	status := map[string]string{"state": "success", "context": name, "description": description}
+	status := map[string]string{"state": state, "context": name, "description": description}
 	return api.SendChange(ctx, http.MethodPost, "/statuses/"+url.PathEscape(commit), nil, status)
 }

@@ -45,7 +45,7 @@ func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 	// A process reads the trusted certificates only once, so this test shares the server.
 	t.Run("commit status is written or names the permission", func(t *testing.T) {
 		for token, wantHint := range map[ops.Secret]string{"token": "", "another": "Commit statuses: write", "": "Commit statuses: write"} {
-			err := New(Config{URL: github.URL + "/acme/shop.git", Token: token}).WriteSuccessStatus(t.Context(), "1", "dbbot/web", "Done.")
+			err := New(Config{URL: github.URL + "/acme/shop.git", Token: token}).WriteStatus(t.Context(), "1", "dbbot/web", "success", "Done.")
 			if (err == nil) != (wantHint == "") || !strings.Contains(ops.ErrorMessageWithHint(err, ""), wantHint) {
 				t.Errorf("with %q: got %v, want the hint %q", token.Reveal(), err, wantHint)
 			}
@@ -92,10 +92,12 @@ func TestGitHubAPIAddressDependsOnHost(t *testing.T) {
 func TestGitHubNameNeedsGitHubAndToken(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[Config]string{
-		{URL: "https://github.com/acme/shop.git", Token: "token"}: "acme/shop",
-		{URL: "git@github.com:acme/shop.git", Token: "token"}:     "acme/shop",
-		{URL: "git@github.com:acme/shop.git"}:                     "",
-		{URL: "https://gitlab.com/acme/shop.git", Token: "token"}: "",
+		{URL: "https://github.com/acme/shop.git", Token: "token"}:                            "acme/shop",
+		{URL: "git@github.com:acme/shop.git", Token: "token"}:                                "acme/shop",
+		{URL: "git@work:acme/shop.git", Token: "token", GitHubAPI: "https://api.github.com"}: "acme/shop",
+		{URL: "git@work:acme/shop.git", Token: "token"}:                                      "",
+		{URL: "git@github.com:acme/shop.git"}:                                                "",
+		{URL: "https://gitlab.com/acme/shop.git", Token: "token"}:                            "",
 	} {
 		if got := (&Repository{Config: config}).GitHubName(); got != want {
 			t.Errorf("%s: got %q, want %q", config.URL, got, want)

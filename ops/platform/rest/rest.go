@@ -122,9 +122,18 @@ func (s *Service) SendChange(ctx context.Context, method, path string, query url
 }
 
 func (s *Service) SendChangeAndDecode(ctx context.Context, method, path string, query url.Values, body, result any) error {
+	return s.sendChange(ctx, apiCall{method: method, path: path, query: query, into: result}, body)
+}
+
+// SendChangeForStatus is like SendChange for a service whose successful statuses have different meanings.
+func (s *Service) SendChangeForStatus(ctx context.Context, method, path string, body any) (status int, _ error) {
+	err := s.sendChange(ctx, apiCall{method: method, path: path, statusInto: &status}, body)
+	return status, err
+}
+
+func (s *Service) sendChange(ctx context.Context, c apiCall, body any) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	c := apiCall{method: method, path: path, query: query, into: result}
 	if body != nil {
 		var err error
 		c.contentType, c.body, err = encodeBody(body)
@@ -147,6 +156,7 @@ type apiCall struct {
 	contentType  string
 	body         []byte
 	into         any
+	statusInto   *int
 }
 
 var (
@@ -182,6 +192,9 @@ func (s *Service) sendOnce(ctx context.Context, c apiCall) error {
 		return err
 	}
 	defer response.Body.Close()
+	if c.statusInto != nil {
+		*c.statusInto = response.StatusCode
+	}
 	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
 	switch {
 	case response.StatusCode < 200 || response.StatusCode > 299:

@@ -51,11 +51,21 @@ func findOwnCheck(checks []check) check {
 
 // WaitsForMigrations reports whether production builds wait for dbbot before they go live.
 func (p *Project) WaitsForMigrations(ctx context.Context) (bool, error) {
+	if p.isStaged {
+		production, err := p.readProject(ctx)
+		return err == nil && !production.assignsDomains, err
+	}
+
 	checks, err := p.listChecks(ctx)
 	return findOwnCheck(checks).ID != "", err
 }
 
+// SetWaitForMigrations creates or deletes dbbot's check. Staged builds wait without a check.
 func (p *Project) SetWaitForMigrations(ctx context.Context, shouldWait bool) error {
+	if p.isStaged && shouldWait {
+		return p.turnOffDomainAssignment(ctx)
+	}
+
 	checks, err := p.listChecks(ctx)
 	id := string(findOwnCheck(checks).ID)
 	switch {
@@ -123,59 +133,10 @@ func (c checkStatus) isWaitingForDbbot() bool {
 	return c.own.ID != "" && c.own.Status != statusCompleted
 }
 
-// needsPromotion returns true if Vercel does not wait for dbbot, so that the check cannot make the build live.
-func (c checkStatus) needsPromotion() bool {
-	return !c.isWaitingForDbbot() && c.own.isOpen() && c.own.Conclusion != conclusionCancelled && len(c.openChecks) == 0
-}
-
-// BuildRelease is the state of a build that dbbot no longer holds back.
-type BuildRelease struct {
-	IsLive     bool     // visitors get the build
-	OpenChecks []string // names of the other checks that still run or have failed
-}
-
-// ReleaseDeployment lets a waiting build go live, and returns what visitors get then. None of the older builds
-// can go live afterwards. If Vercel has stopped waiting for dbbot, ReleaseDeployment promotes the build, unless another check holds it back.
-// beforeChange runs before the first change at Vercel, and not if there is nothing to change.
-func (p *Project) ReleaseDeployment(
-	ctx context.Context, deployment string, olderToCancel []string, beforeChange func() error,
-) (release BuildRelease, _ error) {
+// IsHeldOnlyByDbbot reports whether dbbot's check is the only one that a build has not passed.
+func (p *Project) IsHeldOnlyByDbbot(ctx context.Context, deployment string) (bool, error) {
 	status, err := p.readCheckStatus(ctx, deployment)
-	if err == nil && (status.isWaitingForDbbot() || status.needsPromotion()) {
-		err = beforeChange()
-		if err == nil {
-			status, err = p.readCheckStatus(ctx, deployment) // another instance may have acted meanwhile
-		}
-		if err == nil {
-			err = p.answerOwnCheck(ctx, status, deployment, olderToCancel)
-		}
-	}
-	if err != nil {
-		return release, err
-	}
-	current, err := p.ReadProduction(ctx)
-	if err == nil && status.needsPromotion() && current.LiveDeployment != deployment {
-		promotion := ProductionChange{Kind: Promote, DeploymentID: deployment, PreviousChangeAt: current.LastChange.At}
-		promotion.KeepsStaging = !current.DeploysAutomatically && !current.HoldsPushesSinceRollback()
-		err = p.ChangeProduction(ctx, promotion, func(string) {})
-		if err == nil {
-			current, err = p.ReadProduction(ctx)
-		}
-	}
-	return BuildRelease{IsLive: err == nil && current.LiveDeployment == deployment, OpenChecks: status.openChecks}, err
-}
-
-// answerOwnCheck tells Vercel that the migrations of a build have run, in the way that the check expects.
-func (p *Project) answerOwnCheck(ctx context.Context, status checkStatus, deployment string, olderToCancel []string) error {
-	if source := status.ownCheck.Source; source.Kind == commitStatusKind {
-		return p.writeReleaseStatus(ctx, deployment, string(source.StatusName))
-	}
-
-	err := p.cancelChecks(ctx, string(status.ownCheck.ID), olderToCancel)
-	if err != nil || !status.isWaitingForDbbot() {
-		return err
-	}
-	return p.completeCheck(ctx, deployment, status.own, statusSucceeded, migratedText)
+	return err == nil && status.own.ID != "" && status.own.isOpen() && len(status.openChecks) == 0, err
 }
 
 // cancelChecks completes the check of builds that must not go live any more.

@@ -3,8 +3,11 @@ package vercel
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -14,13 +17,19 @@ import (
 type StatusWriter interface {
 	// GitHubName returns "acme/shop", or "" if dbbot cannot write statuses at github.com.
 	GitHubName() string
-	WriteSuccessStatus(ctx context.Context, commit, name, description string) error
+	WriteStatus(ctx context.Context, commit, name, state, description string) error
 }
 
 // ErrStatusNotWritten is the cause of an error if a build waits for a commit status that dbbot could not write.
 var ErrStatusNotWritten = errors.New("the commit status was not written")
 
 const commitStatusKind = "git-provider"
+
+// The states of a commit status.
+const (
+	statusPending = "pending"
+	statusSuccess = "success"
+)
 
 // chooseCheckSource prefers a commit status, which Vercel documents, to a check that dbbot answers at Vercel. Vercel
 // reads statuses only in the repository from which it builds.
@@ -47,28 +56,41 @@ func (p *Project) writeTrialStatus(ctx context.Context, name string) error {
 	if i < 0 {
 		return err
 	}
-	return p.writeStatus(ctx, builds[i].Commit.SHA, name, "dbbot can write commit statuses.")
+	return p.writeStatus(ctx, builds[i].Commit.SHA, name, statusSuccess, "dbbot can write commit statuses.")
 }
 
-// writeReleaseStatus lets a build go live, unless a newer one is live by now. Older builds get no status, so they keep
-// waiting.
-func (p *Project) writeReleaseStatus(ctx context.Context, deployment, name string) error {
-	builds, err := p.ListDeployments(ctx)
+// ReportWaitingBuild shows at GitHub why a build waits, if it waits for a commit status. This also replaces a successful
+// status from an earlier build of the commit. It tries once for each build, because builds also wait without any status.
+func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment) error {
+	if build.Commit.SHA == "" || !p.statuses.findTime(build.ID, statusPending).IsZero() {
+		return nil
+	}
+
+	checks, err := p.listChecks(ctx)
 	if err != nil {
 		return err
 	}
 
-	i := slices.IndexFunc(builds, func(d Deployment) bool { return d.ID == deployment })
-	if i < 0 || slices.ContainsFunc(builds[:i], func(d Deployment) bool { return d.WasLive }) {
-		return &ops.Error{Message: "A newer build has gone live."}
+	p.statuses.record(build.ID, statusPending)
+	source := findOwnCheck(checks).Source
+	if source.Kind != commitStatusKind {
+		return nil
 	}
-	return p.writeStatus(ctx, builds[i].Commit.SHA, name, migratedText)
+	return p.writeBuildStatus(ctx, build, string(source.StatusName), statusPending, "It waits for its migrations.")
 }
 
-func (p *Project) writeStatus(ctx context.Context, commit, name, description string) error {
+func (p *Project) writeBuildStatus(ctx context.Context, build Deployment, name, state, description string) error {
+	err := p.writeStatus(ctx, build.Commit.SHA, name, state, description)
+	if err == nil {
+		p.statuses.record(build.ID, state)
+	}
+	return err
+}
+
+func (p *Project) writeStatus(ctx context.Context, commit, name, state, description string) error {
 	var err error = &ops.Error{Message: "The migrations no longer come from GitHub.", Hint: "Turn /db deploy wait off and on again."}
 	if p.repository != nil {
-		err = p.repository.WriteSuccessStatus(ctx, commit, name, description)
+		err = p.repository.WriteStatus(ctx, commit, name, state, description)
 	}
 	if err == nil {
 		return nil
@@ -78,5 +100,42 @@ func (p *Project) writeStatus(ctx context.Context, commit, name, description str
 	return &ops.Error{
 		Message: "dbbot could not write a commit status. " + reason.Message, Hint: reason.Hint,
 		Cause: errors.Join(ErrStatusNotWritten, err),
+	}
+}
+
+// writtenStatusTTL only frees memory.
+const writtenStatusTTL = 7 * 24 * time.Hour
+
+// writtenStatuses remembers the last status that this process has written for each build. The zero value is ready for use.
+type writtenStatuses struct {
+	mu      sync.Mutex
+	byBuild map[string]writtenStatus
+}
+
+type writtenStatus struct {
+	state string
+	since time.Time
+}
+
+// findTime returns since when the status of a build has a state, or zero if it has another one.
+func (ws *writtenStatuses) findTime(deployment, state string) time.Time {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if status := ws.byBuild[deployment]; status.state == state {
+		return status.since
+	}
+	return time.Time{}
+}
+
+func (ws *writtenStatuses) record(deployment, state string) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if ws.byBuild == nil {
+		ws.byBuild = map[string]writtenStatus{}
+	}
+
+	maps.DeleteFunc(ws.byBuild, func(_ string, s writtenStatus) bool { return time.Since(s.since) > writtenStatusTTL })
+	if ws.byBuild[deployment].state != state {
+		ws.byBuild[deployment] = writtenStatus{state: state, since: time.Now()}
 	}
 }

@@ -17,14 +17,17 @@ type fakeGitHub struct {
 	vercel  *emulator.Vercel
 	name    string
 	refusal error
+	isSlow  bool // Vercel gets no status
 	written []string
 }
 
 func (f *fakeGitHub) GitHubName() string { return f.name }
 
-func (f *fakeGitHub) WriteSuccessStatus(_ context.Context, commit, name, _ string) error {
+func (f *fakeGitHub) WriteStatus(_ context.Context, commit, name, state, _ string) error {
 	if f.refusal == nil {
-		f.written = append(f.written, commit[:2]+" "+name)
+		f.written = append(f.written, commit[:2]+" "+name+" "+state)
+	}
+	if f.refusal == nil && state == statusSuccess && !f.isSlow {
 		f.vercel.ReceiveSuccessStatus(commit, name)
 	}
 	return f.refusal
@@ -69,7 +72,7 @@ func TestCommitStatusReleasesOnlyTheNewestBuild(t *testing.T) {
 			t.Errorf("timed out %t: got %v and %s live, want the older build refused", hasTimedOut, err, v.Live().ID)
 		}
 
-		want := []string{"d4 dbbot/web/setup", "f6 dbbot/web"}
+		want := []string{"d4 dbbot/web/setup success", "f6 dbbot/web success"}
 		if !slices.Equal(github.written, want) || v.CountRequests(http.MethodPatch) > 0 {
 			t.Errorf("timed out %t: got statuses %q, want %q and no answer at Vercel", hasTimedOut, github.written, want)
 		}
@@ -128,8 +131,9 @@ func TestHoldIsProvenOnlyByBuildThatWaitedForDbbot(t *testing.T) {
 		"no build yet":     {},
 		"check is ignored": {commits: []string{"e5"}, isIgnored: true},
 		"all builds wait":  {commits: []string{"e5"}, isStaged: true},
-		"build waits":      {commits: []string{"e5"}, want: true},
-		"build waited":     {commits: []string{"e5"}, releases: true, want: true},
+		"all builds wait, and dbbot has answered": {commits: []string{"e5"}, isStaged: true, releases: true},
+		"build waits":  {commits: []string{"e5"}, want: true},
+		"build waited": {commits: []string{"e5"}, releases: true, want: true},
 	} {
 		v, p, _ := newProjectAtGitHub(t)
 		if tt.isIgnored {
@@ -147,6 +151,29 @@ func TestHoldIsProvenOnlyByBuildThatWaitedForDbbot(t *testing.T) {
 
 		if got, err := p.HasHeldBuild(t.Context()); err != nil || got != tt.want {
 			t.Errorf("%s: got %t, %v, want %t", name, got, err, tt.want)
+		}
+	}
+}
+
+func TestWaitingBuildGetsOnePendingStatusAndUnreadSuccessIsNoticed(t *testing.T) {
+	t.Parallel()
+	v, p, github := newProjectAtGitHub(t)
+	waitAndDeploy(t, v, p, "e5")
+	github.isSlow = true
+
+	for range 2 {
+		if err := p.ReportWaitingBuild(t.Context(), Deployment{ID: "dpl_e5", Commit: Commit{SHA: "e5"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := []string{"d4 dbbot/web/setup success", "e5 dbbot/web pending"}; !slices.Equal(github.written, want) {
+		t.Errorf("got statuses %q, want %q", github.written, want)
+	}
+
+	for _, wantUnread := range []bool{false, true} {
+		got, err := p.ReleaseDeployment(t.Context(), "dpl_e5", nil, allowChange)
+		if err != nil || got.IsLive || got.UnreadStatusAt.IsZero() == wantUnread {
+			t.Errorf("got %+v, %v, want a waiting build with an unread status = %t", got, err, wantUnread)
 		}
 	}
 }

@@ -13,30 +13,28 @@ const maxInspectedBuilds = 5
 // HasHeldBuild reports whether Vercel holds one of the newest builds for dbbot's check, or did so. A successful run
 // proves that, because dbbot answers only for builds that are ready and not live.
 func (p *Project) HasHeldBuild(ctx context.Context) (bool, error) {
+	if p.isStaged {
+		return p.hasHeldStagedBuild(ctx)
+	}
+
 	checks, err := p.listChecks(ctx)
 	own := findOwnCheck(checks)
 	if own.ID == "" {
 		return false, err
 	}
 
-	production, err := p.readProject(ctx)
-	if err != nil {
+	production, builds, err := p.readProjectAndReadyBuilds(ctx)
+	if err != nil || production.IsPromotedByHand() { // then builds would wait without the check too
 		return false, err
 	}
 
-	builds, err := p.ListDeployments(ctx)
-	if err != nil {
-		return false, err
-	}
-
-	builds = ops.Filter(builds, func(d Deployment) bool { return d.State == Ready })
 	for _, d := range builds[:min(len(builds), maxInspectedBuilds)] {
 		runs, err := p.listCheckRuns(ctx, d.ID)
 		if err != nil {
 			return false, err
 		}
 
-		isWaiting := !d.WasLive && production.DeploysAutomatically // otherwise it would wait without the check too
+		isWaiting := !d.WasLive && !d.IsRolling && !production.HoldsPushesSinceRollback()
 		provesHold := func(run checkRun) bool {
 			return run.CheckID == own.ID && (isWaiting || run.Conclusion == statusSucceeded)
 		}
@@ -45,4 +43,14 @@ func (p *Project) HasHeldBuild(ctx context.Context) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+func (p *Project) readProjectAndReadyBuilds(ctx context.Context) (Production, []Deployment, error) {
+	production, err := p.readProject(ctx)
+	if err != nil {
+		return production, nil, err
+	}
+
+	builds, err := p.ListDeployments(ctx)
+	return production, ops.Filter(builds, func(d Deployment) bool { return d.State == Ready }), err
 }

@@ -40,8 +40,12 @@ const (
 	ChangeRunning  ChangeStatus = "going"    // Vercel is working on it
 	ChangeFailed   ChangeStatus = "broken"   // Vercel gave up; some domains may have changed
 	ChangeNotSeen  ChangeStatus = "never"    // Vercel has no record of it
+	ChangeQueued   ChangeStatus = "queued"   // Vercel has no record of it, but may start it after a rolling release
 	ChangeReplaced ChangeStatus = "replaced" // somebody else has changed production since
 )
+
+// ErrPromotionQueued is the cause of an error if Vercel starts a promotion only after the active rolling release.
+var ErrPromotionQueued = errors.New("the promotion is queued")
 
 const (
 	statusSucceeded = "succeeded"
@@ -65,6 +69,9 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 	}
 	report("sending the change to Vercel")
 	requestErr := p.requestChange(ctx, before.ProjectID, m)
+	if errors.Is(requestErr, ErrPromotionQueued) {
+		return requestErr
+	}
 	if requestErr != nil {
 		if !errors.Is(requestErr, rest.ErrAnswerLost) {
 			// Vercel also refuses to promote the live deployment (https://github.com/inkeep/agents/pull/2375).
@@ -79,8 +86,9 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 	status, readErr := p.WaitForChange(ctx, m, report)
 	switch {
 	case status == ChangeDone:
-		if m.Kind == Promote && m.KeepsStaging {
-			p.turnOffAutomaticReleasesAgain(ctx, before.ProjectID)
+		if m.Kind == Promote && (m.KeepsStaging || p.isStaged) {
+			// Every promotion turns the assignment on. The promotion itself has succeeded, and callers read the setting again.
+			_ = p.turnOffDomainAssignment(ctx)
 		}
 		return nil
 	case status == ChangeFailed:
@@ -89,6 +97,12 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 		return &ops.Error{
 			Message: "Someone else has put another deployment live.",
 			Hint:    "Check what is live now before you request it again.",
+		}
+	case status == ChangeQueued:
+		return &ops.Error{
+			Message: "Vercel has not started the promotion.",
+			Hint:    "It may start when the rolling release has finished.",
+			Cause:   errors.Join(ops.ErrOutcomeUnclear, ErrPromotionQueued),
 		}
 	case status == ChangeNotSeen && requestErr != nil:
 		return &ops.Error{
@@ -114,8 +128,17 @@ func (p *Project) requestChange(ctx context.Context, project string, m Productio
 	path := url.PathEscape(project) + "/" + string(m.Kind) + "/" + url.PathEscape(m.DeploymentID)
 	body := struct{}{} // Vercel's command line sends an empty object, and calls it required
 	if m.Kind == Promote {
-		return p.service.SendChange(ctx, http.MethodPost, "/v10/projects/"+path, nil, body)
+		status, err := p.service.SendChangeForStatus(ctx, http.MethodPost, "/v10/projects/"+path, body)
+		if status == http.StatusAccepted {
+			return &ops.Error{
+				Message: "Vercel has queued the promotion, and has not started it.",
+				Hint:    "It starts when the rolling release has finished.",
+				Cause:   errors.Join(ops.ErrOutcomeUnclear, ErrPromotionQueued),
+			}
+		}
+		return err
 	}
+
 	note := []rune(strings.Join(strings.Fields(m.Note), " "))
 	note = note[:min(len(note), maxNoteLength)]
 	return p.service.SendChange(ctx, http.MethodPost, "/v1/projects/"+path, url.Values{"description": {string(note)}}, body)
@@ -134,6 +157,8 @@ func (p *Project) WaitForChange(ctx context.Context, m ProductionChange, report 
 		switch {
 		case err == nil && status == ChangeNotSeen && elapsed < p.waitTimes.appearTimeout:
 			report("waiting for Vercel to start")
+		case err == nil && status == ChangeNotSeen && m.Kind == Promote:
+			return p.findStatusOfUnseenPromotion(ctx, m.DeploymentID)
 		case err == nil && status != ChangeRunning, elapsed > p.waitTimes.finishTimeout:
 			return status, err
 		case err == nil:
@@ -143,6 +168,18 @@ func (p *Project) WaitForChange(ctx context.Context, m ProductionChange, report 
 			return status, err
 		}
 	}
+}
+
+// findStatusOfUnseenPromotion looks for a rolling release, because the project does not show the promotions behind one.
+func (p *Project) findStatusOfUnseenPromotion(ctx context.Context, deployment string) (ChangeStatus, error) {
+	builds, err := p.ListDeployments(ctx)
+	switch rolling, isActive := FindRollingRelease(builds); {
+	case !isActive:
+		return ChangeNotSeen, err
+	case rolling.ID == deployment:
+		return ChangeRunning, nil
+	}
+	return ChangeQueued, nil
 }
 
 func (p ProductionChange) findStatus(current Production) ChangeStatus {
@@ -185,13 +222,6 @@ func explainRefusal(err error) error {
 		return explained
 	}
 	return err
-}
-
-// turnOffAutomaticReleasesAgain turns off that new pushes go live. Every promotion turns this on, although nobody asks for it. It returns no
-// error, because the promotion itself has succeeded: the caller reads the setting again.
-func (p *Project) turnOffAutomaticReleasesAgain(ctx context.Context, project string) {
-	path := "/v9/projects/" + url.PathEscape(project)
-	_ = p.service.SendChange(ctx, http.MethodPatch, path, nil, map[string]bool{"autoAssignCustomDomains": false})
 }
 
 // failedAliasesPath has the path for each kind of change, as Vercel's command line uses them (github.com/vercel/vercel,

@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type Config struct {
 	Project string     // id (prj_…) or name
 
 	Repository StatusWriter // of the migrations; may be nil
+	IsStaged   bool         // Vercel must not assign domains by itself, and dbbot promotes each build
 }
 
 // Project is a project at Vercel. It is safe for concurrent use, and a logsource.Service.
@@ -33,6 +35,8 @@ type Project struct {
 	service    rest.Service
 	name       string
 	repository StatusWriter
+	isStaged   bool
+	statuses   writtenStatuses
 	waitTimes  waitTimes
 	lastBuild  atomic.Pointer[buildMigration] // cache of FindBuildMigration
 }
@@ -46,7 +50,7 @@ func New(c Config) *Project {
 	case c.Team != "":
 		commonQuery.Set("slug", c.Team)
 	}
-	return &Project{name: c.Project, repository: c.Repository, waitTimes: defaultWaitTimes, service: rest.Service{
+	return &Project{name: c.Project, repository: c.Repository, isStaged: c.IsStaged, waitTimes: defaultWaitTimes, service: rest.Service{
 		Name: "Vercel", BaseURL: strings.TrimRight(cmp.Or(c.APIURL, DefaultAPIURL), "/"), Token: c.Token, CommonQuery: commonQuery,
 		FlakyStatus: http.StatusForbidden, // Vercel sometimes refuses a valid token and accepts it seconds later
 		TokenHint:   "dbbot's operator can run “dbbot check” to see what the token lacks.",
@@ -64,13 +68,15 @@ const (
 type Production struct {
 	ProjectID            string
 	ProjectName          string
-	Domain               string // points to the live deployment; may be empty
-	LiveDeployment       string // id of the live deployment; may be empty
-	DeploysAutomatically bool
+	Domain               string     // points to the live deployment; may be empty
+	LiveDeployment       string     // id of the live deployment; may be empty
+	DeploysAutomatically bool       // new pushes go live without a person: Vercel or dbbot does it
+	IsStaged             bool       // dbbot promotes each build, because Vercel must not assign domains
 	LastChange           LastChange // zero if there was none
 	RollbackNote         string     // the note of the last rollback
 
-	gitHubName string // of the repository from which Vercel builds; empty if it is not at github.com
+	assignsDomains bool   // Vercel's setting for automatic assignment
+	gitHubName     string // of the repository from which Vercel builds; empty if it is not at github.com
 }
 
 // LastChange is the newest rollback or promotion of a project, finished or not.
@@ -84,9 +90,18 @@ type LastChange struct {
 // IsRunning reports whether Vercel is still moving the domains.
 func (l LastChange) IsRunning() bool { return l.Status == "pending" || l.Status == "in-progress" }
 
+func (l LastChange) isFinishedRollback() bool {
+	return l.Kind == Rollback && l.Status == statusSucceeded
+}
+
 // HoldsPushesSinceRollback reports whether new pushes do not go live because of a rollback, until somebody promotes a deployment.
 func (p Production) HoldsPushesSinceRollback() bool {
-	return !p.DeploysAutomatically && p.LastChange.Kind == Rollback && p.LastChange.Status == statusSucceeded
+	return !p.DeploysAutomatically && p.LastChange.isFinishedRollback()
+}
+
+// IsPromotedByHand reports whether the team lets no push go live without a person.
+func (p Production) IsPromotedByHand() bool {
+	return !p.DeploysAutomatically && !p.HoldsPushesSinceRollback()
 }
 
 // Deployment is a production build.
@@ -146,6 +161,15 @@ func (d Deployment) BuiltAt() time.Time {
 	return d.ReadyAt
 }
 
+// FindRollingRelease returns the build that a rolling release gives to some of the visitors.
+func FindRollingRelease(builds []Deployment) (_ Deployment, isActive bool) {
+	i := slices.IndexFunc(builds, func(d Deployment) bool { return d.IsRolling })
+	if i < 0 {
+		return Deployment{}, false
+	}
+	return builds[i], true
+}
+
 // ReadProduction reads the project, and the deployment that its production domain points to.
 func (p *Project) ReadProduction(ctx context.Context) (Production, error) {
 	production, err := p.readProject(ctx)
@@ -179,15 +203,17 @@ func (p *Project) readProject(ctx context.Context) (Production, error) {
 	}
 
 	last := answer.LastAliasRequest
-	return Production{
-		ProjectID: string(answer.ID), ProjectName: string(answer.Name), gitHubName: gitHubName,
-		DeploysAutomatically: answer.AutoAssignCustomDomains == nil || *answer.AutoAssignCustomDomains,
+	production := Production{
+		ProjectID: string(answer.ID), ProjectName: string(answer.Name), gitHubName: gitHubName, IsStaged: p.isStaged,
+		assignsDomains: answer.AutoAssignCustomDomains == nil || *answer.AutoAssignCustomDomains,
 		LastChange: LastChange{
 			Kind: ChangeKind(last.Type), From: string(last.FromDeploymentID), To: string(last.ToDeploymentID),
 			At: last.RequestedAt.Time, Status: string(last.JobStatus),
 		},
 		RollbackNote: rest.PrintableFirstLine(string(answer.RollbackDescription.Description), maxErrorLength),
-	}, nil
+	}
+	production.DeploysAutomatically = production.assignsDomains || p.isStaged && !production.LastChange.isFinishedRollback()
+	return production, nil
 }
 
 // explainNotFound says which project is missing if Vercel answers 404.

@@ -35,6 +35,8 @@ type Vercel struct {
 	logLines             []LogLine // the newest first
 	lastMove             *domainMove
 	rollbackNote         string
+	rollingID            string // the build of the active rolling release
+	queuedID             string // the build whose promotion waits for that release
 	failsNextMove        bool
 	ignoresChecks        bool
 	checks               []check

@@ -16,6 +16,8 @@ func (v *Vercel) rollBack(r *http.Request) (int, any) {
 	switch {
 	case !ok:
 		return http.StatusNotFound, vercelFault("not_found", "The deployment could not be found.")
+	case decodeBody(r, &struct{}{}) != nil: // Vercel's command line calls the empty object required
+		return http.StatusBadRequest, vercelFault("bad_request", "Invalid JSON")
 	case utf8.RuneCountInString(note) > maxNoteLength:
 		return http.StatusBadRequest, vercelFault("bad_request", "Invalid request: `description` should NOT be longer than 250 characters.")
 	case v.isMoving():
@@ -30,7 +32,8 @@ func (v *Vercel) rollBack(r *http.Request) (int, any) {
 	return http.StatusCreated, nil
 }
 
-// promote refuses with the status codes of `requestPromote` in github.com/vercel/sdk.
+// promote refuses with the status codes of `requestPromote` in github.com/vercel/sdk. The body and the status 202 are from
+// packages/cli/src/commands/promote/request-promote.ts in github.com/vercel/vercel.
 func (v *Vercel) promote(r *http.Request) (int, any) {
 	b, ok := v.findBuild(r.PathValue("deployment"))
 	switch {
@@ -42,10 +45,53 @@ func (v *Vercel) promote(r *http.Request) (int, any) {
 		return http.StatusConflict, vercelFault("conflict", "The deployment is already the current production deployment.")
 	case b.ReadyAt.IsZero():
 		return http.StatusBadRequest, vercelFault("bad_request", "The deployment is not ready.")
+	case decodeBody(r, &struct{}{}) != nil:
+		return http.StatusBadRequest, vercelFault("bad_request", "Invalid JSON")
+	case v.rollingID != "":
+		v.queuedID = b.ID
+		return http.StatusAccepted, nil
 	}
 	v.rollbackNote = ""
 	v.startMove("promote", b.ID)
 	return http.StatusCreated, nil
+}
+
+// StartRollingRelease gives a build to some of the visitors (https://vercel.com/docs/rolling-releases).
+func (v *Vercel) StartRollingRelease(deployment string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.rollingID = deployment
+}
+
+// FinishRollingRelease gives the build to all visitors, and starts the promotion that was queued behind it.
+func (v *Vercel) FinishRollingRelease() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.putLive(v.rollingID)
+	if v.queuedID != "" {
+		v.startMove("promote", v.queuedID)
+	}
+	v.rollingID, v.queuedID = "", ""
+}
+
+// ForcePromote does what the button of this name does in Vercel's dashboard: it ignores all checks
+// (https://vercel.com/docs/deployment-checks).
+func (v *Vercel) ForcePromote(deployment string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.startMove("promote", deployment)
+	for v.isMoving() {
+		v.advanceMove()
+	}
+}
+
+func (v *Vercel) putLive(deployment string) {
+	v.liveID = deployment
+	for i := range v.builds {
+		if v.builds[i].ID == deployment {
+			v.builds[i].Staged = false
+		}
+	}
 }
 
 func (v *Vercel) isMoving() bool {

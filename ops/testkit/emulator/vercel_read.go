@@ -57,12 +57,8 @@ func (v *Vercel) advanceMove() {
 	case status == "in-progress" && v.failsNextMove:
 		v.lastMove.status, v.failsNextMove = "failed", false
 	case status == "in-progress":
-		v.lastMove.status, v.liveID, v.deploysAutomatically = "succeeded", v.lastMove.toID, v.lastMove.kind == "promote"
-		for i := range v.builds {
-			if v.builds[i].ID == v.liveID {
-				v.builds[i].Staged = false
-			}
-		}
+		v.lastMove.status, v.deploysAutomatically = "succeeded", v.lastMove.kind == "promote"
+		v.putLive(v.lastMove.toID)
 	}
 }
 
@@ -87,6 +83,8 @@ func (v *Vercel) summarizeBuild(b Build) map[string]any {
 		state, substate = "ERROR", ""
 	case b.ReadyAt.IsZero():
 		state, substate = "BUILDING", ""
+	case b.ID == v.rollingID:
+		substate = "ROLLING"
 	case b.Staged:
 		substate = "STAGED"
 	}

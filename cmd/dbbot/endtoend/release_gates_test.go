@@ -1,0 +1,126 @@
+package endtoend
+
+import (
+	"cmp"
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
+)
+
+// gateConversation is a conversation in testdata/gates, about one way in which builds wait. It knows these steps too:
+//
+//	GitHub shows: pending, success       Vercel reads the statuses
+//	GitHub refuses statuses              GitHub accepts statuses             a build of it is ready since an hour
+//	Vercel ignores checks                somebody forces it live             Vercel assigns no domains
+type gateConversation struct {
+	*conversation
+	gitHub *emulator.GitHub
+}
+
+func TestBuildWaitsForCommitStatusAtGitHub(t *testing.T) {
+	t.Parallel()
+	gitHub := &emulator.GitHub{Repository: "acme/shop"}
+	api := httptest.NewUnstartedServer(gitHub)
+	t.Cleanup(api.Close)
+
+	c := startGateConversation(t, "branch: main}", `branch: main, github_api: "http://`+api.Listener.Addr().String()+`"}`)
+	c.gitHub, gitHub.Token = gitHub, c.world.EmulatedServices.Env["GIT_TOKEN"]
+	api.Start()
+	c.play("commit_status.txt")
+
+	if answers := c.world.Vercel.CountRequests("PATCH"); answers > 0 {
+		t.Errorf("got %d answers to the check at Vercel, want only commit statuses", answers)
+	}
+	if log := c.world.log.String(); !strings.Contains(log, "could not find out who merged") || strings.Contains(log, gitHub.Token) {
+		t.Errorf("want GitHub's reason and no token in the log:\n%s", log)
+	}
+}
+
+func TestStagedBuildWaitsForPromotionWithAnotherGitHost(t *testing.T) {
+	t.Parallel()
+	startGateConversation(t, "team: acme}", "team: acme, staged: true}").play("staged.txt")
+}
+
+func TestChannelLearnsOfMissingMigrationIfVercelIgnoresCheck(t *testing.T) {
+	t.Parallel()
+	startGateConversation(t).play("ignored_check.txt")
+}
+
+// startGateConversation starts dbbot with the configuration in docs/releases.md, changed by pairs of old and new text,
+// and with a second database for staging.
+func startGateConversation(t *testing.T, replacements ...string) *gateConversation {
+	t.Helper()
+	clustertest.SkipIfShort(t)
+	databases := programtest.TakeDatabases(t)
+	replacements = append(replacements, "apps:", "  - {name: reporting, environment: staging, url: \"${REPORTING_URL}\"}\napps:")
+
+	w := newWorld(t, databases, 1, func(w *world) {
+		w.followReleasesPage(t, databases, replacements...)
+		w.startWithStoppedClock(t)
+	})
+	return &gateConversation{conversation: &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}}
+}
+
+func (c *gateConversation) play(name string) {
+	c.t.Helper()
+	file := "testdata/gates/" + name
+	for _, step := range readSteps(c.t, file) {
+		c.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
+		c.resetRateLimits()
+		c.playGateStep(step.text)
+	}
+	c.expectNoMoreMessages()
+}
+
+func (c *gateConversation) playGateStep(text string) {
+	c.t.Helper()
+	vercel, build := c.world.Vercel, c.world.shop.NewestBuild(c.t)
+	states, isAboutStatuses := strings.CutPrefix(text, "GitHub shows: ")
+
+	switch {
+	case isAboutStatuses:
+		c.expectStatuses(build.SHA, states)
+	case text == "GitHub refuses statuses", text == "GitHub accepts statuses":
+		c.gitHub.AllowStatuses(text == "GitHub accepts statuses")
+	case text == "Vercel reads the statuses":
+		for _, status := range c.gitHub.Statuses() {
+			if status.State == "success" {
+				vercel.ReceiveSuccessStatus(status.Commit, status.Context)
+			}
+		}
+	case text == "a build of it is ready since an hour":
+		build.ReadyAt = build.ReadyAt.Add(-time.Hour)
+		vercel.Deploy(build)
+	case text == "Vercel ignores checks":
+		vercel.IgnoreChecks()
+	case text == "somebody forces it live":
+		vercel.ForcePromote(build.ID)
+	case text == "Vercel assigns no domains":
+		if vercel.DeploysAutomatically() {
+			c.t.Errorf("%s\nthe automatic assignment is on, want it off", c.line)
+		}
+	default:
+		c.playStep(text)
+	}
+}
+
+// expectStatuses expects the states that the status of the release has had on a commit, or "nothing".
+func (c *gateConversation) expectStatuses(commit, want string) {
+	c.t.Helper()
+	var states []string
+	for _, status := range c.gitHub.Statuses() {
+		if status.Commit == commit && status.Context == "dbbot/web" {
+			states = append(states, status.State)
+		}
+	}
+
+	if got := cmp.Or(strings.Join(states, ", "), "nothing"); got != want {
+		c.t.Errorf("%s\nstatuses = %s, want %s", c.line, got, want)
+	}
+}

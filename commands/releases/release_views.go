@@ -1,0 +1,55 @@
+package releases
+
+import (
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+)
+
+// MigratedReleaseView announces a build that went live after its migrations.
+func MigratedReleaseView(app command.App, live vercel.Deployment) answer.View {
+	return newReleaseNotice(app, ops.OK, answer.ShortName(app.Name)+" runs "+live.ShortName(),
+		answer.Textf("%v is live. Its migrations ran first.", subjectOrName(live)))
+}
+
+// UnblockedReleaseView replaces the message about a blocked build. It does not judge the build, because somebody may
+// have forced it to go live.
+func UnblockedReleaseView(app command.App, live vercel.Deployment) answer.View {
+	return newReleaseNotice(app, ops.NoSeverity, answer.ShortName(app.Name)+" runs "+live.ShortName(),
+		answer.Textf("%v is live, and waits no longer.", subjectOrName(live)))
+}
+
+// BlockedReleaseView announces a build that needs a person.
+func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
+	view := newReleaseNotice(app, ops.Warning, "A build of "+answer.ShortName(app.Name)+" is waiting",
+		answer.Textf("%v is not live. %s", DeploymentName(r.Blocked), r.BlockedReason))
+
+	if r.CanPromoteBlocked {
+		promote := command.NewCall("deploy promote", r.Blocked.ID, app.Name)
+		view.Buttons = []answer.Button{{Name: "Promote " + r.Blocked.ShortName(), ID: promote.Path, Call: promote}}
+	}
+	view.Buttons = append(view.Buttons, command.CallButton(command.AppCall("deploy list", app.Name)))
+	return view
+}
+
+// StagingView says that new builds do not wait because of an error. Without an error, it says that they wait again.
+func StagingView(app command.App, err error) answer.View {
+	builds := "New builds of " + answer.ShortName(app.Name)
+	if err == nil {
+		return newReleaseNotice(app, ops.OK, builds+" wait again",
+			answer.PlainText("The automatic assignment of production domains is off at Vercel."))
+	}
+
+	view := newReleaseNotice(app, ops.Warning, builds+" do not wait for their migrations", answer.PlainText(
+		"At Vercel, turn off the automatic assignment of production domains. Until then, merge no migration."))
+	view.AddParagraph(ops.NoSeverity, answer.PlainText("dbbot could not turn it off. "+ops.ErrorMessageWithHint(err, "")))
+	return view
+}
+
+func newReleaseNotice(app command.App, severity ops.Severity, title string, lead answer.Text) answer.View {
+	view := answer.NewShort(severity, title)
+	view.Lead = lead
+	view.Notes = answer.NonEmptyLines(answer.ShortName(app.Target.Database) + " · " + answer.ShortName(app.Target.Environment))
+	return *view
+}

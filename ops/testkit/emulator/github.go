@@ -1,0 +1,73 @@
+package emulator
+
+import (
+	"net/http"
+	"slices"
+)
+
+// GitHub emulates the commit statuses of one repository. Set the exported fields before the first request.
+type GitHub struct {
+	Token      string // the only valid token
+	Repository string // such as acme/shop
+
+	apiServer
+	statuses        []CommitStatus // the oldest first
+	refusesStatuses bool
+}
+
+// CommitStatus has the fields of https://docs.github.com/en/rest/commits/statuses.
+type CommitStatus struct {
+	Commit      string `json:"-"`
+	State       string `json:"state"`
+	Context     string `json:"context"`
+	Description string `json:"description"`
+}
+
+func (g *GitHub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.serveRoutes(w, r, gitHubFault, g.checkRequest, map[string]operation{
+		"POST /repos/{owner}/{repo}/statuses/{commit}": g.createStatus,
+	})
+}
+
+func gitHubFault(_, message string) any { return map[string]any{"message": message} }
+
+func (g *GitHub) checkRequest(r *http.Request) (int, any) {
+	switch {
+	case r.Header.Get("Authorization") != "Bearer "+g.Token:
+		return http.StatusUnauthorized, gitHubFault("", "Bad credentials")
+	case r.PathValue("owner")+"/"+r.PathValue("repo") != g.Repository:
+		return http.StatusNotFound, gitHubFault("", "Not Found")
+	}
+	return 0, nil
+}
+
+// createStatus emulates "Create a commit status" (https://docs.github.com/en/rest/commits/statuses).
+func (g *GitHub) createStatus(r *http.Request) (int, any) {
+	status := CommitStatus{Commit: r.PathValue("commit")}
+	err := decodeBody(r, &status)
+	hasValidState := slices.Contains([]string{"error", "failure", "pending", "success"}, status.State)
+
+	switch {
+	case g.refusesStatuses:
+		return http.StatusForbidden, gitHubFault("", "Resource not accessible by personal access token")
+	case err != nil || !hasValidState:
+		return http.StatusUnprocessableEntity, gitHubFault("", "Validation Failed")
+	}
+
+	g.statuses = append(g.statuses, status)
+	return http.StatusCreated, status
+}
+
+// AllowStatuses gives the token the permission to write statuses, or takes it away. At first, the token has it.
+func (g *GitHub) AllowStatuses(isAllowed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.refusesStatuses = !isAllowed
+}
+
+// Statuses returns all statuses that were written, the oldest first.
+func (g *GitHub) Statuses() []CommitStatus {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.statuses)
+}
