@@ -15,6 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # for Node and PostgreSQL 14, 16 and 18
       - run: bash .ci/run
   vulnerabilities: # not in .ci/run, because it needs Go's vulnerability database, and its result changes without a commit
     runs-on: ubuntu-24.04

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	startTimeout     = 30 * time.Second // a start takes a third of a second on an idle machine
+	startTimeout     = 3 * time.Minute // Azurite takes many seconds on a busy machine
 	maxStartAttempts = 3
 )
 
