@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // CopyConnection is a connection to a copy of the database from an earlier time.
@@ -172,7 +173,7 @@ func (c CopyConnection) adoptTextSettings(ctx context.Context, live *pgx.Conn) e
 	if err := live.QueryRow(ctx, textSettingsSQL).Scan(&settings); err != nil {
 		return err
 	}
-	return execScript(ctx, c.Conn, settings, "SET default_transaction_read_only = on", "SET jit = off")
+	return connect.ExecScript(ctx, c.Conn, settings, "SET default_transaction_read_only = on", "SET jit = off")
 }
 
 // tablePair is a table of the copy and the live table with the same name.

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // switchTriggersSQL builds the statements that disable and enable the triggers and rules of some tables and their partitions. It
@@ -34,7 +35,7 @@ func WithoutTriggers(ctx context.Context, tx *pgx.Conn, tableNames []string, wri
 		return err
 	}
 
-	if err := execScript(ctx, tx, disables...); err != nil {
+	if err := connect.ExecScript(ctx, tx, disables...); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "triggers disabled")
@@ -45,5 +46,5 @@ func WithoutTriggers(ctx context.Context, tx *pgx.Conn, tableNames []string, wri
 	ops.MarkCrashPoint(ctx, "rows changed")
 
 	// PostgreSQL changes no trigger of a table while the check of a foreign key is still to come.
-	return execScript(ctx, tx, append([]string{runDeferredTriggersSQL}, enables...)...)
+	return connect.ExecScript(ctx, tx, append([]string{runDeferredTriggersSQL}, enables...)...)
 }

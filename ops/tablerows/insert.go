@@ -10,6 +10,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -131,7 +132,7 @@ func (u UndoTable) runInsert(ctx context.Context, watch *triggerWatch, s Stateme
 	oldRowSQL := "NULL"
 	if insert.isUpsert {
 		// An upsert also changes rows that others commit while it runs, and whose old values the statement cannot see.
-		if err := execScript(ctx, tx, blockWritersSQL(t)); err != nil {
+		if err := connect.ExecScript(ctx, tx, blockWritersSQL(t)); err != nil {
 			return err
 		}
 		oldRowSQL = t.currentRowSQL(t.writableColumns())

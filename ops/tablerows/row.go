@@ -57,16 +57,8 @@ func (r rowValues) joinValues(columns []string) (joined string, isComplete bool)
 // useExactText makes the transaction convert values to text without loss. The session still reads dates in the role's own
 // order of day and month, because a statement may contain some.
 func useExactText(ctx context.Context, tx *pgx.Conn) error {
-	return execScript(ctx, tx, "SET LOCAL datestyle = 'ISO'", "SET LOCAL intervalstyle = 'postgres'",
+	return connect.ExecScript(ctx, tx, "SET LOCAL datestyle = 'ISO'", "SET LOCAL intervalstyle = 'postgres'",
 		"SET LOCAL extra_float_digits = 1", "SET LOCAL row_security = off", "SET LOCAL jit = off")
-}
-
-// execScript runs statements without parameters in one message.
-func execScript(ctx context.Context, tx *pgx.Conn, statements ...string) error {
-	if len(statements) == 0 {
-		return nil
-	}
-	return tx.PgConn().Exec(ctx, strings.Join(statements, ";\n")).Close()
 }
 
 // queryTexts returns the only column of a query.

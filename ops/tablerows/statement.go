@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // MaxRows is how many rows one request may change, because dbbot saves them all. Larger changes belong into a migration that runs in steps.
@@ -67,7 +68,7 @@ func (s Statement) PreviewEffect(ctx context.Context, tx *pgx.Conn) (effect Stat
 		return effect, tooManyRowsError(MaxRows)
 	}
 
-	return effect, execScript(ctx, tx, "EXPLAIN "+s.SQL) // finds errors that PostgreSQL reports before it runs a statement
+	return effect, connect.ExecScript(ctx, tx, "EXPLAIN "+s.SQL) // finds errors that PostgreSQL reports before it runs a statement
 }
 
 func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effect StatementEffect, err error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // TriggerChange says how many rows of a table triggers have changed.
@@ -41,7 +42,7 @@ func (t *triggerWatch) start(ctx context.Context) (err error) {
 		}
 
 		const copySQL = "CREATE UNLOGGED TABLE %s AS SELECT t.tableoid AS part, t.ctid AS place, t.*::%s AS old FROM %[2]s t"
-		if err := execScript(ctx, t.catalog.conn, blockWritersSQL(saved), fmt.Sprintf(copySQL, t.copyName(saved), saved.Name)); err != nil {
+		if err := connect.ExecScript(ctx, t.catalog.conn, blockWritersSQL(saved), fmt.Sprintf(copySQL, t.copyName(saved), saved.Name)); err != nil {
 			return err
 		}
 		t.savedTables = append(t.savedTables, saved)
@@ -64,7 +65,7 @@ func (t *triggerWatch) expectWrites(of *table, writes int64) { t.expectedWrites[
 // table that nobody has approved.
 func (t *triggerWatch) finish(ctx context.Context) (changes []TriggerChange, err error) {
 	tx := t.catalog.conn
-	if err := execScript(ctx, tx, runDeferredTriggersSQL); err != nil {
+	if err := connect.ExecScript(ctx, tx, runDeferredTriggersSQL); err != nil {
 		return nil, err
 	}
 	writes, err := countTransactionWrites(ctx, tx)
@@ -119,7 +120,7 @@ func (t *triggerWatch) saveChangedRows(ctx context.Context, saved *table) (rows 
 		}
 		rows += tag.RowsAffected()
 	}
-	return rows, execScript(ctx, t.catalog.conn, "DROP TABLE "+t.copyName(saved))
+	return rows, connect.ExecScript(ctx, t.catalog.conn, "DROP TABLE "+t.copyName(saved))
 }
 
 // runDeferredTriggersSQL runs the triggers and checks that would otherwise wait for the commit.

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -51,7 +52,7 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 
 		const createSQL = `CREATE TABLE %s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
 			key jsonb NOT NULL, was jsonb, became jsonb, PRIMARY KEY (relation, key))`
-		if err := execScript(ctx, tx, fmt.Sprintf(createSQL, u)); err != nil {
+		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createSQL, u)); err != nil {
 			return err
 		}
 		if err := useExactText(ctx, tx); err != nil {

@@ -169,7 +169,7 @@ func (s savedWrite) writeTables(ctx context.Context, tables []*tablePlan, moreKi
 		settings = followRowOrderSQL
 	}
 	sql := "WITH " + strings.Join(parts, ",\n") + "\nSELECT " + strings.Join(counts, " + ")
-	return execScript(ctx, s.catalog.conn, append(slices.Clone(settings), sql)...)
+	return connect.ExecScript(ctx, s.catalog.conn, append(slices.Clone(settings), sql)...)
 }
 
 // buildWriteSQL returns "" for an UPDATE of a table that has no column to change.

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // constraintsSQL builds the statements that relax a constraint and make it as before. Foreign keys are checked at the end, so the order
@@ -40,13 +41,13 @@ func withDeferredConstraints(ctx context.Context, tx *pgx.Conn, tables []table, 
 	}
 
 	relax := ops.Map(constraints, func(c constraint) string { return c.RelaxSQL })
-	if err := execScript(ctx, tx, append(relax, "SET CONSTRAINTS ALL DEFERRED")...); err != nil {
+	if err := connect.ExecScript(ctx, tx, append(relax, "SET CONSTRAINTS ALL DEFERRED")...); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
 		return explainBrokenReference(err, constraints)
 	}
-	return execScript(ctx, tx, ops.Map(constraints, func(c constraint) string { return c.ResetSQL })...)
+	return connect.ExecScript(ctx, tx, ops.Map(constraints, func(c constraint) string { return c.ResetSQL })...)
 }
 
 // explainBrokenReference explains the error of a foreign key, which usually means that a user was deleted since. It returns other errors

@@ -19,7 +19,7 @@ const savedTablesName = "dbbot.saved_tables"
 // or function of the live database.
 func (r Replacement) saveRows(ctx context.Context, tables []table) error {
 	description, _ := json.Marshal(tables) // plain data cannot fail
-	err := execScript(ctx, r.Saved, "CREATE SCHEMA dbbot",
+	err := connect.ExecScript(ctx, r.Saved, "CREATE SCHEMA dbbot",
 		"CREATE TABLE "+savedTablesName+" AS SELECT "+ops.QuoteLiteral(string(description))+"::json AS tables")
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func (r Replacement) saveRows(ctx context.Context, tables []table) error {
 
 	for i, t := range tables {
 		r.Progress("saving the rows of "+t.displayName(), int64(i), int64(len(tables)))
-		err := execScript(ctx, r.Saved, "CREATE SCHEMA IF NOT EXISTS "+connect.QuoteIdent(t.Schema),
+		err := connect.ExecScript(ctx, r.Saved, "CREATE SCHEMA IF NOT EXISTS "+connect.QuoteIdent(t.Schema),
 			"CREATE TABLE "+t.QuotedName+" ("+joinColumns(t, " text")+")")
 		if err != nil {
 			return err

@@ -44,11 +44,11 @@ var ErrCommitUnconfirmed = fmt.Errorf("the commit has no reply: %w", ops.ErrOutc
 // error is ErrCommitUnconfirmed. notes name what could not be brought up to date.
 func (r Replacement) Run(ctx context.Context, beforeCommit func() error) (notes []string, err error) {
 	for _, conn := range []*pgx.Conn{r.Live, r.Source, r.Saved} {
-		if err := execScript(ctx, conn, settingsSQL); err != nil {
+		if err := connect.ExecScript(ctx, conn, settingsSQL); err != nil {
 			return nil, err
 		}
 	}
-	if err := execScript(ctx, r.Live, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
+	if err := connect.ExecScript(ctx, r.Live, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 		return nil, err
 	}
 
@@ -74,7 +74,7 @@ func (r Replacement) Run(ctx context.Context, beforeCommit func() error) (notes 
 func (r Replacement) finishTransaction(ctx context.Context, sql string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
-	return execScript(ctx, r.Live, sql)
+	return connect.ExecScript(ctx, r.Live, sql)
 }
 
 func (r Replacement) replaceInTransaction(ctx context.Context) (notes []string, err error) {
@@ -100,7 +100,7 @@ func (r Replacement) replaceInTransaction(ctx context.Context) (notes []string, 
 			return nil, err
 		}
 	}
-	if err := execScript(ctx, r.Live, "ANALYZE "+strings.Join(tableNames(tables), ", ")); err != nil {
+	if err := connect.ExecScript(ctx, r.Live, "ANALYZE "+strings.Join(tableNames(tables), ", ")); err != nil {
 		return nil, err
 	}
 	return r.refreshMaterializedViews(ctx)
@@ -138,7 +138,7 @@ func (r Replacement) checkTables(ctx context.Context, wanted []table) ([]table, 
 
 // lockTables waits two seconds for all locks together, because the application already waits for the tables that are locked first.
 func (r Replacement) lockTables(ctx context.Context, tables []table) error {
-	err := execScript(ctx, r.Live, "SET LOCAL statement_timeout = '2s'", "LOCK "+strings.Join(tableNames(tables), ", "))
+	err := connect.ExecScript(ctx, r.Live, "SET LOCAL statement_timeout = '2s'", "LOCK "+strings.Join(tableNames(tables), ", "))
 	if connect.SQLState(err) != "" && ctx.Err() == nil {
 		return &ops.Error{
 			Message: "dbbot could not lock the tables, because other transactions use them.",
@@ -148,12 +148,12 @@ func (r Replacement) lockTables(ctx context.Context, tables []table) error {
 	if err != nil {
 		return err
 	}
-	return execScript(ctx, r.Live, "SET LOCAL statement_timeout = 0")
+	return connect.ExecScript(ctx, r.Live, "SET LOCAL statement_timeout = 0")
 }
 
 // loadRows never truncates with CASCADE, which would empty tables that are not saved.
 func (r Replacement) loadRows(ctx context.Context, tables []table) error {
-	if err := execScript(ctx, r.Live, "TRUNCATE "+strings.Join(ops.Map(tables, table.ownRowsSQL), ", ")); err != nil {
+	if err := connect.ExecScript(ctx, r.Live, "TRUNCATE "+strings.Join(ops.Map(tables, table.ownRowsSQL), ", ")); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "truncated")
@@ -178,17 +178,13 @@ func (r Replacement) refreshMaterializedViews(ctx context.Context) (notes []stri
 
 	for _, view := range views {
 		refreshSQL := "REFRESH MATERIALIZED VIEW " + view
-		if execScript(ctx, r.Live, "SAVEPOINT refresh", refreshSQL, "RELEASE refresh") == nil {
+		if connect.ExecScript(ctx, r.Live, "SAVEPOINT refresh", refreshSQL, "RELEASE refresh") == nil {
 			continue
 		}
-		if err := execScript(ctx, r.Live, "ROLLBACK TO refresh", "RELEASE refresh"); err != nil {
+		if err := connect.ExecScript(ctx, r.Live, "ROLLBACK TO refresh", "RELEASE refresh"); err != nil {
 			return nil, err
 		}
 		notes = append(notes, fmt.Sprintf("%s still has its previous rows. Run %s.", ops.PrintableName(view), ops.RedactedExcerpt(refreshSQL)))
 	}
 	return notes, nil
-}
-
-func execScript(ctx context.Context, conn *pgx.Conn, statements ...string) error {
-	return conn.PgConn().Exec(ctx, strings.Join(statements, ";\n")).Close()
 }
