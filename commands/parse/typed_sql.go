@@ -76,17 +76,21 @@ func (c CommandSet) isQuery(verb, sql string) bool {
 	}
 
 	endsSession := statement.Calls("pg_cancel_backend") || statement.Calls("pg_terminate_backend")
-	isMaintenance := script.Parse([]byte(sql)).Statements[0].Kind() != script.KindReads
-	return !endsSession && !isMaintenance && (verb != "run" || !statement.OnlyCallsFunctions())
+	return !endsSession && !statement.IsMaintenance() && (verb != "run" || !statement.OnlyCallsFunctions())
 }
 
 // typedSQL is a statement and what people typed around it. database and reason are empty, or begin with a space.
 type typedSQL struct{ sql, database, reason string }
 
-// splitTypedSQL changes no character inside a string constant, unless the statement is only valid that way.
+// listSQLCandidates returns what a typed statement may mean. The first changes no character inside a string constant.
+func listSQLCandidates(typed string) []string {
+	text := slackEntityReplacer.Replace(typed)
+	return []string{straightenOutsideStrings(text), straightenEverywhere(text)}
+}
+
+// splitTypedSQL uses the first candidate that is valid SQL, or else the last.
 func (c CommandSet) splitTypedSQL(verb, text, database string) (typed typedSQL) {
-	text = slackEntityReplacer.Replace(text)
-	for _, candidate := range []string{straightenOutsideStrings(text), straightenEverywhere(text)} {
+	for _, candidate := range listSQLCandidates(text) {
 		if verb == "explain" {
 			typed = c.splitExplainedSQL(candidate, database)
 		} else {
@@ -140,7 +144,7 @@ func explainSlowStatement(line string) string {
 		return line
 	}
 	sql := strings.Trim(parts[1]+parts[2], " \n\t;`")
-	if plain := slackEntityReplacer.Replace(sql); IsInvalidSQL(straightenOutsideStrings(plain)) && IsInvalidSQL(straightenEverywhere(plain)) {
+	if !slices.ContainsFunc(listSQLCandidates(sql), func(candidate string) bool { return !IsInvalidSQL(candidate) }) {
 		return line
 	}
 	return "explain " + sql

@@ -20,6 +20,7 @@ const MaxStatementBytes = 100_000
 type Statement struct {
 	text string
 	tree *pg.Node
+	kind script.StatementKind
 
 	relations   []relationName
 	withNames   []string // of its common table expressions
@@ -59,7 +60,7 @@ func Parse(sql string) (Statement, error) {
 		return Statement{}, statementError("A query can only be a SELECT.", changeHint)
 	}
 
-	s := Statement{text: strings.TrimRight(only.Text, "; \t\r\n"), tree: only.Node}
+	s := Statement{text: strings.TrimRight(only.Text, "; \t\r\n"), tree: only.Node, kind: only.Kind()}
 	var refusal error
 	sqltree.WalkMessages(s.tree.ProtoReflect(), func(message protoreflect.Message) {
 		s.collectNames(message.Interface())
@@ -110,6 +111,9 @@ func (s *Statement) collectNames(node any) {
 
 // Calls reports whether the statement names a function.
 func (s Statement) Calls(function string) bool { return slices.Contains(s.functions, function) }
+
+// IsMaintenance reports whether the statement is there for its effect, like SELECT setval(…).
+func (s Statement) IsMaintenance() bool { return s.kind != script.KindReads }
 
 // OnlyCallsFunctions reports whether the statement calls a function and reads no table.
 func (s Statement) OnlyCallsFunctions() bool { return len(s.functions) > 0 && len(s.relations) == 0 }
