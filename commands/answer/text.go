@@ -106,6 +106,11 @@ const (
 // ShortName is like ops.PrintableName, but cuts the name to what fits a line of a message.
 func ShortName(s string) string { return ops.Printable(s, MaxNameRunes) }
 
+// FormatTarget returns "orders · production", for the small print of an answer.
+func FormatTarget(target ops.Target) string {
+	return JoinNonEmpty(" · ", ShortName(target.Database), ShortName(target.Environment))
+}
+
 func LiteralSpan(s string) Span { return Span{Kind: Literal, Text: s} }
 
 // Textf formats a line like fmt.Sprintf. An argument for %v that is a Span, a Text or an ops.Text keeps its kind.

@@ -158,7 +158,7 @@ func addBackupEvidence(short *answer.View, b backup.Backup) {
 }
 
 // describeTarget returns "orders · production", with the name in bold.
-func describeTarget(target ops.Target) answer.Text {
+func formatTargetHeading(target ops.Target) answer.Text {
 	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
 	if target.Environment == "" {
 		return name

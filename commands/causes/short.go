@@ -48,7 +48,7 @@ func (d Diagnosis) splitEvidence() (lines, notes []answer.Text) {
 	if best.title != "" && best.weight >= fitsError || len(d.databases) == 1 {
 		target := best.databases[0].Status.Target
 		lines = []answer.Text{best.text}
-		notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", answer.ShortName(target.Database), answer.ShortName(target.Environment)) + ".")}
+		notes = []answer.Text{answer.PlainText(answer.FormatTarget(target) + ".")}
 		if others := best.databases[1:]; len(others) > 0 {
 			notes = append(notes, answer.Textf("The same on %s.", joinDatabaseNames(others)))
 		}

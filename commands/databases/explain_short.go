@@ -44,7 +44,7 @@ func buildExplainShortAnswer(typed string, e explain.Report) *answer.View {
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(remark.Problem), answer.TypedText(remark.Fix))
 	}
 
-	short.Notes = []answer.Text{answer.PlainText(describeTarget(e.Target) + " · nothing was run")}
+	short.Notes = []answer.Text{answer.PlainText(answer.FormatTarget(e.Target) + " · nothing was run")}
 	return short
 }
 

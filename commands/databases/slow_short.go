@@ -88,7 +88,7 @@ func buildSlowShortAnswer(all []slowStatements) *answer.View {
 
 	short := answer.NewShort(first.severity(), first.title())
 	first.addFindings(short)
-	short.Notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", describeTarget(first.Target), first.period))}
+	short.Notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", answer.FormatTarget(first.Target), first.period))}
 	if len(others) == 0 {
 		return short
 	}
@@ -243,9 +243,4 @@ func worstStatementsTable(others []slowStatements) answer.Table {
 		table.Rows = append(table.Rows, []answer.Text{answer.PlainText(answer.ShortName(s.Target.Database)), s.summarize()})
 	}
 	return table
-}
-
-// describeTarget returns text like "orders · production".
-func describeTarget(target ops.Target) string {
-	return answer.JoinNonEmpty(" · ", answer.ShortName(target.Database), answer.ShortName(target.Environment))
 }

@@ -41,7 +41,7 @@ func (w wantedLogs) newLogShortAnswer(author string, groups []logGroup, isTrunca
 	if hidden := len(groups) - maxShortLogGroups; hidden > 0 {
 		otherKinds = ops.FormatCount(hidden, "other message") + " in the details"
 	}
-	note := answer.JoinNonEmpty(" · ", answer.ShortName(w.target.Database), answer.ShortName(w.target.Environment), otherKinds)
+	note := answer.JoinNonEmpty(" · ", answer.FormatTarget(w.target), otherKinds)
 	short.Notes = []answer.Text{answer.PlainText(note)}
 	return short
 }
