@@ -101,10 +101,12 @@ func TestSilentServerIsDistinguishedFromUnreachableOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
+
+	url := "postgres://bot@" + l.Addr().String() + "/orders"
 	for _, sslmode := range []string{"disable", "prefer", "require"} {
 		t.Run(sslmode, func(t *testing.T) {
 			t.Parallel()
-			r := newTestReader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders?sslmode=" + sslmode)})
+			r := newTestReader(t, Database{URL: ops.Secret(url + "?sslmode=" + sslmode), AnswerTimeout: shortAnswerTimeout})
 			down := r.Status(t.Context(), "orders").Down
 			if down == nil || down.Message != "orders does not answer." || !strings.Contains(down.Hint, "accepted the connection") {
 				t.Errorf("down = %+v, want that the server accepts but does not answer", down)
@@ -113,7 +115,7 @@ func TestSilentServerIsDistinguishedFromUnreachableOne(t *testing.T) {
 	}
 	t.Run("nobody there", func(t *testing.T) {
 		t.Parallel()
-		r := newTestReader(t, Database{URL: ops.Secret("postgres://bot@" + l.Addr().String() + "/orders")})
+		r := newTestReader(t, Database{URL: ops.Secret(url), AnswerTimeout: shortAnswerTimeout})
 		r.databases["orders"].conns.Reader.Driver.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done() // as if a firewall dropped the packets
 			return nil, &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}

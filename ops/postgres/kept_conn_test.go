@@ -48,7 +48,7 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
-	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c)))})
+	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c))), AnswerTimeout: shortAnswerTimeout})
 	readStatus(t, r)
 	p.AddToxic(silenceToxic)
 	s := r.Status(t.Context(), "orders")
@@ -63,7 +63,7 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 	if len(all) != len(r.databases["orders"].statusQueries)-rememberedSequenceChecks {
 		t.Errorf("faults = %v, want one for each query", all)
 	}
-	fresh := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(c.URL("postgres")))})
+	fresh := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(c.URL("postgres"))), AnswerTimeout: shortAnswerTimeout})
 	if s := fresh.Status(t.Context(), "orders"); s.Down == nil || s.Down.Message != "orders does not answer." {
 		t.Errorf("down = %+v, want that the server does not answer", s.Down)
 	}
@@ -84,7 +84,7 @@ func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 	c := pgtest.TakeServer(t)
 	databaseURL := pgtest.CreateShop(t, c)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
-	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(databaseURL))})
+	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(databaseURL)), AnswerTimeout: shortAnswerTimeout})
 	injectPreludes(r, map[string]string{"tables": "SELECT pg_sleep(0.9)"})
 	first := readStatus(t, r)
 	seen := make(chan Status, 1)
@@ -112,7 +112,7 @@ func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 
 // If the network has dropped a kept connection, the same read opens a new one.
 func TestStatusReconnectsAfterNetworkDropsConnection(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: shortAnswerTimeout})
 	var first sync.Once
 	var deaf *silencedConn
 	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver, func(conn net.Conn) net.Conn {

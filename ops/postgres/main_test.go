@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -15,10 +17,14 @@ func TestMain(m *testing.M) { pgtest.Main(m) }
 // ageDatabaseSQL makes the system catalogue say that nothing in this database was frozen for 1.7 billion transactions.
 const ageDatabaseSQL = "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()"
 
+// shortAnswerTimeout is for tests that wait until a read gives up.
+const shortAnswerTimeout = 4 * time.Second
+
 // newTestReader returns a Reader with one database, which is named "orders".
 func newTestReader(tb testing.TB, d Database) *Reader {
 	tb.Helper()
 	d.Target = ops.Target{Database: "orders", Environment: "production"}
+	d.AnswerTimeout = cmp.Or(d.AnswerTimeout, pgtest.AnswerTimeout)
 	r, err := NewReader([]Database{d}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		tb.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
@@ -30,7 +31,8 @@ func (h *haltingConn) Read(b []byte) (int, error) {
 
 // A server that answers only the first queries is down. Its first facts are no status.
 func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
-	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
+	const aboveDrainTimeout = 11 * time.Second // DBBOT_MIN_TIMEOUT can be that long
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: aboveDrainTimeout})
 	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,
 		func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
 	if s := r.Status(t.Context(), "orders"); s.Down == nil || !strings.HasPrefix(s.Down.Message, "orders stopped answering") {

@@ -18,7 +18,7 @@ const (
 	// queries read nothing that a lock protects.
 	LockTimeout = 300 * time.Millisecond
 	// idleInTransactionTimeout makes the server end dbbot's transaction if this process stops in the middle of it.
-	idleInTransactionTimeout = drainTimeout
+	idleInTransactionTimeout = defaultAnswerTimeout + drainTimeout
 )
 
 // transactionSettingsSQL sets the settings for one transaction only. A pooler would refuse them at the start of a session, or

@@ -17,7 +17,7 @@ import (
 // drainTimeout limits how long a read may go on after its answer timeout. If dbbot broke the read off, it would lose the
 // connection, which may be the last free slot. The limit is longer than the statement timeouts of all sections that were ever
 // slow.
-const drainTimeout = 10 * time.Second
+const drainTimeout = 8 * time.Second
 
 type Read struct {
 	start        time.Time
@@ -63,7 +63,7 @@ func (d *Database) StartRead(role Role, queries []Query, finish func(Outcome)) *
 			r.took = time.Since(r.start)
 			finish(Outcome{Start: r.start, Took: r.took, Down: r.down})
 		})
-		ctx, cancel := context.WithTimeout(d.client.lifetime, drainTimeout)
+		ctx, cancel := context.WithTimeout(d.client.lifetime, r.conn.Config.AnswerTimeout+drainTimeout)
 		defer cancel()
 		d.runAsPermitted(ctx, r, role, queries)
 	}()

@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"log/slog"
 	"testing"
 
@@ -16,6 +17,7 @@ func TestMain(m *testing.M) { pgtest.Main(m) }
 func newTestSignaller(tb testing.TB, d postgres.Database) *Signaller {
 	tb.Helper()
 	d.Target = ops.Target{Database: "orders", Environment: "production"}
+	d.AnswerTimeout = cmp.Or(d.AnswerTimeout, pgtest.AnswerTimeout)
 	log := slog.New(slog.DiscardHandler)
 	reader := pgtest.Must(postgres.NewReader([]postgres.Database{d}, log))
 	tb.Cleanup(reader.Close)

@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -21,7 +20,7 @@ func TestReadCountsFailuresOfActiveJobsInLastWeek(t *testing.T) {
 }
 
 func checkFailedJobs(t *testing.T, url string) {
-	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: 20 * time.Second}
+	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
 	server := pgtest.Must(postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler)))
 	t.Cleanup(server.Close)
 	if _, fault := (Reader{server}).Read(t.Context(), "shop"); fault == nil {

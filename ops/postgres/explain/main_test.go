@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"log/slog"
 	"testing"
 
@@ -15,6 +16,7 @@ func TestMain(m *testing.M) { pgtest.Main(m) }
 func newTestExplainer(tb testing.TB, d postgres.Database) *Explainer {
 	tb.Helper()
 	d.Target = ops.Target{Database: "orders", Environment: "production"}
+	d.AnswerTimeout = cmp.Or(d.AnswerTimeout, pgtest.AnswerTimeout)
 	log := slog.New(slog.DiscardHandler)
 	reader := pgtest.Must(postgres.NewReader([]postgres.Database{d}, log))
 	tb.Cleanup(reader.Close)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -19,7 +18,7 @@ func TestMain(m *testing.M) { pgtest.Main(m) }
 
 func newTestMeter(t *testing.T, url string) *Meter {
 	t.Helper()
-	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: 20 * time.Second}
+	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
 	reader := pgtest.Must(postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler)))
 	t.Cleanup(reader.Close)
 	return NewMeter(reader, nil)

@@ -308,7 +308,7 @@ func WaitUntil(tb testing.TB, condition string, isTrue func() bool) {
 	tb.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); !isTrue(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			tb.Fatal("it never came to pass that ", condition)
+			tb.Fatalf("timed out waiting until %s", condition)
 		}
 	}
 }

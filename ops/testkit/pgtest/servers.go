@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -23,6 +24,9 @@ import (
 // DBBOT_POSTGRES_BINARIES is a list of folders with server programs, one for each version. If it is set, only the tests that
 // depend on the version run, once for each folder. Otherwise, all tests run with one version.
 const binariesVariable = "DBBOT_POSTGRES_BINARIES"
+
+// AnswerTimeout replaces the two seconds of a read in tests that are not about time, so that they pass on a busy machine.
+const AnswerTimeout = 20 * time.Second
 
 // Tests run in parallel. Each uses a server alone, because it reads the state of the whole server. Later tests reuse the
 // server, so a test that changes the server itself calls ForEachVersionOnOwnServer.
