@@ -157,7 +157,7 @@ func addBackupEvidence(short *answer.View, b backup.Backup) {
 	short.Notes = append(short.Notes, answer.Text{LiteralBackupID(b.ID)})
 }
 
-// describeTarget returns "orders · production", with the name in bold.
+// formatTargetHeading returns "orders · production", with the name in bold.
 func formatTargetHeading(target ops.Target) answer.Text {
 	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
 	if target.Environment == "" {
