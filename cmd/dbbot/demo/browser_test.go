@@ -65,7 +65,7 @@ func testStatusIsShownAndShared(t *testing.T, browser context.Context, address s
 // reads the card on a phone and types the database's name. Then the same card shows the result.
 func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address string) {
 	t.Helper()
-	page := openPage(t, browser, 1180, 1020, address+"?as=U0ANA&channel=C0ORDERS&theme=light")
+	page := openPage(t, browser, 1180, 1020, address+"?as=U0ANA&channel=C0ORDERS")
 	page.typeKeys("/db locks orders\r")
 	locks := page.waitForMessage("Only visible to you") // an alarm can come at any time, so it may not be the last message
 	terminate := locks + `[data-action-id^="terminate"]`
@@ -82,14 +82,14 @@ func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address s
 	page.click(`[data-testid="confirm-yes"]`)
 	card := page.waitForMessage("Request #1 · pending")
 	page.expectText(card, `Terminate session \d+`, `Lee.*please decide`, `Ana`)
-	page.saveMessagePicture("Request #1 · pending", "../testdata/card.png")
 
-	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0ORDERS")
+	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0ORDERS&theme=light")
 	phone.waitVisible(card + `[data-action-id^="approve"]`)
 	if wide := evaluate[bool](phone, `document.documentElement.scrollWidth > innerWidth`); wide {
 		t.Error("at 380 pixels the page has to be scrolled sideways")
 	}
 
+	phone.saveMessagePicture("Request #1 · pending", "../testdata/card.png")
 	phone.pressInMessage("Request #1 · pending", "Approve")
 	ended := `!document.querySelector(` + quoteJS(card+`[data-action-id^="approve"], `+card+`[data-action-id^="withdraw"], `+card+`[data-action-id^="cancel"]`) + `)`
 	for _, v := range []*browserPage{page, phone} {
