@@ -5,32 +5,32 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 // planDefer lists the last pending migrations that only drop and rename. It returns an error if there are none.
 func (d DatabaseMigrations) planDefer() ([]migrate.Migration, error) {
-	return d.Status.PlanDeferTrailingPending(func(m migrate.Migration) bool { return m.Up != nil && lint.OnlyDropsAndRenames(m.Up.SQL) })
+	return d.Status.PlanDeferTrailingPending(func(m migrate.Migration) bool { return m.Up != nil && breaking.OnlyDropsAndRenames(m.Up.SQL) })
 }
 
 // liveCodeWarningSection warns if live code may use something that the steps drop or rename. If the new code does not need these steps, it
 // has a button that defers them until after the release. It returns nil if all live code already knows these migrations.
 func (t Tools) liveCodeWarningSection(ctx context.Context, s DatabaseMigrations, steps []apply.PreparedStep) *answer.Section {
 	up := ops.Filter(steps, func(s apply.PreparedStep) bool { return !s.Step.Down })
-	breaks, _ := lint.FindBreakingChanges(ops.Map(up, func(s apply.PreparedStep) lint.AppliedFile {
-		return lint.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
+	breaks, _ := breaking.FindChanges(ops.Map(up, func(s apply.PreparedStep) breaking.AppliedFile {
+		return breaking.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
 	}))
 	var migrations, usedObjects, omittedColumns []string
 	for _, b := range breaks {
 		switch b.Kind {
-		case lint.Dropped, lint.Renamed:
+		case breaking.Dropped, breaking.Renamed:
 			usedObjects = append(usedObjects, b.Object)
-		case lint.Required:
+		case breaking.Required:
 			omittedColumns = append(omittedColumns, b.Object)
 		default:
 			continue
@@ -60,7 +60,7 @@ func (t Tools) liveCodeWarningSection(ctx context.Context, s DatabaseMigrations,
 		ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: answer.PlainText(problem),
 	}
 
-	if slices.ContainsFunc(breaks, func(b lint.BreakingChange) bool { return b.Kind == lint.Renamed }) {
+	if slices.ContainsFunc(breaks, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }) {
 		section.Lines = answer.NonEmptyLines("A new name breaks the live code once the migration has run. " +
 			"Until then, it breaks the new code. Keep both names until the release is live.")
 		return section

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
@@ -198,12 +198,12 @@ type TimelineEvent struct {
 }
 
 // BreakingChanges are the changes of a migration that certainly break code from before it.
-func (a appliedFile) BreakingChanges() []lint.BreakingChange {
+func (a appliedFile) BreakingChanges() []breaking.Change {
 	if a.File == nil {
 		return nil
 	}
-	changes, _ := lint.FindBreakingChanges([]lint.AppliedFile{{Name: a.Name, SQL: a.File.SQL}})
-	return slices.DeleteFunc(changes, func(b lint.BreakingChange) bool { return !b.BreaksOlderCode() })
+	changes, _ := breaking.FindChanges([]breaking.AppliedFile{{Name: a.Name, SQL: a.File.SQL}})
+	return slices.DeleteFunc(changes, func(b breaking.Change) bool { return !b.BreaksOlderCode() })
 }
 
 func IssueSeverity(i sentry.Issue) ops.Severity {

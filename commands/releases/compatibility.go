@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
@@ -86,26 +86,26 @@ func (s *SchemaHistory) insertByTime(file appliedFile) {
 // laterMigrations are the migrations that ran after the code of a deployment was written, and their effects on that code.
 type laterMigrations struct {
 	Names           []string
-	breakingChanges []lint.BreakingChange
+	breakingChanges []breaking.Change
 	unreadFiles     []string              // files that are missing or that dbbot could not parse
-	PossibleBreaks  []lint.BreakingChange // from files that may have run earlier, because their time is unknown; the newest first
+	PossibleBreaks  []breaking.Change // from files that may have run earlier, because their time is unknown; the newest first
 	hasUndatedFiles bool                  // there are files whose time is unknown
 	fault           error                 // why the migrations could not be determined
 }
 
 // addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
 func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
-	var applied []lint.AppliedFile
+	var applied []breaking.AppliedFile
 	for _, f := range files {
 		l.Names = append(l.Names, f.Name)
 		if f.File == nil {
 			l.unreadFiles = append(l.unreadFiles, f.Name)
-			applied = append(applied, lint.AppliedFile{Name: f.Name})
+			applied = append(applied, breaking.AppliedFile{Name: f.Name})
 		} else {
-			applied = append(applied, lint.AppliedFile{Name: f.Name, SQL: f.File.SQL})
+			applied = append(applied, breaking.AppliedFile{Name: f.Name, SQL: f.File.SQL})
 		}
 	}
-	breaks, unread := lint.FindBreakingChanges(applied)
+	breaks, unread := breaking.FindChanges(applied)
 	l.breakingChanges, l.unreadFiles = breaks, append(l.unreadFiles, unread...)
 }
 
@@ -159,7 +159,7 @@ func timestampInName(name string) time.Time {
 }
 
 func (l laterMigrations) hasCertainBreak() bool {
-	return slices.ContainsFunc(l.breakingChanges, lint.BreakingChange.BreaksOlderCode)
+	return slices.ContainsFunc(l.breakingChanges, breaking.Change.BreaksOlderCode)
 }
 
 // A card lists at most so many problems of older code with the database.
@@ -210,6 +210,6 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	return section
 }
 
-func breakingChangeLines(breaks []lint.BreakingChange, maxLines int) []answer.Text {
-	return answer.TruncateLines(maxLines, ops.Map(breaks, func(b lint.BreakingChange) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
+func breakingChangeLines(breaks []breaking.Change, maxLines int) []answer.Text {
+	return answer.TruncateLines(maxLines, ops.Map(breaks, func(b breaking.Change) answer.Text { return answer.PlainText(b.String()) }), "… %d more")
 }

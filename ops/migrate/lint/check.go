@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -57,7 +58,7 @@ type judgedStatement struct {
 	transaction *transactionState // what previous statements of the same transaction did
 	plan        *planCheck
 	access      *accessTracker
-	changes     *changeTracker  // what breaks code that is live now
+	changes     *breaking.Tracker  // what breaks code that is live now
 	reported    map[string]bool // findings that appear only once for each table in a file, as "rule table"
 
 	findLastSequenceStart func() int // the last statement of the file that sets the next value of a sequence; -1 if none does
@@ -70,9 +71,8 @@ type judgedStatement struct {
 // checkFile checks the statements of a file one after the other, and updates the schema after each.
 func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []StatementWork) {
 	p.schema.ResetSessionForFile()
-	changes := newChangeTracker(p.schema)
 	file := judgedStatement{
-		changes:     &changes,
+		changes:     breaking.NewTracker(p.schema),
 		index:       wholeFile,
 		file:        step,
 		schema:      p.schema,
@@ -117,8 +117,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 			judged.addOtherCommandsToSaferSQL()
 			findings = append(findings, removeRepeatedSaferSQLLines(judged.findings)...)
 		}
-		judged.changes.statement = index
-		judged.changes.trackStatement(executed.Node)
+		judged.changes.TrackStatement(index, executed.Node)
 		judged.trackTransaction()
 		judged.recordRowChanges()
 		judged.applyToSchema()

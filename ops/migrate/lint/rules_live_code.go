@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -15,7 +16,7 @@ var compatibilityRules = []string{"rename-column", "rename", "function-dropped",
 // and create a view with the old name, or drop a function and create it again.
 func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
 	changedBy := map[int]bool{}
-	for _, change := range j.changes.collectChanges() {
+	for _, change := range j.changes.CollectChanges() {
 		changedBy[change.Statement] = true
 	}
 	return slices.DeleteFunc(findings, func(f Finding) bool {
@@ -45,8 +46,8 @@ func (j *judgedStatement) removeDroppedTableFindings(findings []Finding) []Findi
 
 // checkRequiredColumns finds columns that live code leaves out, but that have neither a default nor NULL at the end of the file.
 func checkRequiredColumns(s *judgedStatement) {
-	for _, change := range s.changes.collectChanges() {
-		if change.Kind != Required || s.schema.IsCreated(change.Table) {
+	for _, change := range s.changes.CollectChanges() {
+		if change.Kind != breaking.Required || s.schema.IsCreated(change.Table) {
 			continue
 		}
 		statement := s.file.Script.Statements[change.Statement]

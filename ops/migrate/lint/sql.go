@@ -52,8 +52,7 @@ func allStatements(steps []ParsedStep) (statements []script.Statement) {
 	return statements
 }
 
-// displayName returns the name of a relation as people write it, without the schema public.
-func displayName(key string) string { return ops.Printable(strings.TrimPrefix(key, "public."), 80) }
+func displayName(key string) string { return schema.DisplayName(key) }
 
 func truncateName(name string) string { return ops.Printable(name, 40) }
 

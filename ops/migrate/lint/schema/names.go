@@ -226,3 +226,6 @@ func SequenceOfCall(call *pg.FuncCall) (sequenceOrTable *pg.RangeVar, column str
 	}
 	return tree.GetStmts()[0].GetStmt().GetSelectStmt().GetFromClause()[0].GetRangeVar(), column
 }
+
+// DisplayName returns the name of a relation as people write it, without the schema public.
+func DisplayName(key string) string { return ops.Printable(strings.TrimPrefix(key, "public."), 80) }

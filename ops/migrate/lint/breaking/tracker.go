@@ -1,4 +1,4 @@
-package lint
+package breaking
 
 import (
 	"cmp"
@@ -17,18 +17,18 @@ type AppliedFile struct {
 	SQL  []byte
 }
 
-// FindBreakingChanges returns the changes that can break code written before the migrations. An object that the steps drop and
+// FindChanges returns the changes that can break code written before the migrations. An object that the steps drop and
 // create again is no change. The function only reads the files. unread has the names of migrations that it could not read
 // completely.
-func FindBreakingChanges(steps []AppliedFile) (changes []BreakingChange, unread []string) {
-	tracker := newChangeTracker(nil)
+func FindChanges(steps []AppliedFile) (changes []Change, unread []string) {
+	tracker := NewTracker(nil)
 	for _, step := range steps {
 		tracker.migration = step.Name
 		parsed := script.ParseCommittedAtEnd(step.SQL)
 		hasUnreadPart := parsed.ParseError != "" || parsed.RefusalReason != ""
-		for _, statement := range parsed.Statements {
+		for i, statement := range parsed.Statements {
 			for _, s := range statement.ExecutedStatements() {
-				tracker.trackStatement(s.Node)
+				tracker.TrackStatement(i, s.Node)
 				hasUnreadPart = hasUnreadPart || s.Tag == "DO"
 			}
 		}
@@ -36,7 +36,7 @@ func FindBreakingChanges(steps []AppliedFile) (changes []BreakingChange, unread 
 			unread = append(unread, step.Name)
 		}
 	}
-	return tracker.collectChanges(), unread
+	return tracker.CollectChanges(), unread
 }
 
 // OnlyDropsAndRenames reports whether a file only drops and renames objects. New code does not need such a file to run before
@@ -62,26 +62,27 @@ func isNoDrop(command *pg.Node) bool {
 	return kind != pg.AlterTableType_AT_DropColumn && kind != pg.AlterTableType_AT_DropConstraint
 }
 
-// changeTracker tracks what happens to the objects that older code uses.
-type changeTracker struct {
+// Tracker tracks what happens to the objects that older code uses.
+type Tracker struct {
 	migration string
 	statement int
 	tables    trackedObjects
-	others    []BreakingChange // changes of objects other than tables, views and columns
+	others    []Change // changes of objects other than tables, views and columns
 	otherKeys []string         // by index in others: the object's key
 	schema    *schema.State    // before the statement; without facts if only the files are known
 }
 
-func newChangeTracker(state *schema.State) changeTracker {
-	return changeTracker{schema: cmp.Or(state, schema.NewState(schema.Facts{}))}
+// NewTracker returns a tracker that asks state about the objects before each statement. state may be nil.
+func NewTracker(state *schema.State) *Tracker {
+	return &Tracker{schema: cmp.Or(state, schema.NewState(schema.Facts{}))}
 }
 
 // trackedObject is a table, a view or a column that the steps change.
 type trackedObject struct {
 	oldName     string         // the name in older code; empty if the steps created the object
 	currentName string         // empty after a drop
-	change      BreakingChange // zero if the object is as before
-	constrained BreakingChange // of a table: a new constraint that older code may violate
+	change      Change // zero if the object is as before
+	constrained Change // of a table: a new constraint that older code may violate
 	columns     trackedObjects
 	isRequired  bool // of a column: NOT NULL
 	hasDefault  bool // of a column
@@ -103,12 +104,12 @@ func (t *trackedObjects) findOrAdd(name string) *trackedObject {
 	return added
 }
 
-func (c *changeTracker) newChange(object string, kind ChangeKind, newValue string) BreakingChange {
-	return BreakingChange{Migration: c.migration, Statement: c.statement, Object: object, Kind: kind, NewValue: newValue}
+func (c *Tracker) newChange(object string, kind Kind, newValue string) Change {
+	return Change{Migration: c.migration, Statement: c.statement, Object: object, Kind: kind, NewValue: newValue}
 }
 
 // findTable returns a table. Older code does not use it if an earlier file of the same plan has created it.
-func (c *changeTracker) findTable(key string) *trackedObject {
+func (c *Tracker) findTable(key string) *trackedObject {
 	count := len(c.tables)
 	t := c.tables.findOrAdd(key)
 	if len(c.tables) > count && c.schema.IsCreated(key) {
@@ -118,7 +119,7 @@ func (c *changeTracker) findTable(key string) *trackedObject {
 }
 
 // findColumn returns a column, with what the facts say about it.
-func (c *changeTracker) findColumn(t *trackedObject, name string) *trackedObject {
+func (c *Tracker) findColumn(t *trackedObject, name string) *trackedObject {
 	count := len(t.columns)
 	object := t.columns.findOrAdd(name)
 	known, exists := c.schema.FindColumn(t.currentName, name)
@@ -143,14 +144,14 @@ func (t trackedObjects) isNameTaken(object *trackedObject) bool {
 
 // columnName returns the name of a column with its table, as older code uses it.
 func (t *trackedObject) columnName(column string) string {
-	return displayName(t.oldName) + "." + ops.PrintableName(column)
+	return schema.DisplayName(t.oldName) + "." + ops.PrintableName(column)
 }
 
 // trackCreated records a new table or view. If older code uses its name, the new object replaces the old one.
-func (c *changeTracker) trackCreated(key string) {
+func (c *Tracker) trackCreated(key string) {
 	for _, replaced := range c.tables {
 		if replaced.oldName == key && replaced.change.Kind != "" {
-			replaced.change = BreakingChange{}
+			replaced.change = Change{}
 			replaced.oldName = "" // nobody compares the columns of the old and the new object
 		}
 	}
@@ -158,29 +159,29 @@ func (c *changeTracker) trackCreated(key string) {
 }
 
 // forgetDropped removes the drop of an object that a statement creates again, for example a function with another body.
-func (c *changeTracker) forgetDropped(n *pg.Node) {
+func (c *Tracker) forgetDropped(n *pg.Node) {
 	key, _ := c.schema.CreatedObject(n)
 	if i := slices.Index(c.otherKeys, key); key != "" && i >= 0 {
 		c.others, c.otherKeys = slices.Delete(c.others, i, i+1), slices.Delete(c.otherKeys, i, i+1)
 	}
 }
 
-func (c *changeTracker) addOther(key string, change BreakingChange) {
+func (c *Tracker) addOther(key string, change Change) {
 	c.others, c.otherKeys = append(c.others, change), append(c.otherKeys, key)
 }
 
-func (c *changeTracker) trackTableRename(oldName, newName string) {
+func (c *Tracker) trackTableRename(oldName, newName string) {
 	t := c.findTable(oldName)
 	t.currentName = newName
-	t.change = BreakingChange{}
+	t.change = Change{}
 	if t.oldName != newName {
-		t.change = c.newChange("the table "+displayName(t.oldName), Renamed, displayName(newName))
+		t.change = c.newChange("the table "+schema.DisplayName(t.oldName), Renamed, schema.DisplayName(newName))
 	}
 }
 
-// collectChanges returns the changes of tables, sorted by the old names, and then those of other objects.
-func (c *changeTracker) collectChanges() (changes []BreakingChange) {
-	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int { return cmp.Compare(displayName(x.oldName), displayName(y.oldName)) })
+// CollectChanges returns the changes of tables, sorted by the old names, and then those of other objects.
+func (c *Tracker) CollectChanges() (changes []Change) {
+	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int { return cmp.Compare(schema.DisplayName(x.oldName), schema.DisplayName(y.oldName)) })
 	for _, t := range c.tables {
 		if t.oldName == "" || c.tables.isNameTaken(t) {
 			continue
@@ -196,8 +197,8 @@ func (c *changeTracker) collectChanges() (changes []BreakingChange) {
 }
 
 // breakingChanges returns the changes of a table and its columns. Some may be zero.
-func (t *trackedObject) breakingChanges() []BreakingChange {
-	changes := []BreakingChange{t.change}
+func (t *trackedObject) breakingChanges() []Change {
+	changes := []Change{t.change}
 	if t.change.Kind == Dropped {
 		return changes
 	}
@@ -217,8 +218,10 @@ func (t *trackedObject) breakingChanges() []BreakingChange {
 	return append(changes, t.constrained)
 }
 
-func (c *changeTracker) trackStatement(n *pg.Node) {
+// TrackStatement records what a statement changes. index becomes Change.Statement.
+func (c *Tracker) TrackStatement(index int, n *pg.Node) {
 	var f schema.Facts
+	c.statement = index
 	c.forgetDropped(n)
 	if r := sqltree.CreatedRelation(n); r != nil && n.GetCreateSeqStmt() == nil {
 		c.trackCreated(f.KeyOfRelation(r))
@@ -241,7 +244,7 @@ func (c *changeTracker) trackStatement(n *pg.Node) {
 	case *pg.Node_IndexStmt:
 		t := c.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
 		if n.IndexStmt.GetUnique() {
-			t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
+			t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case *pg.Node_AlterObjectSchemaStmt:
 		m := n.AlterObjectSchemaStmt
@@ -250,7 +253,7 @@ func (c *changeTracker) trackStatement(n *pg.Node) {
 		}
 	case *pg.Node_AlterEnumStmt:
 		if e := n.AlterEnumStmt; e.GetOldVal() != "" {
-			value := "the value " + ops.PrintableName(e.GetOldVal()) + " of " + displayName(f.KeyOfNameParts(sqltree.StringValues(e.GetTypeName())))
+			value := "the value " + ops.PrintableName(e.GetOldVal()) + " of " + schema.DisplayName(f.KeyOfNameParts(sqltree.StringValues(e.GetTypeName())))
 			c.addOther("", c.newChange(value, Renamed, ops.PrintableName(e.GetNewVal())))
 		}
 	}
@@ -272,14 +275,14 @@ func describeOtherObject(kind pg.ObjectType, o *pg.Node) string {
 	if otherObjectKinds[kind] == "" || len(names) == 0 {
 		return ""
 	}
-	return "the " + otherObjectKinds[kind] + " " + displayName(schema.Facts{}.KeyOfNameParts(names))
+	return "the " + otherObjectKinds[kind] + " " + schema.DisplayName(schema.Facts{}.KeyOfNameParts(names))
 }
 
-func (c *changeTracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
+func (c *Tracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
 	switch kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
 		t := c.findTable(schema.Facts{}.KeyOfNode(o))
-		t.change = c.newChange("the table "+displayName(t.oldName), Dropped, "")
+		t.change = c.newChange("the table "+schema.DisplayName(t.oldName), Dropped, "")
 		t.currentName = ""
 	default:
 		if name := describeOtherObject(kind, o); name != "" {
@@ -288,7 +291,7 @@ func (c *changeTracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
 	}
 }
 
-func (c *changeTracker) trackRename(r *pg.RenameStmt) {
+func (c *Tracker) trackRename(r *pg.RenameStmt) {
 	key := schema.Facts{}.KeyOfRelation(r.GetRelation())
 	switch kind := r.GetRenameType(); kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
@@ -298,7 +301,7 @@ func (c *changeTracker) trackRename(r *pg.RenameStmt) {
 		t := c.findTable(key)
 		object := c.findColumn(t, r.GetSubname())
 		object.currentName = r.GetNewname()
-		object.change = BreakingChange{}
+		object.change = Change{}
 		if object.oldName != object.currentName {
 			object.change = c.newChange(t.columnName(object.oldName), Renamed, ops.PrintableName(object.currentName))
 		}
@@ -306,13 +309,13 @@ func (c *changeTracker) trackRename(r *pg.RenameStmt) {
 		pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE:
 		name := describeOtherObject(kind, sqltree.RenamedObject(r))
 		if kind == pg.ObjectType_OBJECT_SEQUENCE {
-			name = "the sequence " + displayName(key)
+			name = "the sequence " + schema.DisplayName(key)
 		}
 		c.addOther(c.schema.KeyOfObject(kind, sqltree.RenamedObject(r)), c.newChange(name, Renamed, ops.PrintableName(r.GetNewname())))
 	}
 }
 
-func (c *changeTracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
+func (c *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 	switch cmd.GetSubtype() {
 	case pg.AlterTableType_AT_AddColumn:
 		d := cmd.GetDef().GetColumnDef()
@@ -320,13 +323,13 @@ func (c *changeTracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCm
 			return column.oldName == d.GetColname() && column.currentName != column.oldName
 		})
 		if i >= 0 { // the steps dropped or renamed the column, and now add one with its name
-			t.columns[i].change = BreakingChange{}
+			t.columns[i].change = Change{}
 			t.columns[i].currentName = d.GetColname()
 			return
 		}
 		t.columns = append(t.columns, &trackedObject{
 			currentName: d.GetColname(),
-			change:      BreakingChange{Migration: c.migration, Statement: c.statement},
+			change:      Change{Migration: c.migration, Statement: c.statement},
 			isRequired:  sqltree.IsNotNullColumn(d),
 			hasDefault:  sqltree.HasAutomaticValue(d),
 		})
@@ -344,7 +347,7 @@ func (c *changeTracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCm
 		if col.oldName == "" {
 			col.change.Migration, col.change.Statement = c.migration, c.statement
 		} else if col.isRequired {
-			t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
+			t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case pg.AlterTableType_AT_ColumnDefault:
 		col := c.findColumn(t, cmd.GetName())
@@ -352,6 +355,6 @@ func (c *changeTracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCm
 		col.losesDefault = !col.hasDefault
 		col.change.Migration, col.change.Statement = c.migration, c.statement
 	case pg.AlterTableType_AT_AddConstraint:
-		t.constrained = c.newChange(displayName(t.oldName), Constrained, "")
+		t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
 	}
 }

@@ -1,4 +1,4 @@
-package lint
+package breaking
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFindBreakingChangesListsNetEffectOfMigrations(t *testing.T) {
+func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -48,7 +48,7 @@ func TestFindBreakingChangesListsNetEffectOfMigrations(t *testing.T) {
 			for i, sql := range tt.sql {
 				steps = append(steps, AppliedFile{Name: fmt.Sprint(i + 1), SQL: []byte(sql)})
 			}
-			all, unread := FindBreakingChanges(steps)
+			all, unread := FindChanges(steps)
 			var descriptions []string
 			for _, b := range all {
 				one := b.Migration + " " + string(b.Kind) + " " + b.Object
@@ -67,17 +67,17 @@ func TestFindBreakingChangesListsNetEffectOfMigrations(t *testing.T) {
 	}
 }
 
-func TestBreakingChangeDescriptionNamesObjectAndMigration(t *testing.T) {
+func TestChangeDescriptionNamesObjectAndMigration(t *testing.T) {
 	t.Parallel()
-	all, _ := FindBreakingChanges([]AppliedFile{{Name: "20261201_drop_note", SQL: []byte("ALTER TABLE orders DROP COLUMN note")}})
+	all, _ := FindChanges([]AppliedFile{{Name: "20261201_drop_note", SQL: []byte("ALTER TABLE orders DROP COLUMN note")}})
 	if len(all) != 1 || all[0].String() != "This code may use orders.note, which 20261201_drop_note dropped." || !all[0].BreaksOlderCode() {
 		t.Errorf("got %v, want one change that breaks older code, as a sentence", all)
 	}
 }
 
-func TestBreakingChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {
+func TestChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {
 	t.Parallel()
-	all, _ := FindBreakingChanges([]AppliedFile{{Name: "1", SQL: []byte("ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int")}})
+	all, _ := FindChanges([]AppliedFile{{Name: "1", SQL: []byte("ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int")}})
 	for text, want := range map[string]string{
 		"The column `orders.note` does not exist in the current database.":                    "orders.note",
 		`column "note" of relation "orders" does not exist`:                                   "orders.note",

@@ -1,4 +1,6 @@
-package lint
+// Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and new
+// requirements for rows. It reports the net effect, so an object that is dropped and created again is no change.
+package breaking
 
 import (
 	"fmt"
@@ -7,35 +9,35 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// BreakingChange is a change of something that older code may use.
-type BreakingChange struct {
+// Change is a change of something that older code may use.
+type Change struct {
 	Migration string // the last migration that changed the object
 	Object    string // for example "orders.note" or "the table carts"
-	Kind      ChangeKind
+	Kind      Kind
 	NewValue  string // the new name or type; may be empty
 	Table     string // key of the changed table, for example "public.orders"; may be empty
 	Statement int    // index of the last statement that changed the object
 }
 
-type ChangeKind string
+type Kind string
 
 // Dropped and Renamed break reads and writes. With Required and Constrained, the database may refuse new rows of older code.
 // Retyped may do no harm.
 const (
-	Dropped     ChangeKind = "dropped"
-	Renamed     ChangeKind = "renamed"
-	Required    ChangeKind = "required" // a column that older code does not fill needs a value now
-	Constrained ChangeKind = "checked"  // the database refuses rows that it accepted before
-	Retyped     ChangeKind = "retyped"
+	Dropped     Kind = "dropped"
+	Renamed     Kind = "renamed"
+	Required    Kind = "required" // a column that older code does not fill needs a value now
+	Constrained Kind = "checked"  // the database refuses rows that it accepted before
+	Retyped     Kind = "retyped"
 )
 
 // BreaksOlderCode reports whether older code that uses the object certainly fails.
-func (b BreakingChange) BreaksOlderCode() bool {
+func (b Change) BreaksOlderCode() bool {
 	return b.Kind == Dropped || b.Kind == Renamed || b.Kind == Required
 }
 
 // String returns a sentence about code that is older than the migration.
-func (b BreakingChange) String() string {
+func (b Change) String() string {
 	migration := ops.PrintableName(b.Migration)
 	switch b.Kind {
 	case Renamed:
@@ -51,7 +53,7 @@ func (b BreakingChange) String() string {
 }
 
 // Summary returns the change as the end of a sentence, for example "dropped orders.note".
-func (b BreakingChange) Summary() string {
+func (b Change) Summary() string {
 	switch b.Kind {
 	case Renamed:
 		return "renamed " + b.Object + " to " + b.NewValue
@@ -66,7 +68,7 @@ func (b BreakingChange) Summary() string {
 }
 
 // ExplainsError reports whether an error's text names the changed object: a column with its table, or any name in quotation marks.
-func (b BreakingChange) ExplainsError(text string) bool {
+func (b Change) ExplainsError(text string) bool {
 	hasType := strings.Contains(b.Object, " ") // "the table carts", not "carts.note"
 	name := strings.ToLower(b.Object[strings.LastIndexByte(b.Object, ' ')+1:])
 	unqualifiedName := name[strings.LastIndexByte(name, '.')+1:]
