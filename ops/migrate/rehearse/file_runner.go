@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -16,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
 type fileRunner struct {
@@ -101,7 +103,11 @@ func (f *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStat
 			f.addStatement(Statement{})
 			continue
 		}
-		if err := f.runStatement(ctx, statement); err != nil {
+		run := f.runStatement
+		if precedesSetTransaction(s.Script.Statements[n:]) {
+			run = f.runWithoutQueries
+		}
+		if err := run(ctx, statement); err != nil {
 			return n, err
 		}
 	}
@@ -167,13 +173,41 @@ func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error
 			return err
 		}
 		return f.runUntraced(ctx, s)
-	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction:
+	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, isSetTransaction(s):
 		return f.runUntraced(ctx, s)
 	case isInTransaction:
 		return f.runTraced(ctx, s)
 	}
 	_, err := f.runInTransaction(ctx, []script.Statement{s})
 	return err
+}
+
+func isSetTransaction(s script.Statement) bool {
+	name := strings.ToLower(s.Node.GetVariableSetStmt().GetName())
+	return name == "transaction" || name == "transaction_isolation" || name == "transaction_deferrable"
+}
+
+// precedesSetTransaction reports whether the first statement is a BEGIN or a SET, with only other settings between it and
+// SET TRANSACTION. PostgreSQL refuses that statement after any query, so the tracer must send none yet.
+func precedesSetTransaction(statements []script.Statement) bool {
+	if first := statements[0].Node; first.GetVariableSetStmt() == nil && !sqltree.BeginsTransaction(first) {
+		return false
+	}
+
+	for _, s := range statements[1:] {
+		if isSetTransaction(s) || s.Node.GetVariableSetStmt() == nil {
+			return isSetTransaction(s)
+		}
+	}
+	return false
+}
+
+func (f *fileRunner) runWithoutQueries(ctx context.Context, s script.Statement) error {
+	if err := f.exec(ctx, s.Text); err != nil {
+		return err
+	}
+	f.addStatement(Statement{})
+	return nil
 }
 
 func (f *fileRunner) beginTransaction(ctx context.Context) error {

@@ -61,6 +61,23 @@ func TestRehearsalTracesLocksOfEachStatement(t *testing.T) {
 	}
 }
 
+func TestRehearsalAcceptsSetTransactionWherePostgreSQLDoes(t *testing.T) {
+	const isolation, change = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;", "ALTER TABLE customers ALTER name DROP DEFAULT; COMMIT;"
+	got := rehearseFiles(t, sameServerOptions(t, newShopDatabase(t)),
+		"BEGIN;"+isolation+change,
+		"BEGIN; SET LOCAL lock_timeout = '5s';"+isolation+"SET TRANSACTION NOT DEFERRABLE;"+change,
+		"START TRANSACTION; SET LOCAL transaction_isolation = 'serializable';"+change,
+		"BEGIN; SELECT 1;"+isolation+change,
+	)
+
+	if got.Failure == nil || got.Failure.Step != 3 || got.Failure.Code != "25001" {
+		t.Errorf("failure = %+v, want one only for SET TRANSACTION after a query", got.Failure)
+	}
+	if locks := strings.Join(formatTracedLocks(got), "\n"); strings.Count(locks, "public.customers AccessExclusive") != 3 {
+		t.Errorf("got the locks\n%s\nwant one for each ALTER TABLE", locks)
+	}
+}
+
 func formatTracedLocks(trace Trace) (all []string) {
 	for _, s := range trace.Steps {
 		for _, one := range s.Statements {
