@@ -147,3 +147,35 @@ func TestCardDoesNotChangeWhatPeopleApprove(t *testing.T) {
 		t.Errorf("got the plans %s and %s, want the same plan with different views", before.Plan, after.Plan)
 	}
 }
+
+func TestMeasuredTimeReplacesEstimateOnCard(t *testing.T) {
+	r := planRequest(t, newCardFixture(t, "CREATE INDEX ON orders (total);"), "migrate up orders")
+	for severity, want := range map[ops.Severity]bool{
+		ops.NoSeverity: true, ops.Unknown: true, ops.OK: false, ops.Warning: false, ops.Critical: false,
+	} {
+		rehearsal := &answer.Section{Title: "On real rows", Severity: severity, Summary: answer.PlainText("the result")}
+		card := requests.CardView(r, requests.CardFacts{Rehearsal: rehearsal}).FormatText()
+		if got := strings.Contains(card, "less than a second"); got != want || strings.Count(card, "blocks writes") != 1 {
+			t.Errorf("rehearsal %v: got\n%s\nwant one warning, and an estimate: %t", severity, card, want)
+		}
+	}
+}
+
+func TestCardRepeatsOnlyPrismaWarningsThatLinterHasNotChecked(t *testing.T) {
+	const unique = "A unique constraint covering the columns `[code]` on the table `orders` will be added."
+	for _, c := range []struct {
+		warning, sql string
+		want         bool
+	}{
+		{unique, addGiftNote, false},
+		{"Made the column `code` on table `orders` required.", addGiftNote, false},
+		{unique, "DO $$ BEGIN PERFORM fill_codes(); END $$;", true},
+		{"The primary key for the `orders` table will be changed.", addGiftNote, true},
+	} {
+		r := planRequest(t, newCardFixture(t, "/*\n  Warnings:\n\n  - "+c.warning+"\n*/\n"+c.sql), "migrate up orders")
+		card := requests.CardView(r, requests.CardFacts{}).FormatText()
+		if got := strings.Contains(card, "Prisma warns"); got != c.want {
+			t.Errorf("got\n%s\nwant Prisma's warning: %t", card, c.want)
+		}
+	}
+}

@@ -40,7 +40,7 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		}
 		if blocking == 0 {
 			nonBlocking++
-		} else if estimate := m.workByStep[step][i].Estimate; estimate.Duration >= time.Second {
+		} else if estimate := m.estimateIfUnmeasured(step, i); estimate.Duration >= time.Second {
 			lines = append(lines, answer.PlainText("That takes "+estimate.String()+"."))
 		}
 		lines = append(lines, m.rehearsedDurationLines(step, i)...)

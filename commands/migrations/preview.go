@@ -3,6 +3,7 @@ package migrations
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -132,10 +133,29 @@ func (m migrationPreview) stepSeverity(step int) ops.Severity {
 	if failed := m.rehearsal.Failure; failed != nil && failed.Step == step {
 		severity = ops.Critical
 	}
-	if m.steps[step].Script.ParseError != "" || len(m.steps[step].Script.PrismaWarnings) > 0 {
+	if m.steps[step].Script.ParseError != "" || len(m.uncheckedPrismaWarnings(step)) > 0 {
 		severity = max(severity, ops.Warning)
 	}
 	return max(severity, ops.OK)
+}
+
+// prismaRowWarnings are the beginnings of Prisma's warnings that existing rows may break a statement.
+var prismaRowWarnings = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
+
+// uncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot do so
+// after statements that run other code.
+func (m migrationPreview) uncheckedPrismaWarnings(step int) []string {
+	warnings := m.steps[step].Script.PrismaWarnings
+	runsUnknownCode := func(s apply.PreparedStep) bool {
+		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
+	}
+	if m.factsError != "" || slices.ContainsFunc(m.steps[:step+1], runsUnknownCode) {
+		return warnings
+	}
+
+	return ops.Filter(warnings, func(warning string) bool {
+		return !slices.ContainsFunc(prismaRowWarnings, func(prefix string) bool { return strings.HasPrefix(warning, prefix) })
+	})
 }
 
 func (m migrationPreview) stepFindings(step int) []lint.Finding {

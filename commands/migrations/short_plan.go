@@ -26,7 +26,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
 
 	short := answer.NewShort(details.Severity, formatPlanTitle(m.steps))
-	short.AddWithSeverity(append(problems, m.recoveryParagraph())...)
+	short.AddWithSeverity(append(problems, m.estimateParagraph(), m.recoveryParagraph())...)
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	addReadableSQL(short, m.joinRedactedSQL())
 
@@ -96,7 +96,7 @@ func (m migrationPreview) describeRisks(level lint.Level) (lines []answer.Text) 
 			continue
 		}
 		isShown[f.Message] = true
-		lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+m.describeDuration(f)))
+		lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+m.describeMeasuredDuration(f)))
 	}
 	return lines
 }
@@ -128,7 +128,7 @@ func (m migrationPreview) describeUncheckedParts() []answer.Text {
 		if severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(i))}) >= ops.Warning {
 			continue
 		}
-		for _, warning := range s.Script.PrismaWarnings {
+		for _, warning := range m.uncheckedPrismaWarnings(i) {
 			sentences = append(sentences, "Prisma warns: "+ops.Printable(warning, maxSQLRunes))
 		}
 	}

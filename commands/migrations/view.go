@@ -182,21 +182,6 @@ func (m migrationPreview) riskSection() *answer.Section {
 	return section
 }
 
-// describeDuration says how long the statement of a finding takes: as measured in a rehearsal with rows, otherwise as estimated.
-func (m migrationPreview) describeDuration(f lint.Finding) string {
-	if f.Statement < 0 || f.Holder != nil || f.PredictsRefusal() {
-		return ""
-	}
-	if s, traced := m.rehearsal.StatementAt(f.Step, f.Statement); traced && m.rehearsal.HasRows {
-		return " It took " + ops.FormatMilliseconds(s.Took) + " on a copy of the rows."
-	}
-	if estimate := m.workByStep[f.Step][f.Statement].Estimate; estimate.Duration > 0 {
-		duration, _, _ := strings.Cut(estimate.String(), " (") // the lines of the file explain the estimate
-		return " That takes " + duration + "."
-	}
-	return ""
-}
-
 // stepSection shows how a step runs, who waits for it, and what the linter found.
 func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Section {
 	section := answer.Section{

@@ -185,9 +185,17 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	return *card
 }
 
+// EstimateSectionID marks the paragraph of a plan that estimates a time. The result of a rehearsal on rows replaces it.
+const EstimateSectionID = "estimated_time"
+
 // addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes
 // first, and replaces the plan's good news, which was only an estimate.
 func addPlan(card *answer.View, plan answer.View, rehearsal *answer.Section) {
+	if severity := severityOf(rehearsal); severity != ops.NoSeverity && severity != ops.Unknown {
+		isEstimate := func(p answer.Part) bool { return p.Section != nil && p.Section.ID == EstimateSectionID }
+		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isEstimate)
+	}
+
 	hasProblem := severityOf(rehearsal) >= ops.Warning
 	if hasProblem {
 		card.AddSections(AsParagraph(*rehearsal))

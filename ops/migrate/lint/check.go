@@ -58,8 +58,8 @@ type judgedStatement struct {
 	transaction *transactionState // what previous statements of the same transaction did
 	plan        *planCheck
 	access      *accessTracker
-	changes     *breaking.Tracker  // what breaks code that is live now
-	reported    map[string]bool // findings that appear only once for each table in a file, as "rule table"
+	changes     *breaking.Tracker // what breaks code that is live now
+	reported    map[string]bool   // findings that appear only once for each table in a file, as "rule table"
 
 	findLastSequenceStart func() int // the last statement of the file that sets the next value of a sequence; -1 if none does
 

@@ -221,12 +221,11 @@ func buildsIndex(s script.Statement) bool {
 
 // String returns the estimate for people, for example "about 4 minutes (7.2 GB at 30 MB a second)".
 func (e Estimate) String() string {
-	return fmt.Sprintf("%s (%s at %s a second)", approximateDuration(e.Duration), ops.Bytes(e.Bytes), ops.Bytes(e.BytesPerSecond))
+	return fmt.Sprintf("%s (%s at %s a second)", FormatApproximateDuration(e.Duration), ops.Bytes(e.Bytes), ops.Bytes(e.BytesPerSecond))
 }
 
-// approximateDuration rounds a time, since the estimate is not exact.
-
-func approximateDuration(d time.Duration) string {
+// FormatApproximateDuration rounds a time, since the estimate is not exact.
+func FormatApproximateDuration(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return "less than a second"

@@ -143,8 +143,13 @@ var liveCodeExamples = []ruleExample{
 		reported: []string{
 			"DROP FUNCTION app.total(int)",
 			"DROP PROCEDURE tidy",
+			"DROP FUNCTION IF EXISTS total(integer, text[])",
+			"DROP FUNCTION total(int, text[]); CREATE FUNCTION total(int, text[]) RETURNS int RETURN 1; DROP FUNCTION total",
 		},
 		accepted: []string{
+			"DROP FUNCTION IF EXISTS never_was",
+			"DROP FUNCTION IF EXISTS total(int)",
+			"CREATE FUNCTION helper() RETURNS int RETURN 1; UPDATE small SET total = helper() WHERE id = 1; DROP FUNCTION helper",
 			"CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
 			"DROP VIEW shown",
 		},
@@ -351,6 +356,7 @@ var accessExamples = []ruleExample{
 	{
 		rule: "security-definer",
 		reported: []string{
+			"CREATE FUNCTION app.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT total FROM big'",
 			"CREATE FUNCTION app.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'",
 		},
 		accepted: []string{

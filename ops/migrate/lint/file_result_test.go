@@ -1,11 +1,8 @@
 package lint
 
 import (
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
 const notesHistory = accessHistory + `
@@ -47,12 +44,7 @@ func TestWarningsFollowResultOfWholeFile(t *testing.T) {
 		"ALTER TABLE notes ADD k text; ALTER TABLE notes DROP kind; ALTER TABLE notes RENAME k TO kind; " +
 			"ALTER TABLE notes ALTER kind SET NOT NULL": "drop-column set-not-null-scans",
 	} {
-		findings := CheckHistory([]ParsedStep{parseStep(notesHistory)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true))
-		var names []string
-		for _, f := range slices.DeleteFunc(findings, func(f Finding) bool { return f.Level == Note }) {
-			names = append(names, f.Rule)
-		}
-		if got := strings.Join(names, " "); got != want {
+		if got := listWarnedRules(notesHistory, sql); got != want {
 			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
 		}
 	}
@@ -71,5 +63,14 @@ func TestConflictingRowsAreCountedAfterBlockThatOnlyChecks(t *testing.T) {
 	const sql = "DO $$ BEGIN IF false THEN RAISE 'no'; END IF; END $$; ALTER TABLE small ALTER note SET NOT NULL"
 	if got := WorstUnallowedLevel(findingsOfRule("rows-in-the-way", checkFiles(sampleFacts(), sql))); got != Severe {
 		t.Errorf("got %q, want %q", got, Severe)
+	}
+}
+
+func TestDroppedIndexMentionsPrismaOnlyInItsFiles(t *testing.T) {
+	for sql, want := range map[string]bool{"-- DropIndex\nDROP INDEX counted_used": true, "DROP INDEX counted_used": false} {
+		got := formatFindings(findingsOfRule("used-index-dropped", checkFiles(sampleFacts(), sql)))
+		if got == "" || strings.Contains(got, "Prisma") != want {
+			t.Errorf("%s: got %q, want a finding that mentions Prisma: %t", sql, got, want)
+		}
 	}
 }

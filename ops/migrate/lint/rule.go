@@ -44,6 +44,7 @@ type Finding struct {
 	Table            string         // for example "public.orders"; empty if the finding is about no table
 	Message          string         // what was found, as a sentence
 	HasTableSize     bool           // Message contains the size of Table
+	IsAboutLock      bool           // other sessions wait as long as the statement takes
 	Why              string         // the consequence, as a sentence
 	SaferSQL         string         // what to write instead; empty if there is no better way
 	LosesData        bool           // rows or values are lost
@@ -251,6 +252,7 @@ func (j *judgedStatement) addRelevantFinding(f Finding) {
 		return
 	}
 	f.Rule = j.rule.name
+	f.IsAboutLock = f.IsAboutLock || j.rule.dependsOnSize && f.Level == ""
 	f.Level = level
 	f.Why = cmp.Or(f.Why, j.rule.why)
 	f.command = j.command

@@ -4,7 +4,10 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 )
 
-const renameBreaksCode = "Live code fails after the migration, and new code fails before it."
+const (
+	renameBreaksCode = "Live code fails after the migration, and new code fails before it."
+	usedIndexText    = "These queries then read the whole table."
+)
 
 // rules are all rules. Findings about a statement are shown in this order.
 var rules = []rule{
@@ -64,13 +67,13 @@ var rules = []rule{
 		"The rows stay locked until the transaction ends, and replicas may fall behind."),
 
 	newTableRule("index-blocks-writes", Warning, checkBlockingCreateIndex,
-		"It blocks writes until the index is ready."),
+		"CREATE INDEX CONCURRENTLY avoids that."),
 	newTableRule("drop-index-blocks", Warning, checkBlockingDropIndex,
 		"It waits for all transactions that use the table, and new queries wait behind it."),
 	newStatementRule("used-index-dropped", Severe, checkDropUsedIndex,
-		"These queries then read the whole table. Prisma drops every index that schema.prisma lacks."),
+		usedIndexText),
 	newTableRule("reindex-blocks", Warning, checkBlockingReindex,
-		"It blocks writes until the index is ready again."),
+		"REINDEX CONCURRENTLY avoids that."),
 	newStatementRule("invalid-index-kept", Note, checkIndexSkippedByIfNotExists,
 		"If an earlier build failed, its invalid index stays unused, and the statement still succeeds."),
 	newFileRule("several-concurrently", Note, checkMixedNontransactionalStatements,

@@ -10,7 +10,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
@@ -72,13 +71,28 @@ type accessChange struct {
 	isLoss    bool
 	level     schema.AccessLevel // after the file
 	relation  string             // empty once the tables are grouped
-	verbs     string             // "read", "write" or "read and write"
+	verbs     string             // "read", "write", "read and write" or "insert"
 	roles     string             // for a sentence
+}
+
+func (c accessChange) formatVerbs(privileges []string) string {
+	reads := slices.Contains(privileges, "SELECT")
+	switch {
+	case c.level == schema.AllRows && slices.Equal(privileges, []string{"INSERT"}):
+		return "insert"
+	case !reads:
+		return "write"
+	case len(privileges) == 1:
+		return "read"
+	case c.isLoss:
+		return "read or write"
+	}
+	return "read and write"
 }
 
 // checkChangedAccess reports who can read or write other rows after the file than before. New relations have rules of their own.
 func checkChangedAccess(s *judgedStatement) {
-	verbs := map[accessChange][]string{}
+	privileges := map[accessChange][]string{}
 	roles := map[accessChange][]string{}
 	for a, statement := range s.access.changedBy {
 		before, after := s.access.before.RowAccess(a.relation, a.role, a.privilege), s.schema.RowAccess(a.relation, a.role, a.privilege)
@@ -89,21 +103,11 @@ func checkChangedAccess(s *judgedStatement) {
 		if after.Level == before.Level { // both only show what policies allow
 			c.isLoss = len(after.Policies) < len(before.Policies)
 		}
-		verb := "write"
-		if a.privilege == "SELECT" {
-			verb = "read"
-		}
-		verbs[c] = append(verbs[c], verb)
+		privileges[c] = append(privileges[c], a.privilege)
 	}
-	for c, verbsOfRole := range verbs {
+	for c, privilegesOfRole := range privileges {
 		role := c.roles
-		slices.Sort(verbsOfRole)
-		conjunction := " and "
-		if c.isLoss {
-			conjunction = " or "
-		}
-		c.verbs = strings.Join(slices.Compact(verbsOfRole), conjunction)
-		c.roles = ""
+		c.verbs, c.roles = c.formatVerbs(privilegesOfRole), ""
 		roles[c] = append(roles[c], role)
 	}
 	tables, rolesByText := map[accessChange][]string{}, map[string][]string{}
@@ -161,6 +165,9 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 		f.Why = "Queries do not find the other rows, and report no error."
 	case c.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", c.roles, c.verbs, table)
+		if c.verbs == "insert" {
+			f = f.withMessage("%s can now insert rows with any values into %s.", c.roles, table)
+		}
 		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
 		if isSideEffect {
 			f.Level = Severe
@@ -315,48 +322,3 @@ func (j *judgedStatement) findExposedSource(key string, n *pg.Node, format strin
 	}
 	return Finding{}
 }
-
-// findExposedFunction finds a function that everyone can call and that reads or writes with the rights of its owner. Functions that ask
-// who calls them, and those of triggers, are fine.
-func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
-	options := n.GetCreateFunctionStmt().GetOptions()
-	key, _ := j.schema.CreatedObject(n)
-	body := strings.ToLower(strings.Join(sqltree.NameParts(script.FindOption(options, "as").GetArg()), " "))
-	isTriggerFunction := strings.HasSuffix(sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()), "trigger")
-	isSecurityDefiner := script.FindOption(options, "security").GetArg().GetBoolean().GetBoolval()
-	if !isSecurityDefiner || isTriggerFunction || !functionUsesRows.MatchString(body) || functionChecksCaller.MatchString(body) {
-		return Finding{}
-	}
-	_, name, _ := schema.SplitObjectKey(key)
-	schemaName, _ := schema.SplitKey(name)
-	canCall := func(role string) bool {
-		hasSchema := j.schema.HasRight(role, "USAGE", j.schema.AccessTo("schema "+schemaName)) || j.schema.AccessTo("schema "+schemaName).Owner == ""
-		return hasSchema && slices.ContainsFunc(j.schema.AccessTo(key).Grants, func(g schema.Grant) bool { return g.Role == role && g.Right == "EXECUTE" })
-	}
-	roles := slices.DeleteFunc(append([]string{""}, publicRoles...), func(role string) bool { return !canCall(role) })
-	if len(roles) == 0 {
-		return Finding{}
-	}
-
-	level, grantees := Note, "PUBLIC"
-	if j.schema.ExposesNewTables {
-		level, grantees = Warning, "PUBLIC, anon, authenticated"
-	}
-	if functionHasGuard.MatchString(body) {
-		level = Note
-	}
-	f := Finding{
-		Level:    level,
-		Why:      "It runs with its owner's rights, so row security does not apply.",
-		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM " + grantees + ";",
-	}
-	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), displayObject(key))
-}
-
-var (
-	functionUsesRows = lazyregexp.New(`\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
-	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
-	functionHasGuard = lazyregexp.New(`\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
-	// functionChecksCaller matches the ways in which a function finds out who calls it.
-	functionChecksCaller = lazyregexp.New(`auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
-)

@@ -31,6 +31,7 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 		{"a new table", "CREATE TABLE visits (ip text)", "warning anon and authenticated can read all rows of the new table visits. It has no row security."},
 		{"row security without a policy", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY", "warning anon and authenticated can no longer read or write any rows of cities."},
 		{"a policy that asks only for the role", "CREATE POLICY x ON profiles FOR UPDATE USING (auth.role() = 'authenticated')", "warning authenticated can now write all rows of profiles."},
+		{"a policy that checks no new row", "CREATE POLICY x ON profiles FOR INSERT TO anon WITH CHECK (true)", "warning anon can now insert rows with any values into profiles."},
 		{"a policy that asks only for a login", "CREATE POLICY x ON profiles FOR SELECT USING ((SELECT auth.uid()) IS NOT NULL)", "warning authenticated can now read all rows of profiles."},
 		{"a policy that becomes true", `ALTER POLICY "own profile" ON profiles USING (auth.uid() = id OR true)`, "warning authenticated can now read all rows of profiles."},
 		{"a materialized view", "CREATE MATERIALIZED VIEW mails AS SELECT email, count(*) FROM profiles GROUP BY email", "severe anon and authenticated can read the copied rows of profiles in mails."},

@@ -111,6 +111,7 @@ func checkReferencedTableLocks(s *judgedStatement) {
 
 // addBriefLockFinding adds a finding about a short lock on an existing table. It is only a note unless the table is busy.
 func (j *judgedStatement) addBriefLockFinding(f Finding) {
+	f.IsAboutLock = true
 	f.Level = Note
 	if j.schema.TableWithPartitions(f.Table).IsBusy() {
 		f.Level = Warning

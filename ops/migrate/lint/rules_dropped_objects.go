@@ -70,13 +70,16 @@ func checkEnumReplaced(s *judgedStatement) {
 }
 
 // checkDropFunction ignores the functions of triggers. No code can call them, and PostgreSQL protects those that triggers use.
+// It also ignores functions that did not exist before the plan.
 func checkDropFunction(s *judgedStatement) {
 	d := s.Node.GetDropStmt()
 	switch d.GetRemoveType() {
 	case pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE, pg.ObjectType_OBJECT_ROUTINE, pg.ObjectType_OBJECT_AGGREGATE:
 		for _, o := range d.GetObjects() {
 			key := s.schema.KeyOfObject(d.GetRemoveType(), o)
-			if s.schema.AccessTo(key).IsTriggerFunction {
+			isHelperOfPlan := s.schema.IsCreated(key) && s.schema.FormerAccessTo(key).Owner == ""
+			isIgnored := d.GetMissingOk() && s.schema.Tables != nil && !s.schema.HasObject(key) && !s.schema.RanUnknownCode()
+			if s.schema.AccessTo(key).IsTriggerFunction || isHelperOfPlan || isIgnored {
 				continue
 			}
 			name := strings.Join(sqltree.StringValues(o.GetObjectWithArgs().GetObjname()), ".")

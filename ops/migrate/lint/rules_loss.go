@@ -181,11 +181,17 @@ func holdsForAllIDs(condition *pg.Node) bool {
 	return false
 }
 
+// minRowsForFullUpdate is the size of a table from which it is suspicious that the condition of an UPDATE chooses all rows. In a
+// smaller table, that happens by chance.
+const minRowsForFullUpdate = 100
+
 // matchesEveryRow reports whether the condition of an UPDATE or DELETE chooses all rows of the table, as counted before the plan.
 func (j *judgedStatement) matchesEveryRow(key string) bool {
 	n := j.schema.AddSchemasToNames(j.Node)
 	relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
-	if relation == nil || j.schema.TableWithPartitions(key).RowCount() < 2 || len(j.plan.countQueries) >= maxCountQueries {
+	rows := j.schema.TableWithPartitions(key).RowCount()
+	isTooSmall := rows < 2 || n.GetUpdateStmt() != nil && rows < minRowsForFullUpdate
+	if relation == nil || isTooSmall || len(j.plan.countQueries) >= maxCountQueries {
 		return false
 	}
 	where, otherTables := sqltree.SearchCondition(n)

@@ -248,27 +248,6 @@ func checkNeedsSuperuser(s *judgedStatement) {
 	}
 }
 
-func checkSecurityDefinerSearchPath(s *judgedStatement) {
-	f := s.Node.GetCreateFunctionStmt()
-	setsSearchPath := func(o *pg.Node) bool {
-		return o.GetDefElem().GetArg().GetVariableSetStmt().GetName() == "search_path"
-	}
-	isSecurityDefiner := script.FindOption(f.GetOptions(), "security").GetArg().GetBoolean().GetBoolval()
-	setsItLater := func(later script.Statement) bool {
-		alter := later.Node.GetAlterFunctionStmt()
-		return sqltree.UnqualifiedName(alter.GetFunc().GetObjname()) == sqltree.UnqualifiedName(f.GetFuncname()) &&
-			slices.ContainsFunc(alter.GetActions(), setsSearchPath)
-	}
-	if isSecurityDefiner && !slices.ContainsFunc(f.GetOptions(), setsSearchPath) &&
-		!slices.ContainsFunc(s.file.Script.Statements[s.index:], setsItLater) {
-		name := truncateName(strings.Join(sqltree.StringValues(f.GetFuncname()), "."))
-		s.addRelevantFinding(Finding{
-			Message:  "The function " + name + " runs with its owner's rights, but sets no search_path.",
-			SaferSQL: "-- add SET search_path = pg_catalog, pg_temp, and write each name in its body with its schema",
-		})
-	}
-}
-
 func checkTriggersOff(s *judgedStatement) {
 	v := s.Node.GetVariableSetStmt()
 	if strings.EqualFold(v.GetName(), "session_replication_role") && v.GetKind() == pg.VariableSetKind_VAR_SET_VALUE &&

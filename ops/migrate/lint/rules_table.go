@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -159,7 +160,7 @@ func checkManyChangedRows(s *judgedStatement) {
 	if rows < smallTableRows || !s.schema.ExistedBeforePlan(key) || changesEveryRow(s.Node) {
 		return
 	}
-	f := Finding{Table: key, SaferSQL: inBatchesAdvice}
+	f := Finding{Table: key, SaferSQL: inBatchesAdvice, IsAboutLock: true}
 	if u := s.Node.GetUpdateStmt(); u != nil && s.overwritesValues(key, u) {
 		f.LosesData = true
 		f.Why = "Only a backup has the old values. The rows stay locked until the transaction ends."
@@ -185,6 +186,7 @@ func checkBlockingCreateIndex(s *judgedStatement) {
 	}
 	if s.schema.Tables[key].Kind == schema.PartitionedTable {
 		f.Message = "The index on " + displayName(key) + " blocks writes to all partitions while it is built."
+		f.Why = "Build the index of each partition with CONCURRENTLY first."
 	}
 	s.addRelevantFinding(f)
 }
@@ -243,10 +245,15 @@ func (j *judgedStatement) reportDroppedIndexIfUsed(table, name string) {
 			others = append(others, created)
 		}
 	}
-	if found && index.UseCount >= minIndexUses && !hasReplacement(index, others) {
-		uses := ops.FormatCount(int(index.UseCount), "time")
-		j.addRelevantFinding(Finding{Table: table}.withMessage("The index %s is dropped, but queries have used it %s.", truncateName(name), uses))
+	if !found || index.UseCount < minIndexUses || hasReplacement(index, others) {
+		return
 	}
+
+	f, uses := Finding{Table: table}, ops.FormatCount(int(index.UseCount), "time")
+	if file := j.file.Step.File(); file != nil && bytes.Contains(file.SQL, []byte("-- DropIndex")) { // Prisma's comment
+		f.Why = usedIndexText + " Prisma drops every index that schema.prisma lacks."
+	}
+	j.addRelevantFinding(f.withMessage("The index %s is dropped, but queries have used it %s.", truncateName(name), uses))
 }
 
 // hasReplacement reports whether one of the other indexes serves all queries that this one does.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
@@ -72,7 +73,7 @@ func checkUnknownCode(s *judgedStatement) {
 	if do := s.Node.GetDoStmt(); do != nil {
 		f := Finding{Message: "A DO block runs code.", SaferSQL: "-- read the block, or write its statements directly"}
 		body := script.FindOption(do.GetArgs(), "as").GetArg().GetString_().GetSval()
-		if s.OnlyEvaluates { // like SELECT f()
+		if s.OnlyEvaluates || s.OnlyRepeats && s.locksOnlySmallTables() { // like SELECT f()
 			f.Level, f.SaferSQL = Note, ""
 		} else if strings.Contains(strings.ToLower(staticExecute.ReplaceAllString(body, "")), "execute") {
 			f.Level, f.Message = Severe, "A DO block builds its SQL when it runs (EXECUTE)."
@@ -83,6 +84,18 @@ func checkUnknownCode(s *judgedStatement) {
 		name := strings.Join(sqltree.StringValues(call.GetFunccall().GetFuncname()), ".")
 		s.addRelevantFinding(Finding{Message: "The procedure " + truncateName(name) + " is called."})
 	}
+}
+
+// locksOnlySmallTables reports whether the statements of a DO block are known to change only small and quiet tables.
+func (j *judgedStatement) locksOnlySmallTables() bool {
+	for _, statement := range j.file.Script.Statements[j.index].ExecutedStatements() {
+		for _, l := range locking.Predict(statement, j.schema.Facts) {
+			if level, _ := levelBySize(j.schema.TableWithPartitions(l.Relation)); levelRank[level] > levelRank[Note] {
+				return false
+			}
+		}
+	}
+	return j.schema.Tables != nil
 }
 
 func truncateText(text string) string { return ops.Printable(text, 100) }

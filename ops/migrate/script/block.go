@@ -16,8 +16,9 @@ const maxBlockBytes = 64 << 10
 var (
 	// blockStatement matches the SQL statements in the JSON tree of a block, in their order.
 	blockStatement = lazyregexp.New(`"PLpgSQL_stmt_execsql":\{[^{}]*\{"PLpgSQL_expr":\{"query":("(?:[^"\\]|\\.)*")`)
-	// dynamicBlock matches parts that build SQL at run time, call procedures or repeat statements.
-	dynamicBlock = lazyregexp.New(`"PLpgSQL_stmt_(?:dyn|call|for|while|loop|open|commit|rollback)`)
+	// dynamicBlock matches parts that build SQL at run time, call procedures, open cursors or end transactions.
+	dynamicBlock = lazyregexp.New(`"PLpgSQL_stmt_(?:dyn|call|open|commit|rollback)`)
+	blockLoop    = lazyregexp.New(`"PLpgSQL_stmt_(?:for|while|loop)`)
 	// handledError matches the errors that a block handles.
 	handledError = lazyregexp.New(`"condname":"\w+"`)
 )
@@ -58,7 +59,8 @@ func parseDoBlock(s Statement) (statements []Statement) {
 		part.Tag = commandTag(part.Node)
 		statements = append(statements, part)
 	}
-	s.OnlyEvaluates = !dynamicBlock.MatchString(tree)
+	s.OnlyRepeats = !dynamicBlock.MatchString(tree)
+	s.OnlyEvaluates = s.OnlyRepeats && !blockLoop.MatchString(tree)
 	runsOtherCode := !s.OnlyEvaluates || strings.Contains(tree, `"PLpgSQL_stmt_perform"`)
 	s.OnlyChecks = !runsOtherCode && isConditional && strings.Contains(tree, `"PLpgSQL_stmt_raise"`)
 	if len(statements) == 0 || runsOtherCode {

@@ -38,6 +38,7 @@ type Statement struct {
 	IsConditional bool   // the statement is in a DO block with an IF
 	OnlyEvaluates bool   // besides its SQL statements, the DO block only has expressions, as in RAISE and PERFORM
 	OnlyChecks    bool   // like OnlyEvaluates, and the block only tests conditions: IF … THEN RAISE
+	OnlyRepeats   bool   // like OnlyEvaluates, but the block may also have loops
 	HandledErrors string // the errors that its DO block handles, for example "duplicate_object"
 
 	column int         // column in which Text begins, from 0

@@ -67,9 +67,9 @@ type Tracker struct {
 	migration string
 	statement int
 	tables    trackedObjects
-	others    []Change // changes of objects other than tables, views and columns
-	otherKeys []string         // by index in others: the object's key
-	schema    *schema.State    // before the statement; without facts if only the files are known
+	others    []Change      // changes of objects other than tables, views and columns
+	otherKeys []string      // by index in others: the object's key
+	schema    *schema.State // before the statement; without facts if only the files are known
 }
 
 // NewTracker returns a tracker that asks state about the objects before each statement. state may be nil.
@@ -79,8 +79,8 @@ func NewTracker(state *schema.State) *Tracker {
 
 // trackedObject is a table, a view or a column that the steps change.
 type trackedObject struct {
-	oldName     string         // the name in older code; empty if the steps created the object
-	currentName string         // empty after a drop
+	oldName     string // the name in older code; empty if the steps created the object
+	currentName string // empty after a drop
 	change      Change // zero if the object is as before
 	constrained Change // of a table: a new constraint that older code may violate
 	columns     trackedObjects
@@ -181,7 +181,9 @@ func (c *Tracker) trackTableRename(oldName, newName string) {
 
 // CollectChanges returns the changes of tables, sorted by the old names, and then those of other objects.
 func (c *Tracker) CollectChanges() (changes []Change) {
-	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int { return cmp.Compare(schema.DisplayName(x.oldName), schema.DisplayName(y.oldName)) })
+	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int {
+		return cmp.Compare(schema.DisplayName(x.oldName), schema.DisplayName(y.oldName))
+	})
 	for _, t := range c.tables {
 		if t.oldName == "" || c.tables.isNameTaken(t) {
 			continue

@@ -25,6 +25,7 @@ type Access struct {
 	HasRowSecurity    bool        `json:"Secured"`
 	ForcesRowSecurity bool        `json:"Forced"` // row security applies to the owner, too
 	IsTriggerFunction bool        // only triggers can call the function
+	Function          Function    // zero for other objects
 }
 
 type Dependent struct {
@@ -167,6 +168,8 @@ func (s *State) trackRights(n *pg.Node) {
 		s.trackGrantOrRevoke(n.GrantStmt)
 	case *pg.Node_AlterDefaultPrivilegesStmt:
 		s.trackDefaultPrivileges(n.AlterDefaultPrivilegesStmt)
+	case *pg.Node_AlterFunctionStmt:
+		s.trackAlteredFunction(n.AlterFunctionStmt)
 	case *pg.Node_GrantRoleStmt:
 		s.Members = maps.Clone(s.Members) // snapshots keep the old map
 		members := s.RoleNames(n.GrantRoleStmt.GetGranteeRoles())

@@ -127,6 +127,9 @@ func (s *State) CreatedObject(n *pg.Node) (key string, mayReplace bool) {
 // trackCreatedObject records that the session's role owns a new function, type or schema, with the default grants.
 func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 	if mayReplace && s.access.get(key).Owner != "" {
+		if n.GetCreateFunctionStmt() != nil {
+			s.redefineFunction(key, NewFunction(n))
+		}
 		return
 	}
 	kind, name, _ := SplitObjectKey(key)
@@ -136,7 +139,9 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 	}
 	isTriggerFunction := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType()) == "trigger"
 	s.created[key] = true
-	s.access.set(key, Access{Owner: s.session.role, Grants: s.defaultGrants(kind, schema), IsTriggerFunction: isTriggerFunction})
+	s.access.set(key, Access{
+		Owner: s.session.role, Grants: s.defaultGrants(kind, schema), IsTriggerFunction: isTriggerFunction, Function: NewFunction(n),
+	})
 	s.recreated[key] = s.index
 	if _, existed := s.formerAccess[key]; !existed && !isTriggerFunction {
 		s.formerAccess[key] = Access{Grants: s.CommonGrants[kind+" "+schema]}

@@ -176,7 +176,7 @@ func (s *State) Apply(statement script.Statement, index int) {
 	if sqltree.IsTransactionBoundary(n) {
 		s.restoreSessionAfterTransaction()
 	}
-	s.runsCode = s.runsCode || runsUnknownCode(n) && !statement.OnlyChecks || statement.MovesPartitionRows
+	s.runsCode = s.runsCode || RunsUnknownCode(statement)
 	s.addsExtension = s.addsExtension || n.GetCreateExtensionStmt() != nil
 	s.trackNewNames(n)
 	if !sqltree.UsesPlanner(n) {
@@ -228,10 +228,12 @@ func (s *State) Apply(statement script.Statement, index int) {
 	}
 }
 
-// runsUnknownCode reports whether a statement runs code that may change any rows.
-func runsUnknownCode(n *pg.Node) bool {
+// RunsUnknownCode reports whether a statement runs code that may change any rows.
+func RunsUnknownCode(s script.Statement) bool {
+	n := s.Node
 	selectsFunction := slices.ContainsFunc(n.GetSelectStmt().GetTargetList(), func(target *pg.Node) bool {
 		return target.GetResTarget().GetVal().GetFuncCall() != nil
 	})
-	return selectsFunction || n.GetDoStmt() != nil || n.GetCallStmt() != nil || n.GetExecuteStmt() != nil
+	runsCode := selectsFunction || n.GetDoStmt() != nil || n.GetCallStmt() != nil || n.GetExecuteStmt() != nil
+	return runsCode && !s.OnlyChecks || s.MovesPartitionRows
 }

@@ -1,0 +1,82 @@
+package lint
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+// listWarnedRules checks a file at Supabase after the migrations in history, and returns the rules of its warnings.
+func listWarnedRules(history, sql string) string {
+	var names []string
+	for _, f := range CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true)) {
+		if f.Level != Note {
+			names = append(names, f.Rule)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func TestMissingSearchPathIsWarningOnlyIfFileAllowsAbuse(t *testing.T) {
+	trigger := func(options, body string) string {
+		return "CREATE OR REPLACE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql " + options +
+			" AS $$ DECLARE n int; BEGIN " + body + "; RETURN NEW; END $$;"
+	}
+	const definer, unqualified, qualified = "SECURITY DEFINER", "DELETE FROM cities", "DELETE FROM public.cities"
+	const warns = "security-definer"
+
+	for name, c := range map[string]struct{ history, sql, want string }{
+		"a table without its schema":   {"", trigger(definer, unqualified), warns},
+		"such a table in a condition":  {"", trigger(definer, "IF EXISTS (SELECT FROM cities) THEN n := 1; END IF"), warns},
+		"such a table in a value":      {"", trigger(definer, "n := (SELECT count(*) FROM cities)"), warns},
+		"SQL that is built":            {"", trigger(definer, "EXECUTE 'DELETE FROM ' || TG_TABLE_NAME"), warns},
+		"a function in SQL":            {"", "CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT id FROM cities WHERE auth.uid() IS NULL'", warns},
+		"it loses its search path":     {trigger(definer+" SET search_path = ''", qualified), trigger(definer, unqualified), warns},
+		"it loses a later search path": {trigger(definer, qualified) + "ALTER FUNCTION tidy SET search_path = ''", trigger(definer, unqualified), warns},
+		"it gets its owner's rights":   {trigger("", unqualified), trigger(definer, unqualified), warns},
+
+		"all tables with their schema": {"", trigger(definer, qualified+"; n := n + 1; PERFORM now()"), ""},
+		"a subquery with a name":       {"", trigger(definer, "WITH old_cities AS (SELECT id FROM public.cities) SELECT count(*) INTO n FROM old_cities"), ""},
+		"it had none before":           {trigger(definer, unqualified), trigger(definer, unqualified+" WHERE id = 1"), ""},
+		"dropped and created again":    {trigger(definer, unqualified), "DROP FUNCTION tidy();" + trigger(definer, unqualified), ""},
+	} {
+		if got := listWarnedRules(accessHistory+c.history, c.sql); got != c.want {
+			t.Errorf("%s: got the warnings %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestMissingSearchPathIsWarningIfOthersMayCreateFunctions(t *testing.T) {
+	const sql = "CREATE FUNCTION f() RETURNS text LANGUAGE sql SECURITY DEFINER AS 'SELECT lower(note) FROM public.small'"
+	for creator, want := range map[string]Level{"": Warning, "web": Warning, "app": Note, "pg_database_owner": Note} {
+		facts := schema.Facts{Role: "app", Schemas: []string{"public"}, Objects: map[string]schema.Access{
+			"schema public": {Owner: "app", Grants: []schema.Grant{{Role: creator, Right: "CREATE"}}},
+		}}
+		if got := WorstUnallowedLevel(findingsOfRule("security-definer", checkFiles(facts, sql))); got != want {
+			t.Errorf("%q may create: got %q, want %q", creator, got, want)
+		}
+	}
+}
+
+func TestFunctionForEveryCallerIsWarningIfFileExposesMore(t *testing.T) {
+	function := func(result, body string) string {
+		return "CREATE OR REPLACE FUNCTION f(who uuid) RETURNS " + result + " LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "';"
+	}
+	const reads, writes = "SELECT email FROM public.profiles WHERE id = who", "DELETE FROM public.profiles WHERE id = who RETURNING email"
+	const warns = "no-row-security"
+
+	for name, c := range map[string]struct{ history, sql, want string }{
+		"it shows a value":            {"", function("text", reads), warns},
+		"it writes and says yes":      {"", function("boolean", "DELETE FROM public.profiles WHERE id = who RETURNING true"), warns},
+		"it no longer asks who calls": {function("text", reads+" AND who = auth.uid()"), function("text", reads), warns},
+		"it now writes":               {function("text", reads), function("text", writes), warns},
+
+		"a condition for policies": {"", function("boolean", "SELECT EXISTS ("+reads+")"), ""},
+		"it was as open before":    {function("text", reads), function("text", reads+" LIMIT 1"), ""},
+	} {
+		if got := listWarnedRules(accessHistory+c.history, c.sql); got != c.want {
+			t.Errorf("%s: got the warnings %q, want %q", name, got, c.want)
+		}
+	}
+}
