@@ -38,7 +38,8 @@ func (t *Trace) isRefuted(f lint.Finding) bool {
 	}
 
 	lacksRightOnTable := f.Rule == "lacks-right" && f.PredictsRefusal() && f.Table != ""
-	return f.PredictsSchemaError() && (t.IsExactCopy || !f.IsCertain) || lacksRightOnTable && t.HadRealRights
+	needsSuperuser := f.Rule == "needs-superuser" // providers let other roles create many extensions
+	return f.PredictsSchemaError() && (t.IsExactCopy || !f.IsCertain) || (lacksRightOnTable || needsSuperuser) && t.HadRealRights
 }
 
 // hasPassed reports whether the statement of the finding succeeded in the rehearsal.

@@ -12,6 +12,7 @@ func TestRehearsalOverrulesOnlyPredictionsThatItCouldTest(t *testing.T) {
 	guess := lint.Finding{Rule: "does-not-fit", Level: lint.Severe}
 	certain := lint.Finding{Rule: "does-not-fit", Level: lint.Severe, IsCertain: true}
 	lacksRight := lint.Finding{Rule: "lacks-right", Level: lint.Severe, Table: "public.orders"}
+	superuser := lint.Finding{Rule: "needs-superuser", Level: lint.Severe}
 	policy := lint.Finding{Rule: "policy-changed", Level: lint.Warning}
 
 	for _, tt := range []struct {
@@ -30,6 +31,8 @@ func TestRehearsalOverrulesOnlyPredictionsThatItCouldTest(t *testing.T) {
 		{"rows", Trace{Steps: passed, IsExactCopy: true}, lint.Finding{Rule: "rows-in-the-way", Level: lint.Severe}, lint.Severe},
 		{"other rights", Trace{Steps: passed, IsExactCopy: true}, lacksRight, lint.Severe},
 		{"real rights", Trace{Steps: passed, HadRealRights: true}, lacksRight, ""},
+		{"extension, other server", Trace{Steps: passed}, superuser, lint.Severe},
+		{"extension, real rights", Trace{Steps: passed, HadRealRights: true}, superuser, ""},
 		{"policies not compared", Trace{Steps: passed}, policy, lint.Warning},
 		{"policies compared", Trace{Steps: passed, Comparison: &compare.Report{}}, policy, ""},
 	} {
