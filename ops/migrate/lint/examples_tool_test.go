@@ -139,22 +139,6 @@ var liveCodeExamples = []ruleExample{
 	},
 
 	{
-		rule: "function-dropped",
-		reported: []string{
-			"DROP FUNCTION app.total(int)",
-			"DROP PROCEDURE tidy",
-			"DROP FUNCTION IF EXISTS total(integer, text[])",
-			"DROP FUNCTION total(int, text[]); CREATE FUNCTION total(int, text[]) RETURNS int RETURN 1; DROP FUNCTION total",
-		},
-		accepted: []string{
-			"DROP FUNCTION IF EXISTS never_was",
-			"DROP FUNCTION IF EXISTS total(int)",
-			"CREATE FUNCTION helper() RETURNS int RETURN 1; UPDATE small SET total = helper() WHERE id = 1; DROP FUNCTION helper",
-			"CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
-			"DROP VIEW shown",
-		},
-	},
-	{
 		rule: "required-column",
 		reported: []string{
 			"ALTER TABLE big ALTER id DROP DEFAULT",
@@ -351,17 +335,6 @@ var accessExamples = []ruleExample{
 		accepted: []string{
 			"CREATE EXTENSION IF NOT EXISTS pg_trgm",
 			"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'",
-		},
-	},
-	{
-		rule: "security-definer",
-		reported: []string{
-			"CREATE FUNCTION app.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT total FROM big'",
-			"CREATE FUNCTION app.f() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1'",
-		},
-		accepted: []string{
-			"CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog AS 'SELECT 1'",
-			"CREATE FUNCTION f() RETURNS int LANGUAGE sql SECURITY INVOKER AS 'SELECT 1'",
 		},
 	},
 	{

@@ -108,5 +108,6 @@ var (
 	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
 	functionHasGuard = lazyregexp.New(`(?i)\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
 	// functionChecksCaller matches the ways in which a function finds out who calls it.
-	functionChecksCaller = lazyregexp.New(`(?i)auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
+	functionChecksCaller = lazyregexp.New(`(?i)auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|` +
+		`\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
 )

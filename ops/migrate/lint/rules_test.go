@@ -22,7 +22,7 @@ type ruleExample struct {
 	accepted []string
 }
 
-var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples, deferredExamples, rightsExamples, accessExamples, policyExamples)
+var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples, deferredExamples, rightsExamples, accessExamples, policyExamples, functionExamples)
 
 func TestEveryLintRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	for _, e := range examples {
