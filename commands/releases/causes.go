@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )

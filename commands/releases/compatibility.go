@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
@@ -87,10 +87,10 @@ func (s *SchemaHistory) insertByTime(file appliedFile) {
 type laterMigrations struct {
 	Names           []string
 	breakingChanges []breaking.Change
-	unreadFiles     []string              // files that are missing or that dbbot could not parse
+	unreadFiles     []string          // files that are missing or that dbbot could not parse
 	PossibleBreaks  []breaking.Change // from files that may have run earlier, because their time is unknown; the newest first
-	hasUndatedFiles bool                  // there are files whose time is unknown
-	fault           error                 // why the migrations could not be determined
+	hasUndatedFiles bool              // there are files whose time is unknown
+	fault           error             // why the migrations could not be determined
 }
 
 // addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
