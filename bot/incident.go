@@ -34,7 +34,9 @@ func (b *Bot) IncidentMessages(n alarm.IncidentUpdate, now time.Time) []statedb.
 		Key:  fmt.Sprintf("%s %s %d %d", i.MessageKey(), n.Kind, i.RecurrenceCount, i.NotifiedAt.Unix()),
 		Kind: statedb.ReplyMessage, Recipient: i.Channel, Thread: i.MessageKey(),
 		Body: b.encodeIncidentBody(i, func(i alarm.Incident) answer.View {
-			return incidents.IncidentUpdateView(alarm.IncidentUpdate{Kind: n.Kind, Incident: i}, now)
+			view := incidents.IncidentUpdateView(alarm.IncidentUpdate{Kind: n.Kind, Incident: i}, now)
+			AddCallTokens(view.Buttons)
+			return view
 		}),
 	}}
 }
@@ -59,7 +61,7 @@ func (b *Bot) incidentView(i alarm.Incident) answer.View {
 	AddCallTokens(view.Buttons)
 	if databases := i.Databases(); len(databases) == 1 {
 		if target, _ := b.findTarget(databases[0]); target.Environment != "" {
-			view.Notes = append(view.Notes, answer.PlainText(answer.ShortName(target.Database)+" · "+target.Environment))
+			view.Notes = append(view.Notes, answer.PlainText(answer.FormatTarget(target)))
 		}
 	}
 	return view

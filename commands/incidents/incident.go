@@ -212,6 +212,7 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 
 	view := answer.NewShort(worst.severity(), prefix+": "+worst.headline())
 	view.Lead = answer.StoredText(answer.JoinNonEmpty(" ", worst.describe(), response))
+	view.Buttons = worst.questionButtons() // these stay valid, while a fix or Acknowledge may be outdated a minute later
 	return *view
 }
 
