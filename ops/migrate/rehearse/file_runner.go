@@ -98,23 +98,51 @@ func (f *fileRunner) runFile(ctx context.Context, s lint.ParsedStep) (failedStat
 	case s.Script.Mode == script.InTransaction:
 		return f.runInTransaction(ctx, s.Script.Statements)
 	}
-	for n, statement := range s.Script.Statements {
-		if n < s.Step.AppliedStatements {
-			f.addStatement(Statement{})
-			continue
+	for range s.Step.AppliedStatements {
+		f.addStatement(Statement{})
+	}
+	for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
+		if failedStatement, err := f.runAtomicGroup(ctx, s.Script, first); err != nil {
+			return failedStatement, err
 		}
+	}
+	return 0, nil
+}
+
+// runAtomicGroup runs the statements that a real run commits together, from the index first on. It commits them unless
+// the file does. If that fails, failedStatement is after the last one of the file, unless the group has only one.
+func (f *fileRunner) runAtomicGroup(ctx context.Context, file script.Script, first int) (failedStatement int, err error) {
+	group := file.Statements[first:file.AtomicGroupEnd(first)]
+	if !group[0].ForbidsTransaction && !sqltree.IsTransactionBoundary(group[0].Node) {
+		if err := f.beginTransactionFor(ctx, group); err != nil {
+			return first, err
+		}
+	}
+	for n, statement := range group {
 		run := f.runStatement
-		if precedesSetTransaction(s.Script.Statements[n:]) {
+		if precedesSetTransaction(group[n:]) {
 			run = f.runWithoutQueries
 		}
 		if err := run(ctx, statement); err != nil {
-			return n, err
+			return first + n, err
 		}
 	}
-	if f.conn.PgConn().TxStatus() != 'I' { // only a file that its tool commits can leave a transaction open
-		return len(s.Script.Statements), f.commitUnlessShared(ctx)
+
+	switch {
+	case f.conn.PgConn().TxStatus() == 'I':
+		return 0, nil
+	case len(group) == 1:
+		return first, f.commitUnlessShared(ctx)
 	}
-	return 0, nil
+	return len(file.Statements), f.commitUnlessShared(ctx)
+}
+
+// beginTransactionFor begins a transaction. It sends no query if the statements set the properties of the transaction.
+func (f *fileRunner) beginTransactionFor(ctx context.Context, statements []script.Statement) error {
+	if isSetTransaction(statements[0]) || precedesSetTransaction(statements) {
+		return f.exec(ctx, "BEGIN")
+	}
+	return f.beginTransaction(ctx)
 }
 
 func (f *fileRunner) runInTransaction(ctx context.Context, statements []script.Statement) (failedStatement int, err error) {
@@ -162,8 +190,7 @@ func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 	return nil
 }
 
-// runStatement runs a statement of a file that is not one transaction. The statement runs in the transaction that the
-// file has begun, otherwise in one of its own, or without one if PostgreSQL forbids that.
+// runStatement runs a statement of a file that is not one transaction.
 func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error {
 	isInTransaction := f.conn.PgConn().TxStatus() != 'I'
 	isCommit := s.Node.GetTransactionStmt().GetKind() == pg.TransactionStmtKind_TRANS_STMT_COMMIT
@@ -175,11 +202,8 @@ func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error
 		return f.runUntraced(ctx, s)
 	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, isSetTransaction(s):
 		return f.runUntraced(ctx, s)
-	case isInTransaction:
-		return f.runTraced(ctx, s)
 	}
-	_, err := f.runInTransaction(ctx, []script.Statement{s})
-	return err
+	return f.runTraced(ctx, s)
 }
 
 func isSetTransaction(s script.Statement) bool {

@@ -73,20 +73,11 @@ func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 	if r.conn.PgConn().TxStatus() == 'I' {
 		return nil
 	}
-	earlier := file.Statements[:failedStatement]
-	first := len(earlier)
-	if file.Mode == script.InTransaction {
-		first = 0
+	first := 0
+	for file.Mode != script.InTransaction && file.AtomicGroupEnd(first) <= failedStatement {
+		first = file.AtomicGroupEnd(first)
 	}
-	for i, statement := range earlier {
-		if sqltree.IsTransactionBoundary(statement.Node) {
-			first = len(earlier)
-			if sqltree.BeginsTransaction(statement.Node) {
-				first = i + 1
-			}
-		}
-	}
-	texts := ops.Map(earlier[first:], func(statement script.Statement) string { return statement.Text })
+	texts := ops.Map(file.Statements[first:failedStatement], func(statement script.Statement) string { return statement.Text })
 	runner := fileRunner{lockTracer: &lockTracer{conn: r.conn}}
 	for _, sql := range slices.Concat([]string{"ROLLBACK", "BEGIN"}, texts) {
 		if err := runner.exec(ctx, sql); err != nil {
