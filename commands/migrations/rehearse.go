@@ -157,7 +157,8 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 	name := answer.StrongSpan(answer.ShortName(step.Step.Migration.Name))
 	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
-		sql := ops.Printable(step.Script.Statements[f.Statement].DisplayText(), maxSQLRunes)
+		text := step.Script.Statements[f.Statement].DisplayText()
+		sql := ops.Printable(strings.Join(strings.Fields(text[ops.FirstSQLTokenOffset(text):]), " "), maxSQLRunes)
 		section.Lines = append(section.Lines, answer.Text{answer.LiteralSpan(sql)})
 	}
 
