@@ -102,31 +102,38 @@ func (c *checker) checkAppsAndSetDatabases() {
 			continue
 		}
 		c.requireValue(path+".vercel.project", a.Vercel.Project, "Write the project's name in Vercel, or its id.")
-		c.checkWhoReleases(path, a, c.config.Apps[:i])
+		if a.Vercel.Staged && a.Release == "" {
+			c.addFault(path+".vercel.staged", "would hold every build, and dbbot would release none",
+				"Write release: "+ReleaseAfterMigrations+" for this application, or remove the line.")
+		}
 		c.refuseLiteralToken(path+".vercel.token", "WEB_VERCEL_TOKEN")
 		if c.config.vercelToken(a) == "" {
 			c.addFault(path+".vercel.token", "is missing, and so is VERCEL_TOKEN",
 				"Create a token for this project in Vercel, and set VERCEL_TOKEN or VERCEL_TOKEN_FILE for dbbot.")
 		}
 	}
+	c.config.keepOneReleasePerProject()
 }
 
-// checkWhoReleases makes sure that exactly one application releases the builds that wait. With two, the migrations of
-// staging would release the code of production.
-func (c *checker) checkWhoReleases(path string, a App, earlier []App) {
-	if a.Vercel.Staged && a.Release == "" {
-		c.addFault(path+".vercel.staged", "would hold every build, and dbbot would release none",
-			"Write release: "+ReleaseAfterMigrations+" for this application, or remove the line.")
-	}
+// keepOneReleasePerProject turns release off where applications with different databases share a project at Vercel.
+// Otherwise, the migrations of staging would release the code of production. Production keeps it, or else the first.
+func (c *Config) keepOneReleasePerProject() {
+	releasers := map[[2]string]App{} // by team and project
+	for _, wantsProduction := range []bool{true, false} {
+		for i, a := range c.Apps {
+			if a.Release == "" || a.Vercel == nil || c.Database(a.Database).Target().IsProduction() != wantsProduction {
+				continue
+			}
 
-	team, project := c.config.vercelTeamAndProject(a)
-	for _, other := range earlier {
-		if a.Release == "" || other.Release == "" || other.Vercel == nil || other.Database == a.Database {
-			continue
-		}
-		if otherTeam, otherProject := c.config.vercelTeamAndProject(other); otherTeam == team && otherProject == project {
-			c.addFault(path+".release", "would release the production builds of "+other.Name+" without the migrations of "+other.Database,
-				"Both applications have the same project at Vercel. Keep release only for the production database.")
+			team, project := c.vercelTeamAndProject(a)
+			releaser, isTaken := releasers[[2]string{team, project}]
+			switch {
+			case !isTaken:
+				releasers[[2]string{team, project}] = a
+			case releaser.Database != a.Database:
+				c.Apps[i].Release, c.Apps[i].Vercel.Staged = "", false
+				c.ignoredReleases = append(c.ignoredReleases, a.Name+" releases nothing, because "+releaser.Name+" releases its project at Vercel")
+			}
 		}
 	}
 }

@@ -2,9 +2,11 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/ops"
 )
 
 func TestAppsGetVercelProjectTeamAndToken(t *testing.T) {
@@ -55,18 +57,23 @@ func TestStagingCannotReleaseTheProjectOfProduction(t *testing.T) {
   - {name: orders, environment: production, url: "postgres://db/orders", migrations: {tool: prisma, dir: db, git: {url: /srv/shop}}}
   - {name: test, environment: staging, url: "postgres://db/test", migrations: {tool: prisma, dir: db, git: {url: /srv/shop}}}
 apps:
-  - {name: web, database: orders, release: after migrations, vercel: {project: web, team: acme}}
   - {name: web-test, database: test, release: after migrations, vercel: {project: %s}}
+  - {name: web, database: orders, release: after migrations, vercel: {project: web, team: acme}}
 `
 	environment := configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all"))
-	for project, isRefused := range map[string]bool{
+	for project, isShared := range map[string]bool{
 		"web, team: acme": true, "https://vercel.com/acme/web": true, "web-test, team: acme": false, "web, team: other": false,
 	} {
-		_, err := Load(configtest.WriteFile(t, fmt.Sprintf(file, project)), environment, Need{})
-		if isRefused {
-			expectOneFault(t, err, "apps[1].release", "would release the production builds of web without the migrations of orders")
-		} else if err != nil {
-			t.Errorf("%s: got %v, want no fault", project, err)
+		c, err := Load(configtest.WriteFile(t, fmt.Sprintf(file, project)), environment, Need{})
+		if err != nil {
+			t.Fatalf("%s: got %v, want no fault", project, err)
+		}
+
+		hasWarning := slices.ContainsFunc(c.Warnings(), func(f ops.Finding) bool {
+			return f.Summary == "web-test releases nothing, because web releases its project at Vercel"
+		})
+		if stagingReleases := c.Apps[0].Release != ""; stagingReleases == isShared || hasWarning != isShared || c.Apps[1].Release == "" {
+			t.Errorf("%s: apps = %+v, warning = %t, want that staging releases only its own project", project, c.Apps, hasWarning)
 		}
 	}
 }

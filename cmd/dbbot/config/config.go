@@ -53,6 +53,7 @@ type Config struct {
 
 	Path                      string        `yaml:"-"` // the configuration file; empty without one
 	literalSecrets            []string      `yaml:"-"` // settings whose secret is in the file itself
+	ignoredReleases           []string      `yaml:"-"` // why the setting release of an application has no effect
 	commentedValues           []string      `yaml:"-"` // settings whose value is a comment to YAML, such as channel: #dba
 	environmentSecrets        []ops.Secret  `yaml:"-"` // secrets from the environment
 	MinServerTimeout          time.Duration `yaml:"-"` // DBBOT_MIN_TIMEOUT: dbbot waits at least this long for each server

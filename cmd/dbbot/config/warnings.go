@@ -39,6 +39,12 @@ func (c Config) Warnings() []ops.Finding {
 				Fix: ops.Words(commentHint),
 			})
 	}
+	for _, summary := range c.ignoredReleases {
+		findings = append(findings, ops.Finding{
+			Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: summary,
+			Fix: ops.Words("Remove its release, or give it its own project. Builds wait for the migrations of only one database."),
+		})
+	}
 	if len(c.literalSecrets) == 0 {
 		return findings
 	}
