@@ -68,7 +68,10 @@ func shortOutcomeView(set migrate.MigrationSet, plan MigrationPlan, steps []appl
 		short.Buttons = databases.MigrationBlockerView(ops.Target{Database: plan.Alias}, f.Blocker).Buttons
 	}
 
-	short.Notes = answer.NonEmptyTexts(append(ops.Map(report.Notes, answer.PlainText), commitLink(set.Commit))...)
+	short.Notes = answer.NonEmptyTexts(ops.Map(report.Notes, answer.PlainText)...)
+	if set.Commit != nil {
+		short.Notes = append(short.Notes, answer.Textf("From commit %v", commitLink(set.Commit)))
+	}
 	return short
 }
 
