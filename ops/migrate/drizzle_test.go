@@ -153,3 +153,16 @@ func TestFindDrizzleConfigReadsHistoryTableAndSchemaFilter(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyDrizzleJournalIsNoWrongSetting(t *testing.T) {
+	const journal = `{"dialect": "postgresql", "entries": []}`
+	for want, files := range map[string]map[string]string{
+		"": {drizzleJournal: journal},
+		"The folder has no drizzle migrations. drizzle ignores 0000_a.sql.": {drizzleJournal: journal, "0000_a.sql": "SELECT 1"},
+		"The folder has no drizzle migrations. Set dir to drizzle.":         {"drizzle/" + drizzleJournal: journal},
+	} {
+		if got := strings.Join(loadDrizzleFiles(t, files).Faults, " "); got != want {
+			t.Errorf("got the faults %q, want %q", got, want)
+		}
+	}
+}

@@ -43,6 +43,10 @@ func (f *folderReader) explainEmptyFolder() {
 	if len(supported) > 0 {
 		found = supported[0]
 	}
+	if found.name == string(f.set.Tool) && found.dir == "." { // for example a journal without entries
+		found = detectedTool{}
+	}
+
 	if found.name == prisma8Tool {
 		f.addFault(prisma8Message)
 	} else if found.name != "" {
