@@ -35,7 +35,7 @@ var rules = []rule{
 		"dbbot cannot run the file."),
 	newFileRule("not-understood", Severe, checkFileParseError,
 		"The syntax may be wrong, or too new for dbbot. The locks are unknown, and the file runs as one batch."),
-	newFileRule("empty-file", Warning, checkFileEmpty,
+	newFileRule("empty-file", Note, checkFileEmpty,
 		"The migration counts as applied and does nothing."),
 	newStatementRule("tools-own-table", Severe, checkHistoryTable,
 		"The migration tool then trusts this change, not what really ran."),
