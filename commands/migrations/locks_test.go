@@ -43,3 +43,17 @@ func TestMigrationCardNamesBlockingSession(t *testing.T) {
 		t.Errorf("got %s, %+v, want %q and a button to terminate", got.Summary, got.Buttons, want)
 	}
 }
+
+// The time of the statement says nothing about the wait for another session.
+func TestCardGivesNoEstimateForWaitOnYoungTransaction(t *testing.T) {
+	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	held := s.Facts.Tables["public.orders"]
+	held.Holders = []schema.Holder{{PID: 4242, Modes: []string{locking.RowExclusive}, TransactionAge: 5 * time.Second}}
+	s.Facts.Tables["public.orders"] = held
+
+	card := requests.CardView(planRequest(t, s, "migrate up 1 orders"), requests.CardFacts{}).FormatText()
+
+	if want := "Otherwise the run waits for it, and gives up after a minute.\n"; !strings.Contains(card, want) {
+		t.Errorf("got\n%s\nwant a line that ends with %q", card, want)
+	}
+}

@@ -50,6 +50,20 @@ var nontransactionalFiles = map[string]struct {
 		sql:   "BEGIN;\nCREATE TABLE a ();\nCOMMIT;\nBEGIN;\nCREATE TABLE b ();\nCOMMIT;",
 		state: "2", check: "to_regclass('a') IS NOT NULL AND to_regclass('b') IS NOT NULL",
 	},
+	"an isolation level without BEGIN": {
+		sql:   "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;\nCREATE TABLE a AS SELECT current_setting('transaction_isolation') AS level;",
+		state: "2", check: "(SELECT level = 'serializable' FROM a)",
+	},
+	"an isolation level between settings": {
+		sql: "SET LOCAL lock_timeout = '5s';\nSET transaction_isolation = 'repeatable read';\nSET TRANSACTION NOT DEFERRABLE;\n" +
+			"LOCK orders;\nCREATE TABLE a AS SELECT current_setting('transaction_isolation') AS level;",
+		state: "2", check: "(SELECT level = 'repeatable read' FROM a)",
+	},
+	"an isolation level, failed": {
+		sql:     "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;\nCREATE TABLE a ();\nSELECT 1 / 0;",
+		failure: &Failure{Statement: 2, Line: 3, Code: "22012", NothingRemains: true}, message: "No changes of 0002_next remain",
+		state: "1", check: "to_regclass('a') IS NULL",
+	},
 	"its own transaction, failed": {
 		sql:     "BEGIN;\nCREATE TABLE a ();\n  ALTER TABLE nothere ADD x int;\nCOMMIT;",
 		failure: &Failure{Statement: 2, Line: 3, Code: "42P01", NothingRemains: true}, message: "No changes of 0002_next remain", state: "1", check: "to_regclass('a') IS NULL",

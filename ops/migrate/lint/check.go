@@ -76,7 +76,7 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 		index:       wholeFile,
 		file:        step,
 		schema:      p.schema,
-		transaction: newTransactionState(step.Script.Mode == script.InTransaction),
+		transaction: newTransactionState(step.Script.IsOneTransaction()),
 		plan:        p,
 		access:      &accessTracker{changedBy: map[roleAccess]int{}},
 		reported:    map[string]bool{},

@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/script"
 	"github.com/dbbot/dbbot/ops/sqltree"
 )
 
@@ -293,7 +292,7 @@ func (j *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {
 	switch {
 	case isUncounted && existed && existing.RowCount() > 0 && !j.areRowsKnown(r.Table):
 		f.Level = Warning
-		if level, _ := levelBySize(existing); level == Note && j.file.Script.Mode == script.InTransaction {
+		if level, _ := levelBySize(existing); level == Note && j.file.Script.IsOneTransaction() {
 			f.Level = Note // a failure comes at once, and leaves nothing behind
 		}
 		f.Why = "PostgreSQL refuses the statement if there are any."

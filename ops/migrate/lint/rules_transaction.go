@@ -135,8 +135,7 @@ func checkTimeoutSetInFile(s *judgedStatement) {
 func checkTransactionInFile(s *judgedStatement) {
 	switch s.Node.GetTransactionStmt().GetKind() {
 	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
-		isOneTransaction := s.file.Script.AtomicGroupEnd(0) == len(s.file.Script.Statements)
-		if !isOneTransaction && s.markReportedIfNew("own-transaction", "") {
+		if !s.file.Script.IsOneTransaction() && s.markReportedIfNew("own-transaction", "") {
 			s.addRelevantFinding(Finding{Message: "The file commits in several steps."})
 		}
 	case pg.TransactionStmtKind_TRANS_STMT_PREPARE:
@@ -174,7 +173,7 @@ func checkBlockingSessions(s *judgedStatement) {
 			f = f.withMessage("%s has locked %s for %s.", holder, displayName(l.Relation), formatDuration(holder.TransactionAge))
 			if isYoung {
 				f.Holder = nil
-				f.Why = "It may end before the run begins. Otherwise the run waits for it."
+				f.Why = "It may end before the run begins. Otherwise the run waits for it, and gives up after a minute."
 			}
 			if holder.TransactionAge < minNoticedAge {
 				f.Level = Note

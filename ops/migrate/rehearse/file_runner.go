@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -139,7 +138,7 @@ func (f *fileRunner) runAtomicGroup(ctx context.Context, file script.Script, fir
 
 // beginTransactionFor begins a transaction. It sends no query if the statements set the properties of the transaction.
 func (f *fileRunner) beginTransactionFor(ctx context.Context, statements []script.Statement) error {
-	if isSetTransaction(statements[0]) || precedesSetTransaction(statements) {
+	if statements[0].SetsTransactionMode() || precedesSetTransaction(statements) {
 		return f.exec(ctx, "BEGIN")
 	}
 	return f.beginTransaction(ctx)
@@ -200,15 +199,10 @@ func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error
 			return err
 		}
 		return f.runUntraced(ctx, s)
-	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, isSetTransaction(s):
+	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, s.SetsTransactionMode():
 		return f.runUntraced(ctx, s)
 	}
 	return f.runTraced(ctx, s)
-}
-
-func isSetTransaction(s script.Statement) bool {
-	name := strings.ToLower(s.Node.GetVariableSetStmt().GetName())
-	return name == "transaction" || name == "transaction_isolation" || name == "transaction_deferrable"
 }
 
 // precedesSetTransaction reports whether the first statement is a BEGIN or a SET, with only other settings between it and
@@ -219,8 +213,8 @@ func precedesSetTransaction(statements []script.Statement) bool {
 	}
 
 	for _, s := range statements[1:] {
-		if isSetTransaction(s) || s.Node.GetVariableSetStmt() == nil {
-			return isSetTransaction(s)
+		if s.SetsTransactionMode() || s.Node.GetVariableSetStmt() == nil {
+			return s.SetsTransactionMode()
 		}
 	}
 	return false

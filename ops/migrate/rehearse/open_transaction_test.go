@@ -69,3 +69,20 @@ func TestRehearsalRunsStatementsBeforeCommitInOneTransaction(t *testing.T) {
 		t.Errorf("failure = %+v, want that pending trigger events stop the third statement", got.Failure)
 	}
 }
+
+func TestRehearsalAcceptsSetTransactionWithoutBegin(t *testing.T) {
+	const isolation, change = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ;", "ALTER TABLE parent ALTER n DROP DEFAULT;"
+	got := rehearseDrizzleFiles(t,
+		isolation+change,
+		"SET LOCAL lock_timeout = '5s';"+isolation+"SET TRANSACTION NOT DEFERRABLE;"+change,
+		"SET transaction_isolation = 'serializable';"+change,
+		"SELECT 1;"+isolation+change,
+	)
+
+	if got.Failure == nil || got.Failure.Step != 3 || got.Failure.Code != pgerrcode.ActiveSQLTransaction {
+		t.Errorf("failure = %+v, want one only for SET TRANSACTION after a query", got.Failure)
+	}
+	if locks := strings.Join(formatTracedLocks(got), "\n"); strings.Count(locks, "public.parent AccessExclusive") != 3 {
+		t.Errorf("got the locks\n%s\nwant one for each ALTER TABLE", locks)
+	}
+}

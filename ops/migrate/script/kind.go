@@ -222,6 +222,13 @@ func controlsTransaction(n *pg_query.Node) bool {
 	return t != nil
 }
 
+// SetsTransactionMode reports whether the statement is SET TRANSACTION or an equal setting. PostgreSQL refuses it after the
+// first query of a transaction.
+func (s Statement) SetsTransactionMode() bool {
+	name := strings.ToLower(s.Node.GetVariableSetStmt().GetName())
+	return name == "transaction" || name == "transaction_isolation" || name == "transaction_deferrable"
+}
+
 // EndsTransaction reports whether the statement ends a transaction that the file may have begun.
 func (s Statement) EndsTransaction() bool {
 	return controlsTransaction(s.Node) && !sqltree.BeginsTransaction(s.Node)

@@ -107,13 +107,18 @@ func chooseRunMode(statements []Statement) RunMode {
 	mode := InTransaction
 	for _, s := range statements {
 		switch {
-		case controlsTransaction(s.Node):
+		case controlsTransaction(s.Node), s.SetsTransactionMode(): // a transaction of dbbot begins with queries of the history
 			return AsWritten
 		case s.ForbidsTransaction:
 			mode = OneByOne
 		}
 	}
 	return mode
+}
+
+// IsOneTransaction reports whether PostgreSQL applies or undoes all statements together.
+func (s Script) IsOneTransaction() bool {
+	return s.Mode == InTransaction || s.Mode == AsWritten && s.AtomicGroupEnd(0) == len(s.Statements)
 }
 
 // AtomicGroupEnd returns the index after the last statement that PostgreSQL applies or undoes together with statement n. The

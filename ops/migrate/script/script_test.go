@@ -36,6 +36,7 @@ func TestParseSplitsStatementsAndChoosesRunMode(t *testing.T) {
 		"semicolon in a name":       {`SELECT 1 AS "a;""b"; SELECT 2`, InTransaction, "[SELECT SELECT]"},
 		"savepoints stay inside":    {"SAVEPOINT a; ROLLBACK TO a; RELEASE a", InTransaction, "[SAVEPOINT ROLLBACK RELEASE]"},
 		"own transaction":           {"BEGIN; SELECT 1; COMMIT;", AsWritten, "[BEGIN SELECT COMMIT]"},
+		"an isolation level":        {"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT 1", AsWritten, "[SET SELECT]"},
 		"an end alone":              {"SELECT 1; END;", AsWritten, "[SELECT COMMIT]"},
 		"own beats perhaps alone":   {"BEGIN; SELECT 1; COMMIT; DO $$ BEGIN COMMIT; END $$", AsWritten, "[BEGIN SELECT COMMIT DO]"},
 		"an index beside others":    {"SELECT 1; CREATE INDEX CONCURRENTLY i ON t (a);", OneByOne, "[SELECT CREATE INDEX]"},
