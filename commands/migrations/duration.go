@@ -9,6 +9,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
+func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }
+
 // hasDuration reports whether the harm of a finding depends on how long its statement takes.
 func hasDuration(f lint.Finding) bool {
 	return f.IsAboutLock && f.Statement >= 0 && !f.PredictsRefusal()

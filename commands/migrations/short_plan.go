@@ -160,8 +160,6 @@ func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
 	return lines
 }
 
-func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }
-
 // describeRehearsal returns "" unless all statements succeeded in a rehearsal.
 func (m migrationPreview) describeRehearsal() string {
 	switch {

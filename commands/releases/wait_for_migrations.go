@@ -28,8 +28,8 @@ type ReleaseOutcome struct {
 	StatusErr         error // why the git host does not show that a build waits; the build waits anyway
 }
 
-func (o *ReleaseOutcome) block(d vercel.Deployment, reason string) {
-	o.Blocked, o.BlockedReason, o.CanPromoteBlocked = d, reason, true
+func (r *ReleaseOutcome) block(d vercel.Deployment, reason string) {
+	r.Blocked, r.BlockedReason, r.CanPromoteBlocked = d, reason, true
 }
 
 // ReleaseNewestMigratedBuild lets the newest build go live whose migrations have run. The build's commit must contain the commit of the

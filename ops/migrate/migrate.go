@@ -171,7 +171,7 @@ func (m MigrationSet) MergeInto(branch MigrationSet) MigrationSet {
 // HistoryTable is the table in which a tool keeps its migration history. Schema is empty if the search path decides.
 type HistoryTable struct{ Schema, Name string }
 
-func (t HistoryTable) String() string { return t.Schema + "." + t.Name }
+func (h HistoryTable) String() string { return h.Schema + "." + h.Name }
 
 // DbbotSchema is the schema in which dbbot records what it ran.
 const DbbotSchema = "dbbot_migrations"

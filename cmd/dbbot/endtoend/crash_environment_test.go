@@ -97,9 +97,9 @@ func (c *crashEnvironment) sockets() map[string]bool {
 	return ids
 }
 
-func (r *instance) isRunning() bool {
+func (i *instance) isRunning() bool {
 	select {
-	case <-r.ended:
+	case <-i.ended:
 		return false
 	default:
 		return true
@@ -107,15 +107,15 @@ func (r *instance) isRunning() bool {
 }
 
 // kill ends the process like a power failure.
-func (r *instance) kill() {
-	_ = r.process.Process.Kill() // the process may have ended by itself
-	<-r.ended
+func (i *instance) kill() {
+	_ = i.process.Process.Kill() // the process may have ended by itself
+	<-i.ended
 }
 
 // stop ends the process like an orchestrator.
-func (r *instance) stop() {
-	_ = r.process.Process.Signal(syscall.SIGTERM)
-	<-r.ended
+func (i *instance) stop() {
+	_ = i.process.Process.Signal(syscall.SIGTERM)
+	<-i.ended
 }
 
 // waitUntil waits until a condition is true that depends on other processes. While instances are killed, dbbot cannot keep its

@@ -67,29 +67,29 @@ func startGateConversation(t *testing.T, replacements ...string) *gateConversati
 	return &gateConversation{conversation: &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}}
 }
 
-func (c *gateConversation) play(name string) {
-	c.t.Helper()
+func (g *gateConversation) play(name string) {
+	g.t.Helper()
 	file := "testdata/gates/" + name
-	for _, step := range readSteps(c.t, file) {
-		c.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
-		c.resetRateLimits()
-		c.playGateStep(step.text)
+	for _, step := range readSteps(g.t, file) {
+		g.line = fmt.Sprintf("%s:%d: %s", file, step.line, step.text)
+		g.resetRateLimits()
+		g.playGateStep(step.text)
 	}
-	c.expectNoMoreMessages()
+	g.expectNoMoreMessages()
 }
 
-func (c *gateConversation) playGateStep(text string) {
-	c.t.Helper()
-	vercel, build := c.world.Vercel, c.world.shop.NewestBuild(c.t)
+func (g *gateConversation) playGateStep(text string) {
+	g.t.Helper()
+	vercel, build := g.world.Vercel, g.world.shop.NewestBuild(g.t)
 	states, isAboutStatuses := strings.CutPrefix(text, "GitHub shows: ")
 
 	switch {
 	case isAboutStatuses:
-		c.expectStatuses(build.SHA, states)
+		g.expectStatuses(build.SHA, states)
 	case text == "GitHub refuses statuses", text == "GitHub accepts statuses":
-		c.gitHub.AllowStatuses(text == "GitHub accepts statuses")
+		g.gitHub.AllowStatuses(text == "GitHub accepts statuses")
 	case text == "Vercel reads the statuses":
-		for _, status := range c.gitHub.Statuses() {
+		for _, status := range g.gitHub.Statuses() {
 			if status.State == "success" {
 				vercel.ReceiveSuccessStatus(status.Commit, status.Context)
 			}
@@ -103,24 +103,24 @@ func (c *gateConversation) playGateStep(text string) {
 		vercel.ForcePromote(build.ID)
 	case text == "Vercel assigns no domains":
 		if vercel.DeploysAutomatically() {
-			c.t.Errorf("%s\nthe automatic assignment is on, want it off", c.line)
+			g.t.Errorf("%s\nthe automatic assignment is on, want it off", g.line)
 		}
 	default:
-		c.playStep(text)
+		g.playStep(text)
 	}
 }
 
 // expectStatuses expects the states that the status of the release has had on a commit, or "nothing".
-func (c *gateConversation) expectStatuses(commit, want string) {
-	c.t.Helper()
+func (g *gateConversation) expectStatuses(commit, want string) {
+	g.t.Helper()
 	var states []string
-	for _, status := range c.gitHub.Statuses() {
+	for _, status := range g.gitHub.Statuses() {
 		if status.Commit == commit && status.Context == "dbbot/web" {
 			states = append(states, status.State)
 		}
 	}
 
 	if got := cmp.Or(strings.Join(states, ", "), "nothing"); got != want {
-		c.t.Errorf("%s\nstatuses = %s, want %s", c.line, got, want)
+		g.t.Errorf("%s\nstatuses = %s, want %s", g.line, got, want)
 	}
 }

@@ -23,16 +23,16 @@ func readPackage(dir string) *nodePackage {
 	return p
 }
 
-func (p *nodePackage) manifestFile() string { return filepath.Join(p.dir, "package.json") }
+func (n *nodePackage) manifestFile() string { return filepath.Join(n.dir, "package.json") }
 
 // isSelectedBy accepts a package's folder from dir, and its name with or without the scope. Both may contain *.
-func (p *nodePackage) isSelectedBy(dir, selector string) bool {
+func (n *nodePackage) isSelectedBy(dir, selector string) bool {
 	selector = strings.Trim(strings.TrimSuffix(selector, "..."), "{}")
 	matches := func(pattern, name string) bool {
 		isMatch, _ := path.Match(pattern, name) // an invalid pattern matches nothing
 		return isMatch
 	}
-	return matches(filepath.Join(dir, selector), p.dir) || matches(selector, p.Name) || matches(selector, path.Base(p.Name))
+	return matches(filepath.Join(dir, selector), n.dir) || matches(selector, n.Name) || matches(selector, path.Base(n.Name))
 }
 
 func (bs *buildSearch) filterPackages(isWanted func(*nodePackage) bool) []*nodePackage {

@@ -33,7 +33,7 @@ type foundTable[Row any] struct {
 	Rows     []Row
 }
 
-func (t foundTable[Row]) isUnread() bool { return t.Obstacle != "" }
+func (f foundTable[Row]) isUnread() bool { return f.Obstacle != "" }
 
 type toolRow struct {
 	migrate.HistoryRow

@@ -98,8 +98,8 @@ type UnreadableError struct {
 	Obstacle Obstacle
 }
 
-func (e *UnreadableError) Error() string {
-	return "the migration history " + ops.PrintableName(e.Table.String()) + " is unreadable: " + string(e.Obstacle)
+func (u *UnreadableError) Error() string {
+	return "the migration history " + ops.PrintableName(u.Table.String()) + " is unreadable: " + string(u.Obstacle)
 }
 
 // Session is a connection or a transaction. Its time limits apply. In a transaction, the search path and the setting

@@ -15,10 +15,10 @@ import (
 	"testing"
 )
 
-// oneOrMany is a field of an IAM policy that has a text or a list of texts.
-type oneOrMany []string
+// textList is a field of an IAM policy that has a text or a list of texts.
+type textList []string
 
-func (o *oneOrMany) UnmarshalJSON(b []byte) error {
+func (o *textList) UnmarshalJSON(b []byte) error {
 	if b[0] == '"' {
 		b = slices.Concat([]byte("["), b, []byte("]"))
 	}
@@ -26,7 +26,7 @@ func (o *oneOrMany) UnmarshalJSON(b []byte) error {
 }
 
 type iamPolicy struct {
-	Statement []struct{ Action, Resource oneOrMany }
+	Statement []struct{ Action, Resource textList }
 }
 
 func readPolicyOfManual(t *testing.T) (policy iamPolicy) {
@@ -43,9 +43,9 @@ func readPolicyOfManual(t *testing.T) (policy iamPolicy) {
 	return policy
 }
 
-func (p iamPolicy) allows(action, resource string) bool {
+func (i iamPolicy) allows(action, resource string) bool {
 	matches := func(pattern string) bool { isMatch, _ := path.Match(pattern, resource); return isMatch }
-	for _, s := range p.Statement {
+	for _, s := range i.Statement {
 		if slices.Contains(s.Action, "rds:"+action) && slices.ContainsFunc(s.Resource, matches) {
 			return true
 		}

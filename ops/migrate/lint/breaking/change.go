@@ -32,47 +32,47 @@ const (
 )
 
 // BreaksOlderCode reports whether older code that uses the object certainly fails.
-func (b Change) BreaksOlderCode() bool {
-	return b.Kind == Dropped || b.Kind == Renamed || b.Kind == Required
+func (c Change) BreaksOlderCode() bool {
+	return c.Kind == Dropped || c.Kind == Renamed || c.Kind == Required
 }
 
 // String returns a sentence about code that is older than the migration.
-func (b Change) String() string {
-	migration := ops.PrintableName(b.Migration)
-	switch b.Kind {
+func (c Change) String() string {
+	migration := ops.PrintableName(c.Migration)
+	switch c.Kind {
 	case Renamed:
-		return fmt.Sprintf("This code may use %s, which %s renamed to %s.", b.Object, migration, b.NewValue)
+		return fmt.Sprintf("This code may use %s, which %s renamed to %s.", c.Object, migration, c.NewValue)
 	case Required:
-		return fmt.Sprintf("This code does not fill %s, which is required since %s, so its INSERTs fail.", b.Object, migration)
+		return fmt.Sprintf("This code does not fill %s, which is required since %s, so its INSERTs fail.", c.Object, migration)
 	case Constrained:
-		return fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.", b.Object, migration)
+		return fmt.Sprintf("This code may write rows to %s that PostgreSQL refuses since %s.", c.Object, migration)
 	case Retyped:
-		return fmt.Sprintf("This code may expect another type of %s, which %s changed to %s.", b.Object, migration, b.NewValue)
+		return fmt.Sprintf("This code may expect another type of %s, which %s changed to %s.", c.Object, migration, c.NewValue)
 	}
-	return fmt.Sprintf("This code may use %s, which %s dropped.", b.Object, migration)
+	return fmt.Sprintf("This code may use %s, which %s dropped.", c.Object, migration)
 }
 
 // Summary returns the change as the end of a sentence, for example "dropped orders.note".
-func (b Change) Summary() string {
-	switch b.Kind {
+func (c Change) Summary() string {
+	switch c.Kind {
 	case Renamed:
-		return "renamed " + b.Object + " to " + b.NewValue
+		return "renamed " + c.Object + " to " + c.NewValue
 	case Required:
-		return "requires " + b.Object
+		return "requires " + c.Object
 	case Constrained:
-		return "refuses some new rows of " + b.Object
+		return "refuses some new rows of " + c.Object
 	case Retyped:
-		return "changed the type of " + b.Object + " to " + b.NewValue
+		return "changed the type of " + c.Object + " to " + c.NewValue
 	}
-	return "dropped " + b.Object
+	return "dropped " + c.Object
 }
 
 // ExplainsError reports whether an error's text names the changed object: a column with its table, or any name in quotation marks.
-func (b Change) ExplainsError(text string) bool {
-	hasType := strings.Contains(b.Object, " ") // "the table carts", not "carts.note"
-	name := strings.ToLower(b.Object[strings.LastIndexByte(b.Object, ' ')+1:])
+func (c Change) ExplainsError(text string) bool {
+	hasType := strings.Contains(c.Object, " ") // "the table carts", not "carts.note"
+	name := strings.ToLower(c.Object[strings.LastIndexByte(c.Object, ' ')+1:])
 	unqualifiedName := name[strings.LastIndexByte(name, '.')+1:]
-	if !b.BreaksOlderCode() || unqualifiedName == "" {
+	if !c.BreaksOlderCode() || unqualifiedName == "" {
 		return false
 	}
 	text = strings.ToLower(text)

@@ -104,25 +104,25 @@ func (t *trackedObjects) findOrAdd(name string) *trackedObject {
 	return added
 }
 
-func (c *Tracker) newChange(object string, kind Kind, newValue string) Change {
-	return Change{Migration: c.migration, Statement: c.statement, Object: object, Kind: kind, NewValue: newValue}
+func (t *Tracker) newChange(object string, kind Kind, newValue string) Change {
+	return Change{Migration: t.migration, Statement: t.statement, Object: object, Kind: kind, NewValue: newValue}
 }
 
 // findTable returns a table. Older code does not use it if an earlier file of the same plan has created it.
-func (c *Tracker) findTable(key string) *trackedObject {
-	count := len(c.tables)
-	t := c.tables.findOrAdd(key)
-	if len(c.tables) > count && c.schema.IsCreated(key) {
+func (tr *Tracker) findTable(key string) *trackedObject {
+	count := len(tr.tables)
+	t := tr.tables.findOrAdd(key)
+	if len(tr.tables) > count && tr.schema.IsCreated(key) {
 		t.oldName = ""
 	}
 	return t
 }
 
 // findColumn returns a column, with what the facts say about it.
-func (c *Tracker) findColumn(t *trackedObject, name string) *trackedObject {
+func (tr *Tracker) findColumn(t *trackedObject, name string) *trackedObject {
 	count := len(t.columns)
 	object := t.columns.findOrAdd(name)
-	known, exists := c.schema.FindColumn(t.currentName, name)
+	known, exists := tr.schema.FindColumn(t.currentName, name)
 	if len(t.columns) > count && exists {
 		object.isRequired, object.hasDefault = known.NotNull, known.HasDefault
 		if known.AddedByPlan {
@@ -148,44 +148,44 @@ func (t *trackedObject) columnName(column string) string {
 }
 
 // trackCreated records a new table or view. If older code uses its name, the new object replaces the old one.
-func (c *Tracker) trackCreated(key string) {
-	for _, replaced := range c.tables {
+func (t *Tracker) trackCreated(key string) {
+	for _, replaced := range t.tables {
 		if replaced.oldName == key && replaced.change.Kind != "" {
 			replaced.change = Change{}
 			replaced.oldName = "" // nobody compares the columns of the old and the new object
 		}
 	}
-	c.tables.findOrAdd(key).oldName = ""
+	t.tables.findOrAdd(key).oldName = ""
 }
 
 // forgetDropped removes the drop of an object that a statement creates again, for example a function with another body.
-func (c *Tracker) forgetDropped(n *pg.Node) {
-	key, _ := c.schema.CreatedObject(n)
-	if i := slices.Index(c.otherKeys, key); key != "" && i >= 0 {
-		c.others, c.otherKeys = slices.Delete(c.others, i, i+1), slices.Delete(c.otherKeys, i, i+1)
+func (t *Tracker) forgetDropped(n *pg.Node) {
+	key, _ := t.schema.CreatedObject(n)
+	if i := slices.Index(t.otherKeys, key); key != "" && i >= 0 {
+		t.others, t.otherKeys = slices.Delete(t.others, i, i+1), slices.Delete(t.otherKeys, i, i+1)
 	}
 }
 
-func (c *Tracker) addOther(key string, change Change) {
-	c.others, c.otherKeys = append(c.others, change), append(c.otherKeys, key)
+func (t *Tracker) addOther(key string, change Change) {
+	t.others, t.otherKeys = append(t.others, change), append(t.otherKeys, key)
 }
 
-func (c *Tracker) trackTableRename(oldName, newName string) {
-	t := c.findTable(oldName)
+func (tr *Tracker) trackTableRename(oldName, newName string) {
+	t := tr.findTable(oldName)
 	t.currentName = newName
 	t.change = Change{}
 	if t.oldName != newName {
-		t.change = c.newChange("the table "+schema.DisplayName(t.oldName), Renamed, schema.DisplayName(newName))
+		t.change = tr.newChange("the table "+schema.DisplayName(t.oldName), Renamed, schema.DisplayName(newName))
 	}
 }
 
 // CollectChanges returns the changes of tables, sorted by the old names, and then those of other objects.
-func (c *Tracker) CollectChanges() (changes []Change) {
-	slices.SortStableFunc(c.tables, func(x, y *trackedObject) int {
+func (tr *Tracker) CollectChanges() (changes []Change) {
+	slices.SortStableFunc(tr.tables, func(x, y *trackedObject) int {
 		return cmp.Compare(schema.DisplayName(x.oldName), schema.DisplayName(y.oldName))
 	})
-	for _, t := range c.tables {
-		if t.oldName == "" || c.tables.isNameTaken(t) {
+	for _, t := range tr.tables {
+		if t.oldName == "" || tr.tables.isNameTaken(t) {
 			continue
 		}
 		for _, change := range t.breakingChanges() {
@@ -195,7 +195,7 @@ func (c *Tracker) CollectChanges() (changes []Change) {
 			}
 		}
 	}
-	return append(changes, c.others...)
+	return append(changes, tr.others...)
 }
 
 // breakingChanges returns the changes of a table and its columns. Some may be zero.
@@ -221,42 +221,42 @@ func (t *trackedObject) breakingChanges() []Change {
 }
 
 // TrackStatement records what a statement changes. index becomes Change.Statement.
-func (c *Tracker) TrackStatement(index int, n *pg.Node) {
+func (tr *Tracker) TrackStatement(index int, n *pg.Node) {
 	var f schema.Facts
-	c.statement = index
-	c.forgetDropped(n)
+	tr.statement = index
+	tr.forgetDropped(n)
 	if r := sqltree.CreatedRelation(n); r != nil && n.GetCreateSeqStmt() == nil {
-		c.trackCreated(f.KeyOfRelation(r))
+		tr.trackCreated(f.KeyOfRelation(r))
 	}
 	switch n := n.GetNode().(type) {
 	case *pg.Node_AlterTableStmt:
 		if kind := n.AlterTableStmt.GetObjtype(); kind == pg.ObjectType_OBJECT_INDEX || kind == pg.ObjectType_OBJECT_SEQUENCE {
 			return
 		}
-		table := c.findTable(f.KeyOfRelation(n.AlterTableStmt.GetRelation()))
+		table := tr.findTable(f.KeyOfRelation(n.AlterTableStmt.GetRelation()))
 		for _, node := range n.AlterTableStmt.GetCmds() {
-			c.trackAlterCommand(table, node.GetAlterTableCmd())
+			tr.trackAlterCommand(table, node.GetAlterTableCmd())
 		}
 	case *pg.Node_RenameStmt:
-		c.trackRename(n.RenameStmt)
+		tr.trackRename(n.RenameStmt)
 	case *pg.Node_DropStmt:
 		for _, o := range n.DropStmt.GetObjects() {
-			c.trackDropped(n.DropStmt.GetRemoveType(), o)
+			tr.trackDropped(n.DropStmt.GetRemoveType(), o)
 		}
 	case *pg.Node_IndexStmt:
-		t := c.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
+		t := tr.findTable(f.KeyOfRelation(n.IndexStmt.GetRelation()))
 		if n.IndexStmt.GetUnique() {
-			t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
+			t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case *pg.Node_AlterObjectSchemaStmt:
 		m := n.AlterObjectSchemaStmt
 		if r := m.GetRelation(); r != nil && m.GetObjectType() != pg.ObjectType_OBJECT_SEQUENCE {
-			c.trackTableRename(f.KeyOfRelation(r), schema.RelationKey(m.GetNewschema(), r.GetRelname()))
+			tr.trackTableRename(f.KeyOfRelation(r), schema.RelationKey(m.GetNewschema(), r.GetRelname()))
 		}
 	case *pg.Node_AlterEnumStmt:
 		if e := n.AlterEnumStmt; e.GetOldVal() != "" {
 			value := "the value " + ops.PrintableName(e.GetOldVal()) + " of " + schema.DisplayName(f.KeyOfNameParts(sqltree.StringValues(e.GetTypeName())))
-			c.addOther("", c.newChange(value, Renamed, ops.PrintableName(e.GetNewVal())))
+			tr.addOther("", tr.newChange(value, Renamed, ops.PrintableName(e.GetNewVal())))
 		}
 	}
 }
@@ -280,32 +280,32 @@ func describeOtherObject(kind pg.ObjectType, o *pg.Node) string {
 	return "the " + otherObjectKinds[kind] + " " + schema.DisplayName(schema.Facts{}.KeyOfNameParts(names))
 }
 
-func (c *Tracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
+func (tr *Tracker) trackDropped(kind pg.ObjectType, o *pg.Node) {
 	switch kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
-		t := c.findTable(schema.Facts{}.KeyOfNode(o))
-		t.change = c.newChange("the table "+schema.DisplayName(t.oldName), Dropped, "")
+		t := tr.findTable(schema.Facts{}.KeyOfNode(o))
+		t.change = tr.newChange("the table "+schema.DisplayName(t.oldName), Dropped, "")
 		t.currentName = ""
 	default:
 		if name := describeOtherObject(kind, o); name != "" {
-			c.addOther(c.schema.KeyOfObject(kind, o), c.newChange(name, Dropped, ""))
+			tr.addOther(tr.schema.KeyOfObject(kind, o), tr.newChange(name, Dropped, ""))
 		}
 	}
 }
 
-func (c *Tracker) trackRename(r *pg.RenameStmt) {
+func (tr *Tracker) trackRename(r *pg.RenameStmt) {
 	key := schema.Facts{}.KeyOfRelation(r.GetRelation())
 	switch kind := r.GetRenameType(); kind {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE:
 		schemaName, _ := schema.SplitKey(key)
-		c.trackTableRename(key, schema.RelationKey(schemaName, r.GetNewname()))
+		tr.trackTableRename(key, schema.RelationKey(schemaName, r.GetNewname()))
 	case pg.ObjectType_OBJECT_COLUMN:
-		t := c.findTable(key)
-		object := c.findColumn(t, r.GetSubname())
+		t := tr.findTable(key)
+		object := tr.findColumn(t, r.GetSubname())
 		object.currentName = r.GetNewname()
 		object.change = Change{}
 		if object.oldName != object.currentName {
-			object.change = c.newChange(t.columnName(object.oldName), Renamed, ops.PrintableName(object.currentName))
+			object.change = tr.newChange(t.columnName(object.oldName), Renamed, ops.PrintableName(object.currentName))
 		}
 	case pg.ObjectType_OBJECT_SCHEMA, pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_SEQUENCE,
 		pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE:
@@ -313,11 +313,11 @@ func (c *Tracker) trackRename(r *pg.RenameStmt) {
 		if kind == pg.ObjectType_OBJECT_SEQUENCE {
 			name = "the sequence " + schema.DisplayName(key)
 		}
-		c.addOther(c.schema.KeyOfObject(kind, sqltree.RenamedObject(r)), c.newChange(name, Renamed, ops.PrintableName(r.GetNewname())))
+		tr.addOther(tr.schema.KeyOfObject(kind, sqltree.RenamedObject(r)), tr.newChange(name, Renamed, ops.PrintableName(r.GetNewname())))
 	}
 }
 
-func (c *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
+func (tr *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 	switch cmd.GetSubtype() {
 	case pg.AlterTableType_AT_AddColumn:
 		d := cmd.GetDef().GetColumnDef()
@@ -331,32 +331,32 @@ func (c *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 		}
 		t.columns = append(t.columns, &trackedObject{
 			currentName: d.GetColname(),
-			change:      Change{Migration: c.migration, Statement: c.statement},
+			change:      Change{Migration: tr.migration, Statement: tr.statement},
 			isRequired:  sqltree.IsNotNullColumn(d),
 			hasDefault:  sqltree.HasAutomaticValue(d),
 		})
 	case pg.AlterTableType_AT_DropColumn:
-		col := c.findColumn(t, cmd.GetName())
-		col.change = c.newChange(t.columnName(col.oldName), Dropped, "")
+		col := tr.findColumn(t, cmd.GetName())
+		col.change = tr.newChange(t.columnName(col.oldName), Dropped, "")
 		col.currentName = ""
 	case pg.AlterTableType_AT_AlterColumnType:
-		if col := c.findColumn(t, cmd.GetName()); col.oldName != "" && col.change.Kind == "" {
-			col.change = c.newChange(t.columnName(col.oldName), Retyped, sqltree.DisplayType(cmd.GetDef().GetColumnDef().GetTypeName()))
+		if col := tr.findColumn(t, cmd.GetName()); col.oldName != "" && col.change.Kind == "" {
+			col.change = tr.newChange(t.columnName(col.oldName), Retyped, sqltree.DisplayType(cmd.GetDef().GetColumnDef().GetTypeName()))
 		}
 	case pg.AlterTableType_AT_SetNotNull, pg.AlterTableType_AT_DropNotNull:
-		col := c.findColumn(t, cmd.GetName())
+		col := tr.findColumn(t, cmd.GetName())
 		col.isRequired = cmd.GetSubtype() == pg.AlterTableType_AT_SetNotNull
 		if col.oldName == "" {
-			col.change.Migration, col.change.Statement = c.migration, c.statement
+			col.change.Migration, col.change.Statement = tr.migration, tr.statement
 		} else if col.isRequired {
-			t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
+			t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
 	case pg.AlterTableType_AT_ColumnDefault:
-		col := c.findColumn(t, cmd.GetName())
+		col := tr.findColumn(t, cmd.GetName())
 		col.hasDefault = cmd.GetDef() != nil
 		col.losesDefault = !col.hasDefault
-		col.change.Migration, col.change.Statement = c.migration, c.statement
+		col.change.Migration, col.change.Statement = tr.migration, tr.statement
 	case pg.AlterTableType_AT_AddConstraint:
-		t.constrained = c.newChange(schema.DisplayName(t.oldName), Constrained, "")
+		t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 	}
 }
