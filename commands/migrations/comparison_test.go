@@ -133,14 +133,3 @@ func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
 		}
 	}
 }
-
-func TestFirstMigrationOfExistingTablesSuggestsBaseline(t *testing.T) {
-	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_init.up.sql": "CREATE TABLE orders (id bigint);"})
-	s.History.Rows = nil
-
-	_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
-	if got, want := ops.ErrorMessageWithHint(err, ""), "type /db migrate baseline 0001_init orders."; !strings.Contains(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	s.Plan(t, "migrate baseline 0001_init orders")
-}

@@ -82,7 +82,7 @@ func (m migrationPreview) checkCanSucceed() error {
 	for _, finding := range m.findings {
 		if hint, certain := refusalHints[finding.Rule]; certain && finding.PredictsRefusal() {
 			file := ops.Printable(m.steps[finding.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(finding.Line)
-			return &ops.Error{Message: file + ": " + finding.Message, Hint: cmp.Or(m.suggestBaseline(finding), finding.SaferSQL, hint)}
+			return &ops.Error{Message: file + ": " + finding.Message, Hint: cmp.Or(finding.SaferSQL, hint)}
 		}
 	}
 	f := m.rehearsal.Failure
@@ -94,17 +94,6 @@ func (m migrationPreview) checkCanSucceed() error {
 		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, m.rehearsalErrorText(), m.describeScratchDatabase()),
 		Hint:    "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + ".",
 	}
-}
-
-// suggestBaseline is for a team that has pushed its schema so far, and whose first migration describes existing tables. It returns ""
-// in all other cases.
-func (m migrationPreview) suggestBaseline(finding lint.Finding) string {
-	first := m.steps[0].Step.Migration.Name
-	if _, err := m.Status.PlanBaseline(first); err != nil || finding.Rule != "does-not-fit" || finding.Step > 0 {
-		return ""
-	}
-	return fmt.Sprintf("If the database already has the tables of this file, type /db migrate baseline %s %s. Otherwise fix the file.",
-		command.QuoteArg(first), command.QuoteArg(m.Target.Database))
 }
 
 // orphanedSearchTimeout limits the search for orphaned scratch databases. Rehearsals may use another server, which may be down.
