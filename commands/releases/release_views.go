@@ -50,6 +50,6 @@ func StagingView(app command.App, err error) answer.View {
 func newReleaseNotice(app command.App, severity ops.Severity, title string, lead answer.Text) answer.View {
 	view := answer.NewShort(severity, title)
 	view.Lead = lead
-	view.Notes = answer.NonEmptyLines(answer.ShortName(app.Target.Database) + " · " + answer.ShortName(app.Target.Environment))
+	view.Notes = answer.NonEmptyLines(answer.FormatTarget(app.Target))
 	return *view
 }

@@ -104,8 +104,8 @@ func (t *trackedObjects) findOrAdd(name string) *trackedObject {
 	return added
 }
 
-func (t *Tracker) newChange(object string, kind Kind, newValue string) Change {
-	return Change{Migration: t.migration, Statement: t.statement, Object: object, Kind: kind, NewValue: newValue}
+func (tr *Tracker) newChange(object string, kind Kind, newValue string) Change {
+	return Change{Migration: tr.migration, Statement: tr.statement, Object: object, Kind: kind, NewValue: newValue}
 }
 
 // findTable returns a table. Older code does not use it if an earlier file of the same plan has created it.
@@ -148,26 +148,26 @@ func (t *trackedObject) columnName(column string) string {
 }
 
 // trackCreated records a new table or view. If older code uses its name, the new object replaces the old one.
-func (t *Tracker) trackCreated(key string) {
-	for _, replaced := range t.tables {
+func (tr *Tracker) trackCreated(key string) {
+	for _, replaced := range tr.tables {
 		if replaced.oldName == key && replaced.change.Kind != "" {
 			replaced.change = Change{}
 			replaced.oldName = "" // nobody compares the columns of the old and the new object
 		}
 	}
-	t.tables.findOrAdd(key).oldName = ""
+	tr.tables.findOrAdd(key).oldName = ""
 }
 
 // forgetDropped removes the drop of an object that a statement creates again, for example a function with another body.
-func (t *Tracker) forgetDropped(n *pg.Node) {
-	key, _ := t.schema.CreatedObject(n)
-	if i := slices.Index(t.otherKeys, key); key != "" && i >= 0 {
-		t.others, t.otherKeys = slices.Delete(t.others, i, i+1), slices.Delete(t.otherKeys, i, i+1)
+func (tr *Tracker) forgetDropped(n *pg.Node) {
+	key, _ := tr.schema.CreatedObject(n)
+	if i := slices.Index(tr.otherKeys, key); key != "" && i >= 0 {
+		tr.others, tr.otherKeys = slices.Delete(tr.others, i, i+1), slices.Delete(tr.otherKeys, i, i+1)
 	}
 }
 
-func (t *Tracker) addOther(key string, change Change) {
-	t.others, t.otherKeys = append(t.others, change), append(t.otherKeys, key)
+func (tr *Tracker) addOther(key string, change Change) {
+	tr.others, tr.otherKeys = append(tr.others, change), append(tr.otherKeys, key)
 }
 
 func (tr *Tracker) trackTableRename(oldName, newName string) {
