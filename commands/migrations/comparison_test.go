@@ -133,3 +133,21 @@ func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
 		}
 	}
 }
+
+func TestBaselineIsSuggestedOnlyIfAllTablesOfFirstMigrationExist(t *testing.T) {
+	for sql, wantsBaseline := range map[string]bool{
+		"CREATE TABLE orders (id bigint);":                                 true,
+		`CREATE TABLE "public"."orders" (id bigint);`:                      true,
+		"CREATE TABLE orders (id bigint); CREATE TABLE gifts (id bigint);": false,
+		"ALTER TABLE gifts ADD note text;":                                 false,
+	} {
+		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_init.up.sql": sql})
+		s.History.Rows = nil
+
+		_, err := s.ParseChange(t, "migrate up orders").Plan(t.Context())
+		got := ops.ErrorMessageWithHint(err, "")
+		if err == nil || strings.Contains(got, "type /db migrate baseline 0001_init orders.") != wantsBaseline {
+			t.Errorf("%s: got %q, want a refusal, with a baseline: %t", sql, got, wantsBaseline)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func (m migrationPreview) checkCanSucceed() error {
 	for _, finding := range m.findings {
 		if hint, certain := refusalHints[finding.Rule]; certain && finding.PredictsRefusal() {
 			file := ops.Printable(m.steps[finding.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(finding.Line)
-			return &ops.Error{Message: file + ": " + finding.Message, Hint: cmp.Or(finding.SaferSQL, hint)}
+			return &ops.Error{Message: file + ": " + finding.Message, Hint: cmp.Or(m.suggestBaseline(), finding.SaferSQL, hint)}
 		}
 	}
 	f := m.rehearsal.Failure
@@ -94,6 +94,16 @@ func (m migrationPreview) checkCanSucceed() error {
 		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, m.rehearsalErrorText(), m.describeScratchDatabase()),
 		Hint:    "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + ".",
 	}
+}
+
+// suggestBaseline returns "" unless the database has no history, but all tables of the first file, as after drizzle-kit push.
+func (m migrationPreview) suggestBaseline() string {
+	first := m.steps[0].Step.Migration.Name
+	if _, err := m.Status.PlanBaseline(first); err != nil || !m.facts.HasAllCreatedTables(m.steps[0].Script.Statements) {
+		return ""
+	}
+	return "The database has all tables of " + answer.ShortName(first) + ", but no migration history. If they match that file, type " +
+		"/db migrate baseline " + command.QuoteArg(first) + " " + command.QuoteArg(m.Target.Database) + "."
 }
 
 // orphanedSearchTimeout limits the search for orphaned scratch databases. Rehearsals may use another server, which may be down.

@@ -20,10 +20,9 @@ import (
 var drizzleDefinition = ToolDefinition{
 	DisplayName: "Drizzle", HistoryTable: HistoryTable{Schema: "drizzle", Name: "__drizzle_migrations"},
 	UsesNames: true, OmitsFailures: true,
-	existingTablesRefusal: "Drizzle has no history here, as after drizzle-kit push, and its first migration would fail",
-	missingDownReason:     "cannot be undone: Drizzle has no down migrations",
-	missingDownHint:       "Change schema.ts back and generate a new migration, or restore a backup.",
-	folderFormat:          drizzle{}, HistoryFormat: drizzle{},
+	missingDownReason: "cannot be undone: Drizzle has no down migrations",
+	missingDownHint:   "Change schema.ts back and generate a new migration, or restore a backup.",
+	folderFormat:      drizzle{}, HistoryFormat: drizzle{},
 }
 
 type drizzle struct {
