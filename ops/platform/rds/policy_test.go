@@ -18,11 +18,11 @@ import (
 // textList is a field of an IAM policy that has a text or a list of texts.
 type textList []string
 
-func (o *textList) UnmarshalJSON(b []byte) error {
+func (t *textList) UnmarshalJSON(b []byte) error {
 	if b[0] == '"' {
 		b = slices.Concat([]byte("["), b, []byte("]"))
 	}
-	return json.Unmarshal(b, (*[]string)(o))
+	return json.Unmarshal(b, (*[]string)(t))
 }
 
 type iamPolicy struct {
