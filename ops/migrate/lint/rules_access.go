@@ -75,16 +75,16 @@ type accessChange struct {
 	roles     string             // for a sentence
 }
 
-func (c accessChange) formatVerbs(privileges []string) string {
+func (a accessChange) formatVerbs(privileges []string) string {
 	reads := slices.Contains(privileges, "SELECT")
 	switch {
-	case c.level == schema.AllRows && slices.Equal(privileges, []string{"INSERT"}):
+	case a.level == schema.AllRows && slices.Equal(privileges, []string{"INSERT"}):
 		return "insert"
 	case !reads:
 		return "write"
 	case len(privileges) == 1:
 		return "read"
-	case c.isLoss:
+	case a.isLoss:
 		return "read or write"
 	}
 	return "read and write"
@@ -92,20 +92,8 @@ func (c accessChange) formatVerbs(privileges []string) string {
 
 // checkChangedAccess reports who can read or write other rows after the file than before. New relations have rules of their own.
 func checkChangedAccess(s *judgedStatement) {
-	privileges := map[accessChange][]string{}
 	roles := map[accessChange][]string{}
-	for a, statement := range s.access.changedBy {
-		before, after := s.access.before.RowAccess(a.relation, a.role, a.privilege), s.schema.RowAccess(a.relation, a.role, a.privilege)
-		if isSameAccess(before, after) || !s.schema.HasObject(a.relation) || s.isJudgedAsNewRelation(a, after) {
-			continue
-		}
-		c := accessChange{statement: statement, relation: a.relation, level: after.Level, isLoss: after.Level < before.Level, roles: a.role}
-		if after.Level == before.Level { // both only show what policies allow
-			c.isLoss = len(after.Policies) < len(before.Policies)
-		}
-		privileges[c] = append(privileges[c], a.privilege)
-	}
-	for c, privilegesOfRole := range privileges {
+	for c, privilegesOfRole := range s.mergeOpenPolicies(s.listChangedPrivileges()) {
 		role := c.roles
 		c.verbs, c.roles = c.formatVerbs(privilegesOfRole), ""
 		roles[c] = append(roles[c], role)
@@ -126,12 +114,55 @@ func checkChangedAccess(s *judgedStatement) {
 	}
 }
 
+// listChangedPrivileges returns the changes for each statement, relation and role.
+func (j *judgedStatement) listChangedPrivileges() map[accessChange][]string {
+	privileges := map[accessChange][]string{}
+	for a, statement := range j.access.changedBy {
+		before, after := j.access.before.RowAccess(a.relation, a.role, a.privilege), j.schema.RowAccess(a.relation, a.role, a.privilege)
+		if j.isCreatedByFile(a.relation) { // the snapshot may have it, still without row security
+			before = schema.RowAccess{Level: schema.NoRows}
+		}
+		if isSameAccess(before, after) || !j.schema.HasObject(a.relation) || j.isJudgedAsNewRelation(a, after) {
+			continue
+		}
+		c := accessChange{statement: statement, relation: a.relation, level: after.Level, isLoss: after.Level < before.Level, roles: a.role}
+		if after.Level == before.Level { // both only show what policies allow
+			c.isLoss = len(after.Policies) < len(before.Policies)
+		}
+		privileges[c] = append(privileges[c], a.privilege)
+	}
+	return privileges
+}
+
+// mergeOpenPolicies makes one change of all new policies that open a table to a role, since people write one for each
+// command. It belongs to the first of them. A policy with an allow comment stays apart, so that it silences no other one.
+func (j *judgedStatement) mergeOpenPolicies(privileges map[accessChange][]string) map[accessChange][]string {
+	merged, firstStatement := map[accessChange][]string{}, map[[2]string]int{}
+	for _, c := range slices.SortedFunc(maps.Keys(privileges), func(a, b accessChange) int { return a.statement - b.statement }) {
+		changed := privileges[c]
+		hasComment := slices.ContainsFunc(j.file.Script.AllowComments, func(a script.AllowComment) bool { return a.Statement == c.statement })
+		if c.level == schema.AllRows && j.file.Script.Statements[c.statement].Tag == "CREATE POLICY" && !hasComment {
+			if first, exists := firstStatement[[2]string{c.relation, c.roles}]; exists {
+				c.statement = first
+			}
+			firstStatement[[2]string{c.relation, c.roles}] = c.statement
+		}
+		merged[c] = append(merged[c], changed...)
+	}
+	return merged
+}
+
 // isJudgedAsNewRelation reports whether another rule checks who can access the relation, since the file has created it. A policy that
 // opens a new table to everybody is a change all the same.
 func (j *judgedStatement) isJudgedAsNewRelation(a roleAccess, after schema.RowAccess) bool {
 	_, isRecreated := j.schema.RecreatedObjects()[a.relation]
 	isOpenedByPolicy := after.Level == schema.AllRows && isPublicRole(a.role) && j.schema.AccessTo(a.relation).HasRowSecurity
-	return isRecreated && !(j.schema.IsCreated(a.relation) && isOpenedByPolicy)
+	return isRecreated && !(j.isCreatedByFile(a.relation) && isOpenedByPolicy)
+}
+
+func (j *judgedStatement) isCreatedByFile(relation string) bool {
+	_, isRecreated := j.schema.RecreatedObjects()[relation]
+	return isRecreated && j.schema.IsCreated(relation)
 }
 
 func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []string) {
@@ -169,9 +200,10 @@ func (j *judgedStatement) addAccessFinding(c accessChange, roles, tables []strin
 			f = f.withMessage("%s can now insert rows with any values into %s.", c.roles, table)
 		}
 		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
+		isNewPublicList := c.verbs == "read" && !slices.ContainsFunc(tables, func(key string) bool { return !j.isCreatedByFile(key) })
 		if isSideEffect {
 			f.Level = Severe
-		} else if slices.ContainsFunc(roles, isPublicRole) {
+		} else if slices.ContainsFunc(roles, isPublicRole) && !isNewPublicList {
 			f.Level = Warning
 		}
 	default:
@@ -247,6 +279,9 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 		}
 		f := j.findExposedSource(key, n, "%s can read rows of %s through the view %s.")
 		f.Why = "The view reads with its owner's rights, so row security does not apply."
+		if showsOnlyCounts(v.GetQuery().GetSelectStmt()) {
+			f.Level, f.Why = Note, "The view only counts them."
+		}
 		f.SaferSQL = "ALTER VIEW " + safersql.Relation(key) + " SET (security_invoker = true);"
 		if j.schema.Version != 0 && j.schema.Version < 15 {
 			f.SaferSQL = "REVOKE SELECT ON " + safersql.Relation(key) + " FROM anon, authenticated;"
@@ -265,6 +300,12 @@ func (j *judgedStatement) findExposedRelation(key string, n *pg.Node) Finding {
 	}
 	f := Finding{Table: key, Why: publicKeyWarning(roles), SaferSQL: safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"}
 	return f.withMessage("%s can read all rows of the new table %s. It has no row security.", formatRoleList(roles), displayName(key))
+}
+
+func showsOnlyCounts(query *pg.SelectStmt) bool {
+	return len(query.GetTargetList()) > 0 && !slices.ContainsFunc(query.GetTargetList(), func(target *pg.Node) bool {
+		return sqltree.UnqualifiedName(target.GetResTarget().GetVal().GetFuncCall().GetFuncname()) != "count"
+	})
 }
 
 // findOwnerRights finds an existing view or function that works with the rights of its owner after the statement.

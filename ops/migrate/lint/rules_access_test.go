@@ -33,6 +33,32 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 		{"a policy that asks only for the role", "CREATE POLICY x ON profiles FOR UPDATE USING (auth.role() = 'authenticated')", "warning authenticated can now write all rows of profiles."},
 		{"a policy that checks no new row", "CREATE POLICY x ON profiles FOR INSERT TO anon WITH CHECK (true)", "warning anon can now insert rows with any values into profiles."},
 		{"a policy that asks only for a login", "CREATE POLICY x ON profiles FOR SELECT USING ((SELECT auth.uid()) IS NOT NULL)", "warning authenticated can now read all rows of profiles."},
+		{
+			"an open policy for each command", `CREATE POLICY i ON profiles FOR INSERT TO anon WITH CHECK (true);
+			CREATE POLICY r ON profiles FOR SELECT TO anon USING (true); CREATE POLICY d ON profiles FOR DELETE TO anon USING (true)`,
+			"warning anon can now read and write all rows of profiles.",
+		},
+		{
+			"open policies for different roles", `CREATE POLICY r ON profiles FOR SELECT TO anon USING (true);
+			CREATE POLICY d ON profiles FOR DELETE TO authenticated USING (true)`,
+			"warning anon can now read all rows of profiles.\nwarning authenticated can now write all rows of profiles.",
+		},
+		{
+			"an allowed policy before another one", `-- dbbot:allow changed-access profiles are public
+			CREATE POLICY r ON profiles FOR SELECT TO anon USING (true); CREATE POLICY d ON profiles FOR DELETE TO anon USING (true)`,
+			"warning anon can now read all rows of profiles.\nwarning anon can now write all rows of profiles.",
+		},
+		{
+			"a new table that everybody can change", "CREATE TABLE t (n int); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)",
+			"warning anon and authenticated can now read and write all rows of t.",
+		},
+		{
+			"new tables that everybody can read", `CREATE TABLE a (n int); ALTER TABLE a ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON a FOR SELECT USING (true);
+			CREATE TABLE b (n int); ALTER TABLE b ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON b FOR SELECT USING (true)`,
+			"note anon and authenticated can now read all rows of a.\nnote anon and authenticated can now read all rows of b.",
+		},
+		{"a view that counts", "CREATE VIEW n AS SELECT count(*) FROM profiles", "note anon and authenticated can read rows of profiles through the view n."},
+		{"a view that counts by value", "CREATE VIEW n AS SELECT email, count(*) FROM profiles GROUP BY 1", "warning anon and authenticated can read rows of profiles through the view n."},
 		{"a policy that becomes true", `ALTER POLICY "own profile" ON profiles USING (auth.uid() = id OR true)`, "warning authenticated can now read all rows of profiles."},
 		{"a materialized view", "CREATE MATERIALIZED VIEW mails AS SELECT email, count(*) FROM profiles GROUP BY email", "severe anon and authenticated can read the copied rows of profiles in mails."},
 		{"grants on all tables of a schema", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO anon", ""},

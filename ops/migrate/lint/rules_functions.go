@@ -34,6 +34,8 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 		f.Level, f.Why = Note, "It had none before this migration either."
 	case isComplete && !namesTableWithoutSchema(queries) && !s.schema.MayOthersCreateFunctions():
 		f.Level, f.Why = Note, "It names the schema of each table, so its callers cannot choose other tables."
+	case s.schema.ExposesNewTables && isConditionOfPolicy(s.Node) && !s.schema.MayOthersCreateFunctions():
+		f.Level, f.Why = Note, "It only reads, and callers through Supabase's API cannot create tables for it."
 	}
 
 	name := truncateName(strings.Join(sqltree.StringValues(created.GetFuncname()), "."))
@@ -85,8 +87,7 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 
 	old, writes := j.schema.FunctionBeforePlan(key), functionWritesRows.MatchString(function.Body)
 	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!writes || functionWritesRows.MatchString(old.Body))
-	isConditionOfPolicy := (resultType == "bool" || resultType == "boolean") && !writes // the usual way to avoid recursive policies
-	if wasAsOpen || isConditionOfPolicy || functionHasGuard.MatchString(function.Body) {
+	if wasAsOpen || isConditionOfPolicy(n) || functionHasGuard.MatchString(function.Body) {
 		level = Note
 	}
 
@@ -96,6 +97,12 @@ func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
 		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM " + grantees + ";",
 	}
 	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), displayObject(key))
+}
+
+// isConditionOfPolicy reports whether a new function only reads and returns a boolean: the usual way to avoid recursive policies.
+func isConditionOfPolicy(n *pg.Node) bool {
+	resultType := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType())
+	return (resultType == "bool" || resultType == "boolean") && !functionWritesRows.MatchString(schema.NewFunction(n).Body)
 }
 
 func usesRowsForAnyCaller(f schema.Function) bool {

@@ -23,6 +23,9 @@ func TestMissingSearchPathIsWarningOnlyIfFileAllowsAbuse(t *testing.T) {
 		return "CREATE OR REPLACE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql " + options +
 			" AS $$ DECLARE n int; BEGIN " + body + "; RETURN NEW; END $$;"
 	}
+	condition := func(body string) string {
+		return "CREATE FUNCTION f() RETURNS boolean LANGUAGE sql SECURITY DEFINER AS '" + body + "'"
+	}
 	const definer, unqualified, qualified = "SECURITY DEFINER", "DELETE FROM cities", "DELETE FROM public.cities"
 	const warns = "security-definer"
 
@@ -35,7 +38,9 @@ func TestMissingSearchPathIsWarningOnlyIfFileAllowsAbuse(t *testing.T) {
 		"it loses its search path":     {trigger(definer+" SET search_path = ''", qualified), trigger(definer, unqualified), warns},
 		"it loses a later search path": {trigger(definer, qualified) + "ALTER FUNCTION tidy SET search_path = ''", trigger(definer, unqualified), warns},
 		"it gets its owner's rights":   {trigger("", unqualified), trigger(definer, unqualified), warns},
+		"it writes and says yes":       {"", condition("DELETE FROM cities WHERE auth.uid() IS NULL RETURNING true"), warns},
 
+		"a condition for policies":     {"", condition("SELECT EXISTS (SELECT FROM cities)"), ""},
 		"all tables with their schema": {"", trigger(definer, qualified+"; n := n + 1; PERFORM now()"), ""},
 		"a subquery with a name":       {"", trigger(definer, "WITH old_cities AS (SELECT id FROM public.cities) SELECT count(*) INTO n FROM old_cities"), ""},
 		"it had none before":           {trigger(definer, unqualified), trigger(definer, unqualified+" WHERE id = 1"), ""},
