@@ -2,6 +2,22 @@ package lint
 
 var lossExamples = []ruleExample{
 	{
+		rule: "type-loses-precision",
+		reported: []string{
+			"ALTER TABLE small ALTER at TYPE date",
+			"ALTER TABLE small ALTER at TYPE date USING (at AT TIME ZONE 'UTC')::date",
+			"ALTER TABLE small ALTER price TYPE int",
+			"ALTER TABLE small ALTER price TYPE numeric(12) USING price::numeric(12)",
+		},
+		accepted: []string{
+			"ALTER TABLE small ALTER price TYPE numeric(10,1)", // no row has a second digit
+			"ALTER TABLE small ALTER price TYPE numeric(12,4)",
+			"ALTER TABLE small ALTER price TYPE int USING price * 100",
+			"ALTER TABLE small ALTER at TYPE timestamptz",
+			"ALTER TABLE small ALTER total TYPE bigint",
+		},
+	},
+	{
 		rule: "drop-column",
 		reported: []string{
 			"ALTER TABLE big DROP COLUMN note",

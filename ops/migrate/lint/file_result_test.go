@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -71,6 +72,22 @@ func TestDroppedIndexMentionsPrismaOnlyInItsFiles(t *testing.T) {
 		got := formatFindings(findingsOfRule("used-index-dropped", checkFiles(sampleFacts(), sql)))
 		if got == "" || strings.Contains(got, "Prisma") != want {
 			t.Errorf("%s: got %q, want a finding that mentions Prisma: %t", sql, got, want)
+		}
+	}
+}
+
+func TestChangesInWithClauseCountAsLostData(t *testing.T) {
+	for sql, want := range map[string]bool{
+		"WITH gone AS (DELETE FROM small RETURNING id) SELECT count(*) FROM gone":                              true,
+		"WITH gone AS (DELETE FROM small WHERE total < 0 RETURNING id) INSERT INTO big (id) TABLE gone":        true,
+		"WITH set AS (UPDATE small SET total = 0 RETURNING id) UPDATE big SET total = 1 WHERE id = 1":          true,
+		"WITH kept AS (SELECT id FROM small) SELECT count(*) FROM kept":                                        false,
+		"WITH one AS (UPDATE small SET total = 0 WHERE id = 1 RETURNING id) SELECT count(*) FROM one":          false,
+		"CREATE TABLE t (id int); WITH gone AS (DELETE FROM t RETURNING id) INSERT INTO small (id) TABLE gone": false,
+	} {
+		findings := checkFiles(sampleFacts(), sql)
+		if got := slices.ContainsFunc(findings, func(f Finding) bool { return f.LosesData }); got != want {
+			t.Errorf("%s: loses data = %t, want %t:\n%s", sql, got, want, formatFindings(findings))
 		}
 	}
 }

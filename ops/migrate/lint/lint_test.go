@@ -69,6 +69,10 @@ func sampleFacts() schema.Facts {
 	viewed.Dependents = []schema.Dependent{{Column: "note", Description: "rule _RETURN on view report", BelongsTo: "report"}}
 	viewed.Indexes = []schema.Index{{Name: "viewed_key", Columns: []string{"id"}, Unique: true, Valid: true, IsRequired: true}}
 	counted := map[string]int64{
+		"SELECT count(*) FROM (SELECT * FROM public.small WHERE at::time <> '00:00' LIMIT 1000) r":                        7,
+		"SELECT count(*) FROM (SELECT * FROM public.small WHERE price::numeric <> round(price::numeric, 0) LIMIT 1000) r": 5,
+		"SELECT count(*) FROM (SELECT * FROM public.small WHERE price::numeric <> round(price::numeric, 1) LIMIT 1000) r": 0,
+
 		"SELECT count(*) FROM (SELECT * FROM public.small WHERE note IS NULL LIMIT 1000) r":  3,
 		"SELECT count(*) FROM (SELECT * FROM public.big WHERE total IS NULL LIMIT 1000) r":   CountTimedOut,
 		"SELECT count(*) FROM (SELECT * FROM public.small WHERE total IS NULL LIMIT 1000) r": 0,

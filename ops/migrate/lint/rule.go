@@ -318,3 +318,19 @@ func checkAlterCommands(judge func(s *judgedStatement, table string, c *pg.Alter
 		s.command = nil
 	}
 }
+
+// checkWithQueriesToo also applies a rule to each UPDATE and DELETE in the statement's WITH clause.
+func checkWithQueriesToo(judge func(*judgedStatement)) func(*judgedStatement) {
+	return func(s *judgedStatement) {
+		judge(s)
+
+		whole, n := s.Statement, s.Node
+		with := cmp.Or(n.GetSelectStmt().GetWithClause(), n.GetInsertStmt().GetWithClause(),
+			n.GetUpdateStmt().GetWithClause(), n.GetDeleteStmt().GetWithClause())
+		for _, query := range with.GetCtes() {
+			s.Node, s.Text = query.GetCommonTableExpr().GetCtequery(), "" // the planner's estimate is for the whole text
+			judge(s)
+		}
+		s.Statement = whole
+	}
+}

@@ -58,10 +58,13 @@ var rules = []rule{
 		"They may be views, foreign keys or columns. The statement does not name them."),
 	newStatementRule("truncate", Severe, checkTruncate,
 		"All rows are lost. It blocks reads and writes until the transaction ends."),
-	newTableRule("change-without-where", Warning, checkMissingWhere,
+	newTableRule("change-without-where", Warning, checkWithQueriesToo(checkMissingWhere),
 		"It locks and rewrites every row. The table can double in size."),
-	newStatementRule("delete-rows", Note, checkDeletedRows,
+	newStatementRule("delete-rows", Note, checkWithQueriesToo(checkDeletedRows),
 		"The rows are lost. dbbot does not know how many."),
+
+	newStatementRule("type-loses-precision", Warning, checkAlterCommands(checkLostPrecision, pg.AlterTableType_AT_AlterColumnType),
+		"PostgreSQL reports no error, and only a backup has the old values."),
 
 	newStatementRule("many-rows", Warning, checkManyChangedRows,
 		"The rows stay locked until the transaction ends, and replicas may fall behind."),
