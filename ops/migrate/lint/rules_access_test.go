@@ -17,9 +17,10 @@ const accessHistory = `
 	CREATE SCHEMA private;
 	CREATE TABLE private.keys (id int);`
 
-// TestLintReportsOnlyEffectiveAccessChanges checks migrations of a folder alone. A migration without an expected finding changes nothing for anybody.
-func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
-	for _, test := range []struct{ name, sql, want string }{
+type accessCase struct{ name, sql, want string }
+
+func TestLintReportsEffectiveAccessChanges(t *testing.T) {
+	expectAccessFindings(t, []accessCase{
 		{"row security off", "ALTER TABLE profiles DISABLE ROW LEVEL SECURITY", "severe anon and authenticated can now read and write all rows of profiles."},
 		{"the only policy dropped", `DROP POLICY "own profile" ON profiles`, "warning authenticated can no longer read any rows of profiles."},
 		{"a policy for everybody", "CREATE POLICY x ON profiles FOR SELECT USING (1 = 1)", "warning anon and authenticated can now read all rows of profiles."},
@@ -75,7 +76,11 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 			"a restrictive policy", "CREATE POLICY mfa ON profiles AS RESTRICTIVE USING (auth.jwt() ->> 'aal' = 'aal2')",
 			"warning authenticated can only use the rows of profiles that the new restrictive policy mfa allows.",
 		},
+	})
+}
 
+func TestLintIgnoresAccessChangesWithoutEffect(t *testing.T) {
+	expectAccessFindings(t, []accessCase{
 		{"a condition as PostgreSQL writes it", `ALTER POLICY "own profile" ON profiles USING (((auth.uid())::uuid = profiles.id))`, ""},
 		{"a policy for another role", "CREATE POLICY x ON profiles FOR SELECT TO anon USING (auth.role() = 'authenticated'::text)", ""},
 		{"a private table moves", "ALTER TABLE private.keys SET SCHEMA public", ""},
@@ -95,7 +100,13 @@ func TestLintReportsOnlyEffectiveAccessChanges(t *testing.T) {
 		{"a revoke that removes nothing", "REVOKE ALL ON private.keys FROM anon", ""},
 		{"a grant that gives nothing", "GRANT SELECT ON profiles TO anon", ""},
 		{"row security with a policy as before", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY; CREATE POLICY everybody ON cities USING (true)", ""},
-	} {
+	})
+}
+
+// expectAccessFindings checks migrations of a folder alone, without a database.
+func expectAccessFindings(t *testing.T, cases []accessCase) {
+	t.Helper()
+	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
 			findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(test.sql)}}, schema.FolderFacts(true))
 			var lines []string
