@@ -81,7 +81,9 @@ func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Lo
 		func() { load.UsualSessions = m.readUsualSessions(ctx, database) },
 		func() {
 			if len(load.Statements) > 0 {
-				load.Statements[0].MissingIndex = m.findMissingIndex(ctx, database, load.Statements[0])
+				top := &load.Statements[0]
+				top.MissingIndex = m.findMissingIndex(ctx, database, *top)
+				top.IsLooped = top.IsLooped && top.MissingIndex.SQL == "" // a fast server scans a table as quickly as a loop calls
 			}
 		})
 	return load
