@@ -303,14 +303,15 @@ func utcDate(year int, month time.Month, day int) time.Time {
 // upgradeNoticePeriod is how long before the end of support dbbot advises to upgrade. The value is dbbot's own choice.
 const upgradeNoticePeriod = 183 * 24 * time.Hour
 
-var minorNumber = lazyregexp.New(`^\d+\.(\d+)`)
+// versionNumber matches "15.18", or a test version such as "19rc1", which has no minor number.
+var versionNumber = lazyregexp.New(`^\d+(?:\.(\d+)|beta\d+|rc\d+)`)
 
 // checkVersion compares a version such as "15.18 (Debian …)" with the known releases.
 func checkVersion(version string, now time.Time) ops.Finding {
 	const upgradeFix = "Plan the upgrade to a newer major version: pg_upgrade, or a dump and a restore."
 	f := ops.Finding{Topic: versionTopic, Severity: ops.OK}
 	major := majorVersion(version)
-	match := minorNumber.FindStringSubmatch(version)
+	match := versionNumber.FindStringSubmatch(version)
 	release, isKnown := releases[major]
 	if !isKnown || match == nil {
 		f.Severity = ops.Unknown
@@ -318,17 +319,21 @@ func checkVersion(version string, now time.Time) ops.Finding {
 		f.Fix = ops.Words("Check https://www.postgresql.org/support/versioning/, and update dbbot.")
 		return f
 	}
-	minor, _ := strconv.Atoi(match[1]) // digits cannot fail
+	minor, _ := strconv.Atoi(match[1]) // fails only for a test version
+	name, isTestVersion := "PostgreSQL "+match[0], match[1] == ""
 	supportEnd := release.supportEnd.Format("January 2006")
-	f.Summary = fmt.Sprintf("PostgreSQL %d.%d, supported until %s", major, minor, supportEnd)
+	f.Summary = name + ", supported until " + supportEnd
 	switch {
 	case now.After(release.supportEnd):
-		f.Severity, f.Summary = ops.Critical, fmt.Sprintf("PostgreSQL %d.%d has had no support since %s", major, minor, supportEnd)
+		f.Severity, f.Summary = ops.Critical, name+" has had no support since "+supportEnd
 		f.Fix = ops.Words(upgradeFix)
 		f.Why = "New bugs and security holes are no longer fixed in this version."
+	case isTestVersion:
+		f.Severity, f.Summary = ops.Warning, name+" is a test version"
+		f.Fix = ops.Textf("Upgrade to the newest %d.x. This may need pg_upgrade, or a dump and a restore.", major)
 	case minor < release.newestMinor:
 		f.Severity = ops.Warning
-		f.Summary = fmt.Sprintf("PostgreSQL %d.%d is old: %d.%d is available (%s)", major, minor, major, release.newestMinor, releasesKnownAsOf)
+		f.Summary = fmt.Sprintf("%s is old: %d.%d is available (%s)", name, major, release.newestMinor, releasesKnownAsOf)
 		f.Why = "Minor releases only fix bugs, such as security holes and data loss."
 		f.Fix = ops.Textf("Install the newest %d.x and restart the server. No dump is needed.", major)
 	case now.Add(upgradeNoticePeriod).After(release.supportEnd):

@@ -165,7 +165,10 @@ func TestCheckVersionFlagsOutdatedAndUnsupportedReleases(t *testing.T) {
 		{"15.20", utcDate(2027, time.July, 1), ops.Warning, "November 2027"},
 		{"19.0", checklistDay, ops.OK, "supported until November 2031"},
 		{"20.0", checklistDay, ops.Unknown, "December 2026"},
-		{"18beta1", checklistDay, ops.Unknown, "December 2026"},
+		{"18beta1", checklistDay, ops.Warning, "PostgreSQL 18beta1 is a test version"},
+		{"19rc1 (Debian 19~rc1-1)", checklistDay, ops.Warning, "PostgreSQL 19rc1 is a test version"},
+		{"20beta1", checklistDay, ops.Unknown, "December 2026"},
+		{"19devel", checklistDay, ops.Unknown, "December 2026"},
 		{"9.6.24", checklistDay, ops.Unknown, "December 2026"},
 	} {
 		if c := checkVersion(tt.version, tt.now); c.Severity != tt.want || !strings.Contains(c.Summary, tt.wantText) {
