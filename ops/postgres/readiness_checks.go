@@ -330,6 +330,7 @@ func checkVersion(version string, now time.Time) ops.Finding {
 		f.Why = "New bugs and security holes are no longer fixed in this version."
 	case isTestVersion:
 		f.Severity, f.Summary = ops.Warning, name+" is a test version"
+		f.Why = "Betas and release candidates are not meant for production."
 		f.Fix = ops.Textf("Upgrade to the newest %d.x. This may need pg_upgrade, or a dump and a restore.", major)
 	case minor < release.newestMinor:
 		f.Severity = ops.Warning
