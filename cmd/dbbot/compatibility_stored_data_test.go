@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,12 +53,15 @@ func TestReleasesVerifyEachOthersBackups(t *testing.T) {
 	})
 }
 
+// releasesWithOlderRequests refuse requests in today's format, as the upgrade page says.
+var releasesWithOlderRequests = []string{"f094a0b9", "1901fb58"}
+
 func TestReleasesRunEachOthersRequestsAndVerifyTheAuditLog(t *testing.T) {
 	t.Parallel()
 	forEachUpgradeAndDowngrade(t, func(t *testing.T, first, second string) {
 		worker := second
-		if first == thisVersion && second != lastRelease(t) {
-			worker = first // as the upgrade page says, these releases refuse requests in today's format
+		if first == thisVersion && slices.Contains(releasesWithOlderRequests, filepath.Base(second)) {
+			worker = first
 		}
 		i := newInstallation(t)
 		i.serve(first, i.requestMigration)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // These are changes as drizzle-kit 1.0 writes them into its snapshots.
@@ -69,7 +71,7 @@ func TestDrizzleBranchConflictsMatchDrizzleKitCheck(t *testing.T) {
 		if c.want == "" && len(conflicts) > 0 || c.want != "" && (len(conflicts) != 1 || !strings.HasPrefix(conflicts[0].String(), c.want)) {
 			t.Errorf("%s: got %v, want a conflict that begins with %q", name, conflicts, c.want)
 		}
-		if packages := os.Getenv("DRIZZLE"); packages != "" && !testing.Short() {
+		if packages := os.Getenv("DRIZZLE"); !clustertest.IsShortened(t) && packages != "" {
 			if output, err := checkWithDrizzle(t, packages, files); (err != nil) != (c.want != "") {
 				t.Errorf("%s: drizzle-kit check returned %v: %s, want conflict %q", name, err, output, c.want)
 			}

@@ -90,7 +90,7 @@ func TestRequestUpdateResultsMatchStoredStateAcrossCrashes(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
 	crashes := 3
-	if testing.Short() {
+	if clustertest.IsShortened(t) {
 		crashes = 1
 	}
 	ctx, stop := context.WithCancel(t.Context())

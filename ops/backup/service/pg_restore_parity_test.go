@@ -91,7 +91,7 @@ func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(str
 	if err != nil {
 		t.Skip(err)
 	}
-	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); folder != "" {
+	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); !clustertest.IsShortened(t) && folder != "" {
 		if like, err = privateserver.InspectBinaries(t.Context(), folder); err != nil {
 			t.Fatal(err)
 		}

@@ -256,6 +256,15 @@ func SkipIfShort(tb testing.TB) {
 	}
 }
 
+// IsShortened reports whether a test does less, because of -short. It logs that, so that a later stage of CI repeats the test.
+func IsShortened(tb testing.TB) bool {
+	tb.Helper()
+	if testing.Short() {
+		tb.Log("the test is shortened")
+	}
+	return testing.Short()
+}
+
 // BenchmarkSize returns the amount of data for a benchmark: few if it runs only once, as a test that it works, and otherwise many.
 func BenchmarkSize(many, few int) int {
 	if flag.Lookup("test.benchtime").Value.String() == "1x" {
