@@ -42,7 +42,7 @@ func (s *Store) AddInvocation(ctx context.Context, in Invocation) error {
 			VALUES ($1, 'command', $2, $3, $4, $5, $6, $7)
 			ON CONFLICT DO NOTHING RETURNING pg_current_xact_id()::text, received`,
 			key, normalizeKey(in.Who.Team), normalizeKey(in.Who.User), ops.Printable(ops.Redact(in.Text), maxCommandLength),
-			normalizeKey(in.Channel), normalizeKey(in.Thread), s.options.WorkerID()).Scan(&xid, &receivedAt)
+			normalizeKey(in.Channel), normalizeKey(in.Thread), t.store.options.WorkerID()).Scan(&xid, &receivedAt)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return approval.ErrDuplicate
 		}

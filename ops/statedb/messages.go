@@ -73,7 +73,7 @@ func (t *transaction) queueMessages(batch *pgx.Batch, m approval.Transition) {
 func (s *Store) LeaseMessage(
 	ctx context.Context, messageID int64, lease time.Duration,
 ) (m Message, r approval.Request, ok bool, err error) {
-	err = s.retry(ctx, func(ctx context.Context) (err error) {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) (err error) {
 		m, r, ok, err = s.leaseMessageOnce(ctx, messageID, lease)
 		return err
 	})

@@ -120,7 +120,7 @@ var orphanedWorkSQL = []string{
 
 // FindOrphanedWork finds all work that no living worker does, in one round trip.
 func (s *Store) FindOrphanedWork(ctx context.Context) (found approval.OrphanedWork, err error) {
-	err = s.retry(ctx, func(ctx context.Context) error {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) error {
 		found = approval.OrphanedWork{}
 		var batch pgx.Batch
 		queueOrphanedQuery(&batch, 0, pgx.RowTo[approval.RequestID], &found.Running)

@@ -39,7 +39,14 @@ type Store struct {
 	pool           *pgxpool.Pool // has no open connection while nobody needs one
 	backgroundPool *pgxpool.Pool // for work that nobody waits for
 	options        Options
+
+	// find is set instead of the other fields in a result of NewDeferred.
+	find func(context.Context) (*Store, error)
 }
+
+// NewDeferred returns a store for callers that exist before the database is open. Each query runs on the store that find
+// returns, or fails with its error. The result has no pools of its own, and needs no Close.
+func NewDeferred(find func(context.Context) (*Store, error)) *Store { return &Store{find: find} }
 
 var _ approval.Store = (*Store)(nil)
 

@@ -39,12 +39,21 @@ type transaction struct {
 }
 
 // retry calls work, and repeats it if the connection broke before anything was committed, so that nobody notices a
-// restart of the server. It limits all attempts together to callTimeout. work must be repeatable.
-func (s *Store) retry(ctx context.Context, work func(context.Context) error) error {
+// restart of the server. It limits all attempts together to callTimeout. work must be repeatable, and must use
+// the store that it gets.
+func (s *Store) retry(ctx context.Context, work func(context.Context, *Store) error) error {
+	if s.find != nil {
+		opened, err := s.find(ctx)
+		if err != nil {
+			return err
+		}
+		return opened.retry(ctx, work)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
-		err := work(ctx)
+		err := work(ctx, s)
 		isFinal := err == nil || errors.Is(err, ErrCommitUnclear) || !canRetry(err)
 		delay := ops.Backoff(minRetryDelay, callTimeout, attempt-1)
 		if isFinal || attempt == maxAttempts || !ops.Sleep(ctx, delay) {
@@ -55,11 +64,11 @@ func (s *Store) retry(ctx context.Context, work func(context.Context) error) err
 
 // inTransaction runs work in a transaction. work must commit; it returns nil or an error for the caller.
 func (s *Store) inTransaction(ctx context.Context, work func(context.Context, *transaction) error) error {
-	return s.retry(ctx, func(ctx context.Context) error { return s.runTransaction(ctx, work) })
+	return s.retry(ctx, func(ctx context.Context, s *Store) error { return s.runTransaction(ctx, work) })
 }
 
 func queryAll[T any](ctx context.Context, s *Store, read pgx.RowToFunc[T], sql string, args ...any) (found []T, err error) {
-	err = s.retry(ctx, func(ctx context.Context) (err error) {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) (err error) {
 		rows, _ := s.poolFor(ctx).Query(ctx, sql, args...) // CollectRows has its error
 		found, err = pgx.CollectRows(rows, read)
 		return err
@@ -69,7 +78,7 @@ func queryAll[T any](ctx context.Context, s *Store, read pgx.RowToFunc[T], sql s
 
 // queryOne reads the first row of a query. It returns approval.ErrNotFound if there is no row.
 func queryOne[T any](ctx context.Context, s *Store, read pgx.RowToFunc[T], sql string, args ...any) (found T, err error) {
-	err = s.retry(ctx, func(ctx context.Context) (err error) {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) (err error) {
 		rows, _ := s.poolFor(ctx).Query(ctx, sql, args...) // CollectOneRow has its error
 		found, err = pgx.CollectOneRow(rows, read)
 		return translateNoRows(err)
@@ -87,7 +96,7 @@ func ignoreNotFound[T any](found T, err error) (T, error) {
 
 // exec runs one statement, which must be repeatable, and returns the number of affected rows.
 func (s *Store) exec(ctx context.Context, sql string, args ...any) (rows int64, err error) {
-	err = s.retry(ctx, func(ctx context.Context) error {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) error {
 		tag, err := s.poolFor(ctx).Exec(ctx, sql, args...)
 		rows = tag.RowsAffected()
 		return err

@@ -52,7 +52,7 @@ func (a *App) newAgentHandler(agentURL string) (http.Handler, error) {
 const agentTokenKey = "token"
 
 func (a *App) verifyAgentToken(ctx context.Context, text string, _ *http.Request) (*auth.TokenInfo, error) {
-	token, err := a.State.FindAgentToken(ctx, ops.Secret(text))
+	token, err := a.State.DeferredStore().FindAgentToken(ctx, ops.Secret(text))
 	if errors.Is(err, approval.ErrNotFound) {
 		return nil, fmt.Errorf("%w: it has expired or was revoked. Type /db agent in Slack for a new one", auth.ErrInvalidToken)
 	}

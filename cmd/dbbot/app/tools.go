@@ -44,7 +44,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Servers = databases.Tools{
 		Targets: t.Targets, Version: version.String(), PingDatabase: a.reader.Ping, StatusPages: optional.statusPages,
 		RedisPinger: optional.redisPinger, RedisReader: optional.redisReader, Chat: optional.chat,
-		Trends: optional.state, StateDatabase: optional.state, Tasks: optional.state,
+		Trends: optional.state, StateDatabase: optional.statePinger, Tasks: optional.state,
 	}
 	t.Requests = requests.Tools{
 		Targets: t.Targets, Policy: t.Policy, Requests: optional.state, Audit: optional.state,
@@ -100,8 +100,9 @@ type optionalTools struct {
 	process     overview.ProcessReporter
 	agentTokens requests.AgentTokenStore
 	agentURL    string
-	state       interface {
-		databases.Pinger
+	statePinger databases.Pinger
+
+	state interface {
 		databases.TrendReader
 		incidents.AlarmReader
 		migrations.StatementReadings
@@ -124,10 +125,10 @@ func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 	if a.Slack != nil {
 		optional.chat = chatStateReader{a.Slack, a.State.LastInstanceCount}
 		optional.process = a
-		optional.agentTokens, optional.agentURL = a.State, cfg.HTTP.AgentURL()
+		optional.agentTokens, optional.agentURL = a.State.DeferredStore(), cfg.HTTP.AgentURL()
 	}
 	if cfg.ChangesDisabledError() == nil {
-		optional.state = a.State
+		optional.state, optional.statePinger = a.State.DeferredStore(), a.State
 	}
 	return optional
 }

@@ -162,7 +162,10 @@ func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	clustertest.WaitUntil(t, "the state database answers", func() bool { _, err := h.instances[0].State.ReadAlarmState(t.Context()); return err == nil })
+	clustertest.WaitUntil(t, "the state database answers", func() bool {
+		_, err := h.instances[0].State.DeferredStore().ReadAlarmState(t.Context())
+		return err == nil
+	})
 	h.pingDatabases(2)
 	h.expectAnaReceives(laneChannel, ", again", "🟢 dbbot's own database answers again\nThe outage lasted …")
 	h.expectAnaReceives(laneThread, "", "🟢 dbbot's own database answers again\nThe outage lasted …")

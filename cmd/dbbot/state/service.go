@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -22,9 +24,6 @@ import (
 	"github.com/dbbot/dbbot/ops/job"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/trend"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Service opens dbbot's own database, on which requests, approvals and runs depend, and keeps it open. Everything else
@@ -264,7 +263,10 @@ func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) er
 	})
 }
 
-// The methods below answer questions about requests and the audit, or return the reason why the database is not open.
+// DeferredStore returns the store for commands. While the database is not open, each query returns the reason.
+func (s *Service) DeferredStore() *statedb.Store {
+	return statedb.NewDeferred(s.CurrentStoreOrOpenAtTerminal)
+}
 
 // CurrentStoreOrOpenAtTerminal returns the open database. At a terminal, the first call opens it.
 func (s *Service) CurrentStoreOrOpenAtTerminal(ctx context.Context) (*statedb.Store, error) {
@@ -293,98 +295,4 @@ func (s *Service) Ping(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func queryState[T any](ctx context.Context, c *Service, read func(*statedb.Store) (T, error)) (result T, err error) {
-	s, err := c.CurrentStoreOrOpenAtTerminal(ctx)
-	if err != nil {
-		return result, err
-	}
-	return read(s)
-}
-
-func (s *Service) FindRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (approval.Request, error) {
-		return store.FindRequest(ctx, id)
-	})
-}
-
-// ListRequests returns the newest requests first.
-func (s *Service) ListRequests(ctx context.Context, f approval.Filter) ([]approval.Request, error) {
-	return queryState(ctx, s, func(store *statedb.Store) ([]approval.Request, error) {
-		return store.ListRequests(ctx, f)
-	})
-}
-
-// ReadCardLinks returns the addresses of the messages that show the requests.
-func (s *Service) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (map[approval.RequestID]string, error) {
-		return store.ReadCardLinks(ctx, ids)
-	})
-}
-
-// ListAuditEntries returns the newest entries first.
-func (s *Service) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error) {
-	return queryState(ctx, s, func(store *statedb.Store) ([]audit.Entry, error) {
-		return store.ListAuditEntries(ctx, f)
-	})
-}
-
-func (s *Service) RecordAuditEntry(ctx context.Context, entry audit.Entry) error {
-	store, err := s.CurrentStoreOrOpenAtTerminal(ctx)
-	if err != nil {
-		return err
-	}
-	return store.RecordAuditEntry(ctx, entry)
-}
-
-func (s *Service) ReadAlarmState(ctx context.Context) (alarm.State, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (alarm.State, error) {
-		return store.ReadAlarmState(ctx)
-	})
-}
-
-func (s *Service) ReadHistory(ctx context.Context, database string, maxAge time.Duration) (trend.History, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (trend.History, error) {
-		return store.ReadHistory(ctx, database, maxAge)
-	})
-}
-
-func (s *Service) CreateAgentToken(ctx context.Context, owner ops.Person) (ops.AgentToken, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (ops.AgentToken, error) {
-		return store.CreateAgentToken(ctx, owner)
-	})
-}
-
-func (s *Service) ListAgentTokens(ctx context.Context, owner ops.PersonID) ([]ops.AgentToken, error) {
-	return queryState(ctx, s, func(store *statedb.Store) ([]ops.AgentToken, error) {
-		return store.ListAgentTokens(ctx, owner)
-	})
-}
-
-func (s *Service) RevokeAgentToken(ctx context.Context, owner ops.Person, id string) error {
-	_, err := queryState(ctx, s, func(store *statedb.Store) (struct{}, error) {
-		return struct{}{}, store.RevokeAgentToken(ctx, owner, id)
-	})
-	return err
-}
-
-func (s *Service) ListAllAgentTokens(ctx context.Context) ([]ops.AgentToken, error) {
-	return queryState(ctx, s, func(store *statedb.Store) ([]ops.AgentToken, error) {
-		return store.ListAllAgentTokens(ctx)
-	})
-}
-
-func (s *Service) RevokeAnyAgentToken(ctx context.Context, revoker ops.Person, id string) error {
-	_, err := queryState(ctx, s, func(store *statedb.Store) (struct{}, error) {
-		return struct{}{}, store.RevokeAnyAgentToken(ctx, revoker, id)
-	})
-	return err
-}
-
-// FindAgentToken returns approval.ErrNotFound if no valid token has this secret.
-func (s *Service) FindAgentToken(ctx context.Context, secret ops.Secret) (ops.AgentToken, error) {
-	return queryState(ctx, s, func(store *statedb.Store) (ops.AgentToken, error) {
-		return store.FindAgentToken(ctx, secret)
-	})
 }
