@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ if [[ $funcstack[1] == _dbbot ]]; then _dbbot; else compdef _dbbot dbbot; fi
 }
 
 // Run prints the script for a shell, or, for the scripts, the sub-commands and flags that match the last word in COMP_LINE.
-func (c completionCommand) Run(p *terminal.Process) error {
+func (c completionCommand) Run(_ context.Context, p *terminal.Process) error {
 	output := completionScripts[c.Shell]
 	if c.Shell == "words" {
 		line, _ := p.Env("COMP_LINE")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -9,7 +10,7 @@ import (
 
 type exampleCommand struct{}
 
-func (exampleCommand) Run(p *terminal.Process) error {
+func (exampleCommand) Run(_ context.Context, p *terminal.Process) error {
 	_, err := fmt.Fprint(p.Stdout, config.Example)
 	return err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/http"
@@ -20,7 +21,7 @@ func (fetchReadinessCommand) Help() string {
 // maxReadyBytes limits how much of the answer is printed.
 const maxReadyBytes = 4 << 10
 
-func (f fetchReadinessCommand) Run(p *terminal.Process) error {
+func (f fetchReadinessCommand) Run(_ context.Context, p *terminal.Process) error {
 	cfg, err := config.Load(f.Config, p.Env, config.Need{})
 	if err != nil {
 		return err

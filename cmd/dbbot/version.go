@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 
@@ -10,7 +11,7 @@ import (
 
 type versionCommand struct{}
 
-func (versionCommand) Run(p *terminal.Process) error {
+func (versionCommand) Run(_ context.Context, p *terminal.Process) error {
 	_, err := fmt.Fprintln(p.Stdout, "dbbot", version.String(), runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH)
 	return err
 }

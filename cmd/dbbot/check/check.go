@@ -10,15 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-
-	"golang.org/x/sync/errgroup"
 )
 
 type Command struct {
@@ -73,14 +72,11 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	var stateFindings []ops.Finding
 	if cfg.ChangesDisabledError() == nil {
 		cfg = state.UseTablesOfEarlierVersion(ctx, cfg)
-		server, err := state.StartPrivateServerIfUsed(ctx, cfg)
-		switch {
-		case err == nil && server != nil:
-			defer server.StopAndRemoveIfTemporary()
-		case errors.Is(err, privateserver.ErrInUse): // `dbbot serve` is running and uses it
-			state.WaitForPrivateServer(ctx, cfg)
-		case err != nil:
+		server, err := state.StartOrWaitForPrivateServer(ctx, cfg)
+		if err != nil {
 			checkReport{"state", &stateFindings}.addError(err)
+		} else if server != nil {
+			defer server.StopAndRemoveIfTemporary()
 		}
 	}
 	findings := runChecks(ctx, noLimit, installationChecker{cfg}.listChecks())

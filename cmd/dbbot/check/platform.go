@@ -54,10 +54,7 @@ func checkProvider(ctx context.Context, report checkReport, provider restorepoin
 	}
 	finding := history.Finding()
 	checkReport{report.title + " provider", report.findings}.addFinding(finding.Severity, finding.Summary, finding.Fix.Verbatim())
-	if wrapper, ok := provider.(interface{ Unwrap() restorepoint.Service }); ok {
-		provider = wrapper.Unwrap()
-	}
-	if source, ok := provider.(logsource.Service); ok {
+	if source, ok := command.FindProviderFeature[logsource.Service](command.Database{Provider: provider}); ok {
 		if _, _, err := source.FetchLog(ctx, time.Now().Add(-time.Hour)); err != nil {
 			report.addErrorAsWarning("log", err)
 		}

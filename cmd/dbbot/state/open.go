@@ -28,39 +28,35 @@ func OpenIfEnabled(ctx context.Context, cfg config.Config) (*statedb.Store, erro
 	return OpenForCommand(ctx, cfg, key)
 }
 
-// WaitForPrivateServer waits until the private server of another dbbot, which has just been started, accepts connections.
-func WaitForPrivateServer(ctx context.Context, c config.Config) {
+// StartOrWaitForPrivateServer is StartPrivateServerIfUsed for a command. If another dbbot runs the server, it returns nil
+// as soon as that server accepts connections.
+func StartOrWaitForPrivateServer(ctx context.Context, c config.Config) (*privateserver.Cluster, error) {
+	server, err := StartPrivateServerIfUsed(ctx, c)
+	if !errors.Is(err, privateserver.ErrInUse) {
+		return server, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, stateOpenTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		conn, err := connect.Open(ctx, connect.Options{URL: c.StateURL()})
-		if err == nil {
+		if conn, err := connect.Open(ctx, connect.Options{URL: c.StateURL()}); err == nil {
 			connect.Close(conn)
-			return
+			break
 		}
 		ops.Sleep(ctx, 100*time.Millisecond)
 	}
+	return nil, nil
 }
 
 // OpenForCommand opens dbbot's own database next to a running dbbot. The command neither runs requests nor posts messages.
+// If the private server does not run, it starts now, and stops when the store is closed.
 func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*statedb.Store, error) {
 	c = UseTablesOfEarlierVersion(ctx, c)
-	s, err := open(ctx, c, statedb.Options{AuditKey: key})
-	if errors.Is(err, privateserver.ErrInUse) {
-		WaitForPrivateServer(ctx, c)
-		return OpenOn(ctx, nil, c, statedb.Options{AuditKey: key})
-	}
-	return s, err
-}
-
-// open opens dbbot's own database. If the database is on dbbot's private server, open starts the server, which
-// stops when the store is closed.
-func open(ctx context.Context, cfg config.Config, o statedb.Options) (*statedb.Store, error) {
-	server, err := StartPrivateServerIfUsed(ctx, cfg)
+	server, err := StartOrWaitForPrivateServer(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	return OpenOn(ctx, server, cfg, o)
+	return OpenOn(ctx, server, c, statedb.Options{AuditKey: key})
 }
 
 // OpenOn opens dbbot's own database. ownServer is the private server that stops with the store, or nil for any other

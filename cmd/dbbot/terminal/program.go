@@ -63,13 +63,11 @@ func RunCommandLine[Commands any](ctx context.Context, args []string, p *Process
 		}
 	}
 
-	switch command := parsed.(type) {
-	case interface {
+	type runner interface {
 		Run(ctx context.Context, p *Process) error
-	}:
+	}
+	if command, ok := parsed.(runner); ok {
 		return command.Run(ctx, p)
-	case interface{ Run(p *Process) error }:
-		return command.Run(p)
 	}
 	_, err = io.WriteString(p.Stdout, help) // a command that only has sub-commands
 	return err
