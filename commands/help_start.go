@@ -2,7 +2,6 @@ package commands
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -10,30 +9,33 @@ import (
 )
 
 // helpEntry is a command on the first page of the help, and what people want when they type it.
-type helpEntry struct{ purpose, path string }
+type helpEntry struct {
+	purpose string
+	info    command.CommandInfo
+}
 
 var helpTopics = []struct {
 	heading answer.Section
 	entries []helpEntry
 }{
 	{answer.Section{ID: "topics", Title: "What do you want to know?"}, []helpEntry{
-		{"Is everything OK?", "status"},
-		{"What is slow?", "slow"},
-		{"What is stuck?", "locks"},
-		{"What changed?", "timeline"},
-		{"What is in a table?", "query"},
-		{"Are we ready for production?", "check"},
+		{"Is everything OK?", command.StatusInfo},
+		{"What is slow?", command.SlowInfo},
+		{"What is stuck?", command.LocksInfo},
+		{"What changed?", command.TimelineInfo},
+		{"What is in a table?", command.QueryInfo},
+		{"Are we ready for production?", command.CheckInfo},
 	}},
 	{answer.Section{ID: "topics", Title: "What do you want to change?"}, []helpEntry{
-		{"Preview migrations", "migrate plan"},
-		{"Run migrations", "migrate up"},
-		{"Roll back a release", "deploy rollback"},
-		{"See open requests", "requests"},
+		{"Preview migrations", command.MigratePlanInfo},
+		{"Run migrations", command.MigrateUpInfo},
+		{"Roll back a release", command.DeployRollbackInfo},
+		{"See open requests", command.RequestsInfo},
 	}},
 	{answer.Section{ID: "topics", Title: "Is your data safe?"}, []helpEntry{
-		{"See the latest backup", "backup list"},
-		{"Take a backup", "backup now"},
-		{"Get lost data back", "backup before"},
+		{"See the latest backup", command.BackupListInfo},
+		{"Take a backup", command.BackupNowInfo},
+		{"Get lost data back", command.BackupBeforeInfo},
 	}},
 }
 
@@ -59,7 +61,7 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 	for _, topic := range helpTopics {
 		section := topic.heading
 		for _, entry := range topic.entries {
-			if call, ok := t.buildExampleCall(asker, command.FindInfo(entry.path)); ok {
+			if call, ok := t.buildExampleCall(asker, entry.info); ok {
 				section.Lines = append(section.Lines, answer.Textf("%s  %v", entry.purpose, answer.LiteralSpan(prompt+useEntryWord(command.FormatCall(call)))))
 			}
 		}
@@ -99,32 +101,26 @@ func (t Tools) isConfigured(about command.CommandInfo) bool {
 
 func (t Tools) isConfiguredFor(about command.CommandInfo, target ops.Target) bool {
 	database := t.Databases[target.Database]
-	hasBackups, hasProvider := database.Backups != nil, database.Provider != nil
-
-	switch about.Path {
-	case "backup list", "backup before", "restore rows", "restore release", "rewind look", "rewind forget":
-		return hasBackups || hasProvider
-	}
-
-	subject, _, _ := strings.Cut(about.Path, " ")
-	switch subject {
-	case "backup", "restore":
-		return hasBackups
-	case "rewind", "branches":
-		return hasProvider
-	case "migrate":
+	switch about.Needs {
+	case command.NeedsBackups:
+		return database.Backups != nil
+	case command.NeedsProvider:
+		return database.Provider != nil
+	case command.NeedsBackupsOrProvider:
+		return database.Backups != nil || database.Provider != nil
+	case command.NeedsMigrations:
 		return database.HasMigrations()
-	case "deploy", "env":
+	case command.NeedsApp:
 		return len(command.FindAppsOfDatabase(t.Apps, target)) > 0
-	case "health":
+	case command.NeedsEndpoints:
 		return len(database.Endpoints) > 0
-	case "query", "columns":
+	case command.NeedsQueries:
 		return t.Queries.Service != nil && t.Queries.Service.IsConfigured(target.Database)
-	case "redis":
+	case command.NeedsRedis:
 		return t.Servers.RedisReader != nil
-	case "agent", "series":
+	case command.NeedsAgents:
 		return t.Requests.AgentURL != ""
-	case "requests", "request":
+	case command.NeedsRequests:
 		return t.Requests.Requests != nil
 	}
 	return true

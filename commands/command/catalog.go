@@ -9,17 +9,12 @@ import (
 
 // The files catalog_*.go declare all commands, by subject. The declarations are here, and not beside the code of their
 // commands, because every subject and the bot build and format calls of other subjects.
-var infoByPath = indexByPath(
-	databaseCatalog, requestCatalog, backupCatalog, migrationCatalog, releaseCatalog, incidentCatalog, overviewCatalog,
-	queryCatalog,
-)
+var infoByPath = map[string]CommandInfo{}
 
-func indexByPath(catalogs ...[]CommandInfo) map[string]CommandInfo {
-	index := map[string]CommandInfo{}
-	for _, info := range slices.Concat(catalogs...) {
-		index[info.Path] = info
-	}
-	return index
+// declare adds a command to the catalogue.
+func declare(info CommandInfo) CommandInfo {
+	infoByPath[info.Path] = info
+	return info
 }
 
 // Catalog returns the declarations of all commands, sorted by path.

@@ -2,12 +2,6 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var backupCatalog = []CommandInfo{
-	BackupBeforeInfo, BackupDeleteInfo, BackupKeepInfo, BackupListInfo, BackupNowInfo, BackupReleaseInfo,
-	BackupScheduleInfo, BackupShowInfo, BackupVerifyInfo, RestoreIntoInfo, RestoreOverInfo, RestoreReleaseInfo,
-	RestoreUndoInfo, RewindForgetInfo, RewindLiveInfo, RewindLookInfo,
-}
-
 var backupIDArg = Arg{
 	Name: "id", Kind: PointInTimeArg,
 	Hint: "the backup: its id or the beginning of it, latest, or a time (the last backup before it)",
@@ -30,10 +24,10 @@ var RewindPointArg = Arg{
 	Hint: "yesterday, 2h (2 hours ago), a time such as 2026-12-20T14:05Z, a restore point or a backup",
 }
 
-var BackupBeforeInfo = CommandInfo{
+var BackupBeforeInfo = declare(CommandInfo{
 	Path: "backup before", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Find lost data",
 	Summary: "where deleted rows may still exist, and how to restore them",
-	Example: "backup before 1h orders",
+	Example: "backup before 1h orders", Needs: NeedsBackupsOrProvider,
 	Args: []Arg{
 		AgoArg,
 		{
@@ -42,72 +36,72 @@ var BackupBeforeInfo = CommandInfo{
 		},
 		BackupDatabasesArg,
 	},
-}
+})
 
-var BackupDeleteInfo = CommandInfo{
-	Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy,
+var BackupDeleteInfo = declare(CommandInfo{
+	Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	Summary: "delete a backup, but never the latest verified one",
 	Example: "backup delete orders-20261123-030000-7f3a",
 	Args:    []Arg{backupIDArg, BackupDatabaseArg},
-}
+})
 
-var BackupKeepInfo = CommandInfo{
-	Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate,
+var BackupKeepInfo = declare(CommandInfo{
+	Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate, Needs: NeedsBackups,
 	Summary: "keep a backup, whatever the retention rules say",
 	Example: "backup keep latest orders -- before the move to 16",
 	Args:    []Arg{backupIDArg, BackupDatabaseArg},
-}
+})
 
-var BackupListInfo = CommandInfo{
+var BackupListInfo = declare(CommandInfo{
 	Path: "backup list", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "List backups",
 	Summary: "the backups, and the age of the latest verified one",
-	Example: "backup list orders",
+	Example: "backup list orders", Needs: NeedsBackupsOrProvider,
 	Aliases: []string{
 		"backups", "last backup", "newest backup", "backup ok", "backup okay", "backup run", "backup work",
 		"backup status", "backup history", "backup size", "backup big", "backup ls", "backup encrypted",
 	},
 	Args: []Arg{BackupDatabasesArg},
-}
+})
 
-var BackupNowInfo = CommandInfo{
-	Path: "backup now", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Take backup",
+var BackupNowInfo = declare(CommandInfo{
+	Path: "backup now", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Take backup", Needs: NeedsBackups,
 	Summary: "take a backup, verify it, and delete expired backups",
 	Example: "backup now orders -- before I touch it",
 	Aliases: []string{"take backup", "dump", "make backup", "back up", "back up now"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "what to back up"}},
-}
+})
 
-var BackupReleaseInfo = CommandInfo{
-	Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy,
+var BackupReleaseInfo = declare(CommandInfo{
+	Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	Summary: "apply the retention rules to a kept backup again, which may delete it",
 	Example: "backup release orders-20261123-030000-7f3a",
 	Args:    []Arg{backupIDArg, BackupDatabaseArg},
-}
+})
 
-var BackupScheduleInfo = CommandInfo{
-	Path: "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show schedule",
+var BackupScheduleInfo = declare(CommandInfo{
+	Path: "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show schedule", Needs: NeedsBackups,
 	Summary: "the next backups, the last results, and which backups will be deleted",
 	Example: "backup schedule orders",
 	Aliases: []string{"next backup", "next backups"},
 	Args:    []Arg{BackupDatabasesArg},
-}
+})
 
-var BackupShowInfo = CommandInfo{
-	Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show backup",
+var BackupShowInfo = declare(CommandInfo{
+	Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show backup", Needs: NeedsBackups,
 	Summary: "one backup: contents, verification, and how long it is kept",
 	Example: "backup show latest orders",
 	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
-}
+})
 
-var BackupVerifyInfo = CommandInfo{
-	Path: "backup verify", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Verify backup",
+var BackupVerifyInfo = declare(CommandInfo{
+	Path: "backup verify", Chapter: "Backups", Risk: ops.RiskOperate, ButtonText: "Verify backup", Needs: NeedsBackups,
 	Summary: "verify a backup: restore it into a scratch database and compare",
 	Example: "backup verify latest orders",
 	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
-}
+})
 
-var RestoreIntoInfo = CommandInfo{
-	Path: "restore into", Chapter: "Restoring", Risk: ops.RiskOperate, ArgInsidePath: true,
+var RestoreIntoInfo = declare(CommandInfo{
+	Path: "restore into", Chapter: "Restoring", Risk: ops.RiskOperate, ArgInsidePath: true, Needs: NeedsBackups,
 	Summary: "restore a backup into a new database",
 	Example: "restore latest into orders_before orders -- to look at what was there",
 	Aliases: []string{"recover"},
@@ -116,47 +110,47 @@ var RestoreIntoInfo = CommandInfo{
 		{Name: "name", Kind: WordArg, Hint: "the name of the new database"},
 		BackupDatabaseArg,
 	},
-}
+})
 
-var RestoreOverInfo = CommandInfo{
-	Path: "restore over", Chapter: "Restoring", Risk: ops.RiskDestroy, ArgInsidePath: true,
+var RestoreOverInfo = declare(CommandInfo{
+	Path: "restore over", Chapter: "Restoring", Risk: ops.RiskDestroy, ArgInsidePath: true, Needs: NeedsBackups,
 	Summary: "replace the live database with a verified backup, and keep the previous one",
 	Example: "restore latest over orders -- the import went wrong",
 	Args:    []Arg{backupIDArg, {Name: "database", Kind: DatabaseArg, Hint: "the live database to replace"}},
-}
+})
 
-var RestoreReleaseInfo = CommandInfo{
-	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy,
+var RestoreReleaseInfo = declare(CommandInfo{
+	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackupsOrProvider,
 	Summary: "delete for good the database that a restore replaced",
 	Example: "restore release orders",
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
 		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
 	},
-}
+})
 
-var RestoreUndoInfo = CommandInfo{
-	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy,
+var RestoreUndoInfo = declare(CommandInfo{
+	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	Summary: "undo a restore: make the previous database live again",
 	Example: "restore undo orders",
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
 		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
 	},
-}
+})
 
-var RewindForgetInfo = CommandInfo{
-	Path: "rewind forget", Chapter: "Back in time", Risk: ops.RiskOperate,
+var RewindForgetInfo = declare(CommandInfo{
+	Path: "rewind forget", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
 	Summary: "delete a temporary copy before its day is over",
 	Example: "rewind forget dbbot-look-42-20261220-140500 orders",
 	Args: []Arg{
 		{Name: "copy", Kind: WordArg, Hint: "the copy that /db restore has made"},
 		{Name: "database", Kind: DatabaseArg, Hint: "whose copy"},
 	},
-}
+})
 
-var RewindLiveInfo = CommandInfo{
-	Path: "rewind live", Chapter: "Back in time", Risk: ops.RiskDestroy,
+var RewindLiveInfo = declare(CommandInfo{
+	Path: "rewind live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
 	Summary: "restore earlier data at the provider, and keep the current data",
 	Example: "rewind live 2026-12-20T14:05Z orders -- the import went wrong",
 	Aliases: []string{"go back in time", "put the data back"},
@@ -167,12 +161,12 @@ var RewindLiveInfo = CommandInfo{
 			Hint: "the database. All others of the same provider project return too",
 		},
 	},
-}
+})
 
-var RewindLookInfo = CommandInfo{
-	Path: "rewind look", Chapter: "Back in time", Risk: ops.RiskOperate,
+var RewindLookInfo = declare(CommandInfo{
+	Path: "rewind look", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
 	Summary: "restore earlier data to a temporary copy, for one day",
 	Example: "rewind look 2026-12-20T14:05Z orders",
 	Aliases: []string{"look back", "show old data"},
 	Args:    []Arg{RewindPointArg, {Name: "database", Kind: DatabaseArg, Hint: "whose data"}},
-}
+})

@@ -2,12 +2,6 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var databaseCatalog = []CommandInfo{
-	ActivityInfo, BloatInfo, CancelInfo, ConnectionsInfo, DiagnoseInfo, ExplainInfo, ExtensionsInfo, IndexesInfo,
-	LocksInfo, PingInfo, RedisInfo, ReplicationInfo, SettingsInfo, SetupInfo, SizesInfo, SlowInfo, TablesInfo,
-	TerminateInfo, TrendInfo, VacuumInfo,
-}
-
 var reportDatabaseArg = Arg{
 	Name: "database", Kind: DatabasesArg, Optional: true,
 	Hint: "shows everything about one database. Default: the worst problem of each database",
@@ -18,7 +12,7 @@ var pidArg = Arg{
 	Hint: "the session's number, as status and locks show it",
 }
 
-var ActivityInfo = CommandInfo{
+var ActivityInfo = declare(CommandInfo{
 	Path: "activity", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "running queries, longest first: who, since when, and what they wait for",
 	Example: "activity orders",
@@ -28,17 +22,17 @@ var ActivityInfo = CommandInfo{
 		"terminating connection idle-in-transaction timeout",
 	},
 	Args: []Arg{reportDatabaseArg},
-}
+})
 
-var BloatInfo = CommandInfo{
+var BloatInfo = declare(CommandInfo{
 	Path: "bloat", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "tables with much empty space, by estimate, and how to free it",
 	Example: "bloat orders",
 	Aliases: []string{"table bloat", "wasted space"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})
 
-var CancelInfo = CommandInfo{
+var CancelInfo = declare(CommandInfo{
 	Path: "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate,
 	Summary: "stop the query that a session runs",
 	Example: "cancel 4242 orders -- it holds up checkout",
@@ -49,9 +43,9 @@ var CancelInfo = CommandInfo{
 		SessionStartArg,
 		{Name: WorkStartArg.Name, Kind: NamedArg, Hint: "start of the query. Buttons fill this in"},
 	},
-}
+})
 
-var ConnectionsInfo = CommandInfo{
+var ConnectionsInfo = declare(CommandInfo{
 	Path: "connections", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "who uses the connections, which are idle, and how many are left",
 	Example: "connections orders",
@@ -60,9 +54,9 @@ var ConnectionsInfo = CommandInfo{
 		"pgbouncer", "connected",
 	},
 	Args: []Arg{reportDatabaseArg},
-}
+})
 
-var DiagnoseInfo = CommandInfo{
+var DiagnoseInfo = declare(CommandInfo{
 	Path: "diagnose", Chapter: "Slow or stuck", Risk: ops.RiskRead, ButtonText: "Diagnose connection",
 	Summary: "why a database is unreachable: DNS, TCP, TLS, login, rights, and how to fix it",
 	Example: "diagnose orders",
@@ -82,9 +76,9 @@ var DiagnoseInfo = CommandInfo{
 				"sslmode=require, or a URL with *** for the password",
 		},
 	},
-}
+})
 
-var ExplainInfo = CommandInfo{
+var ExplainInfo = declare(CommandInfo{
 	Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "how PostgreSQL would run a statement, without running it",
 	Example: "explain 4f3a9c orders",
@@ -92,25 +86,25 @@ var ExplainInfo = CommandInfo{
 		{Name: "statement", Kind: WordArg, Hint: "SQL, or the id that /db slow shows"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it was seen"},
 	},
-}
+})
 
-var ExtensionsInfo = CommandInfo{
+var ExtensionsInfo = declare(CommandInfo{
 	Path: "extensions", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "the installed extensions, their versions, and which have an update",
 	Example: "extensions orders",
 	Aliases: []string{"extension", "plugins", "installed extensions"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})
 
-var IndexesInfo = CommandInfo{
+var IndexesInfo = declare(CommandInfo{
 	Path: "indexes", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "invalid, missing, duplicate or unused indexes, and how to fix them",
 	Example: "indexes orders",
 	Aliases: []string{"index", "unused indexes", "index usage", "missing indexes"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})
 
-var LocksInfo = CommandInfo{
+var LocksInfo = declare(CommandInfo{
 	Path: "locks", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "blocked sessions, who blocks them, and how to fix it",
 	Example: "locks orders",
@@ -120,17 +114,17 @@ var LocksInfo = CommandInfo{
 		"serialize access",
 	},
 	Args: []Arg{reportDatabaseArg},
-}
+})
 
-var PingInfo = CommandInfo{
+var PingInfo = declare(CommandInfo{
 	Path: "ping", Chapter: "dbbot itself", Risk: ops.RiskRead, ButtonText: "Ping services",
 	Summary: "whether dbbot reaches all services it needs, and their versions",
 	Example: "ping",
 	Aliases: []string{"version"},
-}
+})
 
-var RedisInfo = CommandInfo{
-	Path: "redis", Chapter: "Size and upkeep", Risk: ops.RiskRead, ButtonText: "Show Redis",
+var RedisInfo = declare(CommandInfo{
+	Path: "redis", Chapter: "Size and upkeep", Risk: ops.RiskRead, ButtonText: "Show Redis", Needs: NeedsRedis,
 	Summary: "how Redis is: memory, evictions, persistence, clients, slow commands, who gets in",
 	Example: "redis",
 	Aliases: []string{
@@ -138,33 +132,33 @@ var RedisInfo = CommandInfo{
 		"redis keys", "redis replication", "redis persistence", "redis eviction", "redis evicting", "maxmemory",
 		"noauth", "wrongpass",
 	},
-}
+})
 
-var ReplicationInfo = CommandInfo{
+var ReplicationInfo = declare(CommandInfo{
 	Path: "replication", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
 	Example: "replication orders",
 	Aliases: []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})
 
-var SettingsInfo = CommandInfo{
+var SettingsInfo = declare(CommandInfo{
 	Path: "settings", Chapter: "Before production", Risk: ops.RiskRead,
 	Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
 	Example: "settings orders",
 	Aliases: []string{"setting", "config", "configuration", "parameters"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})
 
-var SetupInfo = CommandInfo{
+var SetupInfo = declare(CommandInfo{
 	Path: "setup", Chapter: "Before production", Risk: ops.RiskRead,
 	Summary: "the SQL that gives dbbot's roles their missing rights",
 	Example: "setup orders",
 	Aliases: []string{"grants", "roles", "privileges"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "whose roles"}},
-}
+})
 
-var SizesInfo = CommandInfo{
+var SizesInfo = declare(CommandInfo{
 	Path: "sizes", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "what uses the disk: databases, tables, indexes, and how they grow",
 	Example: "sizes orders",
@@ -178,9 +172,9 @@ var SizesInfo = CommandInfo{
 			Hint: "shows the largest tables and indexes of one database. Default: all databases in one table",
 		},
 	},
-}
+})
 
-var SlowInfo = CommandInfo{
+var SlowInfo = declare(CommandInfo{
 	Path: "slow", Chapter: "Slow or stuck", Risk: ops.RiskRead, ButtonText: "Show slow statements",
 	Summary: "which statements take the most time, now and since the statistics began",
 	Example: "slow orders mean",
@@ -197,9 +191,9 @@ var SlowInfo = CommandInfo{
 			Hint: "total (most time in total), mean (most time per call) or calls (most calls)",
 		},
 	},
-}
+})
 
-var TablesInfo = CommandInfo{
+var TablesInfo = declare(CommandInfo{
 	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "List tables",
 	Summary: "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
 	Example: "tables items orders",
@@ -215,12 +209,12 @@ var TablesInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "where it is"},
 		{Name: PageArg, Kind: NamedArg, Optional: true, Hint: "a part of a long list: page=2"},
 	},
-}
+})
 
 // PageArg selects a part of the list of tables.
 const PageArg = "page"
 
-var TerminateInfo = CommandInfo{
+var TerminateInfo = declare(CommandInfo{
 	Path: "terminate", Chapter: "Slow or stuck", Risk: ops.RiskDestroy,
 	Summary: "end a session and roll its transaction back",
 	Example: "terminate 4242 orders -- forgotten since noon",
@@ -231,9 +225,9 @@ var TerminateInfo = CommandInfo{
 		SessionStartArg,
 		{Name: WorkStartArg.Name, Kind: NamedArg, Hint: "start of its transaction. Buttons fill this in"},
 	},
-}
+})
 
-var TrendInfo = CommandInfo{
+var TrendInfo = declare(CommandInfo{
 	Path: "trend", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "charts of connections, throughput, size and more over time",
 	Example: "trend orders 7d",
@@ -245,12 +239,12 @@ var TrendInfo = CommandInfo{
 			Hint: "how far back, for example 24, 7d or 2w. Default: 24 hours, at most 400d",
 		},
 	},
-}
+})
 
-var VacuumInfo = CommandInfo{
+var VacuumInfo = declare(CommandInfo{
 	Path: "vacuum", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "dead rows, empty space, transaction ids, and the work of autovacuum",
 	Example: "vacuum orders",
 	Aliases: []string{"autovacuum", "dead rows", "wraparound"},
 	Args:    []Arg{reportDatabaseArg},
-}
+})

@@ -2,12 +2,8 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var incidentCatalog = []CommandInfo{
-	HealthInfo, LogsInfo, TimelineInfo, WatchInfo,
-}
-
-var HealthInfo = CommandInfo{
-	Path: "health", Chapter: "Applications", Risk: ops.RiskRead,
+var HealthInfo = declare(CommandInfo{
+	Path: "health", Chapter: "Applications", Risk: ops.RiskRead, Needs: NeedsEndpoints,
 	Summary: "the answers of the applications' health endpoints, and when their certificates expire",
 	Example: "health",
 	Aliases: []string{"endpoints"},
@@ -17,9 +13,9 @@ var HealthInfo = CommandInfo{
 			Hint: "checks the application that uses this database. Default: all applications",
 		},
 	},
-}
+})
 
-var LogsInfo = CommandInfo{
+var LogsInfo = declare(CommandInfo{
 	Path: "logs", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "errors in the log of an application or PostgreSQL, and why a build failed",
 	Example: "logs orders errors 30m",
@@ -36,9 +32,9 @@ var LogsInfo = CommandInfo{
 			Hint: "how far back: 30, 30m, 2h or 1d. Default: one hour",
 		},
 	},
-}
+})
 
-var TimelineInfo = CommandInfo{
+var TimelineInfo = declare(CommandInfo{
 	Path: "timeline", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "changes and problems: deployments, migrations, restores, variables, errors, alarms, provider incidents",
 	Example: "timeline orders 24h",
@@ -50,12 +46,12 @@ var TimelineInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Optional: true, Hint: "one that no application uses"},
 		{Name: "hours", Kind: HoursArg, Optional: true, Hint: "how far back: 24, 24h, 7d or 2w. Default: one day"},
 	},
-}
+})
 
-var WatchInfo = CommandInfo{
+var WatchInfo = declare(CommandInfo{
 	Path: "watch", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show alarms",
 	Summary: "active alarms, who acknowledged them, and what dbbot checks by itself",
 	Example: "watch",
 	Aliases: []string{"alarm", "alarms", "alert", "alerts", "incident", "incidents"},
 	Args:    []Arg{{Name: "database", Kind: DatabasesArg, Optional: true, Hint: "for every rule with its threshold"}},
-}
+})

@@ -5,12 +5,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-var migrationCatalog = []CommandInfo{
-	MigrateAcceptInfo, MigrateBaselineInfo, MigrateDeferInfo, MigrateDownInfo, MigrateForceInfo, MigrateGotoInfo,
-	MigrateHistoryInfo, MigratePlanInfo, MigrateResolveInfo, MigrateStatusInfo, MigrateUpInfo, RestoreRowsInfo,
-	RunInfo, SeriesInfo, UndoInfo,
-}
-
 const (
 	StatementArg       = "statement"
 	RestoreChangedFlag = "changed" // also gives changed rows their old values
@@ -25,29 +19,29 @@ var DownToVersionArg = Arg{
 	Hint: "down to this version or migration, which stays applied",
 }
 
-var MigrateAcceptInfo = CommandInfo{
+var MigrateAcceptInfo = declare(CommandInfo{
 	Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	Summary: "accept differences between the files and the migration history",
-	Example: "migrate accept orders -- the first ten were squashed",
-	Args:    []Arg{RequiredDatabaseArg},
-}
+	Example: "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
+	Args: []Arg{RequiredDatabaseArg},
+})
 
-var MigrateBaselineInfo = CommandInfo{
+var MigrateBaselineInfo = declare(CommandInfo{
 	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	Summary: "mark migrations as applied on an existing database",
-	Example: "migrate baseline 3 orders",
-	Args:    []Arg{VersionArg, RequiredDatabaseArg},
-}
+	Example: "migrate baseline 3 orders", Needs: NeedsMigrations,
+	Args: []Arg{VersionArg, RequiredDatabaseArg},
+})
 
-var MigrateDeferInfo = CommandInfo{
+var MigrateDeferInfo = declare(CommandInfo{
 	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	Summary: "run migrations that only drop or rename after the next release",
-	Example: "migrate defer orders",
-	Args:    []Arg{RequiredDatabaseArg},
-}
+	Example: "migrate defer orders", Needs: NeedsMigrations,
+	Args: []Arg{RequiredDatabaseArg},
+})
 
-var MigrateDownInfo = CommandInfo{
-	Path: "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations,
+var MigrateDownInfo = declare(CommandInfo{
+	Path: "migrate down", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
 	Summary: "undo the last migration, the last n, or all after a version",
 	Example: "migrate down 1 orders -- back to before the gift notes",
 	Aliases: []string{"rollback", "roll back", "undo migration", "revert", "revert migration", "roll back migration"},
@@ -56,34 +50,34 @@ var MigrateDownInfo = CommandInfo{
 		DownToVersionArg,
 		RequiredDatabaseArg,
 	},
-}
+})
 
-var MigrateForceInfo = CommandInfo{
+var MigrateForceInfo = declare(CommandInfo{
 	Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	Summary: "set the recorded version without running SQL (golang-migrate)",
-	Example: "migrate force 4 orders -- 5 was undone by hand",
-	Args:    []Arg{VersionArg, RequiredDatabaseArg},
-}
+	Example: "migrate force 4 orders -- 5 was undone by hand", Needs: NeedsMigrations,
+	Args: []Arg{VersionArg, RequiredDatabaseArg},
+})
 
-var MigrateGotoInfo = CommandInfo{
-	Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations,
+var MigrateGotoInfo = declare(CommandInfo{
+	Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
 	Summary: "go up or down to a version",
 	Example: "migrate goto 3 orders",
 	Args:    []Arg{VersionArg, RequiredDatabaseArg},
-}
+})
 
-var MigrateHistoryInfo = CommandInfo{
+var MigrateHistoryInfo = declare(CommandInfo{
 	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration history",
 	Summary: "which migrations were requested and approved, by whom, and how they ended",
-	Example: "migrate history orders",
+	Example: "migrate history orders", Needs: NeedsMigrations,
 	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
 	Args:    []Arg{RequiredDatabaseArg},
-}
+})
 
-var MigratePlanInfo = CommandInfo{
+var MigratePlanInfo = declare(CommandInfo{
 	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration plan",
 	Summary: "what migrate up would do: the SQL, its locks, lost data",
-	Example: "migrate plan orders",
+	Example: "migrate plan orders", Needs: NeedsMigrations,
 	Args: []Arg{
 		{
 			Name: "n", Kind: NumberArg, Optional: true,
@@ -93,12 +87,12 @@ var MigratePlanInfo = CommandInfo{
 		UnmergedChangeArg,
 		RequiredDatabaseArg,
 	},
-}
+})
 
-var MigrateResolveInfo = CommandInfo{
+var MigrateResolveInfo = declare(CommandInfo{
 	Path: "migrate resolve", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
 	Summary: "mark one migration as applied or rolled back, without running it",
-	Example: "migrate resolve 20260110120000_gift_notes rolled-back orders",
+	Example: "migrate resolve 20260110120000_gift_notes rolled-back orders", Needs: NeedsMigrations,
 	Args: []Arg{
 		{Name: "name", Kind: WordArg, Hint: "of the migration"},
 		{
@@ -107,20 +101,20 @@ var MigrateResolveInfo = CommandInfo{
 		},
 		RequiredDatabaseArg,
 	},
-}
+})
 
-var MigrateStatusInfo = CommandInfo{
+var MigrateStatusInfo = declare(CommandInfo{
 	Path: "migrate status", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migrations",
 	Summary: "applied and pending migrations, and problems that the tool does not show",
-	Example: "migrate status orders",
+	Example: "migrate status orders", Needs: NeedsMigrations,
 	Aliases: []string{"migration", "migrations", "pending migrations"},
 	Args:    []Arg{RequiredDatabaseArg},
-}
+})
 
-var MigrateUpInfo = CommandInfo{
+var MigrateUpInfo = declare(CommandInfo{
 	Path: "migrate up", Chapter: "Migrations", Risk: ops.RiskChange, Effect: RunsMigrations, ButtonText: "Request migration",
 	Summary: "apply the pending migrations, the next n, or all up to a version",
-	Example: "migrate up orders -- the gift notes",
+	Example: "migrate up orders -- the gift notes", Needs: NeedsMigrations,
 	Aliases: []string{
 		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
 	},
@@ -132,10 +126,10 @@ var MigrateUpInfo = CommandInfo{
 		UpToVersionArg,
 		RequiredDatabaseArg,
 	},
-}
+})
 
-var RestoreRowsInfo = CommandInfo{
-	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, HasLongPlan: true,
+var RestoreRowsInfo = declare(CommandInfo{
+	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, HasLongPlan: true, Needs: NeedsBackupsOrProvider,
 	Summary: "restore missing rows from a copy",
 	Example: "restore rows orders_20261220_0300 orders",
 	Args: []Arg{
@@ -146,9 +140,9 @@ var RestoreRowsInfo = CommandInfo{
 		{Name: ColumnsArg, Kind: NamedArg, Optional: true, Hint: "only these columns of changed rows, with commas between them"},
 		{Name: ConditionArg, Kind: NamedArg, Optional: true, Hint: "only rows that meet this SQL condition, at the end: where credits = 0"},
 	},
-}
+})
 
-var RunInfo = CommandInfo{
+var RunInfo = declare(CommandInfo{
 	Path: "run", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true,
 	Summary: "run one statement, and keep the old rows for a week",
 	Example: "run DELETE FROM carts WHERE id = 17 orders -- ordered twice",
@@ -160,10 +154,10 @@ var RunInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
 		{Name: approval.SeriesArg, Kind: NamedArg, Hint: "the number of an approved series"},
 	},
-}
+})
 
-var SeriesInfo = CommandInfo{
-	Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange,
+var SeriesInfo = declare(CommandInfo{
+	Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsAgents,
 	Summary: "let your coding agent change rows of some tables, with one approval for all statements",
 	Example: "series 200 30m carts users orders -- remove duplicate carts",
 	Args: []Arg{
@@ -172,9 +166,9 @@ var SeriesInfo = CommandInfo{
 		{Name: "tables", Kind: TablesArg, Hint: "the tables whose rows may change"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where the statements run"},
 	},
-}
+})
 
-var UndoInfo = CommandInfo{
+var UndoInfo = declare(CommandInfo{
 	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true,
 	Summary: "revert what a request changed in rows",
 	Example: "undo 12 orders",
@@ -183,4 +177,4 @@ var UndoInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "where it ran"},
 		{Name: IncludeChangedFlag, Kind: FlagArg, Hint: "also overwrite values that somebody has changed since"},
 	},
-}
+})

@@ -2,11 +2,7 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var overviewCatalog = []CommandInfo{
-	CauseInfo, CheckInfo, HelpInfo, StatusInfo, WhoamiInfo,
-}
-
-var CauseInfo = CommandInfo{
+var CauseInfo = declare(CommandInfo{
 	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough",
 	Example: `cause "deadlock detected" orders`,
@@ -18,9 +14,9 @@ var CauseInfo = CommandInfo{
 		},
 		{Name: StatementArg, Kind: NamedArg, Hint: "the statement that took too long, without its values"},
 	},
-}
+})
 
-var CheckInfo = CommandInfo{
+var CheckInfo = declare(CommandInfo{
 	Path: "check", Chapter: "Before production", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show checklist",
 	Summary: "checklist before production: problems, why they matter, and how to fix them",
 	Example: "check orders",
@@ -31,9 +27,9 @@ var CheckInfo = CommandInfo{
 			Hint: "shows the full checklist of one database. Default: the worst problems of all databases",
 		},
 	},
-}
+})
 
-var HelpInfo = CommandInfo{
+var HelpInfo = declare(CommandInfo{
 	Path: "help", Chapter: "dbbot itself", Risk: ops.RiskRead,
 	Summary: "what you can type, or how one command works",
 	Example: "help status",
@@ -44,9 +40,9 @@ var HelpInfo = CommandInfo{
 			Hint: "the command to explain, or all for a list of all commands",
 		},
 	},
-}
+})
 
-var StatusInfo = CommandInfo{
+var StatusInfo = declare(CommandInfo{
 	Path: "status", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
 	Summary: "state of the databases, worst first",
 	Example: "status",
@@ -64,11 +60,11 @@ var StatusInfo = CommandInfo{
 			Hint: "shows the full report of one database. Default: all databases",
 		},
 	},
-}
+})
 
-var WhoamiInfo = CommandInfo{
+var WhoamiInfo = declare(CommandInfo{
 	Path: "whoami", Chapter: "Who did what", Risk: ops.RiskRead,
 	Summary: "your account, your groups, and what you can do on each database",
 	Example: "whoami",
 	Aliases: []string{"who am i", "permissions", "my rights"},
-}
+})

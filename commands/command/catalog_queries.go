@@ -2,13 +2,11 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var queryCatalog = []CommandInfo{QueryInfo, GrantColumnsInfo}
-
 // CopyArg names a restored copy of the database.
 const CopyArg = "copy"
 
-var QueryInfo = CommandInfo{
-	Path: "query", Chapter: "One statement", Risk: ops.RiskRead,
+var QueryInfo = declare(CommandInfo{
+	Path: "query", Chapter: "One statement", Risk: ops.RiskRead, Needs: NeedsQueries,
 	Summary: "run one SELECT, and see its rows privately",
 	Example: "query SELECT status, count(*) FROM orders GROUP BY status orders",
 	Args: []Arg{
@@ -16,11 +14,11 @@ var QueryInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
 		{Name: CopyArg, Kind: NamedArg, Optional: true, Hint: "read this copy that /db restore has made"},
 	},
-}
+})
 
-var GrantColumnsInfo = CommandInfo{
-	Path: "columns grant", Chapter: "One statement", Risk: ops.RiskChange,
+var GrantColumnsInfo = declare(CommandInfo{
+	Path: "columns grant", Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsQueries,
 	Summary: "let queries read new tables and columns, except the hidden ones",
 	Example: "columns grant orders",
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "the database with the new columns"}},
-}
+})

@@ -2,21 +2,16 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var releaseCatalog = []CommandInfo{
-	BranchesInfo, BranchesDeleteInfo, DeployListInfo, DeployPromoteInfo, DeployRollbackInfo, DeployWaitInfo,
-	EnvInfo,
-}
-
-var BranchesInfo = CommandInfo{
-	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+var BranchesInfo = declare(CommandInfo{
+	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, Needs: NeedsProvider,
 	Summary: "preview branches unused for a week, and what they cost",
 	Example: "branches orders",
 	Aliases: []string{"preview branches", "stale branches"},
 	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "a database at Neon"}},
-}
+})
 
-var BranchesDeleteInfo = CommandInfo{
-	Path: "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy,
+var BranchesDeleteInfo = declare(CommandInfo{
+	Path: "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy, Needs: NeedsProvider,
 	Summary: "delete preview branches unused for a week",
 	Example: "branches delete orders",
 	Aliases: []string{"delete preview branches"},
@@ -24,48 +19,48 @@ var BranchesDeleteInfo = CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "the database at Neon"},
 		{Name: "branch", Kind: WordArg, Optional: true, Hint: "one branch (default: all unused branches)"},
 	},
-}
+})
 
-var DeployListInfo = CommandInfo{
+var DeployListInfo = declare(CommandInfo{
 	Path: "deploy list", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "List deployments",
 	Summary: "which deployment is live, earlier ones, and if their code still fits the database",
-	Example: "deploy list web",
+	Example: "deploy list web", Needs: NeedsApp,
 	Aliases: []string{
 		"deployments", "deploys", "releases", "last deploy", "last deployment", "last release", "who deployed",
 	},
 	Args: []Arg{OptionalAppArg},
-}
+})
 
-var DeployPromoteInfo = CommandInfo{
+var DeployPromoteInfo = declare(CommandInfo{
 	Path: "deploy promote", Chapter: "Applications", Risk: ops.RiskChange, Effect: ChangesLiveCode, ButtonText: "Promote deployment",
 	Summary: "put a waiting deployment live, and let new pushes go live again",
-	Example: "deploy promote web -- the fix is in",
+	Example: "deploy promote web -- the fix is in", Needs: NeedsApp,
 	Aliases: []string{"promote", "promote deployment", "undo rollback"},
 	Args:    []Arg{DeploymentArg, RequiredAppArg},
-}
+})
 
-var DeployRollbackInfo = CommandInfo{
+var DeployRollbackInfo = declare(CommandInfo{
 	Path: "deploy rollback", Chapter: "Applications", Risk: ops.RiskChange, Effect: ChangesLiveCode, ButtonText: "Roll back deployment",
 	Summary: "put an older deployment live again, and show if the database fits it",
-	Example: "deploy rollback web -- checkout fails",
+	Example: "deploy rollback web -- checkout fails", Needs: NeedsApp,
 	Aliases: []string{
 		"undo deploy", "revert deploy", "undo release", "roll back release", "roll back deploy",
 		"roll back last deploy", "previous release",
 	},
 	Args: []Arg{DeploymentArg, RequiredAppArg},
-}
+})
 
-var DeployWaitInfo = CommandInfo{
+var DeployWaitInfo = declare(CommandInfo{
 	Path: "deploy wait", Chapter: "Applications", Risk: ops.RiskChange, Effect: ChangesBuildChecks, ButtonText: "Make builds wait",
 	Summary: "let production builds wait for their migrations",
-	Example: "deploy wait web",
-	Args:    []Arg{{Name: "off", Kind: FlagArg, Hint: "let builds go live without waiting again"}, RequiredAppArg},
-}
+	Example: "deploy wait web", Needs: NeedsApp,
+	Args: []Arg{{Name: "off", Kind: FlagArg, Hint: "let builds go live without waiting again"}, RequiredAppArg},
+})
 
-var EnvInfo = CommandInfo{
+var EnvInfo = declare(CommandInfo{
 	Path: "env", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show variables",
 	Summary: "which variables of an app are set, missing or newer than the live build (without values)",
-	Example: "env web",
+	Example: "env web", Needs: NeedsApp,
 	Aliases: []string{"variables", "environment variables"},
 	Args:    []Arg{RequiredAppArg},
-}
+})

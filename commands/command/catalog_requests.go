@@ -2,31 +2,27 @@ package command
 
 import "github.com/dbbot/dbbot/ops"
 
-var requestCatalog = []CommandInfo{
-	AgentInfo, AgentListInfo, AgentRevokeInfo, AuditInfo, AuditApprovalsInfo, RequestInfo, RequestsInfo,
-}
-
-var AgentInfo = CommandInfo{
-	Path: "agent", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true,
+var AgentInfo = declare(CommandInfo{
+	Path: "agent", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true, Needs: NeedsAgents,
 	Summary: "a token for your own coding agent, and how to set it up",
 	Example: "agent",
 	Aliases: []string{"mcp", "agent token", "coding agent"},
-}
+})
 
-var AgentListInfo = CommandInfo{
-	Path: "agent list", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true,
+var AgentListInfo = declare(CommandInfo{
+	Path: "agent list", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true, Needs: NeedsAgents,
 	Summary: "the tokens of your coding agents, with a button to revoke each",
 	Example: "agent list",
-}
+})
 
-var AgentRevokeInfo = CommandInfo{
-	Path: "agent revoke", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true,
+var AgentRevokeInfo = declare(CommandInfo{
+	Path: "agent revoke", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true, Needs: NeedsAgents,
 	Summary: "makes the token of a coding agent invalid",
 	Example: "agent revoke k3f9ab",
 	Args:    []Arg{{Name: "id", Kind: WordArg, Hint: "the token's name in /db agent list"}},
-}
+})
 
-var AuditInfo = CommandInfo{
+var AuditInfo = declare(CommandInfo{
 	Path: "audit", Chapter: "Who did what", Risk: ops.RiskRead,
 	Summary: "who did what, and who was refused",
 	Example: "audit orders",
@@ -38,25 +34,25 @@ var AuditInfo = CommandInfo{
 			Hint: "only events of this time: 30d, today or this month",
 		},
 	},
-}
+})
 
-var AuditApprovalsInfo = CommandInfo{
+var AuditApprovalsInfo = declare(CommandInfo{
 	Path: "audit approvals", Chapter: "Who did what", Risk: ops.RiskRead,
 	Summary: "who approved what in the last month",
 	Example: "audit approvals",
 	Aliases: []string{"who approved", "who approved what", "who agreed"},
 	Args:    []Arg{{Name: "database", Kind: DatabasesArg, Optional: true, Hint: "only requests for this database"}},
-}
+})
 
-var RequestInfo = CommandInfo{
-	Path: "request", Chapter: "Who did what", Risk: ops.RiskRead,
+var RequestInfo = declare(CommandInfo{
+	Path: "request", Chapter: "Who did what", Risk: ops.RiskRead, Needs: NeedsRequests,
 	Summary: "one request: full plan, approvers and result",
 	Example: "request 42",
 	Args:    []Arg{{Name: "id", Kind: WordArg, Hint: "the number on its card"}},
-}
+})
 
-var RequestsInfo = CommandInfo{
-	Path: "requests", Chapter: "Who did what", Risk: ops.RiskRead,
+var RequestsInfo = declare(CommandInfo{
+	Path: "requests", Chapter: "Who did what", Risk: ops.RiskRead, Needs: NeedsRequests,
 	Summary: "requested changes and their state",
 	Example: "requests mine",
 	Aliases: []string{"approvals"},
@@ -64,4 +60,4 @@ var RequestsInfo = CommandInfo{
 		{Name: "open|mine|all", Kind: WordArg, Optional: true, Hint: "open (default), mine or all"},
 		{Name: "database", Kind: DatabasesArg, Optional: true, Hint: "only requests for this database"},
 	},
-}
+})

@@ -21,6 +21,7 @@ type CommandInfo struct {
 	Args          []Arg
 	Risk          ops.Risk
 	Effect        Effect
+	Needs         Requirement
 	ButtonText    string   // names its buttons if "Show" or "Request" and the path do not read well
 	Aliases       []string // other names that people type, for example "slow queries"; those of a Change are only offered as suggestions
 	Summary       string   // one line without a full stop
@@ -39,6 +40,22 @@ const (
 	EditsMigrationHistory        // or dbbot's own notes about it, without running a migration
 	ChangesLiveCode
 	ChangesBuildChecks
+)
+
+// Requirement is what must be configured for a command. The help hides commands that can do nothing here.
+type Requirement int
+
+const (
+	NeedsBackups Requirement = iota + 1
+	NeedsProvider
+	NeedsBackupsOrProvider
+	NeedsMigrations
+	NeedsApp
+	NeedsEndpoints
+	NeedsQueries
+	NeedsRedis
+	NeedsAgents
+	NeedsRequests
 )
 
 // EffectOf returns the effect of a request's command.

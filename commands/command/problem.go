@@ -61,7 +61,7 @@ func UnreadProblems(topic ops.Topic, fault *ops.Error) []Problem {
 // DownProblem says why a database or a service did not answer.
 func DownProblem(title string, down *ops.Error) Problem {
 	return Problem{
-		Topic: connectionTopic, Severity: ops.Critical, Title: title, Question: "diagnose",
+		Topic: connectionTopic, Severity: ops.Critical, Title: title, Question: DiagnoseInfo.Path,
 		Headline: down.MessageText(), Advice: answer.NonEmptyTexts(down.HintText()),
 	}
 }

@@ -106,13 +106,13 @@ func (a AppReleases) newDeploymentError(message string) *ops.Error {
 
 // deploymentCall builds a command about a deployment. It names the deployment by its commit, or by its id if there are several
 // builds of the commit.
-func (a AppReleases) deploymentCall(path string, d vercel.Deployment) ops.CommandCall {
+func (a AppReleases) deploymentCall(info command.CommandInfo, d vercel.Deployment) ops.CommandCall {
 	word := d.ShortName()
 	found, err := a.findDeployment(word)
 	if err != nil || found.ID != d.ID {
 		word = d.ID
 	}
-	return command.FindInfo(path).Call(word, a.App.Name)
+	return info.Call(word, a.App.Name)
 }
 
 // DeploymentName returns text like "1f0c3ab “Checkout: new total”".

@@ -182,11 +182,11 @@ func (a AppReleases) RemedyButtons(c ErrorCause, asker command.Asker) []answer.B
 	}
 	d, err := findRollbackTarget(a)
 	if err == nil && a.countReasonsAgainstRelease(d) == 0 && !a.Schema.migrationsUnknownTo(d).hasCertainBreak() {
-		return []answer.Button{{Name: "Roll back to " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall("deploy rollback", d)}}
+		return []answer.Button{{Name: "Roll back to " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall(command.DeployRollbackInfo, d)}}
 	}
 	d, err = findNewestWaiting(a)
 	if err == nil && !d.WaitsForChecks && a.countReasonsAgainstRelease(d) == 0 {
-		return []answer.Button{{Name: "Promote " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall("deploy promote", d)}}
+		return []answer.Button{{Name: "Promote " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall(command.DeployPromoteInfo, d)}}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func DeployRollbackCommand(t Tools) command.Command {
 // It promotes the others.
 func checkCanRollBackTo(r AppReleases, d vercel.Deployment) error {
 	name := DeploymentName(d).String()
-	promote := r.deploymentCall("deploy promote", d)
+	promote := r.deploymentCall(command.DeployPromoteInfo, d)
 	promoteInstead := func(message string) error {
 		return &ops.Error{
 			Message: message, Hint: "Use /db " + command.FormatCall(promote),

@@ -325,9 +325,9 @@ func (a AppReleases) goLiveButton(d vercel.Deployment) (b answer.Button, isUsefu
 	case a.isNewerThanLive(d) && a.Production.IsStaged && a.Production.DeploysAutomatically: // dbbot does it
 		return b, false
 	case a.isNewerThanLive(d):
-		return answer.Button{Name: "Promote " + d.ShortName(), Call: a.deploymentCall("deploy promote", d)}, true
+		return answer.Button{Name: "Promote " + d.ShortName(), Call: a.deploymentCall(command.DeployPromoteInfo, d)}, true
 	}
-	rollback := answer.Button{Name: "Roll back to " + d.ShortName(), Call: a.deploymentCall("deploy rollback", d)}
+	rollback := answer.Button{Name: "Roll back to " + d.ShortName(), Call: a.deploymentCall(command.DeployRollbackInfo, d)}
 	return rollback, d.CanRollBackTo && a.countReasonsAgainstRelease(d) == 0
 }
 

@@ -21,12 +21,11 @@ type waitForMigrationsPlan struct {
 
 // SetWaitForMigrationsCommand changes the setting at Vercel that `release: after migrations` needs.
 func SetWaitForMigrationsCommand(t Tools) command.Command {
-	off := command.Arg{Name: "off", Kind: command.FlagArg, Hint: "let builds go live without waiting again"}
 	return command.ChangeCommand(command.Change[waitForMigrationsPlan, waitForMigrationsPlan]{
 		CommandInfo: command.DeployWaitInfo,
 		Parse: func(v command.Values) (waitForMigrationsPlan, ops.Target, error) {
 			app, err := command.FindApp(t.Apps, v.Word(command.RequiredAppArg.Name))
-			return waitForMigrationsPlan{App: app.Name, WaitsForMigrations: v.Word(off.Name) == ""}, app.Target, err
+			return waitForMigrationsPlan{App: app.Name, WaitsForMigrations: v.Word("off") == ""}, app.Target, err
 		},
 		Plan: t.planWaitSetting, Run: t.runWaitSetting, InspectOrphaned: t.inspectOrphanedWaitSetting,
 	})

@@ -152,13 +152,18 @@ func nextQuestionButtons(r approval.Request) []answer.Button {
 	if !r.State.IsRunResult() {
 		return nil
 	}
-	family, _, _ := strings.Cut(r.Command, " ")
-	defaultPath := "status"
-	if approval.OnlyEndsSession(r.Command) {
-		defaultPath = "locks"
+	question := command.StatusInfo
+	switch info := command.FindInfo(r.Command); {
+	case approval.OnlyEndsSession(r.Command):
+		question = command.LocksInfo
+	case info.Effect.ConcernsReleases():
+		question = command.TimelineInfo
+	case info.Effect.ConcernsMigrations():
+		question = command.MigrateStatusInfo
+	case info.Chapter == command.BackupListInfo.Chapter:
+		question = command.BackupListInfo
 	}
-	path := map[string]string{"deploy": "timeline", "migrate": "migrate status", "backup": "backup list"}[family]
-	return []answer.Button{command.FindInfo(cmp.Or(path, defaultPath)).Button(r.Target)}
+	return []answer.Button{question.Button(r.Target)}
 }
 
 // formerButtonNames maps the names of buttons in messages that earlier versions posted to the present names.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -22,7 +23,8 @@ func newSampleCard(person ops.PersonID) bot.Post {
 	planView, _ := json.Marshal(answer.View{Title: plan.Title, Short: plan}) // cannot fail without times
 
 	card := requests.CardView(approval.Request{
-		ID: 1, State: approval.Pending, Command: "migrate up", Risk: ops.RiskDestroy, Requester: person, PlanView: planView,
+		ID: 1, State: approval.Pending, Command: command.MigrateUpInfo.Path, Risk: ops.RiskDestroy,
+		Requester: person, PlanView: planView,
 		Target:            ops.Target{Database: "sample", Environment: "production"},
 		RequiredApprovals: approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1},
 		RequestedAt:       time.Now(), ExpiresAt: time.Now().Add(time.Hour),
