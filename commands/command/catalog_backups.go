@@ -18,6 +18,11 @@ var BackupDatabasesArg = Arg{
 	Hint: "whose backups (default: all databases)",
 }
 
+var previousDatabaseArgs = []Arg{
+	{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
+	{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
+}
+
 // RewindPointArg is a moment to which the data can return.
 var RewindPointArg = Arg{
 	Name: "point", Kind: PointInTimeArg,
@@ -123,20 +128,14 @@ var RestoreReleaseInfo = declare(CommandInfo{
 	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackupsOrProvider,
 	Summary: "delete for good the database that a restore replaced",
 	Example: "restore release orders",
-	Args: []Arg{
-		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
-		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
-	},
+	Args:    previousDatabaseArgs,
 })
 
 var RestoreUndoInfo = declare(CommandInfo{
 	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackups,
 	Summary: "undo a restore: make the previous database live again",
 	Example: "restore undo orders",
-	Args: []Arg{
-		{Name: "database", Kind: DatabaseArg, Hint: "the live database"},
-		{Name: "name", Kind: WordArg, Optional: true, Hint: "the previous database (default: the last one)"},
-	},
+	Args:    previousDatabaseArgs,
 })
 
 var RewindForgetInfo = declare(CommandInfo{

@@ -13,6 +13,10 @@ const (
 	IncludeChangedFlag = "all"
 )
 
+var pendingCountArg = Arg{
+	Name: "n", Kind: NumberArg, Optional: true, Hint: "number of migrations. Default: all pending migrations",
+}
+
 // DownToVersionArg is the version or migration that stays applied.
 var DownToVersionArg = Arg{
 	Name: "version", Kind: ToArg, Optional: true,
@@ -78,15 +82,7 @@ var MigratePlanInfo = declare(CommandInfo{
 	Path: "migrate plan", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration plan",
 	Summary: "what migrate up would do: the SQL, its locks, lost data",
 	Example: "migrate plan orders", Needs: NeedsMigrations,
-	Args: []Arg{
-		{
-			Name: "n", Kind: NumberArg, Optional: true,
-			Hint: "number of migrations. Default: all pending migrations",
-		},
-		UpToVersionArg,
-		UnmergedChangeArg,
-		RequiredDatabaseArg,
-	},
+	Args: []Arg{pendingCountArg, UpToVersionArg, UnmergedChangeArg, RequiredDatabaseArg},
 })
 
 var MigrateResolveInfo = declare(CommandInfo{
@@ -118,14 +114,7 @@ var MigrateUpInfo = declare(CommandInfo{
 	Aliases: []string{
 		"migrate deploy", "run migrations", "run pending migrations", "apply pending migrations", "apply migrations",
 	},
-	Args: []Arg{
-		{
-			Name: "n", Kind: NumberArg, Optional: true,
-			Hint: "number of migrations. Default: all pending migrations",
-		},
-		UpToVersionArg,
-		RequiredDatabaseArg,
-	},
+	Args: []Arg{pendingCountArg, UpToVersionArg, RequiredDatabaseArg},
 })
 
 var RestoreRowsInfo = declare(CommandInfo{

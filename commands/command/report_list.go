@@ -183,18 +183,8 @@ func describeWorstReport(reports []Report) string {
 func (r Report) shortName() string { return cmp.Or(r.Title, answer.ShortName(r.Target.Database)) }
 
 // moveSharedProblemsToServerReports moves the problems that concern a whole server from the reports of its databases to a report of the server.
-func moveSharedProblemsToServerReports(reports []Report) (servers []Report) {
-	var order []string
-	reportsByServer := map[string][]*Report{}
-	for i, r := range reports {
-		if r.ServerAddress != "" && !r.isUnread() {
-			if reportsByServer[r.ServerAddress] == nil {
-				order = append(order, r.ServerAddress)
-			}
-			reportsByServer[r.ServerAddress] = append(reportsByServer[r.ServerAddress], &reports[i])
-		}
-	}
-	servers = ops.Map(order, func(address string) Report { return moveSharedProblemsToServerReport(reportsByServer[address]) })
+func moveSharedProblemsToServerReports(reports []Report) []Report {
+	servers := ops.Map(groupBySharedServer(reports), moveSharedProblemsToServerReport)
 	servers = ops.Filter(servers, func(server Report) bool { return len(server.Sections) > 0 })
 	answer.SortWorstFirst(servers, Report.Severity)
 	return servers
@@ -203,9 +193,6 @@ func moveSharedProblemsToServerReports(reports []Report) (servers []Report) {
 // moveSharedProblemsToServerReport moves the problems that all databases of one server share to a report of the server. Its OverviewCells are
 // the names of the databases.
 func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
-	if len(databases) == 1 {
-		return server
-	}
 	var names []string
 	down := 0
 	sectionCount := map[string]int{} // how many databases have the same title and summary
@@ -240,4 +227,21 @@ func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
 		})
 	}
 	return server
+}
+
+// groupBySharedServer returns the reports of each server of which several databases were read.
+func groupBySharedServer(reports []Report) (groups [][]*Report) {
+	for i, r := range reports {
+		if r.ServerAddress == "" || r.isUnread() {
+			continue
+		}
+
+		known := slices.IndexFunc(groups, func(group []*Report) bool { return group[0].ServerAddress == r.ServerAddress })
+		if known < 0 {
+			groups = append(groups, []*Report{&reports[i]})
+		} else {
+			groups[known] = append(groups[known], &reports[i])
+		}
+	}
+	return ops.Filter(groups, func(group []*Report) bool { return len(group) > 1 })
 }

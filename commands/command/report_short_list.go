@@ -53,7 +53,7 @@ func (sq ShortQuestion) AnswerAboutAll(reports []Report) *answer.View {
 	reports = ops.Map(reports, Report.withDownProblem)
 	isUnread := func(r Report) bool { return r.isUnread() && r.shortSeverity() == ops.Unknown }
 	unread, read := ops.Filter(reports, isUnread), slices.DeleteFunc(slices.Clone(reports), isUnread)
-	servers := moveSharedShortProblems(read)
+	servers := ops.Map(groupBySharedServer(read), takeServerProblems)
 	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Short.Problems, isProblem) }
 
 	// The warnings of a few databases come before those of their server, such as a restart.
@@ -258,30 +258,8 @@ func (sq ShortQuestion) databaseTable(reports []Report) answer.Table {
 	return table
 }
 
-// moveSharedShortProblems moves the problems that concern a whole server from its databases to a report of the server,
-// so that one cause is one item.
-func moveSharedShortProblems(reports []Report) (servers []Report) {
-	var addresses []string
-	databasesByAddress := map[string][]*Report{}
-	for i, r := range reports {
-		if r.ServerAddress == "" || r.isUnread() {
-			continue
-		}
-		if databasesByAddress[r.ServerAddress] == nil {
-			addresses = append(addresses, r.ServerAddress)
-		}
-		databasesByAddress[r.ServerAddress] = append(databasesByAddress[r.ServerAddress], &reports[i])
-	}
-
-	for _, address := range addresses {
-		if databases := databasesByAddress[address]; len(databases) > 1 {
-			servers = append(servers, takeServerProblems(databases))
-		}
-	}
-	return servers
-}
-
-// takeServerProblems removes the shared problems from the databases of one server, and returns them as its report.
+// takeServerProblems removes the shared problems from the databases of one server, and returns them as its report, so
+// that one cause is one item.
 func takeServerProblems(databases []*Report) (server Report) {
 	names := nameDatabases(ops.Map(databases, func(r *Report) Report { return *r }))
 	server.Title, server.isServer = "The server of "+names, true
