@@ -54,7 +54,7 @@ func newTeam(t *testing.T, server *privateserver.Cluster) team {
 	reader, err := postgres.NewReader([]postgres.Database{
 		{Target: Orders, URL: ops.Secret(monitor), MigrateURL: ops.Secret(urls[0]), AnswerTimeout: pgtest.AnswerTimeout},
 		{
-			Target: Reporting, URL: ops.Secret(pgtest.URLForRole(t, urls[1], "monitor", "swordfish")),
+			Target: Reporting, URL: ops.Secret(clustertest.URLForRole(t, urls[1], "monitor", "swordfish")),
 			MigrateURL: ops.Secret(urls[1]), AnswerTimeout: pgtest.AnswerTimeout,
 		},
 	}, slog.New(slog.DiscardHandler))

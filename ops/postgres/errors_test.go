@@ -64,10 +64,10 @@ func TestDatabaseConnectionFailuresHaveMessageAndHint(t *testing.T) {
 		`DO $$ BEGIN EXECUTE format('REVOKE CONNECT ON DATABASE %I FROM PUBLIC', current_database()); END $$`)
 
 	for name, test := range map[string]struct{ url, message, hint string }{
-		"wrong password":   {pgtest.URLForRole(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
-		"no such role":     {pgtest.URLForRole(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
+		"wrong password":   {clustertest.URLForRole(t, databaseURL, "postgres", "swordfish"), "orders refused dbbot's password.", `ALTER ROLE "postgres" PASSWORD`},
+		"no such role":     {clustertest.URLForRole(t, databaseURL, "no`body", "swordfish"), "orders refused dbbot's password.", "Set the password of role \"no`body\""},
 		"no such database": {c.URL("nonesuch"), "orders has no database of the configured name.", "CREATE DATABASE"},
-		"may not log in":   {pgtest.URLForRole(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
+		"may not log in":   {clustertest.URLForRole(t, databaseURL, "shut_out", "swordfish"), "orders refuses dbbot's login.", "has LOGIN"},
 		"may not connect":  {outsider, "orders does not let dbbot connect to this database.", `TO "outsider";`},
 		"nobody listens":   {"postgres://bot:swordfish@" + clustertest.UnusedAddress(t) + "/orders", "orders is unreachable: nothing listens at the address in its URL.", "Start PostgreSQL"},
 		"no such host":     {"postgres://bot:swordfish@db.invalid/orders", "orders cannot be found: ", "DNS"},

@@ -287,7 +287,7 @@ func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 			t.Errorf("%s: history = %+v, want 1 row", time, s.MigrationHistory)
 		}
 	}
-	wrong := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(pgtest.URLForRole(t, url, "nobody_here", "swordfish")), MigrationTool: migrate.GolangMigrate})
+	wrong := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(clustertest.URLForRole(t, url, "nobody_here", "swordfish")), MigrationTool: migrate.GolangMigrate})
 	s := readStatus(t, wrong)
 	if f := s.MigrationHistory.Fault; f == nil || !strings.Contains(f.Message, "refused dbbot's password") || strings.Contains(fmt.Sprint(f), "swordfish") {
 		t.Errorf("wrong migrate_url: fault = %+v, want a refused password, without the password", f)

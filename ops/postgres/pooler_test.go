@@ -89,9 +89,9 @@ func TestPoolerRefusalsAreExplained(t *testing.T) {
 		return u.String()
 	}
 	for name, test := range map[string]struct{ url, message string }{
-		"wrong password":             {pgtest.URLForRole(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
-		"role unknown to the pooler": {pgtest.URLForRole(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
-		"role unknown to the server": {pgtest.URLForRole(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
+		"wrong password":             {clustertest.URLForRole(t, through, "pooled", "catfish"), "orders refused dbbot's password."},
+		"role unknown to the pooler": {clustertest.URLForRole(t, through, "nobody_here", "swordfish"), "orders refused dbbot's password."},
+		"role unknown to the server": {clustertest.URLForRole(t, through, "stranger", "swordfish"), "orders refused dbbot's password."},
 		"no such database":           {named("nonesuch"), "orders has no database of the configured name."},
 		"gone from the server":       {named("gone"), "orders has no database of the configured name."},
 	} {

@@ -137,7 +137,7 @@ func TestChecklistAcceptsOnlyRemainingSuperuser(t *testing.T) {
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(url)})), "Superusers", ops.Warning,
 			"ALTER ROLE second NOSUPERUSER;")
 		pgtest.ExecInNewSession(url, "ALTER ROLE postgres NOLOGIN")
-		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
+		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(clustertest.URLForRole(t, url, "second", "swordfish"))})), "Superusers", ops.OK, "")
 	}
 }
 

@@ -186,7 +186,7 @@ func TestSettingsReportFlagsSmallCacheAndInvalidConfigFile(t *testing.T) {
 		t.Errorf("memory of a large database = %+v, want a warning about shared_buffers", got)
 	}
 	clustertest.Exec(t, url, "CREATE ROLE onlooker LOGIN PASSWORD 'swordfish'", "GRANT pg_monitor TO onlooker", "ALTER ROLE onlooker SET app.api_key = 'swordfish'")
-	seen := newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders")
+	seen := newTestReader(t, Database{URL: ops.Secret(clustertest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders")
 	if got := findSettingsFinding(seen, "Configuration files"); got.Severity != ops.Unknown ||
 		!strings.HasPrefix(got.Fix.Verbatim(), `GRANT SELECT ON pg_file_settings TO "onlooker";`) {
 		t.Errorf("finding with only pg_monitor = %+v, want unknown with the GRANT", got)
@@ -196,7 +196,7 @@ func TestSettingsReportFlagsSmallCacheAndInvalidConfigFile(t *testing.T) {
 	}
 	lines := strings.Split(seen.Files.Fault.Hint, "\n")
 	clustertest.Exec(t, url, lines...)
-	if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(pgtest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders"), "Configuration files"); got.Severity != ops.OK {
+	if got := findSettingsFinding(newTestReader(t, Database{URL: ops.Secret(clustertest.URLForRole(t, url, "onlooker", "swordfish"))}).Settings(t.Context(), "orders"), "Configuration files"); got.Severity != ops.OK {
 		t.Errorf("finding after the grants = %+v, want OK", got)
 	}
 	clustertest.Exec(t, url, `COPY (SELECT 'fsnc = on') TO PROGRAM 'cat >> postgresql.conf'`)

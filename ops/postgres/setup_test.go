@@ -121,7 +121,7 @@ func TestSetupGrantsDatabaseRightsRevokedFromPublic(t *testing.T) {
 		super := clustertest.Connect(t, url)
 		for role, may := range map[string]bool{"looker": false, "mover": true} {
 			pgtest.ExecSQL(t, super, "ALTER ROLE "+role+" PASSWORD 'swordfish'")
-			if _, err := clustertest.Connect(t, pgtest.URLForRole(t, url, role, "swordfish")).Exec(t.Context(),
+			if _, err := clustertest.Connect(t, clustertest.URLForRole(t, url, role, "swordfish")).Exec(t.Context(),
 				"CREATE TEMPORARY TABLE twin ()"); (err == nil) != may {
 				t.Errorf("%s: error = %v, want allowed = %t", role, err, may)
 			}
@@ -197,7 +197,7 @@ func checkRightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 		{"keeper", "SHOW data_directory", false},
 	} {
 		pgtest.ExecSQL(t, super, "ALTER ROLE "+connect.QuoteIdent(tt.role)+" PASSWORD 'swordfish'")
-		_, err := clustertest.Connect(t, pgtest.URLForRole(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
+		_, err := clustertest.Connect(t, clustertest.URLForRole(t, url, tt.role, "swordfish")).Exec(t.Context(), tt.sql)
 		refused, ok := errors.AsType[*pgconn.PgError](err)
 		if tt.may && err != nil || !tt.may && (!ok || refused.Code != pgerrcode.InsufficientPrivilege) {
 			t.Errorf("%s: %s: error = %v, want allowed = %t", tt.role, tt.sql, err, tt.may)

@@ -53,7 +53,7 @@ func TestDiagnoseNamesTheFailingStep(t *testing.T) {
 		"healthy":               {monitor, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections OK"},
 		"few rights":            {few, networkStepsOK + "Login OK, Database OK, Rights warning, Pooler OK, Writing OK, Connections OK"},
 		"read-only":             {frozen, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing warning, Connections OK"},
-		"wrong password":        {pgtest.URLForRole(t, databaseURL, "diagnose_monitor", "catfish"), networkStepsOK + "Login critical: orders refused dbbot's password."},
+		"wrong password":        {clustertest.URLForRole(t, databaseURL, "diagnose_monitor", "catfish"), networkStepsOK + "Login critical: orders refused dbbot's password."},
 		"no database":           {c.URL("nonesuch"), networkStepsOK + "Login OK, Database critical: orders has no database of the configured name."},
 		"no CONNECT":            {shut.String(), networkStepsOK + "Login OK, Rights critical: orders does not let dbbot connect to this database."},
 		"owner without CONNECT": {withoutConnect, networkStepsOK + "Login OK, Database OK, Rights OK, Pooler OK, Writing OK, Connections warning"},

@@ -118,7 +118,7 @@ func TestExplainFindsTablesOnApplicationSearchPath(t *testing.T) {
 		}
 		pgtest.ExecSQL(t, super,
 			fmt.Sprintf(`ALTER ROLE "web shop" IN DATABASE %s SET search_path = 'it''s'`, super.Config().Database))
-		web = clustertest.Connect(t, pgtest.URLForRole(t, url, "web shop", "swordfish"))
+		web = clustertest.Connect(t, clustertest.URLForRole(t, url, "web shop", "swordfish"))
 		if e := runAndExplain(t, web, r, "SELECT * FROM bills WHERE id = 4"); e.Plan == nil || e.Plan.Schema != "it's" {
 			t.Errorf("role's search path: fault = %+v, want a plan in that schema", e.Fault)
 		}

@@ -180,7 +180,13 @@ func Start(tb testing.TB, own map[string]string) *privateserver.Cluster {
 
 func StartWithLog(tb testing.TB, own map[string]string, log io.Writer) *privateserver.Cluster {
 	tb.Helper()
-	c, err := startServer(privateserver.Binaries{}, addDefaultSettings(own), log)
+	return StartVersion(tb, privateserver.Binaries{}, addDefaultSettings(own), log)
+}
+
+// StartVersion is StartWithLog for certain programs, and without default settings.
+func StartVersion(tb testing.TB, b privateserver.Binaries, settings map[string]string, log io.Writer) *privateserver.Cluster {
+	tb.Helper()
+	c, err := startServer(b, settings, log)
 	skipWithoutPrograms(tb, err)
 	tb.Cleanup(func() {
 		if err := c.StopAndRemoveIfTemporary(); err != nil {

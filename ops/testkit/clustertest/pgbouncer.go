@@ -1,7 +1,6 @@
 package clustertest
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"os"
@@ -21,6 +20,12 @@ import (
 // where Debian installs it.
 func StartPgBouncer(tb testing.TB, databaseURL, mode string, more ...string) string {
 	tb.Helper()
+	return StartPgBouncerFor(tb, databaseURL, []string{"*"}, nil, append([]string{"pool_mode = " + mode}, more...)...)
+}
+
+// StartPgBouncerFor is StartPgBouncer for a pooler that knows only some databases. Other roles have the URL's password.
+func StartPgBouncerFor(tb testing.TB, databaseURL string, databases, otherRoles []string, settings ...string) string {
+	tb.Helper()
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		program, err = exec.LookPath("/usr/sbin/pgbouncer")
@@ -30,49 +35,25 @@ func StartPgBouncer(tb testing.TB, databaseURL, mode string, more ...string) str
 	}
 	u := parseURL(tb, databaseURL)
 	password, _ := u.User.Password()
-	dir, err := os.MkdirTemp("", "dbbot-pgbouncer-") // not tb.TempDir, because other users cannot enter its parent folder
-	failOnError(tb, err)
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := CreateServerDir(tb)
 	port := FreePort(tb)
 	config := filepath.Join(dir, "pgbouncer.ini")
-	configText := fmt.Sprintf("[databases]\n* = host=127.0.0.1 port=%s\n"+
-		"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\nauth_type = plain\nauth_file = %s/users.txt\npool_mode = %s\n%s\n",
-		u.Port(), port, dir, mode, strings.Join(more, "\n"))
-	users := fmt.Sprintf("%q %q\n", u.User.Username(), password)
+	var routes, users string
+	for _, name := range databases {
+		routes += fmt.Sprintf("%s = host=127.0.0.1 port=%s\n", name, u.Port())
+	}
+	for _, role := range append([]string{u.User.Username()}, otherRoles...) {
+		users += fmt.Sprintf("%q %q\n", role, password)
+	}
+	configText := fmt.Sprintf("[databases]\n%s[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\n"+
+		"auth_type = plain\nauth_file = %s/users.txt\n%s\n", routes, port, dir, strings.Join(settings, "\n"))
 	failOnError(tb, os.WriteFile(config, []byte(configText), 0o600))
 	failOnError(tb, os.WriteFile(filepath.Join(dir, "users.txt"), []byte(users), 0o600))
 	bouncer := exec.Command(program, config)
-	bouncer.Dir = "/"
-	bouncer.SysProcAttr = &syscall.SysProcAttr{Credential: UnprivilegedAccount(tb, dir)} // PgBouncer refuses to run as root
-	runPgBouncer(tb, bouncer)
+	bouncer.Dir, bouncer.SysProcAttr = "/", UnprivilegedProcessAttrs(tb, dir) // PgBouncer refuses to run as root
+	StartProcess(tb, bouncer, "process up", syscall.SIGKILL)
 	u.Host = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	return u.String()
-}
-
-// runPgBouncer starts the command, waits until PgBouncer is ready, and kills it at the end of the test.
-func runPgBouncer(tb testing.TB, bouncer *exec.Cmd) {
-	tb.Helper()
-	log, err := bouncer.StderrPipe()
-	failOnError(tb, err)
-	failOnError(tb, bouncer.Start())
-	ended, ready := make(chan bool), make(chan bool, 1)
-	go func() {
-		defer close(ended)
-		for lines := bufio.NewScanner(log); lines.Scan(); {
-			if strings.Contains(lines.Text(), "process up") {
-				ready <- true
-			}
-		}
-		close(ready)
-	}()
-	tb.Cleanup(func() {
-		_ = bouncer.Process.Kill()
-		<-ended
-		_ = bouncer.Wait() // the error only says that it was killed
-	})
-	if !<-ready {
-		tb.Fatal("PgBouncer ended before it was ready")
-	}
 }
 
 // FreePort returns a free port on loopback for a server of the test.
@@ -83,9 +64,18 @@ func FreePort(tb testing.TB) int {
 	return port
 }
 
-// UnprivilegedAccount returns the account for the tests' servers if the tests run as root, and nil otherwise. It gives the folder and its
-// content to the account.
-func UnprivilegedAccount(tb testing.TB, dir string) *syscall.Credential {
+// CreateServerDir replaces tb.TempDir for a server, whose user cannot enter the parent of that folder.
+func CreateServerDir(tb testing.TB) string {
+	tb.Helper()
+	dir, err := os.MkdirTemp("", "dbbot-server-")
+	failOnError(tb, err)
+	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+// UnprivilegedProcessAttrs makes a server run as an ordinary user if the tests run as root. It gives the folder and its
+// content to that user.
+func UnprivilegedProcessAttrs(tb testing.TB, dir string) *syscall.SysProcAttr {
 	tb.Helper()
 	if os.Getuid() != 0 {
 		return nil
@@ -103,5 +93,5 @@ func UnprivilegedAccount(tb testing.TB, dir string) *syscall.Credential {
 		}
 		return os.Lchown(path, uid, gid)
 	}))
-	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
 }

@@ -98,8 +98,7 @@ func StartTLSServer(t *testing.T, ends time.Duration, names ...string) (database
 		form.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	}
 	der := Must(x509.CreateCertificate(rand.Reader, form, form, &key.PublicKey, key))
-	dir := Must(os.MkdirTemp("", "dbbot-tls-")) // t.TempDir is in a folder that only its owner may enter
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := clustertest.CreateServerDir(t)
 	authority = filepath.Join(dir, "cert.pem")
 	for file, block := range map[string]*pem.Block{
 		authority:                     {Type: "CERTIFICATE", Bytes: der},
@@ -109,7 +108,7 @@ func StartTLSServer(t *testing.T, ends time.Duration, names ...string) (database
 			t.Fatal(err)
 		}
 	}
-	unprivilegedProcessAttrs(t, dir)
+	clustertest.UnprivilegedProcessAttrs(t, dir)
 	c := clustertest.Start(t, map[string]string{"ssl": "on", "ssl_cert_file": authority, "ssl_key_file": filepath.Join(dir, "key.pem")})
 	return c.URL("postgres"), authority
 }

@@ -28,8 +28,8 @@ type RestartableServer struct {
 
 func NewRestartableServer(t *testing.T, c *privateserver.Cluster) RestartableServer {
 	t.Helper()
-	s := RestartableServer{binaries: c.Binaries, dir: createServerDir(t), port: clustertest.FreePort(t)}
-	s.attrs = unprivilegedProcessAttrs(t, s.dir)
+	s := RestartableServer{binaries: c.Binaries, dir: clustertest.CreateServerDir(t), port: clustertest.FreePort(t)}
+	s.attrs = clustertest.UnprivilegedProcessAttrs(t, s.dir)
 	initdb := exec.Command(c.Binaries.Path("initdb"), "--pgdata="+s.DataDir(), "--username=postgres", "--auth=trust",
 		"--no-locale", "--no-sync")
 	initdb.Dir, initdb.SysProcAttr = s.dir, s.attrs
@@ -39,20 +39,10 @@ func NewRestartableServer(t *testing.T, c *privateserver.Cluster) RestartableSer
 	return s
 }
 
-func createServerDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "dbbot-server-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
 // copyAsReplica copies a stopped server. The copy streams from it when both run.
 func (r RestartableServer) copyAsReplica(t *testing.T) RestartableServer {
 	t.Helper()
-	other := RestartableServer{binaries: r.binaries, dir: createServerDir(t), port: clustertest.FreePort(t)}
+	other := RestartableServer{binaries: r.binaries, dir: clustertest.CreateServerDir(t), port: clustertest.FreePort(t)}
 	err := errors.Join(
 		os.CopyFS(other.DataDir(), os.DirFS(r.DataDir())), os.Chmod(other.DataDir(),
 			0o700), os.WriteFile(filepath.Join(other.DataDir(), "standby.signal"), nil, 0o600),
@@ -61,7 +51,7 @@ func (r RestartableServer) copyAsReplica(t *testing.T) RestartableServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other.attrs = unprivilegedProcessAttrs(t, other.dir)
+	other.attrs = clustertest.UnprivilegedProcessAttrs(t, other.dir)
 	return other
 }
 
@@ -78,7 +68,7 @@ func (r RestartableServer) Start(t *testing.T) (stop func()) {
 		"-cunix_socket_directories="+r.dir, "-clog_destination=stderr", "-clogging_collector=off",
 		"-clc_messages=C", "-cfsync=off", "-cshared_preload_libraries=pg_stat_statements")
 	server.Dir, server.SysProcAttr = r.dir, r.attrs
-	return startProcess(t, server, "system is ready to accept", syscall.SIGINT)
+	return clustertest.StartProcess(t, server, "system is ready to accept", syscall.SIGINT)
 }
 
 // CrashServer kills a session with SIGKILL, so that PostgreSQL ends all others and recovers. It waits until the recovery is

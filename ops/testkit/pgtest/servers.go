@@ -118,16 +118,7 @@ var findInstalledBinaries = sync.OnceValues(func() (all []privateserver.Binaries
 // StartOwnServer returns a server that no other test uses.
 func StartOwnServer(tb testing.TB, b privateserver.Binaries, settings map[string]string) *privateserver.Cluster {
 	tb.Helper()
-	c, err := clustertest.StartWithoutCleanup(b, settings)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() {
-		if err := c.StopAndRemoveIfTemporary(); err != nil {
-			tb.Error(err)
-		}
-	})
-	return c
+	return clustertest.StartVersion(tb, b, settings, nil)
 }
 
 func takePooledServer(tb testing.TB, b privateserver.Binaries) *privateserver.Cluster {

@@ -1,15 +1,11 @@
 package pgtest
 
 import (
-	"context"
 	"fmt"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
@@ -22,11 +18,13 @@ var databaseCount atomic.Int64
 func CreateShop(tb testing.TB, c *privateserver.Cluster, options ...string) string {
 	tb.Helper()
 	name := fmt.Sprintf("shop_%d", databaseCount.Add(1))
-	fill := ShopSQL
+	createSQL, fill := "CREATE DATABASE "+name+" "+strings.Join(options, " "), ShopSQL
 	if len(options) == 0 {
-		options, fill = templateCopyOptions(tb, c), []string{"ANALYZE orders"} // the copy has no statistics yet
+		createSQL = clustertest.CopyDatabaseSQL(c, ensureShopTemplate(c), name)
+		fill = []string{"ANALYZE orders"} // the copy has no statistics yet
 	}
-	clustertest.Exec(tb, c.URL("postgres"), "CREATE DATABASE "+name+" "+strings.Join(options, " "))
+
+	clustertest.Exec(tb, c.URL("postgres"), createSQL)
 	tb.Cleanup(func() { ExecInNewSession(c.URL("postgres"), "DROP DATABASE "+name+" WITH (FORCE)") })
 	ExecSQL(tb, clustertest.Connect(tb, c.URL(name)), fill...)
 	return c.URL(name)
@@ -35,19 +33,15 @@ func CreateShop(tb testing.TB, c *privateserver.Cluster, options ...string) stri
 // templatesByServer has the name of a template database for each server. All shops are copies of it.
 var templatesByServer sync.Map
 
-// templateCopyOptions returns the options of CREATE DATABASE for a copy of the template.
-func templateCopyOptions(tb testing.TB, c *privateserver.Cluster) []string {
-	tb.Helper()
+// ensureShopTemplate returns the name of the template, and creates it if necessary.
+func ensureShopTemplate(c *privateserver.Cluster) string {
 	const name = "stock"
 	once, _ := templatesByServer.LoadOrStore(c, sync.OnceFunc(func() {
 		ExecInNewSession(c.URL("postgres"), "CREATE DATABASE "+name)
 		ExecInNewSession(c.URL(name), ShopSQL...)
 	}))
 	once.(func())()
-	if c.Binaries.Major < 15 {
-		return []string{"TEMPLATE", name}
-	}
-	return []string{"TEMPLATE", name, "STRATEGY file_copy"} // PostgreSQL 14 only has this strategy
+	return name
 }
 
 // ShopSQL is the content of every shop.
@@ -58,27 +52,11 @@ var ShopSQL = []string{
 	"INSERT INTO schema_migrations VALUES (2, false)",
 }
 
-// URLForRole returns the URL for another role.
-func URLForRole(tb testing.TB, databaseURL, role, password string) string {
-	tb.Helper()
-	u, err := url.Parse(databaseURL)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	u.User = url.UserPassword(role, password)
-	return u.String()
-}
-
 // CreateRole creates a role that may log in, and returns the URL of the same database for it.
 func CreateRole(tb testing.TB, databaseURL, name string) string {
 	tb.Helper()
 	quoted := connect.QuoteIdent(name)
 	ExecSQL(tb, clustertest.Connect(tb, databaseURL), "CREATE ROLE "+quoted+" LOGIN PASSWORD 'swordfish'")
-	tb.Cleanup(func() {
-		conn := Must(pgx.Connect(context.Background(), databaseURL))
-		Must(conn.Exec(context.Background(), "DROP OWNED BY "+quoted))
-		Must(conn.Exec(context.Background(), "DROP ROLE "+quoted))
-		_ = conn.Close(context.Background())
-	})
-	return URLForRole(tb, databaseURL, name, "swordfish")
+	tb.Cleanup(func() { ExecInNewSession(databaseURL, "DROP OWNED BY "+quoted, "DROP ROLE "+quoted) })
+	return clustertest.URLForRole(tb, databaseURL, name, "swordfish")
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 )
 
@@ -54,19 +55,14 @@ func StartServer(t testing.TB, command func(host, port string) *exec.Cmd) (addre
 func waitUntilListening(running context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(running, startTimeout)
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for ctx.Err() == nil {
 		if conn, err := net.Dial("tcp", address); err == nil {
 			conn.Close()
 			return ctx.Err() == nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return false
-		}
+		ops.Sleep(ctx, 20*time.Millisecond)
 	}
+	return false
 }
 
 func failOnError(t testing.TB, err error) {
