@@ -95,7 +95,7 @@ func NewAppFixture(t *testing.T) (*MigrationFixture, *FakeDeployments) {
 		"20261201_drop_note/migration.sql": "ALTER TABLE orders DROP COLUMN note;",
 		"20261202_gifts/migration.sql":     "ALTER TABLE orders ADD COLUMN gift text;",
 	})
-	ended := func(hours int) *time.Time { at := Noon.Add(time.Duration(hours) * time.Hour); return &at }
+	ended := func(hours int) *time.Time { return new(Noon.Add(time.Duration(hours) * time.Hour)) }
 	s.History = migrate.History{Tool: migrate.Prisma, Rows: []migrate.HistoryRow{
 		{Name: "20261130_first", Finished: ended(-9)},
 		{Name: "20261201_drop_note", Finished: ended(2)},

@@ -1,7 +1,6 @@
 package commandtest
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,22 +15,18 @@ import (
 // AskAsText returns the answer to Ana's question as text.
 func AskAsText(t *testing.T, c parse.CommandSet, line string) string {
 	t.Helper()
-	call, err := c.ParseLine(line)
-	if err != nil {
-		t.Fatal(err)
-	}
-	view, err := call.Answer(context.Background(), Ana, call.Targets)
-	if err != nil {
-		t.Fatal(err)
-	}
-	expectAdviceMarked(t, line, view)
-	return view.FormatShortAndDetails() + "\n"
+	return answerLine(t, c, Ana, line).FormatShortAndDetails() + "\n"
 }
 
 // Ask returns the view of an answer.
 func Ask(t *testing.T, tools Tools, who command.Asker, line string) answer.View {
 	t.Helper()
-	call, err := AllCommands(tools).ParseLine(line)
+	return answerLine(t, AllCommands(tools), who, line)
+}
+
+func answerLine(t *testing.T, c parse.CommandSet, who command.Asker, line string) answer.View {
+	t.Helper()
+	call, err := c.ParseLine(line)
 	if err != nil {
 		t.Fatal(err)
 	}

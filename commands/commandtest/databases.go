@@ -14,10 +14,10 @@ type FakeJSONQuerier map[string]string
 func (f FakeJSONQuerier) QueryJSON(_ context.Context, database, _ string) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
 	for _, target := range []ops.Target{Orders, Reporting} {
 		if target.Database == database && f[database] != "" {
-			return HeaderOf(HealthyStatus(target)), postgres.Reading[json.RawMessage]{Value: json.RawMessage(f[database])}
+			return HealthyStatus(target).ReportHeader, postgres.Reading[json.RawMessage]{Value: json.RawMessage(f[database])}
 		}
 	}
-	return HeaderOf(DownStatus(Archive)), postgres.Reading[json.RawMessage]{Value: json.RawMessage("null")}
+	return DownStatus(Archive).ReportHeader, postgres.Reading[json.RawMessage]{Value: json.RawMessage("null")}
 }
 
 // FakeServerLog emulates a server whose log can or cannot be read.

@@ -183,11 +183,7 @@ func (m *MigrationFixture) WriteFile(t testing.TB, path, sql string) {
 
 func (m *MigrationFixture) ParseChange(t *testing.T, line string) *command.BoundChange {
 	t.Helper()
-	call, err := AllCommands(m.Tools).ParseLine(line)
-	if err != nil || call.Change == nil {
-		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
-	}
-	return call.Change
+	return ParseChange(t, m.Tools, line).BoundChange
 }
 
 func (m *MigrationFixture) Plan(t *testing.T, line string) command.PlannedChange[json.RawMessage] {

@@ -11,11 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// HeaderOf copies the part of a status that all reports have.
-func HeaderOf(s postgres.Status) postgres.ReportHeader {
-	return postgres.ReportHeader{Target: s.Target, At: s.At, Took: s.Took, Down: s.Down, Server: s.Server, Thresholds: s.Thresholds}
-}
-
 // GoodReadiness is a database without any problem.
 func GoodReadiness(target ops.Target) postgres.ReadinessReport {
 	var r postgres.ReadinessReport

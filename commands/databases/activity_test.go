@@ -42,7 +42,7 @@ func (f fakeReports) Connections(_ context.Context, database string) postgres.Co
 }
 
 func activityOf(s postgres.Status) postgres.ActivityReport {
-	a := postgres.ActivityReport{Status: postgres.Status{ReportHeader: HeaderOf(s), Activity: s.Activity, Locks: s.Locks}}
+	a := postgres.ActivityReport{Status: postgres.Status{ReportHeader: s.ReportHeader, Activity: s.Activity, Locks: s.Locks}}
 	a.Sessions.Value = postgres.SessionSummary{CountByState: map[string]int{"idle": 20}}
 	return a
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func connectionsOf(s postgres.Status) postgres.ConnectionReport {
-	c := postgres.ConnectionReport{Status: postgres.Status{ReportHeader: HeaderOf(s), Connections: s.Connections}}
+	c := postgres.ConnectionReport{Status: postgres.Status{ReportHeader: s.ReportHeader, Connections: s.Connections}}
 	c.Clients.Value = postgres.Clients{GroupCount: 1, Groups: []postgres.ClientGroup{
 		{User: "shop", Application: "web", Client: "10.0.0.7", Database: "orders", Sessions: 18, Active: 2, Idle: 16, LongestIdle: 40 * Seconds},
 	}}

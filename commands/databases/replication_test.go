@@ -11,7 +11,7 @@ import (
 )
 
 func replicationTools(t *testing.T) Tools {
-	trouble := postgres.ReplicationReport{ReportHeader: HeaderOf(HealthyStatus(Orders))}
+	trouble := postgres.ReplicationReport{ReportHeader: HealthyStatus(Orders).ReportHeader}
 	safe := ops.Bytes(3 << 30)
 	trouble.Replication.Value = postgres.Replication{ReplicaCount: 2, SlotCount: 2, MaxSlotWAL: 50 << 30, Replicas: []postgres.Replica{
 		{Name: "replica_b", State: "streaming", Sync: "async", UnreplayedBytes: 70 << 20, ReplayLag: 9 * Seconds, ClientAddress: "10.0.0.8", WriteLag: 1 * Seconds, FlushLag: 2 * Seconds},
@@ -23,7 +23,7 @@ func replicationTools(t *testing.T) Tools {
 	trouble.Subscriptions.Value = []postgres.Subscription{{Name: "prices", Enabled: true, UncopiedTables: 1, ErrorCount: 12, SinceLastMessage: 20 * Minutes}}
 	trouble.Archiver.Value = postgres.Archiver{On: true, Failing: true, Archived: 900, Failed: 44, SinceLastSuccess: 50 * Minutes}
 	trouble.Unarchived.Value = postgres.UnarchivedWAL{Files: 60, Bytes: 960 << 20}
-	copied := postgres.ReplicationReport{ReportHeader: HeaderOf(HealthyStatus(Reporting))}
+	copied := postgres.ReplicationReport{ReportHeader: HealthyStatus(Reporting).ReportHeader}
 	copied.Server.Value.Replica = true
 	copied.Replication.Value = postgres.Replication{
 		SlotCount: 1, Slots: []postgres.Slot{{Name: "warehouse", Kind: "logical", WALStatus: "reserved", KeptWAL: 16 << 20}},
@@ -31,7 +31,7 @@ func replicationTools(t *testing.T) Tools {
 	}
 	tools := StatusTools(t)
 	tools.Use(databases.ReplicationCommand(fakeReports{replication: map[string]postgres.ReplicationReport{
-		"orders": trouble, "reporting": copied, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))},
+		"orders": trouble, "reporting": copied, "archive": {ReportHeader: DownStatus(Archive).ReportHeader},
 	}}.Replication))
 	return tools
 }
@@ -45,7 +45,7 @@ func TestReplicationAnswersMatchGoldenFiles(t *testing.T) {
 
 // Many replicas are listed in a table. A message truncates the table; a file has all of it.
 func TestManyReplicasAndSlotsAreExportedAsFiles(t *testing.T) {
-	r := postgres.ReplicationReport{ReportHeader: HeaderOf(HealthyStatus(Orders))}
+	r := postgres.ReplicationReport{ReportHeader: HealthyStatus(Orders).ReportHeader}
 	copies := &r.Replication.Value
 	for range 30 {
 		copies.Slots = append(copies.Slots, postgres.Slot{Name: "connector", Kind: "logical", Active: true, WALStatus: "reserved"})

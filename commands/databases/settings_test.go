@@ -12,7 +12,7 @@ import (
 )
 
 func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
-	s := postgres.SettingsReport{ReportHeader: HeaderOf(HealthyStatus(Orders))}
+	s := postgres.SettingsReport{ReportHeader: HealthyStatus(Orders).ReportHeader}
 	s.Safety.Value = postgres.SafetySettings{SSL: true, Durable: true, PasswordEncryption: "scram-sha-256", HasStatStatements: true}
 	s.Archiver.Value = postgres.Archiver{On: true, SinceLastSuccess: 2 * Minutes}
 	s.Autovacuum.Value.On = true
@@ -33,9 +33,9 @@ func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
 	}
 	s.Files.Fault = ops.NewError(ops.Words("no permission to read"), ops.SQL(`GRANT SELECT ON pg_file_settings TO "dbbot";`), nil)
 	other := s
-	other.ReportHeader = HeaderOf(HealthyStatus(Reporting))
+	other.ReportHeader = HealthyStatus(Reporting).ReportHeader
 	tools := StatusTools(t)
-	tools.Use(databases.SettingsCommand(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.Settings))
+	tools.Use(databases.SettingsCommand(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: DownStatus(Archive).ReportHeader}}}.Settings))
 	all := regexp.MustCompile(`Read .*`).ReplaceAllString(Ask(t, tools, Lee, "settings").FormatShortAndDetails(), "Read.")
 	ExpectGolden(t, "settings.golden", all+"\n")
 	ExpectGolden(t, "settings_orders.golden", Ask(t, tools, Lee, "settings orders").FormatShortAndDetails()+"\n")

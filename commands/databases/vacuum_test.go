@@ -13,7 +13,7 @@ import (
 )
 
 func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
-	piled := postgres.VacuumReport{ReportHeader: HeaderOf(HealthyStatus(Orders))}
+	piled := postgres.VacuumReport{ReportHeader: HealthyStatus(Orders).ReportHeader}
 	piled.Wraparound.Value = postgres.Wraparound{XIDAge: 1_700_000_000, FreezeBlocker: &postgres.VacuumBlocker{Kind: "slot", Name: "warehouse", XIDAge: 900_000_000, IsUnreadSlot: true, CatalogOnly: true}}
 	forgotten := postgres.Session{PID: 4242, User: "shop", Application: "support", State: "idle in transaction", StateAge: 180 * Minutes, Query: "UPDATE orders SET status = ?", SessionStart: new(time.Now())}
 	piled.Wraparound.Value.VacuumBlocker = &postgres.VacuumBlocker{Kind: "session", Name: "4242", HeldFor: 180 * Minutes, Session: forgotten}
@@ -35,13 +35,13 @@ func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
 	piled.Progress.Value = []postgres.Progress{{Command: "VACUUM", PID: 77, Relation: "public.items", Phase: "scanning heap", Done: 1, Total: 4}}
 	piled.Bloat.Value = postgres.Bloat{ExaminedCount: 4, Tables: []postgres.TableBloat{{Name: "public.orders", Bytes: 9 << 30, EmptyBytes: 7 << 30}}}
 
-	tidy := postgres.VacuumReport{ReportHeader: HeaderOf(HealthyStatus(Reporting))}
+	tidy := postgres.VacuumReport{ReportHeader: HealthyStatus(Reporting).ReportHeader}
 	tidy.Tables.Value.TableCount = 12
 	tidy.Autovacuum.Value = postgres.Autovacuum{On: true, MaxWorkers: 3}
 	tidy.Bloat.Value.UnreadableTables = []string{"public.orders"}
 
 	tools := StatusTools(t)
-	tools.Use(databases.VacuumCommand(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: HeaderOf(DownStatus(Archive))}}}.VacuumState))
+	tools.Use(databases.VacuumCommand(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: DownStatus(Archive).ReportHeader}}}.VacuumState))
 	ExpectGolden(t, "vacuum.golden", Ask(t, tools, Lee, "vacuum").FormatShortAndDetails()+"\n")
 	ExpectGolden(t, "vacuum_orders.golden", Ask(t, tools, Lee, "vacuum orders").FormatShortAndDetails()+"\n")
 	ends := func(b string) bool { return strings.HasPrefix(b, "Terminate 4242: terminate 4242 orders started=") }

@@ -114,8 +114,7 @@ func cloneRequest(r approval.Request) approval.Request {
 	r.Plan, r.PlanView, r.OutcomeView = slices.Clone(r.Plan), slices.Clone(r.PlanView), slices.Clone(r.OutcomeView)
 	r.Votes, r.RequiredApprovals.Groups = slices.Clone(r.Votes), slices.Clone(r.RequiredApprovals.Groups)
 	if r.Cancellation != nil {
-		cancellation := *r.Cancellation
-		r.Cancellation = &cancellation
+		r.Cancellation = new(*r.Cancellation)
 	}
 	return r
 }
