@@ -64,7 +64,7 @@ func startReplica(t *testing.T, primary *privateserver.Cluster) string {
 	}
 	port := strconv.Itoa(clustertest.FreePort(t))
 	server := exec.Command(primary.Binaries.Path("postgres"), "-D", dir+"/data", "-cport="+port, "-clisten_addresses=127.0.0.1", "-cunix_socket_directories="+dir, "-cmax_connections=1000") // not less than on the primary
-	server.Dir, server.SysProcAttr = dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGINT, Credential: clustertest.UnprivilegedAccount(t, dir)}
+	server.Dir, server.SysProcAttr = dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGINT, Credential: clustertest.UnprivilegedProcessAttrs(t, dir).Credential}
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,7 @@ func CreateServerDir(tb testing.TB) string {
 func UnprivilegedProcessAttrs(tb testing.TB, dir string) *syscall.SysProcAttr {
 	tb.Helper()
 	if os.Getuid() != 0 {
-		return nil
+		return &syscall.SysProcAttr{}
 	}
 	account, err := user.Lookup("postgres")
 	if err != nil {
