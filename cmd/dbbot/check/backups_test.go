@@ -5,14 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-
-	"filippo.io/age"
 )
 
 // collectFindings runs some checks and returns their findings.
@@ -38,7 +39,7 @@ func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 	t.Parallel()
 	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
 	key, other := newIdentity(t), newIdentity(t)
-	scheduled := config.Backup{Store: "file://" + t.TempDir(), Schedule: "0 3 * * *", Keep: config.RetentionRules{Last: 3}}
+	scheduled := config.Backup{Store: "file://" + t.TempDir(), Schedule: "0 3 * * *", Keep: backup.RetentionRules{Last: 3}}
 	runCheck := func(d config.Database, with func(*config.Backup)) string {
 		b := scheduled
 		with(&b)
@@ -59,7 +60,7 @@ func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(key.String())
 		}, []string{"OK: ready: ", "pg_dump"}, "warning"},
 		{"not encrypted", good, func(*config.Backup) {}, []string{"warning: not encrypted"}, "critical"},
-		{"no schedule, all kept", good, func(b *config.Backup) { b.Schedule, b.Keep = "", config.RetentionRules{} }, []string{"warning: no schedule", "note: no retention rules"}, "critical"},
+		{"no schedule, all kept", good, func(b *config.Backup) { b.Schedule, b.Keep = "", backup.RetentionRules{} }, []string{"warning: no schedule", "note: no retention rules"}, "critical"},
 		{"no key to open them", good, func(b *config.Backup) { b.EncryptTo = []string{key.Recipient().String()} }, []string{"warning: dbbot has no key to decrypt them"}, "critical"},
 		{"the wrong key", good, func(b *config.Backup) {
 			b.EncryptTo, b.Identity = []string{key.Recipient().String()}, ops.Secret(other.String())

@@ -219,7 +219,7 @@ func checkBackupSettings(report checkReport, b *config.Backup) {
 	if b.Schedule == "" {
 		report.addWarning("no schedule: dbbot takes backups only on request", `Set backup.schedule, such as "0 3 * * *".`)
 	}
-	if b.Keep == (config.RetentionRules{}) {
+	if b.Keep == (backup.RetentionRules{}) {
 		report.addNote("no retention rules: all backups are kept forever", "Set backup.keep, such as {daily: 7, weekly: 4}.")
 	}
 	switch {

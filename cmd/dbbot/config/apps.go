@@ -239,9 +239,5 @@ func (c *checker) checkAppSecrets(path string, appSecrets []AppSecret) {
 
 // SecretFindings checks the strength of the application's secrets. The findings contain no values.
 func (d Database) SecretFindings() []ops.Finding {
-	var appSecrets []secrets.Secret
-	for _, s := range d.Secrets {
-		appSecrets = append(appSecrets, secrets.Secret{Name: s.Name, Value: s.Value, MinLength: s.MinLength})
-	}
-	return secrets.Check(appSecrets)
+	return secrets.Check(ops.Map(d.Secrets, func(s AppSecret) secrets.Secret { return secrets.Secret(s) }))
 }

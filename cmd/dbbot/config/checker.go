@@ -24,16 +24,19 @@ type checker struct {
 var (
 	teamIDPattern    = lazyregexp.New(`^[TE][A-Z0-9]{2,}$`)
 	channelIDPattern = lazyregexp.New(`^[CG][A-Z0-9]{2,}$`)
+	memberIDPattern  = lazyregexp.New(`^[UW][A-Z0-9]{2,}$`)
 	// typeableNamePattern accepts names of databases and environments, which people type after /db.
 	typeableNamePattern = lazyregexp.New(`^[a-z0-9][a-z0-9_.-]{0,62}$`)
 )
+
+// IsTypeableName reports whether a database, an environment or an application can have this name.
+func IsTypeableName(name string) bool { return typeableNamePattern.MatchString(name) }
 
 // maxSockets is half of what Slack allows for one app, because a connection and its replacement overlap.
 const maxSockets = 5
 
 func (c *checker) checkAllSettings() {
 	c.checkSlack()
-	c.checkOperator()
 	c.checkPolicy()
 	c.checkDatabasesAndSetThresholds()
 	c.checkAppsAndSetDatabases()
@@ -92,6 +95,8 @@ func (c *checker) checkSlack() {
 		c.addFault("slack.sockets", "is not a possible number of connections to Slack",
 			fmt.Sprintf("Write a number from 1 to %d. The usual number is 2.", maxSockets))
 	}
+	c.requireMatch("operator", c.config.Operator, memberIDPattern, "is not a member id of Slack",
+		"Write an id such as U0123456. Or remove the line, and run: dbbot init --operator NAME")
 }
 
 func (c *checker) checkChannel(path, id string) {
@@ -111,12 +116,7 @@ func (c *checker) checkPolicy() {
 		return
 	}
 	for i, d := range c.config.Databases {
-		namesEnvironment := func(e policy.Entry) bool {
-			return slices.ContainsFunc(e.Environments, func(name string) bool {
-				return name == policy.AnyEnvironment || strings.EqualFold(name, d.Environment)
-			})
-		}
-		if d.Environment != "" && !slices.ContainsFunc(c.config.Policy, namesEnvironment) {
+		if d.Environment != "" && c.config.FindPolicyEntry(d) < 0 {
 			c.addFault(fmt.Sprintf("databases[%d].environment", i), "is not in the policy, so dbbot refuses everything on this database",
 				`Add the environment under policy, or add an entry with environments: ["*"].`)
 		}
@@ -127,6 +127,12 @@ func (c *checker) checkPolicy() {
 				"Add the store for backups of this database: backup: {store: …}")
 		}
 	}
+}
+
+// FindPolicyEntry returns the index of the first entry that names the database's environment, or -1.
+func (c Config) FindPolicyEntry(d Database) int {
+	namesEnvironment := func(name string) bool { return name == policy.AnyEnvironment || strings.EqualFold(name, d.Environment) }
+	return slices.IndexFunc(c.Policy, func(e policy.Entry) bool { return slices.ContainsFunc(e.Environments, namesEnvironment) })
 }
 
 // EffectivePolicy returns the configured policy. Without one, every full member may ask questions, and nobody may change

@@ -13,12 +13,13 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
-
-	"go.yaml.in/yaml/v4"
 )
 
 // DefaultFile is the configuration file that is read without --config, if it exists.
@@ -138,31 +139,23 @@ type Git struct {
 }
 
 type Backup struct {
-	Store      string         `yaml:"store"`      // file:///folder, s3://, gs:// or azblob://
-	Schedule   string         `yaml:"schedule"`   // minute, hour, day, month, weekday; or @daily
-	Zone       string         `yaml:"zone"`       // the time zone for schedule, digest and keep; default: UTC
-	Keep       RetentionRules `yaml:"keep"`       // how many backups to keep; default: all
-	EncryptTo  []string       `yaml:"encrypt_to"` // public age keys
-	Identity   ops.Secret     `yaml:"identity"`   // a secret age key, to verify and to restore; default: DBBOT_AGE_IDENTITY
-	Verify     string         `yaml:"verify"`     // how often to restore into a scratch database: each, daily, weekly or never
-	Parallel   int            `yaml:"parallel"`   // number of pg_dump's jobs, which need a temporary copy on disk; default: one job without a copy
-	Notify     string         `yaml:"notify"`     // all or failures; default: all
-	AgeLimit   time.Duration  `yaml:"limit"`      // maximum age of the newest verified backup; default: derived from the schedule
-	Digest     string         `yaml:"digest"`     // schedule of the weekly message; default: never
-	PgBackRest *PgBackRest    `yaml:"pgbackrest"` // backups of the whole cluster, which dbbot does not take
+	Store      string                `yaml:"store"`      // file:///folder, s3://, gs:// or azblob://
+	Schedule   string                `yaml:"schedule"`   // minute, hour, day, month, weekday; or @daily
+	Zone       string                `yaml:"zone"`       // the time zone for schedule, digest and keep; default: UTC
+	Keep       backup.RetentionRules `yaml:"keep"`       // how many backups to keep; default: all
+	EncryptTo  []string              `yaml:"encrypt_to"` // public age keys
+	Identity   ops.Secret            `yaml:"identity"`   // a secret age key, to verify and to restore; default: DBBOT_AGE_IDENTITY
+	Verify     string                `yaml:"verify"`     // how often to restore into a scratch database: each, daily, weekly or never
+	Parallel   int                   `yaml:"parallel"`   // number of pg_dump's jobs, which need a temporary copy on disk; default: one job without a copy
+	Notify     string                `yaml:"notify"`     // all or failures; default: all
+	AgeLimit   time.Duration         `yaml:"limit"`      // maximum age of the newest verified backup; default: derived from the schedule
+	Digest     string                `yaml:"digest"`     // schedule of the weekly message; default: never
+	PgBackRest *PgBackRest           `yaml:"pgbackrest"` // backups of the whole cluster, which dbbot does not take
 }
 
 // PgBackRest identifies the backups of a whole cluster, so that dbbot can show their age.
 type PgBackRest struct {
 	Stanza string `yaml:"stanza"` // its name in the output of pgbackrest info
-}
-
-type RetentionRules struct {
-	Last    int `yaml:"last"`    // the newest backups
-	Daily   int `yaml:"daily"`   // the newest backup of each of the last days
-	Weekly  int `yaml:"weekly"`  // of each of the last weeks
-	Monthly int `yaml:"monthly"` // of each of the last months
-	Yearly  int `yaml:"yearly"`  // of each of the last years
 }
 
 type Server struct {

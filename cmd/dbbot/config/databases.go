@@ -231,7 +231,7 @@ func (c *checker) checkSchedule(path, expression string) {
 	}
 }
 
-func (c *checker) checkRetention(path string, k RetentionRules) {
+func (c *checker) checkRetention(path string, k backup.RetentionRules) {
 	for name, n := range map[string]int{"last": k.Last, "daily": k.Daily, "weekly": k.Weekly, "monthly": k.Monthly, "yearly": k.Yearly} {
 		if n < 0 {
 			c.addFault(path+"."+name, "must not be negative", "Write how many to keep, or 0.")

@@ -38,12 +38,7 @@ func (d Database) Target() ops.Target {
 }
 
 // Targets returns all databases in the order of the file.
-func (c Config) Targets() (targets []ops.Target) {
-	for _, d := range c.Databases {
-		targets = append(targets, d.Target())
-	}
-	return targets
-}
+func (c Config) Targets() []ops.Target { return ops.Map(c.Databases, Database.Target) }
 
 // MigrationFolders returns the folder of migrations of each database. Databases with the same git settings share one repository.
 func (c Config) MigrationFolders() map[string]migrate.Folder {

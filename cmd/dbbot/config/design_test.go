@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 )
 
 // designDocumentFile is the configuration file in dbbot's design document. dbbot must accept a file like it.
@@ -57,7 +58,7 @@ func TestConfigFromDesignDocumentLoadsWithItsValues(t *testing.T) {
 	if c.Slack.Team != "T0123456" || c.Slack.Sockets != 2 || c.HTTP.Listen != "127.0.0.1:9180" {
 		t.Errorf("got %+v %+v, want the file's team, sockets and address", c.Slack, c.HTTP)
 	}
-	if orders.Migrations.Tool != "golang-migrate" || orders.Backup.Keep != (RetentionRules{Last: 3, Daily: 7, Weekly: 4, Monthly: 6}) || orders.Backup.Verify != "each" {
+	if orders.Migrations.Tool != "golang-migrate" || orders.Backup.Keep != (backup.RetentionRules{Last: 3, Daily: 7, Weekly: 4, Monthly: 6}) || orders.Backup.Verify != "each" {
 		t.Errorf("got %+v %+v, want the file's tool, retention and verification", orders.Migrations, orders.Backup)
 	}
 	if orders.BackupURL.Reveal() != vars["ORDERS_BACKUP_URL"] || c.State.URL.Reveal() != vars["DBBOT_STATE_URL"] || c.Redis.URL.Reveal() != vars["REDIS_URL"] {

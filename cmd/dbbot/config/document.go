@@ -97,8 +97,7 @@ func (d *document) readSetting(path string, n *yaml.Node, target reflect.Value) 
 		n = n.Alias
 	}
 	if n.Kind == yaml.ScalarNode {
-		nodeCopy := *n // an alias refers to the same node, whose value must not change
-		n = &nodeCopy
+		n = new(*n) // an alias refers to the same node, whose value must not change
 	}
 	d.nodes[path] = n
 	if n.Kind == yaml.ScalarNode {
@@ -114,7 +113,6 @@ func (d *document) readSetting(path string, n *yaml.Node, target reflect.Value) 
 }
 
 // decodeValue converts a value to the type of target, or adds a fault.
-// decodeValue gives a value its form.
 func (d *document) decodeValue(path string, n *yaml.Node, target reflect.Value) {
 	if target.Kind() == reflect.Pointer {
 		target.Set(reflect.New(target.Type().Elem()))

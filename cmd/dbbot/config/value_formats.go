@@ -28,16 +28,14 @@ func valueFormatOf(path string, t reflect.Type) valueFormat {
 		}, "is not a duration", "Write a number with its unit: 90s, 30m, 1h30m or 1d."}
 	case t == reflect.TypeFor[Rehearsal]():
 		return valueFormat{func(text string, target reflect.Value) bool {
-			mode, isKnown := RehearseNever, strings.EqualFold(text, string(RehearseRows))
-			if isKnown {
-				mode = RehearseRows
-			} else if isOn, isWord := booleanWords[strings.ToLower(text)]; isWord {
-				isKnown = true
-				if isOn {
-					mode = RehearseSchema
-				}
+			if strings.EqualFold(text, string(RehearseRows)) {
+				return setValue(target, RehearseRows)
 			}
-			return isKnown && setValue(target, mode)
+			isOn, isKnown := booleanWords[strings.ToLower(text)]
+			if isOn {
+				return setValue(target, RehearseSchema)
+			}
+			return isKnown && setValue(target, RehearseNever)
 		}, "is not true, false or rows", "Write true, false or rows."}
 	case kind == reflect.String:
 		return valueFormat{func(text string, target reflect.Value) bool {

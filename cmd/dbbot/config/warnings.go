@@ -16,47 +16,38 @@ import (
 func (c Config) Warnings() []ops.Finding {
 	rules := c.EffectivePolicy()
 	findings := append(rules.FindUnclearEnvironments(c.Targets()), c.findMissingVolume(ContainerMarkerFile)...)
+	warn := func(title, summary, fix string) {
+		findings = append(findings, ops.Finding{Topic: ops.Topic{Title: title}, Severity: ops.Warning, Summary: summary, Fix: ops.Words(fix)})
+	}
+
 	for _, target := range c.Targets() {
 		if len(rules.Rule(ops.RiskRead, target).Allow) == 0 {
-			findings = append(findings, ops.Finding{
-				Topic: ops.Topic{Title: "policy"}, Severity: ops.Warning,
-				Summary: "nobody can ask questions about " + target.Database,
-				Fix:     ops.Words("Add read: {allow: [everyone]} to the entry of " + target.Environment + "."),
-			})
+			warn("policy", "nobody can ask questions about "+target.Database,
+				"Add read: {allow: [everyone]} to the entry of "+target.Environment+".")
 		}
 		if c.Channel(target.Database) == "" && c.Slack.Channel != "" {
-			findings = append(findings, ops.Finding{
-				Topic: ops.Topic{Title: "policy"}, Severity: ops.Warning,
-				Summary: target.Database + " is private and has no channel, so nobody can request changes",
-				Fix:     ops.Words("Set channel of " + target.Database + " to a channel for the people who may read it."),
-			})
+			warn("policy", target.Database+" is private and has no channel, so nobody can request changes",
+				"Set channel of "+target.Database+" to a channel for the people who may read it.")
 		}
 	}
+
 	for _, path := range c.commentedValues {
-		findings = append(findings,
-			ops.Finding{
-				Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: path + " has no value",
-				Fix: ops.Words(commentHint),
-			})
+		warn("configuration", path+" has no value", commentHint)
 	}
 	for _, summary := range c.ignoredReleases {
-		findings = append(findings, ops.Finding{
-			Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: summary,
-			Fix: ops.Words("Remove its release, or give it its own project. Builds wait for the migrations of only one database."),
-		})
+		warn("configuration", summary,
+			"Remove its release, or give it its own project. Builds wait for the migrations of only one database.")
 	}
-	if len(c.literalSecrets) == 0 {
-		return findings
+
+	if len(c.literalSecrets) > 0 {
+		summary := "a secret is in the file itself: " + strings.Join(c.literalSecrets, ", ")
+		if info, err := os.Stat(c.Path); err == nil && info.Mode().Perm()&0o044 != 0 {
+			summary += ". Every user of this machine can read it"
+		}
+		warn("configuration", summary, "Write ${NAME} there. Put the value into the variable NAME, or into the file "+
+			CredentialsDir+"/NAME next to "+DefaultFile+", with mode 0600. Change the secret if others could read it.")
 	}
-	summary := "a secret is in the file itself: " + strings.Join(c.literalSecrets, ", ")
-	if info, err := os.Stat(c.Path); err == nil && info.Mode().Perm()&0o044 != 0 {
-		summary += ". Every user of this machine can read it"
-	}
-	return append(findings, ops.Finding{
-		Topic: ops.Topic{Title: "configuration"}, Severity: ops.Warning, Summary: summary,
-		Fix: ops.Words("Write ${NAME} there. Put the value into the variable NAME, or into the file " + CredentialsDir + "/NAME next to " + DefaultFile +
-			", with mode 0600. Change the secret if others could read it."),
-	})
+	return findings
 }
 
 // These settings are secret as a whole. In an address, only the password is.

@@ -105,11 +105,7 @@ func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
 		return "", &ops.Error{Message: "/db query stays off."}
 	}
 
-	entryIndex := slices.IndexFunc(s.cfg.Policy, func(entry policy.Entry) bool {
-		return slices.ContainsFunc(entry.Environments, func(name string) bool {
-			return name == policy.AnyEnvironment || strings.EqualFold(name, d.Environment)
-		})
-	})
+	entryIndex := s.cfg.FindPolicyEntry(d.Database)
 	allowed := ops.Map(chosen, func(i int) string { return groups[i] })
 	text := insertPolicyRule(s.configText, entryIndex, "query: {allow: ["+strings.Join(allowed, ", ")+"]}")
 	if text == s.configText {

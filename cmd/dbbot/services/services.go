@@ -15,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -57,7 +56,7 @@ func BackupDatabase(d config.Database) service.Database {
 		Identity:     b.Identity,
 		DumpSessions: b.Parallel,
 		VerifyPolicy: cmp.Or(b.Verify, "each"),
-		Retention:    backup.RetentionRules(b.Keep),
+		Retention:    b.Keep,
 		TimeZone:     b.TimeZone(),
 	}
 	if b.PgBackRest != nil {
