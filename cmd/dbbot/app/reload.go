@@ -107,7 +107,8 @@ func listCredentials(cfg config.Config) []credential {
 
 	addLogins := func(name string, urls ...ops.Secret) {
 		for _, url := range ops.Filter(urls, func(url ops.Secret) bool { return url != "" }) {
-			all = append(all, credential{url, func(ctx context.Context) error { return tryLogin(ctx, name, url) }})
+			login := connect.Options{URL: url, DisplayName: name}
+			all = append(all, credential{url, func(ctx context.Context) error { return connect.TryLogin(ctx, login) }})
 		}
 	}
 	addLogins("The state database", cfg.State.URL)
@@ -132,14 +133,6 @@ func trySlackTokens(ctx context.Context, s config.Slack) error {
 	}
 	if err == nil {
 		_, err = client.TestConnection(ctx)
-	}
-	return err
-}
-
-func tryLogin(ctx context.Context, name string, url ops.Secret) error {
-	conn, err := connect.Open(ctx, connect.Options{URL: url, DisplayName: name})
-	if err == nil {
-		connect.Close(conn)
 	}
 	return err
 }

@@ -3,13 +3,13 @@ package demo
 import (
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-
-	"github.com/jackc/pgx/v5"
-	"golang.org/x/sync/errgroup"
 )
 
 // The workload consists of the ordinary sessions of a small shop, and of three problems: a session that forgot its
@@ -51,17 +51,16 @@ func (d *demoShop) clientSessions() []clientSession {
 
 // keepClientSessionsRunning keeps all sessions going until ctx ends, and returns when the last one is closed.
 func (d *demoShop) keepClientSessionsRunning(ctx context.Context) {
-	var group errgroup.Group
+	var group sync.WaitGroup
 	for _, session := range d.clientSessions() {
-		group.Go(func() error {
+		group.Go(func() {
 			for ctx.Err() == nil {
 				_ = d.runSession(ctx, session) // the server restarts, or somebody cancels the session from Slack
 				ops.Sleep(ctx, reconnectDelay)
 			}
-			return nil
 		})
 	}
-	_ = group.Wait() // none of them returns an error
+	group.Wait()
 }
 
 func (d *demoShop) runSession(ctx context.Context, session clientSession) error {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // nodePackage is a folder and its package.json.
@@ -35,12 +37,8 @@ func (n *nodePackage) isSelectedBy(dir, selector string) bool {
 	return matches(filepath.Join(dir, selector), n.dir) || matches(selector, n.Name) || matches(selector, path.Base(n.Name))
 }
 
-func (bs *buildSearch) filterPackages(isWanted func(*nodePackage) bool) []*nodePackage {
-	return slices.DeleteFunc(slices.Clone(bs.packages), func(p *nodePackage) bool { return !isWanted(p) })
-}
-
 func (bs *buildSearch) listDependencies(of *nodePackage) []*nodePackage {
-	return bs.filterPackages(func(p *nodePackage) bool { return of.Dependencies[p.Name]+of.DevDependencies[p.Name] != "" })
+	return ops.Filter(bs.packages, func(p *nodePackage) bool { return of.Dependencies[p.Name]+of.DevDependencies[p.Name] != "" })
 }
 
 // selectorFlags are the arguments of npm, pnpm, yarn, bun and turbo whose value is a package or its folder.
@@ -54,7 +52,7 @@ func (bs *buildSearch) findSelectedPackages(dir string, arguments []string) (sel
 			selector = arguments[i+1]
 		}
 		if selector != "" && slices.Contains(selectorFlags, flag) {
-			selected = append(selected, bs.filterPackages(func(p *nodePackage) bool { return p.isSelectedBy(dir, selector) })...)
+			selected = append(selected, ops.Filter(bs.packages, func(p *nodePackage) bool { return p.isSelectedBy(dir, selector) })...)
 		}
 	}
 	return selected
@@ -72,7 +70,7 @@ func (bs *buildSearch) selectPackages(dir string, arguments []string) []*nodePac
 	if slices.ContainsFunc(arguments, selectsAll) {
 		return bs.packages
 	}
-	return bs.filterPackages(func(p *nodePackage) bool { return p.dir == dir })
+	return ops.Filter(bs.packages, func(p *nodePackage) bool { return p.dir == dir })
 }
 
 // turboTasks are the tasks of a turbo.json, by TASK or PACKAGE#TASK (https://turborepo.com/docs/reference/configuration).
@@ -94,7 +92,7 @@ func (bs *buildSearch) followTurbo(dir string, arguments []string) {
 
 	selected := bs.findSelectedPackages(root, arguments)
 	if len(selected) == 0 {
-		selected = bs.filterPackages(func(p *nodePackage) bool { return p.dir == dir || dir == root })
+		selected = ops.Filter(bs.packages, func(p *nodePackage) bool { return p.dir == dir || dir == root })
 	}
 	for _, p := range selected {
 		for _, task := range arguments {
@@ -107,7 +105,7 @@ func (bs *buildSearch) followTurbo(dir string, arguments []string) {
 
 func (bs *buildSearch) followTurboTask(tasks turboTasks, p *nodePackage, task string) {
 	if name, ownTask, namesPackage := strings.Cut(task, "#"); namesPackage {
-		for _, named := range bs.filterPackages(func(other *nodePackage) bool { return other.Name == name }) {
+		for _, named := range ops.Filter(bs.packages, func(other *nodePackage) bool { return other.Name == name }) {
 			bs.followTurboTask(tasks, named, ownTask)
 		}
 		return

@@ -72,8 +72,7 @@ func (s *setupRun) findWorkingPassword(ctx context.Context, d databaseSetup, rol
 		if password == "" {
 			continue
 		}
-		if conn, err := connect.Open(ctx, connect.Options{URL: ops.Secret(d.urlForRole(role, password))}); err == nil {
-			connect.Close(conn)
+		if connect.TryLogin(ctx, connect.Options{URL: ops.Secret(d.urlForRole(role, password))}) == nil {
 			return password
 		}
 	}

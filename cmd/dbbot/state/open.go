@@ -38,11 +38,7 @@ func StartOrWaitForPrivateServer(ctx context.Context, c config.Config) (*private
 
 	ctx, cancel := context.WithTimeout(ctx, stateOpenTimeout)
 	defer cancel()
-	for ctx.Err() == nil {
-		if conn, err := connect.Open(ctx, connect.Options{URL: c.StateURL()}); err == nil {
-			connect.Close(conn)
-			break
-		}
+	for ctx.Err() == nil && connect.TryLogin(ctx, connect.Options{URL: c.StateURL()}) != nil {
 		ops.Sleep(ctx, 100*time.Millisecond)
 	}
 	return nil, nil

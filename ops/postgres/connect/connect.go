@@ -136,3 +136,12 @@ func Close(conn *pgx.Conn) {
 	defer cancel()
 	_ = conn.Close(ctx) // it may be broken already
 }
+
+// TryLogin opens a connection and closes it again.
+func TryLogin(ctx context.Context, o Options) error {
+	conn, err := Open(ctx, o)
+	if err == nil {
+		Close(conn)
+	}
+	return err
+}
