@@ -54,7 +54,7 @@ func (d drizzle) readJournalOrDirectories(r *folderReader, entries []fs.DirEntry
 	if _, isTooLarge := errors.AsType[*ops.Error](err); isTooLarge {
 		return err
 	}
-	hasDirectories := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return r.isDrizzle1Migration(e) })
+	hasDirectories := slices.ContainsFunc(entries, r.isDrizzle1Migration)
 	if errors.Is(err, fs.ErrNotExist) || hasDirectories {
 		if err == nil {
 			r.addFault("The folder has the formats of Drizzle 1.0 and of older versions. Drizzle 1.0 refuses it until " + drizzleJournal + " is deleted.")
@@ -125,17 +125,9 @@ func (drizzle) readJournal(r *folderReader, text []byte, entries []fs.DirEntry) 
 			continue
 		}
 		listed[fileName] = true
-		m := Migration{Name: entry.Tag, Version: entry.When}
-		var err error
-		m.Up, err = r.readFileOrAddFault(fileName)
-		if err != nil {
+		if err := r.addDrizzleMigration(Migration{Name: entry.Tag, Version: entry.When}, fileName, entry.Tag+".down.sql"); err != nil {
 			return err
 		}
-		m.Down, err = r.readOptionalFile(entry.Tag + ".down.sql")
-		if err != nil {
-			return err
-		}
-		r.set.Migrations = append(r.set.Migrations, m)
 	}
 	for _, e := range entries {
 		isSQL := strings.EqualFold(extension(e.Name()), ".sql") && !strings.HasSuffix(e.Name(), ".down.sql")
@@ -160,22 +152,15 @@ func (drizzle) readDirectories(r *folderReader, entries []fs.DirEntry) error {
 			continue
 		}
 		name := e.Name()
-		m := Migration{Name: name}
 		createdAt, err := parseDrizzleDirectoryName(name)
 		if err != nil {
 			r.addFault("The name of " + ops.PrintableName(name) + " does not begin with a time of 14 digits. Drizzle fails there.")
 			continue
 		}
-		m.Version = createdAt
-		m.Up, err = r.readFileOrAddFault(path.Join(name, drizzle1FileName))
-		if err != nil {
+		m := Migration{Name: name, Version: createdAt}
+		if err := r.addDrizzleMigration(m, path.Join(name, drizzle1FileName), path.Join(name, "down.sql")); err != nil {
 			return err
 		}
-		m.Down, err = r.readOptionalFile(path.Join(name, "down.sql"))
-		if err != nil {
-			return err
-		}
-		r.set.Migrations = append(r.set.Migrations, m)
 	}
 	r.set.BranchConflicts = r.findBranchConflicts()
 	return nil
@@ -190,11 +175,14 @@ func parseDrizzleDirectoryName(name string) (milliseconds uint64, err error) {
 	return uint64(at.UnixMilli()), err
 }
 
-func (f *folderReader) readOptionalFile(name string) (*File, error) {
-	if !f.fileExists(name) {
-		return nil, nil
+// addDrizzleMigration reads the files of a migration. The down file may be missing.
+func (f *folderReader) addDrizzleMigration(m Migration, upPath, downPath string) (err error) {
+	m.Up, err = f.readFileOrAddFault(upPath)
+	if err == nil && f.fileExists(downPath) {
+		m.Down, err = f.readFileOrAddFault(downPath)
 	}
-	return f.readFileOrAddFault(name)
+	f.set.Migrations = append(f.set.Migrations, m)
+	return err
 }
 
 // checkDrizzleDialect reports a folder for another kind of database. Early versions write pg, which stays in

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -88,12 +89,7 @@ func (d drizzle) compareFolderWithHistory(v *Status) {
 	v.addDrizzleNotes(rows, isUsed, isFormat1)
 }
 
-func nameOfDrizzleRow(row HistoryRow) string {
-	if row.Name != "" {
-		return row.Name
-	}
-	return row.Version
-}
+func nameOfDrizzleRow(row HistoryRow) string { return cmp.Or(row.Name, row.Version) }
 
 // findRow returns the index of the row that belongs to a migration, or -1. It has the migration's name, its time or its checksum, in this
 // order, as Drizzle 1.0 looks for it.

@@ -134,11 +134,7 @@ type MigrationSet struct {
 }
 
 func Names(migrations []Migration) []string {
-	var names []string
-	for _, m := range migrations {
-		names = append(names, m.Name)
-	}
-	return names
+	return ops.Map(migrations, func(m Migration) string { return m.Name })
 }
 
 // UnreachableReason returns why the folder's repository cannot be reached now, as a sentence. The result is empty if it can be

@@ -61,7 +61,7 @@ func (s Status) VersionToForce(name string, markAsApplied bool) (version string,
 // checkCanChangeHistory returns an error while a migration runs, or if the folder or the history has faults.
 func (s Status) checkCanChangeHistory() error {
 	if s.Running != nil {
-		return s.runningError()
+		return &ops.Error{Message: s.Running.String(), Hint: "Wait until it ends. migrate status shows its progress."}
 	}
 	if s.UnknownReason != nil {
 		return s.UnknownReason

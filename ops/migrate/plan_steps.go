@@ -180,15 +180,13 @@ const NoVersion = "none"
 
 // checkCanRun returns an *ops.Error if no migration may run.
 func (s Status) checkCanRun() error {
+	if err := s.checkCanChangeHistory(); err != nil {
+		return err
+	}
+
 	definition := s.Tool.Definition()
 	isFileMissing := definition.NeedsAppliedFiles && len(s.MissingFromFolder) > 0
 	switch {
-	case s.Running != nil:
-		return s.runningError()
-	case s.UnknownReason != nil:
-		return s.UnknownReason
-	case len(s.Faults) > 0:
-		return &ops.Error{Message: s.Faults[0], Hint: "Fix this first" + otherFaultsText(len(s.Faults)-1) + "."}
 	case len(s.Failed) > 0 && definition.StoresOnlyVersion:
 		return s.dirtyVersionError()
 	case len(s.Failed) > 0:
@@ -219,10 +217,6 @@ func (s Status) failedMigrationError() *ops.Error {
 		Message: "Migration " + ops.JoinNames(s.Failed, len(s.Failed)) + " failed. " + toolName + " runs nothing more.",
 		Hint:    "Check the tables, then mark it as applied or rolled back with migrate resolve.",
 	}
-}
-
-func (s Status) runningError() *ops.Error {
-	return &ops.Error{Message: s.Running.String(), Hint: "Wait until it ends. migrate status shows its progress."}
 }
 
 func otherFaultsText(n int) string {

@@ -110,10 +110,7 @@ func FindFolderAndTool(dir string) (Folder, error) {
 	case len(folders) == 1:
 		return folders[0], nil
 	}
-	var dirs []string
-	for _, folder := range folders {
-		dirs = append(dirs, folder.Dir)
-	}
+	dirs := ops.Map(folders, func(folder Folder) string { return folder.Dir })
 	return folders[0], &ops.Error{
 		Message: ops.PrintableName(dir) + " has several folders with migrations.", Hint: "Choose one: " + ops.JoinNames(dirs, len(dirs)) + ".",
 	}

@@ -130,8 +130,8 @@ func (s Status) findMigration(nameOrVersion string) (Migration, bool) {
 			return m, true
 		}
 	}
-	version, ok := leadingNumber(nameOrVersion)
-	isVersion := ok && isNumber(nameOrVersion)
+	version, err := strconv.ParseUint(nameOrVersion, 10, 64)
+	isVersion := err == nil
 	definition := s.Tool.Definition()
 	for _, m := range s.set.Migrations {
 		isMatch := isVersion && m.Version == version
@@ -143,11 +143,6 @@ func (s Status) findMigration(nameOrVersion string) (Migration, bool) {
 		}
 	}
 	return Migration{}, false
-}
-
-func isNumber(s string) bool {
-	isNoDigit := func(b byte) bool { return b < '0' || b > '9' }
-	return s != "" && !slices.ContainsFunc([]byte(s), isNoDigit)
 }
 
 // reportAndUseMisplacedHistory reports if the migration history is not where the tool looks. If the tool's table is missing or empty,
@@ -165,10 +160,7 @@ func (s *Status) reportAndUseMisplacedHistory() {
 	if len(found) == 0 {
 		return
 	}
-	var tables []string
-	for _, t := range found {
-		tables = append(tables, t.Table)
-	}
+	tables := ops.Map(found, func(t OtherHistoryTable) string { return t.Table })
 	_, tableName, _ := strings.Cut(tables[0], ".")
 	s.Faults = append(s.Faults, "There is no migration history where "+string(s.Tool)+" looks, but "+
 		ops.JoinNames(tables, len(tables))+" "+ops.Plural(len(tables), "has", "have")+" one. Has the search path changed? "+
@@ -227,11 +219,8 @@ type RecordedStep struct {
 func (r RecordedStep) versionNumber() (uint64, bool) { return leadingNumber(r.Name) }
 
 func leadingNumber(name string) (number uint64, ok bool) {
-	n := 0
-	for n < len(name) && name[n] >= '0' && name[n] <= '9' {
-		n++
-	}
-	v, err := strconv.ParseUint(name[:n], 10, 64)
+	rest := strings.TrimLeft(name, "0123456789")
+	v, err := strconv.ParseUint(strings.TrimSuffix(name, rest), 10, 64)
 	return v, err == nil
 }
 

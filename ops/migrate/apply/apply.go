@@ -102,19 +102,12 @@ type PreparedStep struct {
 }
 
 // ToParsedSteps returns what the linter needs of the steps.
-func ToParsedSteps(steps []PreparedStep) (parsed []lint.ParsedStep) {
-	for _, s := range steps {
-		parsed = append(parsed, lint.ParsedStep{Step: s.Step, Script: s.Script})
-	}
-	return parsed
+func ToParsedSteps(steps []PreparedStep) []lint.ParsedStep {
+	return ops.Map(steps, func(s PreparedStep) lint.ParsedStep { return lint.ParsedStep{Step: s.Step, Script: s.Script} })
 }
 
 func ParseSteps(steps []migrate.Step) []PreparedStep {
-	var prepared []PreparedStep
-	for _, step := range steps {
-		prepared = append(prepared, PreparedStep{Step: step, Script: step.File().Parse()})
-	}
-	return prepared
+	return ops.Map(steps, func(s migrate.Step) PreparedStep { return PreparedStep{Step: s, Script: s.File().Parse()} })
 }
 
 // Report says what a run has done. It is complete even if the run returned an error.

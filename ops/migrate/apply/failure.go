@@ -48,6 +48,7 @@ func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err 
 	pgErr, _ := errors.AsType[*pgconn.PgError](err)
 	if pgErr != nil {
 		f.Code = pgErr.Code
+		f.Message, f.Hint = RedactServerError(pgErr, string(p.Step.File().SQL))
 	}
 	dbbotErr, isDbbotError := errors.AsType[*ops.Error](err) // such as a lock held by somebody, or a missing right
 	f.InRecord = f.InRecord || isDbbotError
@@ -62,9 +63,7 @@ func (r *run) reportFailure(ctx context.Context, p PreparedStep, f Failure, err 
 	if p.Script.ParseError != "" && hasPosition && !f.InRecord { // The position is in the whole file, which was sent as it is.
 		f.Line, f.Column = script.LineAndColumn(string(p.Step.File().SQL), int(pgErr.Position))
 	}
-	if pgErr != nil {
-		f.Message, f.Hint = RedactServerError(pgErr, string(p.Step.File().SQL))
-	}
+
 	if check, hasFailed := errors.AsType[failedCheckError](err); hasFailed {
 		f.Message = check.Error()
 	}

@@ -116,11 +116,8 @@ func (c *Conn) readOutcome(ctx context.Context, o Options, stepCount int) (Orpha
 }
 
 func (c *Conn) readRecordedSteps(ctx context.Context, o Options, existing existingTables, found *OrphanedRun) error {
-	rows, err := c.conn.Query(ctx, `SELECT name, sum, from_version, down, started, finished, statements, done, whole
+	rows, _ := c.conn.Query(ctx, `SELECT name, sum, from_version, down, started, finished, statements, done, whole
 		FROM `+c.recordedStepsSQL(existing.recordTables)+` o WHERE (request, asked) = ($1, $2) ORDER BY step`, o.Request, o.RequestedAt)
-	if err != nil {
-		return err
-	}
 	step := migrate.RecordedStep{Request: o.Request}
 	var interrupted InterruptedStep
 	var finishedAt *time.Time
@@ -128,11 +125,10 @@ func (c *Conn) readRecordedSteps(ctx context.Context, o Options, existing existi
 		&step.Name, &step.Sum, &step.From, &step.Down, &step.At, &finishedAt,
 		&interrupted.TotalStatements, &interrupted.AppliedStatements, &interrupted.OwnTransactions,
 	}
-	_, err = pgx.ForEachRow(rows, columns, func() error {
+	_, err := pgx.ForEachRow(rows, columns, func() error {
 		if finishedAt == nil {
 			interrupted.Name = step.Name
-			unfinished := interrupted
-			found.Interrupted = &unfinished
+			found.Interrupted = new(interrupted)
 			return nil
 		}
 		step.Took = finishedAt.Sub(step.At)
