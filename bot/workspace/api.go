@@ -143,14 +143,11 @@ func encodeResponse(header http.Header, entry *Call, answer fields, err error, w
 	if answer == nil {
 		answer = fields{}
 	}
-	var f *refusal
-	if errors.As(err, &f) {
+	if f, isRefused := errors.AsType[*refusal](err); isRefused {
 		maps.Copy(answer, f.extraFields)
 		entry.Error = f.code
 		answer["error"] = f.code
-		if f.httpStatus != 0 {
-			entry.Status = f.httpStatus
-		}
+		entry.Status = cmp.Or(f.httpStatus, entry.Status)
 		if f.retryAfter > 0 {
 			entry.RetryAfter = int(math.Ceil(f.retryAfter.Seconds()))
 			header.Set("Retry-After", strconv.Itoa(entry.RetryAfter))

@@ -198,13 +198,12 @@ func filesCompleteUploadExternal(s *Server, r *apiRequest) fields {
 	var requested []struct{ ID, Title string }
 	refuseIf(json.Unmarshal(r.rawJSON("files"), &requested) != nil || len(requested) == 0, "invalid_arguments")
 	var c *channel
+	m := r.app.newEmptyBotMessage(s)
 	if r.has("channel_id") {
 		c = s.requireWritableChannel(r, "channel_id")
-	}
-	m := r.app.newEmptyBotMessage(s)
-	if c != nil {
 		s.setThread(c, m, r.text("thread_ts"))
 	}
+
 	var uploads []*file
 	for _, item := range requested {
 		f := s.files.byID[item.ID]

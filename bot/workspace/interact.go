@@ -17,9 +17,9 @@ type interactionTarget struct {
 	view    *view    // nil in a message
 }
 
-// requireInteractionTargetFor finds the view with viewID, or the message with channelID and ts if viewID is empty. Callers hold
-// mu.
-func (s *Server) requireInteractionTargetFor(p *Person, viewID, channelID, ts string) interactionTarget {
+// requireInteractionTarget finds the view with viewID, or the message with channelID and ts if viewID is empty. Callers hold mu.
+func (s *Server) requireInteractionTarget(user, viewID, channelID, ts string) interactionTarget {
+	p := s.requireActivePerson(user)
 	if viewID != "" {
 		v := s.views[viewID]
 		refuseIf(v == nil || v.person != p, "view_not_found")

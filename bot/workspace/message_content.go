@@ -92,7 +92,7 @@ func (m *messageContent) hasVisibleContent() bool {
 // isEmptyJSONList reports whether a JSON list is absent, malformed or empty.
 func isEmptyJSONList(list json.RawMessage) bool {
 	var items []json.RawMessage
-	return list == nil || json.Unmarshal(list, &items) != nil || len(items) == 0
+	return json.Unmarshal(list, &items) != nil || len(items) == 0
 }
 
 // applyTo replaces a message's text, blocks and attachments. It keeps the message's metadata if the content has none.

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -70,10 +71,7 @@ func (s *Server) setThread(c *channel, m *Message, ts string) {
 	}
 	parent := c.findMessage(ts)
 	refuseIf(parent == nil || parent.ephemeralTo != "", "thread_not_found")
-	if parent.ThreadTS != "" { // ts is a reply: use the thread that contains it
-		ts = parent.ThreadTS
-	}
-	m.ThreadTS = ts
+	m.ThreadTS = cmp.Or(parent.ThreadTS, ts) // if ts is a reply, use the thread that contains it
 }
 
 type icons struct {

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"cmp"
 	"slices"
 )
 
@@ -42,20 +43,19 @@ func (a *apiRequest) channelKindsArgument() []ChannelKind {
 // conversationsList lists all public channels, and the private channels and direct messages that the bot is a member
 // of.
 func conversationsList(s *Server, r *apiRequest) fields {
-	return s.listChannels(r, "channels", func(c *channel) bool { return c.Kind == Public || c.hasMember(r.app.BotUser) })
+	return s.listChannels(r, func(c *channel) bool { return c.Kind == Public || c.hasMember(r.app.BotUser) })
 }
 
 // usersConversations lists the channels of one person that conversationsList shows to the bot.
 func usersConversations(s *Server, r *apiRequest) fields {
-	user := r.text("user")
-	setDefault(&user, r.app.BotUser)
+	user := cmp.Or(r.text("user"), r.app.BotUser)
 	s.requirePerson(user)
-	return s.listChannels(r, "channels", func(c *channel) bool {
+	return s.listChannels(r, func(c *channel) bool {
 		return c.hasMember(user) && (c.Kind == Public || c.hasMember(r.app.BotUser))
 	})
 }
 
-func (s *Server) listChannels(r *apiRequest, name string, isListed func(*channel) bool) fields {
+func (s *Server) listChannels(r *apiRequest, isListed func(*channel) bool) fields {
 	kinds := r.channelKindsArgument()
 	excludeArchived := r.isTrue("exclude_archived")
 	out := []fields{}
@@ -65,7 +65,7 @@ func (s *Server) listChannels(r *apiRequest, name string, isListed func(*channel
 			out = append(out, c.apiObject(s, r.app))
 		}
 	}
-	return paginate(r, name, out)
+	return paginate(r, "channels", out)
 }
 
 // conversationsMembers lists the members of public channels to non-members, too.

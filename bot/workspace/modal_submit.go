@@ -64,13 +64,10 @@ func (s *Server) checkFieldErrors(v *view, errors map[string]string) fields {
 		id, _ := block["block_id"].(string)
 		inputs[id] = block["type"] == "input"
 	}
-	isInvalid := len(errors) == 0
+	refuseIf(len(errors) == 0, "invalid_response_action")
 	for id := range errors {
-		if !inputs[id] {
-			isInvalid = true
-		}
+		refuseIf(!inputs[id], "invalid_response_action")
 	}
-	refuseIf(isInvalid, "invalid_response_action")
 	return fields{"response_action": "errors", "errors": errors}
 }
 

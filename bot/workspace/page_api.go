@@ -60,8 +60,7 @@ func writeJSON(w http.ResponseWriter, out fields, err error) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	if err != nil {
 		out["error"] = errorCode(err)
-		var f *refusal
-		if !errors.As(err, &f) {
+		if _, isRefused := errors.AsType[*refusal](err); !isRefused {
 			w.WriteHeader(http.StatusBadRequest)
 		}
 	}
@@ -81,18 +80,6 @@ func (s *Server) pageSay(as, channel, thread, text string) (out fields, err erro
 	return out, err
 }
 
-// waitUntilSettled waits until settled is closed, the context is done, or the workspace is closed.
-func (s *Server) waitUntilSettled(ctx context.Context, settled <-chan struct{}) error {
-	select {
-	case <-settled:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-s.stop:
-		return newRefusal("workspace_closed")
-	}
-}
-
 // pageBlockAction sends a person's action to the app. It does not wait for the app's ack.
 func (s *Server) pageBlockAction(as, view, channel, ts string, action map[string]any, state json.RawMessage) error {
 	return s.runLocked(func() { s.sendBlockAction(s.requireInteractionTarget(as, view, channel, ts), action, state, nil) })
@@ -101,31 +88,33 @@ func (s *Server) pageBlockAction(as, view, channel, ts string, action map[string
 // pageViewEvent submits or closes a modal, or closes all modals of its stack (event "clear"). For a submission it waits
 // for the app's answer.
 func (s *Server) pageViewEvent(ctx context.Context, as, view, event string, state json.RawMessage) (fields, error) {
-	var answer fields
-	var submitErr error
-	settled := make(chan struct{})
-	err := s.runLocked(func() {
+	if event == "submit" {
+		return s.pageSubmit(ctx, as, view, state)
+	}
+	return nil, s.runLocked(func() {
 		v := s.requireInteractionTarget(as, view, "", "").view
 		switch event {
-		case "submit":
-			s.sendViewSubmission(v, state, func(_ *envelope, out fields, err error) {
-				answer, submitErr = out, err
-				close(settled)
-			})
 		case "close":
 			s.dismissModal(v)
-			close(settled)
 		case "clear":
 			s.dismissAllModals(v)
-			close(settled)
 		default:
 			panic(newRefusal("unknown_event"))
 		}
 	})
+}
+
+func (s *Server) pageSubmit(ctx context.Context, as, view string, state json.RawMessage) (fields, error) {
+	var answer fields
+	var submitErr error
+	_, err := s.sendAndWait(ctx, func(done func(*envelope)) {
+		v := s.requireInteractionTarget(as, view, "", "").view
+		s.sendViewSubmission(v, state, func(e *envelope, out fields, err error) {
+			answer, submitErr = out, err
+			done(e)
+		})
+	})
 	if err != nil {
-		return nil, err
-	}
-	if err := s.waitUntilSettled(ctx, settled); err != nil {
 		return nil, err
 	}
 	return answer, submitErr

@@ -107,7 +107,7 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request) {
 	header.Set("Content-Type", "text/event-stream")
 	header.Set("Cache-Control", "no-store")
 	flush := http.NewResponseController(w)
-	soon := func() time.Time { return time.Now().Add(heartbeatInterval + writeTimeout) } // the next write comes within a beat
+	soon := func() time.Time { return time.Now().Add(heartbeatInterval + writeTimeout) } // the next write comes within this time
 	if flush.SetWriteDeadline(soon()) != nil {
 		return
 	}

@@ -91,11 +91,6 @@ func (s *Server) requirePersonAndChannel(user, channelID string) (*Person, *chan
 	return p, s.requireVisibleChannel(p, channelID)
 }
 
-// requireInteractionTarget finds the view or message in which a person uses an element. Callers hold mu.
-func (s *Server) requireInteractionTarget(user, viewID, channelID, ts string) interactionTarget {
-	return s.requireInteractionTargetFor(s.requireActivePerson(user), viewID, channelID, ts)
-}
-
 // sendAndWait calls send with mu held, and waits until the delivery is finished.
 func (s *Server) sendAndWait(ctx context.Context, send func(done func(*envelope))) (Answer, error) {
 	var out Answer
@@ -106,11 +101,15 @@ func (s *Server) sendAndWait(ctx context.Context, send func(done func(*envelope)
 			close(settled)
 		})
 	})
-	if err == nil {
-		err = s.waitUntilSettled(ctx, settled)
-	}
 	if err != nil {
-		return Answer{}, err // a later ack may still write to out
+		return Answer{}, err
 	}
-	return out, nil
+	select {
+	case <-settled:
+		return out, nil
+	case <-ctx.Done():
+		return Answer{}, ctx.Err() // a later ack may still write to out
+	case <-s.stop:
+		return Answer{}, newRefusal("workspace_closed")
+	}
 }

@@ -1,7 +1,6 @@
 package workspace
 
 import (
-	"errors"
 	"net/http"
 	"time"
 )
@@ -44,15 +43,10 @@ func newRefusalWithReasons(code string, messages []string) error {
 
 // errorCode returns Slack's error code of a refusal, and the text of any other error.
 func errorCode(err error) string {
-	var f *refusal
-	switch {
-	case err == nil:
+	if err == nil {
 		return ""
-	case errors.As(err, &f):
-		return f.code
-	default:
-		return err.Error()
 	}
+	return err.Error()
 }
 
 func newRateLimitRefusal(wait time.Duration) error {

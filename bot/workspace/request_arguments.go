@@ -74,8 +74,7 @@ func (a *arguments) readJSON(body io.Reader) error {
 
 // newBodyRefusal returns request_too_large if the body was too large, and otherwise an error with the given code.
 func newBodyRefusal(err error, code string) error {
-	var large *http.MaxBytesError
-	if errors.As(err, &large) {
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
 		return newRefusal("request_too_large")
 	}
 	return newRefusal(code)

@@ -75,12 +75,12 @@ type seedFile struct {
 }
 
 // parseSeed decodes and checks a seed. The result contains the manifest's app with the ids and tokens of the seed.
-func parseSeed(d *yamlFile, text []byte, app App) Config {
+func parseSeed(y *yamlFile, text []byte, app App) Config {
 	var in seedFile
-	if !d.decode(text, &in) {
+	if !y.decode(text, &in) {
 		return Config{}
 	}
-	d.checkSeed(&in)
+	y.checkSeed(&in)
 	app.ID, app.BotUser, app.BotToken, app.AppToken = in.App.ID, in.App.BotUser, in.App.BotToken, in.App.AppToken
 	return Config{
 		Team: in.Team, Teams: in.Teams, People: in.People, Usergroups: in.Usergroups, Channels: in.Channels,
@@ -142,11 +142,7 @@ func (y *yamlFile) checkPeople(in *seedFile, pathByID map[string]string, teams m
 			y.addFault(path+".name", "Give each person another name.", "%q stands twice", p.Name)
 		}
 		names[p.Name] = true
-		allowedKinds := make([]string, len(personKinds))
-		for k, kind := range personKinds {
-			allowedKinds[k] = string(kind)
-		}
-		y.checkOneOf(path+".kind", string(p.Kind), allowedKinds...)
+		checkOneOf(y, path+".kind", p.Kind, personKinds...)
 		if _, err := time.LoadLocation(p.TZ); err != nil {
 			y.addFault(path+".tz", "Use a name such as Europe/London.", "%q is not a time zone", p.TZ)
 		}
@@ -170,7 +166,7 @@ func (y *yamlFile) checkChannels(
 	for i, c := range in.Channels {
 		path := fmt.Sprintf("channels[%d]", i)
 		y.checkID(pathByID, path+".id", c.ID, "C", "G")
-		y.checkOneOf(path+".kind", string(c.Kind), string(Public), string(Private))
+		checkOneOf(y, path+".kind", c.Kind, Public, Private)
 		isName := channelNamePattern().MatchString(c.Name) && utf8.RuneCountInString(c.Name) <= maxChannelNameLength
 		if !isName {
 			y.addFault(path+".name", "Use lower case, digits, - and _, at most 80, without the #.", "%q is not a channel name", c.Name)
@@ -220,12 +216,12 @@ func (y *yamlFile) checkPresent(path, value string) {
 }
 
 func (y *yamlFile) checkToken(path, token, prefix string) {
-	if len(token) <= len(prefix) || token[:len(prefix)] != prefix {
+	if token == prefix || !strings.HasPrefix(token, prefix) {
 		y.addFault(path, "Write "+prefix+" and any text; it opens this workspace only.", "must begin with %s", prefix)
 	}
 }
 
-func (y *yamlFile) checkOneOf(path, value string, allowed ...string) {
+func checkOneOf[K ~string](y *yamlFile, path string, value K, allowed ...K) {
 	if value != "" && !slices.Contains(allowed, value) {
 		y.addFault(path, fmt.Sprintf("Use one of %v.", allowed), "%q is not known", value)
 	}

@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,22 +64,20 @@ type manifestSettings struct {
 	SocketMode bool `yaml:"socket_mode_enabled"`
 }
 
-func parseManifest(d *yamlFile, text []byte) App {
+func parseManifest(y *yamlFile, text []byte) App {
 	var in manifestFile
-	d.ignoredPaths = strings.Fields(ignoredManifestPaths)
-	if !d.decode(text, &in) {
+	y.ignoredPaths = strings.Fields(ignoredManifestPaths)
+	if !y.decode(text, &in) {
 		return App{}
 	}
-	d.checkManifest(&in)
+	y.checkManifest(&in)
 	app := App{
-		Name: in.Display.Name, Scopes: in.OAuth.Scopes.Bot, Events: in.Settings.Events.Bot,
+		Name: cmp.Or(in.Features.BotUser.Name, in.Display.Name), Scopes: in.OAuth.Scopes.Bot, Events: in.Settings.Events.Bot,
 		Interactivity: in.Settings.Interactivity.Enabled, HomeTab: in.Features.Home.Tab,
 		MessagesTab:         in.Features.Home.Messages == nil || *in.Features.Home.Messages,
 		MessagesTabReadOnly: in.Features.Home.ReadOnly,
 	}
-	if in.Features.BotUser.Name != "" {
-		app.Name = in.Features.BotUser.Name
-	}
+
 	for _, c := range in.Features.Commands {
 		app.Commands = append(app.Commands, c.Command)
 	}

@@ -55,15 +55,15 @@ func layoutMatcher(layout string) func(string) bool {
 // actionIDRule requires a text of at most 255 code points that is unique in its block.
 type actionIDRule struct{}
 
-func (actionIDRule) validate(j *blockKitValidator, pointer string, value any) {
-	j.validateUniqueID(j.actionIDs, "action_id", pointer, value)
+func (actionIDRule) validate(b *blockKitValidator, pointer string, value any) {
+	b.validateUniqueID(b.actionIDs, "action_id", pointer, value)
 }
 
 // blockIDRule requires a text of at most 255 code points that is unique in the document.
 type blockIDRule struct{}
 
-func (blockIDRule) validate(j *blockKitValidator, pointer string, value any) {
-	j.validateUniqueID(j.blockIDs, "block_id", pointer, value)
+func (blockIDRule) validate(b *blockKitValidator, pointer string, value any) {
+	b.validateUniqueID(b.blockIDs, "block_id", pointer, value)
 }
 
 func (b *blockKitValidator) validateUniqueID(usedIDs map[string]bool, fieldName, pointer string, value any) {
@@ -79,34 +79,34 @@ func (b *blockKitValidator) validateUniqueID(usedIDs map[string]bool, fieldName,
 // focusOnLoadRule allows the value true only once in a view.
 type focusOnLoadRule struct{}
 
-func (focusOnLoadRule) validate(j *blockKitValidator, pointer string, value any) {
-	booleanRule{}.validate(j, pointer, value)
+func (focusOnLoadRule) validate(b *blockKitValidator, pointer string, value any) {
+	booleanRule{}.validate(b, pointer, value)
 	if value != true {
 		return
 	}
-	j.focusCount++
-	if j.focusCount > 1 {
-		j.addFault(pointer, "only one element can have `focus_on_load`")
+	b.focusCount++
+	if b.focusCount > 1 {
+		b.addFault(pointer, "only one element can have `focus_on_load`")
 	}
 }
 
 // modalOnlyRule requires a boolean, and allows the field only in modals.
 type modalOnlyRule struct{}
 
-func (modalOnlyRule) validate(j *blockKitValidator, pointer string, value any) {
-	if j.surface != SurfaceModal {
-		j.addFault(pointer, "only allowed in a %s", SurfaceModal)
+func (modalOnlyRule) validate(b *blockKitValidator, pointer string, value any) {
+	if b.surface != SurfaceModal {
+		b.addFault(pointer, "only allowed in a %s", SurfaceModal)
 		return
 	}
-	booleanRule{}.validate(j, pointer, value)
+	booleanRule{}.validate(b, pointer, value)
 }
 
 type viewBlocksRule struct{}
 
-func (viewBlocksRule) validate(j *blockKitValidator, pointer string, value any) {
+func (viewBlocksRule) validate(b *blockKitValidator, pointer string, value any) {
 	if blocks, ok := value.([]any); ok && len(blocks) == 0 {
-		j.addFault(pointer, "no fewer than 1 items allowed")
+		b.addFault(pointer, "no fewer than 1 items allowed")
 		return
 	}
-	j.validateBlockList(pointer, value)
+	b.validateBlockList(pointer, value)
 }

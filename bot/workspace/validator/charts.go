@@ -3,7 +3,7 @@ package validator
 import "maps"
 
 // validateChartPoints requires that each series has a unique name and exactly one point for each category.
-func validateChartPoints(j *blockKitValidator, pointer string, chart map[string]any) {
+func validateChartPoints(b *blockKitValidator, pointer string, chart map[string]any) {
 	axis, _ := chart["axis_config"].(map[string]any)
 	categories := stringSet(axis["categories"], "")
 	series, _ := chart["series"].([]any)
@@ -13,13 +13,13 @@ func validateChartPoints(j *blockKitValidator, pointer string, chart map[string]
 		seriesPointer := itemPointer(pointer+"/series", i)
 		if name, ok := s["name"].(string); ok {
 			if names[name] {
-				j.addFault(seriesPointer+"/name", "must be unique among the series")
+				b.addFault(seriesPointer+"/name", "must be unique among the series")
 			}
 			names[name] = true
 		}
 		points := stringSet(s["data"], "label")
 		if !maps.Equal(points, categories) {
-			j.addFault(seriesPointer+"/data", "must have exactly one point for every category")
+			b.addFault(seriesPointer+"/data", "must have exactly one point for every category")
 		}
 	}
 }

@@ -19,10 +19,10 @@ type Element struct {
 // maps with the contents: a change to a block or element also changes the list.
 func (c *Contents) Add(blocks json.RawMessage) (list any) {
 	list, _ = decodeJSON(blocks)
-	j := newBlockKitValidator(anySurface)
-	j.validateBlockList("", list)
+	b := newBlockKitValidator(anySurface)
+	b.validateBlockList("", list)
 
-	c.Blocks = append(c.Blocks, j.foundBlocks...)
-	c.Elements = append(c.Elements, j.foundElements...)
+	c.Blocks = append(c.Blocks, b.foundBlocks...)
+	c.Elements = append(c.Elements, b.foundElements...)
 	return list
 }

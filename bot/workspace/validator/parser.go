@@ -98,11 +98,11 @@ func (b blockKitParser) parseRule(text []string) rule {
 	switch kind {
 	case "text":
 		minLength, maxLength := parseRange(rest[0])
-		w := textRule{min: int(minLength), max: int(maxLength)}
+		r := textRule{min: int(minLength), max: int(maxLength)}
 		if len(rest) > 1 {
-			w.format = textFormats[rest[1]]
+			r.format = textFormats[rest[1]]
 		}
-		return w
+		return r
 	case "number":
 		return numberRule{min: -1e300, max: 1e300}
 	case "above":
@@ -174,6 +174,6 @@ type namedObjectRule struct {
 	name  string
 }
 
-func (n namedObjectRule) validate(j *blockKitValidator, pointer string, value any) {
-	n.group[n.name].validate(j, pointer, value)
+func (n namedObjectRule) validate(b *blockKitValidator, pointer string, value any) {
+	n.group[n.name].validate(b, pointer, value)
 }

@@ -46,7 +46,7 @@ var relationsByName = map[string]fieldRelation{
 // fieldCountRelation limits how many of the named fields an object has: one ("exactly"), at least one ("some"), or at
 // most one ("most").
 func fieldCountRelation(quantity string, names []string) fieldRelation {
-	return func(j *blockKitValidator, pointer string, object map[string]any) {
+	return func(b *blockKitValidator, pointer string, object map[string]any) {
 		count := 0
 		for _, name := range names {
 			if _, ok := object[name]; ok {
@@ -56,28 +56,28 @@ func fieldCountRelation(quantity string, names []string) fieldRelation {
 		choices := "`" + strings.Join(names, "` or `") + "`"
 		switch {
 		case quantity == "exactly" && count != 1:
-			j.addFault(pointer, "must define exactly one of %s", choices)
+			b.addFault(pointer, "must define exactly one of %s", choices)
 		case quantity == "some" && count == 0:
-			j.addFault(pointer+"/type", "must define either %s", choices)
+			b.addFault(pointer+"/type", "must define either %s", choices)
 		case quantity == "most" && count > 1:
-			j.addFault(pointer, "must define only one of %s", choices)
+			b.addFault(pointer, "must define only one of %s", choices)
 		}
 	}
 }
 
 // validateInitialOptions requires that each initial option is identical to one of the offered options.
-func validateInitialOptions(j *blockKitValidator, pointer string, element map[string]any) {
+func validateInitialOptions(b *blockKitValidator, pointer string, element map[string]any) {
 	offered := OfferedOptions(element)
 	isOffered := func(option any) bool {
 		return slices.ContainsFunc(offered, func(o any) bool { return reflect.DeepEqual(o, option) })
 	}
 	if option, ok := element["initial_option"].(map[string]any); ok && !isOffered(option) {
-		j.addFault(pointer+"/initial_option", "must exactly match one of the options")
+		b.addFault(pointer+"/initial_option", "must exactly match one of the options")
 	}
 	initial, _ := element["initial_options"].([]any)
 	for i, option := range initial[:min(len(initial), maxOptions)] {
 		if !isOffered(option) {
-			j.addFault(pointer+"/initial_options/"+strconv.Itoa(i), "must exactly match one of the options")
+			b.addFault(pointer+"/initial_options/"+strconv.Itoa(i), "must exactly match one of the options")
 		}
 	}
 }
@@ -97,7 +97,7 @@ func OfferedOptions(element map[string]any) []any {
 }
 
 func minMaxRelation(low, high string) fieldRelation {
-	return func(j *blockKitValidator, pointer string, object map[string]any) {
+	return func(b *blockKitValidator, pointer string, object map[string]any) {
 		lowNumber, hasLow := object[low].(json.Number)
 		highNumber, hasHigh := object[high].(json.Number)
 		if !hasLow || !hasHigh {
@@ -106,13 +106,13 @@ func minMaxRelation(low, high string) fieldRelation {
 		lowValue, lowErr := lowNumber.Float64()
 		highValue, highErr := highNumber.Float64()
 		if lowErr == nil && highErr == nil && lowValue > highValue {
-			j.addFault(pointer+"/"+low, "must be less than or equal to `%s`", high)
+			b.addFault(pointer+"/"+low, "must be less than or equal to `%s`", high)
 		}
 	}
 }
 
 // validateNumberInput validates a number_input, whose limits are numbers in strings.
-func validateNumberInput(j *blockKitValidator, pointer string, object map[string]any) {
+func validateNumberInput(b *blockKitValidator, pointer string, object map[string]any) {
 	allowsDecimals := object["is_decimal_allowed"] == true
 	values := map[string]*big.Rat{}
 	for _, name := range []string{"min_value", "max_value", "initial_value"} {
@@ -122,7 +122,7 @@ func validateNumberInput(j *blockKitValidator, pointer string, object map[string
 		}
 		v, ok := parseDecimal(s)
 		if !ok || !allowsDecimals && !v.IsInt() {
-			j.addFault(pointer+"/"+name, "must be a valid number")
+			b.addFault(pointer+"/"+name, "must be a valid number")
 			continue
 		}
 		values[name] = v
@@ -130,7 +130,7 @@ func validateNumberInput(j *blockKitValidator, pointer string, object map[string
 	requireOrder := func(low, high string) {
 		lowValue, highValue := values[low], values[high]
 		if lowValue != nil && highValue != nil && lowValue.Cmp(highValue) > 0 {
-			j.addFault(pointer+"/"+low, "must be less than or equal to `%s`", high)
+			b.addFault(pointer+"/"+low, "must be less than or equal to `%s`", high)
 		}
 	}
 	requireOrder("min_value", "max_value")
@@ -152,22 +152,22 @@ func parseDecimal(s string) (*big.Rat, bool) {
 }
 
 // validateSingleTable allows only one table in a message, of either kind.
-func validateSingleTable(j *blockKitValidator, pointer string, _ map[string]any) {
-	j.tableCount++
-	if j.tableCount > 1 {
-		j.addFault(pointer, "only_one_table_allowed")
+func validateSingleTable(b *blockKitValidator, pointer string, _ map[string]any) {
+	b.tableCount++
+	if b.tableCount > 1 {
+		b.addFault(pointer, "only_one_table_allowed")
 	}
 }
 
 func cellTextLimitRelation(limit int) fieldRelation {
-	return func(j *blockKitValidator, pointer string, object map[string]any) {
+	return func(b *blockKitValidator, pointer string, object map[string]any) {
 		if countJSONText(object["rows"]) > limit {
-			j.addFault(pointer+"/rows", "must be less than %d characters in all cells", limit+1)
+			b.addFault(pointer+"/rows", "must be less than %d characters in all cells", limit+1)
 		}
 	}
 }
 
-func validateTableHeader(j *blockKitValidator, pointer string, object map[string]any) {
+func validateTableHeader(b *blockKitValidator, pointer string, object map[string]any) {
 	rows, _ := object["rows"].([]any)
 	if len(rows) == 0 {
 		return
@@ -175,12 +175,12 @@ func validateTableHeader(j *blockKitValidator, pointer string, object map[string
 	header, _ := rows[0].([]any)
 	for i, cell := range header {
 		if c, ok := cell.(map[string]any); ok && c["type"] != "raw_text" {
-			j.addFault(itemPointer(pointer+"/rows/0", i)+"/type", "header cells must be raw_text")
+			b.addFault(itemPointer(pointer+"/rows/0", i)+"/type", "header cells must be raw_text")
 		}
 	}
 }
 
-func validateRowWidths(j *blockKitValidator, pointer string, object map[string]any) {
+func validateRowWidths(b *blockKitValidator, pointer string, object map[string]any) {
 	rows, _ := object["rows"].([]any)
 	width := -1
 	for i, row := range rows {
@@ -192,47 +192,47 @@ func validateRowWidths(j *blockKitValidator, pointer string, object map[string]a
 			width = len(cells)
 		}
 		if len(cells) != width {
-			j.addFault(itemPointer(pointer+"/rows", i), "must have %d cells like the first row", width)
+			b.addFault(itemPointer(pointer+"/rows", i), "must have %d cells like the first row", width)
 		}
 	}
 }
 
 // validateTotalMarkdownLength applies the limit of a markdown block to all markdown blocks of a payload together. The
 // error appears only at the block that exceeds the limit.
-func validateTotalMarkdownLength(j *blockKitValidator, pointer string, object map[string]any) {
+func validateTotalMarkdownLength(b *blockKitValidator, pointer string, object map[string]any) {
 	s, _ := object["text"].(string)
-	before := j.markdownLength
-	j.markdownLength += utf8.RuneCountInString(s)
-	if before > 0 && before <= maxMarkdownLength && j.markdownLength > maxMarkdownLength {
-		j.addFault(pointer+"/text", "all markdown blocks must be less than %d characters", maxMarkdownLength+1)
+	before := b.markdownLength
+	b.markdownLength += utf8.RuneCountInString(s)
+	if before > 0 && before <= maxMarkdownLength && b.markdownLength > maxMarkdownLength {
+		b.addFault(pointer+"/text", "all markdown blocks must be less than %d characters", maxMarkdownLength+1)
 	}
 }
 
-func validateFileInputSurface(j *blockKitValidator, pointer string, object map[string]any) {
+func validateFileInputSurface(b *blockKitValidator, pointer string, object map[string]any) {
 	element, _ := object["element"].(map[string]any)
-	if element["type"] == "file_input" && j.surface != SurfaceModal {
-		j.addFault(pointer+"/element/type", "unsupported type: file_input")
+	if element["type"] == "file_input" && b.surface != SurfaceModal {
+		b.addFault(pointer+"/element/type", "unsupported type: file_input")
 	}
 }
 
-func validateCollapsible(j *blockKitValidator, pointer string, object map[string]any) {
+func validateCollapsible(b *blockKitValidator, pointer string, object map[string]any) {
 	if object["default_collapsed"] == true && object["is_collapsible"] != true {
-		j.addFault(pointer+"/default_collapsed", "requires `is_collapsible`")
+		b.addFault(pointer+"/default_collapsed", "requires `is_collapsible`")
 	}
 	if object["has_header_divider"] == true && object["is_collapsible"] == true {
-		j.addFault(pointer+"/has_header_divider", "not allowed with `is_collapsible`")
+		b.addFault(pointer+"/has_header_divider", "not allowed with `is_collapsible`")
 	}
 }
 
 // validateSubmitButton requires a submit button in modals with an input block.
-func validateSubmitButton(j *blockKitValidator, pointer string, view map[string]any) {
+func validateSubmitButton(b *blockKitValidator, pointer string, view map[string]any) {
 	if _, ok := view["submit"]; ok {
 		return
 	}
 	blocks, _ := view["blocks"].([]any)
 	for i, block := range blocks {
-		if b, ok := block.(map[string]any); ok && b["type"] == "input" {
-			j.addFault(itemPointer(pointer+"/blocks", i)+"/input", "must define `submit` to use an `input` block in modals")
+		if fields, ok := block.(map[string]any); ok && fields["type"] == "input" {
+			b.addFault(itemPointer(pointer+"/blocks", i)+"/input", "must define `submit` to use an `input` block in modals")
 		}
 	}
 }

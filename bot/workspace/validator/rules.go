@@ -22,7 +22,7 @@ const maxQuotedLength = 80
 
 // rule validates one value. pointer is the JSON pointer of the value.
 type rule interface {
-	validate(j *blockKitValidator, pointer string, value any)
+	validate(b *blockKitValidator, pointer string, value any)
 }
 
 // blockKitValidator collects the errors, blocks and elements of one document.
@@ -60,19 +60,19 @@ type textRule struct {
 	format   *textFormat
 }
 
-func (t textRule) validate(j *blockKitValidator, pointer string, value any) {
+func (t textRule) validate(b *blockKitValidator, pointer string, value any) {
 	s, ok := value.(string)
 	if !ok {
-		j.addFault(pointer, "must provide a string")
+		b.addFault(pointer, "must provide a string")
 		return
 	}
 	switch n := utf8.RuneCountInString(s); {
 	case n < t.min:
-		j.addFault(pointer, "must be more than %d characters", t.min-1)
+		b.addFault(pointer, "must be more than %d characters", t.min-1)
 	case n > t.max:
-		j.addFault(pointer, "must be less than %d characters", t.max+1)
+		b.addFault(pointer, "must be less than %d characters", t.max+1)
 	case t.format != nil && !t.format.matches(s):
-		j.addFault(pointer, "must be a valid %s", t.format.name)
+		b.addFault(pointer, "must be a valid %s", t.format.name)
 	}
 }
 
@@ -83,24 +83,24 @@ type numberRule struct {
 	mustBeInteger, mustBePositive bool
 }
 
-func (n numberRule) validate(j *blockKitValidator, pointer string, value any) {
+func (n numberRule) validate(b *blockKitValidator, pointer string, value any) {
 	raw, ok := value.(json.Number)
 	if !ok {
-		j.addFault(pointer, "must provide a number")
+		b.addFault(pointer, "must provide a number")
 		return
 	}
 	v, err := raw.Float64()
 	switch {
 	case err != nil:
-		j.addFault(pointer, "must provide a number")
+		b.addFault(pointer, "must provide a number")
 	case n.mustBeInteger && v != float64(int64(v)):
-		j.addFault(pointer, "must be an integer")
+		b.addFault(pointer, "must be an integer")
 	case n.mustBePositive && v <= 0:
-		j.addFault(pointer, "must be greater than 0")
+		b.addFault(pointer, "must be greater than 0")
 	case v < n.min:
-		j.addFault(pointer, "must be greater than or equal to %s", formatNumber(n.min))
+		b.addFault(pointer, "must be greater than or equal to %s", formatNumber(n.min))
 	case v > n.max:
-		j.addFault(pointer, "must be less than or equal to %s", formatNumber(n.max))
+		b.addFault(pointer, "must be less than or equal to %s", formatNumber(n.max))
 	}
 }
 
@@ -108,20 +108,20 @@ func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64)
 
 type booleanRule struct{}
 
-func (booleanRule) validate(j *blockKitValidator, pointer string, value any) {
+func (booleanRule) validate(b *blockKitValidator, pointer string, value any) {
 	if _, ok := value.(bool); !ok {
-		j.addFault(pointer, "must provide a boolean")
+		b.addFault(pointer, "must provide a boolean")
 	}
 }
 
 type enumRule []string
 
-func (e enumRule) validate(j *blockKitValidator, pointer string, value any) {
+func (e enumRule) validate(b *blockKitValidator, pointer string, value any) {
 	s, ok := value.(string)
 	if !ok {
-		j.addFault(pointer, "must provide a string")
+		b.addFault(pointer, "must provide a string")
 	} else if !slices.Contains(e, s) {
-		j.addFault(pointer, "must be a valid enum value")
+		b.addFault(pointer, "must be a valid enum value")
 	}
 }
 
@@ -130,21 +130,21 @@ type listRule struct {
 	itemRule rule
 }
 
-func (l listRule) validate(j *blockKitValidator, pointer string, value any) {
+func (l listRule) validate(b *blockKitValidator, pointer string, value any) {
 	items, ok := value.([]any)
 	if !ok {
-		j.addFault(pointer, "must provide an array")
+		b.addFault(pointer, "must provide an array")
 		return
 	}
 	if len(items) < l.min {
-		j.addFault(pointer, "no fewer than %d items allowed", l.min)
+		b.addFault(pointer, "no fewer than %d items allowed", l.min)
 	}
 	if len(items) > l.max {
-		j.addFault(pointer, "no more than %d items allowed", l.max)
+		b.addFault(pointer, "no more than %d items allowed", l.max)
 		items = items[:l.max] // the error about the length is enough for the rest
 	}
 	for i, item := range items {
-		l.itemRule.validate(j, pointer+"/"+strconv.Itoa(i), item)
+		l.itemRule.validate(b, pointer+"/"+strconv.Itoa(i), item)
 	}
 }
 
@@ -158,28 +158,28 @@ type objectRule struct {
 
 // fieldRelation validates several fields of an object together. Their values can have any type, because fieldRules
 // reports wrong types.
-type fieldRelation func(j *blockKitValidator, pointer string, object map[string]any)
+type fieldRelation func(b *blockKitValidator, pointer string, object map[string]any)
 
-func (o objectRule) validate(j *blockKitValidator, pointer string, value any) {
+func (o objectRule) validate(b *blockKitValidator, pointer string, value any) {
 	object, ok := value.(map[string]any)
 	if !ok {
-		j.addFault(pointer, "must provide an object")
+		b.addFault(pointer, "must provide an object")
 		return
 	}
 	for _, name := range o.requiredFields {
 		if _, ok := object[name]; !ok {
-			j.addFault(pointer, "missing required field: %s", name)
+			b.addFault(pointer, "missing required field: %s", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(object)) {
 		if r, ok := o.fieldRules[name]; ok {
-			r.validate(j, pointer+"/"+name, object[name])
+			r.validate(b, pointer+"/"+name, object[name])
 		} else if name != "type" {
-			j.addFault(pointer, "invalid additional property: %s", truncateQuote(name))
+			b.addFault(pointer, "invalid additional property: %s", truncateQuote(name))
 		}
 	}
 	for _, relation := range o.relations {
-		relation(j, pointer, object)
+		relation(b, pointer, object)
 	}
 }
 
@@ -191,41 +191,41 @@ type typedObjectRule struct {
 	isBlock      bool // blocks are recorded in foundBlocks and have their own set of action ids
 }
 
-func (t typedObjectRule) validate(j *blockKitValidator, pointer string, value any) {
+func (t typedObjectRule) validate(b *blockKitValidator, pointer string, value any) {
 	object, ok := value.(map[string]any)
 	if !ok {
-		j.addFault(pointer, "must provide an object")
+		b.addFault(pointer, "must provide an object")
 		return
 	}
 	raw, given := object["type"]
 	if !given {
-		j.addFault(pointer, "missing required field: type")
+		b.addFault(pointer, "missing required field: type")
 		return
 	}
 	name, ok := raw.(string)
 	if !ok {
-		j.addFault(pointer+"/type", "must provide a string")
+		b.addFault(pointer+"/type", "must provide a string")
 		return
 	}
 	s, isKnown := t.rulesByType[name]
-	isWrongSurface := s.onlySurface != "" && s.onlySurface != j.surface && j.surface != anySurface
+	isWrongSurface := s.onlySurface != "" && s.onlySurface != b.surface && b.surface != anySurface
 	isForbidden := t.allowedTypes != nil && !slices.Contains(t.allowedTypes, name)
 	if !isKnown || isWrongSurface || isForbidden {
-		j.addFault(pointer+"/type", "unsupported type: %s", truncateQuote(name))
+		b.addFault(pointer+"/type", "unsupported type: %s", truncateQuote(name))
 		return
 	}
 	if t.isBlock {
-		outer := j.currentBlock
-		defer func() { j.currentBlock = outer }()
-		j.block, j.actionIDs = object, map[string]bool{}
-		if j.outerBlock == nil {
-			j.outerBlock = object
+		outer := b.currentBlock
+		defer func() { b.currentBlock = outer }()
+		b.block, b.actionIDs = object, map[string]bool{}
+		if b.outerBlock == nil {
+			b.outerBlock = object
 		}
-		j.foundBlocks = append(j.foundBlocks, object)
+		b.foundBlocks = append(b.foundBlocks, object)
 	} else if s.fieldRules["action_id"] != nil {
-		j.foundElements = append(j.foundElements, Element{j.outerBlock, j.block, object})
+		b.foundElements = append(b.foundElements, Element{b.outerBlock, b.block, object})
 	}
-	s.validate(j, pointer, object)
+	s.validate(b, pointer, object)
 }
 
 func truncateQuote(s string) string {

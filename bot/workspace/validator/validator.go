@@ -42,9 +42,9 @@ func validateBlocks(surface Surface, raw json.RawMessage) []string {
 	if !ok {
 		return []string{"[ERROR] invalid JSON [json-pointer:/blocks]"}
 	}
-	j := newBlockKitValidator(surface)
-	j.validateBlockList("/blocks", value)
-	return j.faults
+	b := newBlockKitValidator(surface)
+	b.validateBlockList("/blocks", value)
+	return b.faults
 }
 
 // CheckMessage returns the errors in the blocks of a message, in the form of Slack's response_metadata.messages.
@@ -114,7 +114,7 @@ func CheckView(view []byte) []string {
 	if object, ok := value.(map[string]any); ok && object["type"] == "home" {
 		surface = SurfaceHome
 	}
-	j := newBlockKitValidator(surface)
-	typedObjectRule{rulesByType: blockKitRules()["views"]}.validate(j, "/view", value)
-	return j.faults
+	b := newBlockKitValidator(surface)
+	typedObjectRule{rulesByType: blockKitRules()["views"]}.validate(b, "/view", value)
+	return b.faults
 }
