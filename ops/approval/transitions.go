@@ -48,11 +48,11 @@ func NewRequest(r Request, now time.Time) (Transition, error) {
 		Conversation: r.Conversation, Plan: r.Plan, PlanView: r.PlanView, Digest: r.Digest, RequiredApprovals: r.RequiredApprovals,
 		RequestedAt: now, ExpiresAt: now.Add(r.RequiredApprovals.Timeout),
 	}
-	m := Transition{After: request, Event: EventRequested, Actor: r.Requester, Detail: request.Reason}
+	t := Transition{After: request, Event: EventRequested, Actor: r.Requester, Detail: request.Reason}
 	if r.RequiredApprovals.Count == 0 || r.RequiredApprovals.RequesterSuffices {
-		m.approve(EventApproved, now)
+		t.approve(EventApproved, now)
 	}
-	return m, nil
+	return t, nil
 }
 
 // approve sets the state Approved and the time until which the run may start.
@@ -92,9 +92,9 @@ func (r Request) Expire(now time.Time) (Transition, error) {
 	case now.Before(r.ExpiresAt):
 		return Transition{}, ErrNotDue
 	}
-	m := r.newTransition(EventExpired)
-	m.end(Expired, "", now)
-	return m, nil
+	t := r.newTransition(EventExpired)
+	t.end(Expired, "", now)
+	return t, nil
 }
 
 // Remind records that dbbot reminds the approvers. That happens once, before the request expires.
@@ -102,9 +102,9 @@ func (r Request) Remind(now time.Time) (Transition, error) {
 	if r.State != Pending || !r.RemindedAt.IsZero() || !now.Before(r.ExpiresAt) {
 		return Transition{}, ErrWrongState
 	}
-	m := r.newTransition(EventReminded)
-	m.After.RemindedAt = now
-	return m, nil
+	t := r.newTransition(EventReminded)
+	t.After.RemindedAt = now
+	return t, nil
 }
 
 // RemindOrExpire returns the transition that is due for a pending request: one reminder, and later its expiry. It returns ErrNotDue if
@@ -215,9 +215,9 @@ func (r Request) Claim(worker int64, _ time.Time) (Transition, error) {
 	if r.State != Approved {
 		return Transition{}, ErrWrongState
 	}
-	m, err := r.assignWorker(EventClaimed, worker)
-	m.After.WaitsFor = 0
-	return m, err
+	t, err := r.assignWorker(EventClaimed, worker)
+	t.After.WaitsFor = 0
+	return t, err
 }
 
 // WaitFor releases the claim until another request has ended, which runs on the same database.
@@ -228,10 +228,10 @@ func (r Request) WaitFor(fence int64, running RequestID, _ time.Time) (Transitio
 	if running == 0 || running == r.ID {
 		return Transition{}, errors.New("nobody to wait for")
 	}
-	m := r.newTransition(EventWaiting)
-	m.After.WorkerID, m.After.WaitsFor = 0, running
-	m.Detail = "for " + running.String()
-	return m, nil
+	t := r.newTransition(EventWaiting)
+	t.After.WorkerID, t.After.WaitsFor = 0, running
+	t.Detail = "for " + running.String()
+	return t, nil
 }
 
 // Invalidate ends an approved request because something has changed since the approval.
@@ -239,9 +239,9 @@ func (r Request) Invalidate(fence int64, reason string, now time.Time) (Transiti
 	if err := r.checkFence(fence, Approved); err != nil {
 		return Transition{}, err
 	}
-	m := r.newTransition(EventInvalidated)
-	m.end(Invalidated, reason, now)
-	return m, nil
+	t := r.newTransition(EventInvalidated)
+	t.end(Invalidated, reason, now)
+	return t, nil
 }
 
 // Start is the only transition to Running. digest belongs to the plan that the worker has just made again. An *ops.Error is the reason why
@@ -260,9 +260,9 @@ func (r Request) Start(fence int64, digest string, now time.Time) (Transition, e
 			Message: "The plan has changed since the approval.", Hint: "Request it again and check the new plan.",
 		}
 	}
-	m := r.newTransition(EventStarted)
-	m.After.State, m.After.StartedAt = Running, now
-	return m, nil
+	t := r.newTransition(EventStarted)
+	t.After.State, t.After.StartedAt = Running, now
+	return t, nil
 }
 
 // TakeOver assigns a running request to another worker after a crash. That worker never runs the change again, but finds out what happened.
@@ -277,10 +277,10 @@ func (r Request) assignWorker(event Event, worker int64) (Transition, error) {
 	if worker == 0 {
 		return Transition{}, errors.New("no worker to have it")
 	}
-	m := r.newTransition(event)
-	m.After.WorkerID = worker
-	m.After.Fence++
-	return m, nil
+	t := r.newTransition(event)
+	t.After.WorkerID = worker
+	t.After.Fence++
+	return t, nil
 }
 
 // Finish records the outcome of a run. state is Succeeded, Failed, Cancelled or Interrupted; reason is for people.
@@ -291,13 +291,13 @@ func (r Request) Finish(fence int64, state State, reason string, outcome []byte,
 	if err := r.checkFence(fence, Running); err != nil {
 		return Transition{}, err
 	}
-	m := r.newTransition(EventFinished)
-	m.end(state, reason, now)
-	m.After.OutcomeView, m.Detail = outcome, string(state)
+	t := r.newTransition(EventFinished)
+	t.end(state, reason, now)
+	t.After.OutcomeView, t.Detail = outcome, string(state)
 	if state == Cancelled && r.Cancellation != nil {
-		m.After.DecidedBy = r.Cancellation.By
+		t.After.DecidedBy = r.Cancellation.By
 	}
-	return m, nil
+	return t, nil
 }
 
 // checkFence returns an error unless the request is in the state and the fence belongs to its current worker.

@@ -1,6 +1,7 @@
 package approval
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,11 +32,11 @@ func (r Request) Reject(v Voter, reason string, now time.Time) (Transition, erro
 	if refusal := r.checkApproverGroups(actionReject, v); refusal != nil {
 		return Transition{}, refusal
 	}
-	m := r.newPersonTransition(EventRejected, v)
-	m.setVote(Vote{By: v.ID, Why: sanitizeReason(reason), At: now})
-	m.end(Rejected, reason, now)
-	m.After.DecidedBy, m.After.DecidedAt = v.ID, now
-	return m, nil
+	t := r.newPersonTransition(EventRejected, v)
+	t.setVote(Vote{By: v.ID, Why: sanitizeReason(reason), At: now})
+	t.end(Rejected, reason, now)
+	t.After.DecidedBy, t.After.DecidedAt = v.ID, now
+	return t, nil
 }
 
 // Approve adds one approval. The last of the required approvals approves the request.
@@ -54,12 +55,12 @@ func (r Request) Approve(v Voter, now time.Time) (Transition, error) {
 		return Transition{}, newRefusal(actionApprove, "voted already", "You have already approved this.",
 			fmt.Sprintf("%d more must approve.", r.RequiredApprovals.Count-r.CountApprovals()))
 	}
-	m := r.newPersonTransition(EventVoted, v)
-	m.setVote(Vote{By: v.ID, Approves: true, At: now})
-	if m.After.hasRequiredApprovals() {
-		m.approve(EventApproved, now) // transitions.go; FollowUpWork there returns the work that this causes
+	t := r.newPersonTransition(EventVoted, v)
+	t.setVote(Vote{By: v.ID, Approves: true, At: now})
+	if t.After.hasRequiredApprovals() {
+		t.approve(EventApproved, now)
 	}
-	return m, nil
+	return t, nil
 }
 
 // BreakGlass lets one person approve a request alone, if the policy allows it. That person may be the requester, and must give a reason.
@@ -79,11 +80,11 @@ func (r Request) BreakGlass(v Voter, reason string, now time.Time) (Transition, 
 		return Transition{}, newRefusal(actionBreakGlass, "no reason", "Break glass needs a written reason.",
 			"Write in one sentence why this cannot wait for another person.")
 	}
-	m := r.newPersonTransition(EventGlassBroken, v)
-	m.setVote(Vote{By: v.ID, Approves: true, Why: reason, At: now})
-	m.approve(EventGlassBroken, now)
-	m.After.BrokeGlass, m.After.DecidedBy, m.After.StateReason = true, v.ID, reason
-	return m, nil
+	t := r.newPersonTransition(EventGlassBroken, v)
+	t.setVote(Vote{By: v.ID, Approves: true, Why: reason, At: now})
+	t.approve(EventGlassBroken, now)
+	t.After.BrokeGlass, t.After.DecidedBy, t.After.StateReason = true, v.ID, reason
+	return t, nil
 }
 
 // Withdraw ends a request that does not run yet. Only the requester can withdraw this.
@@ -97,10 +98,10 @@ func (r Request) Withdraw(v Voter, now time.Time) (Transition, error) {
 		return Transition{}, newRefusal(actionWithdraw, "not the requester", "Only the requester can withdraw this.",
 			"Approvers can reject it.")
 	}
-	m := r.newPersonTransition(EventWithdrawn, v)
-	m.end(Withdrawn, "", now)
-	m.After.DecidedBy = v.ID
-	return m, nil
+	t := r.newPersonTransition(EventWithdrawn, v)
+	t.end(Withdrawn, "", now)
+	t.After.DecidedBy = v.ID
+	return t, nil
 }
 
 // RequestCancellation asks a running change to stop. The requester and the approvers may do that. The final state shows whether it stopped
@@ -122,9 +123,9 @@ func (r Request) RequestCancellation(v Voter, reason string, now time.Time) (Tra
 	if r.Cancellation != nil {
 		return Transition{}, newRefusal(actionCancel, "cancelled already", "This is already being cancelled.", "The card will show the result.")
 	}
-	m := r.newPersonTransition(EventCancelRequested, v)
-	m.After.Cancellation = &Cancellation{By: v.ID, Why: sanitizeReason(reason), At: now}
-	return m, nil
+	t := r.newPersonTransition(EventCancelRequested, v)
+	t.After.Cancellation = &Cancellation{By: v.ID, Why: sanitizeReason(reason), At: now}
+	return t, nil
 }
 
 // describeOwnRequest tells the requester why their own vote does not count.
@@ -136,8 +137,8 @@ func (r Request) describeOwnRequest() string {
 }
 
 func (r Request) newPersonTransition(event Event, v Voter) Transition {
-	m := r.newTransition(event)
-	m.Actor, m.ActorName = v.ID, v.Name
+	t := r.newTransition(event)
+	t.Actor, t.ActorName = v.ID, v.Name
 	return m
 }
 
@@ -162,15 +163,11 @@ func (r Request) checkApproverGroups(action string, v Voter) error {
 	case v.IsEntitled && v.ID.Team != "" && v.ID.User != "":
 		return nil
 	}
-	reason := v.NotEntitledReason
-	switch {
-	case reason != "":
-	case len(r.RequiredApprovals.Groups) == 0:
+	reason := "Only " + strings.Join(r.RequiredApprovals.Groups, " or ") + " can decide this."
+	if len(r.RequiredApprovals.Groups) == 0 {
 		reason = "This needs no approval, so nobody else can decide it."
-	default:
-		reason = "Only " + strings.Join(r.RequiredApprovals.Groups, " or ") + " can decide this."
 	}
-	return newRefusal(action, NotEntitled, reason, "")
+	return newRefusal(action, NotEntitled, cmp.Or(v.NotEntitledReason, reason), "")
 }
 
 // Values of Refusal.Action.
@@ -206,10 +203,7 @@ func RefuseMisplacedButton(p ButtonPress) *Refusal {
 }
 
 func refuseUnidentified(action string, v Voter) *Refusal {
-	reason := v.NotEntitledReason
-	if reason == "" {
-		reason = "dbbot could not read your permissions from Slack."
-	}
+	reason := cmp.Or(v.NotEntitledReason, "dbbot could not read your permissions from Slack.")
 	return newRefusal(action, Unidentified, reason, "Nothing has changed. Try again in a minute.")
 }
 

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"time"
@@ -81,9 +82,7 @@ func (v *verifier) verifyNextEntry(e Entry) {
 		v.keyFits = v.key.HasSealed(e)
 		return
 	}
-	if v.fromSeq == 0 {
-		v.fromSeq = e.Seq
-	}
+	v.fromSeq = cmp.Or(v.fromSeq, e.Seq)
 	v.Fault = v.checkEntry(e)
 	if v.Fault != nil {
 		return

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // DefaultTimeout limits one use of Redis, including the connection. A command uses Redis up to four times and has to answer within three
@@ -67,7 +69,7 @@ func (c *Coordinator) callRedis(ctx context.Context, use func(context.Context) e
 	}
 	if changed := c.breaker.recordOutcome(err != nil, time.Now()); changed {
 		if err != nil {
-			c.log.Warn("Redis does not respond. Until it does, this process applies its own rate limits.", "error", redactError(err))
+			c.log.Warn("Redis does not respond. Until it does, this process applies its own rate limits.", "error", ops.Redact(err.Error()))
 		} else {
 			c.log.Info("Redis responds again.")
 		}

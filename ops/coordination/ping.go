@@ -34,8 +34,6 @@ const (
 	RequiredClusterACL = "+cluster|slots +cluster|shards +readonly +command"
 )
 
-func redactError(err error) string { return ops.Redact(err.Error()) }
-
 func (c *Coordinator) explainError(err error) *ops.Error {
 	if strings.Contains(err.Error(), "NOPERM") {
 		return &ops.Error{Message: "Redis does not let this user run INFO or PING.", Hint: "ACL SETUSER <name> " + RequiredACL, Cause: err}

@@ -2,7 +2,6 @@ package endpoint
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
@@ -49,7 +48,7 @@ func componentDuration(value any) time.Duration {
 
 // boundedDuration returns 0 for nonsense: a negative duration, or one of more than a day.
 func boundedDuration(n float64, unit time.Duration) time.Duration {
-	if d := n * float64(unit); d > 0 && d < float64(24*time.Hour) && !math.IsNaN(d) {
+	if d := n * float64(unit); d > 0 && d < float64(24*time.Hour) {
 		return time.Duration(d)
 	}
 	return 0

@@ -17,7 +17,6 @@ import (
 	"net/http/httptrace"
 	"net/netip"
 	"net/url"
-	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -84,13 +83,7 @@ func (c *Checker) Check(ctx context.Context, address string) CheckResult {
 
 // CheckAll checks several endpoints at the same time. The results are in the order of the addresses.
 func (c *Checker) CheckAll(ctx context.Context, addresses []string) []CheckResult {
-	results := make([]CheckResult, len(addresses))
-	var checks sync.WaitGroup
-	for i, address := range addresses {
-		checks.Go(func() { results[i] = c.Check(ctx, address) })
-	}
-	checks.Wait()
-	return results
+	return ops.MapParallel(addresses, func(address string) CheckResult { return c.Check(ctx, address) })
 }
 
 var (

@@ -222,10 +222,7 @@ func describeTarget(t ops.Target) string {
 
 // JoinWithOr joins names as in a sentence: "a", "a or b", "a, b or c".
 func JoinWithOr(names []string) string {
-	shown := make([]string, len(names))
-	for i, name := range names {
-		shown[i] = ops.PrintableName(name)
-	}
+	shown := ops.Map(names, ops.PrintableName)
 	last := len(shown) - 1
 	if last < 1 {
 		return strings.Join(shown, "")

@@ -47,8 +47,8 @@ type Entry struct {
 }
 
 // Rule says which groups may request an action, who must approve it, and which other conditions apply.
-type Rule struct { // groups that may request it, or everyone
-	Allow   []string           // groups that may ask for it, or everyone
+type Rule struct {
+	Allow   []string           // groups that may request it, or everyone
 	Approve *RequiredApprovals // nil if nobody has to approve
 	Windows *ClosedHours       // when the rule is closed; nil if never
 	Private bool               `json:",omitempty"` // only for read: answers are shown only to the person who asked, and cannot be shared

@@ -42,17 +42,17 @@ func (v *validator) addFault(path, value, problem, fix string) {
 // Validate returns all mistakes at once: first those of the groups, then those of the entries in the order of the file. A
 // policy without entries is valid, and refuses everything.
 func (p Policy) Validate() []Fault {
-	c := validator{Policy: p}
+	v := validator{Policy: p}
 	for _, name := range slices.Sorted(maps.Keys(p.Groups)) {
-		c.checkGroup("groups."+name, name, p.Groups[name])
+		v.checkGroup("groups."+name, name, p.Groups[name])
 	}
 	pathByEnvironment := map[string]string{}
 	for i, e := range p.Entries {
 		path := fmt.Sprintf("policy[%d]", i)
-		c.checkEnvironments(path, e, pathByEnvironment)
-		c.checkRules(path, e)
+		v.checkEnvironments(path, e, pathByEnvironment)
+		v.checkRules(path, e)
 	}
-	return c.faults
+	return v.faults
 }
 
 func (v *validator) checkGroup(path, name string, g Group) {

@@ -84,10 +84,10 @@ func (r *Reader) ReadReport(ctx context.Context) Report {
 	var access anonymousAccess
 	var nodes []*node
 	var err error
-	var reads sync.WaitGroup
-	reads.Go(func() { access = r.tryAnonymousAccess(ctx) })
-	reads.Go(func() { nodes, err = r.readNodes(ctx) })
-	reads.Wait()
+	ops.RunParallel(
+		func() { access = r.tryAnonymousAccess(ctx) },
+		func() { nodes, err = r.readNodes(ctx) },
+	)
 	report.Took = time.Since(report.ReadAt)
 	if err != nil {
 		report.Down = ExplainError(err, readTimeout)

@@ -28,12 +28,12 @@ const (
 
 // fetchFolder finds the commit of a revision, and reads the folder unless last already has this commit.
 func (r *Repository) fetchFolder(ctx context.Context, dir, revisionName string, last folderSnapshot) (folderSnapshot, error) {
-	w, err := r.newScratchRepository()
+	scratch, err := r.newScratchRepository()
 	if err != nil {
 		return folderSnapshot{}, err
 	}
-	defer w.remove()
-	target, err := w.resolveRevision(ctx, revisionName)
+	defer scratch.remove()
+	target, err := scratch.resolveRevision(ctx, revisionName)
 	if err != nil {
 		return folderSnapshot{}, err
 	}
@@ -41,21 +41,21 @@ func (r *Repository) fetchFolder(ctx context.Context, dir, revisionName string, 
 		last.commit.ConfirmedAt = time.Now()
 		return last, nil
 	}
-	if err := w.initAndFetchRevision(ctx, 1, "--filter=blob:none", target); err != nil {
+	if err := scratch.initAndFetchRevision(ctx, 1, "--filter=blob:none", target); err != nil {
 		return folderSnapshot{}, err
 	}
 	snapshot := folderSnapshot{}
-	snapshot.commit, err = w.readFetchedCommit(ctx)
+	snapshot.commit, err = scratch.readFetchedCommit(ctx)
 	if err != nil {
 		return folderSnapshot{}, err
 	}
 	snapshot.commit.Branch = target.name
-	entries, err := w.listFolderRecursively(ctx, dir)
+	entries, err := scratch.listFolderRecursively(ctx, dir)
 	if err == nil {
-		entries, err = w.addEmittedContracts(ctx, dir, entries)
+		entries, err = scratch.addEmittedContracts(ctx, dir, entries)
 	}
 	if err == nil {
-		err = w.fetchMissingFiles(ctx, entries)
+		err = scratch.fetchMissingFiles(ctx, entries)
 	}
 	if err != nil {
 		return folderSnapshot{}, err
@@ -63,7 +63,7 @@ func (r *Repository) fetchFolder(ctx context.Context, dir, revisionName string, 
 	if last.files != nil && revisionName == "" {
 		snapshot.commit.ForcePushed = r.isForcePush(ctx, last.commit.ID, target.id)
 	}
-	snapshot.files, err = w.zipFiles(ctx, entries, snapshot.commit)
+	snapshot.files, err = scratch.zipFiles(ctx, entries, snapshot.commit)
 	return snapshot, err
 }
 

@@ -146,11 +146,11 @@ func (s scratchRepository) findAncestor(ctx context.Context, start revision, mat
 
 // HasRecentAncestor returns false for ancestors that are older than searchDepths, as for commits that a force push removed.
 func (r *Repository) HasRecentAncestor(ctx context.Context, commit, ancestor string) (bool, error) {
-	w, err := r.newScratchRepository()
+	scratch, err := r.newScratchRepository()
 	if err != nil {
 		return false, err
 	}
-	defer w.remove()
-	found, err := w.findAncestor(ctx, revision{id: commit}, func(id string) bool { return id == ancestor })
+	defer scratch.remove()
+	found, err := scratch.findAncestor(ctx, revision{id: commit}, func(id string) bool { return id == ancestor })
 	return found != "", err
 }

@@ -37,12 +37,12 @@ func (r *Repository) newScratchRepository() (scratchRepository, error) {
 	if err != nil {
 		return scratchRepository{}, &ops.Error{Message: "dbbot could not create a temporary folder to read " + r.String() + ".", Cause: err}
 	}
-	w := scratchRepository{r, home}
-	err = os.WriteFile(filepath.Join(home, "config"), []byte(w.gitConfig()), 0o600)
+	scratch := scratchRepository{r, home}
+	err = os.WriteFile(filepath.Join(home, "config"), []byte(scratch.gitConfig()), 0o600)
 	if err != nil {
-		w.remove()
+		scratch.remove()
 	}
-	return w, err
+	return scratch, err
 }
 
 // removeOldScratchRepositories removes the scratch repositories of dead processes.

@@ -90,11 +90,8 @@ func (s Source) tableIn(schema string) migrate.HistoryTable {
 	return migrate.HistoryTable{Schema: schema, Name: s.table().Name}
 }
 
-func toHistoryRows(rows []toolRow) (converted []migrate.HistoryRow) {
-	for _, row := range rows {
-		converted = append(converted, row.HistoryRow)
-	}
-	return converted
+func toHistoryRows(rows []toolRow) []migrate.HistoryRow {
+	return ops.Map(rows, func(row toolRow) migrate.HistoryRow { return row.HistoryRow })
 }
 
 // describeMove says that the table is not where the tool itself looks for it. It returns "" if it is.
@@ -133,14 +130,9 @@ func (s Source) addOtherTables(r *Reading, a answer) error {
 
 // addRecord adds what dbbot has recorded itself. rows are those of the tool's table.
 func (r *Reading) addRecord(a answer, rows []toolRow) {
-	for _, table := range a.Accepted {
-		r.Accepted = append(r.Accepted, table.Rows...)
-	}
+	r.Accepted = joinRows(a.Accepted)
 
-	var steps []stepRow
-	for _, table := range a.Steps {
-		steps = append(steps, table.Rows...)
-	}
+	steps := joinRows(a.Steps)
 	slices.SortStableFunc(steps, func(a, b stepRow) int { return a.At.Compare(b.At) })
 
 	for _, step := range steps {
@@ -194,4 +186,12 @@ func findLastFailure(tables []foundTable[toolRow]) *Failure {
 		}
 	}
 	return nil
+}
+
+// joinRows returns the rows of all tables.
+func joinRows[Row any](tables []foundTable[Row]) (rows []Row) {
+	for _, table := range tables {
+		rows = append(rows, table.Rows...)
+	}
+	return rows
 }

@@ -51,14 +51,7 @@ type prisma8Answer struct {
 }
 
 func (p prisma8Answer) toHistory() migrate.Prisma8History {
-	h := migrate.Prisma8History{Tables: p.Tables}
-	for _, table := range p.Markers {
-		h.Markers = append(h.Markers, table.Rows...)
-	}
-	for _, table := range p.Ledgers {
-		h.Ledger = append(h.Ledger, table.Rows...)
-	}
-
+	h := migrate.Prisma8History{Tables: p.Tables, Markers: joinRows(p.Markers), Ledger: joinRows(p.Ledgers)}
 	h.IsUnreadable = slices.ContainsFunc(p.Markers, foundTable[migrate.Prisma8Marker].isUnread) ||
 		slices.ContainsFunc(p.Ledgers, foundTable[migrate.Prisma8LedgerRow].isUnread)
 	return h

@@ -45,13 +45,10 @@ type OtherBranch struct {
 }
 
 // StaleBranches returns the branches that nobody has used for a week and that nobody needs.
-func (b BranchUsage) StaleBranches() (stale []OtherBranch) {
-	for _, other := range b.Others {
-		if !other.IsNeeded && b.ReadAt.Sub(other.LastUsedAt) > staleBranchAge {
-			stale = append(stale, other)
-		}
-	}
-	return stale
+func (b BranchUsage) StaleBranches() []OtherBranch {
+	return ops.Filter(b.Others, func(other OtherBranch) bool {
+		return !other.IsNeeded && b.ReadAt.Sub(other.LastUsedAt) > staleBranchAge
+	})
 }
 
 // ExtraBranchCount returns how many branches cost extra because the plan does not include them.

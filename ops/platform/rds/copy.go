@@ -59,10 +59,7 @@ func (s *Server) CreateCopy(ctx context.Context, point restorepoint.Point, name 
 		return err
 	}
 	if state.isSwappingNames() {
-		return &ops.Error{
-			Message: "Amazon is already restoring other data over " + ops.PrintableName(state.liveName()) + ".",
-			Hint:    "Try again in half an hour.",
-		}
+		return state.newSwapRunningError("")
 	}
 	return s.restoreCopy(ctx, state, point, name, report)
 }
@@ -219,10 +216,7 @@ func (s *Server) DeleteCopy(ctx context.Context, name string) error {
 		return err
 	}
 	if state.isSwappingNames() {
-		return &ops.Error{
-			Message: "Amazon is already restoring other data over " + ops.PrintableName(state.liveName()) + ". Nothing was deleted.",
-			Hint:    "Try again in half an hour.",
-		}
+		return state.newSwapRunningError(" Nothing was deleted.")
 	}
 	form := newActionForm("DeleteDBInstance", "DBInstanceIdentifier", name, "SkipFinalSnapshot", "true", "DeleteAutomatedBackups", "true")
 	if state.live.IsCluster {

@@ -25,10 +25,7 @@ func (s *Server) RestoreInPlace(
 	}
 	if state.isSwappingNames() {
 		if state.live.tagValue(retainedNameTag) != retainedName {
-			return &ops.Error{
-				Message: "Amazon is already restoring other data over " + ops.PrintableName(state.liveName()) + ".",
-				Hint:    "Try again in half an hour.",
-			}
+			return state.newSwapRunningError("")
 		}
 		return s.swapNames(ctx, state.liveName(), retainedName, state.live.tagValue(nextNameTag), report)
 	}
@@ -252,4 +249,11 @@ func buildRenameForm(isCluster bool, oldName, newName string) url.Values {
 		kind = "DBCluster"
 	}
 	return newActionForm("Modify"+kind, kind+"Identifier", oldName, "New"+kind+"Identifier", newName, "ApplyImmediately", "true")
+}
+
+func (s serverState) newSwapRunningError(consequence string) error {
+	return &ops.Error{
+		Message: "Amazon is already restoring other data over " + ops.PrintableName(s.liveName()) + "." + consequence,
+		Hint:    "Try again in half an hour.",
+	}
 }

@@ -75,13 +75,7 @@ func (r *Reader) ReadStatusesWithShortTimeout(ctx context.Context) []ProviderSta
 
 // ReadAllStatuses is like ReadStatusesWithShortTimeout, but waits for all pages until ctx ends.
 func (r *Reader) ReadAllStatuses(ctx context.Context) []ProviderStatus {
-	statuses := make([]ProviderStatus, len(r.pages))
-	var group sync.WaitGroup
-	for i, p := range r.pages {
-		group.Go(func() { statuses[i] = p.currentStatus(ctx) })
-	}
-	group.Wait()
-	return statuses
+	return ops.MapParallel(r.pages, func(p *page) ProviderStatus { return p.currentStatus(ctx) })
 }
 
 type page struct {

@@ -205,3 +205,6 @@ func (e *environmentList) UnmarshalJSON(b []byte) error {
 	*e = list
 	return nil
 }
+
+// FindMigrationCommand returns the command with which a line of a build script changes a database, or an empty string.
+func FindMigrationCommand(script string) string { return migrationCommandPattern.FindString(script) }

@@ -241,11 +241,7 @@ func (p *Project) ListDeployments(ctx context.Context) ([]Deployment, error) {
 	if err := p.service.Get(ctx, "/v7/deployments", query, &answer); err != nil {
 		return nil, p.explainNotFound(err)
 	}
-	deployments := make([]Deployment, 0, len(answer.Deployments))
-	for _, d := range answer.Deployments {
-		deployments = append(deployments, d.toDeployment())
-	}
-	return deployments, nil
+	return ops.Map(answer.Deployments, deployment.toDeployment), nil
 }
 
 type deployment struct {

@@ -75,9 +75,8 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 	config := address.DriverConfig(o.Application)
 	maps.Copy(config.RuntimeParams, address.Settings)
 	maps.Copy(config.RuntimeParams, o.Settings)
-	if o.Database != "" {
-		config.Database = o.Database
-	}
+	config.Database = cmp.Or(o.Database, config.Database)
+	config.Password = cmp.Or(o.Password.Reveal(), config.Password)
 	if o.Host != "" {
 		config.Host, config.Fallbacks = o.Host, nil
 		if config.TLSConfig != nil {
@@ -85,9 +84,7 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 			config.TLSConfig.ServerName = o.Host
 		}
 	}
-	if o.Password != "" {
-		config.Password = o.Password.Reveal()
-	}
+
 	config.ConnectTimeout, config.OnNotice = connectTimeout, o.OnNotice
 	if o.ConnectTimeout > 0 {
 		config.ConnectTimeout = o.ConnectTimeout

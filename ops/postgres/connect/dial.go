@@ -83,7 +83,7 @@ type EndpointRecorder struct {
 	hostByAddress map[string]string
 }
 
-// RecordLookups makes config report its DNS lookups to g.
+// RecordLookups makes config report its DNS lookups to the recorder.
 func (e *EndpointRecorder) RecordLookups(config *pgconn.Config) {
 	e.hostByAddress = map[string]string{}
 	lookup := config.LookupFunc
@@ -98,7 +98,7 @@ func (e *EndpointRecorder) RecordLookups(config *pgconn.Config) {
 	}
 }
 
-// EndpointOf returns the server of a connection. If g does not know the address, the result is the zero Endpoint, which pins nothing.
+// EndpointOf returns the server of a connection. If the recorder does not know the address, the result is the zero Endpoint, which pins nothing.
 func (e *EndpointRecorder) EndpointOf(conn net.Conn) Endpoint {
 	remote, ok := conn.RemoteAddr().(*net.TCPAddr)
 	if !ok {
