@@ -7,13 +7,14 @@ package picture
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
-
 	"github.com/go-analyze/charts"
+
+	"github.com/dbbot/dbbot/commands/answer"
 )
 
 // The size of the picture and the position of the plot, in pixels.
@@ -54,19 +55,19 @@ type canvas struct {
 // Draw returns a chart as a PNG.
 func Draw(chart answer.Chart) ([]byte, error) {
 	painter := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputPNG, Width: width, Height: height})
-	p := &canvas{Painter: painter, chart: chart}
-	p.FilledRect(0, 0, width, height, backgroundColour, backgroundColour, 0)
-	p.drawText(chart.Title, margin, 54, titleSize, textColour, charts.FontFamilyNotoSansBold)
-	p.drawWrappedText(chart.DescribeFirstLine(), margin, 98)
+	c := &canvas{Painter: painter, chart: chart}
+	c.FilledRect(0, 0, width, height, backgroundColour, backgroundColour, 0)
+	c.drawText(chart.Title, margin, 54, titleSize, textColour, charts.FontFamilyNotoSansBold)
+	c.drawWrappedText(chart.DescribeFirstLine(), margin, 98)
 	if _, _, ok := chart.Range(); ok {
-		p.drawGaps()
-		p.drawValueAxis()
-		p.drawTimeAxis()
-		p.drawLines()
-		p.drawLimit()
-		p.drawLegend()
+		c.drawGaps()
+		c.drawValueAxis()
+		c.drawTimeAxis()
+		c.drawLines()
+		c.drawLimit()
+		c.drawLegend()
 	}
-	return p.Bytes()
+	return c.Bytes()
 }
 
 func (c *canvas) drawText(text string, x, y int, size float64, colour charts.Color, font string) {
@@ -200,11 +201,8 @@ func (c *canvas) drawLegend() {
 			entry(line.Name, lineColours[i%len(lineColours)])
 		}
 	}
-	for _, point := range c.chart.Lines[0].Points {
-		if point == nil {
-			entry("not seen", gapColour)
-			return
-		}
+	if slices.Contains(c.chart.Lines[0].Points, nil) {
+		entry("not seen", gapColour)
 	}
 }
 

@@ -23,11 +23,6 @@ type Signaller struct {
 
 func New(reader *postgres.Reader) *Signaller { return &Signaller{reader: reader} }
 
-// database is the connections to one database.
-type database struct {
-	conns *ask.Database
-}
-
 // Backend is one session, with everything that a plan to end it or to cancel its query needs.
 type Backend struct {
 	SystemID string `json:"System"` // identifier of the PostgreSQL cluster
@@ -66,34 +61,34 @@ func (s *Signaller) ReadBackend(ctx context.Context, name string, pid int) (b Ba
 		return Backend{}, false, err
 	}
 	defer end()
-	_, b, err = d.readSignallableBackend(ctx, pid)
+	_, b, err = readSignallableBackend(ctx, d, pid)
 	return b, b.PID != 0, err
 }
 
 // beginOperation registers an operation, which closing the Reader cancels and waits for. The caller must call end.
-func (s *Signaller) beginOperation(ctx context.Context, name string) (_ context.Context, _ *database, end func(), _ error) {
+func (s *Signaller) beginOperation(ctx context.Context, name string) (_ context.Context, _ *ask.Database, end func(), _ error) {
 	_, conns, fault := s.reader.FindDatabase(name)
 	if fault != nil {
 		return ctx, nil, nil, fault
 	}
 
 	ctx, end = s.reader.BeginOperation(ctx)
-	return ctx, &database{conns: conns}, end, nil
+	return ctx, conns, end, nil
 }
 
 // readSignallableBackend reads a session and returns the connection whose role may signal it. If neither role may, it returns
 // the connection of url.
-func (d *database) readSignallableBackend(ctx context.Context, pid int) (*ask.Conn, Backend, error) {
-	b, err := d.readBackend(ctx, d.conns.Reader, pid)
-	if err != nil || b.PID == 0 || b.canSignal() || d.conns.Owner == nil {
-		return d.conns.Reader, b, err
+func readSignallableBackend(ctx context.Context, d *ask.Database, pid int) (*ask.Conn, Backend, error) {
+	b, err := readBackend(ctx, d.Reader, pid)
+	if err != nil || b.PID == 0 || b.canSignal() || d.Owner == nil {
+		return d.Reader, b, err
 	}
-	asOwner, err := d.readBackend(ctx, d.conns.Owner, pid)
+	asOwner, err := readBackend(ctx, d.Owner, pid)
 	isSameDatabase := asOwner.SystemID == b.SystemID && asOwner.Database == b.Database
 	if err == nil && asOwner.canSignal() && isSameDatabase {
-		return d.conns.Owner, asOwner, nil
+		return d.Owner, asOwner, nil
 	}
-	return d.conns.Reader, b, nil
+	return d.Reader, b, nil
 }
 
 // canSignal reports whether Role may signal the session. Without its start time, a signal could hit another session that has
@@ -101,13 +96,13 @@ func (d *database) readSignallableBackend(ctx context.Context, pid int) (*ask.Co
 func (b Backend) canSignal() bool { return b.MaySignal && b.SessionStart != nil }
 
 // readBackend reads a session over one connection. If no session has this pid, the PID of the result is 0.
-func (d *database) readBackend(ctx context.Context, l *ask.Conn, pid int) (Backend, error) {
+func readBackend(ctx context.Context, conn *ask.Conn, pid int) (Backend, error) {
 	var reading postgres.Reading[struct {
 		System, Database, User string
 		Backend                *Backend
 	}]
 	var locks postgres.Reading[postgres.Locks]
-	err := runQueriesOn(ctx, l, postgres.QueryInto("backend", &reading).WithArgs(strconv.Itoa(pid)), postgres.QueryInto("locks", &locks))
+	err := runQueriesOn(ctx, conn, postgres.QueryInto("backend", &reading).WithArgs(strconv.Itoa(pid)), postgres.QueryInto("locks", &locks))
 	if err == nil && reading.Fault != nil {
 		err = reading.Fault
 	}
@@ -136,8 +131,8 @@ func (b *Backend) convertTimesToUTC() {
 
 // runQueriesOn runs queries over one connection, in one round trip. Each query stores its own answer or fault. An error means
 // that some answers are missing.
-func runQueriesOn(ctx context.Context, l *ask.Conn, queries ...postgres.Query) error {
+func runQueriesOn(ctx context.Context, conn *ask.Conn, queries ...postgres.Query) error {
 	ctx, cancel := context.WithTimeout(ctx, backendReadTimeout)
 	defer cancel()
-	return l.RunExclusively(ctx, postgres.BindQueries(&postgres.Server{User: l.Driver.User}, queries...))
+	return conn.RunExclusively(ctx, postgres.BindQueries(&postgres.Server{User: conn.Driver.User}, queries...))
 }

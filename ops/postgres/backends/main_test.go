@@ -46,6 +46,5 @@ func waitForStatus(tb testing.TB, s *Signaller, isMet func(postgres.Status) bool
 
 // sendAsReader sends a signal without the checks that SignalSession makes before.
 func sendAsReader(t *testing.T, s *Signaller, target SignalTarget) (isFound bool, err error) {
-	d := &database{conns: connsOf(s)}
-	return d.sendSignal(t.Context(), d.conns.Reader, target)
+	return sendSignal(t.Context(), connsOf(s).Reader, target)
 }

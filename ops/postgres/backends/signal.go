@@ -112,7 +112,7 @@ func (s *Signaller) AwaitTargetState(ctx context.Context, name string, target Si
 		return "", err
 	}
 	defer end()
-	return d.awaitSettled(ctx, target, earlierSignalTimeout)
+	return awaitSettled(ctx, d, target, earlierSignalTimeout)
 }
 
 // SignalSession sends the signal and waits for its effect. It calls onSent once the signal may have been sent. Errors are *ops.Error.
@@ -124,7 +124,7 @@ func (s *Signaller) SignalSession(ctx context.Context, name string, target Signa
 		return "", err
 	}
 	defer end()
-	l, b, err := d.readSignallableBackend(ctx, target.PID)
+	conn, b, err := readSignallableBackend(ctx, d, target.PID)
 	if err != nil {
 		return "", err
 	}
@@ -138,7 +138,7 @@ func (s *Signaller) SignalSession(ctx context.Context, name string, target Signa
 	if err := ctx.Err(); err != nil {
 		return TargetRunning, &ops.Error{Message: "It stopped before dbbot sent anything.", Cause: err}
 	}
-	isFound, err := d.sendSignal(ctx, l, target)
+	isFound, err := sendSignal(ctx, conn, target)
 	if !isFound && err == nil {
 		return WorkEnded, missedTargetError(target, WorkEnded)
 	}
@@ -146,36 +146,36 @@ func (s *Signaller) SignalSession(ctx context.Context, name string, target Signa
 		return TargetRunning, err
 	}
 	onSent()
-	return d.awaitSignalEffect(ctx, target)
+	return awaitSignalEffect(ctx, d, target)
 }
 
 // sendSignal sends the signal if the target still runs, and reports whether it does. After an ops.ErrUnavailable, the signal may
 // have been sent or not.
-func (d *database) sendSignal(ctx context.Context, l *ask.Conn, a SignalTarget) (isFound bool, err error) {
+func sendSignal(ctx context.Context, conn *ask.Conn, target SignalTarget) (isFound bool, err error) {
 	var workStart []byte
-	if a.WorkStart != nil {
-		workStart = []byte(a.WorkStart.Format(time.RFC3339Nano))
+	if target.WorkStart != nil {
+		workStart = []byte(target.WorkStart.Format(time.RFC3339Nano))
 	}
 	var answer postgres.Reading[struct {
 		Found int
 		Sent  bool
 	}]
-	q := postgres.QueryInto("signal", &answer).WithArgs(strconv.Itoa(a.PID), a.SessionStart.Format(time.RFC3339Nano))
-	q = q.WithRawArgs(workStart, []byte(a.Database), []byte(a.SystemID), []byte(a.Signal))
-	err = runQueriesOn(ctx, l, q)
+	q := postgres.QueryInto("signal", &answer).WithArgs(strconv.Itoa(target.PID), target.SessionStart.Format(time.RFC3339Nano))
+	q = q.WithRawArgs(workStart, []byte(target.Database), []byte(target.SystemID), []byte(target.Signal))
+	err = runQueriesOn(ctx, conn, q)
 	switch {
 	case err != nil:
 		return false, err
 	case answer.Fault != nil && connect.SQLState(answer.Fault) == pgerrcode.InsufficientPrivilege:
 		return true, &ops.Error{
-			Message: fmt.Sprintf("Role %s has no permission to end session %d.", postgres.PrintableIdent(l.Driver.User), a.PID),
-			Hint:    postgres.GrantSignalSQL(l.Driver.User), Cause: answer.Fault.Cause,
+			Message: fmt.Sprintf("Role %s has no permission to end session %d.", postgres.PrintableIdent(conn.Driver.User), target.PID),
+			Hint:    postgres.GrantSignalSQL(conn.Driver.User), Cause: answer.Fault.Cause,
 		}
 	case answer.Fault != nil:
 		return true, answer.Fault
 	case answer.Value.Found > 0 && !answer.Value.Sent:
 		return true, &ops.Error{
-			Message: fmt.Sprintf("PostgreSQL could not end session %d.", a.PID),
+			Message: fmt.Sprintf("PostgreSQL could not end session %d.", target.PID),
 			Hint:    "It probably ended at the same moment. Check again.",
 		}
 	}
@@ -184,21 +184,21 @@ func (d *database) sendSignal(ctx context.Context, l *ask.Conn, a SignalTarget) 
 
 // awaitSignalEffect waits for the effect of a signal that was sent, or may have been. It also does so if ctx is cancelled: the
 // signal cannot be taken back, and the caller must learn the result.
-func (d *database) awaitSignalEffect(ctx context.Context, a SignalTarget) (TargetState, error) {
-	state, err := d.awaitSettled(ctx, a, signalTimeout)
-	if ctx.Err() != nil && !a.isSettled(state) {
-		state, err = d.awaitSettled(context.WithoutCancel(ctx), a, earlierSignalTimeout)
+func awaitSignalEffect(ctx context.Context, d *ask.Database, target SignalTarget) (TargetState, error) {
+	state, err := awaitSettled(ctx, d, target, signalTimeout)
+	if ctx.Err() != nil && !target.isSettled(state) {
+		state, err = awaitSettled(context.WithoutCancel(ctx), d, target, earlierSignalTimeout)
 	}
 	switch {
 	case err != nil || state == TargetReplaced:
 		return state, &ops.Error{
-			Message: fmt.Sprintf("dbbot asked session %d to %s, then the database stopped answering.", a.PID, signalEffects[a.Signal]),
+			Message: fmt.Sprintf("dbbot asked session %d to %s, then the database stopped answering.", target.PID, signalEffects[target.Signal]),
 			Hint:    "When the database answers again, check whether the session still exists.", Cause: errors.Join(ops.ErrOutcomeUnclear, err),
 		}
-	case !a.isSettled(state):
+	case !target.isSettled(state):
 		return state, &ops.Error{
 			Message: fmt.Sprintf("dbbot asked session %d to %s, but it has not done so within %s.",
-				a.PID, signalEffects[a.Signal], ops.Duration(signalTimeout)),
+				target.PID, signalEffects[target.Signal], ops.Duration(signalTimeout)),
 			Hint: "Its process may hang on a disk or on the network. Check the server's log and its machine.", Cause: ops.ErrOutcomeUnclear,
 		}
 	}
@@ -207,14 +207,14 @@ func (d *database) awaitSignalEffect(ctx context.Context, a SignalTarget) (Targe
 
 // awaitSettled checks the target until its state is settled or the time is over. It returns the last known state, and an error only if
 // it never saw the target.
-func (d *database) awaitSettled(ctx context.Context, a SignalTarget, timeout time.Duration) (state TargetState, err error) {
+func awaitSettled(ctx context.Context, d *ask.Database, target SignalTarget, timeout time.Duration) (state TargetState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for check := 0; ; check++ {
-		b, err := d.readBackend(ctx, d.conns.Reader, a.PID)
+		b, err := readBackend(ctx, d.Reader, target.PID)
 		if err == nil {
-			state = a.stateIn(b)
-			if a.isSettled(state) {
+			state = target.stateIn(b)
+			if target.isSettled(state) {
 				return state, nil
 			}
 		}
@@ -228,8 +228,8 @@ func (d *database) awaitSettled(ctx context.Context, a SignalTarget, timeout tim
 	}
 }
 
-func missedTargetError(a SignalTarget, state TargetState) *ops.Error {
-	session := fmt.Sprintf("Session %d", a.PID)
+func missedTargetError(target SignalTarget, state TargetState) *ops.Error {
+	session := fmt.Sprintf("Session %d", target.PID)
 	switch {
 	case state == TargetReplaced:
 		return &ops.Error{
@@ -238,8 +238,8 @@ func missedTargetError(a SignalTarget, state TargetState) *ops.Error {
 		}
 	case state == SessionEnded:
 		return &ops.Error{Message: session + " has already ended.", Hint: "Nothing needs to be done."}
-	case a.Signal == CancelQuery:
-		return &ops.Error{Message: fmt.Sprintf("The query of session %d has already ended.", a.PID), Hint: "Nothing needs to be done."}
+	case target.Signal == CancelQuery:
+		return &ops.Error{Message: fmt.Sprintf("The query of session %d has already ended.", target.PID), Hint: "Nothing needs to be done."}
 	}
 	return &ops.Error{
 		Message: session + " is now in a different transaction.",
