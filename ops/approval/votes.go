@@ -139,7 +139,7 @@ func (r Request) describeOwnRequest() string {
 func (r Request) newPersonTransition(event Event, v Voter) Transition {
 	t := r.newTransition(event)
 	t.Actor, t.ActorName = v.ID, v.Name
-	return m
+	return t
 }
 
 // setVote replaces the person's earlier vote, if there is one.
