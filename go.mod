@@ -22,6 +22,7 @@ require (
 	github.com/go-analyze/charts v0.6.4 // the canvas and the letters of the pictures of /db trend
 	github.com/go-redis/redis_rate/v10 v10.0.1 // the rate limit that replicas share (GCRA in Redis)
 	github.com/golang-migrate/migrate/v4 v4.20.1 // migration files and their state table
+	github.com/google/uuid v1.6.0 // the ids of rows in the history table of Prisma
 	github.com/jackc/pgerrcode v0.0.0-20250907135507-afb5586c32a6 // the names of PostgreSQL's error codes
 	github.com/jackc/pgx/v5 v5.13.0 // PostgreSQL: pipelines, cancel requests, error fields
 	github.com/klauspost/compress v1.21.0 // zstd in Go, to read backups
@@ -75,7 +76,6 @@ require (
 	github.com/golang-jwt/jwt/v5 v5.4.0 // indirect
 	github.com/golang/freetype v0.0.0-20170609003504-e2365dfdc4a0 // indirect
 	github.com/google/jsonschema-go v0.4.3 // indirect
-	github.com/google/uuid v1.6.0 // indirect
 	github.com/gorilla/mux v1.8.1 // indirect
 	github.com/gorilla/websocket v1.5.3 // indirect
 	github.com/jackc/pgpassfile v1.0.0 // indirect

@@ -41,7 +41,6 @@ type Tools struct {
 	RedisPinger   databases.Pinger
 	RedisReader   databases.RedisReader
 	Trends        databases.TrendReader
-	StatusPages   databases.StatusPageReader
 	Chat          databases.ChatStateReader
 	StateDatabase databases.Pinger
 	Self          overview.ProcessReporter
@@ -93,7 +92,7 @@ func (t Tools) Wire() commands.Tools {
 	querier, _ := t.Reader.(postgres.JSONQuerier)
 	w := commands.Tools{Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Policy: t.Policy}
 	w.Servers = databases.Tools{
-		Targets: t.Targets, Version: t.Version, StatusPages: t.StatusPages, Trends: t.Trends,
+		Targets: t.Targets, Version: t.Version, Trends: t.Trends,
 		RedisPinger: t.RedisPinger, RedisReader: t.RedisReader, Chat: t.Chat, StateDatabase: t.StateDatabase,
 	}
 	if reader, ok := t.Reader.(databasePinger); ok {
@@ -122,7 +121,7 @@ func (t Tools) Wire() commands.Tools {
 
 	w.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: querier, Endpoints: t.Endpoints,
-		Alarms: t.Alarms, StatusPages: t.StatusPages, Trends: t.Trends, Requests: t.Requests,
+		Alarms: t.Alarms, Trends: t.Trends, Requests: t.Requests,
 		Releases: w.Releases, Rows: w.Rows,
 	}
 	if reader, ok := t.Reader.(explainer); ok {

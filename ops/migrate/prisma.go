@@ -2,7 +2,6 @@ package migrate
 
 import (
 	"bytes"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -11,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -236,7 +237,7 @@ func (prisma) Start(s HistoryStep) []HistoryStatement {
 		return nil
 	}
 	return buildChange("INSERT INTO "+s.Table+" (id, checksum, started_at, migration_name) VALUES ($1, $2, clock_timestamp(), $3)",
-		newUUID(), s.File().Sum, s.Migration.Name)
+		uuid.NewString(), s.File().Sum, s.Migration.Name)
 }
 
 // VisibleStart makes a migration look like a failed one while its down file runs, since Prisma has no down migrations. If the file
@@ -283,17 +284,9 @@ func (prisma) End(s HistoryStep) []HistoryStatement {
 func (p prisma) MarkApplied(table string, m Migration) []HistoryStatement {
 	return append(p.MarkRolledBack(table, m), buildChange("INSERT INTO "+table+
 		` (id, checksum, started_at, finished_at, migration_name, logs, applied_steps_count)
-		SELECT $1, $2, at, at, $3, '', 0 FROM clock_timestamp() at`, newUUID(), m.Up.Sum, m.Name)...)
+		SELECT $1, $2, at, at, $3, '', 0 FROM clock_timestamp() at`, uuid.NewString(), m.Up.Sum, m.Name)...)
 }
 
 func (prisma) MarkRolledBack(table string, m Migration) []HistoryStatement {
 	return buildChange("UPDATE "+table+" SET rolled_back_at = clock_timestamp()"+unfinishedPrismaRowSQL, m.Name)
-}
-
-// newUUID returns a random UUID (version 4), as Prisma's engine does.
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:]) // never fails (crypto/rand, Go 1.24)
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -41,7 +41,7 @@ func parseDocument(name string, source []byte, env Environment, cfg *Config, fau
 		fileName: name, env: env, faults: faults, lines: strings.Split(body, "\n"),
 		nodes: map[string]*yaml.Node{}, originalText: map[string]string{},
 	}
-	body, d.references = extractReferences(body, nil)
+	body, d.references = extractReferences(body)
 	root, err := parseOneDocument([]byte(body))
 	if errors.Is(err, io.EOF) { // an empty file has no settings
 		root, err = &yaml.Node{Kind: yaml.MappingNode, Line: 1}, nil

@@ -16,7 +16,7 @@ import (
 func TestEmptyProtectiveSettingsAreRefused(t *testing.T) {
 	tried := 0
 	for i := 0; ; i++ {
-		body, named := extractReferences(Example, nil)
+		body, named := extractReferences(Example)
 		root, err := parseOneDocument([]byte(body))
 		if err != nil {
 			t.Fatal(err)

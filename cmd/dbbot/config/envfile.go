@@ -65,9 +65,10 @@ func (e Environment) WithEnvFile(path string) (Environment, error) {
 }
 
 // ReadTextFile reads the beginning of an application's file, in UTF-8 or UTF-16, with or without a byte-order mark.
-func ReadTextFile(path string, maxBytes int64) (string, error) {
-	content, err := readFileUpTo(path, maxBytes)
-	return decodeText(content), err
+// A missing or unreadable file is empty.
+func ReadTextFile(path string, maxBytes int64) string {
+	content, _ := readFileUpTo(path, maxBytes)
+	return decodeText(content)
 }
 
 // applicationPrefix before a name asks for a variable only in the file of WithEnvFile. No real name contains a space.
@@ -122,7 +123,7 @@ func parseVariables(text string, env Environment) map[string]string {
 // envFileHint returns a hint if a missing variable is in a file of the application, in the current folder.
 func envFileHint(name string) string {
 	for _, file := range envFiles {
-		text, _ := ReadTextFile(file, maxSecretFileBytes) // a missing file has no variables
+		text := ReadTextFile(file, maxSecretFileBytes)
 		if _, isInFile := parseVariables(text, emptyEnvironment)[name]; isInFile {
 			return " " + name + " is in " + file + ". To use that file, add --env-file=" + file + "."
 		}
@@ -163,7 +164,7 @@ func FindDatabaseAddress(env Environment, folders ...string) (dsn ops.Secret, so
 	for _, folder := range folders {
 		for _, name := range envFiles {
 			file := filepath.Join(folder, name)
-			text, _ := ReadTextFile(file, maxSecretFileBytes) // a missing file has no variables
+			text := ReadTextFile(file, maxSecretFileBytes)
 			values := parseVariables(text, env)
 			names := slices.Concat(addressVariables, findOnlyAddressVariable(values))
 			best = findBestAddress(best, Environment(emptyEnvironment).withFallback(values), names, " of "+file)

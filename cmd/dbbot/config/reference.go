@@ -29,8 +29,7 @@ var (
 )
 
 // extractReferences replaces the references in a text with placeholders, which contain an index of the returned references.
-// The new references follow the known ones.
-func extractReferences(text string, known []reference) (string, []reference) {
+func extractReferences(text string) (_ string, references []reference) {
 	var out strings.Builder
 	for i := 0; i < len(text); {
 		r, length := parseReferenceAt(text, i)
@@ -39,11 +38,11 @@ func extractReferences(text string, known []reference) (string, []reference) {
 			i++
 			continue
 		}
-		out.WriteString(placeholderStart + strconv.Itoa(len(known)) + placeholderEnd)
-		known = append(known, r)
+		out.WriteString(placeholderStart + strconv.Itoa(len(references)) + placeholderEnd)
+		references = append(references, r)
 		i += length
 	}
-	return out.String(), known
+	return out.String(), references
 }
 
 // parseReferenceAt parses a reference that begins at start. The length is 0 if there is none.
@@ -143,7 +142,7 @@ func (r reference) resolve(env Environment) (string, *Fault) {
 }
 
 func resolveReferences(text string, env Environment) (string, *Fault) {
-	text, inner := extractReferences(text, nil)
+	text, inner := extractReferences(text)
 	return replacePlaceholders(text, inner, env)
 }
 

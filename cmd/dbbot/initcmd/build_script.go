@@ -205,7 +205,7 @@ func readProjectFile(path string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
-	text, _ := config.ReadTextFile(path, maxProjectFileBytes)
+	text := config.ReadTextFile(path, maxProjectFileBytes)
 	return text
 }
 

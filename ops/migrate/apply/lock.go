@@ -171,31 +171,31 @@ func (r *run) readActivity(pid uint32) (activity string, blocker *Blocker) {
 		}
 		r.watcher = conn
 	}
-	activity, blocker, _ = querySessionActivity(ctx, r.watcher, pid)
-	return activity, blocker
+	return querySessionActivity(ctx, r.watcher, pid)
 }
 
 // querySessionActivity describes what a session does, and returns the session for which it waits, or nil.
-func querySessionActivity(ctx context.Context, conn *pgx.Conn, pid uint32) (activity string, blocker *Blocker, err error) {
+// Both are empty if the query fails.
+func querySessionActivity(ctx context.Context, conn *pgx.Conn, pid uint32) (activity string, blocker *Blocker) {
 	var phase string
 	var blocks, totalBlocks, tuples, totalTuples int64
 	var s Blocker
-	err = conn.QueryRow(ctx, sessionActivitySQL, pid).Scan(&phase, &blocks, &totalBlocks, &tuples, &totalTuples,
+	err := conn.QueryRow(ctx, sessionActivitySQL, pid).Scan(&phase, &blocks, &totalBlocks, &tuples, &totalTuples,
 		&s.PID, &s.Application, &s.Role, &s.Client, &s.ConnectedAt, &s.SessionStart, &s.QueryStart, &s.State)
 	switch {
 	case err != nil:
-		return "", nil, err
+		return "", nil
 	case s.PID != nil:
 		phase, _, _ = strings.Cut(phase, "waiting for ") // such as "old snapshots"; the session says more
-		return strings.TrimSpace(phase+" waiting for ") + " " + describeTransaction(s.LockHolder), &s, nil
+		return strings.TrimSpace(phase+" waiting for ") + " " + describeTransaction(s.LockHolder), &s
 	case phase == "":
-		return "", nil, nil
+		return "", nil
 	case totalBlocks > 0:
 		phase += formatPercent(blocks, totalBlocks)
 	case totalTuples > 0:
 		phase += formatPercent(tuples, totalTuples)
 	}
-	return phase, nil, nil
+	return phase, nil
 }
 
 func formatPercent(done, total int64) string { return fmt.Sprintf(", %d%%", 100*done/total) }

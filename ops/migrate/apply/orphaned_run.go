@@ -45,7 +45,7 @@ const orphanEndTimeout = 8 * time.Second
 
 // EndAndInspectOrphanedRun finds out how a request's run of stepCount steps ended after its process died. First it ends the
 // sessions that the process left, and waits until they are gone; it changes nothing else. For a request that only
-// changed the migration history, stepCount is 0, and History shows the result. InspectOrphanedRun returns an
+// changed the migration history, stepCount is 0, and History shows the result. It returns an
 // *ops.Error, which wraps ops.ErrUnavailable if another attempt may succeed.
 func EndAndInspectOrphanedRun(ctx context.Context, o Options, stepCount int) (OrphanedRun, error) {
 	inspectOptions := o
@@ -275,7 +275,7 @@ func (c *Conn) findRunningMigration(ctx context.Context, existing existingTables
 	}
 	running := &migrate.RunningMigration{Session: h.String()}
 	if h.PID != nil {
-		running.Activity, _, _ = querySessionActivity(ctx, c.conn, uint32(*h.PID)) // optional
+		running.Activity, _ = querySessionActivity(ctx, c.conn, uint32(*h.PID)) // optional
 	}
 	if h.Application == nil || !existing.hasRecordedSteps() {
 		return running, nil

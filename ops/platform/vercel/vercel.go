@@ -145,7 +145,6 @@ const (
 	Failed    BuildState = "ERROR"
 	Cancelled BuildState = "CANCELED"
 	Deleted   BuildState = "DELETED"
-	Blocked   BuildState = "BLOCKED"
 )
 
 func (b BuildState) IsBuilding() bool { return b == "QUEUED" || b == "INITIALIZING" || b == "BUILDING" }

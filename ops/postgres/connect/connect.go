@@ -44,7 +44,6 @@ type Options struct {
 	CancelTimeout    time.Duration     // how long a cancelled statement may take to end before the driver closes the connection
 	PinnedEndpoint   Endpoint          // connect to this one of several servers to which the URL may lead
 	EndpointRecorder *EndpointRecorder // records to which server the session connects; may be nil
-	ConnectTimeout   time.Duration     // for one attempt to connect; 0 for the default
 	KeepAlive        net.KeepAliveConfig
 	OnNotice         pgconn.NoticeHandler // gets the server's warnings and notices; may be nil
 }
@@ -86,9 +85,7 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 	}
 
 	config.ConnectTimeout, config.OnNotice = connectTimeout, o.OnNotice
-	if o.ConnectTimeout > 0 {
-		config.ConnectTimeout = o.ConnectTimeout
-	}
+
 	if o.KeepAlive.Enable {
 		config.DialFunc = (&net.Dialer{KeepAliveConfig: o.KeepAlive}).DialContext
 	}
