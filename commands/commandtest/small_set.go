@@ -22,6 +22,7 @@ func EchoCommand(path string, args ...command.Arg) command.Command {
 	return command.QuestionCommand(command.Question[command.Values]{
 		CommandInfo: command.CommandInfo{
 			Path: path, Chapter: chapter, Args: args, Risk: ops.RiskRead, Summary: "says what it got", Example: path,
+			Needs: command.FindInfo(path).Needs,
 		},
 		Parse: func(v command.Values) (command.Values, []ops.Target, error) { return v, v.Databases(), nil },
 		Answer: func(_ context.Context, _ command.Asker, v command.Values, targets []ops.Target) (answer.View, error) {
@@ -40,7 +41,7 @@ var (
 // FakeChange is a Change that does nothing.
 var FakeChange = command.Change[FakePlan, FakePlan]{
 	CommandInfo: command.CommandInfo{
-		Path: "migrate up", Chapter: "Migrations",
+		Path: "migrate up", Chapter: "Migrations", Needs: command.NeedsMigrations,
 		Args: []command.Arg{DatabaseArg, RowsArg, {Name: "from", Kind: command.NamedArg, Hint: "where it begins"}},
 		Risk: ops.RiskChange, Summary: "moves forward", Example: "migrate up",
 	},
