@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -166,7 +167,7 @@ type incidentPress struct {
 }
 
 func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
-	i.commandPath = "watch"
+	i.commandPath = command.WatchInfo.Path
 	if err := i.checkRateLimit(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 
@@ -126,7 +127,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 
 // recordBackupEnd ignores all commands but backups.
 func (m *metrics) recordBackupEnd(q approval.Request, state approval.State) {
-	if q.Command == backupCommand {
+	if q.Command == command.BackupNowInfo.Path {
 		m.backupEndedAt.WithLabelValues(q.Target.Database, string(state)).SetToCurrentTime()
 	}
 }

@@ -305,20 +305,17 @@ func ErrorMessageWithHint(err error) string {
 	return ops.Redact(ops.ErrorMessageWithHint(err, internalErrorText))
 }
 
-// backupCommand is the only command that dbbot requests by itself.
-const backupCommand = "backup now"
-
 // backupPlanTimeout is for a scheduled backup. Its plan reads from the server and the backup store.
 const backupPlanTimeout = 20 * time.Second
 
 // PlanBackup plans a scheduled backup and returns the request for it, without storing it. It needs no approval, because dbbot's operator
 // has configured the schedule. The caller adds the reason and the conversation.
 func (b *Bot) PlanBackup(ctx context.Context, target ops.Target) (q approval.Request, err error) {
-	call, err := b.Commands.Bind(ops.CommandCall{Path: backupCommand, Args: ops.Args{"database": target.Database}})
+	call, err := b.Commands.Bind(ops.CommandCall{Path: command.BackupNowInfo.Path, Args: ops.Args{"database": target.Database}})
 	if err != nil {
 		return q, err
 	}
-	if call.Path != backupCommand || len(call.Targets) != 1 || call.Targets[0] != target {
+	if call.Path != command.BackupNowInfo.Path || len(call.Targets) != 1 || call.Targets[0] != target {
 		return q, errUnknownButton
 	}
 	planned, err := b.planBackupWithTimeout(ctx, call)
@@ -354,7 +351,7 @@ func (b *Bot) planBackupWithTimeout(ctx context.Context, call command.BoundCall)
 
 // checkDbbotRequestIsBackup is the check of rights for dbbot's own requests. Only backups may run without an approval.
 func (b *Bot) checkDbbotRequestIsBackup(q approval.Request) error {
-	isBackup := q.Command == backupCommand && q.Risk == ops.RiskOperate
+	isBackup := q.Command == command.BackupNowInfo.Path && q.Risk == ops.RiskOperate
 	needsPeople := len(q.Votes) > 0 || q.BrokeGlass || q.RequiredApprovals.Count != 0 || q.RequiredApprovals.RequesterSuffices
 	if q.Requester.Team != b.Team() || !isBackup || needsPeople {
 		return newOutdatedError("dbbot can request only backups by itself.")

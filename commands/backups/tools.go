@@ -71,7 +71,7 @@ type Restorer interface {
 	Restore(
 		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress ops.Progress,
 	) (restore.Report, error)
-	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListRestoredCopies lists the copies that rewind
+	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListInspectionCopies lists the copies that rewind
 	// look has made.
 	ListReplacedDatabases(ctx context.Context, database string) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
 	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)

@@ -323,7 +323,7 @@ func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Sessio
 	}
 	if s.State == "active" && s.QueryStart != nil && asker.IsAllowed(ops.RiskOperate, target) {
 		buttons = append(buttons, answer.Button{
-			Name: fmt.Sprintf("Cancel query %d", s.PID), Call: exactSessionCall("cancel", target, s, s.QueryStart),
+			Name: fmt.Sprintf("Cancel query %d", s.PID), Call: exactSessionCall(command.CancelInfo.Path, target, s, s.QueryStart),
 			Confirm: &answer.Confirm{
 				Title: fmt.Sprintf("Cancel the query of session %d?", s.PID), Yes: "Cancel query", No: "Go back",
 				Text: "The query stops with an error. The session stays.",
@@ -332,7 +332,7 @@ func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Sessio
 	}
 	if asker.IsAllowed(ops.RiskDestroy, target) {
 		buttons = append(buttons, answer.Button{
-			Name: fmt.Sprintf("Terminate %d", s.PID), Call: exactSessionCall("terminate", target, s, s.TransactionStart), Style: answer.Danger,
+			Name: fmt.Sprintf("Terminate %d", s.PID), Call: exactSessionCall(command.TerminateInfo.Path, target, s, s.TransactionStart), Style: answer.Danger,
 			Confirm: &answer.Confirm{
 				Title: fmt.Sprintf("Terminate session %d?", s.PID), Yes: "Terminate", No: "Go back",
 				Text: "Its open transaction is rolled back, and its client loses the connection.",

@@ -89,7 +89,7 @@ func (c CommandSet) takesErrorAsArgument(leading phraseMatch) bool {
 		return false
 	case leading.IsChange, c.countFreeWords(leading) <= 1:
 		return true
-	case leading.Path == command.CauseInfo.Path, leading.Path == "help": // they accept any words, but use only some of them
+	case leading.Path == command.CauseInfo.Path, leading.Path == command.HelpInfo.Path: // they accept any words, but use only some of them
 		return false
 	}
 	_, err := c.bindWords(leading.CommandInfo, leading.RemainingWords)

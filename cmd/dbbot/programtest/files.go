@@ -1,6 +1,7 @@
 package programtest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,9 +10,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 )
 
-func WriteFile(t *testing.T, path, text string) {
+// WriteFile also creates the file's folder.
+func WriteFile(t testing.TB, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -228,14 +228,7 @@ func (s Shop) Variable(name string) string {
 // WriteFile creates a file in the folder of migrations, or at a path relative to it.
 func (s Shop) WriteFile(t testing.TB, path, sql string) {
 	t.Helper()
-	file := filepath.Join(s.Dir, filepath.FromSlash(path))
-	err := os.MkdirAll(filepath.Dir(file), 0o700)
-	if err == nil {
-		err = os.WriteFile(file, []byte(sql), 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	WriteFile(t, filepath.Join(s.Dir, filepath.FromSlash(path)), sql)
 }
 
 // CopyDemoMigrations copies the migrations of the demo's shop into a folder.
