@@ -15,6 +15,8 @@ type CommandCall struct {
 	Args       Args   `json:"args,omitempty"`
 	Reason     string `json:"reason,omitempty"` // why the person wants a change
 	LegacyLine string `json:"typed,omitempty"`  // the typed text, if an earlier version stored this call; then all other fields are empty
+
+	IsComplaint bool `json:"complaint,omitempty"` // the person typed that something does not work, instead of this question
 }
 
 // Args maps the declared name of an argument to its value: a string, an int, or a []string for several databases.

@@ -40,3 +40,22 @@ func TestComplaintNamesAHighShareOfRollbacksUnlessTheStatusHasAProblem(t *testin
 		}
 	}
 }
+
+func TestStoredCallOfComplaintIsNeverGreen(t *testing.T) {
+	all := AllCommands(Tools{Targets: []ops.Target{Orders}, Reader: FakeStatus{Orders.Database: HealthyStatus(Orders)}})
+	for line, want := range map[string]ops.Severity{"checkout is broken": ops.Unknown, "502 Bad Gateway": ops.Unknown, "status": ops.OK} {
+		call, err := all.ParseLine(line)
+		for range 2 { // as Refresh does
+			if err == nil {
+				call, err = all.Bind(ops.ParseCommandCall(call.Call.String()))
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if view, err := call.Answer(t.Context(), Ana, call.Targets); err != nil || view.Verdict() != want {
+			t.Errorf("%s: got %s, %v; want %s", line, view.FormatShortAndDetails(), err, want)
+		}
+	}
+}

@@ -76,8 +76,10 @@ func (c CommandSet) reportsTrouble(words []Word) bool {
 	return hasAny(failureWords) || hasAny(troubleWords) || hasAny(impossibleWords) || meansStatus && !hasAny(healthWords)
 }
 
+// asComplaint also marks the call, so that the complaint still counts when Refresh runs the call again.
 func asComplaint(bound command.BoundCall) command.BoundCall {
 	response := bound.Answer
+	bound.Call.IsComplaint = true
 	bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		asker.HasComplained = true
 		return response(ctx, asker, targets)
