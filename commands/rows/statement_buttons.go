@@ -2,6 +2,7 @@ package rows
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -131,13 +132,22 @@ func (t Tools) addStatementButtons(view answer.View, asker command.Asker, target
 var wordsBeforeName = lazyregexp.New(`^(?:.* SET |(?:[A-Z]+ |\([A-Z, ]+\) )+)`)
 
 // addFittingButtons adds the first buttons, and returns the others. If there are several, their names include the object of the
-// statement.
+// statement, or its number if a phone would cut the name.
 func addFittingButtons(s *answer.Section, buttons []answer.Button) (remaining []answer.Button) {
 	n := min(len(buttons), maxStatementButtons)
-	for _, b := range buttons[:n] {
-		if len(buttons) > 1 {
-			sql := b.Call.Args[command.StatementArg].(string)
-			b.Name += ": " + ops.Printable(strings.TrimPrefix(sql, wordsBeforeName.FindString(sql)), parse.MaxButtonNameRunes)
+	objects := ops.Map(buttons[:n], func(b answer.Button) string {
+		sql := b.Call.Args[command.StatementArg].(string)
+		return strings.TrimPrefix(sql, wordsBeforeName.FindString(sql))
+	})
+	isTooLong := slices.ContainsFunc(objects, func(object string) bool { return len(answer.AskAgain+": "+object) > parse.MaxButtonNameRunes })
+
+	for i, b := range buttons[:n] {
+		switch {
+		case len(buttons) == 1:
+		case isTooLong:
+			b.Name += fmt.Sprintf(": statement %d", i+1)
+		default:
+			b.Name += ": " + ops.PrintableName(objects[i])
 		}
 		s.Buttons = append(slices.Clip(s.Buttons), b)
 	}
