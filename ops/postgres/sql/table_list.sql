@@ -1,11 +1,11 @@
 -- All tables, the largest first, by the page counts of their last VACUUM or ANALYZE, with the numbers of live and dead rows in
--- the statistics. Partitions count for their parent table.
+-- the statistics. Partitions count for their parent table. dbbot's own tables are left out.
 WITH heap AS MATERIALIZED (
   SELECT c.oid, CASE WHEN c.relispartition THEN pg_partition_root(c.oid) ELSE c.oid END AS root,
     c.relpages::bigint + coalesce(t.relpages, 0) AS pages,
     coalesce(nullif(pg_stat_get_live_tuples(c.oid), 0), greatest(c.reltuples, 0)::bigint) AS rows
   FROM pg_class c LEFT JOIN pg_class t ON t.oid = c.reltoastrelid
-  WHERE c.relkind IN ('r', 'm') AND c.relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace)),
+  WHERE c.relkind IN ('r', 'm') AND c.relnamespace NOT IN (SELECT oid FROM pg_namespace WHERE nspname IN ('pg_catalog', 'information_schema', 'dbbot'))),
 index AS MATERIALIZED (
   SELECT i.indrelid AS oid, sum(c.relpages)::bigint AS pages FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid GROUP BY 1),
 largest AS MATERIALIZED (
