@@ -36,6 +36,8 @@ type Report struct {
 	AsOwner     bool             // planned over migrate_url, whose role may read the tables; the plan is for any values
 	Plan        *PlanNode        // nil if there is a Fault
 	PlanContext PlanContext
+
+	unusedIndexes []string // the SQL of indexes that the planner has not used in a trial
 }
 
 // StatementMatch is a statement that pg_stat_statements has counted.
@@ -87,6 +89,7 @@ type PlanContext struct {
 	SearchPathSQL     string      `json:"path"`     // the statement that sets a search path on which more tables are found; may be empty
 	UserCode          []string    `json:"code"`     // functions and other code of the database's users; five at most
 	TrigramSchema     string      `json:"trigrams"` // of the extension pg_trgm, quoted for SQL; empty if it is not installed
+	HypoPGSchema      string      `json:"hypopg"`   // the same for hypopg; also empty if dbbot's role may not use the schema
 	Tables            []PlanTable `json:"tables"`
 	WorkMem           ops.Bytes   `json:"work_mem"`
 	HashMemMultiplier float64     `json:"hash_mem"` // a hash table may use this many times WorkMem
@@ -256,6 +259,7 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 		r.Fault = cmp.Or(header.Down, plan.Fault)
 		if r.Fault == nil && len(plan.Value) == 1 {
 			r.Plan = plan.Value[0].Plan
+			r.tryIndexes(ctx, reader, role, p)
 			return
 		}
 		parameter := findUntypedParameter(r.Fault)

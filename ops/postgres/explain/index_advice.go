@@ -39,7 +39,8 @@ func (t tableScan) remark() []PlanRemark {
 	sparesSort := len(indexes) == 1 && indexes[0][len(indexes[0])-1].use == sortKey
 	isSelective := t.isSmallPart(keptRows) && !t.report.HidesRowCounts()
 	name, rows := ops.PrintableName(t.table.Name), ops.FormatRounded(t.table.Rows)
-	r := PlanRemark{Problem: fmt.Sprintf("It reads all %s rows of %s to keep about %s.", rows, name, ops.FormatRounded(keptRows))}
+	r := PlanRemark{Title: "This statement reads more rows than it needs"}
+	r.Problem = fmt.Sprintf("It reads all %s rows of %s to keep about %s.", rows, name, ops.FormatRounded(keptRows))
 	if isNarrowed || node.NodeType != "Seq Scan" || !isSelective {
 		r.Problem = fmt.Sprintf("It searches the %s rows of %s without an index that fits.", rows, name)
 	}
@@ -171,6 +172,12 @@ func (t tableScan) recommend(r *PlanRemark, indexes [][]indexKey) {
 	}
 
 	last := len(statements) - 1
+	if slices.Contains(t.report.unusedIndexes, statements[last]) {
+		r.Fix = ops.Textf("An index on (%s) would not help. dbbot has tried it with HypoPG, and the planner does not use it.", strings.Join(names, " or "))
+		return
+	}
+
+	r.scan, r.keys = t, slices.Concat(indexes...)
 	r.Index = postgres.IndexAdvice{
 		SQL: statements[last], EarlierSQL: statements[:last],
 		Table: t.table.Name, Columns: strings.Join(names, " or "), TableRows: t.table.Rows,

@@ -85,6 +85,7 @@ func TestRecommendedIndexesMakeORMQueriesReadTenTimesLess(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	app, explainer := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 	pgtest.ExecSQL(t, app, ormSchema...)
+	installHypoPG(t, url) // so that the trial must confirm each index
 
 	for _, query := range ormQueries {
 		report := runAndExplain(t, app, explainer, query.sql)

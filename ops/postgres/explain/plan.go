@@ -125,11 +125,15 @@ func closingBracket(text string) int {
 }
 
 type PlanRemark struct {
+	Title   string               // the problem in a few words
 	Problem string               // a sentence
 	Fix     ops.Text             // a statement or a sentence; may be empty
 	Index   postgres.IndexAdvice // if Fix creates one that is known to help
 
 	IsIndexUncertain bool // Fix creates an index that helps only if few rows match
+
+	scan tableScan
+	keys []indexKey // of all indexes that Index creates
 }
 
 // The limits from which a plan gets a remark. PostgreSQL itself prefers an index if it selects less than about five to ten per
@@ -164,6 +168,7 @@ func (r Report) Remarks() []PlanRemark {
 		memory = append(memory, r.PlanContext.remarkOnMemory(node)...)
 		if table.Name != "" && table.Rows < 0 {
 			unanalysed = append(unanalysed, PlanRemark{
+				Title:   "The planner has no statistics",
 				Problem: fmt.Sprintf("%s was never analysed, so the row counts are guesses.", ops.PrintableName(table.Name)),
 				Fix:     ops.SQL("ANALYZE " + ops.PrintableName(table.SQL) + ";"),
 			})
@@ -177,6 +182,7 @@ func (r Report) Remarks() []PlanRemark {
 	if match.TotalTime > 0 && match.JITTime*100 >= match.TotalTime*minJITPercent {
 		jitPercent := 100 * float64(match.JITTime) / float64(match.TotalTime)
 		remarks = append(remarks, PlanRemark{
+			Title:   "Compiling slows this statement down",
 			Problem: fmt.Sprintf("%.0f%% of its time was spent on compiling it (JIT).", jitPercent),
 			Fix:     ops.Words("Raise jit_above_cost, or SET jit = off in the session that runs it."),
 		})
@@ -201,6 +207,7 @@ func (r Report) misestimateRemarks() []PlanRemark {
 		return nil
 	}
 	return []PlanRemark{{
+		Title:   "The planner's estimate is far off",
 		Problem: fmt.Sprintf("PostgreSQL expects about %s rows, but the calls returned %s.", ops.FormatRounded(expected), ops.FormatRounded(actual)),
 		Fix:     ops.Words("Update its statistics: ANALYZE the tables, or CREATE STATISTICS for columns that depend on each other."),
 	}}
@@ -236,9 +243,9 @@ func (p PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
 	switch {
 	case inner.NodeType == "Seq Scan" && outer.Rows >= 100 && table.Rows >= 1000:
 		name, rows := ops.PrintableName(table.Name), ops.FormatRounded(outer.Rows)
-		return []PlanRemark{{Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", name, rows)}}
+		return []PlanRemark{{Title: "A join repeats a full read", Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", name, rows)}}
 	case outer.Rows >= minLargeTableRows:
-		return []PlanRemark{{Problem: fmt.Sprintf("A nested loop processes %s rows one by one.", ops.FormatRounded(outer.Rows))}}
+		return []PlanRemark{{Title: "A join is slow", Problem: fmt.Sprintf("A nested loop processes %s rows one by one.", ops.FormatRounded(outer.Rows))}}
 	}
 	return nil
 }
@@ -260,6 +267,7 @@ func (p PlanContext) remarkOnMemory(node *PlanNode) []PlanRemark {
 		return nil
 	}
 	return []PlanRemark{{
+		Title: "This statement needs more than work_mem",
 		Problem: fmt.Sprintf("%s %s rows needs about %s, but the limit is %s. The rest uses temporary files.",
 			operation, ops.FormatRounded(node.Rows), needed, allowed),
 		Fix: ops.Words("Raise work_mem in the session that runs it, if few run it at a time."),

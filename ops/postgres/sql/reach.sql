@@ -83,6 +83,7 @@ SELECT json_build_object(
     GROUP BY n.nspname ORDER BY count(*) DESC, sum(c.reltuples) DESC LIMIT 1),
   'code', (SELECT coalesce(json_agg(name), '[]') FROM (SELECT name FROM reached ORDER BY name LIMIT 5) f),
   'trigrams', (SELECT extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_trgm'),
+  'hypopg', (SELECT extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'hypopg' AND has_schema_privilege(extnamespace, 'USAGE')),
   'work_mem', (SELECT setting::bigint * 1024 FROM pg_settings WHERE name = 'work_mem'),
   'hash_mem', current_setting('hash_mem_multiplier')::float8,
   'tables', (SELECT coalesce(json_agg(t), '[]') FROM (
