@@ -32,6 +32,27 @@ func Paragraph(severity ops.Severity, lines ...Text) *Section {
 	return section
 }
 
+// AddToBothLevels adds a section to the details, and its text and buttons as a paragraph to the short answer.
+func (v *View) AddToBothLevels(s Section) {
+	v.AddSection(s)
+	v.Short.AddParagraph(s.Severity, append([]Text{s.Summary}, s.Lines...)...).Buttons = s.Buttons
+}
+
+// Select returns the first rows of a table of the details, with the columns that a short answer has room for.
+func (t Table) Select(maxRows int, columnIDs ...string) Table {
+	selected := Table{ID: t.ID, Title: t.Title, Rows: make([][]Text, min(len(t.Rows), maxRows))}
+	for i, column := range t.Columns {
+		if !slices.Contains(columnIDs, column.ID) {
+			continue
+		}
+		selected.Columns = append(selected.Columns, column)
+		for row := range selected.Rows {
+			selected.Rows[row] = append(selected.Rows[row], t.Rows[row][i])
+		}
+	}
+	return selected
+}
+
 // Figure is a line with a name and its value: "Connections 14 of 100".
 func Figure(name string, value Text) Text { return Textf("%v %v", StrongSpan(name), value) }
 

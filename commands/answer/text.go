@@ -20,15 +20,6 @@ func ToOpsError(err error, fallback string) *ops.Error {
 	return opsErr
 }
 
-// Headline is the summary as it appears without the section's title. The summary of a check does not say what was checked, so it
-// gets the title.
-func (s Section) Headline() string {
-	if s.NeedsTitle {
-		return TitleInSentence(s.Title) + ": " + s.Summary.String()
-	}
-	return s.Summary.String()
-}
-
 func ReasonAndFixLines(finding ops.Finding) []Text {
 	if finding.Severity == ops.OK {
 		return FormatFixLines(finding.Fix) // an optional improvement

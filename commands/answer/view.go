@@ -96,8 +96,6 @@ type Section struct {
 	IsParagraph bool   `json:",omitempty"` // see Paragraph
 	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
 
-	NeedsTitle bool `json:"-"` // the summary cannot be understood without the title
-
 	Reasons map[string]string `json:",omitempty"` // for programs: the reason for each named thing; people read it in Lines
 }
 

@@ -126,8 +126,6 @@ func TruncatedLiteralNames(names []string, maxNames int) Text {
 
 func VersionText(version string) string { return cmp.Or(ShortName(version), "the beginning") }
 
-func CriticalVerbSuffix(n int) string { return ops.Plural(n, " is critical", " are critical") }
-
 func JoinFewNames(names []string) string { return strings.Join(truncateNames(names, 3), ", ") }
 
 // truncateNames returns the first names and the number of the others.

@@ -78,18 +78,11 @@ func (i inquiry) findProblem(topics ...ops.Topic) (_ evidence, found bool) {
 	}
 
 	p := i.Problems[index]
-	return evidence{weight: fitsError, severity: p.Severity, text: formatProblem(p), lines: p.Advice, buttons: p.Buttons}, true
+	return evidence{weight: fitsError, severity: p.Severity, text: p.FullText(), lines: p.Advice, buttons: p.Buttons}, true
 }
 
 func isAbout(topicID string, topics []ops.Topic) bool {
 	return slices.ContainsFunc(topics, func(t ops.Topic) bool { return t.ID == topicID })
-}
-
-func formatProblem(p command.Problem) answer.Text {
-	if p.TitleIsNeeded {
-		return answer.JoinTexts(" ", command.Sentence(p.Title), p.Headline)
-	}
-	return p.Headline
 }
 
 func newEvidence(w weight, format string, args ...any) evidence {

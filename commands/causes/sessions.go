@@ -59,7 +59,7 @@ func (i inquiry) judgeBlockers() evidence {
 	plan := newEvidence(fitsError, "%s", remarks[0].Problem)
 	plan.fix, plan.buttons, plan.severity = remarks[0].Fix, []answer.Button{explain}, sessions.severity
 	if index := remarks[0].Index; index.SQL != "" {
-		plan.title = "The statement timed out, and an index on " + answer.ShortName(index.Table) + " (" + answer.ShortName(index.Columns) + ") is missing"
+		plan.title = "The statement timed out, and an " + databases.DescribeMissingIndex(index)
 	}
 	return plan
 }

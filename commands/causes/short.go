@@ -126,7 +126,7 @@ func (d Diagnosis) listUnrelatedProblems() []problem {
 }
 
 func addUnrelatedProblem(short *answer.View, p problem) {
-	sentence := answer.Textf("Also on %s: %v", answer.ShortName(p.target.Database), formatProblem(p.Problem))
+	sentence := answer.Textf("Also on %s: %v", answer.ShortName(p.target.Database), p.FullText())
 	short.AddUnrelatedProblem(p.Severity, sentence).Buttons = []answer.Button{command.StatusInfo.NamedButton(p.target)}
 }
 
@@ -147,7 +147,7 @@ func UnknownShort(pasted errorcause.Error, databases []Database) *answer.View {
 	}
 
 	for _, p := range problems[:min(len(problems), maxProblems)] {
-		line := answer.Textf("%v %v", answer.StrongSpan(answer.ShortName(p.target.Database)+":"), formatProblem(p.Problem))
+		line := answer.Textf("%v %v", answer.StrongSpan(answer.ShortName(p.target.Database)+":"), p.FullText())
 		short.AddParagraph(p.Severity, line).Buttons = p.Buttons
 		short.Severity = max(short.Severity, p.Severity)
 	}

@@ -35,10 +35,7 @@ type FindingFacts struct {
 
 // BuildSection combines a finding with its facts. It shows the reason of a problem first, then what to do, then the facts.
 func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
-	section := answer.Section{
-		ID: finding.ID, Title: finding.Title, Severity: finding.Severity,
-		Summary: answer.PlainText(finding.Summary), NeedsTitle: finding.Why != "",
-	}
+	section := answer.Section{ID: finding.ID, Title: finding.Title, Severity: finding.Severity, Summary: answer.PlainText(finding.Summary)}
 	if finding.Severity == ops.OK {
 		if len(f.OkSummary) > 0 {
 			section.Summary = f.OkSummary
@@ -49,10 +46,6 @@ func (f FindingFacts) BuildSection(finding ops.Finding) answer.Section {
 	section.Lines = slices.Concat(answer.ReasonAndFixLines(finding), f.ProblemLines, f.AlwaysLines)
 	section.Buttons = f.Buttons
 	return section
-}
-
-func UnreadSection(topic ops.Topic, fault *ops.Error) answer.Section {
-	return FindingFacts{}.BuildSection(ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: fault.Message, Fix: fault.HintText()})
 }
 
 // ReadingFacts converts a reading to facts. There are none if the reading failed.

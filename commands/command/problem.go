@@ -8,19 +8,20 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// Problem is one item of a short answer: one cause, what to do about it, and its buttons. With the severity Unknown, it
-// is a check that was not possible.
+// Problem is a finding that is worse than OK, as one item of an answer: one cause, what to do about it, and its buttons.
+// With the severity Unknown, it is a check that was not possible.
 type Problem struct {
 	Topic         ops.Topic
 	Severity      ops.Severity
 	Title         string      // the title of the answer if this is its worst problem; the default is the headline
 	TitleIsNeeded bool        // the headline continues the title, so it follows the title wherever the problem stands
-	Headline      answer.Text // one sentence; for Unknown, the reason as half a sentence
+	Headline      answer.Text // one sentence
 	Advice        []answer.Text
 	Buttons       []answer.Button
-	Question      string // the path of the command that tells more; it gets a button if the problem has no other
+	Question      string     // the path of the command that tells more; it gets a button if the problem has no other
+	Target        ops.Target // the database that has it; Report.ListProblems sets it
 
-	isOnlyNamed bool // see nameOnlyLesserProblems
+	unknownReason string // half a sentence
 }
 
 // maxFixLinesOfProblem is how many lines of a fix a short answer shows. The details have the others.
@@ -28,14 +29,12 @@ const maxFixLinesOfProblem = 3
 
 // NewProblem says what a finding found, why it matters, and how to fix it.
 func NewProblem(f ops.Finding) Problem {
-	p := Problem{Topic: f.Topic, Severity: f.Severity, Buttons: fixButtons(f), Advice: answer.NonEmptyLines(f.Why)}
-	switch {
-	case f.Severity == ops.Unknown:
-		p.Headline = answer.PlainText(f.Summary)
-	case f.Why != "": // the summary of such a check does not say what was checked
+	p := Problem{
+		Topic: f.Topic, Severity: f.Severity, Headline: Sentence(f.Summary), Advice: answer.NonEmptyLines(f.Why),
+		Buttons: fixButtons(f), unknownReason: strings.TrimSuffix(f.Summary, "."),
+	}
+	if f.Why != "" { // the summary of such a check does not say what was checked
 		p.Headline = Sentence(f.Title + ": " + f.Summary)
-	default:
-		p.Headline = Sentence(f.Summary)
 	}
 
 	if f.FixCall == nil {
@@ -45,17 +44,27 @@ func NewProblem(f ops.Finding) Problem {
 	return p
 }
 
-// NewProblems returns a problem for each finding that is worse than OK.
-func NewProblems(findings ...ops.Finding) []Problem {
-	return ops.Map(ops.Filter(findings, func(f ops.Finding) bool { return f.Severity > ops.OK }), NewProblem)
+// FullText describes the problem where it is not the title.
+func (p Problem) FullText() answer.Text {
+	if p.TitleIsNeeded {
+		return answer.JoinTexts(" ", Sentence(p.Title), p.Headline)
+	}
+	return p.Headline
 }
 
-// UnreadProblems returns the problem that something could not be read, or none if fault is nil.
-func UnreadProblems(topic ops.Topic, fault *ops.Error) []Problem {
-	if fault == nil {
-		return nil
+// FormatTitle returns the title of an answer whose worst problem this is.
+func (p Problem) FormatTitle() (title string, replacesHeadline bool) {
+	if p.Title != "" {
+		return p.Title, false
 	}
-	return NewProblems(ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: fault.Message, Fix: fault.HintText()})
+	return answer.TitleFromSentence(p.Headline)
+}
+
+func (p Problem) isKnown() bool { return p.Severity >= ops.Warning }
+
+// SortProblems puts the worst first, and keeps the order otherwise.
+func SortProblems(problems []Problem) {
+	answer.SortWorstFirst(problems, func(p Problem) ops.Severity { return p.Severity })
 }
 
 // DownProblem says why a database or a service did not answer.
@@ -73,6 +82,11 @@ func Sentence(half string) answer.Text {
 	return answer.Textf("%s", strings.TrimSpace(answer.EndSentenceWithSpace(capitalize(half))))
 }
 
+// TitleSentence begins the details with the title of the short answer, whose first word may be a name.
+func TitleSentence(short *answer.View) answer.Text {
+	return answer.PlainText(strings.TrimSpace(answer.EndSentenceWithSpace(short.Title)))
+}
+
 // capitalize keeps the small first letter of dbbot's name.
 func capitalize(text string) string {
 	if strings.HasPrefix(text, "dbbot") {
@@ -81,50 +95,47 @@ func capitalize(text string) string {
 	return answer.Capitalize(text)
 }
 
-// unknownLines names the checks that were not possible, with one line for each reason.
-func unknownLines(unknown []Problem) []answer.Text {
-	var reasons []string
-	topics := map[string][]string{}
-	for _, p := range unknown {
-		reason := p.Headline.String()
-		if !slices.Contains(reasons, reason) {
-			reasons = append(reasons, reason)
+// unknownLines names the checks that were not possible, with one line for each reason. Reports with the same gap share its line.
+func unknownLines(reports ...Report) []answer.Text {
+	var gaps []string
+	reportsByGap := map[string][]Report{}
+	for _, r := range reports {
+		for _, gap := range describeGaps(r.unknownChecks()) {
+			if reportsByGap[gap] == nil {
+				gaps = append(gaps, gap)
+			}
+			reportsByGap[gap] = append(reportsByGap[gap], r)
 		}
-		topics[reason] = append(topics[reason], answer.TitleInSentence(p.Topic.Title))
 	}
 
-	return ops.Map(reasons, func(reason string) answer.Text {
-		return answer.Textf("Not checked: %s (%s).", strings.Join(topics[reason], ", "), strings.TrimSuffix(reason, "."))
+	return ops.Map(gaps, func(gap string) answer.Text {
+		if affected := reportsByGap[gap]; len(affected) < len(reports) {
+			return answer.Textf("Not checked on %s: %s.", nameReports(affected), gap)
+		}
+		return answer.Textf("Not checked: %s.", gap)
 	})
 }
 
-// ShortReport is what a question says first about one database. The question writes it from its typed data.
-type ShortReport struct {
-	// Fact is what was asked for, as half a sentence: "23 of 97 connections are in use". Every short answer shows it.
-	Fact     string
-	Problems []Problem
-
-	// These fields are for an answer about this database alone.
-	Title    string // if all is well; the default is the fact
-	Parts    []answer.Part
-	Buttons  []answer.Button
-	Footnote string // follows the name of the database in the small print
-
-	Lines []answer.Text // beside a few other databases; the default is the fact
-	Cells []answer.Text // in the table of many databases; the default is the fact
+// describeGaps returns a text like "configuration files, reload (no permission to read)" for each reason.
+func describeGaps(unknown []Problem) (gaps []string) {
+	for _, p := range unknown {
+		sameReason := ops.Filter(unknown, func(other Problem) bool { return other.unknownReason == p.unknownReason })
+		gaps = appendIfNew(gaps, joinTopics(sameReason)+" ("+p.unknownReason+")")
+	}
+	return gaps
 }
 
-// AddLines adds a paragraph to the answer about this database alone.
-func (sr *ShortReport) AddLines(buttons []answer.Button, lines ...answer.Text) {
-	if paragraph := answer.Paragraph(ops.NoSeverity, lines...); len(paragraph.Summary) > 0 {
-		paragraph.Buttons = buttons
-		sr.Parts = append(sr.Parts, answer.Part{Section: paragraph})
+func joinTopics(problems []Problem) string {
+	var topics []string
+	for _, p := range problems {
+		topics = appendIfNew(topics, answer.TitleInSentence(p.Topic.Title))
 	}
+	return strings.Join(topics, ", ")
 }
 
-// AddTable adds a table to the answer about this database alone. It skips a table without rows.
-func (sr *ShortReport) AddTable(table answer.Table) {
-	if len(table.Rows) > 0 {
-		sr.Parts = append(sr.Parts, answer.Part{Table: &table})
+func appendIfNew(texts []string, text string) []string {
+	if slices.Contains(texts, text) {
+		return texts
 	}
+	return append(texts, text)
 }

@@ -169,14 +169,14 @@ func TestOverviewNamesUnreadDatabasesAsNeitherDownNorOK(t *testing.T) {
 		count, readCount int
 		wantLead         string
 	}{
-		{60, 20, "Nothing critical in the first 20 of 60. Not read yet: shop00, shop01, shop02, and 37 more."},
-		{60, 0, "Not read yet: shop00, shop01, shop02, and 57 more."},
-		{2, 1, "Nothing critical in the first 1 of 2. Not read yet: shop00."},
+		{60, 20, "No problem found in 20 of 60 databases so far."},
+		{60, 0, "No database is read yet."},
+		{2, 1, "No problem found in 1 of 2 databases so far."},
 	} {
 		targets := newShopTargets(tt.count)
 		unreadCount := tt.count - tt.readCount
 		reports := append(ops.Map(targets[:unreadCount], newUnreadReport), ops.Map(targets[unreadCount:], newOKReport)...)
-		view := BuildOverview("Locks", "", reports)
+		view := ReportQuestion{Path: "locks"}.ViewOfSeveral("Locks", reports)
 		if got := view.Lead.String(); got != tt.wantLead || view.Severity != ops.Unknown {
 			t.Errorf("lead = %q, severity = %s, want %q and unknown", got, view.Severity, tt.wantLead)
 		}

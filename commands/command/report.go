@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -11,40 +10,97 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// Report is the result of a question about one thing, mostly a database. The answer about one thing shows the full report; the
-// answer about several shows an overview, worst first (report_list.go).
+// Report is the result of a question about one thing, mostly a database. Both levels of the answer are made from it: the
+// short answer chooses from its problems, and the details have all its sections. AddFinding fills both lists.
 type Report struct {
 	postgres.ReportHeader
-	ID              string      // of its section in an overview; empty for a database
-	Title           string      // of something that is no database: Redis, an endpoint, a server
-	OKSummary       string      // half a sentence, shown if there is no problem
-	Figures         answer.Text // shown instead of OKSummary for questions about numbers, which are neither good nor bad
-	Sections        []answer.Section
-	KeepsOrder      bool           // the sections are not sorted by severity
-	Tables          []answer.Table // shown only in the full report
-	SectionInTable  string         // the id of the section whose lines are also in a table
-	OverviewLines   []answer.Text  // replace the lines of the worst section in an overview
-	OverviewCells   []answer.Text  // additional cells in the table of an overview
-	Notes           []answer.Text
-	Short           ShortReport // what the short answer says
-	isServer        bool        // the report has the problems that the databases of a server share
-	isServerProblem bool        // the problem is shown for the server, which all its databases share
+	ID    string // of its section in an overview; empty for a database
+	Title string // of something that is no database: Redis, an endpoint, a server
+
+	// Fact is what was asked for, as half a sentence: "23 of 97 connections are in use". Every answer shows it.
+	Fact      string
+	IsNeutral bool      // the fact is neither good nor bad, so the report is not green without a problem
+	Problems  []Problem // they decide the severity
+
+	// These fields are for an answer about this report alone.
+	Short      answer.View      // its title if all is well (the default is the fact), and its parts and buttons
+	Footnote   string           // follows the name of the database in the small print of the short answer
+	Sections   []answer.Section // of the details, like the next fields
+	KeepsOrder bool             // the sections are not sorted by severity
+	Tables     []answer.Table
+	Notes      []answer.Text
+
+	// These fields are for an answer about several reports.
+	Lines         []answer.Text // the default is the fact
+	OverviewLines []answer.Text // follow Lines in the details
+	Cells         []answer.Text // for ReportQuestion.Columns
+
+	serverName       string // set if the report has the problems that the databases of a server share
+	isDownWithServer bool
+}
+
+// AddFinding adds a section, and a problem if the finding is worse than OK. The caller may reword the problem that it returns.
+func (r *Report) AddFinding(f ops.Finding, facts FindingFacts) *Problem {
+	facts.Buttons = append(fixButtons(f), facts.Buttons...)
+	r.Sections = append(r.Sections, facts.BuildSection(f))
+	if f.Severity <= ops.OK {
+		return &Problem{}
+	}
+
+	p := NewProblem(f)
+	p.Buttons = facts.Buttons
+	r.Problems = append(r.Problems, p)
+	return &r.Problems[len(r.Problems)-1]
+}
+
+func (r *Report) AddFindings(findings ...ops.Finding) {
+	for _, f := range findings {
+		r.AddFinding(f, FindingFacts{})
+	}
+}
+
+// AddUnread adds the finding that something could not be read, unless fault is nil.
+func (r *Report) AddUnread(topic ops.Topic, fault *ops.Error) {
+	if fault != nil {
+		r.AddFindings(ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: fault.Message, Fix: fault.HintText()})
+	}
+}
+
+// ListProblems returns the warnings and critical problems, the worst first.
+func (r Report) ListProblems() []Problem {
+	problems := ops.Filter(r.Problems, Problem.isKnown)
+	for i := range problems {
+		problems[i].Target = r.Target
+	}
+	SortProblems(problems)
+	return problems
+}
+
+func (r Report) unknownChecks() []Problem {
+	return ops.Filter(r.Problems, func(p Problem) bool { return p.Severity == ops.Unknown })
+}
+
+// Severity is the verdict of both levels.
+func (r Report) Severity() ops.Severity {
+	worst := ops.OK
+	switch {
+	case r.Down != nil:
+		worst = postgres.DownSeverity(r.Down)
+	case r.IsNeutral:
+		worst = ops.NoSeverity
+	}
+
+	for _, p := range r.Problems {
+		worst = max(worst, p.Severity)
+	}
+	return worst
 }
 
 func (r Report) DisplayName() string { return cmp.Or(r.Title, DatabaseTitle(r.Target)) }
 
-func (r Report) Severity() ops.Severity {
-	worst := ops.OK
-	if r.Figures != nil {
-		worst = ops.NoSeverity
-	}
-	if r.Down != nil {
-		worst = postgres.DownSeverity(r.Down)
-	}
-	for _, s := range r.Sections {
-		worst = max(worst, s.Severity)
-	}
-	return worst
+// shortName is the name without the environment.
+func (r Report) shortName() string {
+	return cmp.Or(r.serverName, r.Title, answer.ShortName(r.Target.Database))
 }
 
 // isDown reports whether the database does not answer. One that only refuses dbbot's login may serve its application.
@@ -52,49 +108,52 @@ func (r Report) isDown() bool {
 	return r.Down != nil && !r.isUnread() && !connect.IsLoginRefused(r.Down)
 }
 
-// describeFailedConnection returns a title for a report whose database could not be read at all.
-func (r Report) describeFailedConnection() string {
-	if r.isDown() {
-		return r.shortName() + " is down"
+// withDownProblem adds the problem that the database is down, unless the question has described that itself.
+func (r Report) withDownProblem() Report {
+	isDescribed := slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Topic == connectionTopic })
+	if r.Down == nil || r.isUnread() || isDescribed {
+		return r
 	}
-	return "dbbot cannot log in to " + r.shortName()
+
+	problem := DownProblem(r.shortName()+" is down", r.Down)
+	if !r.isDown() {
+		problem.Title = "dbbot cannot log in to " + r.shortName()
+		problem.Advice = append(problem.Advice, answer.PlainText("If you change dbbot's credentials, restart dbbot."))
+	}
+	r.Problems = append([]Problem{problem}, r.Problems...)
+	return r
 }
 
 // isUnread reports whether nothing is known about the database, not even whether it is down.
 func (r Report) isUnread() bool { return r.Down != nil && postgres.DownSeverity(r.Down) == ops.Unknown }
 
-// SectionsWithSeverity returns the sections with one of the severities, the worst first.
-func (r Report) SectionsWithSeverity(severities ...ops.Severity) []answer.Section {
-	sections := slices.DeleteFunc(slices.Clone(r.Sections), func(s answer.Section) bool { return !slices.Contains(severities, s.Severity) })
+// ProblemSections returns the sections of the warnings and critical problems, the worst first.
+func (r Report) ProblemSections() []answer.Section {
+	sections := ops.Filter(r.Sections, func(s answer.Section) bool { return s.Severity >= ops.Warning })
 	answer.SortWorstFirst(sections, func(s answer.Section) ops.Severity { return s.Severity })
 	return sections
 }
 
-func (r Report) ProblemSections() []answer.Section {
-	return r.SectionsWithSeverity(ops.Critical, ops.Warning)
-}
-
-// FullView shows the whole report. Without a name, the title is the name of the database.
-func (r Report) FullView(name string) answer.View {
+// ViewOfOne returns both levels of the answer about one report. Without a name, the details have the title of the database.
+func (rq ReportQuestion) ViewOfOne(name string, r Report) answer.View {
 	view := NewDatabaseView(name, r.ReportHeader)
 	if name == "" {
 		view.Title = r.DisplayName()
 	}
-	view.Severity = r.Severity()
+
+	view.Severity, view.Short = r.Severity(), rq.answerAboutOne(r.withDownProblem())
 	if r.Down == nil {
-		view.Lead = r.SummarizeProblems()
+		view.Lead = TitleSentence(view.Short)
+		if view.Short.Title != capitalize(r.Fact) {
+			view.Lead = answer.JoinTexts(" ", view.Lead, Sentence(r.Fact))
+		}
 	}
+
 	sections := mergeUnknownSections(r.Sections)
-	if r.leadIsHeadline() { // do not repeat the lead
-		sections[0].Summary = nil
-	}
 	if !r.KeepsOrder {
 		answer.SortWorstFirst(sections, func(s answer.Section) ops.Severity { return s.Severity })
 	}
 	for _, section := range sections {
-		if r.SectionInTable != "" && section.ID == r.SectionInTable {
-			section.Lines = nil
-		}
 		view.AddSection(section)
 	}
 	for _, table := range r.Tables {
@@ -102,54 +161,6 @@ func (r Report) FullView(name string) answer.View {
 	}
 	view.Notes = append(view.Notes, r.Notes...)
 	return view
-}
-
-// leadIsHeadline reports whether SummarizeProblems begins with the headline of the only section.
-func (r Report) leadIsHeadline() bool {
-	if r.Down != nil || len(r.Sections) != 1 {
-		return false
-	}
-	return len(r.ProblemSections()) > 0 || r.Sections[0].Severity == ops.Unknown && r.Figures == nil
-}
-
-// MaxLeadProblems is how many problems the lead explains. The others are only named.
-const MaxLeadProblems = 3
-
-// AllIsWellText begins the lead if there is no problem and nothing is unknown.
-const AllIsWellText = "All checks OK"
-
-// SummarizeProblems summarizes the problems and what is unknown.
-func (r Report) SummarizeProblems() answer.Text {
-	problems, unknown := r.ProblemSections(), r.SectionsWithSeverity(ops.Unknown)
-	sentences := ops.Map(problems[:min(len(problems), MaxLeadProblems)], func(s answer.Section) string {
-		return answer.Capitalize(s.Headline()) + "."
-	})
-
-	switch {
-	case len(problems) > MaxLeadProblems:
-		sentences = append(sentences, "Other problems: "+JoinTitles(problems[MaxLeadProblems:])+".")
-	case len(problems) > 0 || r.Figures != nil:
-	case len(unknown) == 1 && len(r.Sections) == 1:
-		return answer.PlainText(answer.Capitalize(unknown[0].Headline()) + ".")
-	case len(unknown) > 0 && r.OKSummary != "":
-		sentences = append(sentences, answer.Capitalize(r.OKSummary)+".")
-	case len(unknown) > 0:
-		sentences = append(sentences, "Nothing critical found.")
-	case r.OKSummary != "":
-		sentences = append(sentences, AllIsWellText+": "+r.OKSummary+".")
-	default:
-		sentences = append(sentences, AllIsWellText+".")
-	}
-
-	if len(unknown) > 0 {
-		sentences = append(sentences, "Unknown: "+JoinTitles(unknown)+".")
-	}
-
-	return answer.JoinTexts(" ", answer.Textf("%s", strings.Join(sentences, " ")), r.Figures)
-}
-
-func JoinTitles(sections []answer.Section) string {
-	return strings.Join(ops.Map(sections, func(s answer.Section) string { return answer.TitleInSentence(s.Title) }), ", ")
 }
 
 // mergeUnknownSections joins sections that are unknown for the same reason, for example because one right is missing.
@@ -168,67 +179,6 @@ func mergeUnknownSections(sections []answer.Section) (merged []answer.Section) {
 		}
 	}
 	return merged
-}
-
-// These limits apply to each section of an overview.
-const (
-	maxOverviewLines   = 4
-	maxOverviewButtons = 2
-)
-
-// OverviewSection shows the report next to others: the problems in a sentence, then the lines of the worst one. path is the
-// command that shows the full report.
-func (r Report) OverviewSection(path string) answer.Section {
-	section := answer.Section{
-		ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Summary: answer.PlainText(r.OKSummary),
-		Lines: r.OverviewLines, Database: r.Target.Database,
-	}
-
-	if r.Down != nil {
-		summary := r.Down.Message
-		if r.isDown() {
-			summary = "down. " + summary
-		}
-
-		section.Summary = answer.PlainText(summary)
-		section.Lines = answer.NonEmptyLines(r.Down.Hint)
-		if r.Target.Database != "" {
-			section.Buttons = []answer.Button{DiagnoseInfo.Button(r.Target)}
-		}
-		return section
-	}
-
-	reasons := r.ProblemSections()
-	if len(reasons) == 0 && r.OverviewLines == nil {
-		reasons = r.SectionsWithSeverity(ops.Unknown)
-	}
-	if len(reasons) == 0 {
-		switch {
-		case r.Figures != nil:
-			section.Summary = r.Figures
-			buttons := slices.Concat(ops.Map(r.Sections, func(s answer.Section) []answer.Button { return s.Buttons })...)
-			section.Buttons = buttons[:min(len(buttons), maxOverviewButtons)]
-		case r.OKSummary == "" && len(r.OverviewLines) > 0:
-			section.Summary, section.Lines = r.OverviewLines[0], r.OverviewLines[1:]
-		}
-		return section
-	}
-
-	worst, shown := reasons[0], reasons[:min(len(reasons), MaxLeadProblems)]
-	section.Summary = answer.PlainText(strings.Join(ops.Map(shown, answer.Section.Headline), "; "))
-	if r.OverviewLines == nil {
-		section.Lines = worst.Lines[:min(len(worst.Lines), maxOverviewLines)]
-	}
-	if len(reasons) > MaxLeadProblems {
-		section.Lines = append(slices.Clone(section.Lines), answer.PlainText("Other problems: "+JoinTitles(reasons[MaxLeadProblems:])))
-	}
-
-	section.Buttons = slices.Clone(worst.Buttons[:min(len(worst.Buttons), maxOverviewButtons)])
-	if path != "" && r.Target.Database != "" {
-		section.Buttons = append(section.Buttons, FindInfo(path).NamedButton(r.Target))
-	}
-
-	return section
 }
 
 // NewDatabaseView begins the view of a question about one database. If the database is down, the view is complete.
@@ -271,28 +221,4 @@ func (c CommandInfo) Literal(database string) answer.Span {
 
 func NoDatabaseView(title string) answer.View {
 	return answer.View{Title: title, Lead: answer.PlainText("No database is configured.")}
-}
-
-// WithFindingSections adds a section for each finding, with a button that fixes the problem. An overview shows only how many findings there
-// are.
-func (r Report) WithFindingSections(findings []ops.Finding) Report {
-	for _, f := range findings {
-		r.Sections = append(r.Sections, FindingFacts{Buttons: fixButtons(f)}.BuildSection(f))
-	}
-	r.OverviewLines = []answer.Text{answer.PlainText(r.countBySeverity())}
-	return r
-}
-
-// countBySeverity returns text like "1 critical, 4 warnings, 2 unknown, 20 OK".
-func (r Report) countBySeverity() string {
-	var counts []string
-	for _, severity := range []ops.Severity{ops.Critical, ops.Warning, ops.Unknown, ops.OK} {
-		n, label := len(r.SectionsWithSeverity(severity)), severity.String()
-		if severity == ops.Warning && n > 1 {
-			label += "s"
-		}
-		counts = append(counts, answer.CountIfAny(n, label))
-	}
-
-	return answer.JoinNonEmpty(", ", counts...)
 }

@@ -2,246 +2,210 @@ package command
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-type Reporter func(ctx context.Context, asker Asker, target ops.Target) Report
-
 // MaxOverviewSections is how many reports get a section of their own, because nobody reads more on a phone. If there are more
 // reports, only those with a problem get a section. The others are rows of a table.
 const MaxOverviewSections = 25
 
-// BuildOverview shows the reports with the worst first, and the databases that are not read yet last. A problem that all
-// databases of a server share is shown once, for the server.
-func BuildOverview(title, path string, reports []Report, columns ...answer.Column) answer.View {
-	if len(reports) == 0 {
-		return NoDatabaseView(title)
-	}
-	view := answer.View{Title: title, Buttons: answer.RefreshAndShareButtons()}
-	servers := moveSharedProblemsToServerReports(reports)
-	for _, server := range servers {
-		view.AddWithSeverity(new(server.OverviewSection("")))
-	}
+// reportGroups are the reports of one answer, in the order in which both levels show them.
+type reportGroups struct {
+	troubled []Report // the worst first; a problem that the databases of a server share is in a report of the server
+	others   []Report
+	unread   []Report // nothing is known about them, not even from elsewhere
+	count    int      // without the reports of servers
+}
 
-	answer.SortWorstFirst(reports, Report.overviewSeverity)
-	unread := ops.Filter(reports, Report.hasNothingToShow)
-	read := slices.DeleteFunc(slices.Clone(reports), Report.hasNothingToShow)
-	reports = slices.Concat(read, unread)
+func groupReports(reports []Report) reportGroups {
+	reports = ops.Map(reports, Report.withDownProblem)
+	unread, read := ops.Filter(reports, Report.hasNothingToShow), slices.DeleteFunc(slices.Clone(reports), Report.hasNothingToShow)
+	servers := moveSharedProblemsToServers(read)
 
-	sectionCount := len(read)
-	hasColumns := len(columns) > 0 && reports[0].Figures != nil // figures are easier to compare in a table
-	if len(reports) > MaxOverviewSections || hasColumns {
-		problems := ops.Filter(reports, func(r Report) bool { return r.overviewSeverity() >= ops.Warning })
-		sectionCount = min(MaxOverviewSections, len(problems))
+	// The warnings of a few databases come before those of their server, such as a restart.
+	isMinor := func(server Report) bool {
+		return len(reports) <= maxListedDatabases && server.Severity() < ops.Critical
 	}
-	var slowest time.Duration
-	for i, r := range reports {
-		view.Severity = max(view.Severity, r.Severity())
-		slowest = max(slowest, r.Took)
-		if i < sectionCount {
-			view.AddSection(r.OverviewSection(path))
-		}
-	}
-	view.AddSections(unreadSection(unread))
-	if sectionCount < len(reports) {
-		view.AddTable(remainingReportsTable(reports[sectionCount:], sectionCount, columns))
-	}
+	all := slices.Concat(slices.DeleteFunc(slices.Clone(servers), isMinor), read, ops.Filter(servers, isMinor))
+	answer.SortWorstFirst(all, Report.Severity)
 
-	view.Lead = answer.PlainText(partialOverviewLead(servers, read, unread))
-	isDatabase := func(r Report) bool { return r.Target.Database != "" } // the report about dbbot itself has no database
-	first := reports[max(slices.IndexFunc(reports, isDatabase), 0)]
-	view.Notes = []answer.Text{ReadingNote(first.At, slowest)}
-	if path != "" {
-		view.Notes = append(view.Notes, answer.Text{{Text: "Details: "}, FindInfo(path).Literal(first.Target.Database)})
-	}
-	return view
+	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Problems, Problem.isKnown) }
+	troubled := ops.Filter(all, hasProblem)
+	return reportGroups{troubled: troubled, others: slices.DeleteFunc(all, hasProblem), unread: unread, count: len(reports)}
 }
 
 // hasNothingToShow reports whether the database was not read, and no problem is known from elsewhere, such as its backups.
 func (r Report) hasNothingToShow() bool { return r.isUnread() && r.Severity() == ops.Unknown }
 
-// unreadSection names the databases that are not read yet; nil if there are none.
-func unreadSection(unread []Report) *answer.Section {
-	if len(unread) == 0 {
-		return nil
+// ViewOfSeveral returns both levels of the answer about any number of reports. Its details are an overview.
+func (rq ReportQuestion) ViewOfSeveral(title string, reports []Report) answer.View {
+	if len(reports) == 0 {
+		return NoDatabaseView(title)
 	}
-	return &answer.Section{
-		ID: "not_read_yet", Title: "Not read yet",
-		Severity: ops.Unknown,
-		Summary:  answer.PlainText(ops.FormatCount(len(unread), "database")),
-		Lines:    []answer.Text{answer.PlainText(strings.Join(ops.Map(unread, Report.shortName), ", "))},
-	}
-}
 
-// partialOverviewLead never says that all is well while databases are not read yet.
-func partialOverviewLead(servers, read, unread []Report) string {
-	if len(unread) == 0 {
-		return overviewLead(servers, read)
+	groups := groupReports(reports)
+	all := slices.Concat(groups.troubled, groups.others, groups.unread)
+	short := rq.answerAboutOne(all[0])
+	if len(reports) > 1 {
+		short = rq.answerAboutAll(groups)
 	}
-	missing := "Not read yet: " + answer.JoinFewNames(ops.Map(unread, Report.shortName)) + "."
-	switch {
-	case len(read) == 0:
-		return missing
-	case len(servers) == 0 && read[0].overviewSeverity() < ops.Warning:
-		return fmt.Sprintf("Nothing critical in the first %d of %d. %s", len(read), len(read)+len(unread), missing)
-	}
-	return overviewLead(servers, read) + " " + missing
-}
+	view := answer.View{Title: title, Severity: short.Severity, Lead: TitleSentence(short), Short: short}
+	view.Buttons = answer.RefreshAndShareButtons()
 
-// overviewSeverity is the severity of the report, or unknown if the server's section already shows the problem.
-func (r Report) overviewSeverity() ops.Severity {
-	if r.isServerProblem {
-		return ops.Unknown
+	sectionCount := len(all) - len(groups.unread)
+	if len(reports) > MaxOverviewSections || rq.Columns != nil && reports[0].IsNeutral { // figures are easier to compare in a table
+		sectionCount = min(MaxOverviewSections, len(groups.troubled))
 	}
-	return r.Severity()
-}
+	for _, r := range all[:sectionCount] {
+		view.AddSection(r.OverviewSection(rq.Path))
+	}
+	if unread := groups.unread; len(unread) > 0 {
+		view.AddSection(answer.Section{
+			ID: "not_read_yet", Title: "Not read yet", Severity: ops.Unknown, Summary: answer.PlainText(ops.FormatCount(len(unread), "database")),
+			Lines: answer.NonEmptyLines(strings.Join(ops.Map(unread, Report.shortName), ", ")),
+		})
+	}
 
-// remainingReportsTable lists the reports without a section. alreadyShownCount is the number of reports that have one.
-func remainingReportsTable(reports []Report, alreadyShownCount int, columns []answer.Column) answer.Table {
-	firstColumns := []answer.Column{
-		{ID: "database", Name: "database"},
-		{ID: "environment", Name: "environment"},
-		{ID: "state", Name: "state"},
-	}
-	table := answer.Table{ID: "databases", Title: "Other databases", Columns: append(firstColumns, columns...)}
-	if alreadyShownCount == 0 {
+	table := rq.tabulateReports(all[sectionCount:])
+	if sectionCount == 0 {
 		table.Title = "All databases"
 	}
-	if len(columns) == 0 {
-		table.Columns = append(table.Columns, answer.Column{ID: "summary", Name: "summary"})
+	view.AddTable(table)
+
+	slowest := slices.MaxFunc(reports, func(a, b Report) int { return cmp.Compare(a.Took, b.Took) })
+	view.Notes = []answer.Text{ReadingNote(reports[0].At, slowest.Took)}
+	if database := cmp.Or(all[0].Target.Database, reports[0].Target.Database); database != "" {
+		view.Notes = append(view.Notes, answer.Textf("Details: %v", FindInfo(rq.Path).Literal(database)))
 	}
+	return view
+}
+
+// OverviewSection shows the report in the details, next to others: its problems, the advice for the worst, and its facts.
+// path is the command that shows the full report.
+func (r Report) OverviewSection(path string) answer.Section {
+	if !r.isDownWithServer {
+		r = r.withDownProblem()
+	}
+	section := answer.Section{ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Database: r.Target.Database}
+
+	problems := r.ListProblems()
+	lines := ops.Map(problems, Problem.FullText)
+	if len(problems) > 0 {
+		lines = slices.Insert(lines, 1, problems[0].Advice...)
+		section.Buttons = ReportQuestion{Path: path}.problemButtons(problems[0])
+	}
+	if len(problems) > 0 && r.Down == nil && r.Target.Database != "" {
+		section.Buttons = append(slices.Clip(section.Buttons), FindInfo(path).NamedButton(r.Target))
+	}
+
+	paragraph := answer.Paragraph(ops.NoSeverity, slices.Concat(lines, r.factLines(), r.OverviewLines, unknownLines(r))...)
+	section.Summary, section.Lines = paragraph.Summary, paragraph.Lines
+	if r.isDown() && !r.isDownWithServer {
+		section.Summary = answer.Textf("down. %v", section.Summary)
+	}
+	return section
+}
+
+// factLines show the fact that was asked for beside other databases.
+func (r Report) factLines() []answer.Text {
+	switch {
+	case r.isDownWithServer:
+		return append(answer.NonEmptyLines("Down with its server."), r.Lines...)
+	case r.Lines != nil:
+		return r.Lines
+	}
+	return answer.NonEmptyTexts(Sentence(r.Fact))
+}
+
+// tabulateReports has a row for each report.
+func (rq ReportQuestion) tabulateReports(reports []Report) answer.Table {
+	columns := rq.Columns
+	if columns == nil {
+		columns = []answer.Column{{ID: "summary", Name: "summary"}}
+	}
+	table := answer.Table{ID: "databases", Title: "Other databases", Columns: append([]answer.Column{
+		{ID: "database", Name: "database"}, {ID: "environment", Name: "environment"}, {ID: "state", Name: "state"},
+	}, columns...)}
+
 	for _, r := range reports {
 		exactState, _ := r.Severity().MarshalText() // for programs; people read the other text
 		state := answer.Text{{Text: r.Severity().String(), ExactValue: string(exactState)}}
-		cells := r.OverviewCells
-		if r.hasNothingToShow() {
+		cells := make([]answer.Text, len(columns))
+		switch {
+		case r.hasNothingToShow():
 			state[0].Text = "not read yet"
-			cells = make([]answer.Text, max(len(columns), 1))
+		case rq.Columns == nil:
+			cells[0] = r.OverviewSection(rq.Path).Summary
+		default:
+			copy(cells, r.Cells)
 		}
 
-		row := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.ShortName(r.Target.Environment)), state}
-		if len(columns) == 0 && !r.hasNothingToShow() {
-			row = append(row, r.OverviewSection("").Summary)
-		}
-		table.Rows = append(table.Rows, append(row, cells...))
+		names := []answer.Text{answer.PlainText(r.shortName()), answer.PlainText(answer.ShortName(r.Target.Environment)), state}
+		table.Rows = append(table.Rows, append(names, cells...))
 	}
 	return table
 }
 
-// overviewLead summarizes the first server with a problem, then the number of databases with problems and the worst one.
-func overviewLead(servers, reports []Report) string {
-	text := ""
-	if len(servers) > 0 {
-		first := servers[0]
-		problem := first.ProblemSections()[0].Headline()
-		text = fmt.Sprintf("The server of %s: %s. ", ops.FormatCount(len(first.OverviewCells), "database"), problem)
-		if reports[0].overviewSeverity() < ops.Warning {
-			return strings.TrimSpace(text)
+// moveSharedProblemsToServers moves the problems that concern a whole server from its databases to a report of the server,
+// so that one cause is one item.
+func moveSharedProblemsToServers(reports []Report) (servers []Report) {
+	var addresses []string
+	databasesByAddress := map[string][]*Report{}
+	for i, r := range reports {
+		if r.ServerAddress != "" && !r.isUnread() {
+			addresses = appendIfNew(addresses, r.ServerAddress)
+			databasesByAddress[r.ServerAddress] = append(databasesByAddress[r.ServerAddress], &reports[i])
 		}
 	}
-	countBySeverity := map[ops.Severity]int{}
-	for _, r := range reports {
-		countBySeverity[r.overviewSeverity()]++
-	}
-	critical := countBySeverity[ops.Critical]
-	switch {
-	case critical > 0:
-		return text + fmt.Sprintf("%d of %d%s: %s", critical, len(reports), answer.CriticalVerbSuffix(critical), describeWorstReport(reports))
-	case countBySeverity[ops.Warning] > 0:
-		return text + "Nothing is critical. Warning: " + describeWorstReport(reports)
-	case countBySeverity[ops.Unknown] > 0:
-		return text + "Nothing critical found, but some data could not be read."
-	case reports[0].Figures != nil:
-		return text
-	}
-	return text + AllIsWellText + "."
-}
 
-// describeWorstReport names the first report with its worst problem, then the other reports with the same severity.
-func describeWorstReport(reports []Report) string {
-	worst := reports[0]
-	text := worst.describeFailedConnection() + "."
-	if worst.Down == nil || worst.isUnread() {
-		text = worst.shortName() + ", " + worst.ProblemSections()[0].Headline() + "."
-	}
-	equallyBad := ops.Filter(reports[1:], func(r Report) bool { return r.overviewSeverity() == worst.Severity() })
-	if len(equallyBad) > 0 {
-		text += " Also: " + answer.JoinFewNames(ops.Map(equallyBad, Report.shortName)) + "."
-	}
-	return text
-}
-
-// shortName is the name without the environment.
-func (r Report) shortName() string { return cmp.Or(r.Title, answer.ShortName(r.Target.Database)) }
-
-// moveSharedProblemsToServerReports moves the problems that concern a whole server from the reports of its databases to a report of the server.
-func moveSharedProblemsToServerReports(reports []Report) []Report {
-	servers := ops.Map(groupBySharedServer(reports), moveSharedProblemsToServerReport)
-	servers = ops.Filter(servers, func(server Report) bool { return len(server.Sections) > 0 })
-	answer.SortWorstFirst(servers, Report.Severity)
-	return servers
-}
-
-// moveSharedProblemsToServerReport moves the problems that all databases of one server share to a report of the server. Its OverviewCells are
-// the names of the databases.
-func moveSharedProblemsToServerReport(databases []*Report) (server Report) {
-	var names []string
-	down := 0
-	sectionCount := map[string]int{} // how many databases have the same title and summary
-	for _, r := range databases {
-		names = append(names, answer.ShortName(r.Target.Database))
-		server.OverviewCells = append(server.OverviewCells, answer.PlainText(r.Target.Database))
-		if r.Down != nil {
-			down++
-		}
-		for _, s := range r.ProblemSections() {
-			sectionCount[s.ID+s.Summary.String()]++
+	for _, address := range addresses {
+		if databases := databasesByAddress[address]; len(databases) > 1 {
+			servers = append(servers, takeServerProblems(databases))
 		}
 	}
+	return ops.Filter(servers, func(server Report) bool { return len(server.Problems) > 0 })
+}
+
+// takeServerProblems removes the shared problems from the databases of one server, and returns them as its report.
+func takeServerProblems(databases []*Report) Report {
+	names := ops.Map(databases, (*Report).shortName)
+	server := Report{serverName: "The server of " + NameDatabases(names)}
 	server.ID, server.Title = "server", "Server of "+answer.JoinFewNames(names)
-	if down == len(databases) {
-		server.Sections = []answer.Section{{
-			ID: "connection", Title: "Connection", Severity: ops.Critical,
-			Summary: answer.PlainText("it does not answer"), Lines: answer.FormatFixLines(databases[0].Down.HintText()),
-		}}
+
+	upCount, countByText := 0, map[string]int{}
+	for _, r := range databases {
+		if r.Down == nil {
+			upCount++
+		}
+		for _, p := range r.Problems {
+			countByText[p.Topic.ID+p.Headline.String()]++
+		}
+	}
+
+	isShared := func(p Problem) bool {
+		if p.Topic == connectionTopic {
+			return upCount == 0
+		}
+		return p.isKnown() && postgres.ConcernsServer(p.Topic.ID, countByText[p.Topic.ID+p.Headline.String()] == upCount)
 	}
 	for _, r := range databases {
-		r.isServerProblem = down == len(databases)
-		r.Sections = slices.DeleteFunc(slices.Clone(r.Sections), func(s answer.Section) bool {
-			isShared := sectionCount[s.ID+s.Summary.String()] == len(databases)-down
-			if s.Severity < ops.Warning || !postgres.ConcernsServer(s.ID, isShared) {
-				return false
+		for _, p := range ops.Filter(r.Problems, isShared) {
+			if slices.ContainsFunc(server.Problems, func(known Problem) bool { return known.Topic == p.Topic }) {
+				continue
 			}
-			if !slices.ContainsFunc(server.Sections, func(known answer.Section) bool { return known.ID == s.ID }) {
-				server.Sections = append(server.Sections, s)
+			if p.Topic == connectionTopic {
+				p.Title = server.serverName + " does not answer"
 			}
-			return true
-		})
+			server.Target.Database = cmp.Or(server.Target.Database, r.Target.Database) // buttons and statements need a database
+			server.Problems = append(server.Problems, p)
+		}
+		r.Problems = slices.DeleteFunc(slices.Clone(r.Problems), isShared)
+		r.isDownWithServer = upCount == 0
 	}
 	return server
-}
-
-// groupBySharedServer returns the reports of each server of which several databases were read.
-func groupBySharedServer(reports []Report) (groups [][]*Report) {
-	for i, r := range reports {
-		if r.ServerAddress == "" || r.isUnread() {
-			continue
-		}
-
-		known := slices.IndexFunc(groups, func(group []*Report) bool { return group[0].ServerAddress == r.ServerAddress })
-		if known < 0 {
-			groups = append(groups, []*Report{&reports[i]})
-		} else {
-			groups[known] = append(groups[known], &reports[i])
-		}
-	}
-	return ops.Filter(groups, func(group []*Report) bool { return len(group) > 1 })
 }

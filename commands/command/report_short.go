@@ -1,46 +1,63 @@
 package command
 
 import (
-	"slices"
-	"strings"
+	"context"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// ShortQuestion has what the short answers of one question share. Each database adds its Report.Short.
-type ShortQuestion struct {
+// ReportQuestion is a question whose answer is made from a Report of each database.
+type ReportQuestion struct {
 	Path string
 	// OKTitle is the title for several databases without a problem. "{databases}" becomes "both databases" or "all 5
 	// databases".
 	OKTitle string
-	Columns []answer.Column // of ShortReport.Cells
-	// IsChecklist means that the answer explains only its most important problems, and names the topics of the others.
+	Columns []answer.Column // of Report.Cells; without them, a table of many databases has their facts
+	// IsChecklist means that the short answer explains only the worst problem, and has each topic only once.
 	IsChecklist bool
 }
 
-// maxProblemItems is how many problems of a database have a paragraph with buttons. The others have one line each.
+// Command returns the command that reads its databases in parallel. title is that of the details.
+func (rq ReportQuestion) Command(title string, about CommandInfo, readReport func(context.Context, Asker, ops.Target) Report) Command {
+	rq.Path = about.Path
+	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
+		reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
+			r := readReport(ctx, asker, target)
+			if r.Down != nil {
+				return Report{ReportHeader: r.ReportHeader}
+			}
+			return r
+		})
+		if len(reports) == 1 {
+			return rq.ViewOfOne(title, reports[0]), nil
+		}
+		return rq.ViewOfSeveral(title, reports), nil
+	})
+}
+
+// maxProblemItems is how many problems of a database have a paragraph of their own.
 const maxProblemItems = 3
 
-// AnswerAboutOne shows the worst problem, then the fact that was asked for, then the other problems.
-func (sq ShortQuestion) AnswerAboutOne(r Report) *answer.View {
-	r = r.withDownProblem()
-	problems, unknown := r.splitProblems()
-	short := answer.NewShort(r.shortSeverity(), "")
-	short.Notes = r.shortNotes()
-	fact := Sentence(r.Short.Fact)
+// answerAboutOne shows the worst problem, then the fact that was asked for, then the other problems.
+func (rq ReportQuestion) answerAboutOne(r Report) *answer.View {
+	problems, unknown, fact := r.ListProblems(), r.unknownChecks(), Sentence(r.Fact)
+	short := answer.NewShort(r.Severity(), "")
+	short.Notes = answer.NonEmptyLines(answer.JoinNonEmpty(" · ", answer.FormatTarget(r.Target), r.Footnote))
+	if r.Server.Value.Replica {
+		short.Notes = append(short.Notes, AnsweringServerNotes(r.Server)...)
+	}
 
 	switch {
 	case len(problems) > 0:
-		short.Title, _ = problems[0].formatTitle()
-		sq.addWorstProblem(short, r.Target, problems[0])
+		short.Title, _ = problems[0].FormatTitle()
+		rq.addWorstProblem(short, problems[0])
 	case r.isUnread():
 		short.Title, short.Lead = r.shortName()+" was not read in time", r.Down.HintText()
 	case len(unknown) == 0 && r.Short.Title != "":
 		short.Title = r.Short.Title
-	case r.Short.Fact != "":
-		short.Title, fact = capitalize(r.Short.Fact), nil
+	case r.Fact != "":
+		short.Title, fact = capitalize(r.Fact), nil
 	default:
 		short.Title = "Not everything about " + r.shortName() + " could be checked"
 	}
@@ -48,67 +65,55 @@ func (sq ShortQuestion) AnswerAboutOne(r Report) *answer.View {
 
 	itemCount := min(len(problems), maxProblemItems)
 	for i := 1; i < itemCount; i++ {
-		sq.addProblem(short, r.Target, problems[i])
+		rq.addProblem(short, problems[i])
 	}
 	short.Parts = append(short.Parts, r.Short.Parts...)
-	if sq.IsChecklist {
+	if rq.IsChecklist {
 		nameProblems(short, problems[itemCount:])
 	} else {
 		addProblemLines(short, problems[itemCount:])
 	}
 
-	if len(unknown) > 0 {
-		lines := unknownLines(unknown)
-		if len(problems) == 0 {
-			lines = append(lines, unknown[0].Advice...)
-		}
-		short.AddParagraph(ops.Unknown, lines...)
+	gaps := unknownLines(r)
+	if len(unknown) > 0 && len(problems) == 0 {
+		gaps = append(gaps, unknown[0].Advice...)
 	}
+	short.AddParagraph(ops.Unknown, gaps...)
 	short.Buttons = append(short.Buttons, r.Short.Buttons...)
 	return short
 }
 
-// formatTitle returns the title of an answer whose worst problem this is.
-func (p Problem) formatTitle() (title string, replacesHeadline bool) {
-	if p.Title != "" {
-		return p.Title, false
-	}
-	return answer.TitleFromSentence(p.Headline)
-}
-
 // addWorstProblem adds what the title does not say about its problem.
-func (sq ShortQuestion) addWorstProblem(short *answer.View, target ops.Target, worst Problem) {
+func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Problem) {
 	lines := worst.Advice
-	if _, replacesHeadline := worst.formatTitle(); !replacesHeadline {
+	if _, replacesHeadline := worst.FormatTitle(); !replacesHeadline {
 		lines = append([]answer.Text{worst.Headline}, lines...)
 	}
 
 	if len(lines) == 0 {
-		short.Buttons = sq.problemButtons(target, worst)
+		short.Buttons = rq.problemButtons(worst)
 		return
 	}
 	paragraph := short.AddParagraph(ops.NoSeverity, lines...)
-	paragraph.Buttons, paragraph.Database = sq.problemButtons(target, worst), target.Database
+	paragraph.Buttons, paragraph.Database = rq.problemButtons(worst), worst.Target.Database
 }
 
-// addProblem leaves out the advice if a button leads to the question that gives it.
-func (sq ShortQuestion) addProblem(short *answer.View, target ops.Target, p Problem) {
-	buttons, lines := sq.problemButtons(target, p), []answer.Text{p.Headline}
-	if p.TitleIsNeeded {
-		lines[0] = answer.Textf("%s. %v", p.Title, p.Headline)
-	}
-	if leadsToQuestion := len(buttons) > len(p.Buttons); !leadsToQuestion || p.Topic == connectionTopic {
+// addProblem leaves out the advice in a checklist, and if a button leads to the question that gives it.
+func (rq ReportQuestion) addProblem(short *answer.View, p Problem) {
+	buttons, lines := rq.problemButtons(p), []answer.Text{p.FullText()}
+	leadsToQuestion := len(buttons) > len(p.Buttons)
+	if !leadsToQuestion && !rq.IsChecklist || p.Topic == connectionTopic {
 		lines = append(lines, p.Advice...)
 	}
 
 	paragraph := short.AddParagraph(p.Severity, lines...)
-	paragraph.Buttons, paragraph.Database = buttons, target.Database
+	paragraph.Buttons, paragraph.Database = buttons, p.Target.Database
 }
 
-func (sq ShortQuestion) problemButtons(target ops.Target, p Problem) []answer.Button {
-	hasOtherQuestion := p.Question != "" && p.Question != sq.Path && target.Database != ""
+func (rq ReportQuestion) problemButtons(p Problem) []answer.Button {
+	hasOtherQuestion := p.Question != "" && p.Question != rq.Path && p.Target.Database != ""
 	if len(p.Buttons) == 0 && hasOtherQuestion {
-		return []answer.Button{FindInfo(p.Question).Button(target)}
+		return []answer.Button{FindInfo(p.Question).Button(p.Target)}
 	}
 	return p.Buttons
 }
@@ -117,73 +122,13 @@ func (sq ShortQuestion) problemButtons(target ops.Target, p Problem) []answer.Bu
 func addProblemLines(short *answer.View, problems []Problem) {
 	for _, severity := range []ops.Severity{ops.Critical, ops.Warning} {
 		equal := ops.Filter(problems, func(p Problem) bool { return p.Severity == severity })
-		short.AddParagraph(severity, ops.Map(equal, func(p Problem) answer.Text { return p.Headline })...)
+		short.AddParagraph(severity, ops.Map(equal, Problem.FullText)...)
 	}
 }
 
 // nameProblems names the topics of problems in one line. The worst problem must be the first.
 func nameProblems(short *answer.View, problems []Problem) {
 	if len(problems) > 0 {
-		topics := ops.Map(problems, func(p Problem) string { return answer.TitleInSentence(p.Topic.Title) })
-		short.AddParagraph(problems[0].Severity, answer.Textf("Other problems: %s.", strings.Join(slices.Compact(topics), ", ")))
+		short.AddParagraph(problems[0].Severity, answer.Textf("Other problems: %s.", joinTopics(problems)))
 	}
-}
-
-// withDownProblem adds the problem that the database is down, unless the question has described that itself.
-func (r Report) withDownProblem() Report {
-	isDescribed := slices.ContainsFunc(r.Short.Problems, func(p Problem) bool { return p.Topic == connectionTopic })
-	if r.Down != nil && !r.isUnread() && !isDescribed {
-		problem := DownProblem(r.describeFailedConnection(), r.Down)
-		if !r.isDown() {
-			problem.Advice = append(problem.Advice, answer.PlainText("If you change dbbot's credentials, restart dbbot."))
-		}
-		r.Short.Problems = append([]Problem{problem}, r.Short.Problems...)
-	}
-	return r
-}
-
-// splitProblems returns the problems, the worst first, and the checks that were not possible.
-func (r Report) splitProblems() (problems, unknown []Problem) {
-	problems = ops.Filter(r.Short.Problems, func(p Problem) bool { return p.Severity >= ops.Warning })
-	answer.SortWorstFirst(problems, func(p Problem) ops.Severity { return p.Severity })
-	return problems, ops.Filter(r.Short.Problems, func(p Problem) bool { return p.Severity == ops.Unknown })
-}
-
-func (r Report) shortSeverity() ops.Severity {
-	worst := ops.OK
-	switch {
-	case r.Down != nil:
-		worst = postgres.DownSeverity(r.Down)
-	case r.Figures != nil:
-		worst = ops.NoSeverity
-	}
-
-	for _, p := range r.Short.Problems {
-		worst = max(worst, p.Severity)
-	}
-	return worst
-}
-
-func (r Report) shortNotes() []answer.Text {
-	name, environment := answer.ShortName(r.Target.Database), answer.ShortName(r.Target.Environment)
-	notes := answer.NonEmptyLines(answer.JoinNonEmpty(" · ", name, environment, r.Short.Footnote))
-	if r.Server.Value.Replica {
-		notes = append(notes, AnsweringServerNotes(r.Server)...)
-	}
-	return notes
-}
-
-func (sq ShortQuestion) formatOKTitle(databaseCount int) string {
-	databases := "all " + ops.FormatCount(databaseCount, "database")
-	if databaseCount == 2 {
-		databases = "both databases"
-	}
-	return capitalize(strings.Replace(sq.OKTitle, "{databases}", databases, 1))
-}
-
-// ViewOfOne returns the details of a report with its short answer.
-func (sq ShortQuestion) ViewOfOne(title string, r Report) answer.View {
-	view := r.FullView(title)
-	view.Short = sq.AnswerAboutOne(r)
-	return view
 }

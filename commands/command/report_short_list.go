@@ -1,219 +1,138 @@
 package command
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
-
-// ReportQuestion is a question about one or several databases, which it reads in parallel. title is that of the details.
-func ReportQuestion(title string, about CommandInfo, question ShortQuestion, readReport Reporter) Command {
-	question.Path = about.Path
-	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
-		reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
-			r := readReport(ctx, asker, target)
-			if r.Down != nil {
-				return Report{ReportHeader: r.ReportHeader}
-			}
-			return r
-		})
-		if len(reports) == 1 {
-			return question.ViewOfOne(title, reports[0]), nil
-		}
-		return question.ViewOfSeveral(title, reports), nil
-	})
-}
-
-// ViewOfSeveral returns the overview of the reports with its short answer. columns are those of the overview.
-func (sq ShortQuestion) ViewOfSeveral(title string, reports []Report, columns ...answer.Column) answer.View {
-	view := BuildOverview(title, sq.Path, slices.Clone(reports), columns...)
-	view.Short = sq.AnswerAboutAll(reports)
-	return view
-}
 
 const (
 	maxListedDatabases  = 4 // of more databases, those without a problem are rows of a table
 	maxProblemDatabases = 8 // further databases with problems are rows of the table, too
 )
 
-// AnswerAboutAll shows each database with its fact and its problems, the worst first. It returns nil for no database.
-func (sq ShortQuestion) AnswerAboutAll(reports []Report) *answer.View {
-	switch len(reports) {
-	case 0:
-		return nil
-	case 1:
-		return sq.AnswerAboutOne(reports[0])
+// answerAboutAll shows each database with its fact and its problems, the worst first.
+func (rq ReportQuestion) answerAboutAll(groups reportGroups) *answer.View {
+	short := rq.beginAnswerAboutAll(groups)
+	all := slices.Concat(groups.troubled, groups.others)
+	listed, maxItems := all, maxProblemItems
+	if groups.count > maxListedDatabases {
+		listed, maxItems = groups.troubled[:min(len(groups.troubled), maxProblemDatabases)], 1
 	}
 
-	reports = ops.Map(reports, Report.withDownProblem)
-	isUnread := func(r Report) bool { return r.isUnread() && r.shortSeverity() == ops.Unknown }
-	unread, read := ops.Filter(reports, isUnread), slices.DeleteFunc(slices.Clone(reports), isUnread)
-	servers := ops.Map(groupBySharedServer(read), takeServerProblems)
-	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Short.Problems, isProblem) }
-
-	// The warnings of a few databases come before those of their server, such as a restart.
-	isMinor := func(server Report) bool {
-		return len(reports) <= maxListedDatabases && server.shortSeverity() < ops.Critical
-	}
-	troubled := slices.Concat(slices.DeleteFunc(slices.Clone(servers), isMinor), read, ops.Filter(servers, isMinor))
-	troubled = ops.Filter(troubled, hasProblem)
-	answer.SortWorstFirst(troubled, Report.shortSeverity)
-	others := slices.DeleteFunc(slices.Clone(read), hasProblem)
-
-	if sq.IsChecklist {
-		nameOnlyLesserProblems(troubled)
+	if rq.IsChecklist {
+		rq.addChecklists(short, groups.troubled, listed)
+	} else {
+		rq.addDatabases(short, listed, maxItems)
 	}
 
-	short := sq.beginAnswerAboutAll(troubled, others, len(unread))
-	if len(troubled) > 0 {
-		troubled = sq.describeTroubled(short, troubled)
+	short.AddParagraph(ops.Unknown, unknownLines(ops.Filter(listed, func(r Report) bool { return r.serverName == "" })...)...)
+	if unread := groups.unread; len(unread) > maxProblemDatabases {
+		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %d databases.", len(unread)))
+	} else if len(unread) > 0 {
+		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %s.", strings.Join(ops.Map(unread, Report.shortName), ", ")))
 	}
-	if len(reports) <= maxListedDatabases {
-		for _, r := range slices.Concat(troubled, others) {
-			sq.addDatabase(short, r, maxProblemItems)
-		}
-		addUnreadDatabases(short, unread)
-		return short
-	}
-
-	listedCount := min(len(troubled), maxProblemDatabases)
-	for _, r := range troubled[:listedCount] {
-		sq.addDatabase(short, r, 1)
-	}
-	addUnreadDatabases(short, unread)
-	short.AddTable(sq.databaseTable(slices.Concat(troubled[listedCount:], others)))
+	short.AddTable(rq.tabulateReportsForPhone(all[len(listed):]))
 	return short
 }
 
-func isProblem(p Problem) bool { return p.Severity >= ops.Warning }
-
-// nameOnlyLesserProblems leaves the advice to the worst problems of all reports, and to one problem of each topic.
-func nameOnlyLesserProblems(reports []Report) {
-	var all []*Problem
-	for i := range reports {
-		problems := slices.Clone(reports[i].Short.Problems)
-		reports[i].Short.Problems = problems
-		for j := range problems {
-			all = append(all, &problems[j])
-		}
+// beginAnswerAboutAll writes the title. It never says that all is well while something is not read.
+func (rq ReportQuestion) beginAnswerAboutAll(groups reportGroups) *answer.View {
+	databases := "all " + ops.FormatCount(groups.count, "database")
+	if groups.count == 2 {
+		databases = "both databases"
 	}
-	answer.SortWorstFirst(all, func(p *Problem) ops.Severity { return p.Severity })
-
-	explained := map[ops.Topic]bool{}
-	for _, p := range all {
-		p.isOnlyNamed = len(explained) == maxProblemItems || explained[p.Topic]
-		if !p.isOnlyNamed {
-			explained[p.Topic] = true
-		}
-	}
-}
-
-// beginAnswerAboutAll writes the title if no database has a problem. It never says that all is well while something is not read.
-func (sq ShortQuestion) beginAnswerAboutAll(troubled, others []Report, unreadCount int) *answer.View {
-	short := answer.NewShort(ops.NoSeverity, sq.formatOKTitle(len(others)))
-	for _, r := range slices.Concat(troubled, others) {
-		short.Severity = max(short.Severity, r.shortSeverity())
-	}
-	if unreadCount > 0 {
-		short.Severity = max(short.Severity, ops.Unknown)
+	short := answer.NewShort(ops.NoSeverity, capitalize(strings.Replace(rq.OKTitle, "{databases}", databases, 1)))
+	for _, r := range slices.Concat(groups.troubled, groups.others, groups.unread) {
+		short.Severity = max(short.Severity, r.Severity())
 	}
 
 	switch {
-	case len(troubled) > 0:
+	case len(groups.troubled) > 0:
+		short.Title = describeWorstProblem(groups.troubled)
+		short.Notification = answer.Textf("%s: %v", groups.troubled[0].shortName(), groups.troubled[0].ListProblems()[0].Headline)
 		return short
-	case len(others) == 0:
+	case len(groups.others) == 0:
 		short.Title = "No database is read yet"
-	case unreadCount > 0:
-		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(others), len(others)+unreadCount)
+		return short
+	case len(groups.unread) > 0:
+		short.Title = fmt.Sprintf("No problem found in %d of %d databases so far", len(groups.others), groups.count)
 	case short.Severity == ops.Unknown:
 		short.Title = "No problem found, but not everything could be checked"
 	}
 
-	if len(others) > 0 {
-		first := others[0]
-		short.Notification = answer.JoinTexts(": ", answer.PlainText(first.shortName()), answer.JoinTexts(" · ", first.factLines()...))
-	}
+	first := groups.others[0]
+	short.Notification = answer.JoinTexts(": ", answer.PlainText(first.shortName()), answer.JoinTexts(" · ", first.factLines()...))
 	return short
 }
 
-// describeTroubled makes the worst problem the title, with the databases that have it. A problem of a server, or one that
-// continues the title, moves to the top. The result is the reports that are left to show.
-func (sq ShortQuestion) describeTroubled(short *answer.View, troubled []Report) []Report {
-	report := troubled[0]
-	problems, unknown := report.splitProblems()
-	worst := problems[0]
-	short.Notification = answer.Textf("%s: %v", report.shortName(), worst.Headline)
-
-	short.Title, _ = worst.formatTitle()
-	if !worst.TitleIsNeeded && worst.Topic != connectionTopic { // these titles have their subject
-		affected := ops.Filter(troubled, func(r Report) bool {
-			return slices.ContainsFunc(r.Short.Problems, func(p Problem) bool { return p.Headline.String() == worst.Headline.String() })
-		})
-		short.Title += " on " + nameDatabases(affected)
-	}
-	if !worst.TitleIsNeeded && !report.isServer {
-		return troubled
-	}
-
-	sq.addWorstProblem(short, report.Target, worst)
-	troubled[0].Short.Problems = slices.Concat(problems[1:], unknown)
-	if report.isServer && len(problems) == 1 {
-		return troubled[1:]
-	}
-	return troubled
-}
-
-// nameDatabases names one or two databases, and counts more.
-func nameDatabases(reports []Report) string {
+// describeWorstProblem returns a title that names the worst problem, and the databases that have it.
+func describeWorstProblem(troubled []Report) string {
+	worst := troubled[0].ListProblems()[0]
+	title, _ := worst.FormatTitle()
 	switch {
-	case reports[0].isServer:
-		return answer.TitleInSentence(reports[0].Title)
-	case len(reports) > 2:
-		return ops.FormatCount(len(reports), "database")
+	case worst.TitleIsNeeded, worst.Topic == connectionTopic: // these titles have their subject
+		return title
+	case troubled[0].serverName != "":
+		return title + " on " + answer.TitleInSentence(troubled[0].serverName)
 	}
-	return strings.Join(ops.Map(reports, Report.shortName), " and ")
+
+	names, _ := locateProblem(worst, troubled)
+	return title + " on " + names
 }
 
-// factLines show the fact that was asked for beside other databases.
-func (r Report) factLines() []answer.Text {
-	switch {
-	case r.Short.Lines != nil:
-		return r.Short.Lines
-	case r.isServerProblem:
-		return []answer.Text{answer.PlainText("Down with its server.")}
-	}
-	return []answer.Text{Sentence(r.Short.Fact)}
+func (r Report) hasProblem(p Problem) bool {
+	return slices.ContainsFunc(r.Problems, func(other Problem) bool { return other.Headline.String() == p.Headline.String() })
 }
 
-// addDatabase shows a database beside others. At most maxItems of its problems have their advice and buttons.
-func (sq ShortQuestion) addDatabase(short *answer.View, r Report, maxItems int) {
-	environment := answer.Textf("%s", answer.ShortName(r.Target.Environment))
-	heading := answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, environment)
-	short.AddParagraph(ops.NoSeverity, append([]answer.Text{heading}, r.factLines()...)...)
+// MaxNamedDatabases is how many names fit into a title.
+const MaxNamedDatabases = 2
 
-	problems, unknown := r.splitProblems()
-	var rest []Problem
-	for i, p := range problems {
-		if i < maxItems && !p.isOnlyNamed {
-			sq.addProblem(short, r.Target, p)
-		} else {
-			rest = append(rest, p)
+// NameDatabases returns "orders", "orders and billing" or "3 databases".
+func NameDatabases(names []string) string {
+	if len(names) > MaxNamedDatabases {
+		return ops.FormatCount(len(names), "database")
+	}
+	return strings.Join(ops.Map(names, answer.ShortName), " and ")
+}
+
+func nameReports(reports []Report) string { return NameDatabases(ops.Map(reports, Report.shortName)) }
+
+// addDatabases shows each report below its name. At most maxItems of its problems have their advice and buttons. The worst
+// problem comes before all names if it belongs to a server, or continues the title.
+func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxItems int) {
+	for i, r := range reports {
+		problems := r.ListProblems()
+		if i == 0 && len(problems) > 0 && (problems[0].TitleIsNeeded || r.serverName != "") {
+			rq.addWorstProblem(short, problems[0])
+			problems = problems[1:]
+		}
+		if r.serverName != "" && len(problems) == 0 {
+			continue
+		}
+
+		short.AddParagraph(ops.NoSeverity, append([]answer.Text{r.Heading()}, r.factLines()...)...)
+		itemCount := min(len(problems), maxItems)
+		for _, p := range problems[:itemCount] {
+			rq.addProblem(short, p)
+		}
+		nameProblems(short, problems[itemCount:])
+
+		last := short.Parts[len(short.Parts)-1].Section
+		if len(problems) > 0 && len(last.Buttons) == 0 && r.Target.Database != "" {
+			if button := FindInfo(rq.Path).NamedButton(r.Target); !hasSectionButton(*short, button.Name) { // its server may have it
+				last.Buttons = []answer.Button{button}
+			}
 		}
 	}
-	nameProblems(short, rest)
+}
 
-	last := short.Parts[len(short.Parts)-1].Section
-	if len(problems) > 0 && len(last.Buttons) == 0 && r.Target.Database != "" {
-		if button := FindInfo(sq.Path).NamedButton(r.Target); !hasSectionButton(*short, button.Name) { // its server may have it
-			last.Buttons = []answer.Button{button}
-		}
-	}
-	short.AddParagraph(ops.Unknown, unknownLines(unknown)...)
+// Heading names the report beside others.
+func (r Report) Heading() answer.Text {
+	return answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, answer.Textf("%s", answer.ShortName(r.Target.Environment)))
 }
 
 func hasSectionButton(view answer.View, name string) bool {
@@ -222,79 +141,60 @@ func hasSectionButton(view answer.View, name string) bool {
 	})
 }
 
-func addUnreadDatabases(short *answer.View, unread []Report) {
-	switch {
-	case len(unread) > maxProblemDatabases:
-		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %d databases.", len(unread)))
-	case len(unread) > 0:
-		short.AddParagraph(ops.Unknown, answer.Textf("Not read yet: %s.", strings.Join(ops.Map(unread, Report.shortName), ", ")))
+// addChecklists shows the most important problems of all reports, each topic once, and then one line for each listed database.
+func (rq ReportQuestion) addChecklists(short *answer.View, troubled, listed []Report) {
+	var items []Problem
+	all := slices.Concat(ops.Map(troubled, Report.ListProblems)...)
+	SortProblems(all)
+	for _, p := range all {
+		if !slices.ContainsFunc(items, func(item Problem) bool { return item.Topic == p.Topic }) {
+			items = append(items, p)
+		}
+	}
+
+	itemCount := min(len(items), maxProblemItems)
+	for i, p := range items[:itemCount] {
+		names, alsoOn := locateProblem(p, troubled)
+		if i == 0 { // the title has the names
+			p.Advice = answer.NonEmptyTexts(append(slices.Clip(p.Advice), alsoOn)...)
+			rq.addWorstProblem(short, p)
+		} else {
+			p.Headline = answer.JoinTexts(" ", answer.Figure(names+":", p.Headline), alsoOn)
+			rq.addProblem(short, p)
+		}
+	}
+	nameProblems(short, items[itemCount:])
+
+	listed = ops.Filter(listed, func(r Report) bool { return len(r.factLines()) > 0 })
+	short.AddParagraph(ops.NoSeverity, ops.Map(listed, func(r Report) answer.Text { return answer.Figure(r.shortName()+":", r.factLines()[0]) })...)
+	if len(items) > 0 && items[0].Target.Database != "" {
+		short.Buttons = append(short.Buttons, FindInfo(rq.Path).NamedButton(items[0].Target))
 	}
 }
 
-// databaseTable has the figures of the databases. A name is followed by the severity, unless all is well.
-func (sq ShortQuestion) databaseTable(reports []Report) answer.Table {
-	columns := sq.Columns
-	if columns == nil {
-		columns = []answer.Column{{ID: "summary", Name: "summary"}}
+// locateProblem names the reports that have the problem. The sentence names those with another problem on its topic.
+func locateProblem(p Problem, reports []Report) (names string, alsoOn answer.Text) {
+	similar := ops.Filter(reports, func(r Report) bool {
+		return !r.hasProblem(p) && slices.ContainsFunc(r.ListProblems(), func(other Problem) bool { return other.Topic == p.Topic })
+	})
+	if len(similar) > 0 {
+		alsoOn = answer.Textf("Also on %s.", nameReports(similar))
 	}
-	table := answer.Table{ID: "databases", Columns: append([]answer.Column{{ID: "database", Name: "database"}}, columns...)}
+	return nameReports(ops.Filter(reports, func(r Report) bool { return r.hasProblem(p) })), alsoOn
+}
 
-	answer.SortWorstFirst(reports, Report.shortSeverity)
-	for _, r := range reports {
-		name := r.shortName()
+// tabulateReportsForPhone has no room for the columns environment and state. A name is followed by the severity, unless all is well.
+func (rq ReportQuestion) tabulateReportsForPhone(reports []Report) answer.Table {
+	ids := ops.Map(rq.Columns, func(c answer.Column) string { return c.ID })
+	table := rq.tabulateReports(reports).Select(len(reports), append(ids, "database", "summary")...)
+	table.Title = ""
+	for i, r := range reports {
 		switch {
 		case r.isDown():
-			name += " (down)"
-		case r.shortSeverity() > ops.OK:
-			name += " (" + r.shortSeverity().String() + ")"
+			table.Rows[i][0] = answer.PlainText(r.shortName() + " (down)")
+		case r.Severity() > ops.OK:
+			table.Rows[i][0] = answer.PlainText(r.shortName() + " (" + r.Severity().String() + ")")
 		}
-
-		cells := r.Short.Cells
-		if cells == nil && sq.Columns == nil {
-			cells = []answer.Text{answer.Textf("%s", r.Short.Fact)}
-		}
-		table.Rows = append(table.Rows, append([]answer.Text{answer.PlainText(name)}, cells...))
 	}
 	return table
-}
-
-// takeServerProblems removes the shared problems from the databases of one server, and returns them as its report, so
-// that one cause is one item.
-func takeServerProblems(databases []*Report) (server Report) {
-	names := nameDatabases(ops.Map(databases, func(r *Report) Report { return *r }))
-	server.Title, server.isServer = "The server of "+names, true
-
-	upCount, countByText := 0, map[string]int{}
-	for _, r := range databases {
-		if r.Down == nil {
-			upCount++
-		}
-		for _, p := range r.Short.Problems {
-			countByText[p.Topic.ID+p.Headline.String()]++
-		}
-	}
-
-	isShared := func(p Problem) bool {
-		if p.Topic == connectionTopic {
-			return upCount == 0
-		}
-		return isProblem(p) && postgres.ConcernsServer(p.Topic.ID, countByText[p.Topic.ID+p.Headline.String()] == upCount)
-	}
-	for _, r := range databases {
-		for _, p := range ops.Filter(r.Short.Problems, isShared) {
-			if slices.ContainsFunc(server.Short.Problems, func(known Problem) bool { return known.Topic == p.Topic }) {
-				continue
-			}
-			if p.Topic == connectionTopic {
-				p.Title = server.Title + " does not answer"
-			}
-			if server.Target.Database == "" { // buttons and statements need a database
-				server.Target.Database = r.Target.Database
-			}
-			server.Short.Problems = append(server.Short.Problems, p)
-		}
-		r.Short.Problems = slices.DeleteFunc(slices.Clone(r.Short.Problems), isShared)
-		r.isServerProblem = upCount == 0
-	}
-	return server
 }

@@ -13,41 +13,65 @@ import (
 )
 
 func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
-	return command.ReportQuestion("Activity", command.ActivityInfo, activityQuestion, newReporter(read, reportActivity, shortActivity))
+	question := command.ReportQuestion{OKTitle: "No query or transaction takes too long"}
+	return newReportCommand("Activity", command.ActivityInfo, question, read, reportActivity)
 }
 
 func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {
-	f := command.Report{ReportHeader: a.ReportHeader, OKSummary: describeSessionCounts(a.Sessions), Tables: []answer.Table{busySessionsTable(a)}}
+	r := reportSessionFindings(asker, a)
+	for i, finding := range a.Findings() {
+		isInTable := finding.Topic == postgres.LongestRunningTopic && finding.Fix == nil && len(a.Activity.Value.PreparedTransactions) == 0
+		if isInTable {
+			r.Sections[i].Lines = nil
+		}
+	}
+
+	r.AddFindings(postgres.CheckReading(sessionsTopic, a.Sessions, countSessions))
+	if progress := a.Progress; progress.Fault != nil || len(progress.Value) > 0 { // of VACUUM and CREATE INDEX, for example
+		facts := command.FindingFacts{AlwaysLines: ops.Map(progress.Value, progressLine)}
+		r.AddFinding(postgres.CheckReading(progressTopic, progress, countLongCommands), facts)
+	}
+	if a.Sessions.Fault != nil {
+		return r
+	}
+
+	r.Fact, r.Short.Title = "sessions: "+countSessions(a.Sessions.Value).Summary, "No query is running"
+	if running := a.Sessions.Value.CountByState["active"]; running > 0 {
+		r.Short.Title = fmt.Sprintf("%d %s running", running, ops.Plural(running, "query is", "queries are"))
+	}
+	addBusySessions(&r, asker, a)
+	r.Short.AddParagraph(ops.NoSeverity, ops.Map(a.Progress.Value, progressLine)...)
+	return r
+}
+
+// reportSessionFindings has a section for each finding, and a problem for each session that causes them.
+func reportSessionFindings(asker command.Asker, a postgres.ActivityReport) command.Report {
 	s := ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}
-	described := DescribedPIDs{}
-	offeredButtons := map[string]bool{}
+	r := command.Report{
+		ReportHeader: a.ReportHeader,
+		Problems:     s.SessionProblems(postgres.BlockedTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic),
+	}
+
+	described, offeredButtons := DescribedPIDs{}, map[string]bool{}
 	for _, finding := range a.Findings() {
 		var section answer.Section
 		if finding.Topic == postgres.BlockedTopic && a.Locks.Value.WaitingSessions > 0 {
 			section = s.blockedSessionsSection(finding, described)
 		} else {
-			section = s.FindingSection(finding, described)
+			section = s.FindingFacts(finding, described).BuildSection(finding)
 			if finding.Severity >= ops.Warning {
 				section.Buttons = s.endLongestSessionButtons(finding.Topic, a.Sessions.Value)
 			}
 		}
-		preparedTransactions := a.Activity.Value.PreparedTransactions // the table does not contain them
-		if finding.Topic == postgres.LongestRunningTopic && finding.Fix == nil && len(preparedTransactions) == 0 {
-			f.SectionInTable = section.ID
-		}
+
 		section.Buttons = slices.DeleteFunc(section.Buttons, func(b answer.Button) bool {
 			isDuplicate := offeredButtons[b.Name]
 			offeredButtons[b.Name] = true
 			return isDuplicate
 		})
-		f.Sections = append(f.Sections, section)
+		r.Sections = append(r.Sections, section)
 	}
-	sessionsSeverity := command.MapReading(a.Sessions, ops.Unknown, func(postgres.SessionSummary) ops.Severity { return ops.OK })
-	f.Sections = append(f.Sections, answer.Section{
-		ID: "sessions", Title: "Sessions", Severity: sessionsSeverity, Summary: answer.PlainText(f.OKSummary),
-	})
-	f.Sections = append(f.Sections, progressSections(a.Progress)...)
-	return f
+	return r
 }
 
 // blockedSessionsSection lists even the shortest waits: a person who asks for the activity looks for them.
@@ -86,18 +110,8 @@ func (s ServerStatus) endLongestSessionButtons(topic ops.Topic, sessions postgre
 	return EndSessionButtons(s.Asker, s.Target, longest.Session)
 }
 
-// progressSections shows how far long commands are, for example VACUUM and CREATE INDEX. It returns nil if none runs.
-func progressSections(r postgres.Reading[[]postgres.Progress]) []answer.Section {
-	section := answer.Section{ID: "progress", Title: "Progress", Severity: ops.OK, Lines: ops.Map(r.Value, progressLine)}
-	switch {
-	case r.Fault != nil:
-		section.Severity, section.Summary = ops.Unknown, answer.PlainText(r.Fault.Message)
-	case len(r.Value) == 0:
-		return nil
-	default:
-		section.Summary = answer.PlainText(ops.FormatCount(len(r.Value), "long command") + " running")
-	}
-	return []answer.Section{section}
+func countLongCommands(commands []postgres.Progress) ops.Finding {
+	return ops.Finding{Severity: ops.OK, Summary: ops.FormatCount(len(commands), "long command") + " running"}
 }
 
 func progressLine(p postgres.Progress) answer.Text {
@@ -117,8 +131,8 @@ func progressLine(p postgres.Progress) answer.Text {
 	return answer.Textf("%v, %s%v%s", pidText(p.PID), answer.ShortName(p.Command), relation, progress)
 }
 
-// busySessionsTable lists the sessions that run a statement or hold a transaction open, the longest first.
-func busySessionsTable(a postgres.ActivityReport) answer.Table {
+// addBusySessions lists the sessions that run a statement or hold a transaction open, the longest first.
+func addBusySessions(r *command.Report, asker command.Asker, a postgres.ActivityReport) {
 	sessions := a.Sessions.Value
 	table := answer.Table{
 		ID:    "sessions",
@@ -137,33 +151,36 @@ func busySessionsTable(a postgres.ActivityReport) answer.Table {
 		waits[w.PID] = w
 	}
 
+	var lines []answer.Text
 	for _, s := range sessions.Longest {
 		var statement answer.Text
 		if s.Query != "" {
 			statement = answer.Text{literalQuery(s.Query)}
 		}
 
-		table.Rows = append(table.Rows, []answer.Text{
-			answer.PlainText(fmt.Sprint(s.PID)),
-			answer.DurationText(s.BusyFor()),
-			describeCurrentWork(s, waits),
-			{busySessionName(s)},
-			statement,
-		})
+		work, name := describeCurrentWork(s, waits), busySessionName(s)
+		table.Rows = append(table.Rows, []answer.Text{answer.Textf("%d", s.PID), answer.DurationText(s.BusyFor()), work, {name}, statement})
+		lines = append(lines, answer.Figure(s.BusyFor().String(), answer.Textf("session %d (%s) %v%v", s.PID, name.Text, work, lastStatementText(s.Session))))
 	}
 
-	return table
+	r.Tables = []answer.Table{table}
+	paragraph := r.Short.AddParagraph(ops.NoSeverity, firstRows(lines)...)
+	if len(lines) > 0 && len(r.Problems) == 0 { // a problem names its session, and has its own buttons
+		paragraph.Buttons = endBlockerButtons(asker, a.Target, a.Locks.Value.Tree())
+		r.Lines = []answer.Text{command.Sentence(r.Fact), answer.Textf("Longest: %v", lines[0])}
+	} else {
+		r.OverviewLines = firstRows(lines)
+	}
 }
 
-func describeSessionCounts(r postgres.Reading[postgres.SessionSummary]) string {
-	return command.MapReading(r, "the queries could not be read", func(v postgres.SessionSummary) string {
-		return cmp.Or(answer.JoinNonEmpty(", ",
-			answer.CountIfAny(v.CountByState["active"], "running"),
-			answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
-			answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
-			answer.CountIfAny(v.CountByState["idle"], "idle"),
-			answer.CountIfAny(v.Hidden, "hidden")), "nobody else is connected")
-	})
+func countSessions(v postgres.SessionSummary) ops.Finding {
+	counts := answer.JoinNonEmpty(", ",
+		answer.CountIfAny(v.CountByState["active"], "running"),
+		answer.CountIfAny(v.CountByState["idle in transaction"], "idle in transaction"),
+		answer.CountIfAny(v.CountByState["idle in transaction (aborted)"], "idle in a failed transaction"),
+		answer.CountIfAny(v.CountByState["idle"], "idle"),
+		answer.CountIfAny(v.Hidden, "hidden"))
+	return ops.Finding{Severity: ops.OK, Summary: cmp.Or(counts, "nobody else is connected")}
 }
 
 func busySessionName(s postgres.BusySession) answer.Span {
@@ -171,44 +188,4 @@ func busySessionName(s postgres.BusySession) answer.Span {
 		return answer.Span{Text: answer.ShortName(s.BackendType)}
 	}
 	return clientName(s.User, s.Application)
-}
-
-var activityQuestion = command.ShortQuestion{OKTitle: "No query or transaction takes too long"}
-
-func shortActivity(asker command.Asker, a postgres.ActivityReport) command.ShortReport {
-	s := ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}
-	short := command.ShortReport{Problems: slices.Concat(
-		s.SessionProblems(postgres.BlockedTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic),
-		command.UnreadProblems(ops.Topic{ID: "sessions", Title: "Sessions"}, a.Sessions.Fault))}
-	if a.Sessions.Fault != nil {
-		return short
-	}
-
-	short.Fact = "sessions: " + describeSessionCounts(a.Sessions)
-	switch running := a.Sessions.Value.CountByState["active"]; running {
-	case 0:
-		short.Title = "No query is running"
-	default:
-		short.Title = fmt.Sprintf("%d %s running", running, ops.Plural(running, "query is", "queries are"))
-	}
-
-	waits := map[int]postgres.LockWait{}
-	for _, w := range a.Locks.Value.Waits {
-		waits[w.PID] = w
-	}
-	lines := ops.Map(firstRows(a.Sessions.Value.Longest), func(b postgres.BusySession) answer.Text {
-		return answer.Textf("%v session %d (%s) %v%v", answer.StrongSpan(b.BusyFor().String()), b.PID,
-			busySessionName(b).Text, describeCurrentWork(b, waits), lastStatementText(b.Session))
-	})
-	var buttons []answer.Button
-	if len(short.Problems) == 0 { // a problem has its own buttons
-		buttons = endBlockerButtons(asker, a.Target, a.Locks.Value.Tree())
-	}
-	short.AddLines(buttons, lines...)
-	short.AddLines(nil, ops.Map(a.Progress.Value, progressLine)...)
-	short.Lines = []answer.Text{command.Sentence(short.Fact)}
-	if len(lines) > 0 && len(short.Problems) == 0 {
-		short.Lines = append(short.Lines, answer.Textf("Longest: %v", lines[0]))
-	}
-	return short
 }

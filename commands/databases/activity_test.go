@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
@@ -122,7 +123,7 @@ func BenchmarkActivityOfManySessions(b *testing.B) {
 		a.Sessions.Value.Longest = append(a.Sessions.Value.Longest, one)
 	}
 	for b.Loop() {
-		view := databases.ReportActivity(Lee, a).FullView("Activity")
+		view := command.ReportQuestion{}.ViewOfOne("Activity", databases.ReportActivity(Lee, a))
 		if brief, cut := answer.TruncateTables(view); !cut || len(brief.FormatText()) > 10_000 || len(answer.LongTableFiles(view)) != 1 {
 			b.Fatalf("message has %d characters, want at most 10,000 and one file", len(brief.FormatText()))
 		}

@@ -2,6 +2,7 @@ package databases
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -11,35 +12,55 @@ import (
 )
 
 func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Command {
-	return command.ReportQuestion("Connections", command.ConnectionsInfo, connectionsQuestion, newReporter(read, reportConnections, shortConnections))
+	question := command.ReportQuestion{OKTitle: "{databases} have free connections"}
+	return newReportCommand("Connections", command.ConnectionsInfo, question, read, reportConnections)
 }
 
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {
-	s := ServerStatus{Target: c.Target, Asker: asker, Status: c.Status}
-	f := command.Report{ReportHeader: c.ReportHeader, OKSummary: s.ConnectionsFigure() + " used", Tables: []answer.Table{clientTable(c.Clients.Value)}}
-	f.Sections = ops.Map(c.Findings(), func(f ops.Finding) answer.Section { return s.FindingSection(f, DescribedPIDs{}) })
-	if c.Down == nil && c.Clients.Fault == nil {
-		f.Sections = append(f.Sections, longIdleSection(asker, c, f.Sections[0].Severity), poolerSection(c))
+	r := command.Report{ReportHeader: c.ReportHeader, Tables: []answer.Table{clientTable(c.Clients.Value)}}
+	for _, f := range c.Findings() {
+		r.AddFinding(f, command.ReadingFacts(c.Connections, connectionFacts))
 	}
-	return f
+
+	isScarce := r.Severity() >= ops.Warning
+	if v := c.Connections.Value; c.Connections.Fault == nil {
+		r.Fact = fmt.Sprintf("%d of %d connections are in use", v.Used, v.UsableSlots())
+		if isScarce { // the problem says how many are in use
+			r.Fact = fmt.Sprintf("%d of %d connections are free", max(v.UsableSlots()-v.Used, 0), v.UsableSlots())
+		}
+		r.Short.AddParagraph(ops.NoSeverity, describeConnectionUse(v))
+	}
+	if c.Clients.Fault != nil {
+		return r
+	}
+
+	idle := longIdleSection(c.Clients.Value)
+	clients := r.Tables[0].Select(maxShortRows, "client", "sessions")
+	r.Short.AddTable(answer.Table{ID: "clients", Title: "Most connections", Columns: clients.Columns, Rows: clients.Rows})
+	if longest := c.Clients.Value.LongestIdle; isScarce && len(longest) > 0 {
+		idle.Buttons = slices.Concat(ops.Map(longest, func(s postgres.Session) []answer.Button { return EndSessionButtons(asker, c.Target, s) })...)
+		r.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v. The longest:", idle.Summary), idle.Lines[0]).
+			Buttons = EndSessionButtons(asker, c.Target, longest[0])
+	}
+	r.Sections = append(r.Sections, idle, poolerSection(c))
+	return r
 }
 
-// longIdleSection lists the sessions that have been idle for long. They are a problem only if connection slots are scarce. Then the
-// section has buttons that end them.
-func longIdleSection(asker command.Asker, c postgres.ConnectionReport, slotSeverity ops.Severity) answer.Section {
-	section := answer.Section{
-		ID: "long_idle", Title: "Idle for long", Severity: ops.OK, Summary: answer.PlainText("nobody"),
+func describeConnectionUse(c postgres.Connections) answer.Text {
+	states := command.Sentence(answer.JoinNonEmpty(", ", answer.CountIfAny(c.Active, "running"), answer.CountIfAny(c.Idle, "idle"),
+		answer.CountIfAny(c.IdleInTransaction, "idle in a transaction")))
+	if others := c.Used - c.InThisDatabase; others > 0 {
+		return answer.JoinTexts(" ", states, answer.Textf("Other databases of the server use %d of them.", others))
 	}
-	if c.Clients.Value.LongIdleCount == 0 {
-		return section
-	}
-	section.Summary = answer.Textf("%s idle for %s or more", ops.FormatCount(c.Clients.Value.LongIdleCount, "session"), postgres.LongIdleTime)
-	for _, s := range c.Clients.Value.LongestIdle {
-		section.Lines = append(section.Lines, answer.Textf("%v, %v, idle for %s%v",
-			pidText(s.PID), clientName(s.User, s.Application), s.StateAge, lastStatementText(s)))
-		if slotSeverity >= ops.Warning {
-			section.Buttons = append(section.Buttons, EndSessionButtons(asker, c.Target, s)...)
-		}
+	return states
+}
+
+// longIdleSection lists the sessions that have been idle for long. They matter only if connection slots are scarce.
+func longIdleSection(c postgres.Clients) answer.Section {
+	section := answer.Section{ID: "long_idle", Title: "Idle for long", Severity: ops.OK, Summary: answer.PlainText("nobody")}
+	if c.LongIdleCount > 0 {
+		section.Summary = answer.Textf("%s idle for %s or more", ops.FormatCount(c.LongIdleCount, "session"), postgres.LongIdleTime)
+		section.Lines = ops.Map(c.LongestIdle, DescribedPIDs{}.formatSessionOnce)
 	}
 	return section
 }
@@ -92,49 +113,4 @@ func longestIdleCell(g postgres.ClientGroup) answer.Text {
 		idle[0].Text = ""
 	}
 	return idle
-}
-
-var connectionsQuestion = command.ShortQuestion{
-	OKTitle: "{databases} have free connections",
-	Columns: []answer.Column{{ID: "connections", Name: "connections", AlignRight: true}},
-}
-
-func shortConnections(asker command.Asker, c postgres.ConnectionReport) command.ShortReport {
-	short := command.ShortReport{Problems: command.NewProblems(c.Findings()...)}
-	if c.Connections.Fault != nil {
-		return short
-	}
-
-	v := c.Connections.Value
-	short.Cells = []answer.Text{answer.Textf("%d of %d", v.Used, v.UsableSlots())}
-	short.Fact = fmt.Sprintf("%d of %d connections are in use", v.Used, v.UsableSlots())
-	isScarce := worstFinding(c.Findings()).Severity >= ops.Warning
-	if isScarce { // the problem says how many are in use
-		short.Fact = fmt.Sprintf("%d of %d connections are free", max(v.UsableSlots()-v.Used, 0), v.UsableSlots())
-	}
-
-	states := answer.JoinNonEmpty(", ", answer.CountIfAny(v.Active, "running"), answer.CountIfAny(v.Idle, "idle"),
-		answer.CountIfAny(v.IdleInTransaction, "idle in a transaction"))
-	var elsewhere answer.Text
-	if others := v.Used - v.InThisDatabase; others > 0 {
-		elsewhere = answer.Textf("Other databases of the server use %d of them.", others)
-	}
-	short.AddLines(nil, answer.JoinTexts(" ", command.Sentence(states), elsewhere))
-
-	clients := c.Clients.Value
-	short.AddTable(answer.Table{
-		ID: "clients", Title: "Most connections",
-		Columns: []answer.Column{{ID: "client", Name: "who"}, {ID: "sessions", Name: "sessions", AlignRight: true}},
-		Rows: ops.Map(firstRows(clients.Groups), func(g postgres.ClientGroup) []answer.Text {
-			return []answer.Text{answer.PlainText(clientName(g.User, g.Application).Text), answer.NonZeroText(g.Sessions)}
-		}),
-	})
-
-	if isScarce && len(clients.LongestIdle) > 0 {
-		longest := clients.LongestIdle[0]
-		short.AddLines(EndSessionButtons(asker, c.Target, longest), answer.Textf("%s idle for %s or more. Session %d (%s) has been idle for %s.",
-			ops.FormatCount(clients.LongIdleCount, "session")+ops.Plural(clients.LongIdleCount, " has been", " have been"),
-			postgres.LongIdleTime, longest.PID, clientName(longest.User, longest.Application).Text, longest.StateAge))
-	}
-	return short
 }

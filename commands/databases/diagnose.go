@@ -75,27 +75,43 @@ func diagnoseAddress(
 
 // diagnosisReport lists the cause, and then the steps in the order in which dbbot tried them.
 func diagnosisReport(d diagnose.Diagnosis) command.Report {
-	r := command.Report{KeepsOrder: true, OKSummary: answer.ShortName(d.Target.Database) + " can be reached", Short: shortDiagnosis(d)}
-	r.Target, r.At, r.Took, r.Down = d.Target, d.At, d.Took, d.Cause
+	name := answer.ShortName(d.Target.Database)
+	r := command.Report{KeepsOrder: true}
+	r.Target, r.At, r.Took, r.Down, r.Short.Title = d.Target, d.At, d.Took, d.Cause, "dbbot can connect to "+name
+	if d.Cause != nil {
+		r.Problems = []command.Problem{command.DownProblem("dbbot cannot connect to "+name, d.Cause)}
+	}
+
+	var passed []string
 	for _, s := range d.Steps {
 		if s.Took >= minShownDuration {
 			s.Summary += " (" + ops.FormatMilliseconds(s.Took) + ")"
 		}
-		if s.Severity == ops.Critical { // the cause above shows the reason and the fix
-			s.Why, s.Fix = "", nil
+		if s.Severity == ops.Critical { // the cause has the reason and the fix
+			s.Why, s.Fix, r.Fact = "", nil, "the step "+s.Title+" fails"
+			r.Sections = append(r.Sections, command.FindingFacts{}.BuildSection(s.Finding))
+			continue
 		}
-		section := command.FindingFacts{}.BuildSection(s.Finding)
-		section.NeedsTitle = true
-		r.Sections = append(r.Sections, section)
+
+		problem := r.AddFinding(s.Finding, command.FindingFacts{})
+		problem.Headline = command.Sentence(s.Title + ": " + s.Summary)
+		if d.Cause == nil {
+			problem.Title = r.Short.Title + ", with a warning"
+		}
+		if s.Severity <= ops.OK {
+			passed = append(passed, answer.TitleInSentence(s.Title))
+		}
+	}
+
+	if len(passed) > 0 {
+		count := fmt.Sprintf("%d of %s passed: %s", len(passed), ops.FormatCount(len(d.Steps), "step"), strings.Join(passed, ", "))
+		r.Fact = answer.JoinNonEmpty(". ", r.Fact, count)
 	}
 	return r
 }
 
 func connectionView(r command.Report) answer.View {
 	view := diagnoseQuestion.ViewOfOne("", r)
-	if r.Down == nil && len(r.ProblemSections()) > 0 {
-		view.Lead = answer.PlainText(answer.Capitalize(r.OKSummary) + ". " + view.Lead.String())
-	}
 	view.Title, view.Buttons = "Connection to "+r.DisplayName(), answer.RefreshAndShareButtons()
 	return view
 }
@@ -103,38 +119,4 @@ func connectionView(r command.Report) answer.View {
 // minShownDuration hides the duration of steps that used no network.
 const minShownDuration = 50 * time.Microsecond
 
-var diagnoseQuestion = command.ShortQuestion{Path: "diagnose", OKTitle: "dbbot can connect to {databases}"}
-
-func shortDiagnosis(d diagnose.Diagnosis) command.ShortReport {
-	name := answer.ShortName(d.Target.Database)
-	short := command.ShortReport{Title: "dbbot can connect to " + name}
-	if d.Cause != nil {
-		short.Problems = []command.Problem{command.DownProblem("dbbot cannot connect to "+name, d.Cause)}
-	}
-
-	var passed []string
-	failed := ""
-	for _, step := range d.Steps {
-		switch {
-		case step.Severity == ops.Critical:
-			failed = "the step " + step.Title + " fails"
-		case step.Severity == ops.Warning:
-			p := command.NewProblem(step.Finding)
-			p.Headline = command.Sentence(step.Title + ": " + step.Summary)
-			if d.Cause == nil {
-				p.Title = "dbbot can connect to " + name + ", with a warning"
-			}
-			short.Problems = append(short.Problems, p)
-		case step.Severity == ops.Unknown:
-			short.Problems = append(short.Problems, command.NewProblem(step.Finding))
-		default:
-			passed = append(passed, answer.TitleInSentence(step.Title))
-		}
-	}
-
-	if len(passed) > 0 {
-		short.Fact = fmt.Sprintf("%d of %s passed: %s", len(passed), ops.FormatCount(len(d.Steps), "step"), strings.Join(passed, ", "))
-	}
-	short.Fact = answer.JoinNonEmpty(". ", failed, short.Fact)
-	return short
-}
+var diagnoseQuestion = command.ReportQuestion{Path: "diagnose", OKTitle: "dbbot can connect to {databases}"}

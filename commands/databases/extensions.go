@@ -11,15 +11,31 @@ import (
 )
 
 func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
-	return command.ReportQuestion("Extensions", command.ExtensionsInfo, extensionsQuestion,
-		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
-			asked, installed := postgres.QueryFile[[]extension](ctx, reader, target.Database, "extensions")
-			finding := postgres.CheckReading(extensionsTopic, installed, judgeExtensions)
-			return command.Report{
-				ReportHeader: asked, OKSummary: finding.Summary, Short: shortExtensions(installed, finding),
-				Sections: []answer.Section{command.FindingFacts{}.BuildSection(finding)}, Tables: []answer.Table{extensionTable(installed.Value)},
-			}
-		})
+	question := command.ReportQuestion{OKTitle: "The extensions of {databases} are up to date"}
+	return question.Command("Extensions", command.ExtensionsInfo, func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
+		return reportExtensions(postgres.QueryFile[[]extension](ctx, reader, target.Database, "extensions"))
+	})
+}
+
+func reportExtensions(header postgres.ReportHeader, installed postgres.Reading[[]extension]) command.Report {
+	r := command.Report{ReportHeader: header, Tables: []answer.Table{extensionTable(installed.Value)}}
+	r.AddFindings(postgres.CheckReading(extensionsTopic, installed, judgeExtensions))
+	if installed.Fault != nil {
+		return r
+	}
+
+	count := ops.FormatCount(len(installed.Value), "extension")
+	names := answer.JoinTexts(", ", ops.Map(installed.Value, func(e extension) answer.Text {
+		return answer.Textf("%v %s", answer.LiteralName(e.Name), answer.ShortName(e.Version))
+	})...)
+
+	r.Fact = count + ops.Plural(len(installed.Value), " is", " are") + " installed"
+	if r.Severity() == ops.OK {
+		r.Fact += ", none with an update"
+	}
+	r.Lines = []answer.Text{answer.JoinTexts(": ", answer.PlainText(count), names)}
+	r.Short.AddParagraph(ops.NoSeverity, names)
+	return r
 }
 
 // extension is a row of sql/extensions.sql.
@@ -76,26 +92,4 @@ func extensionTable(extensions []extension) answer.Table {
 		})
 	}
 	return table
-}
-
-var extensionsQuestion = command.ShortQuestion{OKTitle: "The extensions of {databases} are up to date"}
-
-func shortExtensions(installed postgres.Reading[[]extension], finding ops.Finding) command.ShortReport {
-	short := command.ShortReport{Problems: command.NewProblems(finding)}
-	if installed.Fault != nil {
-		return short
-	}
-
-	count := ops.FormatCount(len(installed.Value), "extension")
-	names := answer.JoinTexts(", ", ops.Map(installed.Value, func(e extension) answer.Text {
-		return answer.Textf("%v %s", answer.LiteralName(e.Name), answer.ShortName(e.Version))
-	})...)
-
-	short.Fact = count + ops.Plural(len(installed.Value), " is", " are") + " installed"
-	if finding.Severity == ops.OK {
-		short.Fact += ", none with an update"
-	}
-	short.Lines = []answer.Text{answer.JoinTexts(": ", answer.PlainText(count), names)}
-	short.AddLines(nil, names)
-	return short
 }

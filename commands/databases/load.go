@@ -58,7 +58,9 @@ func describeCostAndCause(s postgres.LoadStatement) answer.Text {
 	var cause answer.Text
 	switch {
 	case s.MissingIndex.SQL != "":
-		cause = describeMissingIndex(s.MissingIndex)
+		index := s.MissingIndex
+		cause = answer.Textf("It reads all %s rows of %v, because %v has no index.",
+			ops.FormatRounded(index.TableRows), answer.LiteralName(index.Table), answer.LiteralName(index.Columns))
 	case s.IsLooped:
 		cause = answer.PlainText("The application probably calls it in a loop, once for each row of a list (N+1). " +
 			"Load these rows with one statement: a join, or an include in your ORM.")
@@ -66,9 +68,9 @@ func describeCostAndCause(s postgres.LoadStatement) answer.Text {
 	return answer.JoinTexts(" ", answer.Textf("%s", cost), cause)
 }
 
-func describeMissingIndex(index postgres.IndexAdvice) answer.Text {
-	return answer.Textf("It reads all %s rows of %v, because %v has no index.",
-		ops.FormatRounded(index.TableRows), answer.LiteralName(index.Table), answer.LiteralName(index.Columns))
+// DescribeMissingIndex returns the end of a sentence that begins with "An".
+func DescribeMissingIndex(index postgres.IndexAdvice) string {
+	return "index on " + answer.ShortName(index.Table) + " (" + answer.ShortName(index.Columns) + ") is missing"
 }
 
 // formatCallRate uses the shortest period that has at least one call. It returns "" for an unknown rate.

@@ -11,44 +11,55 @@ import (
 )
 
 func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
-	return command.ReportQuestion("Locks", command.LocksInfo, locksQuestion, newReporter(read, reportLocks, shortLocks))
+	return newReportCommand("Locks", command.LocksInfo, command.ReportQuestion{OKTitle: "No session is blocked for long"}, read, reportLocks)
 }
 
 // reportLocks shows all waiting sessions of a database as a tree, with buttons that end the sessions that block the others.
+// People who ask for locks want to see even short waits.
 func reportLocks(asker command.Asker, status postgres.Status) command.Report {
-	locks := status.Locks.Value
-	r := command.Report{ReportHeader: status.ReportHeader}
-	if status.Locks.Fault == nil {
-		r.OKSummary = "no session is blocked"
-		if locks.WaitingSessions > 0 {
-			r.OKSummary = describeWaitingCount(locks.WaitingSessions) + ", for a moment"
-		}
+	s, locks := ServerStatus{Target: status.Target, Asker: asker, Status: status}, status.Locks.Value
+	r := command.Report{ReportHeader: status.ReportHeader, Problems: s.SessionProblems(postgres.BlockedTopic, postgres.LocksTopic)}
+
+	tree := locks.Tree()
+	lines, buttons := DescribedPIDs{}.lockTreeLines(tree, maxLockTreeLines), endBlockerButtons(asker, status.Target, tree)
+	r.OverviewLines = lines
+	shortTree := r.Short.AddParagraph(ops.NoSeverity, firstRows(lines)...)
+	if len(lines) > maxShortRows {
+		r.Footnote = "the details list the other blocked sessions"
 	}
+
+	switch {
+	case status.Locks.Fault != nil:
+	case locks.WaitingSessions == 0:
+		r.Fact = "no session is blocked"
+	case len(r.Problems) == 0:
+		r.Fact, shortTree.Buttons = describeWaitingCount(locks.WaitingSessions)+", for a moment", buttons
+	}
+
 	for _, f := range postgres.StatusFindings(status, status.Thresholds) {
-		switch f.Topic {
-		case postgres.BlockedTopic:
-			tree := locks.Tree()
+		switch {
+		case f.Topic == postgres.BlockedTopic:
 			// The tree comes last. If there is not enough space, only the end of the tree is missing.
-			lines := append(suggestSessionToEnd(tree), DescribedPIDs{}.lockTreeLines(tree, maxLockTreeLines)...)
-			buttons := endBlockerButtons(asker, status.Target, tree)
-			blocked := command.FindingFacts{OkSummary: answer.PlainText(r.OKSummary), ProblemLines: lines, Buttons: buttons}
-			section := blocked.BuildSection(f)
-			if f.Severity == ops.OK && locks.WaitingSessions > 0 { // people who ask for locks want to see even short waits
-				section.Lines, section.Buttons = blocked.ProblemLines, blocked.Buttons
-			}
-			r.Sections, r.OverviewLines = append(r.Sections, section), section.Lines
-		case postgres.LocksTopic:
-			if f.Severity != ops.OK || locks.WaitingSessions == 0 { // otherwise the tree already shows the waiting sessions
-				r.Sections = append(r.Sections, command.ReadingFacts(status.Locks, exclusiveLockFacts).BuildSection(f))
-			}
+			section := command.FindingFacts{OkSummary: answer.Textf("%s", r.Fact), AlwaysLines: append(suggestSessionToEnd(tree), lines...)}.BuildSection(f)
+			section.Buttons = buttons
+			r.Sections = append(r.Sections, section)
+		case f.Topic == postgres.LocksTopic && (f.Severity != ops.OK || locks.WaitingSessions == 0): // otherwise the tree shows it
+			r.Sections = append(r.Sections, s.FindingFacts(f, nil).BuildSection(f))
 		}
 	}
-	if idleHolders := locks.IdleAdvisoryHolders; len(idleHolders) > 0 && locks.WaitingSessions == 0 {
+
+	if holders := locks.IdleAdvisoryHolders; len(holders) > 0 && locks.WaitingSessions == 0 {
+		const consequence = "A migration that needs this lock will fail"
+		buttons := EndSessionButtons(asker, status.Target, holders[0])
 		r.Sections = append(r.Sections, answer.Section{
-			ID: "advisory_locks", Title: "Advisory locks",
-			Summary: answer.PlainText("held by an idle session. A migration that needs this lock will fail"),
-			Lines:   ops.Map(idleHolders, DescribedPIDs{}.formatSessionOnce), Buttons: EndSessionButtons(asker, status.Target, idleHolders[0]),
+			ID: "advisory_locks", Title: "Advisory locks", Summary: answer.PlainText("held by an idle session. " + consequence),
+			Lines: ops.Map(holders, DescribedPIDs{}.formatSessionOnce), Buttons: buttons,
 		})
+
+		line := answer.Textf("Session %d (%s) is idle and holds an advisory lock. %s.",
+			holders[0].PID, clientName(holders[0].User, holders[0].Application).Text, consequence)
+		r.Short.AddParagraph(ops.NoSeverity, line).Buttons = buttons
+		r.Lines = []answer.Text{command.Sentence(r.Fact), line}
 	}
 	if n := status.Counters.Value.Deadlocks; n > 0 {
 		r.Notes = []answer.Text{answer.Textf("%s%s. The server's log shows both statements of each deadlock.",
@@ -161,41 +172,4 @@ func MigrationBlockerView(target ops.Target, blocker *apply.Blocker) answer.View
 		SessionStart: blocker.SessionStart, TransactionStart: blocker.ConnectedAt, QueryStart: blocker.QueryStart,
 	}
 	return answer.View{Title: "Blocked by", Lead: answer.PlainText(blocker.String()), Buttons: EndSessionButtons(command.UnrestrictedAsker, target, session)}
-}
-
-var locksQuestion = command.ShortQuestion{OKTitle: "No session is blocked for long"}
-
-func shortLocks(asker command.Asker, status postgres.Status) command.ShortReport {
-	s, locks := ServerStatus{Target: status.Target, Asker: asker, Status: status}, status.Locks.Value
-	short := command.ShortReport{Problems: s.SessionProblems(postgres.BlockedTopic, postgres.LocksTopic)}
-	if status.Locks.Fault != nil {
-		return short
-	}
-
-	tree := locks.Tree()
-	var buttons []answer.Button
-	switch {
-	case locks.WaitingSessions == 0:
-		short.Fact = "no session is blocked"
-	case len(short.Problems) == 0: // people who ask for locks want to see even short waits
-		short.Fact = describeWaitingCount(locks.WaitingSessions) + ", for a moment"
-		buttons = endBlockerButtons(asker, status.Target, tree)
-	}
-
-	var lines []answer.Text
-	for _, root := range tree {
-		lines = DescribedPIDs{}.appendLockBranch(lines, root, 0)
-	}
-	short.AddLines(buttons, firstRows(lines)...)
-	if len(lines) > maxShortRows {
-		short.Footnote = "the details list the other blocked sessions"
-	}
-
-	if holders := locks.IdleAdvisoryHolders; len(holders) > 0 && locks.WaitingSessions == 0 {
-		line := answer.Textf("Session %d (%s) is idle and holds an advisory lock. A migration that needs this lock will fail.",
-			holders[0].PID, clientName(holders[0].User, holders[0].Application).Text)
-		short.AddLines(EndSessionButtons(asker, status.Target, holders[0]), line)
-		short.Lines = []answer.Text{command.Sentence(short.Fact), line}
-	}
-	return short
 }

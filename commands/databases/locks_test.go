@@ -25,7 +25,7 @@ func TestUnreadableLocksAreReportedAsUnknown(t *testing.T) {
 	s.Locks.Fault = &ops.Error{Message: "took longer than 1 s", Hint: "Request it."}
 	tools.Reader = FakeStatus{"orders": s}
 	view := Ask(t, tools, Lee, "locks orders")
-	if view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Nothing critical found. Unknown: blocked sessions, locks.") || !strings.Contains(view.FormatText(), "took longer than 1 s\n  Request it.") {
+	if view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Blocked sessions, locks: unknown") || !strings.Contains(view.FormatText(), "took longer than 1 s\n  Request it.") {
 		t.Errorf("got %s\nwant severity unknown, the error and its hint", view.FormatText())
 	}
 	tools.Targets = nil

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 )
@@ -42,11 +41,9 @@ func AddProviderIncidents(ctx context.Context, pages StatusPageReader, buildView
 			}})
 			if view.Short != nil {
 				view.Short.AddUnrelatedProblem(ops.Warning, answer.Textf("%s reports an incident. %s%v.", r.Provider, answer.InCurlyQuotes(i.Title), since))
+				view.Lead = answer.JoinTexts(" ", view.Lead, answer.Textf("%s reports an incident.", r.Provider))
 			}
 		}
-	}
-	if view.Severity == ops.OK && len(incidents) > 0 {
-		view.Lead = answer.PlainText(strings.Replace(view.Lead.String(), command.AllIsWellText, command.AllIsWellText+" on our side", 1))
 	}
 	position := 0 // behind the team's own problems, which the team can fix itself
 	for i, part := range view.Parts {

@@ -31,13 +31,13 @@ func TestDiagnoseShowsProviderIncidents(t *testing.T) {
 	t.Parallel()
 	tools := diagnotools(fakeStatusPages{{Provider: "Neon", Incidents: []statuspage.Incident{{Title: "Slow <!here> starts", Since: Noon}}}, {Provider: "Vercel", IsUnreadable: true}, {Provider: "Sentry"}})
 	text := Ask(t, tools, Ana, "diagnose orders").FormatText()
-	for _, want := range []string{"All checks OK on our side: orders can be reached.", "Neon: warning, reports an incident: “Slow <!here> starts”, since 2026", "not known whether there is an incident at Vercel: no answer from the status page"} {
+	for _, want := range []string{"dbbot can connect to orders. Neon reports an incident.", "Neon: warning, reports an incident: “Slow <!here> starts”, since 2026", "not known whether there is an incident at Vercel: no answer from the status page"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "Sentry") {
 			t.Errorf("want %q and nothing about Sentry, got %s", want, text)
 		}
 	}
 	tools = diagnotools(panickingStatusPages{})
-	if text := Ask(t, tools, Ana, "diagnose orders").FormatText(); !strings.Contains(text, "All checks OK: orders can be reached.") {
+	if text := Ask(t, tools, Ana, "diagnose orders").FormatText(); !strings.Contains(text, "dbbot can connect to orders.") {
 		t.Errorf("after a panic in the status pages: got %s\nwant the diagnosis", text)
 	}
 }

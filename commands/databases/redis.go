@@ -17,7 +17,7 @@ func RedisCommand(t Tools) command.Command {
 			return struct{}{}, t.Targets, nil // people who may read at least one database may read Redis
 		},
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, _ []ops.Target) (answer.View, error) {
-			view := redisQuestion.ViewOfOne("", t.ReportRedis(ctx))
+			view := command.ReportQuestion{Path: "redis"}.ViewOfOne("", t.ReportRedis(ctx))
 			if t.RedisReader == nil {
 				view.Notes = nil // nothing was read
 			}
@@ -29,9 +29,9 @@ func RedisCommand(t Tools) command.Command {
 func (t Tools) ReportRedis(ctx context.Context) command.Report {
 	r := command.Report{ID: "redis", Title: "Redis"}
 	if t.RedisReader == nil {
-		const consequence = "dbbot uses its own memory, which is enough for one instance"
-		r.Figures, r.Short.Title = answer.PlainText("not configured: "+consequence), "Redis is not configured"
-		r.Short.AddLines(nil, answer.PlainText(consequence+"."))
+		r.IsNeutral, r.Short.Title = true, "Redis is not configured"
+		r.Fact = "dbbot uses its own memory, which is enough for one instance"
+		r.Lines = answer.NonEmptyLines("not configured: " + r.Fact)
 		return r
 	}
 	state := t.RedisReader.ReadReport(ctx)
@@ -44,15 +44,22 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 		}
 		return r
 	}
-	for _, topic := range state.Findings {
-		section := command.FindingFacts{}.BuildSection(topic)
-		section.NeedsTitle = true
-		r.Sections = append(r.Sections, section)
-		if topic.Topic == redis.ServerTopic {
-			r.OKSummary = topic.Summary
+
+	var figures []answer.Text
+	for _, f := range state.Findings {
+		// The summaries about Redis need their topic.
+		r.AddFinding(f, command.FindingFacts{}).Headline = command.Sentence("Redis " + answer.TitleInSentence(f.Title) + ": " + f.Summary)
+		switch {
+		case f.Severity > ops.OK:
+		case f.Topic == redis.ServerTopic:
+			r.Fact = f.Summary
+		case f.Topic == redis.MemoryTopic || f.Topic == redis.KeysTopic || f.Topic == redis.ClientsTopic:
+			figures = append(figures, answer.Figure(f.Title, answer.PlainText(f.Summary)))
 		}
 	}
-	r.Tables, r.Short = []answer.Table{slowCommandTable(state.SlowCommands)}, shortRedis(state)
+
+	r.Tables, r.Short.Title = []answer.Table{slowCommandTable(state.SlowCommands)}, "Redis is healthy"
+	r.Short.AddParagraph(ops.NoSeverity, figures...)
 	if state.NodeCount > 1 {
 		r.Notes = []answer.Text{answer.Textf("A cluster of %d masters. Each topic shows the node with the worst result.", state.NodeCount)}
 	}
@@ -78,27 +85,4 @@ func slowCommandTable(slow []redis.SlowCommand) answer.Table {
 		})
 	}
 	return table
-}
-
-var redisQuestion = command.ShortQuestion{Path: "redis"}
-
-func shortRedis(state redis.Report) command.ShortReport {
-	short := command.ShortReport{Title: "Redis is healthy"}
-	var figures []answer.Text
-	for _, f := range state.Findings {
-		switch {
-		case f.Severity > ops.OK:
-			p := command.NewProblem(f)
-			if f.Severity >= ops.Warning { // the summaries about Redis need their topic
-				p.Headline = command.Sentence("Redis " + answer.TitleInSentence(f.Title) + ": " + f.Summary)
-			}
-			short.Problems = append(short.Problems, p)
-		case f.Topic == redis.ServerTopic:
-			short.Fact = f.Summary
-		case f.Topic == redis.MemoryTopic || f.Topic == redis.KeysTopic || f.Topic == redis.ClientsTopic:
-			figures = append(figures, answer.Figure(f.Title, answer.PlainText(f.Summary)))
-		}
-	}
-	short.AddLines(nil, figures...)
-	return short
 }

@@ -12,7 +12,7 @@ import (
 
 func TestRedisAnswerShowsFindingsOrOutage(t *testing.T) {
 	tools := Tools{Targets: ShopTargets}
-	if output := AskAsText(t, AllCommands(tools), "redis"); !strings.Contains(output, "not configured: dbbot uses its own memory") {
+	if output := AskAsText(t, AllCommands(tools), "redis"); !strings.Contains(output, "Redis is not configured. dbbot uses its own memory") {
 		t.Errorf("got %s\nwant that Redis is not configured", output)
 	}
 	report := redis.Report{ReadAt: Noon, Took: 4 * time.Millisecond, NodeCount: 1, Findings: []ops.Finding{

@@ -14,14 +14,14 @@ import (
 )
 
 func ReplicationCommand(read ReadFunc[postgres.ReplicationReport]) command.Command {
-	return command.ReportQuestion("Replication", command.ReplicationInfo, replicationQuestion, newReporter(read, reportReplication, shortReplication))
+	question := command.ReportQuestion{OKTitle: "No replica or slot of {databases} is behind"}
+	return newReportCommand("Replication", command.ReplicationInfo, question, read, reportReplication)
 }
 
 func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Report {
-	f := command.Report{ReportHeader: v.ReportHeader, OKSummary: describeReplication(v.Replication.Value)}
-	if n := len(v.Subscriptions.Value); n > 0 {
-		f.OKSummary += ", " + ops.FormatCount(n, "subscription")
-	}
+	replication := v.Replication.Value
+	r := command.Report{ReportHeader: v.ReportHeader}
+	r.Tables = []answer.Table{replicaTableIfMany(replication.Replicas), slotTableIfMany(replication.Slots)}
 	factsByTopic := map[ops.Topic]command.FindingFacts{
 		postgres.ReplicasTopic: command.ReadingFacts(v.Replication, replicaFacts),
 		postgres.SlotsTopic: command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts {
@@ -31,14 +31,37 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 		postgres.SubscriptionsTopic: command.ReadingFacts(v.Subscriptions, subscriptionFacts),
 		postgres.ArchivingTopic:     command.ReadingFacts(v.Archiver, archiverFacts),
 	}
+
+	lines := ops.Map(firstRows(replication.Replicas), summarizeReplica)
 	for _, finding := range v.Findings() {
-		if finding.Topic == postgres.ThisReplicaTopic && v.Replication.Fault == nil && v.Replication.Value.Receiver == nil {
+		if finding.Topic == postgres.ThisReplicaTopic && v.Replication.Fault == nil && replication.Receiver == nil {
 			continue // a primary receives nothing
 		}
-		f.Sections = append(f.Sections, factsByTopic[finding.Topic].BuildSection(finding))
+
+		facts := factsByTopic[finding.Topic]
+		problem := r.AddFinding(finding, facts)
+		switch {
+		case finding.Topic == postgres.SlotsTopic && len(facts.ProblemLines) > 0:
+			problem.Advice = append(problem.Advice, facts.ProblemLines[0])
+		case finding.Topic == postgres.ArchivingTopic && finding.Severity <= ops.OK:
+			lines = append(lines, answer.Figure(finding.Title, facts.OkSummary))
+		}
 	}
-	f.Tables = []answer.Table{replicaTableIfMany(v.Replication.Value.Replicas), slotTableIfMany(v.Replication.Value.Slots)}
-	return f
+
+	if v.Replication.Fault == nil {
+		r.Fact = answer.JoinNonEmpty(", ", ServerStatus{Status: postgres.Status{Replication: v.Replication}}.ReplicationFigure(),
+			formatCountIfAny(replication.SlotCount, "slot"), formatCountIfAny(len(v.Subscriptions.Value), "subscription"))
+		r.Short.AddParagraph(ops.NoSeverity, lines...)
+	}
+	return r
+}
+
+func summarizeReplica(r postgres.Replica) answer.Text {
+	lag := "up to date"
+	if r.UnreplayedBytes > 0 || r.ReplayLag > 0 {
+		lag = r.UnreplayedBytes.String() + answer.AgeIfKnown(r.ReplayLag, " and ") + " behind"
+	}
+	return answer.Figure(answer.ShortName(r.Name), answer.Textf("%s, %s", answer.ShortName(r.State), lag))
 }
 
 // maxDescribedItems is how many replicas, slots or subscriptions are described in lines. If there are more, a table lists all of
@@ -102,12 +125,12 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 		f.AlwaysLines = append(f.AlwaysLines, line)
 		if !slot.Active && !server.Replica {
 			f.ProblemLines = append(f.ProblemLines,
-				answer.Textf("to drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL())))
+				answer.Textf("To drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL())))
 		}
 	}
 	if s.MaxSlotWAL == 0 && len(f.ProblemLines) > 0 {
 		fix := server.AdaptFix(postgres.AlterSystem("max_slot_wal_keep_size = '50GB'"))
-		f.ProblemLines = append(f.ProblemLines, answer.Textf("to limit the WAL that slots keep: %v", fix))
+		f.ProblemLines = append(f.ProblemLines, answer.Textf("To limit the WAL that slots keep: %v", fix))
 	}
 	return f
 }
@@ -227,39 +250,4 @@ func slotTableIfMany(slots []postgres.Slot) answer.Table {
 	}
 
 	return table
-}
-
-var replicationQuestion = command.ShortQuestion{OKTitle: "No replica or slot of {databases} is behind"}
-
-func shortReplication(_ command.Asker, v postgres.ReplicationReport) command.ShortReport {
-	short := command.ShortReport{Problems: command.NewProblems(v.Findings()...)}
-	if v.Replication.Fault != nil {
-		return short
-	}
-
-	replication := v.Replication.Value
-	short.Fact = answer.JoinNonEmpty(", ",
-		ServerStatus{Status: postgres.Status{Replication: v.Replication}}.ReplicationFigure(),
-		formatCountIfAny(replication.SlotCount, "slot"), formatCountIfAny(len(v.Subscriptions.Value), "subscription"))
-
-	lines := ops.Map(firstRows(replication.Replicas), func(r postgres.Replica) answer.Text {
-		lag := "up to date"
-		if r.UnreplayedBytes > 0 || r.ReplayLag > 0 {
-			lag = r.UnreplayedBytes.String() + answer.AgeIfKnown(r.ReplayLag, " and ") + " behind"
-		}
-		return answer.Figure(answer.ShortName(r.Name), answer.Textf("%s, %s", answer.ShortName(r.State), lag))
-	})
-	if v.Archiver.Fault == nil && !slices.ContainsFunc(short.Problems, hasTopic(postgres.ArchivingTopic)) {
-		lines = append(lines, answer.Figure("Archiving", archiverFacts(v.Archiver.Value).OkSummary))
-	}
-	short.AddLines(nil, lines...)
-
-	slotsIndex := slices.IndexFunc(short.Problems, hasTopic(postgres.SlotsTopic))
-	inactiveIndex := slices.IndexFunc(replication.Slots, func(s postgres.Slot) bool { return !s.Active })
-	if slotsIndex >= 0 && inactiveIndex >= 0 && !v.Server.Value.Replica {
-		problem, slot := &short.Problems[slotsIndex], replication.Slots[inactiveIndex]
-		drop := answer.Textf("To drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL()))
-		problem.Advice = append(problem.Advice, drop)
-	}
-	return short
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
@@ -51,7 +52,7 @@ func TestManyReplicasAndSlotsAreExportedAsFiles(t *testing.T) {
 		copies.Slots = append(copies.Slots, postgres.Slot{Name: "connector", Kind: "logical", Active: true, WALStatus: "reserved"})
 		copies.Replicas = append(copies.Replicas, postgres.Replica{Name: "replica"})
 	}
-	view := databases.ReportReplication(Lee, r).FullView("Replication")
+	view := command.ReportQuestion{}.ViewOfOne("Replication", databases.ReportReplication(Lee, r))
 	if got := answer.LongTableFiles(view); len(got) != 2 || len(view.Parts[1].Section.Lines) != databases.MaxDescribedItems {
 		t.Errorf("got %d files, want 2 and a shortened list in %s", len(got), view.FormatText())
 	}

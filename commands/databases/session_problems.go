@@ -25,21 +25,19 @@ func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 		findings := postgres.StatusFindings(status, status.Thresholds)
 		return ops.Filter(findings, func(f ops.Finding) bool { return slices.Contains(topics, f.Topic) })
 	}
-	if findings := judge(s.Status); worstFinding(findings).Severity < ops.Warning {
-		return command.NewProblems(findings...)
-	}
 
 	var problems []command.Problem
-	rest := s.Status
+	rest, hasProblem := s.Status, worstFinding(judge(s.Status)).Severity >= ops.Warning
 	for _, cause := range listSessionCauses(s.Status) {
 		own, others := splitSessions(rest, cause)
 		findings := judge(own)
-		if len(problems) < maxSessionCauses && worstFinding(findings).Severity >= ops.Warning {
+		if hasProblem && len(problems) < maxSessionCauses && worstFinding(findings).Severity >= ops.Warning {
 			problems, rest = append(problems, s.describeCause(cause, findings)), others
 		}
 	}
 
-	for _, p := range command.NewProblems(judge(rest)...) {
+	for _, f := range ops.Filter(judge(rest), func(f ops.Finding) bool { return f.Severity > ops.OK }) {
+		p := command.NewProblem(f)
 		p.Question = "activity"
 		if p.Topic == postgres.BlockedTopic || p.Topic == postgres.LocksTopic {
 			p.Question = "locks"

@@ -49,6 +49,9 @@ func (d DescribedPIDs) longestRunningFacts(a postgres.Activity) command.FindingF
 		f.ProblemLines = append(f.ProblemLines,
 			answer.Textf("prepared %s ago: %v by %v", p.Age.String(), answer.LiteralName(p.Name), answer.LiteralName(p.User)))
 	}
+	if a.RunsSlowQuery() {
+		f.AlwaysLines, f.ProblemLines = f.ProblemLines, nil
+	}
 	return f
 }
 

@@ -11,23 +11,37 @@ import (
 )
 
 func SettingsCommand(read ReadFunc[postgres.SettingsReport]) command.Command {
-	return command.ReportQuestion("Settings", command.SettingsInfo, settingsQuestion, newReporter(read, reportSettings, shortSettings))
+	question := command.ReportQuestion{OKTitle: "The checked settings of {databases} are OK", IsChecklist: true}
+	return newReportCommand("Settings", command.SettingsInfo, question, read, reportSettings)
 }
+
+// mainSettings are the settings that people look for first.
+var mainSettings = []string{"max_connections", "shared_buffers", "work_mem"}
 
 // reportSettings shows unsafe settings first, then a table of the others that differ from the default.
 func reportSettings(_ command.Asker, s postgres.SettingsReport) command.Report {
-	r := command.Report{ReportHeader: s.ReportHeader}
-	if s.Down != nil {
+	r := command.Report{ReportHeader: s.ReportHeader, Tables: []answer.Table{nonDefaultSettingTable(s.Settings.Value)}}
+	r.AddFindings(s.Findings()...)
+	if s.Settings.Fault != nil {
 		return r
 	}
-	r = r.WithFindingSections(s.Findings())
-	r.Tables = []answer.Table{nonDefaultSettingTable(s.Settings.Value)}
+
+	changedCount := len(r.Tables[0].Rows)
+	r.Fact = ops.FormatCount(changedCount, "setting") + ops.Plural(changedCount, " differs", " differ") + " from the default"
+	r.Short.Title = "The checked settings are OK"
+
+	var figures []answer.Text
 	for _, setting := range s.Settings.Value.Settings {
+		if slices.Contains(mainSettings, setting.Name) {
+			figures = append(figures, answer.Figure(setting.Name, answer.PlainText(answer.ShortName(setting.FormatValue()))))
+		}
 		if setting.Name == "random_page_cost" && setting.Value == setting.Default {
 			r.Notes = append(r.Notes,
 				answer.Textf("random_page_cost is %s, which is for hard disks. For SSDs, 1.1 is usual.", setting.FormatValue()))
 		}
 	}
+	r.Short.AddParagraph(ops.NoSeverity, figures...)
+
 	if s.Settings.Value.Hidden {
 		r.Notes = append(r.Notes, answer.Textf("Some settings are hidden from dbbot: %v", ops.SQL(s.GrantMonitorSQL())))
 	}
@@ -95,27 +109,4 @@ func roleSettingScope(s postgres.RoleSetting) string {
 	}
 
 	return "every role"
-}
-
-var settingsQuestion = command.ShortQuestion{OKTitle: "The checked settings of {databases} are OK", IsChecklist: true}
-
-// mainSettings are the settings that people look for first.
-var mainSettings = []string{"max_connections", "shared_buffers", "work_mem"}
-
-func shortSettings(_ command.Asker, s postgres.SettingsReport) command.ShortReport {
-	short := command.ShortReport{Title: "The checked settings are OK", Problems: command.NewProblems(s.Findings()...)}
-	if s.Settings.Fault != nil {
-		return short
-	}
-
-	changedCount := len(nonDefaultSettingTable(s.Settings.Value).Rows)
-	short.Fact = ops.FormatCount(changedCount, "setting") + ops.Plural(changedCount, " differs", " differ") + " from the default"
-
-	shown := ops.Filter(s.Settings.Value.Settings, func(v postgres.Setting) bool {
-		return slices.Contains(mainSettings, v.Name)
-	})
-	short.AddLines(nil, ops.Map(shown, func(v postgres.Setting) answer.Text {
-		return answer.Figure(v.Name, answer.PlainText(answer.ShortName(v.FormatValue())))
-	})...)
-	return short
 }

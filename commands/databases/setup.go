@@ -1,9 +1,9 @@
 package databases
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -35,40 +35,27 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 		Title: "Setup of " + command.DatabaseTitle(target), Severity: ops.OK, Buttons: answer.RefreshAndShareButtons(),
 		Notes: append([]answer.Text{command.ReadingNote(s.At, s.Took)}, command.AnsweringServerNotes(s.Server)...),
 	}
-	if s.Down != nil {
-		short := answer.NewShort(ops.Unknown, "dbbot cannot connect to "+answer.ShortName(target.Database)+" yet")
-		view.Short = new(firstSetupView(*short, duties, s.Down))
-		return firstSetupView(view, duties, s.Down)
-	}
-	if fault := s.Missing.Fault; fault != nil {
-		view.Severity, view.Lead = ops.Unknown, answer.PlainText("The rights could not be read: "+answer.EndSentenceWithSpace(fault.Message)+fault.Hint)
-		view.Short = answer.NewShort(ops.Unknown, "dbbot could not read its rights in "+answer.ShortName(target.Database))
-		view.Short.Lead = answer.PlainText(fault.MessageWithHint())
+	name := answer.ShortName(target.Database)
+	if fault := cmp.Or(s.Down, s.Missing.Fault); fault != nil {
+		view.Severity, view.Lead = ops.Unknown, answer.PlainText(fault.MessageWithHint())
+		view.Short = answer.NewShort(ops.Unknown, "dbbot could not read its rights in "+name)
+		if s.Down != nil {
+			view.Short.Title = "dbbot cannot connect to " + name + " yet"
+			addFirstRole(&view, duties)
+		}
+		view.Short.Lead, view.Short.Parts = view.Lead, view.Parts
 		return view
 	}
+
 	missing := s.Missing.Value
 	var roles []answer.Section
 	for _, dutyTitle := range dutyTitles {
 		if i := slices.IndexFunc(missing.Accounts, func(a postgres.DutyAccount) bool { return a.Duty == dutyTitle.duty }); i >= 0 {
-			role := dutySection(missing, missing.Accounts[i], dutyTitle.id, dutyTitle.title, dutyTitle.field)
-			roles = append(roles, role)
-			view.Severity = max(view.Severity, role.Severity)
+			roles = append(roles, dutySection(missing, missing.Accounts[i], dutyTitle.id, dutyTitle.title, dutyTitle.field))
 		}
 	}
-	view.Short = shortSetup(target, missing, roles)
-	switch script := missing.Script(); {
-	case script != "":
-		view.Severity = ops.Warning
-		view.Lead = answer.PlainText("Rights are missing. " + describeScript(missing) + ". Then run this command again.")
-		view.AddCode("Still to do", script)
-		view.AddCode("Then set a password for each new role. psql asks for it", missing.PasswordCommands())
-	case view.Severity != ops.OK && len(missing.SuperuserStatements()) > 0:
-		view.Lead = answer.PlainText("All that " + answer.ShortName(missing.Admin) + " may run is done.")
-	case view.Severity != ops.OK:
-		view.Lead = answer.PlainText("The server has all needed roles and rights. The configuration does not use them yet.")
-	default:
-		view.Lead = answer.PlainText("Nothing is missing.")
-	}
+	addRequiredSteps(&view, target, missing, roles)
+
 	if len(missing.SuperuserStatements()) > 0 {
 		roles = append(roles, superuserSection(missing))
 	}
@@ -85,15 +72,13 @@ func setupView(target ops.Target, duties []postgres.Duty, s postgres.SetupReport
 	return view
 }
 
-// firstSetupView is shown while dbbot cannot connect. It shows how to create the first role.
-func firstSetupView(view answer.View, duties []postgres.Duty, fault *ops.Error) answer.View {
-	view.Severity, view.Lead = ops.Unknown, answer.PlainText(strings.TrimSpace(answer.EndSentenceWithSpace(fault.Message)+fault.Hint))
+// addFirstRole shows how to create the first role, while dbbot cannot connect.
+func addFirstRole(view *answer.View, duties []postgres.Duty) {
 	if i := slices.IndexFunc(duties, func(d postgres.Duty) bool { return d.Name == "read" }); i >= 0 && duties[i].Role != "" {
 		view.AddCode("If the role does not exist yet, a superuser creates it in psql", postgres.CreateReaderSQL(duties[i].Role))
 		view.AddSection(answer.Section{ID: "next_step", Title: "Then", Summary: answer.Textf(
 			"the password from url, with psql's %v. Then run this command again to see the rest", answer.LiteralSpan(`\password`))})
 	}
-	return view
 }
 
 // dutySection shows which role has a duty, what the role lacks, and what to change in the configuration file.

@@ -19,54 +19,55 @@ func SizesCommand(
 ) command.Command {
 	return command.DatabasesQuestion(command.SizesInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		if len(targets) == 1 {
-			return sizesQuestion.ViewOfOne("Sizes", reportSizes(readOne(ctx, targets[0].Database))), nil
+			return command.ReportQuestion{Path: "sizes"}.ViewOfOne("Sizes", reportSizes(readOne(ctx, targets[0].Database))), nil
 		}
 		return databaseSizesView(readSeveral(ctx, parse.DatabaseNames(targets))), nil
 	})
 }
 
+// beginSizeReport has the findings that the answers about one and about several databases share.
+func beginSizeReport(header postgres.ReportHeader, size postgres.Reading[postgres.Size], files postgres.ServerFiles) command.Report {
+	r := command.Report{ReportHeader: header, IsNeutral: true}
+	if header.Down != nil {
+		return r
+	}
+
+	AddServerFiles(&r, files, header.Thresholds)
+	r.AddUnread(wholeSizeTopic, size.Fault)
+	if size.Fault == nil {
+		r.Fact = "the database has " + size.Value.Bytes.String() + describeGrowthAndLimit(size.Value)
+	}
+	return r
+}
+
 func reportSizes(s postgres.SizeReport) command.Report {
-	r := command.Report{ReportHeader: s.ReportHeader}
+	r, tables := beginSizeReport(s.ReportHeader, s.Size, s.ServerFiles), s.Tables.Value
 	if s.Down != nil {
 		return r
 	}
 
-	r.Short = shortSizes(s)
-	r.Figures = command.MapReading(s.Size, nil, func(size postgres.Size) answer.Text {
-		return answer.PlainText(size.Bytes.String() + describeGrowthAndLimit(size) + ".")
-	})
-	r.Sections = ServerFilesSections(s.ServerFiles, s.Thresholds)
-	if s.Size.Fault != nil {
-		r.Sections = append(r.Sections, command.UnreadSection(wholeSizeTopic, s.Size.Fault))
-	}
-	if s.Tables.Fault != nil {
-		r.Sections = append(r.Sections, command.UnreadSection(tablesTopic, s.Tables.Fault))
-		return r
-	}
+	r.AddUnread(tablesTopic, s.Tables.Fault)
+	largest := tableSizesTable(tables.Largest)
+	short := largest.Select(maxShortRows, "table", "total")
+	short.Title = "Largest tables"
+	r.Short.AddTable(short)
 
-	tables := s.Tables.Value
-	if len(tables.Largest) == 0 {
-		r.Figures = append(r.Figures, answer.Span{Text: " It has no tables."})
-		return r
-	}
-
-	largest := tables.Largest[0]
-	size := largest.TotalBytes().String()
-	if largest.IsEstimate {
-		size = "about " + size
-	}
-
-	r.Figures = answer.Textf("%v The largest table is %v with %s.", r.Figures, answer.RelationName(largest.Name), size)
-	if s.Size.Fault == nil {
+	if s.Size.Fault == nil && len(tables.Largest) > 0 {
 		r.Sections = append(r.Sections, outsideTablesSections(tables, s.Size.Value.Bytes)...)
 	}
+	for _, section := range ops.Filter(r.Sections, func(s answer.Section) bool { return s.Severity == ops.NoSeverity }) {
+		r.Short.AddParagraph(ops.NoSeverity, answer.Figure(section.Title, section.Summary))
+	}
+	if len(tables.Largest) == 0 {
+		return r
+	}
 
+	r.Short.Buttons = []answer.Button{command.TableButton(tables.Largest[0].Name, s.Target), command.IndexesInfo.Button(s.Target)}
 	r.Sections = append(r.Sections, answer.Section{
-		ID: "table_count", Summary: answer.PlainText(answer.FormatGroupedCount(int64(tables.Count), "table") + " in all."),
-		Buttons: []answer.Button{command.TableButton(largest.Name, s.Target), command.IndexesInfo.Button(s.Target)},
+		ID: "table_count", Summary: answer.PlainText(answer.FormatGroupedCount(int64(tables.Count), "table") + " in all."), Buttons: r.Short.Buttons,
 	})
 	otherDatabases, notes := otherDatabasesTable(s.OtherDatabases.Value, s.GrantMonitorSQL())
-	r.Tables, r.Notes = []answer.Table{tableSizesTable(tables.Largest), indexSizesTable(tables.Indexes), otherDatabases}, notes
+	r.Tables, r.Notes = []answer.Table{largest, indexSizesTable(tables.Indexes), otherDatabases}, notes
 	if slices.ContainsFunc(tables.Largest, func(t postgres.TableSize) bool { return t.IsEstimate }) {
 		r.Notes = append(r.Notes, answer.PlainText("“about”: the table was locked, or there was no time to measure it, "+
 			"so this is its size at the last VACUUM or ANALYZE."))
@@ -100,36 +101,32 @@ func outsideTablesSections(tables postgres.TableSizes, databaseSize ops.Bytes) (
 	return sections
 }
 
-// ServerFilesSections shows the server's files that belong to no database, if they are large or a problem.
-func ServerFilesSections(files postgres.ServerFiles, t postgres.Thresholds) []answer.Section {
-	sections := temporaryFilesSections(files.TemporaryFiles.Value)
-	if files.TemporaryFiles.Fault != nil {
-		sections = append(sections, command.UnreadSection(TemporaryFilesTopic, files.TemporaryFiles.Fault))
+// AddServerFiles reports the server's files that belong to no database, if they are large or a problem. Temporary files fill the
+// disk while a statement runs.
+func AddServerFiles(r *command.Report, files postgres.ServerFiles, t postgres.Thresholds) {
+	if temporary := files.TemporaryFiles.Value; temporary.Bytes >= minNotableBytes {
+		f := ops.Finding{Topic: TemporaryFilesTopic, Severity: ops.Warning, Summary: temporary.Bytes.String()}
+		lines := ops.Map(temporary.Sessions, describeTemporaryFiles)
+		problem := r.AddFinding(f, command.FindingFacts{ProblemLines: lines})
+		problem.Headline, problem.Advice = answer.Textf("Temporary files use %s of the disk now.", temporary.Bytes), firstRows(lines)
+		problem.Question = "activity"
 	}
+
+	r.AddUnread(TemporaryFilesTopic, files.TemporaryFiles.Fault)
+
 	if wal := files.CheckWAL(t); wal.Severity != ops.OK || files.WAL.Value.Bytes >= minNotableBytes {
 		if wal.Severity == ops.OK {
 			wal.Severity = ops.NoSeverity // a size is neither good nor bad
 		}
-		sections = append(sections, command.FindingFacts{}.BuildSection(wal))
+		r.AddFindings(wal)
 	}
-	return sections
 }
 
-// temporaryFilesSections warns about large temporary files. They fill the disk while a statement runs.
-func temporaryFilesSections(t postgres.TemporaryFiles) []answer.Section {
-	if t.Bytes >= minNotableBytes {
-		return []answer.Section{{
-			ID: "temporary_files", Title: "Temporary files now", Severity: ops.Warning, Summary: answer.SizeText(t.Bytes),
-			NeedsTitle: true,
-			Lines: ops.Map(t.Sessions, func(s postgres.SessionTemporaryFiles) answer.Text {
-				if s.User == "" {
-					return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
-				}
-				return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.ShortName(s.Database), s.Bytes)
-			}),
-		}}
+func describeTemporaryFiles(s postgres.SessionTemporaryFiles) answer.Text {
+	if s.User == "" {
+		return answer.Textf("%v has ended, but its %s stay until the server restarts", pidText(s.PID), s.Bytes)
 	}
-	return nil
+	return answer.Textf("%v, %v in %s: %s", pidText(s.PID), clientName(s.User, s.Application), answer.ShortName(s.Database), s.Bytes)
 }
 
 // tableSizesTable has a column for the growth if there is an earlier sample.
@@ -219,12 +216,7 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 	otherDatabases, grant := postgres.OtherDatabases{}, ""
 	overviews := make([]command.Report, len(reports))
 	for i, s := range reports {
-		overviews[i] = command.Report{
-			ReportHeader: s.ReportHeader, Figures: answer.Text{}, OverviewCells: sizeAndGrowthCells(s)[:len(columns)],
-		}
-		if s.Down == nil {
-			overviews[i].Sections, overviews[i].Short = ServerFilesSections(s.ServerFiles, s.Thresholds), shortDatabaseSize(s)
-		}
+		overviews[i] = reportDatabaseSize(s)
 		if s.Down == nil && s.Size.Fault == nil {
 			sum, known = sum+s.Size.Value.Bytes, known+1
 		}
@@ -235,11 +227,11 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 			grant = s.GrantMonitorSQL()
 		}
 	}
-	question := sizesQuestion
-	question.OKTitle = "{databases} together have " + sum.String()
-	view := question.ViewOfSeveral("Sizes", overviews, columns...)
-	if len(reports) > 0 {
-		view.Lead = append(answer.Textf("%s in %s. ", sum, ops.FormatCount(known, "database")), view.Lead...)
+
+	question := command.ReportQuestion{Path: "sizes", OKTitle: "{databases} together have " + sum.String(), Columns: columns}
+	view := question.ViewOfSeveral("Sizes", overviews)
+	if view.Severity > ops.OK { // otherwise the title has the sum
+		view.Lead = answer.Textf("%s in %s. %v", sum, ops.FormatCount(known, "database"), view.Lead)
 	}
 	table, notes := otherDatabasesTable(otherDatabases, grant)
 	view.AddTable(table)
@@ -272,81 +264,19 @@ func otherDatabasesTable(o postgres.OtherDatabases, grant string) (t answer.Tabl
 	return t, notes
 }
 
-// sizeAndGrowthCells are the cells of one database: its size, its largest table and its growth.
-func sizeAndGrowthCells(s postgres.DatabaseSizeReport) []answer.Text {
+// reportDatabaseSize is one database beside others: its size, its largest table and its growth.
+func reportDatabaseSize(s postgres.DatabaseSizeReport) command.Report {
+	r := beginSizeReport(s.ReportHeader, s.Size, s.ServerFiles)
 	size := command.MapReading(s.Size, answer.PlainText("unknown"), func(v postgres.Size) answer.Text { return answer.SizeText(v.Bytes) })
-	cells := []answer.Text{size, nil, growthCell(s.Size.Value.Growth)}
-	if s.Tables.Fault == nil && len(s.Tables.Value.Largest) > 0 {
-		largest := s.Tables.Value.Largest[0]
-		cells[1] = append(answer.NameCell(largest.Name), answer.Span{Text: ", about " + largest.Bytes.String()})
+	r.Cells = []answer.Text{size, nil, growthCell(s.Size.Value.Growth)}
+	if largest := s.Tables.Value.Largest; len(largest) > 0 {
+		r.Cells[1] = append(answer.NameCell(largest[0].Name), answer.Span{Text: ", about " + largest[0].Bytes.String()})
+		if largest[0].Bytes > 0 {
+			table := answer.Textf("The largest table is %v with about %s.", answer.RelationName(largest[0].Name), largest[0].Bytes)
+			r.Lines = []answer.Text{answer.JoinTexts(" ", command.Sentence(r.Fact), table)}
+		}
 	}
-	return cells
-}
-
-var sizesQuestion = command.ShortQuestion{
-	Path: "sizes", Columns: []answer.Column{{ID: "size", Name: "size", AlignRight: true}},
-}
-
-func shortSizes(s postgres.SizeReport) command.ShortReport {
-	short := command.ShortReport{Problems: slices.Concat(serverFilesProblems(s.ServerFiles, s.Thresholds),
-		command.UnreadProblems(wholeSizeTopic, s.Size.Fault), command.UnreadProblems(tablesTopic, s.Tables.Fault))}
-	if s.Size.Fault == nil {
-		short.Fact = "the database has " + s.Size.Value.Bytes.String() + describeGrowthAndLimit(s.Size.Value)
-	}
-
-	largest := firstRows(ops.Filter(s.Tables.Value.Largest, func(t postgres.TableSize) bool { return t.TotalBytes() > 0 }))
-	short.AddTable(answer.Table{
-		ID: "largest_tables", Title: "Largest tables",
-		Columns: []answer.Column{{ID: "table", Name: "table"}, {ID: "total", Name: "total", AlignRight: true}},
-		Rows: ops.Map(largest, func(t postgres.TableSize) []answer.Text {
-			return []answer.Text{answer.NameCell(t.Name), estimatedSizeText(t.TotalBytes(), t.IsEstimate)}
-		}),
-	})
-
-	var figures []answer.Text
-	if bytes := s.Tables.Value.LargeObjects; bytes >= minNotableBytes {
-		figures = append(figures, answer.Figure("Large objects", answer.SizeText(bytes)))
-	}
-	if bytes := s.ServerFiles.WAL.Value.Bytes; bytes >= minNotableBytes {
-		figures = append(figures, answer.Figure("WAL of the server", answer.SizeText(bytes)))
-	}
-	short.AddLines(nil, figures...)
-
-	if len(largest) > 0 {
-		short.Buttons = []answer.Button{command.TableButton(largest[0].Name, s.Target), command.IndexesInfo.Button(s.Target)}
-	}
-	return short
-}
-
-// serverFilesProblems returns only problems.
-func serverFilesProblems(files postgres.ServerFiles, t postgres.Thresholds) (problems []command.Problem) {
-	if wal := files.CheckWAL(t); wal.Severity >= ops.Warning {
-		problems = append(problems, command.NewProblem(wal))
-	}
-	if bytes := files.TemporaryFiles.Value.Bytes; bytes >= minNotableBytes {
-		problems = append(problems, command.Problem{
-			Topic: TemporaryFilesTopic, Severity: ops.Warning, Question: "activity",
-			Headline: answer.Textf("Temporary files use %s of the disk now.", bytes),
-		})
-	}
-	return problems
-}
-
-// shortDatabaseSize is one database beside others.
-func shortDatabaseSize(s postgres.DatabaseSizeReport) command.ShortReport {
-	short := command.ShortReport{
-		Problems: append(serverFilesProblems(s.ServerFiles, s.Thresholds), command.UnreadProblems(wholeSizeTopic, s.Size.Fault)...),
-	}
-	if s.Size.Fault != nil {
-		return short
-	}
-
-	line := answer.Textf("%s%s.", s.Size.Value.Bytes, describeGrowthAndLimit(s.Size.Value))
-	if largest := s.Tables.Value.Largest; len(largest) > 0 && largest[0].Bytes > 0 {
-		line = answer.Textf("%v The largest table is %v with about %s.", line, answer.RelationName(largest[0].Name), largest[0].Bytes)
-	}
-	short.Lines, short.Cells = []answer.Text{line}, []answer.Text{answer.SizeText(s.Size.Value.Bytes)}
-	return short
+	return r
 }
 
 // minNotableBytes is the smallest size that is shown for files that belong to no table.

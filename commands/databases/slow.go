@@ -49,18 +49,19 @@ func SlowStatementsCommand(
 	})
 }
 
-func buildSlowView(all []slowStatements) (view answer.View) {
+func buildSlowView(all []slowStatements) answer.View {
 	const title = "Slow statements"
-	switch len(all) {
-	case 0:
+	if len(all) == 0 {
 		return command.NoDatabaseView(title)
-	case 1:
-		view = all[0].FullView(title)
-	default:
-		view = command.BuildOverview(title, "slow", ops.Map(all, func(s slowStatements) command.Report { return s.Report }))
 	}
 
-	view.Short = buildSlowShortAnswer(all)
+	question := command.ReportQuestion{Path: "slow"}
+	view, short := question.ViewOfOne(title, all[0].Report), buildSlowShortAnswer(all)
+	if len(all) > 1 {
+		view = question.ViewOfSeveral(title, ops.Map(all, func(s slowStatements) command.Report { return s.Report }))
+		view.Lead, short.Severity = command.TitleSentence(short), max(short.Severity, view.Severity)
+	}
+	view.Short = short
 	return view
 }
 
@@ -101,20 +102,27 @@ func (sr slowReaders) findSlowStatements(
 	if len(s.worst) > 0 && s.needsPlan(s.worst[0]) {
 		s.worst[0].MissingIndex = s.plans[0].MissingIndex()
 	}
+
+	// A missing index is a problem. A statement that only takes long may have to.
+	s.IsNeutral = !s.isAllFast()
+	if len(s.worst) > 0 && s.worst[0].MissingIndex.SQL != "" && !s.isLoadProblem {
+		index := s.worst[0].MissingIndex
+		s.AddFindings(ops.Finding{Topic: missingIndexTopic, Severity: ops.Warning, Summary: "an " + DescribeMissingIndex(index), Fix: index.Fix()})
+	}
 	return s
 }
 
 func (s *slowStatements) addCurrentProblems(asker command.Asker, activity postgres.ActivityReport) {
-	s.problems, s.load = reportActivity(asker, activity).ProblemSections(), activity.Load
+	sessions := reportSessionFindings(asker, activity)
+	s.running, s.load = sessions.ListProblems(), activity.Load
+	s.Problems, s.Sections = append(s.Problems, s.running...), append(sessions.ProblemSections(), s.Sections...)
 
-	var loadSections []answer.Section
 	for _, f := range activity.LoadFindings(activity.Thresholds) {
 		if f.Severity >= ops.Warning {
 			s.isLoadProblem = true
-			loadSections = append(loadSections, loadFacts(s.load, s.Target).BuildSection(f))
+			s.AddFinding(f, loadFacts(s.load, s.Target))
 		}
 	}
-	s.Sections = slices.Concat(s.problems, loadSections, s.Sections)
 }
 
 // needsPlan reports whether a statement is slow enough for an index to matter, and has not been planned yet.
@@ -141,10 +149,10 @@ const (
 func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 	r := command.Report{ReportHeader: s.ReportHeader}
 	if fault := findStatsFault(s); fault != nil {
-		r.Sections = []answer.Section{command.UnreadSection(statementsTopic, fault)}
+		r.AddUnread(statementsTopic, fault)
 		return r
 	}
-	r.Figures, r.Notes = slowLead(s), slowNotes(s)
+	r.Fact, r.Notes = describeTotalTime(s), slowNotes(s)
 	buttons, isDescribed := explainButtons{database: s.Target.Database}, map[int64]bool{}
 	worst := s.Total.Worst
 	if s.Recent != nil && len(s.Recent.Worst) > 0 {
@@ -201,31 +209,24 @@ func isNegligible(s postgres.SlowStatementReport, statement postgres.StatementCo
 	return s.Order == postgres.ByTotalTime && statement.TimePercent() < 1
 }
 
-// slowLead says how much time all statements took, and which one took the most.
-func slowLead(s postgres.SlowStatementReport) answer.Text {
+// describeTotalTime says how much time all statements took, and which one took the most.
+func describeTotalTime(s postgres.SlowStatementReport) string {
 	counters, period, emptyText := s.Total, answer.AgeIfKnown(s.Total.Period, " in "), "There are no statistics yet."
 	if s.Recent != nil {
 		counters, period = *s.Recent, " in the last "+s.Recent.Period.String()
 		emptyText = "Nothing has run" + period + "."
 	}
 	if len(counters.Worst) == 0 {
-		return answer.PlainText(emptyText)
+		return emptyText
 	}
 	// The list may have another order.
 	worst := slices.MaxFunc(counters.Worst, func(a, b postgres.StatementCost) int { return cmp.Compare(a.TimePercent(), b.TimePercent()) })
-	return answer.Textf("%s of work%s, %s of it in %s.", counters.TotalTime, period, timePercentText(worst), postgres.ShortStatementID(worst.ID))
+	return fmt.Sprintf("%s of work%s, %s of it in %s.", counters.TotalTime, period, formatTimePercent(worst.TimePercent()), postgres.ShortStatementID(worst.ID))
 }
 
 // describeStatementCost formats the share of the time and the calls: "61% of the time, 340 calls of 120 ms".
 func describeStatementCost(s postgres.StatementCost) string {
-	return fmt.Sprintf("%s of the time, %s of %s", timePercentText(s), ops.FormatCount(int(s.Calls), "call"), s.MeanTime())
-}
-
-func timePercentText(s postgres.StatementCost) string {
-	if s.TimePercent() < 1 {
-		return "under 1%"
-	}
-	return fmt.Sprintf("%.0f%%", s.TimePercent())
+	return fmt.Sprintf("%s of the time, %s of %s", formatTimePercent(s.TimePercent()), ops.FormatCount(int(s.Calls), "call"), s.MeanTime())
 }
 
 // describeExecution says how many rows a statement returns, how much it finds in the cache, and where its time goes.

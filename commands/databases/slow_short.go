@@ -25,15 +25,15 @@ const (
 
 // slowStatements is what /db slow has found in one database.
 type slowStatements struct {
-	command.Report // the details
-	order          postgres.StatementOrder
-	worst          []postgres.LoadStatement // at most two
-	period         string                   // that worst is about: "last 5 min"
-	load           postgres.Load
-	plans          []explain.Report // of each of worst; empty for a fast statement
-	isLoadProblem  bool
-	statsFault     *ops.Error       // why there are no statistics
-	problems       []answer.Section // of running statements, such as locks; the worst first
+	command.Report
+	order         postgres.StatementOrder
+	worst         []postgres.LoadStatement // at most two
+	period        string                   // that worst is about: "last 5 min"
+	load          postgres.Load
+	plans         []explain.Report // of each of worst; empty for a fast statement
+	isLoadProblem bool
+	statsFault    *ops.Error        // why there are no statistics
+	running       []command.Problem // of running statements, such as locks; the worst first
 }
 
 // pickWorstStatements prefers the statements that cause a problem now to those of the statistics, which may be old.
@@ -62,25 +62,12 @@ func (s *slowStatements) pickWorstStatements(stats postgres.SlowStatementReport)
 	}
 }
 
-// severity is at least a warning if an index is missing. A statement that only takes long may have to.
-func (s slowStatements) severity() ops.Severity {
-	if s.Down != nil {
-		return s.Severity()
-	}
-	if len(s.worst) > 0 && s.worst[0].MissingIndex.SQL != "" {
-		return max(s.Severity(), ops.Warning)
-	}
-	if s.Severity() == ops.NoSeverity && s.isAllFast() {
-		return ops.OK
-	}
-	return s.Severity()
-}
-
 // isAllFast reports whether the statements that take the most time are fast, and read little.
 func (s slowStatements) isAllFast() bool {
 	isSlow := func(statement postgres.LoadStatement) bool { return statement.MeanTime >= minSlowCallTime }
 	readsMuch := func(plan explain.Report) bool { return len(plan.Matches) == 1 && !plan.IsMeasuredAsCheap() }
-	return s.order != postgres.ByCalls && !slices.ContainsFunc(s.plans, readsMuch) && !slices.ContainsFunc(s.worst, isSlow)
+	isMeasured := len(s.worst) > 0 && s.order != postgres.ByCalls
+	return isMeasured && !slices.ContainsFunc(s.plans, readsMuch) && !slices.ContainsFunc(s.worst, isSlow)
 }
 
 // buildSlowShortAnswer explains the worst statement of the worst database. Each other database gets its worst statement.
@@ -89,22 +76,19 @@ func buildSlowShortAnswer(all []slowStatements) *answer.View {
 	slices.SortStableFunc(all, slowStatements.compareImportance)
 	first, others := all[0], all[1:]
 
-	short := answer.NewShort(first.severity(), first.title())
+	short := answer.NewShort(first.Severity(), first.title())
 	first.addFindings(short)
 	short.Notes = []answer.Text{answer.PlainText(answer.JoinNonEmpty(" · ", answer.FormatTarget(first.Target), first.period))}
 	if len(others) == 0 {
 		return short
 	}
 
-	if first.Down == nil && !slices.ContainsFunc(all, func(s slowStatements) bool { return s.severity() != ops.OK }) {
+	if first.Down == nil && !slices.ContainsFunc(all, func(s slowStatements) bool { return s.Severity() != ops.OK }) {
 		short.Title = "The busiest statements are fast in all databases"
 	} else if first.Down == nil {
 		short.Title = answer.ShortName(first.Target.Database) + ": " + answer.TitleInSentence(short.Title)
 	}
 	if len(others) > maxOtherParagraphs {
-		for _, other := range others {
-			short.Severity = max(short.Severity, other.severity())
-		}
 		short.AddTable(worstStatementsTable(others))
 		return short
 	}
@@ -117,7 +101,7 @@ func buildSlowShortAnswer(all []slowStatements) *answer.View {
 // compareImportance sorts problems first, then databases with statements, the one with the slowest statement first.
 func (s slowStatements) compareImportance(other slowStatements) int {
 	rank := func(s slowStatements) int {
-		switch severity := s.severity(); {
+		switch severity := s.Severity(); {
 		case severity >= ops.Warning && s.Down == nil:
 			return 10 + int(severity)
 		case severity >= ops.Warning:
@@ -135,8 +119,9 @@ func (s slowStatements) title() string {
 	switch {
 	case s.Down != nil:
 		return answer.ShortName(s.Target.Database) + " could not be read"
-	case len(s.problems) > 0 && !s.isLoadProblem:
-		return "Running statements have a problem"
+	case len(s.running) > 0 && !s.isLoadProblem:
+		title, _ := s.running[0].FormatTitle()
+		return title
 	case s.statsFault != nil && !s.isLoadProblem:
 		return "dbbot has no statistics of statements"
 	case len(s.worst) == 0:
@@ -151,7 +136,7 @@ func (s slowStatements) title() string {
 		return "The slowest statement takes " + top.MeanTime.String() + " a call"
 	case s.order == postgres.ByCalls:
 		return "The most frequent statement takes " + formatTimePercent(top.TimePercent) + " of the time"
-	case s.severity() == ops.OK:
+	case s.Severity() == ops.OK:
 		return "The busiest statements are fast"
 	}
 	return "One statement takes " + formatTimePercent(top.TimePercent) + " of the time"
@@ -167,8 +152,8 @@ func (s slowStatements) addFindings(short *answer.View) {
 	if s.isLoadProblem && !s.load.TopStatement().IsLooped {
 		short.Lead = answer.PlainText(answer.Capitalize(s.load.Describe()) + ".")
 	}
-	for _, problem := range s.problems {
-		short.AddParagraph(problem.Severity, answer.PlainText(answer.Capitalize(problem.Headline())+".")).Buttons = problem.Buttons
+	for _, problem := range s.running {
+		short.AddParagraph(problem.Severity, problem.Headline).Buttons = problem.Buttons
 	}
 	if len(s.worst) > 0 {
 		s.addWorstStatements(short)
@@ -182,7 +167,7 @@ func (s slowStatements) addFindings(short *answer.View) {
 func (s slowStatements) addWorstStatements(short *answer.View) {
 	top := s.worst[0]
 	explanation := describeCostAndCause(top)
-	if s.severity() == ops.OK && s.order == postgres.ByTotalTime { // the title does not have the share
+	if s.Severity() == ops.OK && s.order == postgres.ByTotalTime { // the title does not have the share
 		short.AddParagraph(ops.NoSeverity, answer.Textf("First, with %s of the time:", formatTimePercent(top.TimePercent)))
 	}
 	short.AddCode("", AbbreviateStatement(top.Query))
@@ -223,14 +208,12 @@ func describeMeanTime(s postgres.LoadStatement) string {
 
 // addSummary adds a database that is not the worst one.
 func (s slowStatements) addSummary(short *answer.View) {
-	name := answer.JoinTexts(" · ",
-		answer.Text{answer.StrongSpan(answer.ShortName(s.Target.Database))}, answer.Textf("%s", answer.ShortName(s.Target.Environment)))
-	severity := s.severity()
+	severity := s.Severity()
 	if severity == ops.OK {
 		severity = ops.NoSeverity
 	}
 
-	section := short.AddParagraph(severity, name, s.summarize())
+	section := short.AddParagraph(severity, s.Heading(), s.summarize())
 	if severity >= ops.Unknown || len(s.worst) > 0 {
 		section.Buttons = []answer.Button{command.SlowInfo.NamedButton(s.Target)}
 	}
@@ -241,8 +224,8 @@ func (s slowStatements) summarize() answer.Text {
 	switch {
 	case s.Down != nil:
 		return answer.PlainText(s.Down.Message)
-	case len(s.problems) > 0:
-		return answer.PlainText(answer.Capitalize(s.problems[0].Headline()) + ".")
+	case len(s.running) > 0:
+		return s.running[0].Headline
 	case len(s.worst) == 0 && s.statsFault != nil:
 		return answer.PlainText(answer.Capitalize(s.statsFault.Message) + ".")
 	case len(s.worst) == 0:

@@ -36,7 +36,7 @@ func TestSlowCommandExplainsUnreadableStatistics(t *testing.T) {
 	ExpectGolden(t, "slow_unseen.golden", Ask(t, tools, Ana, "slow orders").FormatText()+"\n")
 	s.Stats.Fault = ops.NewError(ops.Words("pg_stat_statements is not installed in this database"), ops.SQL("CREATE EXTENSION pg_stat_statements;"), nil)
 	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
-	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "this database.\n\nStatements: unknown\n  CREATE EXTENSION pg_stat_statements;") {
+	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Statements: unknown, pg_stat_statements is not installed in this database\n  CREATE EXTENSION pg_stat_statements;") {
 		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())
 	}
 }
@@ -78,7 +78,7 @@ func TestSlowCommandShowsBlockedSessionsBeforeStatistics(t *testing.T) {
 	reports := fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}
 	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, reports.Activity, (&FakeExplainer{}).Explain, tools.Targets))
 	view := Ask(t, tools, Lee, "slow orders")
-	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "2 sessions are blocked") || !strings.Contains(text, "Terminate pid 4242") {
+	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "An idle transaction blocks 2 sessions") || !strings.Contains(text, "Terminate pid 4242") {
 		t.Errorf("got %s\nwant the blocked sessions first, as critical", text)
 	}
 }

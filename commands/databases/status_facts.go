@@ -19,47 +19,50 @@ type ServerStatus struct {
 	Status postgres.Status
 }
 
-// FindingSection adds facts to a finding. Sessions of OK findings do not count as described, because an overview hides these lines.
-func (s ServerStatus) FindingSection(f ops.Finding, described DescribedPIDs) answer.Section {
+// FindingFacts returns what was read about the topic of a finding. Sessions of OK findings do not count as described, because
+// their lines are not shown.
+func (s ServerStatus) FindingFacts(f ops.Finding, described DescribedPIDs) command.FindingFacts {
 	if f.Severity == ops.OK {
 		described = DescribedPIDs{}
 	}
-	facts := s.factsOfTopic(f.Topic, described)
-	section := facts.BuildSection(f)
-	if f.Topic == postgres.LongestRunningTopic && f.Severity == ops.OK && s.Status.Activity.Value.RunsSlowQuery() {
-		section.Lines = facts.ProblemLines
-	}
-	return section
-}
 
-func (s ServerStatus) factsOfTopic(topic ops.Topic, described DescribedPIDs) command.FindingFacts {
-	v := s.Status
-	if topic == postgres.BlockedTopic {
-		f := command.ReadingFacts(v.Locks, described.blockedSessionsFacts)
-		f.Buttons = endBlockerButtons(s.Asker, s.Target, v.Locks.Value.Tree())
-		return f
+	switch v := s.Status; f.Topic {
+	case postgres.BlockedTopic:
+		facts := command.ReadingFacts(v.Locks, described.blockedSessionsFacts)
+		facts.Buttons = endBlockerButtons(s.Asker, s.Target, v.Locks.Value.Tree())
+		return facts
+	case postgres.LongestRunningTopic:
+		return command.ReadingFacts(v.Activity, described.longestRunningFacts)
+	case postgres.IdleInTransactionTopic:
+		return command.ReadingFacts(v.Activity, described.idleInTransactionFacts)
+	case postgres.ServerTopic:
+		return command.ReadingFacts(v.Server, serverFacts)
+	case postgres.RoleTopic:
+		return command.ReadingFacts(v.Server, primaryOrReplicaFacts)
+	case postgres.LocksTopic:
+		return command.ReadingFacts(v.Locks, exclusiveLockFacts)
+	case postgres.LoadTopic:
+		return loadFacts(v.Load, s.Target)
+	case postgres.ConnectionsTopic:
+		return command.ReadingFacts(v.Connections, connectionFacts)
+	case postgres.ReplicationTopic:
+		return command.ReadingFacts(v.Replication, replicationFacts)
+	case postgres.ThroughputTopic:
+		return command.ReadingFacts(v.Counters, throughputFacts)
+	case postgres.CacheTopic:
+		return cacheFacts(v.Counters, v.Thresholds)
+	case postgres.SizeTopic:
+		return sizeFacts(v.Size, v.Tables)
+	case postgres.WraparoundTopic:
+		return command.ReadingFacts(v.Wraparound, wraparoundFacts)
+	case postgres.CheckpointsTopic:
+		return command.ReadingFacts(v.Checkpoints, checkpointFacts)
+	case postgres.DeadlocksAndTempFilesTopic:
+		return command.ReadingFacts(v.Counters, deadlockAndTempFileFacts)
+	case postgres.StatementsTopic:
+		return command.ReadingFacts(v.Statements, statementFacts)
 	}
-	readFacts, known := map[ops.Topic]func() command.FindingFacts{
-		postgres.ServerTopic:                func() command.FindingFacts { return command.ReadingFacts(v.Server, serverFacts) },
-		postgres.RoleTopic:                  func() command.FindingFacts { return command.ReadingFacts(v.Server, primaryOrReplicaFacts) },
-		postgres.LocksTopic:                 func() command.FindingFacts { return command.ReadingFacts(v.Locks, exclusiveLockFacts) },
-		postgres.IdleInTransactionTopic:     func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.idleInTransactionFacts) },
-		postgres.LongestRunningTopic:        func() command.FindingFacts { return command.ReadingFacts(v.Activity, described.longestRunningFacts) },
-		postgres.LoadTopic:                  func() command.FindingFacts { return loadFacts(v.Load, s.Target) },
-		postgres.ConnectionsTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Connections, connectionFacts) },
-		postgres.ReplicationTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Replication, replicationFacts) },
-		postgres.ThroughputTopic:            func() command.FindingFacts { return command.ReadingFacts(v.Counters, throughputFacts) },
-		postgres.CacheTopic:                 func() command.FindingFacts { return cacheFacts(v.Counters, v.Thresholds) },
-		postgres.SizeTopic:                  func() command.FindingFacts { return sizeFacts(v.Size, v.Tables) },
-		postgres.WraparoundTopic:            func() command.FindingFacts { return command.ReadingFacts(v.Wraparound, wraparoundFacts) },
-		postgres.CheckpointsTopic:           func() command.FindingFacts { return command.ReadingFacts(v.Checkpoints, checkpointFacts) },
-		postgres.DeadlocksAndTempFilesTopic: func() command.FindingFacts { return command.ReadingFacts(v.Counters, deadlockAndTempFileFacts) },
-		postgres.StatementsTopic:            func() command.FindingFacts { return command.ReadingFacts(v.Statements, statementFacts) },
-	}[topic]
-	if !known {
-		return command.FindingFacts{}
-	}
-	return readFacts()
+	return command.FindingFacts{}
 }
 
 func (s ServerStatus) ConnectionsFigure() string {
@@ -80,12 +83,6 @@ func (s ServerStatus) OldestTransactionFigure() string {
 	})
 }
 
-// IsAboutOldestTransaction reports whether the longest running statement of a reason is the oldest transaction.
-func (s ServerStatus) IsAboutOldestTransaction(reason answer.Section) bool {
-	return reason.ID == postgres.LongestRunningTopic.ID &&
-		s.Status.Activity.Value.NamesOldestTransactionAge(reason.Severity, s.Status.Thresholds)
-}
-
 func (s ServerStatus) ReplicationFigure() string {
 	return command.MapReading(s.Status.Replication, "replication unknown", func(v postgres.Replication) string {
 		switch {
@@ -104,17 +101,6 @@ func (s ServerStatus) ReplicationFigure() string {
 		return fmt.Sprintf("%s, up to %s behind", ops.FormatCount(len(v.Replicas), "replica"), lag)
 	})
 }
-
-// SlowQueryFigure names a query that has run for some seconds. It is empty if there is none.
-func (s ServerStatus) SlowQueryFigure() string {
-	if !s.Status.Activity.Value.RunsSlowQuery() {
-		return ""
-	}
-	query := s.Status.Activity.Value.LongestQueries[0]
-	return fmt.Sprintf("query running for %s (session %d): %s", query.QueryAge, query.PID, ops.Printable(string(query.Query), maxFigureQueryRunes))
-}
-
-const maxFigureQueryRunes = 80
 
 func serverFacts(v postgres.Server) command.FindingFacts {
 	version, _, _ := strings.Cut(v.Version, " ")

@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
+
+var tablesQuestion = command.ReportQuestion{Path: "tables"}
 
 type tablesArgs struct {
 	table string
@@ -44,20 +47,16 @@ func tableOrSuggestionsView(typed string, r postgres.TableReport) (answer.View, 
 		section := answer.Section{
 			ID: "similar_tables", Summary: joinRelationNames(names), Buttons: tableButtons(names, r.Target),
 		}
-		report := command.Report{ReportHeader: r.ReportHeader, Figures: answer.PlainText(lead), Sections: []answer.Section{section}}
-		report.Short.Title = lead
-		report.Short.AddLines(section.Buttons, section.Summary)
+		report := command.Report{ReportHeader: r.ReportHeader, IsNeutral: true, Fact: lead, Sections: []answer.Section{section}}
+		report.Short.AddParagraph(ops.NoSeverity, section.Summary).Buttons = section.Buttons
 		return tablesQuestion.ViewOfOne(title, report), nil
 	}
 	switch {
-	case r.Down != nil:
-		return tablesQuestion.ViewOfOne("Table "+answer.ShortName(typed), command.Report{ReportHeader: r.ReportHeader}), nil
-	case r.Lookup.Fault != nil:
-		unread := command.Report{
-			ReportHeader: r.ReportHeader,
-			Sections:     []answer.Section{command.UnreadSection(tableTopic, r.Lookup.Fault)},
+	case r.Down != nil || r.Lookup.Fault != nil:
+		unread := command.Report{ReportHeader: r.ReportHeader}
+		if r.Down == nil {
+			unread.AddUnread(tableTopic, r.Lookup.Fault)
 		}
-		unread.Short.Problems = command.UnreadProblems(tableTopic, r.Lookup.Fault)
 		return tablesQuestion.ViewOfOne("Table "+answer.ShortName(typed), unread), nil
 	case lookup.Table != nil:
 		return tableDetailView(r), nil
@@ -87,21 +86,20 @@ func joinRelationNames(names []string) answer.Text {
 // tableDetailView shows the findings about one table, then its size, structure and use.
 func tableDetailView(t postgres.TableReport) answer.View {
 	f := t.Lookup.Value
-	r := command.Report{ReportHeader: t.ReportHeader, OKSummary: describeTableSize(f), Tables: []answer.Table{columnTable(f.Columns)}}
-	for _, c := range f.Findings() {
-		section := command.FindingFacts{}.BuildSection(c)
-		if c.Topic == postgres.LockedTopic {
-			section.Buttons = []answer.Button{command.LocksInfo.Button(t.Target)}
+	r := command.Report{ReportHeader: t.ReportHeader, Tables: []answer.Table{columnTable(f.Columns)}}
+	r.Fact = tableTitle(f) + " has " + ops.FormatCount(len(f.Columns), "column")
+	for _, finding := range f.Findings() {
+		var facts command.FindingFacts
+		if finding.Topic == postgres.LockedTopic {
+			facts.Buttons = []answer.Button{command.LocksInfo.Button(t.Target)}
 		}
-		r.Sections = append(r.Sections, section)
+		r.AddFinding(finding, facts)
 	}
-
-	if len(r.Sections) > 0 { // otherwise the lead has the size
-		r.Sections = append(r.Sections, answer.Section{ID: "size", Title: "Size", Summary: answer.PlainText(r.OKSummary)})
-	}
+	r.Sections = append(r.Sections, answer.Section{ID: "size", Title: "Size", Summary: answer.PlainText(describeTableSize(f))})
 
 	var usage, upkeep []answer.Text
 	if !hasNoOwnRows(f) {
+		r.Fact = fmt.Sprintf("%s has about %s in %s", tableTitle(f), answer.FormatLargeCount(f.Table.Rows, "row"), f.Table.Size.TotalBytes())
 		usage, upkeep = activityLines(f), vacuumAndAnalyzeLines(f)
 	}
 
@@ -120,9 +118,9 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	}
 
 	if others := f.MatchingNames[1:]; len(others) > 0 {
+		r.Short.Buttons = tableButtons(others, t.Target)
 		r.Sections = append(r.Sections, answer.Section{
-			ID: "same_name", Title: "Also with this name", Summary: joinRelationNames(others),
-			Buttons: tableButtons(others, t.Target),
+			ID: "same_name", Title: "Also with this name", Summary: joinRelationNames(others), Buttons: r.Short.Buttons,
 		})
 	}
 
@@ -130,7 +128,11 @@ func tableDetailView(t postgres.TableReport) answer.View {
 		r.Notes = []answer.Text{answer.PlainText("Its size is from its last VACUUM or ANALYZE, because the table is locked.")}
 	}
 
-	r.Short = shortTable(t)
+	r.Short.AddTable(r.Tables[0].Select(len(f.Columns), "column", "type"))
+	if len(f.Indexes) > 0 {
+		columns := ops.Map(f.Indexes, func(i postgres.TableIndex) answer.Text { return answer.Text{answer.LiteralName(i.Columns)} })
+		r.Short.AddParagraph(ops.NoSeverity, answer.Figure("Indexes", answer.Textf("on %v", answer.JoinTexts(", ", columns...))))
+	}
 	if t.Definition.Fault != nil {
 		r.Notes = append(r.Notes, answer.Textf("dbbot could not read its definition: %s", t.Definition.Fault.Message))
 	}
@@ -333,4 +335,28 @@ func triggerLines(triggers []postgres.Trigger) []answer.Text {
 		function := answer.LiteralName(answer.WithoutPublicSchema(t.Function))
 		return answer.Textf("%v calls %v%s", answer.LiteralName(t.Name), function, state)
 	})
+}
+
+func describeColumnType(c postgres.Column) string {
+	if c.NotNull {
+		return answer.ShortName(c.Type) + " not null"
+	}
+	return answer.ShortName(c.Type)
+}
+
+// tableTitle is the kind and the name of a table: "View open_orders".
+func tableTitle(f postgres.TableLookup) string {
+	kinds := map[postgres.TableKind]string{
+		postgres.MaterializedView: "Materialized view", postgres.ForeignTable: "Foreign table", postgres.PlainView: "View",
+	}
+	return cmp.Or(kinds[f.Table.Kind], "Table") + " " + answer.ShortName(answer.WithoutPublicSchema(f.Table.Name))
+}
+
+func hasNoOwnRows(f postgres.TableLookup) bool {
+	return f.Table.Kind == postgres.PlainView || f.Table.Kind == postgres.ForeignTable
+}
+
+// tableButtons creates at most five buttons, because Slack has no room for more in a line.
+func tableButtons(names []string, target ops.Target) []answer.Button {
+	return ops.Map(names[:min(len(names), 5)], func(full string) answer.Button { return command.TableButton(full, target) })
 }

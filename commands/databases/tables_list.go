@@ -17,6 +17,8 @@ const (
 	// tablePageSize is how many tables and views fit into one answer for a coding agent.
 	tablePageSize = 200
 	maxTablePage  = 1000
+	// maxShortTables is how many tables the short answer has.
+	maxShortTables = 10
 )
 
 func parsePage(text string) (int, error) {
@@ -40,8 +42,8 @@ func tableListView(l postgres.TableListReport, page int) (answer.View, error) {
 
 	l.Tables.Value = selectPage(all, page)
 	r := reportTableList(l)
-	if page > 0 && r.Figures != nil {
-		r.Figures = answer.Textf("Page %d of %d: %s, the largest first, and %s.", page, pages,
+	if page > 0 && r.Fact != "" {
+		r.Fact = fmt.Sprintf("Page %d of %d: %s, the largest first, and %s", page, pages,
 			answer.FormatGroupedCount(int64(all.Count), "table"), answer.FormatGroupedCount(int64(len(all.Views)), "view"))
 	}
 	if views := l.Tables.Value.Views; len(views) > 0 {
@@ -82,24 +84,24 @@ func sliceWithin[T any](list []T, start, end int) []T {
 
 // reportTableList lists the tables of a database, the largest first.
 func reportTableList(l postgres.TableListReport) command.Report {
-	r := command.Report{ReportHeader: l.ReportHeader}
-	if l.Down != nil {
+	r, list := command.Report{ReportHeader: l.ReportHeader, IsNeutral: true}, l.Tables.Value
+	switch {
+	case l.Down != nil:
+		return r
+	case l.Tables.Fault != nil:
+		r.AddUnread(tablesTopic, l.Tables.Fault)
+		return r
+	case list.Count == 0:
+		r.Fact = "the database has no tables"
 		return r
 	}
-	if l.Tables.Fault != nil {
-		r.Sections = []answer.Section{command.UnreadSection(tablesTopic, l.Tables.Fault)}
-		r.Short.Problems = command.UnreadProblems(tablesTopic, l.Tables.Fault)
-		return r
-	}
-	list := l.Tables.Value
-	if list.Count == 0 {
-		r.Figures, r.Short.Fact = answer.PlainText("It has no tables."), "the database has no tables"
-		return r
-	}
-	r.Figures = answer.PlainText(answer.FormatGroupedCount(int64(list.Count), "table") + ", the largest first.")
+
+	r.Fact, r.Footnote = "the database has "+answer.FormatGroupedCount(int64(list.Count), "table"), "estimates"
+	r.Notes = answer.NonEmptyLines("Sizes are from the last VACUUM or ANALYZE of each table. Row counts are estimates.")
 	if list.Count > len(list.Tables) {
-		r.Figures = answer.Textf("The %s largest of %s.", answer.GroupThousands(int64(len(list.Tables))), answer.FormatGroupedCount(int64(list.Count), "table"))
+		r.Notes = append(r.Notes, answer.Textf("The list has %s of them, the largest first.", answer.GroupThousands(int64(len(list.Tables)))))
 	}
+
 	table := answer.Table{
 		ID: "tables",
 		Columns: []answer.Column{
@@ -124,10 +126,11 @@ func reportTableList(l postgres.TableListReport) command.Report {
 			buttons = append(buttons, command.TableButton(entry.Name, l.Target))
 		}
 	}
-	r.Short = shortTableList(l, buttons)
-	if len(table.Rows) > 0 {
-		r.Tables = []answer.Table{table}
-	}
+
+	short := table.Select(maxShortTables, "table", "size", "rows")
+	short.Title = "Largest tables"
+	r.Short.AddTable(short)
+	r.Tables, r.Short.Buttons = []answer.Table{table}, buttons
 	if len(buttons) > 0 {
 		r.Sections = []answer.Section{{
 			ID:      "details",
@@ -135,6 +138,5 @@ func reportTableList(l postgres.TableListReport) command.Report {
 			Buttons: buttons,
 		}}
 	}
-	r.Notes = []answer.Text{answer.PlainText("Sizes are from the last VACUUM or ANALYZE of each table. Row counts are estimates.")}
 	return r
 }

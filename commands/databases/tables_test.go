@@ -153,7 +153,7 @@ func TestSizesIndexesAndTablesAnswersMatchGoldenFiles(t *testing.T) {
 	} {
 		ExpectGolden(t, file+".golden", Ask(t, tools, Lee, line).FormatShortAndDetails()+"\n")
 	}
-	if view := Ask(t, tools, Lee, "tables unread orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Took longer than 1.0 s") {
+	if view := Ask(t, tools, Lee, "tables unread orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Table: unknown, took longer than 1.0 s") {
 		t.Errorf("got %s\nwant severity unknown and the timeout", view.FormatText())
 	}
 	if got := command.FormatCall(command.TableButton(`public."Post"`, Orders).Call); got != "tables public.Post orders" {

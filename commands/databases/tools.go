@@ -66,17 +66,24 @@ type StatusPageReader interface {
 	ReadStatusesWithShortTimeout(ctx context.Context) []statuspage.ProviderStatus
 }
 
-func newReporter[Result any](
-	read ReadFunc[Result],
-	buildDetails func(command.Asker, Result) command.Report,
-	buildShort func(command.Asker, Result) command.ShortReport,
-) command.Reporter {
-	return func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
-		result := read(ctx, target.Database)
-		report := buildDetails(asker, result)
-		if report.Down == nil {
-			report.Short = buildShort(asker, result)
-		}
-		return report
+// newReportCommand returns a question that reads each database, and makes its report from the result.
+func newReportCommand[Result any](
+	title string, about command.CommandInfo, question command.ReportQuestion,
+	read ReadFunc[Result], buildReport func(command.Asker, Result) command.Report,
+) command.Command {
+	return question.Command(title, about, func(ctx context.Context, asker command.Asker, target ops.Target) command.Report {
+		return buildReport(asker, read(ctx, target.Database))
+	})
+}
+
+// maxShortRows is how many sessions, clients or tables a short answer lists.
+const maxShortRows = 5
+
+func firstRows[T any](rows []T) []T { return rows[:min(len(rows), maxShortRows)] }
+
+func formatCountIfAny(n int, one string) string {
+	if n == 0 {
+		return ""
 	}
+	return ops.FormatCount(n, one)
 }

@@ -13,15 +13,13 @@ import (
 )
 
 func VacuumCommand(read ReadFunc[postgres.VacuumReport]) command.Command {
-	return command.ReportQuestion("Vacuum", command.VacuumInfo, vacuumQuestion, newReporter(read, reportVacuum, shortVacuum))
+	question := command.ReportQuestion{OKTitle: "Autovacuum keeps up in {databases}"}
+	return newReportCommand("Vacuum", command.VacuumInfo, question, read, reportVacuum)
 }
 
 func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
-	describeTables := func(tables postgres.VacuumTables) string {
-		due := cmp.Or(answer.CountIfAny(tables.DueCount, "due"), "none due")
-		return ops.FormatCount(tables.TableCount, "table") + ", " + due + " for autovacuum"
-	}
-	f := command.Report{ReportHeader: v.ReportHeader, OKSummary: command.MapReading(v.Tables, "the tables could not be read", describeTables)}
+	tables := v.Tables.Value
+	r := command.Report{ReportHeader: v.ReportHeader, Tables: []answer.Table{deadRowsTable(tables)}}
 	wraparound := func(x postgres.Wraparound) command.FindingFacts { return oldestTableFacts(x, v.Tables.Value) }
 	autovacuum := func(x postgres.Autovacuum) command.FindingFacts { return autovacuumFacts(x, v.Progress.Value) }
 	factsByTopic := map[ops.Topic]command.FindingFacts{
@@ -36,16 +34,33 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 		}),
 	}
 	for _, finding := range v.Findings() {
-		section := factsByTopic[finding.Topic].BuildSection(finding)
-		b := v.Bloat.Value
-		isUnreadable := len(b.UnreadableTables) > 0 && b.ExaminedCount == 0
+		facts := factsByTopic[finding.Topic]
+		isUnreadable := len(v.Bloat.Value.UnreadableTables) > 0 && v.Bloat.Value.ExaminedCount == 0
 		if finding.Topic == postgres.BloatTopic && finding.Severity == ops.OK && isUnreadable {
-			section.Severity = ops.NoSeverity // pg_monitor cannot read the tables; the estimate is optional, so that is no problem
+			// pg_monitor cannot read the tables. The estimate is optional, so that is no problem.
+			finding.Severity, finding.Summary = ops.NoSeverity, facts.OkSummary.String()
 		}
-		f.Sections = append(f.Sections, section)
+		r.AddFinding(finding, facts)
 	}
-	f.Tables = []answer.Table{deadRowsTable(v.Tables.Value)}
-	return f
+	if v.Tables.Fault != nil {
+		return r
+	}
+
+	r.Short.Title = "Autovacuum keeps up"
+	r.Fact = fmt.Sprintf("%d of %s %s due for autovacuum",
+		tables.DueCount, ops.FormatCount(tables.TableCount, "table"), ops.Plural(tables.DueCount, "is", "are"))
+
+	var figures []answer.Text
+	if len(tables.Tables) > 0 {
+		worst := slices.MaxFunc(tables.Tables, func(a, b postgres.VacuumTable) int { return cmp.Compare(a.DeadRows, b.DeadRows) })
+		figures = append(figures, answer.Figure("Dead rows", answer.Textf("%s in %v, vacuumed %v",
+			answer.GroupThousands(worst.DeadRows), answer.RelationName(worst.Name), agoText(worst.SinceVacuum))))
+	}
+	if v.Wraparound.Fault == nil {
+		figures = append(figures, answer.Figure("Transaction ids", wraparoundFacts(v.Wraparound.Value).OkSummary))
+	}
+	r.Short.AddParagraph(ops.NoSeverity, figures...)
+	return r
 }
 
 // vacuumBlockerFacts shows the session that prevents VACUUM from removing dead rows, with buttons that end this session.
@@ -121,7 +136,7 @@ func bloatFacts(b postgres.Bloat, user string) command.FindingFacts {
 				" cannot be estimated without permission to read them")
 		}
 		grant := ops.SQL(postgres.GrantSelectSQL(b.UnreadableTables[0], user))
-		f.AlwaysLines = append(f.AlwaysLines, append(answer.PlainText("to let dbbot estimate the largest, and read its rows: "), grant...))
+		f.AlwaysLines = append(f.AlwaysLines, append(answer.PlainText("To let dbbot estimate the largest, and read its rows: "), grant...))
 	}
 	return f
 }
@@ -164,106 +179,47 @@ func agoText(age ops.Duration) answer.Text {
 }
 
 func BloatCommand(reader postgres.JSONQuerier) command.Command {
-	return command.ReportQuestion("Bloat", command.BloatInfo, bloatQuestion,
-		func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
-			header, bloat := postgres.QueryFile[postgres.Bloat](ctx, reader, target.Database, "bloat")
-			return reportBloat(header, bloat)
-		})
+	question := command.ReportQuestion{OKTitle: "No table has much empty space"}
+	return question.Command("Bloat", command.BloatInfo, func(ctx context.Context, _ command.Asker, target ops.Target) command.Report {
+		return reportBloat(postgres.QueryFile[postgres.Bloat](ctx, reader, target.Database, "bloat"))
+	})
 }
 
-func reportBloat(header postgres.ReportHeader, bloat postgres.Reading[postgres.Bloat]) command.Report {
-	facts := command.ReadingFacts(bloat, func(b postgres.Bloat) command.FindingFacts { return bloatFacts(b, header.Server.Value.User) })
+func reportBloat(header postgres.ReportHeader, reading postgres.Reading[postgres.Bloat]) command.Report {
+	bloat, finding := reading.Value, postgres.BloatFinding(reading)
+	if n := len(bloat.UnreadableTables); n > 0 && finding.Severity == ops.OK {
+		finding.Severity, finding.Summary = ops.Unknown, "no permission to read "+ops.FormatCount(n, "large table")
+	}
+
+	r := command.Report{ReportHeader: header, Footnote: "sizes are estimates"}
+	facts := bloatFacts(bloat, header.Server.Value.User)
+	problem := r.AddFinding(finding, facts)
+	problem.Advice = append(problem.Advice, facts.AlwaysLines...)
+
 	table := answer.Table{ID: "empty_space", Title: "Most empty space first", Columns: []answer.Column{
 		{ID: "table", Name: "table"},
 		{ID: "size", Name: "size", AlignRight: true},
 		{ID: "empty", Name: "empty", AlignRight: true},
 		{ID: "share", Name: "share", AlignRight: true},
 	}}
-	for _, t := range bloat.Value.Tables {
-		table.Rows = append(table.Rows, []answer.Text{
-			{{Kind: answer.Literal, Text: answer.ShortName(t.Name), ExactValue: t.Name}},
-			answer.SizeText(t.Bytes), answer.SizeText(t.EmptyBytes), answer.Textf("%.0f%%", t.EmptyPercent()),
-		})
-	}
-	describeBloat := func(postgres.Bloat) string { return facts.OkSummary.String() }
-	return command.Report{
-		ReportHeader: header, OKSummary: command.MapReading(bloat, "the tables could not be read", describeBloat),
-		Sections: []answer.Section{facts.BuildSection(postgres.BloatFinding(bloat))}, Tables: []answer.Table{table},
-		Short: shortBloat(header, bloat),
-	}
-}
-
-var vacuumQuestion = command.ShortQuestion{OKTitle: "Autovacuum keeps up in {databases}"}
-
-func shortVacuum(asker command.Asker, v postgres.VacuumReport) command.ShortReport {
-	short := command.ShortReport{Title: "Autovacuum keeps up", Problems: command.NewProblems(v.Findings()...)}
-	for i, p := range short.Problems {
-		if p.Topic == postgres.DeadRowsTopic && v.Tables.Fault == nil {
-			short.Problems[i].Buttons = vacuumBlockerFacts(asker, v, v.Tables.Value).Buttons
-		}
-	}
-	if v.Tables.Fault != nil {
-		return short
-	}
-
-	tables := v.Tables.Value
-	short.Fact = fmt.Sprintf("%d of %s %s due for autovacuum",
-		tables.DueCount, ops.FormatCount(tables.TableCount, "table"), ops.Plural(tables.DueCount, "is", "are"))
-
-	var figures []answer.Text
-	if len(tables.Tables) > 0 {
-		worst := slices.MaxFunc(tables.Tables, func(a, b postgres.VacuumTable) int { return cmp.Compare(a.DeadRows, b.DeadRows) })
-		figures = append(figures, answer.Figure("Dead rows", answer.Textf("%s in %v, vacuumed %v",
-			answer.GroupThousands(worst.DeadRows), answer.RelationName(worst.Name), agoText(worst.SinceVacuum))))
-	}
-	if v.Wraparound.Fault == nil {
-		figures = append(figures, answer.Figure("Transaction ids", answer.Textf("%.0f%% used", v.Wraparound.Value.UsedPercent())))
-	}
-	short.AddLines(nil, figures...)
-	return short
-}
-
-var bloatQuestion = command.ShortQuestion{OKTitle: "No table has much empty space"}
-
-func shortBloat(header postgres.ReportHeader, reading postgres.Reading[postgres.Bloat]) command.ShortReport {
-	short := command.ShortReport{Problems: command.NewProblems(postgres.BloatFinding(reading)), Footnote: "sizes are estimates"}
-	if reading.Fault != nil {
-		return short
-	}
-
-	bloat := reading.Value
 	var emptyBytes ops.Bytes
 	for _, t := range bloat.Tables {
 		emptyBytes += t.EmptyBytes
+		table.Rows = append(table.Rows, []answer.Text{
+			answer.NameCell(t.Name), answer.SizeText(t.Bytes), answer.SizeText(t.EmptyBytes), answer.Textf("%.0f%%", t.EmptyPercent()),
+		})
 	}
+	r.Tables = []answer.Table{table}
+	r.Short.AddTable(table.Select(maxShortRows, "table", "size", "empty"))
 
 	switch {
 	case len(bloat.Tables) > 0:
-		short.Title = "No table has much empty space"
-		short.Fact = fmt.Sprintf("about %s are empty in %s", emptyBytes, ops.FormatCount(len(bloat.Tables), "large table"))
+		r.Short.Title = "No table has much empty space"
+		r.Fact = fmt.Sprintf("about %s are empty in %s", emptyBytes, ops.FormatCount(len(bloat.Tables), "large table"))
 	case bloat.ExaminedCount > 0:
-		short.Fact = "no empty space found in " + ops.FormatCount(bloat.ExaminedCount, "large table")
-	case len(bloat.UnreadableTables) == 0:
-		short.Fact = "no table is large enough for empty space to matter"
+		r.Fact = "no empty space found in " + ops.FormatCount(bloat.ExaminedCount, "large table")
+	case finding.Severity == ops.OK:
+		r.Fact = "no table is large enough for empty space to matter"
 	}
-
-	if n := len(bloat.UnreadableTables); n > 0 {
-		short.Problems = append(short.Problems, command.NewProblem(ops.Finding{
-			Topic: postgres.BloatTopic, Severity: ops.Unknown,
-			Summary: "no permission to read " + ops.FormatCount(n, "large table"),
-			Why:     "This lets dbbot estimate the largest, and read its rows:",
-			Fix:     ops.SQL(postgres.GrantSelectSQL(bloat.UnreadableTables[0], header.Server.Value.User)),
-		}))
-	}
-
-	short.AddTable(answer.Table{
-		ID: "empty_space", Title: "Most empty space first",
-		Columns: []answer.Column{
-			{ID: "table", Name: "table"}, {ID: "size", Name: "size", AlignRight: true}, {ID: "empty", Name: "empty", AlignRight: true},
-		},
-		Rows: ops.Map(firstRows(bloat.Tables), func(t postgres.TableBloat) []answer.Text {
-			return []answer.Text{answer.NameCell(t.Name), answer.SizeText(t.Bytes), answer.SizeText(t.EmptyBytes)}
-		}),
-	})
-	return short
+	return r
 }

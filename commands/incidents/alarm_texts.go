@@ -50,8 +50,8 @@ var conditionTexts = map[alarm.Condition]conditionText{
 		past: "A transaction was left open", helpfulQuestion: "locks",
 	},
 	alarm.ReplicationBehind: {
-		name: "Replication", headline: "Replication has a problem on %s",
-		past: "Replication had a problem", helpfulQuestion: "replication",
+		name: "Replication", headline: "Replication falls behind on %s",
+		past: "Replication was behind", helpfulQuestion: "replication",
 	},
 	alarm.DatabaseTooLarge: {
 		name: "Size", headline: "%s is too large", pluralHeadline: "%s are too large",
@@ -163,19 +163,25 @@ func (ag alarmGroup) headline() string {
 	if task := ag[0].Task; task.Name != "" && len(ag) == 1 {
 		return task.Consequence
 	}
+	if ag[0].Condition == alarm.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
+		title, _ := answer.TitleFromSentence(answer.PlainText(alarmSentence(ag[0])))
+		return title + " on " + answer.ShortName(ag[0].Database)
+	}
 	if len(ag) == 1 {
 		return fmt.Sprintf(ag.texts().headline, answer.ShortName(ag[0].Database))
 	}
-	return fmt.Sprintf(cmp.Or(ag.texts().pluralHeadline, ag.texts().headline), nameDatabases(ag.databases()))
+	return fmt.Sprintf(cmp.Or(ag.texts().pluralHeadline, ag.texts().headline), command.NameDatabases(ag.databases()))
 }
 
 // describe has the figures of the first alarm. It is empty if the headline says everything.
 func (ag alarmGroup) describe() string {
 	var names, problem string
-	if len(ag) > maxNamedDatabases {
+	if len(ag) > command.MaxNamedDatabases {
 		names = "They are " + strings.Join(ops.Map(ag.databases(), answer.ShortName), ", ") + "."
 	}
-	if sentence := alarmSentence(ag[0]); sentence != ag[:1].headline()+"." {
+	sentence := alarmSentence(ag[0])
+	isInHeadline := sentence == ag[:1].headline()+"." || strings.HasPrefix(ag.headline(), strings.TrimSuffix(sentence, ".")+" on ")
+	if !isInHeadline {
 		problem = sentence
 	}
 	if len(ag) > 1 && ag[0].Task.Name != "" {
@@ -185,17 +191,6 @@ func (ag alarmGroup) describe() string {
 		problem = answer.ShortName(ag[0].Database) + ": " + problem
 	}
 	return answer.JoinNonEmpty(" ", names, problem)
-}
-
-// maxNamedDatabases is how many names fit into a title.
-const maxNamedDatabases = 2
-
-// nameDatabases returns "orders", "orders and billing" or "3 databases".
-func nameDatabases(names []string) string {
-	if len(names) > maxNamedDatabases {
-		return ops.FormatCount(len(names), "database")
-	}
-	return strings.Join(ops.Map(names, answer.ShortName), " and ")
 }
 
 // alarmSentence does not capitalize a sentence that begins with the name of the database, or the error of a task.

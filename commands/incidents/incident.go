@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 )
@@ -85,7 +86,7 @@ func describePast(group alarmGroup, i alarm.Incident) answer.Text {
 	var names string
 	hasSeveral := slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.Database != group[0].Database })
 	if hasSeveral && group[0].Database != "" {
-		names = nameDatabases(group.databases()) + ": "
+		names = command.NameDatabases(group.databases()) + ": "
 	}
 
 	duration := answer.FormatElapsed(group.recoveredAt(), group.firstSeenAt())
@@ -112,7 +113,7 @@ func recoveredView(i alarm.Incident) answer.View {
 	if slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.IsUnwatched }) {
 		view := answer.NewShort(ops.NoSeverity, "dbbot no longer checks this")
 		if names := i.Databases(); len(names) > 0 {
-			view.Title += " on " + nameDatabases(names)
+			view.Title += " on " + command.NameDatabases(names)
 		}
 		view.Notes = quoteLastProblems(groups)
 		return *view
@@ -137,20 +138,20 @@ func newRecoveryView(i alarm.Incident) *answer.View {
 	severity, warning := findRemainingWarning(i.RecoveredAlarms())
 	_, hasEnded := i.EndedAt()
 
-	view := answer.NewShort(severity, nameDatabases(names)+ops.Plural(len(names), " is", " are")+" OK again")
+	view := answer.NewShort(severity, command.NameDatabases(names)+ops.Plural(len(names), " is", " are")+" OK again")
 	switch {
 	case !hasEnded:
 		view.Severity = ops.Warning
-		view.Title = nameDatabases(names) + ops.Plural(len(names), " seems", " seem") + " to have recovered"
+		view.Title = command.NameDatabases(names) + ops.Plural(len(names), " seems", " seem") + " to have recovered"
 	case i.HasOtherAlarms:
-		view.Severity, view.Title = ops.NoSeverity, "This alarm on "+nameDatabases(names)+" has ended, but another one is open"
+		view.Severity, view.Title = ops.NoSeverity, "This alarm on "+command.NameDatabases(names)+" has ended, but another one is open"
 	case !slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.Task.Name == "" }):
 		view.Title = "dbbot's background tasks work again"
 		if len(i.Alarms) == 1 {
 			view.Title = i.Alarms[0].Task.Activity + " works again"
 		}
 	case warning != nil:
-		view.Title = nameDatabases(names) + ops.Plural(len(names), " is", " are") + " no longer critical"
+		view.Title = command.NameDatabases(names) + ops.Plural(len(names), " is", " are") + " no longer critical"
 	}
 
 	sentences := ops.Map(groupAlarms(i.RecoveredAlarms()), func(group alarmGroup) answer.Text { return describePast(group, i) })

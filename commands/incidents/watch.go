@@ -2,7 +2,6 @@ package incidents
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -24,86 +23,85 @@ func AlarmStatusCommand(t Tools) command.Command {
 		if err == nil {
 			err = state.CheckFreshness()
 		}
-		view := answer.View{Title: "Watch", Buttons: answer.RefreshAndShareButtons()}
-		view.Severity, view.Lead = t.summarizeAlarms(state, targets)
-		if err != nil {
-			view.Severity, view.Lead = ops.Unknown, answer.PlainText("The active alarms are unknown. "+ops.ExplainError(err, "state").Message)
+		if len(targets) == 0 {
+			return command.NoDatabaseView("Watch"), nil
 		}
-		targets = slices.SortedStableFunc(slices.Values(targets), func(a, b ops.Target) int { // databases with an alarm first
-			return min(len(state.OpenAlarms(b.Database)), 1) - min(len(state.OpenAlarms(a.Database)), 1)
-		})
-		answered := map[int64]bool{}
-		for _, target := range targets {
-			section := t.alarmStatusSection(target, state, err == nil)
-			section.Buttons = acknowledgementButtonsFor(state, target, asker, answered)
-			view.AddSection(section)
-		}
-		switch {
-		case len(targets) == 1:
-			view.Title += " of " + answer.ShortName(targets[0].Database)
-			view.Parts = append(view.Parts, ruleSections(t.Databases[targets[0].Database])...)
-		case len(targets) > 1:
-			view.Notes = []answer.Text{answer.Textf("Rules: %v", command.WatchInfo.Literal(targets[0].Database))}
-		}
-
-		view.Short = t.buildWatchShortAnswer(state, err, asker, targets)
-		return view, nil
+		return t.watchView(state, err, asker, targets), nil
 	})
 }
 
-func (t Tools) summarizeAlarms(state alarm.State, targets []ops.Target) (ops.Severity, answer.Text) {
+// watchView lists the open alarms, and says where dbbot posts alarms and what it does not check. fault is why the alarms are unknown.
+func (t Tools) watchView(state alarm.State, fault error, asker command.Asker, targets []ops.Target) answer.View {
+	view := answer.View{Title: "Watch", Short: answer.NewShort(ops.OK, "No alarms"), Buttons: answer.RefreshAndShareButtons()}
+	targets = slices.SortedStableFunc(slices.Values(targets), func(a, b ops.Target) int { // databases with an alarm first
+		return min(len(state.OpenAlarms(b.Database)), 1) - min(len(state.OpenAlarms(a.Database)), 1)
+	})
+
 	var affected []string
-	severity := ops.OK
+	alarmCount, answered := 0, map[int64]bool{}
 	for _, target := range targets {
-		alarms := state.OpenAlarms(target.Database)
-		if len(alarms) > 0 {
-			affected = append(affected, answer.ShortName(target.Database))
-			severity = max(severity, alarmSeverity(alarms))
+		section := t.alarmStatusSection(target, fault)
+		paragraphs := ops.Map(state.OpenAlarms(target.Database), describeOpenAlarm)
+		if len(paragraphs) > 0 {
+			affected, alarmCount = append(affected, target.Database), alarmCount+len(paragraphs)
+			last := paragraphs[len(paragraphs)-1]
+			last.Lines = append(last.Lines, describeResponsesFor(state, target)...)
+			last.Buttons = acknowledgementButtonsFor(state, target, asker, answered)
+		}
+
+		for _, p := range paragraphs {
+			section.Severity, section.Buttons = max(section.Severity, p.Severity), p.Buttons
+			section.Lines = append(append(section.Lines, p.Summary), p.Lines...)
+		}
+		view.AddSection(section)
+		if fault == nil { // otherwise they are outdated
+			view.Short.AddWithSeverity(paragraphs...)
 		}
 	}
-	switch {
-	case len(targets) == 0:
-		return ops.NoSeverity, answer.PlainText("No database is configured.")
-	case len(affected) == 0:
-		interval := t.Databases[targets[0].Database].DescribeCheckInterval()
-		return ops.OK, answer.Textf("No active alarms. dbbot checks %s, and every 15 s whether a database responds.", interval)
-	case severity == ops.Warning:
-		return ops.Warning, answer.PlainText("All problems have stopped. dbbot keeps checking for a while before it closes the alarm.")
-	case len(targets) == 1:
-		return ops.Critical, answer.PlainText("There are active alarms.")
+
+	switch short := view.Short; {
+	case fault != nil:
+		short.Severity, short.Title = ops.Unknown, "The alarms are unknown"
+		short.Lead = answer.PlainText(ops.ExplainError(fault, "state").Message)
+	case alarmCount > 0:
+		short.Title = ops.FormatCount(alarmCount, "alarm") + " on " + command.NameDatabases(affected)
+	case !slices.ContainsFunc(targets, t.hasAnyRule):
+		short.Severity, short.Title = ops.NoSeverity, "No rule is turned on, so there are no alarms"
 	}
-	count := ops.FormatCount(len(targets), "database") + answer.CriticalVerbSuffix(len(affected))
-	return ops.Critical, answer.PlainText(fmt.Sprintf("%d of %s: %s.", len(affected), count, answer.JoinFewNames(affected)))
+	view.Short.AddParagraph(ops.NoSeverity, t.describeWatching(targets)...)
+	view.Severity, view.Lead = view.Short.Severity, answer.JoinTexts(" ", command.TitleSentence(view.Short), view.Short.Lead)
+
+	if len(targets) == 1 {
+		view.Title += " of " + answer.ShortName(targets[0].Database)
+		view.Parts = append(view.Parts, ruleSections(t.Databases[targets[0].Database])...)
+	} else {
+		view.Notes = []answer.Text{answer.Textf("Rules: %v", command.WatchInfo.Literal(targets[0].Database))}
+	}
+	return view
 }
 
-// alarmStatusSection shows the alarms of one database and the channel that receives them. isKnown is false if the state could not be read.
-func (t Tools) alarmStatusSection(target ops.Target, state alarm.State, isKnown bool) answer.Section {
-	database := t.Databases[target.Database]
-	section := answer.Section{ID: "database", Title: answer.ShortName(target.Database), Severity: ops.OK}
-	audience := answer.Textf("posted in %v", answer.Span{Kind: answer.Channel, Text: database.Channel})
-	if database.Channel == "" {
-		audience = answer.PlainText("no notifications: no channel is configured for this database or for slack")
+// alarmStatusSection begins the section of a database with what dbbot checks there, and who hears of it.
+func (t Tools) alarmStatusSection(target ops.Target, fault error) answer.Section {
+	section := answer.Section{
+		ID: "database", Title: answer.ShortName(target.Database), Severity: ops.OK, Summary: describeChecksAndChannel(t.Databases[target.Database]),
 	}
-	alarms := state.OpenAlarms(target.Database)
 	switch {
-	case len(database.DisabledAlarms) == len(alarm.Rules):
-		section.Severity, section.Summary = ops.NoSeverity, answer.PlainText("not checked: all rules are turned off in dbbot.yml")
-	case !isKnown:
-		section.Severity, section.Summary = ops.Unknown, audience
-	case len(alarms) == 0:
-		section.Summary = answer.Textf("no alarms, %v", audience)
-	default:
-		section.Severity, section.Summary = alarmSeverity(alarms), audience
+	case !t.hasAnyRule(target):
+		section.Severity = ops.NoSeverity
+	case fault != nil:
+		section.Severity = ops.Unknown
 	}
-	for _, alert := range alarms {
-		line := answer.Textf("%v Detected %v", answer.StoredText(alarmSentence(alert)), answer.MomentSpan(alert.FirstSeenAt))
-		if alert.GoodSince != nil {
-			line = answer.Textf("%v, OK again since %v", line, answer.MomentSpan(*alert.GoodSince))
-		}
-		section.Lines = append(section.Lines, line)
-	}
-	section.Lines = append(section.Lines, describeResponsesFor(state, target)...)
 	return section
+}
+
+// describeOpenAlarm is a warning for a while after the problem has ended, because it may return.
+func describeOpenAlarm(a alarm.Alarm) *answer.Section {
+	group := alarmGroup{a}
+	if a.GoodSince != nil {
+		return answer.Paragraph(ops.Warning, answer.Textf("%s: %v dbbot closes the alarm if it stays so.",
+			answer.ShortName(a.Database), describePast(group, alarm.Incident{})))
+	}
+	return answer.Paragraph(group.severity(), answer.Text{answer.StrongSpan(group.headline())}, describeWithTime(group))
 }
 
 // ruleSections lists the active rules with their thresholds, then the inactive ones with the reason.
@@ -134,4 +132,51 @@ func ruleSections(d command.Database) (parts []answer.Part) {
 		}
 	}
 	return parts
+}
+
+func (t Tools) hasAnyRule(target ops.Target) bool {
+	return countDatabaseRules(t.Databases[target.Database]) > 0
+}
+
+// countDatabaseRules counts the active rules, without the one about dbbot's own tasks.
+func countDatabaseRules(d command.Database) int {
+	return len(ops.Filter(alarm.Rules, func(r alarm.Rule) bool { return r.Condition != alarm.TaskFailing && HasRule(d, r.Condition) }))
+}
+
+// describeWatching says what dbbot checks, and who hears of it. Databases with the same answer share a line.
+func (t Tools) describeWatching(targets []ops.Target) (lines []answer.Text) {
+	var descriptions []answer.Text
+	names := map[string][]string{}
+	for _, target := range targets {
+		description := describeChecksAndChannel(t.Databases[target.Database])
+		key := description.String()
+		if names[key] == nil {
+			descriptions = append(descriptions, description)
+		}
+		names[key] = append(names[key], target.Database)
+	}
+
+	for _, description := range descriptions {
+		lines = append(lines, answer.Textf("%v: %v", answer.StrongSpan(command.NameDatabases(names[description.String()])), description))
+	}
+	return lines
+}
+
+func describeChecksAndChannel(database command.Database) answer.Text {
+	active := countDatabaseRules(database)
+	checks := "dbbot checks " + ops.FormatCount(active, "rule") + " " + database.DescribeCheckInterval()
+	switch {
+	case active == 0:
+		_, reason := describeRule(database, alarm.Unreachable)
+		return answer.PlainText("not checked: " + reason)
+	case FindActivityReader(database) != nil:
+		checks += ", but the server only while the application uses it"
+	case !QueriesDatabase(database):
+		checks += ", but not the server itself"
+	}
+
+	if database.Channel == "" {
+		return answer.PlainText(checks + ". No channel is configured, so nobody is notified.")
+	}
+	return answer.Textf("%s. Alarms go to %v.", checks, answer.Span{Kind: answer.Channel, Text: database.Channel})
 }

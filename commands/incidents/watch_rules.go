@@ -41,15 +41,6 @@ func describeResponsesFor(state alarm.State, target ops.Target) (lines []answer.
 	return lines
 }
 
-// alarmSeverity is critical while a problem exists. When all problems have ended, it is a warning for a while, because they may
-// return.
-func alarmSeverity(alarms []alarm.Alarm) ops.Severity {
-	if slices.ContainsFunc(alarms, func(a alarm.Alarm) bool { return a.GoodSince == nil }) {
-		return ops.Critical
-	}
-	return ops.Warning
-}
-
 func describeRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
 	t := d.Thresholds
 	if slices.Contains(d.DisabledAlarms, rule) {

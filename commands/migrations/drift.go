@@ -30,7 +30,7 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 		return nil
 	}
 	return &answer.Section{
-		ID: "changed_outside_migrations", Title: "Changed outside migrations", Severity: ops.Warning, NeedsTitle: true,
+		ID: "changed_outside_migrations", Title: "Changed outside migrations", Severity: ops.Warning,
 		Summary: answer.Textf("%s since request #%d", ops.FormatCount(len(d.drift.Objects()), "object"), d.drift.SinceRequest),
 		Lines:   append(listDriftedObjects(d.drift), describeHowToEndDrift(d.Target)),
 	}

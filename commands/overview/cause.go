@@ -130,7 +130,7 @@ func (t Tools) readErrorDatabases(ctx context.Context, asker command.Asker, past
 func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, pasted errorcause.Error, target ops.Target) causes.Database {
 	var status DatabaseStatus
 	var facts errorfacts.Report
-	var files []answer.Section
+	var sizes *postgres.SizeReport
 	var plan explain.Report
 	ops.RunParallel(
 		func() { status = t.ReadDatabaseStatus(ctx, target) },
@@ -146,27 +146,19 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 		},
 		func() {
 			if pasted.Kind != nil && pasted.Check == errorcause.CheckDisk { // files of the server may fill it, and no table
-				sizes := t.ReadSizes(ctx, target.Database)
-				files = databases.ServerFilesSections(sizes.ServerFiles, sizes.Thresholds)
+				sizes = new(t.ReadSizes(ctx, target.Database))
 			}
 		})
 
 	status.Asker = asker
-	problems := append(status.listProblems(), ops.Map(files, newServerFilesProblem)...)
-	problems = ops.Filter(problems, func(p command.Problem) bool { return p.Severity >= ops.Warning })
-	answer.SortWorstFirst(problems, func(p command.Problem) ops.Severity { return p.Severity })
-
-	report := command.Report{Sections: append(status.sections(), files...)}
+	report := status.BuildReport()
+	if sizes != nil {
+		databases.AddServerFiles(&report, sizes.ServerFiles, sizes.Thresholds)
+	}
 	return causes.Database{
-		Status: status.Status, Facts: facts, Plan: plan, Problems: problems, ProblemSections: report.ProblemSections(),
+		Status: status.Status, Facts: facts, Plan: plan, Problems: report.ListProblems(), ProblemSections: report.ProblemSections(),
 		KnowsMigrations:   status.Migrations.Configured && status.Migrations.Finding().Severity != ops.Unknown,
 		PendingMigrations: len(status.Migrations.Status.Pending),
 		SuspendsWhenIdle:  t.Databases[target.Database].SuspendsWhenIdle,
-	}
-}
-
-func newServerFilesProblem(s answer.Section) command.Problem {
-	return command.Problem{
-		Topic: ops.Topic{ID: s.ID, Title: s.Title}, Severity: s.Severity, Headline: command.Sentence(s.Headline()), Advice: s.Lines,
 	}
 }

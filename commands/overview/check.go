@@ -49,19 +49,17 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 		slices.Concat(backups, provider, t.Databases[target.Database].SecretFindings, database.Findings(database.At), migrations, releases, endpoints))
 }
 
-var checkQuestion = command.ShortQuestion{Path: "check", OKTitle: "All checks passed", IsChecklist: true}
+var checkQuestion = command.ReportQuestion{Path: "check", OKTitle: "All checks passed", IsChecklist: true}
 
 // addChecks adds findings to a checklist. Its short answer counts them, and names the problems.
 func addChecks(r command.Report, findings []ops.Finding) command.Report {
-	r = r.WithFindingSections(findings)
-	r.Short.Problems = slices.Concat(r.Short.Problems, command.NewProblems(findings...))
-
+	r.AddFindings(findings...)
 	if r.Down != nil { // most checks did not run
 		return r
 	}
 
-	passedCount := len(r.SectionsWithSeverity(ops.OK))
-	r.Short.Fact = fmt.Sprintf("%d of %s passed", passedCount, ops.FormatCount(passedCount+len(r.Short.Problems), "check"))
+	passedCount := len(ops.Filter(r.Sections, func(s answer.Section) bool { return s.Severity == ops.OK }))
+	r.Fact = fmt.Sprintf("%d of %s passed", passedCount, ops.FormatCount(passedCount+len(r.Problems), "check"))
 	return r
 }
 

@@ -46,8 +46,8 @@ func TestCheckButtonsRunTheCommandsOfTheFixes(t *testing.T) {
 func TestCheckIsUnknownInsteadOfOKIfOneFindingIsUnknown(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Databases["reporting"].SecretFindings[0].Severity = ops.Unknown
-	if text := AskAsText(t, AllCommands(tools), "check reporting"); !strings.Contains(text, "reporting, staging: unknown") || !strings.Contains(text, "Nothing critical found.") {
-		t.Errorf("got %s\nwant severity unknown and nothing critical", text)
+	if text := AskAsText(t, AllCommands(tools), "check reporting"); !strings.Contains(text, "reporting, staging: unknown") || !strings.Contains(text, "35 of 36 checks passed: unknown") {
+		t.Errorf("got %s\nwant severity unknown and one check less", text)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestCheckCountsSharedRedisAsSeparateItem(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Targets, tools.Databases = []ops.Target{Reporting, Orders}, DatabasesWithBackups("orders", "reporting")
 	tools.Reader = FakeReadiness{"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting)}
-	for severity, want := range map[ops.Severity]string{ops.OK: "All checks OK.", ops.Critical: "1 of 3 is critical: Redis, none is required."} {
+	for severity, want := range map[ops.Severity]string{ops.OK: "All checks passed: OK", ops.Critical: "None is required on Redis: critical"} {
 		tools.RedisReader = FakeRedisReport{Findings: []ops.Finding{{Topic: redis.PasswordTopic, Severity: severity, Summary: "none is required"}}}
 		if text := AskAsText(t, AllCommands(tools), "check"); !strings.Contains(text, want) || !strings.Contains(text, "\nRedis: "+severity.String()) {
 			t.Errorf("%s: got %s\nwant %q and a line for Redis", severity, text, want)
@@ -131,5 +131,25 @@ func TestCheckWarnsOfPendingAndUnknownMigrationsAndFailsUnrunnableOnes(t *testin
 		if got := found[0].Severity.String() + ": " + found[0].Summary; len(found) != 1 || got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestChecklistOfSeveralDatabasesHasEachItemOnce(t *testing.T) {
+	tools := CheckTools(t)
+	tools.Targets, tools.Databases = []ops.Target{Orders, Reporting}, nil
+	neglected := tools.Reader.(FakeReadiness)["orders"]
+	other := neglected
+	other.Target = Reporting
+	tools.Reader = FakeReadiness{"orders": neglected, "reporting": other}
+
+	first := Ask(t, tools, Ana, "check").FirstAnswer()
+	text := first.FormatText()
+	for _, item := range []string{"Row security", "Version", "Other problems", "Not checked: sequences", "Not checked: backups"} {
+		if strings.Count(text, item) > 1 {
+			t.Errorf("got %s\nwant %q at most once", text, item)
+		}
+	}
+	if !strings.HasSuffix(first.Title, " on orders and reporting") || len(first.Parts) != 6 {
+		t.Errorf("got %s\nwant both names in the title, three items, the other topics, the counts and the gaps", text)
 	}
 }

@@ -68,7 +68,7 @@ func answerComplaint(view answer.View, statuses []postgres.Status) answer.View {
 			short.Severity = ops.Warning
 			short.Title = fmt.Sprintf("%.0f%% of the transactions on %s are rolled back", rollbacks.WorstPercent, answer.ShortName(rollbacks.Worst.Database))
 		}
-		view.Severity = short.Severity
+		view.Severity, view.Lead = short.Severity, command.TitleSentence(&short)
 		advice := short.AddParagraph(ops.NoSeverity, answer.PlainText("Paste the error from your application's log, or see what has changed."))
 		advice.Buttons = []answer.Button{command.CallButton(command.TimelineInfo.Call())}
 	}

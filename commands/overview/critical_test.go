@@ -157,14 +157,12 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 	uncovered := criticalSentences(t)
 	observed := func(t *testing.T, view answer.View) {
 		t.Helper()
-		i := slices.IndexFunc(view.Parts, func(p answer.Part) bool {
-			return p.Section != nil && p.Section.Severity == ops.Critical && strings.HasPrefix(view.Lead.String(), answer.Capitalize(p.Section.Headline()))
-		})
-		if i < 0 {
+		first := view.Parts[0].Section
+		if first.Severity != ops.Critical || view.FirstAnswer().Severity != ops.Critical {
 			t.Errorf("status = %s\nwant it to begin with a critical finding", view.FormatText())
 			return
 		}
-		text := strings.Join(view.Parts[i].Section.FormatLines(), "\n")
+		text := strings.Join(first.FormatLines(), "\n")
 		maps.DeleteFunc(uncovered, func(_ string, s criticalText) bool { return s.appearsIn(text) })
 	}
 	url := clustertest.Start(t, map[string]string{

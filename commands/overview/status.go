@@ -14,6 +14,15 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
+var statusQuestion = command.ReportQuestion{
+	Path: "status", OKTitle: "{databases} are healthy",
+	Columns: []answer.Column{
+		{ID: "connections", Name: "connections", AlignRight: true},
+		{ID: "size", Name: "size", AlignRight: true},
+		{ID: "backup", Name: "backup", AlignRight: true},
+	},
+}
+
 func StatusCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[bool]{
 		CommandInfo: command.StatusInfo,
@@ -43,13 +52,14 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 		func() { // if this panics, the status is still shown
 			_ = ops.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
 		})
+
 	s.Asker = asker
 	r := s.BuildReport()
 	r.Sections = append(r.Sections, redis.OverviewSection(""), dbbot.OverviewSection(""))
-	view := r.FullView("")
+	view := statusQuestion.ViewOfOne("", r)
 	addAppFailures(&view, asker, s)
+	addServiceProblems(&view, redis, dbbot)
 	view.Parts = append(view.Parts, charts...)
-	view.Short = shortStatus([]DatabaseStatus{s}, redis, dbbot)
 	return view
 }
 
@@ -61,23 +71,57 @@ func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets 
 		func() { statuses = t.readDatabaseStatuses(ctx, targets) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.reportDbbot(ctx, targets) })
-	reports := make([]command.Report, len(statuses), len(statuses)+2)
-	for i := range statuses {
-		statuses[i].Asker = asker
-		reports[i] = statuses[i].BuildReport()
-	}
-	reports = append(reports, ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool {
-		return len(statuses) > 0 && r.Severity() > ops.OK
-	})...)
 
-	columns := []answer.Column{
-		{ID: "connections", Name: "connections", AlignRight: true},
-		{ID: "size", Name: "size", AlignRight: true},
+	view := statusQuestion.ViewOfSeveral("Status", ops.Map(statuses, func(s DatabaseStatus) command.Report {
+		s.Asker = asker
+		return s.BuildReport()
+	}))
+	if len(statuses) == 0 {
+		return view
 	}
-	view := command.BuildOverview("Status", "status", reports, columns...)
+
+	for _, service := range ops.Filter([]command.Report{redis, dbbot}, func(r command.Report) bool { return r.Severity() > ops.OK }) {
+		view.AddSection(service.OverviewSection(""))
+	}
+	if len(statuses) > 1 {
+		view.Short.Notes = append(view.Short.Notes, versionNotes(statuses)...)
+	}
 	addAppFailures(&view, asker, statuses...)
-	view.Short = shortStatus(statuses, redis, dbbot)
+	addServiceProblems(&view, redis, dbbot)
 	return view
+}
+
+// addServiceProblems gives the worst problem of Redis and of dbbot one line of the short answer, and a button for the rest.
+func addServiceProblems(view *answer.View, redis, dbbot command.Report) {
+	for _, service := range []struct {
+		command.Report
+		question command.CommandInfo
+		prefix   string // of a headline that does not name the service
+	}{{redis, command.RedisInfo, ""}, {dbbot, command.PingInfo, "dbbot, "}} {
+		var sentence answer.Text
+		switch problems := service.ListProblems(); {
+		case service.Down != nil:
+			sentence = service.Down.MessageText()
+		case len(problems) > 0:
+			sentence = answer.Textf("%s%v", service.prefix, problems[0].Headline)
+		case service.Severity() == ops.Unknown:
+			sentence = answer.Textf("Not everything about %s could be checked.", service.Title)
+		default:
+			continue
+		}
+
+		if verdict := view.Verdict(); verdict > ops.OK && verdict < service.Severity() {
+			view.Short.Title = "" // it would name a lesser problem
+		}
+		view.Short.AddUnrelatedProblem(service.Severity(), sentence).Buttons = []answer.Button{command.CallButton(service.question.Call())}
+		view.Severity, view.Lead = view.Verdict(), answer.JoinTexts(" ", view.Lead, sentence)
+	}
+}
+
+// versionNotes names each version of PostgreSQL once.
+func versionNotes(statuses []DatabaseStatus) []answer.Text {
+	versions := slices.Sorted(slices.Values(ops.Map(statuses, DatabaseStatus.formatVersion)))
+	return answer.NonEmptyLines(answer.JoinNonEmpty(" · ", slices.Compact(versions)...))
 }
 
 func (t Tools) readDatabaseStatuses(ctx context.Context, targets []ops.Target) []DatabaseStatus {
@@ -90,20 +134,20 @@ func (t Tools) readDatabaseStatuses(ctx context.Context, targets []ops.Target) [
 // reportDbbot shows dbbot's version and load, and problems of its state database, its connection to Slack and its
 // background tasks for the targets. Redis has its own report.
 func (t Tools) reportDbbot(ctx context.Context, targets []ops.Target) command.Report {
-	r := command.Report{ID: "dbbot", Title: "dbbot", OKSummary: "version " + t.Servers.Version}
+	r := command.Report{ID: "dbbot", Title: "dbbot", Fact: "version " + t.Servers.Version}
 	if t.Self != nil {
 		self := t.Self.ReadProcessState()
-		r.OKSummary += fmt.Sprintf(", up %s, %s answered, %d at this moment",
+		r.Fact += fmt.Sprintf(", up %s, %s answered, %d at this moment",
 			ops.Duration(time.Since(self.StartedAt)), ops.FormatCount(int(self.AnsweredCommands), "command"), self.ActiveCommands)
 	}
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	r.OKSummary += fmt.Sprintf(", %s of memory", ops.Bytes(m.Sys))
+	r.Fact += fmt.Sprintf(", %s of memory", ops.Bytes(m.Sys))
 	t.Servers.RedisPinger = nil // Redis has its own report
 	for _, s := range databases.RunProbes(ctx, append(t.Servers.BuildConnectionProbes(nil), t.Servers.BuildTaskProbes(targets)...)) {
-		s.NeedsTitle = true
 		if s.Severity >= ops.Warning {
-			r.Sections = append(r.Sections, s)
+			headline := command.Sentence(s.Title + ": " + s.Summary.String())
+			r.Problems = append(r.Problems, command.Problem{Severity: s.Severity, Headline: headline, Advice: s.Lines})
 		}
 	}
 	return r

@@ -23,29 +23,29 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 	}{
 		"no problem": {
 			func(*FakeBackupStore) {}, "OK",
-			"Backups: OK, latest verified backup: orders-20261123-030000-7f3a, taken 6 h ago, verified by restoring it", "verified backup 6 h ago",
+			"Backups: OK, latest verified backup: orders-20261123-030000-7f3a, taken 6 h ago, verified by restoring it", "backup 6 h old, verified",
 		},
 		"newest backup failed verification": {
 			func(f *FakeBackupStore) {
 				f.Contents.Backups[0].LastVerification = VerificationDaysAgo(0, "It is cut.")
 			}, "critical",
-			"Backups: critical, the last backup failed verification: It is cut\n  /db backup show orders-20261123-030000-7f3a", "critical, the last backup failed verification",
+			"Backups: critical, the last backup failed verification: It is cut\n  /db backup show orders-20261123-030000-7f3a", "critical, The last backup failed verification",
 		},
 		"too old": {
 			func(f *FakeBackupStore) { f.Contents.Backups = f.Contents.Backups[3:] }, "critical", // a scheduled backup is missing
-			"Backups: warning, latest verified backup: orders-20261120-030000-7f3a, taken 3 days ago, verified by restoring it, but the limit is 1 day 2 h\n  /db backup now orders", "; latest verified backup: ",
+			"Backups: warning, latest verified backup: orders-20261120-030000-7f3a, taken 3 days ago, verified by restoring it, but the limit is 1 day 2 h\n  /db backup now orders", "\n  Latest verified backup: ",
 		},
 		"none": {
 			func(f *FakeBackupStore) { f.Contents.Backups = nil }, "critical",
-			"Backups: critical, there is no verified backup\n  /db backup now orders\n  0 backups, 0 bytes in s3://backups/orders", "critical, there is no verified backup",
+			"Backups: critical, there is no verified backup\n  /db backup now orders\n  0 backups, 0 bytes in s3://backups/orders", "critical, There is no verified backup",
 		},
 		"a fault": {
 			func(f *FakeBackupStore) { f.Contents.Faults = []string{"x has no manifest."} }, "warning",
-			"Backups: warning, in the store: x has no manifest", "warning, in the store: x has no manifest",
+			"Backups: warning, in the store: x has no manifest", "warning, In the store: x has no manifest",
 		},
 		"unreadable store": {
 			func(f *FakeBackupStore) { f.Err = &ops.Error{Message: "The store does not answer.", Hint: "Is it up?"} }, "unknown",
-			"Backups: unknown, The store does not answer\n  Is it up?", "unknown: backups",
+			"Backups: unknown, The store does not answer\n  Is it up?", "\n  Not checked: backups",
 		},
 		"unreadable store with an internal error": {
 			func(f *FakeBackupStore) { f.Err = errors.New("secret") }, "unknown",
@@ -55,19 +55,19 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 			func(f *FakeBackupStore) {
 				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", NewestBackupAt: BackupsReadAt.Add(-2 * time.Hour)}
 			}, "OK",
-			"  Point-in-time recovery: pgBackRest, latest backup 2 h ago", "verified backup 6 h ago",
+			"  Point-in-time recovery: pgBackRest, latest backup 2 h ago", "backup 6 h old, verified",
 		},
 		"old cluster backup": {
 			func(f *FakeBackupStore) {
 				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", NewestBackupAt: BackupsReadAt.Add(-30 * time.Hour)}
 			}, "warning",
-			"Backups: warning, the latest backup of pgBackRest is older than 1 day 2 h", "warning, the latest backup of pgBackRest is older than 1 day 2 h",
+			"Backups: warning, the latest backup of pgBackRest is older than 1 day 2 h", "warning, The latest backup of pgBackRest is older than 1 day 2 h",
 		},
 		"unreadable cluster backup": {
 			func(f *FakeBackupStore) {
 				f.Contents.ClusterBackup = &service.ClusterBackup{Name: "pgBackRest", Fault: "It is not installed."}
 			}, "unknown",
-			"Point-in-time recovery: pgBackRest did not answer. It is not installed.", "unknown: backups",
+			"Point-in-time recovery: pgBackRest did not answer. It is not installed.", "\n  Not checked: backups",
 		},
 	} {
 		store := &FakeBackupStore{Contents: NightlyBackups()}

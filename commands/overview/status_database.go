@@ -1,10 +1,9 @@
 package overview
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
@@ -72,19 +71,39 @@ func criticalFindings(checks []ops.Finding) []ops.Finding {
 	return slices.DeleteFunc(slices.Clone(checks), func(f ops.Finding) bool { return f.Severity != ops.Critical })
 }
 
-// BuildReport shows the sections and, in an overview, the key figures.
+// BuildReport has a section for each finding, and one problem for each cause. What customers notice comes first. If the database is
+// down, the report has only what dbbot knows without it.
 func (d DatabaseStatus) BuildReport() command.Report {
-	r := command.Report{ReportHeader: d.Status.ReportHeader, Sections: d.sections()}
-	reasons := r.ProblemSections()
-	figures := d.keyFigures(reasons[:min(len(reasons), command.MaxLeadProblems)])
-	if unknown := command.JoinTitles(r.SectionsWithSeverity(ops.Unknown)); unknown != "" {
-		figures = append(figures, "unknown: "+unknown)
+	r := command.Report{ReportHeader: d.Status.ReportHeader, Footnote: d.formatVersion()}
+	r.Short.Title = answer.ShortName(d.Target.Database) + " is healthy"
+	appProblem, appFails := d.appFailure.Problem(d.Asker)
+	if appFails {
+		r.Problems = append(r.Problems, appProblem)
 	}
-	r.OverviewLines = []answer.Text{answer.PlainText(strings.Join(figures, " · "))}
-	r.OverviewCells = []answer.Text{
-		command.MapReading(d.Status.Connections, nil, func(v postgres.Connections) answer.Text { return answer.Textf("%d", v.Used) }),
-		command.MapReading(d.Status.Size, nil, func(v postgres.Size) answer.Text { return answer.SizeText(v.Bytes) }),
+
+	described, sessionProblems := databases.DescribedPIDs{}, d.SessionProblems(databases.SessionTopics...)
+	for _, f := range d.findingsWorstFirst() {
+		isAboutSessions := slices.Contains(databases.SessionTopics, f.Topic)
+		switch facts := d.findingFacts(f, described); {
+		case f.Topic == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0:
+			// The section about blocked sessions already says it.
+		case isAboutSessions, f.ID == "health_endpoint" && appFails:
+			r.Sections = append(r.Sections, facts.BuildSection(f))
+		default:
+			d.addFinding(&r, f, facts)
+		}
+		if isAboutSessions {
+			r.Problems, sessionProblems = append(r.Problems, sessionProblems...), nil
+		}
 	}
+
+	if d.Status.Down == nil && !d.Migrations.Configured {
+		r.AddFindings(ops.Finding{Topic: migrations.MigrationsTopic, Summary: "no folder is configured"})
+	}
+	if !d.backups.Configured {
+		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})
+	}
+	d.addFigures(&r)
 	return r
 }
 
@@ -102,87 +121,61 @@ func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	return findings
 }
 
-// sections of the report, worst first. If the database is down, they show only what dbbot knows without the database.
-func (d DatabaseStatus) sections() (sections []answer.Section) {
-	described := databases.DescribedPIDs{}
-	for _, f := range d.findingsWorstFirst() {
-		if f.Topic == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0 {
-			continue // the section about blocked sessions already says it
-		}
-		sections = append(sections, d.findingSection(f, described))
-	}
-	if d.Status.Down == nil && !d.Migrations.Configured {
-		sections = append(sections, answer.Section{
-			ID: migrations.MigrationsTopic.ID, Title: migrations.MigrationsTopic.Title,
-			Summary: answer.PlainText("no folder is configured"),
-		})
-	}
-	if !d.backups.Configured {
-		sections = append(sections, answer.Section{
-			ID: backups.BackupsTopic.ID, Title: backups.BackupsTopic.Title,
-			Summary: answer.PlainText("not configured in dbbot"),
-		})
-	}
-	return sections
-}
-
-// findingSection adds facts to a finding, also to those about migrations and backups.
-func (d DatabaseStatus) findingSection(f ops.Finding, described databases.DescribedPIDs) answer.Section {
+// findingFacts also knows the facts about migrations and backups.
+func (d DatabaseStatus) findingFacts(f ops.Finding, described databases.DescribedPIDs) command.FindingFacts {
 	switch f.Topic {
 	case migrations.MigrationsTopic:
 		facts := d.Migrations.Facts()
 		if len(d.Migrations.Status.Pending) > 0 {
 			facts.Buttons = []answer.Button{command.MigratePlanInfo.Button(d.Target)}
 		}
-		return facts.BuildSection(f)
+		return facts
 	case backups.BackupsTopic:
 		facts := d.backups.Facts()
 		_, newest := backups.DescribeNewestVerified(d.backups.NewestVerified(), d.backups.Rules.MaxAge, d.backups.ReadAt)
-		if newest != ops.OK && d.backups.Fault == nil {
+		if newest != ops.OK && d.backups.Fault == nil && f.FixCall == nil {
 			facts.Buttons = []answer.Button{command.BackupNowInfo.Button(d.Target)}
 		}
-		return facts.BuildSection(f)
+		return facts
 	}
-
-	return d.ServerStatus.FindingSection(f, described)
+	return d.FindingFacts(f, described)
 }
 
-// keyFigures are the most important numbers of a database, without those that the given reasons already mention.
-func (d DatabaseStatus) keyFigures(alreadyShownSections []answer.Section) []string {
-	unlessReason := func(topic ops.Topic, figure string) string {
-		if !slices.ContainsFunc(alreadyShownSections, func(s answer.Section) bool { return s.ID == topic.ID }) {
-			return figure
+// questionsByTopic are the commands that tell more about a problem.
+var questionsByTopic = map[ops.Topic]string{
+	postgres.ConnectionsTopic:           "connections",
+	postgres.ReplicationTopic:           "replication",
+	postgres.ArchivingTopic:             "replication",
+	postgres.SubscriptionsTopic:         "replication",
+	postgres.SizeTopic:                  "sizes",
+	postgres.WraparoundTopic:            "vacuum",
+	postgres.AutovacuumTopic:            "vacuum",
+	postgres.LoadTopic:                  "slow",
+	postgres.CacheTopic:                 "slow",
+	postgres.ThroughputTopic:            "logs",
+	postgres.DeadlocksAndTempFilesTopic: "logs",
+	migrations.MigrationsTopic:          "migrate status",
+	backups.BackupsTopic:                "backup list",
+}
+
+func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts command.FindingFacts) {
+	p := r.AddFinding(f, facts)
+	p.Question = questionsByTopic[f.Topic]
+
+	switch server := d.Status.Server.Value; f.Topic {
+	case migrations.MigrationsTopic:
+		p.Buttons = command.NewProblem(f).Buttons // the question's button replaces the advice
+		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
+			p.Question = "migrate plan"
 		}
-		return ""
-	}
-
-	v := d.Status
-	role := func(v postgres.Server) string {
-		if v.Replica {
-			return "up, replica"
+	case postgres.LoadTopic:
+		p.Advice = append(p.Advice, facts.ProblemLines...)
+		if !d.Status.Load.TopStatement().IsLooped {
+			p.Title = "The load is high"
 		}
-		return "up, primary"
+	case postgres.ServerTopic:
+		if !server.HasCrashed() && time.Duration(server.Uptime) < d.Status.Thresholds.RestartWarning {
+			p.Headline = answer.Textf("PostgreSQL started %s ago.", server.Uptime)
+		}
 	}
-
-	catalogueSize := func(v postgres.TableEstimates) string { return "about " + v.TotalBytes.String() }
-
-	oldestTransaction := ""
-	if !slices.ContainsFunc(alreadyShownSections, d.IsAboutOldestTransaction) {
-		oldestTransaction = d.OldestTransactionFigure()
-	}
-
-	return slices.DeleteFunc([]string{
-		command.MapReading(v.Server, "role unknown", role),
-		unlessReason(postgres.ConnectionsTopic, d.ConnectionsFigure()),
-		// The catalogue has an estimate if the files cannot be measured.
-		command.MapReading(v.Size, command.MapReading(v.Tables, "size unknown", catalogueSize), func(v postgres.Size) string { return v.Bytes.String() }),
-		oldestTransaction,
-		unlessReason(postgres.LongestRunningTopic, d.SlowQueryFigure()),
-		unlessReason(postgres.BlockedTopic, command.MapReading(v.Locks, "locks unknown", func(v postgres.Locks) string {
-			return cmp.Or(answer.CountIfAny(v.WaitingSessions, "blocked"), "none blocked")
-		})),
-		d.ReplicationFigure(), // the reason may be about a slot, which this figure does not mention
-		unlessReason(migrations.MigrationsTopic, d.Migrations.ShortStatus()),
-		unlessReason(backups.BackupsTopic, d.backups.ShortStatus()),
-	}, func(figure string) bool { return figure == "" })
 }

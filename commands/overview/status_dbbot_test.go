@@ -20,7 +20,7 @@ func TestStatusMentionsSlackConnectionOnlyIfFaulty(t *testing.T) {
 		lines    int
 	}{
 		"all sockets open": {databases.ChatState{OpenSockets: 2, WantedSockets: 2}, ops.OK, 0},
-		"one socket off":   {databases.ChatState{OpenSockets: 1, WantedSockets: 2, Fault: "Slack closed a socket."}, ops.Warning, 1},
+		"one socket off":   {databases.ChatState{OpenSockets: 1, WantedSockets: 2, Fault: "Slack closed a socket."}, ops.Warning, 2},
 	} {
 		section := Tools{Chat: FakeChat(test.chat)}.Wire().Overview.ReportDbbot(t.Context()).OverviewSection("")
 		if section.Severity != test.severity || len(section.Lines) != test.lines {

@@ -26,10 +26,10 @@ func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
 	tools.Reader = status
 	view := Ask(t, tools, Ana, "status")
 	text := view.FormatText()
-	if strings.Count(text, "started 10 s ago") != 2 || !strings.HasPrefix(view.Lead.String(), "The server of 60 databases: started 10 s ago.") { // in the lead and in its section
-		t.Errorf("got %s\nwant the restart only in the lead and in one section", text)
+	if strings.Count(text, "started 10 s ago") != 1 || !strings.Contains(text, "Server of shop00, shop01, shop02, and 57 more: warning") {
+		t.Errorf("got %s\nwant the restart only in the section of the server", text)
 	}
-	if !strings.Contains(text, "shop59: critical, this database uses 20 of its 20 connections") || len(view.Parts[len(view.Parts)-1].Table.Rows) != 59 {
+	if !strings.Contains(text, "shop59: critical, This database uses 20 of its 20 connections") || len(view.Parts[len(view.Parts)-1].Table.Rows) != 59 {
 		t.Errorf("got %s\nwant a line for every database", text)
 	}
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
-	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -97,7 +94,7 @@ func TestUnreadableLocksMakeStatusUnknown(t *testing.T) {
 	tools := StatusTools(t)
 	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders}, FakeStatus{"orders": s}, nil
 	ExpectGolden(t, "status_unseen.golden", WithoutVolatileValues(AskAsText(t, AllCommands(tools), "status orders")))
-	if text := AskAsText(t, AllCommands(tools), "status"); !strings.Contains(text, "orders, production: unknown") || !strings.Contains(text, "unknown: blocked sessions, locks") {
+	if text := AskAsText(t, AllCommands(tools), "status"); !strings.Contains(text, "orders, production: unknown") || !strings.Contains(text, "\n  Not checked: blocked sessions, locks") {
 		t.Errorf("got %s\nwant the locks of orders as unknown", text)
 	}
 }
@@ -156,24 +153,14 @@ func TestStatusEscapesAndTruncatesHostileNames(t *testing.T) {
 	}
 }
 
-// The key figures of a database omit what its summary already says.
-func TestOverviewLineDoesNotRepeatItsSummary(t *testing.T) {
-	crowded, slow, old := HealthyStatus(Orders), HealthyStatus(Orders), HealthyStatus(Orders)
-	crowded.Connections.Value.Used = 96
-	slow.Activity.Value.LongestQueries = []postgres.Session{{PID: 1, State: "active", QueryAge: 40 * Minutes, TransactionAge: 90 * Minutes}}
-	old.Activity.Value.LongestTransactions = []postgres.Session{{PID: 1, TransactionAge: 90 * Minutes}}
-	for name, test := range map[string]struct {
-		seen        overview.DatabaseStatus
-		once, still string
-	}{
-		"migrations":  {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: HealthyStatus(Orders)}, Findings: []ops.Finding{{Topic: migrations.MigrationsTopic, Severity: ops.Warning, Summary: "2 migrations pending"}}, Migrations: migrations.MigrationState{Configured: true, Status: migrate.Status{Pending: make([]migrate.Migration, 2)}}}, "2 migrations pending", "none blocked"},
-		"connections": {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: crowded}, Findings: postgres.StatusFindings(crowded, crowded.Thresholds)}, "96 of 97", "13 GB"},
-		"transaction": {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: old}, Findings: postgres.StatusFindings(old, old.Thresholds)}, "1 h 30 min", "23 of 97 connections"},
-		"query":       {overview.DatabaseStatus{ServerStatus: databases.ServerStatus{Status: slow}, Findings: postgres.StatusFindings(slow, slow.Thresholds)}, "40 min", "no open transaction"},
+func TestBothLevelsOfOverviewHaveTheSameProblemsAndFigures(t *testing.T) {
+	view := Ask(t, StatusTools(t), Lee, "status")
+	for _, want := range []string{
+		"archive is down", "and blocks 2 sessions", "95 of 97 usable connections are in use.", "Slot old_warehouse keeps 40 GB of WAL.",
+		"23 of 97 connections · 13 GB · no slow queries", "size (took longer than 1.0 s)",
 	} {
-		line := fmt.Sprint(test.seen.BuildReport().OverviewSection("status").FormatLines())
-		if strings.Count(line, test.once) != 1 || !strings.Contains(line, test.still) {
-			t.Errorf("%s: got %s, want %q once, and %q", name, line, test.once, test.still)
+		if !strings.Contains(view.FirstAnswer().FormatText(), want) || !strings.Contains(view.Details().FormatText(), want) {
+			t.Errorf("got %s\nwant %q in both levels", view.FormatShortAndDetails(), want)
 		}
 	}
 }
@@ -202,7 +189,7 @@ func TestStatusListsRestartAfterOtherWarnings(t *testing.T) {
 	if blocked < 0 || server < blocked || strings.Contains(text, "Locks:") { // who waits is told once
 		t.Errorf("got %s\nwant blocked sessions once, before the server", text)
 	}
-	if !strings.Contains(text, "orders, production: warning\n\n1 session is blocked for 10 s (by session 1).") {
+	if !strings.Contains(text, "orders, production: warning\n\nA session blocks 1 session.") {
 		t.Errorf("got %s\nwant the blocked session in the lead", text)
 	}
 }

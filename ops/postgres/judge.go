@@ -197,26 +197,14 @@ func (c Connections) judge(f *ops.Finding, t Thresholds, grantSQL string) {
 	judgeHiddenSessions(f, c.Hidden, grantSQL)
 }
 
-// longRunning is a query or a transaction, with the ages at which it becomes a problem.
-type longRunning struct {
-	age               ops.Duration
-	warning, critical time.Duration
-	fix               ops.Text
-	summary           string
-}
-
-func (l longRunning) judge(f *ops.Finding) {
-	addProblemIfOlder(f, l.age, l.warning, l.critical, l.fix, "%s", l.summary)
-}
-
 // never is an age that nothing reaches.
 const never time.Duration = math.MaxInt64
 
-// listLongestRunning returns the longest query, the oldest transaction and the oldest prepared transaction. Work that
-// blocks nobody is never critical: a backup or a batch may take hours.
-func (a Activity) listLongestRunning(t Thresholds, blocksOthers func(pid int) bool) (longest []longRunning) {
+// judgeLongRunning judges the longest query, the oldest transaction and the oldest prepared transaction. Work that blocks
+// nobody is never critical: a backup or a batch may take hours.
+func (a Activity) judgeLongRunning(f *ops.Finding, t Thresholds, locks Locks, grantSQL string) {
 	unlessHarmless := func(s Session, critical time.Duration) time.Duration {
-		if !strings.HasPrefix(s.State, "idle") && !blocksOthers(s.PID) {
+		if !strings.HasPrefix(s.State, "idle") && !locks.isBlocker(s.PID) {
 			return never
 		}
 		return critical
@@ -224,10 +212,7 @@ func (a Activity) listLongestRunning(t Thresholds, blocksOthers func(pid int) bo
 
 	if len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup {
 		q := a.LongestQueries[0]
-		longest = append(longest, longRunning{
-			q.QueryAge, t.QueryWarning, unlessHarmless(q, t.QueryCritical), nil,
-			"a query has been running for " + q.QueryAge.String(),
-		})
+		addProblemIfOlder(f, q.QueryAge, t.QueryWarning, unlessHarmless(q, t.QueryCritical), nil, "a query has been running for %s", q.QueryAge)
 	}
 	if len(a.LongestTransactions) > 0 {
 		x := a.LongestTransactions[0]
@@ -235,37 +220,15 @@ func (a Activity) listLongestRunning(t Thresholds, blocksOthers func(pid int) bo
 		if x.IsBackup {
 			warning, critical = t.TransactionCritical, never
 		}
-		longest = append(longest, longRunning{
-			x.TransactionAge, warning, critical, nil, "a transaction has been open for " + x.TransactionAge.String(),
-		})
+		addProblemIfOlder(f, x.TransactionAge, warning, critical, nil, "a transaction has been open for %s", x.TransactionAge)
 	}
 	if len(a.PreparedTransactions) > 0 {
 		p := a.PreparedTransactions[0]
-		longest = append(longest, longRunning{
-			p.Age, t.TransactionWarning, t.TransactionCritical,
+		addProblemIfOlder(f, p.Age, t.TransactionWarning, t.TransactionCritical,
 			ops.Textf("%v COMMIT PREPARED would complete it.", ops.SQL(p.RollbackSQL())),
-			"a prepared transaction has been open for " + p.Age.String() + wrapName(" (", p.Name, ")"),
-		})
-	}
-	return longest
-}
-
-func (a Activity) judgeLongRunning(f *ops.Finding, t Thresholds, locks Locks, grantSQL string) {
-	for _, r := range a.listLongestRunning(t, locks.isBlocker) {
-		r.judge(f)
+			"a prepared transaction has been open for %s%s", p.Age, wrapName(" (", p.Name, ")"))
 	}
 	a.judgeVisibility(f, grantSQL)
-}
-
-// NamesOldestTransactionAge reports whether the summary of a problem on LongestRunningTopic has the age of the oldest transaction,
-// which may also be the age of its query. The summary names only what is as severe as the problem itself.
-func (a Activity) NamesOldestTransactionAge(problem ops.Severity, t Thresholds) bool {
-	longest := a.listLongestRunning(t, func(int) bool { return problem == ops.Critical })
-	return len(a.LongestTransactions) > 0 && slices.ContainsFunc(longest, func(r longRunning) bool {
-		f := ops.Finding{Severity: ops.OK}
-		r.judge(&f)
-		return f.Severity == problem && r.age.String() == a.LongestTransactions[0].TransactionAge.String()
-	})
 }
 
 func (a Activity) judgeIdle(f *ops.Finding, t Thresholds, grant string) {

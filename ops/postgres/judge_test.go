@@ -251,25 +251,6 @@ func TestLongerWaitsNeverLowerStatusSeverity(t *testing.T) {
 	})
 }
 
-func TestActivityKnowsIfSummaryNamesOldestTransactionAge(t *testing.T) {
-	for name, test := range map[string]struct {
-		queryAge, transactionAge ops.Duration
-		want                     bool
-	}{
-		"only the transaction is reported": {0, 2 * hours, true},
-		"the query is the transaction":     {2 * minutes, 2 * minutes, true},
-		"a query of an older transaction":  {2 * minutes, 3 * minutes, false},
-		"ages that end with the same text": {1*hours + 3*minutes, 3 * minutes, false},
-	} {
-		a := Activity{LongestQueries: []Session{{QueryAge: test.queryAge}}, LongestTransactions: []Session{{TransactionAge: test.transactionAge}}}
-		f := ops.Finding{Severity: ops.OK}
-		a.judgeLongRunning(&f, DefaultThresholds(), Locks{}, "")
-		if a.NamesOldestTransactionAge(f.Severity, DefaultThresholds()) != test.want {
-			t.Errorf("%s: got %t for %q, want %t", name, !test.want, f.Summary, test.want)
-		}
-	}
-}
-
 func TestCustomStatusThresholdsAreValidatedAndApplied(t *testing.T) {
 	if faults := DefaultThresholds().Validate(); faults != nil {
 		t.Errorf("faults of the defaults = %v, want none", faults)

@@ -5,39 +5,37 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// shortSetup shows the SQL that is required, and what to write into the configuration. Optional steps are in the details.
-// duties has a section for each duty of dbbot.
-func shortSetup(target ops.Target, missing postgres.MissingSetup, duties []answer.Section) *answer.View {
+// addRequiredSteps judges the setup. It adds the SQL that is required, and the short answer, which also says what to write into
+// the configuration. duties has a section for each duty of dbbot.
+func addRequiredSteps(view *answer.View, target ops.Target, missing postgres.MissingSetup, duties []answer.Section) {
 	name := answer.ShortName(target.Database)
-	short := answer.NewShort(ops.OK, "dbbot has all needed rights in "+name)
-	short.Notes = answer.NonEmptyLines(answer.JoinNonEmpty(" · ", name, answer.ShortName(target.Environment)))
+	short := answer.NewShort(ops.Warning, "The roles are ready, but the configuration does not use them")
+	short.Notes = answer.NonEmptyLines(answer.FormatTarget(target))
 
-	var roles, configurationSteps []answer.Text
-	for _, duty := range duties {
-		short.Severity = max(short.Severity, duty.Severity)
-		configurationSteps = append(configurationSteps, duty.Lines...)
-		if duty.Severity == ops.OK {
-			roles = append(roles, answer.Figure(duty.Title, duty.Summary))
-		}
-	}
-
+	configurationSteps := slices.Concat(ops.Map(duties, func(duty answer.Section) []answer.Text { return duty.Lines })...)
 	superuserSteps := superuserSection(missing)
 	switch script := missing.Script(); {
 	case script != "":
-		short.Title, short.Severity = "dbbot lacks rights in "+name, ops.Warning
-		short.Lead = answer.PlainText(describeScript(missing) + ":")
+		short.Title, short.Lead = "dbbot lacks rights in "+name, answer.PlainText(describeScript(missing)+":")
+		view.Lead = answer.PlainText("Rights are missing. " + describeScript(missing) + ". Then run this command again.")
+		view.AddCode("Still to do", script)
 		short.AddCode("", script)
-		short.AddCode("Then set a password for each new role, in psql", missing.PasswordCommands())
+		for _, level := range []*answer.View{view, short} {
+			level.AddCode("Then set a password for each new role. psql asks for it", missing.PasswordCommands())
+		}
 	case superuserSteps.Severity == ops.Warning:
-		short.Title, short.Severity = "dbbot lacks rights that only a superuser can give", ops.Warning
+		short.Title = "dbbot lacks rights that only a superuser can give"
+		view.Lead = answer.PlainText("All that " + answer.ShortName(missing.Admin) + " may run is done.")
 	case len(configurationSteps) > 0:
-		short.Title = "The roles are ready, but the configuration does not use them"
+		view.Lead = command.TitleSentence(short)
 	default:
-		short.AddParagraph(ops.NoSeverity, roles...)
+		short.Severity, short.Title, view.Lead = ops.OK, "dbbot has all needed rights in "+name, answer.PlainText("Nothing is missing.")
+		short.AddParagraph(ops.NoSeverity, ops.Map(duties, func(duty answer.Section) answer.Text { return answer.Figure(duty.Title, duty.Summary) })...)
 	}
 
 	if superuserSteps.Severity == ops.Warning {
@@ -46,7 +44,7 @@ func shortSetup(target ops.Target, missing postgres.MissingSetup, duties []answe
 		short.AddCode("", superuserScript(missing))
 	}
 	short.AddParagraph(ops.NoSeverity, configurationSteps...)
-	return short
+	view.Severity, view.Short = short.Severity, short
 }
 
 func describeScript(m postgres.MissingSetup) string {

@@ -1,0 +1,179 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// formatVersion returns an empty string if the server did not answer.
+func (d DatabaseStatus) formatVersion() string {
+	version, _, _ := strings.Cut(d.Status.Server.Value.Version, " ")
+	if version == "" {
+		return ""
+	}
+	return "PostgreSQL " + answer.ShortName(version)
+}
+
+// addFigures adds the most important numbers of a database, as its own answer and those about several databases show them.
+func (d DatabaseStatus) addFigures(r *command.Report) {
+	if d.Status.Down != nil {
+		if d.backups.Configured {
+			r.Short.AddParagraph(ops.NoSeverity, answer.Figure("Backup", answer.PlainText(d.describeBackup())))
+			r.Lines = answer.NonEmptyLines(answer.Capitalize(d.describeBackupInSentence()))
+		}
+		return
+	}
+
+	connections := command.MapReading(d.Status.Connections, answer.PlainText("unknown"), func(v postgres.Connections) answer.Text {
+		return answer.Text{{Text: fmt.Sprintf("%d of %d", v.Used, v.UsableSlots()), ExactValue: fmt.Sprint(v.Used)}}
+	})
+	size := d.describeSize()
+	figures := []answer.Text{answer.Figure("Connections", connections), answer.Figure("Size", size), d.slowQueryFigure()}
+
+	var replication string
+	if d.hasReplication() {
+		replication = d.ReplicationFigure()
+		figures = append(figures, answer.Figure("Replication", answer.PlainText(replication)))
+	}
+
+	var migrationState string
+	if d.Migrations.Finding().Severity < ops.Warning { // otherwise a problem says it
+		migrationState = d.Migrations.ShortStatus()
+		figures = append(figures, answer.Figure("Migrations", answer.PlainText(d.describeMigrations())))
+	}
+	r.Short.AddParagraph(ops.NoSeverity, append(figures, answer.Figure("Backup", answer.PlainText(d.describeBackup())))...)
+
+	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
+	if !d.Migrations.Configured && !d.backups.Configured {
+		upkeep = "no migrations or backups configured"
+	}
+	r.Lines = answer.NonEmptyLines(
+		answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), size.String(), d.describeSlowQueries()),
+		answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
+	r.OverviewLines = answer.NonEmptyLines(d.describeRoleAndSessions())
+	if d.Status.Activity.Value.RunsSlowQuery() {
+		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())
+	}
+	r.Cells = []answer.Text{connections, size, answer.PlainText(d.describeBackupAge())}
+}
+
+// describeRoleAndSessions has the figures for which only the details have room.
+func (d DatabaseStatus) describeRoleAndSessions() string {
+	role := command.MapReading(d.Status.Server, "role unknown", func(v postgres.Server) string {
+		if v.Replica {
+			return "up, replica"
+		}
+		return "up, primary"
+	})
+	blocked := command.MapReading(d.Status.Locks, "locks unknown", func(v postgres.Locks) string {
+		return cmp.Or(answer.CountIfAny(v.WaitingSessions, "blocked"), "none blocked")
+	})
+
+	var replication string
+	if !d.hasReplication() {
+		replication = d.ReplicationFigure()
+	}
+	return answer.JoinNonEmpty(" · ", role, d.OldestTransactionFigure(), blocked, replication)
+}
+
+func (d DatabaseStatus) hasReplication() bool {
+	return d.Status.Replication.Value.Receiver != nil || len(d.Status.Replication.Value.Replicas) > 0
+}
+
+// describeSize uses the estimate of the catalogue if the files could not be measured.
+func (d DatabaseStatus) describeSize() answer.Text {
+	switch s := d.Status; {
+	case s.Size.Fault == nil:
+		return answer.SizeText(s.Size.Value.Bytes)
+	case s.Tables.Fault == nil:
+		return answer.Textf("about %s", s.Tables.Value.TotalBytes)
+	}
+	return answer.PlainText("size unknown")
+}
+
+func (d DatabaseStatus) seesAllQueries() bool {
+	return d.Status.Activity.Fault == nil && d.Status.Activity.Value.Hidden+d.Status.Activity.Value.UntrackedCount == 0
+}
+
+// isOverloaded reports whether a problem names slow statements, although none of them may run for long.
+func (d DatabaseStatus) isOverloaded() bool {
+	return slices.ContainsFunc(d.Findings, func(f ops.Finding) bool { return f.Topic == postgres.LoadTopic && f.Severity >= ops.Warning })
+}
+
+func (d DatabaseStatus) describeSlowQueries() string {
+	switch activity := d.Status.Activity.Value; {
+	case activity.RunsSlowQuery():
+		return "longest query " + activity.LongestQueries[0].QueryAge.String()
+	case d.isOverloaded():
+		return ""
+	case !d.seesAllQueries():
+		return "slow queries unknown"
+	}
+	return "no slow queries"
+}
+
+func (d DatabaseStatus) slowQueryFigure() answer.Text {
+	switch activity := d.Status.Activity.Value; {
+	case activity.RunsSlowQuery():
+		query := activity.LongestQueries[0]
+		statement := answer.LiteralSpan(ops.Printable(string(query.Query), answer.MaxNameRunes))
+		return answer.Figure("Longest query", answer.Textf("%s, session %d: %v", query.QueryAge, query.PID, statement))
+	case d.isOverloaded():
+		return nil
+	case !d.seesAllQueries():
+		return answer.Figure("Slow queries", answer.PlainText("unknown"))
+	}
+	return answer.Figure("Slow queries", answer.PlainText("none running"))
+}
+
+// describeMigrations is for migrations without a problem.
+func (d DatabaseStatus) describeMigrations() string {
+	switch {
+	case !d.Migrations.Configured:
+		return "not configured"
+	case d.Migrations.Finding().Severity == ops.Unknown:
+		return "unknown"
+	case d.Migrations.Status.Running != nil:
+		return "one is running"
+	}
+	return "up to date"
+}
+
+func (d DatabaseStatus) describeBackup() string {
+	switch newest := d.backups.NewestVerified(); {
+	case !d.backups.Configured:
+		return "not configured"
+	case d.backups.Fault != nil:
+		return "unknown"
+	case newest == nil:
+		return "none verified"
+	case !newest.IsVerified():
+		return d.describeBackupAge() + " old, not verified"
+	}
+	return d.describeBackupAge() + " old, verified"
+}
+
+func (d DatabaseStatus) describeBackupInSentence() string {
+	if d.backups.Fault != nil || d.backups.NewestVerified() == nil {
+		return d.backups.ShortStatus()
+	}
+	return "backup " + d.describeBackup()
+}
+
+func (d DatabaseStatus) describeBackupAge() string {
+	switch newest := d.backups.NewestVerified(); {
+	case d.backups.Fault != nil:
+		return "unknown"
+	case newest == nil:
+		return "none"
+	default:
+		return answer.FormatElapsed(d.backups.ReadAt, newest.Started)
+	}
+}
