@@ -1,0 +1,62 @@
+package endtoend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// BenchmarkStatusFromCommandToAnswer measures the whole `/db status`, over the local workspace, on a database with
+// 200 tables. With traffic, dbbot takes more samples of the sessions to measure the load.
+// Use -benchtime 20x at most, because dbbot limits the commands of each person.
+func BenchmarkStatusFromCommandToAnswer(b *testing.B) {
+	for _, clients := range []int{0, 4} {
+		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) { benchmarkStatus(b, clients) })
+	}
+}
+
+func benchmarkStatus(b *testing.B, clients int) {
+	w := newWorld(b, programtest.StartDatabases(b), 1)
+	databaseURL := w.databases.OwnerURL("orders")
+	clustertest.Exec(b, databaseURL, `DO $$ BEGIN FOR n IN 1..200 LOOP
+		EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY, note text)', n);
+	END LOOP; END $$`, "ANALYZE")
+	startTraffic(b, databaseURL, clients)
+	ana := w.openListener(b, "U0ANA")
+
+	var durations []time.Duration
+	for b.Loop() {
+		sentAt := time.Now()
+		w.callPage(b, "say", map[string]any{"as": "U0ANA", "channel": "C0ORDERS", "text": "/db status orders"}, nil)
+		ana.waitForText(b, lanePrivate, "the status", "…orders · production…")
+		durations = append(durations, time.Since(sentAt))
+	}
+
+	slices.Sort(durations)
+	b.ReportMetric(float64(durations[len(durations)/2].Milliseconds()), "p50-ms")
+	b.ReportMetric(float64(durations[len(durations)-1].Milliseconds()), "longest-ms")
+}
+
+// startTraffic lets each client send about 50 statements a second, until the benchmark ends.
+func startTraffic(b *testing.B, databaseURL string, clients int) {
+	var running sync.WaitGroup
+	for range clients {
+		conn := clustertest.Connect(b, databaseURL)
+		running.Go(func() {
+			for ops.Sleep(b.Context(), 20*time.Millisecond) {
+				if _, err := conn.Exec(context.Background(), "SELECT note FROM t1 WHERE id = 1"); err != nil {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	}
+	b.Cleanup(running.Wait)
+}
