@@ -343,18 +343,10 @@ func (l *lookupCache[K, V]) fetchAndStore(ctx context.Context, key K) (value V, 
 }
 
 func lookUpConcurrently[K comparable, V any](keys []K, lookUp func(K) V) map[K]V {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
 	values := make(map[K]V, len(keys))
-	for _, key := range keys {
-		wg.Go(func() {
-			value := lookUp(key)
-			mu.Lock()
-			defer mu.Unlock()
-			values[key] = value
-		})
+	for i, value := range ops.MapParallel(keys, lookUp) {
+		values[keys[i]] = value
 	}
-	wg.Wait()
 	return values
 }
 

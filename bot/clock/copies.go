@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
@@ -28,23 +27,13 @@ const (
 	maxCleanupAge = 14 * 24 * time.Hour
 )
 
-// copyCleanup remembers what deleteExpiredCopies has done. After a restart, it starts again.
-type copyCleanup struct {
-	mu              sync.Mutex
-	lastRun         time.Time
-	cleanedRequests map[approval.RequestID]bool // requests whose copies are deleted
-}
-
 // deleteExpiredCopies deletes the temporary copies of databases that people requested to look at earlier data, one day after the
 // request. The stored requests say which copies may exist. So dbbot does not wake a sleeping database without need.
 func (s *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) error {
-	s.copies.mu.Lock()
-	defer s.copies.mu.Unlock()
-	now := s.Now()
-	if now.Sub(s.copies.lastRun) < copyCleanupInterval {
+	if !s.tryStartInterval("copies", copyCleanupInterval) {
 		return nil
 	}
-	s.copies.lastRun = now
+	now := s.Now()
 	ctx, cancel := context.WithTimeout(ctx, copyCleanupTimeout)
 	defer cancel()
 	requests, err := state.ListRequests(ctx, approval.Filter{States: finishedStates, Since: now.Add(-maxCleanupAge), Limit: 200})
@@ -57,7 +46,8 @@ func (s *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) erro
 		if rows.MayHaveUndoTable(r) {
 			ttl = tablerows.UndoTTL
 		}
-		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl && !s.copies.cleanedRequests[r.ID] {
+		_, isDeleted := s.noticeStates.Load("copies of " + r.ID.String())
+		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl && !isDeleted {
 			expired[r.Target.Database] = append(expired[r.Target.Database], r.ID)
 		}
 	}
@@ -71,7 +61,7 @@ func (s *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) erro
 				return err
 			}
 			for _, id := range ids {
-				s.copies.cleanedRequests[id] = true
+				s.noticeStates.Store("copies of "+id.String(), true)
 			}
 			return nil
 		})

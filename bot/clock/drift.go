@@ -28,13 +28,11 @@ func (s *Scheduler) announceAllDrift(ctx context.Context, state StateDB, databas
 	forEachConcurrently(s.Drift.Databases, func(target ops.Target) {
 		name := target.Database
 		isAwake := slices.ContainsFunc(databases, func(d Database) bool { return d.Name == name && !d.OnlyOnRequest })
-		lastCheckAt, wasChecked := s.driftCheckTimes.Load(name)
-		isDue := !wasChecked || s.Now().Sub(lastCheckAt.(time.Time)) >= ticksPerDriftCheck*cmp.Or(s.CheckInterval, time.Minute)
-		if !isAwake || !isDue || s.ChannelOf(name) == "" {
+		interval := ticksPerDriftCheck * cmp.Or(s.CheckInterval, time.Minute)
+		if !isAwake || s.ChannelOf(name) == "" || !s.tryStartInterval("drift "+name, interval) {
 			return
 		}
 
-		s.driftCheckTimes.Store(name, s.Now())
 		task := alarm.Task{
 			Name: "drift", Database: name,
 			Activity: "Comparing the schema of " + name, Consequence: "Schema changes outside migrations go unnoticed on " + name,

@@ -58,7 +58,6 @@ type fakeStateDB struct {
 	samples           []trend.Reading // the last samples
 	statementReadings map[string][]trend.StatementReading
 	auditEntries      []audit.Entry
-	postponedCount    int
 	createErr         error // error of the next CreateRequestUnlessSlotHandled
 	updateAlarmsErr   error // error of UpdateAlarms
 }
@@ -128,7 +127,7 @@ func (f *fakeStateDB) ListAuditEntries(context.Context, audit.Filter) ([]audit.E
 }
 
 func (f *fakeStateDB) CountPostponedMessages(context.Context) (int, error) {
-	return f.postponedCount, nil
+	return 0, nil
 }
 
 func (f *fakeStateDB) FindLastNoticeKey(_ context.Context, prefix string) (newest string, _ error) {
@@ -288,8 +287,7 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 		}),
 		StateDB: func() (StateDB, error) { return n.fakeStateDB, nil }, Messenger: &fakeMessenger{}, Coordinator: newFakeCoordinator(), ChannelOf: channels,
 		Incidents: tools, Migrations: tools, Releases: tools, Copies: tools, UndoTables: tools,
-		BackUpState: func(context.Context) error { return nil },
-		Now:         func() time.Time { return n.now }, Log: log, Registry: n.registry,
+		Now: func() time.Time { return n.now }, Log: log, Registry: n.registry,
 	})
 	return n
 }

@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -51,13 +52,11 @@ func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state S
 	if err != nil {
 		return err
 	}
-	return tryEachConcurrently(recent, func(r approval.Request) error {
-		return bot.CatchPanic(s.Log.With("request", int64(r.ID)), func() error {
-			if incidents.HasBuiltIndex(r) {
-				return s.checkBuiltIndexAndUpdateCard(ctx, state, r, alarms.ReadAt)
-			}
-			return s.checkAfterChangeAndUpdateCard(ctx, state, r, recent, changes, alarms)
-		})
+	return tryEachConcurrently(s.Log, recent, func(r approval.Request) error {
+		if incidents.HasBuiltIndex(r) {
+			return s.checkBuiltIndexAndUpdateCard(ctx, state, r, alarms.ReadAt)
+		}
+		return s.checkAfterChangeAndUpdateCard(ctx, state, r, recent, changes, alarms)
 	})
 }
 
@@ -117,10 +116,10 @@ func (s *Scheduler) checkAfterChangeAndUpdateCard(
 }
 
 // tryEachConcurrently is forEachConcurrently for the steps of one task. It returns all errors, not only the first.
-func tryEachConcurrently[T any](items []T, do func(T) error) (errs error) {
+func tryEachConcurrently[T any](log *slog.Logger, items []T, do func(T) error) (errs error) {
 	var mu sync.Mutex
 	forEachConcurrently(items, func(item T) {
-		err := do(item)
+		err := bot.CatchPanic(log, func() error { return do(item) })
 		mu.Lock()
 		defer mu.Unlock()
 		errs = errors.Join(errs, err)

@@ -95,7 +95,7 @@ func TestFiveHealthyDatabasesRaiseNoAlarmInSimulatedWeek(t *testing.T) {
 	checkFor := func(duration time.Duration) {
 		for end := n.now.Add(duration); n.now.Before(end); n.now = n.now.Add(minute) {
 			n.checkDatabases(t.Context(), n.fakeStateDB)
-			if err := n.storeTaskResults(t.Context()); err != nil {
+			if err := n.storeTaskResults(t.Context(), n.taskResults.take()); err != nil {
 				t.Fatal(err)
 			}
 		}

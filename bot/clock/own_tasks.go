@@ -16,20 +16,18 @@ var (
 	requestsTask = alarm.Task{
 		Name: "requests", Activity: "Following up on requests", Consequence: "dbbot does not follow up on requests",
 	}
-	stateBackupTask = alarm.Task{
-		Name: "state_backup", Activity: "Backing up dbbot's own tables", Consequence: "dbbot's own tables get no backup",
+	rehearsalsTask = alarm.Task{
+		Name: "row_rehearsals", Activity: "Rehearsing on real rows", Consequence: "Requests are not rehearsed on real rows",
 	}
 	messagesTask = alarm.Task{Name: "messages", Activity: "Posting in Slack", Consequence: "dbbot's messages are delayed"}
-	redisTask    = alarm.Task{
-		Name: "redis", Activity: "Using Redis", Consequence: "dbbot's instances do not share their limits",
-	}
 
-	// QueueTasks are the periodic tasks of package job, by their names there.
-	QueueTasks = map[string]alarm.Task{
-		"prune": {Name: "prune", Activity: "Deleting old records", Consequence: "dbbot's own tables keep growing"},
-		"checkpoint": {
-			Name: "checkpoint", Activity: "Publishing audit checkpoints", Consequence: "The audit log gets no checkpoint",
-		},
+	StateBackupTask = alarm.Task{
+		Name: "state_backup", Activity: "Backing up dbbot's own tables", Consequence: "dbbot's own tables get no backup",
+	}
+	RedisTask      = alarm.Task{Name: "redis", Activity: "Using Redis", Consequence: "dbbot's instances do not share their limits"}
+	PruneTask      = alarm.Task{Name: "prune", Activity: "Deleting old records", Consequence: "dbbot's own tables keep growing"}
+	CheckpointTask = alarm.Task{
+		Name: "checkpoint", Activity: "Publishing audit checkpoints", Consequence: "The audit log gets no checkpoint",
 	}
 )
 
@@ -43,14 +41,4 @@ func (s *Scheduler) checkMessageDelivery(ctx context.Context, state StateDB) {
 		}
 		return &ops.Error{Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".", Cause: ops.ErrUnavailable}
 	})
-}
-
-func (s *Scheduler) checkRedis(ctx context.Context, _ StateDB) {
-	if s.PingRedis != nil {
-		s.runTask(redisTask, func() error { return s.PingRedis(ctx) })
-	}
-}
-
-func (s *Scheduler) backUpOwnTables(ctx context.Context, _ StateDB) {
-	s.runTask(stateBackupTask, func() error { return s.BackUpState(ctx) })
 }

@@ -121,12 +121,10 @@ const limitCheckInterval = 5 * time.Minute
 // checkProviderLimits raises and ends the alarms about the limits of providers.
 func (s *Scheduler) checkProviderLimits(ctx context.Context, _ StateDB) {
 	due := ops.Filter(s.Databases, func(d Database) bool {
-		lastCheckAt, wasChecked := s.limitCheckTimes.Load(d.Name)
-		return d.ObserveLimits != nil && (!wasChecked || s.Now().Sub(lastCheckAt.(time.Time)) >= limitCheckInterval)
+		return d.ObserveLimits != nil && s.tryStartInterval("limits "+d.Name, limitCheckInterval)
 	})
 
 	forEachConcurrently(due, func(d Database) {
-		s.limitCheckTimes.Store(d.Name, s.Now())
 		task := alarm.Task{
 			Name: "limits", Database: d.Name, IsSecondary: true,
 			Activity: "Reading the limits of " + d.Name, Consequence: "dbbot cannot warn before " + d.Name + " reaches a limit",

@@ -64,11 +64,8 @@ func (s *Scheduler) RunRowRehearsals(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case id := <-s.queuedRehearsals:
-			log := s.Log.With("request", int64(id))
-			err := bot.CatchPanic(log, func() error { return s.rehearseAndUpdateCard(statedb.WithBackgroundPool(ctx), id) })
-			if err != nil && ctx.Err() == nil {
-				log.Warn("a change could not be rehearsed on rows", "error", err)
-			}
+			rehearse := func(ctx context.Context) error { return s.rehearseAndUpdateCard(ctx, id) }
+			_ = s.RunTask(statedb.WithBackgroundPool(ctx), rehearsalsTask, rehearse) // Tick queues a failed rehearsal again
 		}
 	}
 }

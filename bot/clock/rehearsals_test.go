@@ -2,7 +2,9 @@ package clock
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
@@ -100,4 +102,30 @@ func TestWithdrawnRequestIsNotRehearsed(t *testing.T) {
 	if err := n.rehearseAndUpdateCard(t.Context(), <-n.queuedRehearsals); err != nil || n.rehearsalTextOnCard(r) != "nothing" {
 		t.Errorf("error = %v, card = %q, want nil and nothing", err, n.rehearsalTextOnCard(r))
 	}
+}
+
+func TestRowRehearsalThatKeepsFailingRaisesAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
+		n.addPendingMigration(t)
+		n.rehearsals = rehearsalFuncs{
+			CanRehearse: func(approval.Request) bool { return true },
+			Rehearse:    func(context.Context, approval.Request) (answer.Section, bool) { panic("a fault") },
+		}
+
+		for range 15 {
+			n.now = n.now.Add(minute)
+			_ = n.Tick(t.Context())
+
+			ctx, stop := context.WithCancel(t.Context())
+			go n.RunRowRehearsals(ctx)
+			synctest.Wait()
+			stop()
+			synctest.Wait()
+		}
+
+		if got := n.takeMessages(); strings.Count(got, "C0: Requests are not rehearsed on real rows") != 1 {
+			t.Errorf("messages = %q, want one alarm about the rehearsals", got)
+		}
+	})
 }

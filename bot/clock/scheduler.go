@@ -35,7 +35,7 @@ type Options struct {
 	Apps             []command.App // applications whose deployments may wait until somebody promotes them
 	MergedMigrations MergedMigrations
 	Drift            DriftChecks
-	Commenters       []PullRequestCommenter
+	RegularTasks     []RegularTask
 
 	Incidents  IncidentTools
 	Migrations MigrationTools
@@ -44,9 +44,7 @@ type Options struct {
 	UndoTables UndoTableTools
 	Weekly     weekly.Tools
 
-	BackUpState   func(context.Context) error // backs up dbbot's own tables if that is due
-	PingRedis     func(context.Context) error // nil if dbbot has no Redis
-	CheckInterval time.Duration               // between two calls of Tick; zero means a minute
+	CheckInterval time.Duration // between two calls of Tick; zero means a minute
 	Bot           *bot.Bot
 	// StateDB returns the state database, or an error that says why it cannot be used.
 	StateDB     func() (StateDB, error)
@@ -89,24 +87,18 @@ type Scheduler struct {
 	Options
 	gauges               *gauges
 	backupCheckDurations sync.Map // database name → duration of the last backupCheck
-	limitCheckTimes      sync.Map // database name → time of the last check of its limits
-	driftCheckTimes      sync.Map // database name → time of the last comparison of its schema
+	intervalStarts       sync.Map // key of tryStartInterval → time
 	mergeNotices         sync.Map // database name → mergeNotice
-	noticeStates         sync.Map // what dbbot has announced or must announce; each task has its own keys
+	noticeStates         sync.Map // what dbbot has done or must announce; each task has its own keys
 	liveReleases         sync.Map // application and time → incidents.DatabaseChange
 	outage               outage   // outage of dbbot's own database
 	queuedRehearsals     chan approval.RequestID
-	copies               copyCleanup
 	taskResults          taskResults
 }
 
 // New does no I/O.
 func New(o Options) *Scheduler {
-	s := &Scheduler{
-		Options:          o,
-		queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals),
-		copies:           copyCleanup{cleanedRequests: map[approval.RequestID]bool{}},
-	}
+	s := &Scheduler{Options: o, queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals)}
 	s.gauges = newGauges(s)
 	return s
 }
@@ -120,7 +112,7 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, tickTimeout)
+	ctx, cancel := context.WithTimeout(statedb.WithBackgroundPool(ctx), tickTimeout)
 	defer cancel()
 
 	var wg sync.WaitGroup
@@ -129,17 +121,17 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 		s.checkProviderLimits,
 		s.requestAndCheckBackups,
 		s.requestAndAnnounceAllMergedMigrations,
-		s.commentOnPullRequests,
 		s.releaseAndWatchApps,
 		s.followUpOnRequests,
-		s.backUpOwnTables,
 		s.checkMessageDelivery,
-		s.checkRedis,
 	} {
 		wg.Go(func() { runTasks(ctx, state) })
 	}
+	for _, task := range s.RegularTasks {
+		wg.Go(func() { s.runTask(task.Task, func() error { return task.Run(ctx) }) })
+	}
 	wg.Wait()
-	return s.storeTaskResults(ctx)
+	return s.storeTaskResults(ctx, s.taskResults.take())
 }
 
 // followUpOnRequests does the work that stored requests cause after their creation or their end.

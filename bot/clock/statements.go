@@ -57,15 +57,13 @@ func (s *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, c
 		}
 		return d.OnlyOnRequest || now.Sub(last[d.Name]) < interval
 	})
-	return tryEachConcurrently(due, func(d Database) error {
-		return bot.CatchPanic(s.Log, func() error {
-			reading, err := s.Incidents.ReadStatementCosts(ctx, d.Name)
-			if err != nil { // without the extension, or while the database does not answer, there is nothing to compare
-				s.Log.Debug("the costs of statements could not be read", "database", d.Name, "error", err)
-				return nil
-			}
-			return state.AddStatementReading(ctx, d.Name, reading)
-		})
+	return tryEachConcurrently(s.Log, due, func(d Database) error {
+		reading, err := s.Incidents.ReadStatementCosts(ctx, d.Name)
+		if err != nil { // without the extension, or while the database does not answer, there is nothing to compare
+			s.Log.Debug("the costs of statements could not be read", "database", d.Name, "error", err)
+			return nil
+		}
+		return state.AddStatementReading(ctx, d.Name, reading)
 	})
 }
 
@@ -132,17 +130,15 @@ func (s *Scheduler) reportSlowerStatementsSinceReleases(ctx context.Context, sta
 		hasCard := slices.ContainsFunc(changes, func(other incidents.DatabaseChange) bool { return other.App == "" && other.Overlaps(release) })
 		return release.App != "" && !hasCard && now.Sub(release.EndedAt) >= incidents.FollowUpDuration
 	})
-	return tryEachConcurrently(due, func(release incidents.DatabaseChange) error {
-		return bot.CatchPanic(s.Log.With("app", release.App), func() error {
-			view, found, err := s.findSlowerStatements(ctx, state, release, changes, now)
-			if !found {
-				return err
-			}
-			view.Title = answer.ShortName(release.Target.Database) + " is slower since a release of " + answer.ShortName(release.App)
-			view.Severity, view.TitleIsSentence = ops.Warning, true
-			slot := statedb.ScheduleSlot{Key: "slower " + release.App, Due: now}
-			return s.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
-		})
+	return tryEachConcurrently(s.Log, due, func(release incidents.DatabaseChange) error {
+		view, found, err := s.findSlowerStatements(ctx, state, release, changes, now)
+		if !found {
+			return err
+		}
+		view.Title = answer.ShortName(release.Target.Database) + " is slower since a release of " + answer.ShortName(release.App)
+		view.Severity, view.TitleIsSentence = ops.Warning, true
+		slot := statedb.ScheduleSlot{Key: "slower " + release.App, Due: now}
+		return s.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
 	})
 }
 

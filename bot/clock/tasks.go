@@ -45,22 +45,37 @@ func (t *taskResults) take() map[alarm.Task]error {
 	return taken
 }
 
+// RegularTask is background work that needs nothing of the scheduler but its tick.
+type RegularTask struct {
+	alarm.Task
+	Run func(context.Context) error
+}
+
 // runTask runs one piece of background work, and remembers its result for the end of the tick. run only has to return its
 // error, if possible an *ops.Error with a hint: a task that keeps failing becomes an alarm, and its next success ends that.
 func (s *Scheduler) runTask(task alarm.Task, run func() error) {
 	s.taskResults.add(task, bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), run))
 }
 
-// RecordTaskResult is for background work that runs outside of Tick. It returns the errors of the tasks.
-func (s *Scheduler) RecordTaskResult(ctx context.Context, task alarm.Task, err error) error {
-	s.taskResults.add(task, err)
-	return s.storeTaskResults(ctx)
+// RunTask is runTask for work outside of Tick. It returns the error of run, which it has logged.
+func (s *Scheduler) RunTask(ctx context.Context, task alarm.Task, run func(context.Context) error) error {
+	err := bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), func() error { return run(ctx) })
+	_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
+	return err
 }
 
-// storeTaskResults stores the results, which raises and ends the alarms about tasks. It returns the errors of the tasks,
-// for the log.
-func (s *Scheduler) storeTaskResults(ctx context.Context) error {
-	errorOf := s.taskResults.take()
+// tryStartInterval reports whether work that is rarer than the tick is due. If so, it is due again after the interval.
+func (s *Scheduler) tryStartInterval(key string, interval time.Duration) bool {
+	startedAt, hasStarted := s.intervalStarts.Load(key)
+	if hasStarted && s.Now().Sub(startedAt.(time.Time)) < interval {
+		return false
+	}
+	s.intervalStarts.Store(key, s.Now())
+	return true
+}
+
+// storeTaskResults stores the results, which raises and ends the alarms about tasks. It logs and returns their errors.
+func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task]error) error {
 	if errors.Is(ctx.Err(), context.Canceled) { // the program is stopping, so errors say nothing about the tasks
 		return nil
 	}
@@ -75,6 +90,7 @@ func (s *Scheduler) storeTaskResults(ctx context.Context) error {
 	for _, task := range tasks {
 		check.TaskResults = append(check.TaskResults, newTaskResult(task, errorOf[task]))
 		if err := errorOf[task]; err != nil {
+			s.Log.Warn("a background task failed", "task", task.Name, "database", task.Database, "error", ops.Redact(err.Error()))
 			errs = append(errs, fmt.Errorf("%s: %w", task.Activity, err))
 		}
 	}

@@ -117,7 +117,7 @@ func TestAlarmOfTaskThatNoLongerRunsEndsSilently(t *testing.T) {
 
 func TestPanicOfDbbotsOwnTaskIsReportedInDefaultChannelWithoutItsText(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
-	n.BackUpState = func(context.Context) error { panic("password=secret") }
+	n.RegularTasks = []RegularTask{{StateBackupTask, func(context.Context) error { panic("password=secret") }}}
 
 	got := n.tickEachMinute(t, 11)
 	if !strings.HasPrefix(got, "C0: dbbot's own tables get no backup") || strings.Contains(got, "secret") {

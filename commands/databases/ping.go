@@ -137,6 +137,7 @@ func shortPing(results []answer.Section) *answer.View {
 	answer.SortWorstFirst(failed, func(s answer.Section) ops.Severity { return s.Severity })
 
 	short := answer.NewShort(ops.OK, "dbbot reaches everything that it checked")
+	isFirstInTitle := false
 	switch {
 	case len(results) == 0:
 		short.Severity, short.Title = ops.NoSeverity, "dbbot runs, and has no connection to check"
@@ -144,10 +145,14 @@ func shortPing(results []answer.Section) *answer.View {
 	case failed[0].Severity == ops.Unknown:
 		short.Title = "dbbot could not check everything that it needs"
 	default:
-		short.Title, _ = answer.TitleFromSentence(answer.Textf("%s: %v", answer.ShortName(failed[0].Title), failed[0].Summary))
+		short.Title, isFirstInTitle = answer.TitleFromSentence(answer.Textf("%s: %v", answer.ShortName(failed[0].Title), failed[0].Summary))
 	}
 
 	line := func(s answer.Section) answer.Text { return answer.Figure(answer.ShortName(s.Title)+":", s.Summary) }
+	if isFirstInTitle {
+		short.Severity, short.Lead = failed[0].Severity, answer.JoinTexts("\n", failed[0].Lines...)
+		short.Buttons, failed = failed[0].Buttons, failed[1:]
+	}
 	for _, s := range failed {
 		short.AddParagraph(s.Severity, append([]answer.Text{line(s)}, s.Lines...)...).Buttons = s.Buttons
 	}

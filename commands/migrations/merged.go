@@ -43,13 +43,15 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 		switch {
 		case files.Err != nil:
 			return MergedMigrations{}, files.Err
+		case isBranchOutdated(files.Set):
+			return MergedMigrations{}, files.Set.PendingUnknownError()
 		case last.Fingerprint != "" && strings.HasPrefix(last.Fingerprint, files.Set.Commit.ID):
 			return last, nil
 		}
 	}
 	m := MergedMigrations{target: target}
 	s, err := t.ReadDatabaseMigrations(ctx, target)
-	if err == nil && s.Set.UnreachableReason() != "" && time.Since(s.Set.Commit.ConfirmedAt) > maxBranchAge {
+	if err == nil && isBranchOutdated(s.Set) {
 		err = s.Set.PendingUnknownError()
 	}
 	if err != nil {
@@ -77,6 +79,10 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 // maxBranchAge is how old the last successful reading of the repository may be for a card. If the repository is slow, dbbot reads it
 // in the background for the next check.
 const maxBranchAge = 2 * time.Minute
+
+func isBranchOutdated(set migrate.MigrationSet) bool {
+	return set.UnreachableReason() != "" && time.Since(set.Commit.ConfirmedAt) > maxBranchAge
+}
 
 // endedOfferView says what the migration history has recorded since an offer. That nothing is pending proves nothing,
 // because a migration may have failed, or its file may be deleted.

@@ -46,8 +46,6 @@ type Commenter struct {
 	unsent  map[int]string // by number, a comment that GitHub has not accepted, so that dbbot does not plan again
 }
 
-func (c *Commenter) Database() string { return c.Databases[0].Target.Database }
-
 // UpdateComments plans a pull request once after each push, so it wakes no database at other times.
 func (c *Commenter) UpdateComments(ctx context.Context) error {
 	c.mu.Lock()

@@ -59,7 +59,6 @@ type RequestStore interface {
 	approval.Store
 	RegisterWorker(ctx context.Context, host, version string) (int64, error)
 	FindOrphanedWork(ctx context.Context) (approval.OrphanedWork, error)
-	Prune(ctx context.Context) error
 	ClaimPeriodicTasks(ctx context.Context, names []string, periodStarts []time.Time) (claimed []string, err error)
 	FinishPeriodicTask(ctx context.Context, name string) error
 	RecordAuditEntry(ctx context.Context, e audit.Entry) error
@@ -74,19 +73,17 @@ type Options struct {
 	Handler       Handler
 	Host, Version string
 	// GracePeriod is how long runs may continue after the program was told to stop.
-	GracePeriod time.Duration
-	// MakeCheckpoint is called by one instance in every CheckpointInterval, counted in UTC from midnight. If the
-	// interval is zero, it is never called.
-	MakeCheckpoint     func(context.Context) error
-	CheckpointInterval time.Duration
-	// Tick is called by one instance at the beginning of every TickInterval, and when the program starts, because
-	// scheduled work may be due. After an error the queue calls it again in the next interval. If it is nil, it is
-	// never called.
-	Tick         func(context.Context) error
-	TickInterval time.Duration // at most a minute; zero means a minute
-	// RecordResult gets the results of the periodic tasks "prune" and "checkpoint", and returns an error for the log. It may
-	// be nil.
-	RecordResult func(ctx context.Context, name string, err error) error
-	Log          *slog.Logger
-	Registry     prometheus.Registerer
+	GracePeriod   time.Duration
+	PeriodicTasks []PeriodicTask
+	Log           *slog.Logger
+	Registry      prometheus.Registerer
+}
+
+// PeriodicTask is work that one of all instances does once in each Interval, counted in UTC from midnight. It runs at the
+// beginning of the interval, or when the program starts.
+type PeriodicTask struct {
+	Name     string
+	Interval time.Duration // positive
+	// Run reports its own failures. Its error only makes the queue try again.
+	Run func(context.Context) error
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -19,8 +18,10 @@ func TestPeriodicTasksRunOncePerPeriodAcrossInstances(t *testing.T) {
 	h := newEnvironment(t)
 	var checkpoints, prunings atomic.Int64
 	daily := func(o *Options) {
-		o.MakeCheckpoint, o.CheckpointInterval = func(context.Context) error { checkpoints.Add(1); return nil }, 24*time.Hour
-		o.Store = pruneCountingStore{o.Store.(*statedb.Store), &prunings}
+		o.PeriodicTasks = []PeriodicTask{
+			{"checkpoint", 24 * time.Hour, func(context.Context) error { checkpoints.Add(1); return nil }},
+			{"prune", 24 * time.Hour, func(context.Context) error { prunings.Add(1); return nil }},
+		}
 	}
 	one := h.startInstance(&fakeHandler{}, daily)
 	two := h.startInstance(&fakeHandler{}, daily)
@@ -32,17 +33,6 @@ func TestPeriodicTasksRunOncePerPeriodAcrossInstances(t *testing.T) {
 		checkpoints.Load() != 1 || prunings.Load() != 1 {
 		t.Errorf("%d checkpoints, %d prunings, %v; want one of each", checkpoints.Load(), prunings.Load(), err)
 	}
-}
-
-// pruneCountingStore is a store that counts the calls of Prune.
-type pruneCountingStore struct {
-	*statedb.Store
-	n *atomic.Int64
-}
-
-func (p pruneCountingStore) Prune(ctx context.Context) error {
-	p.n.Add(1)
-	return p.Store.Prune(ctx)
 }
 
 // A task that failed, or whose instance ended, can be claimed again two minutes later. A finished task waits for its
@@ -76,12 +66,12 @@ func TestUnfinishedPeriodicTaskCanBeReclaimed(t *testing.T) {
 	}
 }
 
-// If Tick fails, it runs again a minute later.
+// If a task of every minute fails, it runs again a minute later.
 func TestFailedMinuteTaskRunsAgainNextMinute(t *testing.T) {
 	h := newEnvironment(t)
 	var ticks atomic.Int64
 	r := h.startInstance(&fakeHandler{}, func(o *Options) {
-		o.Tick = func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }
+		o.PeriodicTasks = []PeriodicTask{{"tick", time.Minute, func(context.Context) error { ticks.Add(1); return errors.New("the store hangs") }}}
 	})
 	h.waitUntil("the task has run", func() bool { return ticks.Load() > 0 })
 	clustertest.Exec(t, h.url, "UPDATE dbbot.schedules SET last = last - interval '1 minute'")
@@ -96,7 +86,7 @@ func TestTickRepeatsAtConfiguredInterval(t *testing.T) {
 	h := newEnvironment(t)
 	var ticks atomic.Int64
 	h.startInstance(&fakeHandler{}, func(o *Options) {
-		o.Tick, o.TickInterval = func(context.Context) error { ticks.Add(1); return nil }, 20*time.Millisecond
+		o.PeriodicTasks = []PeriodicTask{{"tick", 20 * time.Millisecond, func(context.Context) error { ticks.Add(1); return nil }}}
 	})
 	h.waitUntil("the task has run ten times", func() bool { return ticks.Load() >= 10 })
 }

@@ -1,13 +1,11 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -165,63 +163,39 @@ func ignoreStale(err error) error {
 	return err
 }
 
-// startPeriodicTasks starts the periodic tasks at once, and then at the beginning of every tick interval.
+// startPeriodicTasks starts the periodic tasks at once, and then at the beginning of every minute or shorter interval.
 func (q *Queue) startPeriodicTasks() {
+	interval := time.Minute
+	for _, p := range q.PeriodicTasks {
+		interval = min(interval, p.Interval)
+	}
+
 	for q.acceptCtx.Err() == nil {
 		q.startTask(task{kind: workRunPeriodic}, taskOrigin{isNotified: true})
-		now := time.Now()
-		ops.Sleep(q.acceptCtx, now.Truncate(q.tickInterval()).Add(q.tickInterval()).Sub(now))
+		ops.Sleep(q.acceptCtx, time.Until(time.Now().Truncate(interval).Add(interval)))
 	}
-}
-
-func (q *Queue) tickInterval() time.Duration { return cmp.Or(q.TickInterval, time.Minute) }
-
-// periodicTask is work that one of all instances does once in each interval.
-type periodicTask struct {
-	name     string
-	interval time.Duration
-	run      func(context.Context) error
 }
 
 // runDuePeriodicTasks runs the periodic tasks whose interval has begun and which no other instance has claimed. A task that
 // fails may be claimed again two minutes later. A task with a shorter interval is simply due again then.
 func (q *Queue) runDuePeriodicTasks(ctx context.Context) error {
-	tasks := []periodicTask{
-		{"prune", time.Hour, q.Store.Prune},
-		{"checkpoint", q.CheckpointInterval, q.MakeCheckpoint},
-		{"tick", q.tickInterval(), q.Tick},
-	}
-	tasks = slices.DeleteFunc(tasks, func(p periodicTask) bool { return p.run == nil || p.interval <= 0 })
-	names := make([]string, len(tasks))
-	periodStarts := make([]time.Time, len(tasks))
-	for i, p := range tasks {
-		names[i] = p.name
-		periodStarts[i] = time.Now().Truncate(p.interval)
-	}
+	names := ops.Map(q.PeriodicTasks, func(p PeriodicTask) string { return p.Name })
+	periodStarts := ops.Map(q.PeriodicTasks, func(p PeriodicTask) time.Time { return time.Now().Truncate(p.Interval) })
 	claimed, err := q.Store.ClaimPeriodicTasks(ctx, names, periodStarts)
-	var running sync.WaitGroup
-	for _, p := range tasks {
-		if slices.Contains(claimed, p.name) {
-			running.Go(func() { q.runPeriodicTask(ctx, p) })
-		}
+	if err != nil {
+		return err
 	}
-	running.Wait()
-	return err
+
+	due := ops.Filter(q.PeriodicTasks, func(p PeriodicTask) bool { return slices.Contains(claimed, p.Name) })
+	return errors.Join(ops.MapParallel(due, func(p PeriodicTask) error { return q.runPeriodicTask(ctx, p) })...)
 }
 
-// runPeriodicTask runs a claimed task and logs its error. It marks the task as finished if it succeeded, or if the next
-// period begins before another instance could claim it again.
-func (q *Queue) runPeriodicTask(ctx context.Context, p periodicTask) {
-	runErr := q.catchPanic(p.name, func() error { return p.run(ctx) })
-	var finishErr error
-	if runErr == nil || p.interval <= time.Minute {
-		finishErr = q.Store.FinishPeriodicTask(ctx, p.name)
+// runPeriodicTask runs a claimed task. It marks the task as finished if it succeeded, or if the next period begins before
+// another instance could claim it again.
+func (q *Queue) runPeriodicTask(ctx context.Context, p PeriodicTask) error {
+	err := q.catchPanic(p.Name, func() error { return p.Run(ctx) })
+	if err != nil && p.Interval > time.Minute {
+		return nil
 	}
-	if q.RecordResult != nil && p.name != "tick" { // Tick records the results of its tasks
-		runErr = q.RecordResult(ctx, p.name, runErr)
-	}
-	err := errors.Join(runErr, finishErr)
-	if err != nil {
-		q.Log.Warn("periodic work failed", "name", p.name, "error", ops.Redact(err.Error()))
-	}
+	return q.Store.FinishPeriodicTask(ctx, p.Name)
 }

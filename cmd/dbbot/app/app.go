@@ -104,11 +104,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 			return nil, err
 		}
 	}
-	a.State.MessagesFor = a.Bot.MessagesFor
-	a.State.Handler = a.Bot
-	a.State.Messenger = a.Slack
-	a.State.RecordTaskResult = a.Scheduler.RecordTaskResult
-	a.State.Tick = func(ctx context.Context) error { return a.Scheduler.Tick(statedb.WithBackgroundPool(ctx)) }
+	a.State.Bot, a.State.Scheduler = a.Bot, a.Scheduler
 	return a, nil
 }
 

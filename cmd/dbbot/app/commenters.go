@@ -4,11 +4,12 @@ import (
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 )
 
-// newCommenters returns one for each repository, so that a pull request gets one comment about all databases.
-func newCommenters(cfg config.Config, tools migrations.Tools) (commenters []clock.PullRequestCommenter) {
+// newCommentTasks returns one for each repository, so that a pull request gets one comment about all databases.
+func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.RegularTask) {
 	byRepository := map[string]*migrations.Commenter{}
 	for _, d := range cfg.Databases {
 		repository, isInGit := tools.Databases[d.Name].Migrations.Repository.(*git.Repository)
@@ -19,9 +20,13 @@ func newCommenters(cfg config.Config, tools migrations.Tools) (commenters []cloc
 		commenter := byRepository[repository.String()]
 		if commenter == nil {
 			commenter = &migrations.Commenter{Tools: tools, GitHub: git.NewPullRequestClient(repository)}
-			byRepository[repository.String()], commenters = commenter, append(commenters, commenter)
+			byRepository[repository.String()] = commenter
+			tasks = append(tasks, clock.RegularTask{Run: commenter.UpdateComments, Task: alarm.Task{
+				Name: "pull_requests", Database: d.Name,
+				Activity: "Commenting on pull requests for " + d.Name, Consequence: "Pull requests get no comment about " + d.Name,
+			}})
 		}
 		commenter.Databases = append(commenter.Databases, migrations.BranchDatabase{Target: d.Target(), Branch: repository.Branch})
 	}
-	return commenters
+	return tasks
 }

@@ -30,15 +30,15 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			Trends: tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
 		},
-		BackUpState: a.State.BackUpIfDue,
-		StateDB:     func() (clock.StateDB, error) { return a.State.CurrentStore() },
-		Messenger:   a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
+		RegularTasks: append(newCommentTasks(cfg, tools.Migrations), clock.RegularTask{Task: clock.StateBackupTask, Run: a.State.BackUpIfDue}),
+		StateDB:      func() (clock.StateDB, error) { return a.State.CurrentStore() },
+		Messenger:    a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
 		CheckInterval: cfg.CheckInterval, Now: time.Now, Log: a.log, Registry: a.Metrics,
 	}
 	if cfg.Redis.URL != "" {
-		o.PingRedis = a.coordinator.Ping
+		o.RegularTasks = append(o.RegularTasks, clock.RegularTask{Task: clock.RedisTask, Run: a.coordinator.Ping})
 	}
-	o.Drift.Check, o.Commenters = tools.Migrations.CheckDrift, newCommenters(cfg, tools.Migrations)
+	o.Drift.Check = tools.Migrations.CheckDrift
 	for _, d := range cfg.Databases {
 		if d.Migrations != nil {
 			o.Drift.Databases = append(o.Drift.Databases, d.Target())
@@ -83,11 +83,8 @@ func (a *App) reportUnreachableDatabases(ctx context.Context) {
 	if a.config.ChangesDisabledError() != nil { // alarms need dbbot's own database
 		return
 	}
-	for ctx.Err() == nil {
-		ops.Sleep(ctx, a.Health.PingInterval)
-		if ctx.Err() == nil {
-			a.Scheduler.RaiseAlarmsOrPostStateDBOutage(statedb.WithBackgroundPool(ctx), a.Health.UnreachableDatabases())
-		}
+	for ops.Sleep(ctx, a.Health.PingInterval) {
+		a.Scheduler.RaiseAlarmsOrPostStateDBOutage(statedb.WithBackgroundPool(ctx), a.Health.UnreachableDatabases())
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/ops"
@@ -118,15 +117,8 @@ func (a *App) Serve(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { a.reportUnreachableDatabases(running); return nil })
 	group.Go(func() error { a.tokenUse.Run(running); return nil })
 	group.Go(func() error { a.Scheduler.RunRowRehearsals(running); return nil })
-	for _, d := range a.config.Databases {
-		if branches, isNeon := services.FindBranchSource(a.config, d); isNeon {
-			group.Go(func() error {
-				branches.DeleteOrphanedBranchesRegularly(running, a.log.With("database", d.Name))
-				return nil
-			})
-		}
-	}
-	group.Go(func() error { a.Backups.RemoveAllOrphaned(running, a.log); return nil })
+	group.Go(func() error { a.deleteOrphanedBranches(running); return nil })
+	group.Go(func() error { a.removeOrphanedBackupParts(running); return nil })
 
 	ended := make(chan error, 1)
 	go func() {

@@ -1,7 +1,6 @@
 package endtoend
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -77,22 +76,7 @@ func (f *fleet) startInstance() {
 	if f.prepare != nil {
 		f.prepare(a)
 	}
-	at, err := app.Listen(cfg.HTTP.Listen)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(f.t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- a.Serve(ctx, at) }()
-	end := func() {
-		cancel()
-		if err := <-ended; err != nil {
-			f.t.Error(err)
-		}
-		ended <- nil
-	}
-	f.t.Cleanup(end)
-	f.instances, f.stopInstances = append(f.instances, a), append(f.stopInstances, end)
+	f.instances, f.stopInstances = append(f.instances, a), append(f.stopInstances, serveApp(f.t, a, cfg.HTTP.Listen))
 	clustertest.WaitUntil(f.t, "the state database is open", func() bool { _, err := a.State.CurrentStore(); return err == nil })
 }
 

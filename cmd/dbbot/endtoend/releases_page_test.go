@@ -86,6 +86,13 @@ func (w *world) runCheck(t *testing.T) string {
 // startGitServer serves the repositories in a folder over https, with a token.
 func startGitServer(t *testing.T, folder, token string) string {
 	t.Helper()
+	server := httptest.NewTLSServer(newGitHandler(t, folder, token))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func newGitHandler(t *testing.T, folder, token string) http.Handler {
+	t.Helper()
 	git, err := exec.LookPath("git")
 	if err != nil {
 		t.Skip("git is not installed")
@@ -97,14 +104,12 @@ func startGitServer(t *testing.T, folder, token string) string {
 			"GIT_CONFIG_KEY_1=uploadpack.allowReachableSHA1InWant", "GIT_CONFIG_VALUE_1=true",
 		},
 	}
-	server := httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if _, password, _ := r.BasicAuth(); password != token {
 			out.Header().Set("WWW-Authenticate", `Basic realm="GitHub"`)
 			http.Error(out, "Repository not found.", http.StatusUnauthorized)
 			return
 		}
 		backend.ServeHTTP(out, r)
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
+	})
 }

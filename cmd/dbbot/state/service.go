@@ -29,19 +29,17 @@ import (
 // Service opens dbbot's own database, on which requests, approvals and runs depend, and keeps it open. Everything else
 // starts without it: questions work while that database is down, and people need them most then.
 type Service struct {
+	Bot          *bot.Bot         // nil at a terminal
+	Scheduler    *clock.Scheduler // nil at a terminal
+	IsAtTerminal bool             // true if nothing can be changed here, and the first question opens the database
+
 	config            config.Config
 	log               *slog.Logger
 	metrics           prometheus.Registerer
-	MessagesFor       func(approval.Transition) []statedb.Message
-	Handler           job.Handler
-	Messenger         bot.Messenger
-	Tick              func(context.Context) error                    // runs the scheduler; nil at a terminal
-	RecordTaskResult  func(context.Context, alarm.Task, error) error // nil at a terminal
-	IsAtTerminal      bool                                           // true if nothing can be changed here, and the first question opens the database
-	active            atomic.Pointer[storeWithQueue]                 // nil while the database is not open
-	unavailableReason atomic.Pointer[ops.Error]                      // why active is nil
-	firstAttemptDone  chan struct{}                                  // closed after the first attempt to open the database
-	lastBackup        struct {                                       // needs no lock, because the scheduler runs one tick at a time
+	active            atomic.Pointer[storeWithQueue] // nil while the database is not open
+	unavailableReason atomic.Pointer[ops.Error]      // why active is nil
+	firstAttemptDone  chan struct{}                  // closed after the first attempt to open the database
+	lastBackup        struct {                       // needs no lock, because the scheduler runs one tick at a time
 		at  time.Time
 		seq int64 // the last audit entry in that backup
 	}
@@ -183,7 +181,7 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 	if err != nil {
 		return nil, err
 	}
-	o.Store, err = OpenOn(ctx, o.ownServer, cfg, statedb.Options{AuditKey: key, MessagesFor: s.MessagesFor, WorkerID: workerID})
+	o.Store, err = OpenOn(ctx, o.ownServer, cfg, statedb.Options{AuditKey: key, MessagesFor: s.Bot.MessagesFor, WorkerID: workerID})
 	if err != nil {
 		return nil, err
 	}
@@ -192,21 +190,31 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 		o.Store.Close()
 		return nil, err
 	}
-	checkpoints := &clock.CheckpointPublisher{
-		Checkpointer:     audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: o.Store.ReadAuditChain},
-		RecordAuditEntry: o.Store.RecordAuditEntry,
-		PostView:         s.postInAuditChannel,
-	}
 	o.queue = job.New(ctx, job.Options{
-		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: s.Handler,
+		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: s.Bot,
 		Host: hostname(), Version: version.String(), GracePeriod: shutdownGracePeriod,
-		MakeCheckpoint: checkpoints.VerifyAuditAndPublishCheckpoint, CheckpointInterval: s.config.Audit.CheckpointInterval,
-		RecordResult: func(ctx context.Context, name string, err error) error {
-			return s.RecordTaskResult(ctx, clock.QueueTasks[name], err)
-		},
-		Tick: s.Tick, TickInterval: s.config.CheckInterval, Log: s.log, Registry: s.metrics,
+		PeriodicTasks: s.listPeriodicTasks(o.Store, key), Log: s.log, Registry: s.metrics,
 	})
 	return o, nil
+}
+
+// listPeriodicTasks returns the work that one of all instances does in each period. The names are stored.
+func (s *Service) listPeriodicTasks(store *statedb.Store, key audit.Key) []job.PeriodicTask {
+	checkpoints := &clock.CheckpointPublisher{
+		Checkpointer:     audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: store.ReadAuditChain},
+		RecordAuditEntry: store.RecordAuditEntry,
+		PostView:         s.postInAuditChannel,
+	}
+
+	return []job.PeriodicTask{
+		{Name: "prune", Interval: time.Hour, Run: func(ctx context.Context) error {
+			return s.Scheduler.RunTask(ctx, clock.PruneTask, store.Prune)
+		}},
+		{Name: "checkpoint", Interval: s.config.Audit.CheckpointInterval, Run: func(ctx context.Context) error {
+			return s.Scheduler.RunTask(ctx, clock.CheckpointTask, checkpoints.VerifyAuditAndPublishCheckpoint)
+		}},
+		{Name: "tick", Interval: s.config.CheckInterval, Run: s.Scheduler.Tick},
+	}
 }
 
 func (s *Service) Close() {
@@ -221,7 +229,7 @@ func (s *Service) postInAuditChannel(ctx context.Context, view answer.View) erro
 	if channel == "" {
 		return nil
 	}
-	_, err := s.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
+	_, err := s.Bot.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
 	return err
 }
 
@@ -250,7 +258,7 @@ func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) er
 		return nil // the connections are also shown by /db ping
 	}
 	if s.config.ChangesDisabledError() != nil {
-		_, err := s.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
+		_, err := s.Bot.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
 		return err
 	}
 	state, err := s.CurrentStore()

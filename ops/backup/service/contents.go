@@ -102,24 +102,16 @@ func (s *Service) TakeBackupBeforeMigration(ctx context.Context, database string
 // cleanupTimeout applies to each database.
 const cleanupTimeout = 2 * time.Minute
 
-// RemoveAllOrphaned removes what killed processes have left of backups and restores, one database after the other: sessions,
-// unfinished files and scratch databases. It keeps everything that another process still uses.
-func (s *Service) RemoveAllOrphaned(ctx context.Context, log *slog.Logger) {
-	for database := range s.databases {
-		removed, err := s.removeOrphanedPartsAndScratchDatabases(ctx, database)
-		for _, name := range removed {
-			log.Info("backups: removed what was left behind", "database", database, "what", name)
-		}
-		if err != nil && ctx.Err() == nil {
-			log.Warn("backups: what was left behind could not be looked for", "database", database, "cause", err)
-		}
-	}
-}
-
-func (s *Service) removeOrphanedPartsAndScratchDatabases(ctx context.Context, database string) ([]string, error) {
+// RemoveOrphaned removes what killed processes have left of backups and restores of a database: sessions, unfinished files
+// and scratch databases. It keeps everything that another process still uses.
+func (s *Service) RemoveOrphaned(ctx context.Context, database string, log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	removed, filesError := s.RemoveOrphanedBackupParts(ctx, database)
+
+	parts, partsErr := s.RemoveOrphanedBackupParts(ctx, database)
 	scratchDatabases, err := s.CleanUpOrphanedRestores(ctx, database)
-	return append(removed, scratchDatabases...), errors.Join(filesError, err)
+	for _, name := range append(parts, scratchDatabases...) {
+		log.Info("backups: removed what was left behind", "database", database, "what", name)
+	}
+	return errors.Join(partsErr, err)
 }

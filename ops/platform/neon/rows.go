@@ -3,7 +3,6 @@ package neon
 import (
 	"context"
 	"crypto/rand"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -28,8 +27,8 @@ type RowSource struct {
 const (
 	// rehearsalBranchTTL is longer than any rehearsal. Then Neon deletes the branch, even if dbbot never starts again.
 	rehearsalBranchTTL = 20 * time.Minute
-	// orphanCheckInterval is how soon dbbot notices the branch of another process that has died.
-	orphanCheckInterval = 5 * time.Minute
+	// orphanCheckTimeout leaves Neon the time to finish other operations before it deletes a branch.
+	orphanCheckTimeout = 5 * time.Minute
 	// rehearsalRequest is the number in the names of these branches. No request has it.
 	rehearsalRequest = 0
 )
@@ -140,18 +139,11 @@ func addMissingPort(host, port string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// DeleteOrphanedBranchesRegularly returns when ctx ends.
-func (r RowSource) DeleteOrphanedBranchesRegularly(ctx context.Context, log *slog.Logger) {
-	for ctx.Err() == nil {
-		if err := r.DeleteOrphanedBranches(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("orphaned branches of rehearsals could not be deleted", "error", err)
-		}
-		ops.Sleep(ctx, orphanCheckInterval)
-	}
-}
-
 // DeleteOrphanedBranches deletes the branches of rehearsals whose process has died. It wakes the live database only if there is such a branch.
 func (r RowSource) DeleteOrphanedBranches(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, orphanCheckTimeout)
+	defer cancel()
+
 	branches, live, err := r.listBranchesAndFindLive(ctx)
 	if err != nil {
 		return err
