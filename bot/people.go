@@ -319,20 +319,15 @@ func (l *lookupCache[K, V]) fetchShared(ctx context.Context, key K) (value V, er
 
 // fetchAndStore has its own timeout, because other callers with more time may have joined the lookup.
 func (l *lookupCache[K, V]) fetchAndStore(ctx context.Context, key K) (value V, err error) {
-	defer func() {
-		if p := recover(); p != nil { // without this, singleflight would end the process
-			err = fmt.Errorf("panic in a lookup: %v", p)
-		}
-		if err != nil {
-			l.log.Warn("Slack's directory did not answer", "key", key, "error", ops.Redact(err.Error()))
-		}
-	}()
 	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
 	defer cancel()
 	startedAt := time.Now()
-	if value, err = l.fetch(ctx, key); err != nil {
+	value, err = catchPanicWithResult(l.log, func() (V, error) { return l.fetch(ctx, key) }) // singleflight would end the process
+	if err != nil {
+		l.log.Warn("Slack's directory did not answer", "key", key, "error", ops.Redact(err.Error()))
 		return value, err
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.entries) >= maxCachedLookups {

@@ -90,17 +90,25 @@ func (d *delivery) redirectToNextChannelOrGiveUp(ctx context.Context, reason err
 	}
 	channels := d.possibleChannels()
 	next := slices.Index(channels, d.message.Recipient) + 1
-	if next == len(channels) {
-		return false, 0, d.outbox.GiveUpMessage(ctx, d.message, errorForLog(reason))
+	switch {
+	case next < len(channels):
+		return true, 0, d.outbox.RedirectMessage(ctx, d.message, channels[next])
+	case d.isNoticeWithoutRequest() && errors.Is(reason, ErrDestinationGone): // it arrives when somebody invites dbbot
+		return false, d.retryDelay(), d.outbox.PostponeMessage(ctx, d.message, errorForLog(reason))
 	}
-	return true, 0, d.outbox.RedirectMessage(ctx, d.message, channels[next])
+	return false, 0, d.outbox.GiveUpMessage(ctx, d.message, errorForLog(reason))
+}
+
+// isNoticeWithoutRequest is true for alarms and announcements, which people would find nowhere else.
+func (d *delivery) isNoticeWithoutRequest() bool {
+	return d.message.RequestID == 0 && d.message.Kind == statedb.NoticeMessage
 }
 
 // possibleChannels returns the channels in which the message may be posted, the best first. For a card or a reply, the last is the requester's
 // direct messages.
 func (d *delivery) possibleChannels() (channels []string) {
 	candidates := []string{d.message.Recipient}
-	if d.message.RequestID == 0 && d.message.Kind == statedb.NoticeMessage { // somebody must read an alarm
+	if d.isNoticeWithoutRequest() {
 		candidates = append(candidates, d.bot.configuredChannel(""))
 	}
 	switch d.message.Kind {

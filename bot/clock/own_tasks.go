@@ -39,6 +39,9 @@ func (s *Scheduler) checkMessageDelivery(ctx context.Context, state StateDB) {
 		if err != nil || count == 0 {
 			return err
 		}
-		return &ops.Error{Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".", Cause: ops.ErrUnavailable}
+		return &ops.Error{
+			Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".",
+			Hint:    "If Slack works, invite dbbot to its channels: /invite @dbbot. dbbot's log has Slack's reason.",
+		}
 	})
 }

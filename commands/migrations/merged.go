@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,21 +41,16 @@ type MergedMigrations struct {
 func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, last MergedMigrations) (MergedMigrations, error) {
 	if t.Databases[target.Database].SuspendsWhenIdle {
 		files := t.ReadMigrationFiles(ctx, t.Databases[target.Database].Migrations)
-		switch {
-		case files.Err != nil:
-			return MergedMigrations{}, files.Err
-		case isBranchOutdated(files.Set):
-			return MergedMigrations{}, files.Set.PendingUnknownError()
-		case last.Fingerprint != "" && strings.HasPrefix(last.Fingerprint, files.Set.Commit.ID):
+		if err := cmp.Or(files.Err, checkBranchIsRecent(files.Set)); err != nil {
+			return MergedMigrations{}, err
+		}
+		if last.Fingerprint != "" && strings.HasPrefix(last.Fingerprint, files.Set.Commit.ID) {
 			return last, nil
 		}
 	}
 	m := MergedMigrations{target: target}
 	s, err := t.ReadDatabaseMigrations(ctx, target)
-	if err == nil && isBranchOutdated(s.Set) {
-		err = s.Set.PendingUnknownError()
-	}
-	if err != nil {
+	if err := cmp.Or(err, checkBranchIsRecent(s.Set)); err != nil {
 		return m, err
 	}
 	m.CurrentVersion, m.PendingCount = s.Status.CurrentVersion, len(s.Status.Pending)
@@ -80,8 +76,11 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 // in the background for the next check.
 const maxBranchAge = 2 * time.Minute
 
-func isBranchOutdated(set migrate.MigrationSet) bool {
-	return set.UnreachableReason() != "" && time.Since(set.Commit.ConfirmedAt) > maxBranchAge
+func checkBranchIsRecent(set migrate.MigrationSet) error {
+	if set.UnreachableReason() != "" && time.Since(set.Commit.ConfirmedAt) > maxBranchAge {
+		return &ops.Error{Message: set.UnreachableReason()}
+	}
+	return nil
 }
 
 // endedOfferView says what the migration history has recorded since an offer. That nothing is pending proves nothing,

@@ -48,8 +48,8 @@ var usualOutages = []outage{
 	{"Vercel", refusedLogin, longOutage},
 	{"Neon", silence, briefOutage},
 	{"store", refusedLogin, longOutage},
-	{"state database", unavailable, briefOutage},
-	{"Redis", refusedLogin, longOutage},
+	{"state database", refusedLogin, longOutage},
+	{"Redis", unavailable, briefOutage},
 }
 
 func listOutages() (all []outage) {
@@ -101,9 +101,10 @@ func (o *outageWorld) playOutage(row outage) {
 		defer o.breakers[row.service](row.fault)()
 		o.causeWork()
 		o.runCheck()
+		o.backdateGitCache(row.duration)
 		o.runCheck()
 		o.backdateFailures(row.duration)
-		for i := 0; row.duration == longOutage && i < maxChecks && !o.hasRaisedReport(); i++ {
+		for i := 0; row.duration == longOutage && i < maxChecks && !o.hasRaised(outageReports[row.service]); i++ {
 			o.runCheck()
 		}
 	}()
@@ -134,11 +135,9 @@ func isAboutWork(message string) bool {
 	return slices.ContainsFunc(workMessages, func(part string) bool { return strings.Contains(title, part) })
 }
 
-// hasRaisedReport also looks at the stored alarms, because Slack may be away.
-func (o *outageWorld) hasRaisedReport() bool {
-	isReport := func(a alarm.Alarm) bool { return a.Condition != alarm.SessionsBlocked }
-	return slices.ContainsFunc(o.listOpenAlarms(), isReport) ||
-		slices.ContainsFunc(o.readChannel(), func(text string) bool { return !isAboutWork(text) })
+// hasRaised also looks at the stored alarms, because Slack may be away.
+func (o *outageWorld) hasRaised(report string) bool {
+	return strings.Contains(fmt.Sprint(o.listOpenAlarms(), o.readChannel()), report)
 }
 
 func (o *outageWorld) hasOnlyAlarmAboutLock() bool {

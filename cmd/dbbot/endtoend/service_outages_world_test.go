@@ -181,8 +181,10 @@ func (o *outageWorld) backdateFailures(by time.Duration) {
 		for i, pending := range state.Pending {
 			state.Pending[i].FirstSeenAt = pending.FirstSeenAt.Add(-by)
 		}
+		for i, incident := range state.Open {
+			state.Open[i].NotifiedAt = incident.NotifiedAt.Add(-by)
+		}
 	})
-	o.backdateGitCache(by)
 }
 
 // backdateGitCache changes when dbbot has last reached this world's repository. All tests share the cache.

@@ -280,7 +280,9 @@ func parseRefusal(response *http.Response, answer []byte) *Refusal {
 	r := &Refusal{Status: response.StatusCode}
 	r.Code = PrintableFirstLine(string(cmp.Or(inner.Error.Code, inner.Err.Code, outer.Code)), maxQuotedLength)
 	r.Message = PrintableFirstLine(string(cmp.Or(inner.Error.Message, inner.Err.Message, outer.Message, outer.Detail)), maxQuotedLength)
-	if slices.Contains(throttlingCodes, r.Code) {
+	// GitHub also answers 403 if a limit is reached (https://docs.github.com/en/rest/using-the-rest-api/rate-limits-for-the-rest-api).
+	hasLimitHeader := response.Header.Get("X-RateLimit-Remaining") == "0" || response.Header.Get("Retry-After") != ""
+	if slices.Contains(throttlingCodes, r.Code) || r.Status == http.StatusForbidden && hasLimitHeader {
 		r.Status = http.StatusTooManyRequests
 	}
 	now, err := http.ParseTime(response.Header.Get("Date"))
