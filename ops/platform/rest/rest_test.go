@@ -1,0 +1,28 @@
+package rest
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestForbiddenWithHeaderOfRateLimitDoesNotBlameToken(t *testing.T) {
+	for _, tt := range []struct{ header, value, want string }{
+		{"X-RateLimit-Remaining", "0", "too many requests"},
+		{"Retry-After", "240", "too many requests"},
+		{"X-RateLimit-Remaining", "4999", "does not allow the token"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(tt.header, tt.value)
+			w.WriteHeader(http.StatusForbidden)
+		}))
+		service := Service{Name: "GitHub", BaseURL: server.URL}
+
+		err := service.SendChange(t.Context(), http.MethodPost, "/statuses/1", nil, nil)
+		if err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: %s: error = %v, want %q", tt.header, tt.value, err, tt.want)
+		}
+		server.Close()
+	}
+}
