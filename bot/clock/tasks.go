@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // A task raises an alarm when it has failed for failedChecksUntilAlarm check intervals, and at least for minTaskAlarmDelay.
@@ -112,7 +113,7 @@ func newTaskResult(task alarm.Task, err error) alarm.TaskResult {
 	}
 
 	fix := reason.Hint
-	if errors.Is(err, ops.ErrUnavailable) { // its hint is for people who have typed a command
+	if errors.Is(err, ops.ErrUnavailable) && !connect.IsLoginRefused(err) { // its hint is for people who have typed a command
 		fix = "Check the service and dbbot's network. dbbot keeps trying."
 	}
 

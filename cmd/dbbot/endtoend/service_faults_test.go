@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
@@ -128,15 +130,24 @@ func (g *gatedStores) addStore() (storeURL string, _ breaker) {
 	return "gs://" + bucket + "/shop", gate.fail
 }
 
-// newProxyBreaker is for a server without HTTP. While it is unavailable, it refuses connections.
-func newProxyBreaker(t *testing.T, proxy clustertest.Proxy, setPassword func(string)) breaker {
+// startGatedProxy is for a server without HTTP. While it is unavailable, it refuses connections.
+func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (proxyURL string, _ breaker) {
+	proxy := clustertest.NewProxy(t, serverURL)
 	start := func() {
 		if err := proxy.Start(); err != nil {
 			t.Error(err)
 		}
 	}
 
-	return func(f fault) (repair func()) {
+	port, err := privateserver.FindFreePort() // the system gives it to no other program while the proxy is stopped
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy.Stop()
+	proxy.Listen = "127.0.0.1:" + strconv.Itoa(port)
+	start()
+
+	return proxy.URLThrough(serverURL), func(f fault) (repair func()) {
 		switch f {
 		case silence:
 			proxy.AddToxic(`{"type": "timeout", "stream": "upstream", "attributes": {"timeout": 0}}`)
@@ -166,8 +177,7 @@ func newGatedStateDatabase(t *testing.T, w *world) (databaseURL string, _ breake
 		t.Fatal(err)
 	}
 	address.User = url.UserPassword(role, programtest.Password)
-	proxy := clustertest.NewProxy(t, address.String())
-	return proxy.URL, newProxyBreaker(t, proxy, setPassword)
+	return startGatedProxy(t, address.String(), setPassword)
 }
 
 func startGatedRedis(t *testing.T) (redisURL string, _ breaker) {
@@ -175,6 +185,5 @@ func startGatedRedis(t *testing.T) (redisURL string, _ breaker) {
 	redis.RequireAuth(programtest.Password)
 
 	address := url.URL{Scheme: "redis", User: url.UserPassword("", programtest.Password), Host: redis.Addr()}
-	proxy := clustertest.NewProxy(t, address.String())
-	return proxy.URL, newProxyBreaker(t, proxy, redis.RequireAuth)
+	return startGatedProxy(t, address.String(), redis.RequireAuth)
 }
