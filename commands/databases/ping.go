@@ -150,7 +150,7 @@ func shortPing(results []answer.Section) *answer.View {
 
 	line := func(s answer.Section) answer.Text { return answer.Figure(answer.ShortName(s.Title)+":", s.Summary) }
 	if isFirstInTitle {
-		short.Severity, short.Lead = failed[0].Severity, answer.JoinTexts("\n", failed[0].Lines...)
+		short.Severity, short.Lead = failed[0].Severity, answer.JoinTexts(" ", failed[0].Lines...)
 		short.Buttons, failed = failed[0].Buttons, failed[1:]
 	}
 	for _, s := range failed {

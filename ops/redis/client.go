@@ -51,7 +51,7 @@ func (c ClientLogger) Printf(ctx context.Context, format string, v ...any) {
 	c.Logger.DebugContext(ctx, "Redis client: "+ops.Redact(fmt.Sprintf(format, v...)))
 }
 
-const loginHint = "Correct them in the Redis URL. With Sentinels, the part before @ is for the Sentinels, and ?username=…&password=… is for Redis."
+const loginHint = "Correct them in the Redis URL. With Sentinels, the part before @ is theirs. The parameters username and password are for Redis."
 
 // errorTexts explains errors by replyWords and ops.ConnectionFailureCode.
 var errorTexts = ops.ErrorTexts[string]{

@@ -112,6 +112,7 @@ func (o *outageWorld) playOutage(row outage) {
 	// The end of the outage changes its report, so the test reads it before the next check.
 	o.waitUntilIdle()
 	reports := ops.Filter(o.readChannel(), func(text string) bool { return !isAboutWork(text) })
+	o.t.Logf("reports: %q", reports)
 	wantCount := 0
 	if row.duration == longOutage {
 		wantCount = 1
