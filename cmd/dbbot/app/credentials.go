@@ -47,7 +47,9 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 	add := func(settings any, try func(context.Context) error) { all = append(all, credential{settings, try}) }
 	addLogins := func(name string, urls ...ops.Secret) {
 		for _, url := range ops.Filter(urls, func(url ops.Secret) bool { return url != "" }) {
-			add(url, func(ctx context.Context) error { return tryLogin(ctx, name, url) })
+			add(url, func(ctx context.Context) error {
+				return connect.TryLogin(ctx, connect.Options{URL: url, DisplayName: name})
+			})
 		}
 	}
 
@@ -119,14 +121,6 @@ func trySlackTokens(ctx context.Context, tokens slack.Config) error {
 	}
 	if err == nil {
 		_, err = client.TestConnection(ctx)
-	}
-	return err
-}
-
-func tryLogin(ctx context.Context, name string, url ops.Secret) error {
-	conn, err := connect.Open(ctx, connect.Options{URL: url, DisplayName: name})
-	if err == nil {
-		connect.Close(conn)
 	}
 	return err
 }
