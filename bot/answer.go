@@ -197,7 +197,8 @@ func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (Post, 
 	thread := MessageLocation{Channel: i.location.Channel, Timestamp: cmp.Or(i.location.Thread, i.location.MessageTimestamp)}
 	reply := answer.PlainText("The file is in the thread.")
 	if response.SharedBy == "" {
-		notice := answer.View{Title: response.View.Title, Lead: answer.PlainText(csvFilesText(tables))}
+		lead := ops.Plural(len(tables), "The complete list is in the thread as a CSV file.", "The complete lists are in the thread as CSV files.")
+		notice := answer.View{Title: response.View.Title, Lead: answer.PlainText(lead)}
 		var err error
 		thread, err = i.postToDirectMessages(ctx, notice)
 		if err != nil {
@@ -226,13 +227,6 @@ func appendMessageLink(text answer.Text, message MessageLocation, label string) 
 		return text
 	}
 	return append(text, answer.Span{Text: " "}, answer.Span{Kind: answer.Link, Text: label, URL: message.Link})
-}
-
-func csvFilesText(tables []answer.TableFile) string {
-	if len(tables) == 1 {
-		return "The complete list is in the thread as a CSV file."
-	}
-	return "The complete lists are in the thread as CSV files."
 }
 
 func fileUploadError(err error) error {

@@ -74,30 +74,29 @@ func (c CardSupplement) cardFacts() (facts requests.CardFacts) {
 
 // cardButtons returns the buttons that fit the state of the request. dbbot checks the permissions of whoever presses one.
 func cardButtons(r approval.Request) []answer.Button {
-	button := func(name string, style answer.ButtonStyle) answer.Button {
-		return answer.Button{Name: name, Style: style}
-	}
 	othersApprove := r.RequiredApprovals.Count > 0 && !r.RequiredApprovals.RequesterSuffices
 	switch {
 	case r.State == approval.Pending:
 		buttons := []answer.Button{
-			button(answer.Approve, answer.Primary), button(answer.Reject, ""), button(answer.Withdraw, ""),
-			button(answer.WholePlan, ""),
+			{Name: answer.Approve, Style: answer.Primary},
+			{Name: answer.Reject},
+			{Name: answer.Withdraw},
+			{Name: answer.WholePlan},
 		}
 		if r.RequiredApprovals.AllowsBreakGlass {
-			buttons = append(buttons, button(answer.BreakGlass, ""))
+			buttons = append(buttons, answer.Button{Name: answer.BreakGlass})
 		}
 		return buttons
 	case r.State == approval.Approved && othersApprove:
-		return []answer.Button{button(answer.Reject, ""), button(answer.Withdraw, "")}
+		return []answer.Button{{Name: answer.Reject}, {Name: answer.Withdraw}}
 	case r.State == approval.Approved && r.Requester.IsDbbot(): // nobody could withdraw it; whoever may request the same may reject it
-		return []answer.Button{button(answer.Reject, "")}
+		return []answer.Button{{Name: answer.Reject}}
 	case r.State == approval.Approved:
-		return []answer.Button{button(answer.Withdraw, "")}
+		return []answer.Button{{Name: answer.Withdraw}}
 	case r.IsOpenSeries():
-		return []answer.Button{button(answer.EndSeries, answer.Danger)}
+		return []answer.Button{{Name: answer.EndSeries, Style: answer.Danger}}
 	case r.State == approval.Running && r.Cancellation == nil:
-		return []answer.Button{button(answer.Cancel, answer.Danger)}
+		return []answer.Button{{Name: answer.Cancel, Style: answer.Danger}}
 	}
 	buttons := requests.EndedRequestButtons(r)
 	AddCallTokens(buttons)

@@ -37,12 +37,7 @@ var decisionButtons = []decisionButton{
 			return transition, err
 		},
 	},
-	{
-		name: answer.Reject, action: "reject", buildForm: rejectForm,
-		apply: func(q approval.Request, v approval.Voter, input string, now time.Time) (approval.Transition, error) {
-			return q.Reject(v, input, now)
-		},
-	},
+	{name: answer.Reject, action: "reject", buildForm: rejectForm, apply: approval.Request.Reject},
 	{name: answer.BreakGlass, action: "break glass", buildForm: breakGlassForm, apply: approval.Request.BreakGlass},
 	{
 		name: answer.Withdraw, action: "withdraw",

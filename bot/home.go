@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -311,14 +310,10 @@ func (r *requestGroup) add(request approval.Request, buttonNames []string) {
 
 // title says how many requests the person can decide.
 func (h homeRequests) title() string {
-	switch n := len(h.groups[0].rows); n {
-	case 0:
-		return "Nothing to approve"
-	case 1:
-		return "1 request to approve"
-	default:
-		return fmt.Sprintf("%d requests to approve", n)
+	if n := len(h.groups[0].rows); n > 0 {
+		return ops.FormatCount(n, "request") + " to approve"
 	}
+	return "Nothing to approve"
 }
 
 // parts shows the newest requests of each group and leaves out empty groups.

@@ -258,9 +258,6 @@ func (i *incidentPress) confirmPressOutsideMessage(ctx context.Context) {
 	if err == nil && m.Timestamp == i.press.MessageTimestamp {
 		return
 	}
-	text := answer.PlainText(i.confirmation)
-	if m.Link != "" {
-		text = append(text, answer.Span{Text: " "}, answer.Span{Kind: answer.Link, Text: "Open alarm", URL: m.Link})
-	}
+	text := appendMessageLink(answer.PlainText(i.confirmation), MessageLocation{Link: m.Link}, "Open alarm")
 	i.sendView(i.bot.Responder.ReplyPrivately, answer.View{Lead: text})
 }

@@ -190,8 +190,7 @@ func runWithDeadline[T any](r *interaction, abandonAfter time.Duration, timeoutT
 		result, err := catchPanicWithResult(r.log, read)
 		done <- answer{result, err}
 	}()
-	deadline := time.NewTimer(time.Until(r.receivedAt.Add(abandonAfter)))
-	defer deadline.Stop()
+
 	select {
 	case a := <-done:
 		switch {
@@ -201,7 +200,7 @@ func runWithDeadline[T any](r *interaction, abandonAfter time.Duration, timeoutT
 			return a.result, errStopping
 		}
 		return a.result, a.err
-	case <-deadline.C:
+	case <-time.After(time.Until(r.receivedAt.Add(abandonAfter))):
 		return result, newTimeoutError(timeoutText, context.DeadlineExceeded)
 	}
 }

@@ -240,14 +240,8 @@ func (b *Bot) inspectUnclearRun(ctx context.Context, q approval.Request, runErr 
 // InspectOrphanedRun finds out on the database what a run did whose process crashed. It never runs the change again.
 func (b *Bot) InspectOrphanedRun(ctx context.Context, q approval.Request) job.RunResult {
 	unclear := job.RunResult{State: approval.Interrupted, Why: "It is not known whether this ran. Check the database."}
-	call, err := b.bindApprovedCall(q)
-	if err != nil {
-		unclear.Why = errorMessage(err) + " " + unclear.Why
-		return unclear
-	}
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	outcome, view, err := b.inspectUntilAnswered(ctx, q, call)
+
+	outcome, view, err := b.inspectUntilAnswered(ctx, q)
 	switch {
 	case err != nil:
 		unclear.Why = errorMessage(err) + " " + unclear.Why
@@ -261,21 +255,23 @@ func (b *Bot) InspectOrphanedRun(ctx context.Context, q approval.Request) job.Ru
 	return unclear
 }
 
-// inspectUntilAnswered retries until the database answers or ctx ends.
-func (b *Bot) inspectUntilAnswered(
-	ctx context.Context, q approval.Request, call command.BoundCall,
-) (command.ChangeOutcome, answer.View, error) {
-	type inspection struct {
-		outcome command.ChangeOutcome
-		view    answer.View
+// inspectUntilAnswered retries until the database answers or inspectTimeout is over.
+func (b *Bot) inspectUntilAnswered(ctx context.Context, q approval.Request) (outcome command.ChangeOutcome, view answer.View, err error) {
+	call, err := b.bindApprovedCall(q)
+	if err != nil {
+		return outcome, view, err
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+
 	for {
-		result, err := catchPanicWithResult(b.requestLogger(q), func() (inspection, error) {
-			outcome, view, err := call.Change.InspectOrphaned(ctx, q, q.Plan)
-			return inspection{outcome, view}, err
+		err = CatchPanic(b.requestLogger(q), func() (err error) {
+			outcome, view, err = call.Change.InspectOrphaned(ctx, q, q.Plan)
+			return err
 		})
 		if err == nil || errors.Is(err, errPanic) || !ops.Sleep(ctx, inspectRetryDelay) {
-			return result.outcome, result.view, err
+			return outcome, view, err
 		}
 	}
 }
@@ -337,14 +333,12 @@ func (b *Bot) planBackupWithTimeout(ctx context.Context, call command.BoundCall)
 		return catchPanicWithResult(log, func() (command.PlannedChange[json.RawMessage], error) { return call.Change.Plan(ctx) })
 	})
 	deadline, _ := ctx.Deadline()
-	// A plan that respects its context returns a better error within the additional second.
-	abandonTimer := time.NewTimer(time.Until(deadline) + time.Second)
-	defer abandonTimer.Stop()
+
 	select {
 	case result := <-plans:
 		planned, _ = result.Val.(command.PlannedChange[json.RawMessage])
 		return planned, result.Err
-	case <-abandonTimer.C:
+	case <-time.After(time.Until(deadline) + time.Second): // a plan that respects its context returns a better error within this second
 		return planned, &ops.Error{Message: "The plan was not ready in time.", Hint: "Check whether the backup store responds."}
 	}
 }

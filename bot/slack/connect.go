@@ -72,8 +72,6 @@ func (c *Client) connect(ctx context.Context, in *receiver) (*socket, error) {
 }
 
 func (c *Client) waitForHello(ctx context.Context, s *socket) error {
-	timer := time.NewTimer(c.limits.connectTimeout)
-	defer timer.Stop()
 	select {
 	case <-s.greeted:
 		c.metrics.connections.WithLabelValues("hello").Inc()
@@ -87,7 +85,7 @@ func (c *Client) waitForHello(ctx context.Context, s *socket) error {
 		return s.closeError()
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-timer.C:
+	case <-time.After(c.limits.connectTimeout):
 		s.conn.CloseNow()
 		c.metrics.connections.WithLabelValues("silent").Inc()
 		return errNoHello

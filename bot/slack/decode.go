@@ -56,24 +56,21 @@ func refuse(reason, detail string) (bot.UserAction, error) {
 
 // decode turns an envelope into the action of a user, or returns a *refusal. It is pure and must not panic for any input.
 func decode(e envelope, self ownIdentity, receivedAt time.Time) (bot.UserAction, error) {
-	switch e.Type {
-	case typeOversized:
+	decodeAction, isKnown := decodersByType[e.Type]
+	switch {
+	case e.Type == typeOversized:
 		return refuse(reasonOversized, "larger than 1 MiB")
-	case typeCommand, typeInteraction, typeEvent:
-	default:
+	case !isKnown:
 		return refuse(reasonUnknownType, sanitizeSlackWord(e.Type))
-	}
-	if len(e.Payload) == 0 || string(e.Payload) == "null" {
+	case len(e.Payload) == 0 || string(e.Payload) == "null":
 		return refuse(reasonMalformed, "no payload")
 	}
-	switch e.Type {
-	case typeCommand:
-		return decodeCommand(e.Payload, self, receivedAt)
-	case typeInteraction:
-		return decodeInteraction(e.Payload, self, receivedAt)
-	default:
-		return decodeEvent(e.Payload, self, receivedAt)
-	}
+
+	return decodeAction(e.Payload, self, receivedAt)
+}
+
+var decodersByType = map[string]func(json.RawMessage, ownIdentity, time.Time) (bot.UserAction, error){
+	typeCommand: decodeCommand, typeInteraction: decodeInteraction, typeEvent: decodeEvent,
 }
 
 // decodePayload returns errors that say where the payload is wrong, but do not quote it: it contains people's words and a response URL.
@@ -115,14 +112,11 @@ func (own ownIdentity) personID(user string, teams ...string) ops.PersonID {
 // newIdempotencyKey builds a key from the data that identifies an action. If a part is missing, it returns a random key, so that the action
 // counts as new. The parts must not contain the envelope's id, since that changes when Slack delivers the same action again.
 func newIdempotencyKey(kind string, parts ...string) string {
-	key := kind
-	for _, part := range parts {
-		if part == "" {
-			return kind + ":" + ops.NewReference() + ops.NewReference()
-		}
-		key += ":" + part
+	if slices.Contains(parts, "") {
+		return kind + ":" + ops.NewReference() + ops.NewReference()
 	}
-	return key
+
+	return kind + ":" + strings.Join(parts, ":")
 }
 
 // maxIDLength is far above the length of Slack's ids, which have a few dozen characters.

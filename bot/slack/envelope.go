@@ -84,12 +84,9 @@ func findEnvelopeID(data []byte) string {
 		return ""
 	}
 	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return ""
-		}
 		var value any
-		if d.Decode(&value) != nil {
+		name, err := d.Token()
+		if err != nil || d.Decode(&value) != nil {
 			return ""
 		}
 		if id, ok := value.(string); ok && name == "envelope_id" {

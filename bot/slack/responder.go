@@ -43,7 +43,7 @@ func (c *Client) ReplyPrivately(ctx context.Context, who ops.PersonID, to bot.Lo
 	m := newMessage(post)
 	err := ctx.Err()
 	if to.ResponseURL != "" {
-		err = c.sendToResponseURL(ctx, to, m, slackgo.ResponseTypeEphemeral)
+		err = c.sendToResponseURL(ctx, to.ResponseURL, m, slackgo.WebhookMessage{ResponseType: slackgo.ResponseTypeEphemeral, ThreadTimestamp: to.Thread})
 		if err == nil || c.config.DisableFallbacks {
 			return err
 		}
@@ -95,7 +95,7 @@ func (c *Client) ReplaceMessage(ctx context.Context, who ops.PersonID, at bot.Lo
 	}
 	m := newMessage(post)
 	if at.ResponseURL != "" {
-		if err := c.replaceByResponseURL(ctx, at.ResponseURL, m); err == nil {
+		if err := c.sendToResponseURL(ctx, at.ResponseURL, m, slackgo.WebhookMessage{ReplaceOriginal: true}); err == nil {
 			return nil
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Client) sendUpdate(ctx context.Context, channel, timestamp string, m me
 func (c *Client) ShareInChannel(ctx context.Context, to bot.Location, post bot.Post) error {
 	m := newMessage(post)
 	if to.ResponseURL != "" {
-		err := c.sendToResponseURL(ctx, to, m, slackgo.ResponseTypeInChannel)
+		err := c.sendToResponseURL(ctx, to.ResponseURL, m, slackgo.WebhookMessage{ResponseType: slackgo.ResponseTypeInChannel, ThreadTimestamp: to.Thread})
 		if err == nil || errorCode(err) == "" {
 			return explainUnconfirmed(err)
 		}
@@ -161,28 +161,17 @@ func (c *Client) sendMessage(ctx context.Context, channel, thread string, m mess
 	})
 }
 
-func (c *Client) sendToResponseURL(ctx context.Context, to bot.Location, m message, responseType string) error {
+// sendToResponseURL sends a message. body says only where it goes.
+func (c *Client) sendToResponseURL(ctx context.Context, responseURL ops.Secret, m message, body slackgo.WebhookMessage) error {
 	return c.sendWithTextFallback("response_url", m, func(m message) error {
-		body := m.webhookMessage()
-		body.ResponseType, body.ThreadTimestamp = responseType, to.Thread
-		return c.callResponseURL(ctx, to.ResponseURL, body)
-	})
-}
+		body := body // a copy, so that the fallback has no blocks
+		body.Text, body.UnfurlLinks, body.UnfurlMedia = m.text, new(false), new(false)
+		if m.blocks != nil {
+			body.Blocks = &slackgo.Blocks{BlockSet: m.blocks}
+		}
 
-func (c *Client) replaceByResponseURL(ctx context.Context, responseURL ops.Secret, m message) error {
-	return c.sendWithTextFallback("response_url", m, func(m message) error {
-		body := m.webhookMessage()
-		body.ReplaceOriginal = true
-		return c.callResponseURL(ctx, responseURL, body)
+		return c.callResponseURL(ctx, responseURL, &body)
 	})
-}
-
-func (m message) webhookMessage() *slackgo.WebhookMessage {
-	body := &slackgo.WebhookMessage{Text: m.text, UnfurlLinks: new(false), UnfurlMedia: new(false)}
-	if m.blocks != nil {
-		body.Blocks = &slackgo.Blocks{BlockSet: m.blocks}
-	}
-	return body
 }
 
 // options returns the options that every message has. The text is escaped already. Slack must not unfurl links, because the name of a

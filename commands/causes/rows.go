@@ -29,6 +29,18 @@ func (i inquiry) findTable() (_ errorfacts.Table, missing evidence, found bool) 
 	return errorfacts.Table{}, missing, false
 }
 
+// withTable returns a judge that calls judge only if the database has the table of the error.
+func withTable(judge func(inquiry, errorfacts.Table) evidence) func(inquiry) evidence {
+	return func(i inquiry) evidence {
+		table, missing, found := i.findTable()
+		if !found {
+			return missing
+		}
+
+		return judge(i, table)
+	}
+}
+
 func formatDefinition(c errorfacts.Constraint) answer.Span {
 	return answer.LiteralSpan(ops.Printable(c.Definition, maxDefinitionRunes))
 }
@@ -78,12 +90,7 @@ func (i inquiry) judgeConstraint() evidence {
 	return evidence{}
 }
 
-func (i inquiry) judgeNullable() evidence {
-	table, missing, found := i.findTable()
-	if !found {
-		return missing
-	}
-
+func (i inquiry) judgeNullable(table errorfacts.Table) evidence {
 	column, found := table.FindColumn(i.pasted.Names["column"])
 	if !found {
 		required := ops.Filter(table.Columns, func(c errorfacts.Column) bool { return c.IsNotNull && !c.HasDefault })
@@ -104,12 +111,7 @@ func (i inquiry) judgeNullable() evidence {
 	return newEvidence(hasNames, "%v has the type %v and %s.", literalName(table.Name+"."+column.Name), answer.LiteralName(column.Type), rule)
 }
 
-func (i inquiry) judgeLengthLimits() evidence {
-	table, missing, found := i.findTable()
-	if !found {
-		return missing
-	}
-
+func (i inquiry) judgeLengthLimits(table errorfacts.Table) evidence {
 	length, _ := strconv.Atoi(i.pasted.Names["length"]) // 0 if the error does not say it
 	limited := ops.Filter(table.Columns, func(c errorfacts.Column) bool { return c.MaxLength > 0 && c.MaxLength == cmp.Or(length, c.MaxLength) })
 	if len(limited) == 0 {
@@ -153,12 +155,7 @@ func (i inquiry) judgeSchema() evidence {
 	return newEvidence(hasNames, "%v exists. Besides its owner, these roles have USAGE on it: %v.", name, listNames(schema.Users))
 }
 
-func (i inquiry) judgePolicies() evidence {
-	table, missing, found := i.findTable()
-	if !found {
-		return missing
-	}
-
+func (i inquiry) judgePolicies(table errorfacts.Table) evidence {
 	name := literalName(table.Name)
 	if !table.HasRowSecurity {
 		return newEvidence(excluded, "%v has no row security, so no policy hides or refuses rows.", name)
@@ -181,12 +178,7 @@ func (i inquiry) judgePolicies() evidence {
 	return policies
 }
 
-func (i inquiry) judgePolicyCycle() evidence {
-	table, missing, found := i.findTable()
-	if !found {
-		return missing
-	}
-
+func (i inquiry) judgePolicyCycle(table errorfacts.Table) evidence {
 	index := slices.IndexFunc(table.Policies, func(p errorfacts.Policy) bool { return p.CycleTable != "" })
 	if index < 0 {
 		return newEvidence(excluded, "No policy of %v leads back to it through tables now. dbbot did not look into views.", literalName(table.Name))

@@ -159,12 +159,7 @@ func (i inquiry) judgeAPIFunction() evidence {
 	return different
 }
 
-func (i inquiry) judgeAPIRelationship() evidence {
-	table, missing, found := i.findTable()
-	if !found {
-		return missing
-	}
-
+func (i inquiry) judgeAPIRelationship(table errorfacts.Table) evidence {
 	first, second := plainName(table.Name), plainName(i.pasted.Names["related"])
 	keys := i.catalogue.ForeignKeys
 	switch {

@@ -215,12 +215,8 @@ func (i Incident) RecoveredAlarms() []Alarm {
 	return i.filterAlarms(func(a Alarm) bool { return a.GoodSince != nil })
 }
 
-func (i Incident) filterAlarms(isWanted func(Alarm) bool) (alarms []Alarm) {
-	for _, a := range i.Alarms {
-		if isWanted(a) {
-			alarms = append(alarms, a)
-		}
-	}
+func (i Incident) filterAlarms(isWanted func(Alarm) bool) []Alarm {
+	alarms := ops.Filter(i.Alarms, isWanted)
 	sortByUrgency(alarms)
 	return alarms
 }

@@ -130,15 +130,14 @@ func (f *folderReader) findBranchConflicts() (conflicts []BranchConflict) {
 }
 
 func findDrizzleAncestors(byID map[string]*drizzleSnapshot, newest string) map[string]bool {
-	ancestors, queue := map[string]bool{}, []string{newest}
-	for len(queue) > 0 {
-		id := queue[0]
-		queue = queue[1:]
-		if s := byID[id]; s != nil && !ancestors[id] {
-			ancestors[id] = true
+	ancestors := map[string]bool{}
+	for queue := []string{newest}; len(queue) > 0; queue = queue[1:] {
+		if s := byID[queue[0]]; s != nil && !ancestors[s.id] {
+			ancestors[s.id] = true
 			queue = append(queue, s.parentIDs...)
 		}
 	}
+
 	return ancestors
 }
 

@@ -58,7 +58,7 @@ func (golangMigrate) readFolder(r *folderReader, entries []fs.DirEntry) error {
 
 // addGolangMigrateFile adds a file to the migration of its version. The up file gives the migration its name.
 func (f *folderReader) addGolangMigrateFile(byVersion map[uint64]*Migration, m *source.Migration, file *File) {
-	name := file.Path[:strings.Index(file.Path, "_")] + "_" + m.Identifier
+	name := file.golangMigrationName()
 	migration := byVersion[uint64(m.Version)]
 	if migration == nil {
 		migration = &Migration{Name: name, Version: uint64(m.Version)}

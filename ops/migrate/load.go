@@ -3,8 +3,8 @@ package migrate
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -134,10 +134,12 @@ func (f *folderReader) readFileOrAddFault(path string) (*File, error) {
 	if f.dropsByteOrderMark {
 		sql = bytes.TrimPrefix(sql, byteOrderMark)
 	}
-	sum := sha256.Sum256(sql)
-	file.SQL, file.Sum = sql, hex.EncodeToString(sum[:])
+	file.SQL, file.Sum = sql, hexSum(sql)
+
 	return file, nil
 }
+
+func hexSum(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
 
 var (
 	errNotRegularFile = &fs.PathError{Err: errors.New("it is not a file")}

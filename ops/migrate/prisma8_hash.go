@@ -2,13 +2,13 @@ package migrate
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // computePrisma8Hash returns the hash that migration.json must have. The layout of the files does not affect it.
@@ -24,40 +24,23 @@ func computePrisma8Hash(metadataJSON, operationsJSON []byte) (hash string, isVal
 	return hashJSON([]any{hashJSON(metadata), hashJSON(operations)}), true
 }
 
-func hashJSON(value any) string {
-	sum := sha256.Sum256(appendCanonicalJSON(nil, value))
-	return hex.EncodeToString(sum[:])
-}
+func hashJSON(value any) string { return hexSum([]byte(formatCanonicalJSON(value))) }
 
-// appendCanonicalJSON appends what JavaScript's `JSON.stringify` writes for a value whose keys were sorted.
-func appendCanonicalJSON(text []byte, value any) []byte {
+// formatCanonicalJSON returns what JavaScript's `JSON.stringify` writes for a value whose keys were sorted.
+func formatCanonicalJSON(value any) string {
 	switch value := value.(type) {
 	case string:
-		return appendJSONString(text, value)
+		return `"` + jsonEscapes.Replace(value) + `"`
 	case []any:
-		text = append(text, '[')
-		for i, element := range value {
-			text = appendCanonicalJSON(appendComma(text, i), element)
-		}
-		return append(text, ']')
+		return "[" + strings.Join(ops.Map(value, formatCanonicalJSON), ",") + "]"
 	case map[string]any:
-		text = append(text, '{')
-		for i, key := range slices.SortedFunc(maps.Keys(value), compareJavaScriptKeys) {
-			text = append(appendJSONString(appendComma(text, i), key), ':')
-			text = appendCanonicalJSON(text, value[key])
-		}
-		return append(text, '}')
+		formatMember := func(key string) string { return formatCanonicalJSON(key) + ":" + formatCanonicalJSON(value[key]) }
+		keys := slices.SortedFunc(maps.Keys(value), compareJavaScriptKeys)
+		return "{" + strings.Join(ops.Map(keys, formatMember), ",") + "}"
 	}
 
 	scalar, _ := json.Marshal(value) // Go writes numbers as JavaScript does
-	return append(text, scalar...)
-}
-
-func appendComma(text []byte, elementIndex int) []byte {
-	if elementIndex == 0 {
-		return text
-	}
-	return append(text, ',')
+	return string(scalar)
 }
 
 // jsonEscapes leaves out the characters of HTML and the line separators of Unicode, which only Go escapes.
@@ -69,10 +52,6 @@ var jsonEscapes = func() *strings.Replacer {
 	}
 	return strings.NewReplacer(pairs...)
 }()
-
-func appendJSONString(text []byte, value string) []byte {
-	return append(text, `"`+jsonEscapes.Replace(value)+`"`...)
-}
 
 // compareJavaScriptKeys puts keys that could be indexes of an array first, as JavaScript's objects do.
 func compareJavaScriptKeys(a, b string) int {

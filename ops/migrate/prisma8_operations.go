@@ -132,7 +132,7 @@ func formatParameter(value any, quote func(string) string) (string, error) {
 	case string:
 		return quote(value), nil
 	case bool, float64:
-		return quote(string(appendCanonicalJSON(nil, value))), nil
+		return quote(formatCanonicalJSON(value)), nil
 	case []any:
 		array, err := formatArray(value)
 		return quote(array), err

@@ -141,5 +141,5 @@ func formatSkippedOperation(o Operation) []byte {
 			record[key] = value
 		}
 	}
-	return appendCanonicalJSON(nil, record)
+	return []byte(formatCanonicalJSON(record))
 }

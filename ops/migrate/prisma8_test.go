@@ -211,7 +211,7 @@ func TestCanonicalJSONEqualsThatOfJavaScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `{"2":true,"10":"<&é` + "\u2028" + `\u0001\b\n\"\\","01":{},"b":[1,1e+21,null]}`
-	if got := string(appendCanonicalJSON(nil, value)); got != want {
+	if got := formatCanonicalJSON(value); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

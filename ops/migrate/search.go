@@ -103,10 +103,8 @@ func FindFolders(dir string) (folders []Folder, _ error) {
 func FindFolderAndTool(dir string) (Folder, error) {
 	folders, err := FindFolders(dir)
 	switch {
-	case err != nil:
+	case len(folders) == 0: // also after an error
 		return Folder{Tool: GolangMigrate, Dir: dir}, err
-	case len(folders) == 0:
-		return Folder{Tool: GolangMigrate, Dir: dir}, nil
 	case len(folders) == 1:
 		return folders[0], nil
 	}
@@ -227,10 +225,8 @@ func (d detectedTool) configurationHint(configured Tool) string {
 func (f *folderReader) detectTool(dir string, e fs.DirEntry, sql []byte) string {
 	name := e.Name()
 	if e.IsDir() {
-		if f.fileExists(path.Join(dir, name, "migration.sql")) {
-			return string(Prisma)
-		}
-		if name == prisma8AppSpace && f.hasPrisma8Migrations(dir) {
+		hasMigration := f.fileExists(path.Join(dir, name, "migration.sql"))
+		if hasMigration || name == prisma8AppSpace && f.hasPrisma8Migrations(dir) {
 			return string(Prisma)
 		}
 		return ""

@@ -81,7 +81,10 @@ func (m MigrationSet) CompareWith(h History) Status {
 	v.reportAndUseMisplacedHistory()
 	m.Tool.Definition().compareFolderWithHistory(&v)
 	v.findRenamedMigrations()
-	v.clearFailedWhileRunning()
+	v.Running = h.Running
+	if v.Running != nil { // the tools store the same for a running and a failed migration
+		v.Failed = nil
+	}
 	v.removeAcceptedDifferences()
 	for _, migration := range m.Migrations {
 		if !migration.IsReversible() {
@@ -175,14 +178,6 @@ func (s *Status) reportAndUseMisplacedHistory() {
 // database, each with its own schema.
 func (s *Status) hasMigrationOf(r HistoryRow) bool {
 	return slices.ContainsFunc(s.set.Migrations, func(m Migration) bool { return m.Name == r.Name })
-}
-
-// clearFailedWhileRunning clears Failed while a migration runs, since the tools store the same for a running and a failed migration.
-func (s *Status) clearFailedWhileRunning() {
-	s.Running = s.history.Running
-	if s.Running != nil {
-		s.Failed = nil
-	}
 }
 
 // HistoryRow is a row of the tool's own table. golang-migrate has one row, with Version and Dirty. Supabase has Version, Name
@@ -307,10 +302,7 @@ func (s Status) findResumeStep() *Step {
 		return nil
 	}
 	m, found := s.findMigration(partial.Name)
-	if !found || m.Up == nil {
-		return nil
-	}
-	if !partial.matchesStartOf(m.Up) || s.RecordedVersion(m) != partial.To {
+	if !found || m.Up == nil || !partial.matchesStartOf(m.Up) || s.RecordedVersion(m) != partial.To {
 		return nil
 	}
 	return &Step{Migration: m, From: partial.From, To: partial.To, Resume: true, AppliedStatements: partial.AppliedStatements}

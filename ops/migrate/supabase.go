@@ -3,8 +3,6 @@ package migrate
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"io/fs"
 	"path"
 	"path/filepath"
@@ -69,11 +67,8 @@ func (s supabase) readFolder(r *folderReader, entries []fs.DirEntry) error {
 		r.set.Migrations = append(r.set.Migrations, Migration{Name: strings.TrimSuffix(name, ".sql"), Up: file})
 	}
 	slices.SortStableFunc(r.set.Migrations, func(a, b Migration) int { return cmp.Compare(s.RecordedVersion(a), s.RecordedVersion(b)) })
-	for i, m := range r.set.Migrations {
-		if i == 0 {
-			continue
-		}
-		previous := r.set.Migrations[i-1]
+	for i := 1; i < len(r.set.Migrations); i++ {
+		previous, m := r.set.Migrations[i-1], r.set.Migrations[i]
 		version := s.RecordedVersion(m)
 		if version == s.RecordedVersion(previous) {
 			r.addFault("Version " + version + " has two files: " + ops.PrintableName(previous.Up.Path) + " and " +
@@ -139,10 +134,7 @@ func (supabase) compareFolderWithHistory(v *Status) {
 // supabaseSum returns a checksum that is equal for a file and for the statements that the CLI stores of it. The CLI splits the
 // file at semicolons, and stores the statements without semicolons and surrounding white space. A query computes the same
 // checksum in the database.
-func supabaseSum(sql []byte) string {
-	sum := sha256.Sum256(removeCharacters(sql, SupabaseIgnoredCharacters))
-	return hex.EncodeToString(sum[:])
-}
+func supabaseSum(sql []byte) string { return hexSum(removeCharacters(sql, SupabaseIgnoredCharacters)) }
 
 func removeCharacters(sql []byte, characters string) []byte {
 	if characters == "" {

@@ -38,16 +38,16 @@ func checkNextPartitions(tables []MissingPartition) ops.Finding {
 	var fixes []string
 	for _, t := range tables {
 		name := ops.PrintableName(t.Name)
+		ended := formatAgo(t.SinceEnd, ": the newest ended ")
 		switch {
 		case t.SinceEnd < 0:
 			addProblem(&f, ops.Warning, nil, "the newest partition of %s ends in %s", name, -t.SinceEnd)
 		case t.IsCritical:
-			addProblem(&f, ops.Critical, nil, "%s has no partition for new rows%s", name,
-				formatAgo(t.SinceEnd, ": the newest ended "))
+			addProblem(&f, ops.Critical, nil, "%s has no partition for new rows%s", name, ended)
 		default:
-			addProblem(&f, ops.Warning, nil, "%s has no partition for new rows%s", name,
-				formatAgo(t.SinceEnd, ": the newest ended "))
+			addProblem(&f, ops.Warning, nil, "%s has no partition for new rows%s", name, ended)
 		}
+
 		if t.Fix != "" {
 			fixes = append(fixes, t.Fix)
 		}

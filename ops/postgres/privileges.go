@@ -238,7 +238,7 @@ func (m MissingSetup) transferOwnershipSQL() string {
     WHERE rolsuper AND relkind IN ('r', 'p', 'v', 'm', 'S') AND relnamespace::regnamespace::text IN (SELECT quote_ident(s) FROM unnest(ARRAY[%s]) s)
       AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype IN ('a', 'i', 'e'))
   LOOP EXECUTE format('ALTER TABLE %%s OWNER TO %%I', one, %s); END LOOP;
-END `, joinFormatted(m.Schemas, ", ", ops.QuoteLiteral), ops.QuoteLiteral(m.NewOwner))
+END `, strings.Join(ops.Map(m.Schemas, ops.QuoteLiteral), ", "), ops.QuoteLiteral(m.NewOwner))
 	tag := "$do$"
 	for strings.Contains(body, tag) { // a quoted name may contain the tag
 		tag = "$" + tag[1:len(tag)-1] + "o$"

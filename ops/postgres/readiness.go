@@ -216,20 +216,12 @@ func (n NameList) String() string {
 	if hiddenCount := n.Count - len(shown); hiddenCount > 0 {
 		shown = append(slices.Clone(shown), fmt.Sprintf("and %d more", hiddenCount))
 	}
-	return joinFormatted(shown, ", ", ops.PrintableName)
+	return strings.Join(ops.Map(shown, ops.PrintableName), ", ")
 }
 
 // formatEach returns one line for each name: the statement with the name in place of %s.
 func (n NameList) formatEach(statement string) ops.Text {
 	return ops.SQL(ops.Map(n.First, func(name string) string { return fmt.Sprintf(statement, name) })...)
-}
-
-func joinFormatted[T any](values []T, separator string, format func(T) string) string {
-	texts := make([]string, len(values))
-	for i, v := range values {
-		texts[i] = format(v)
-	}
-	return strings.Join(texts, separator)
 }
 
 func (w Wraparound) check(t Thresholds) ops.Finding {

@@ -35,11 +35,11 @@ var conditionsByFile = map[string][]ask.Condition{
 }
 
 // requirements returns what a server must offer so that it does not refuse the query, and log that.
-func (q Query) requirements() ask.Requirements {
+func (q Query) requirements() []ask.Condition {
 	if q.usesStatStatements() {
-		return ask.Requirements{Conditions: statStatementsConditions(q.fileText())}
+		return statStatementsConditions(q.fileText())
 	}
-	return ask.Requirements{Conditions: conditionsByFile[q.fileName]}
+	return conditionsByFile[q.fileName]
 }
 
 // permissionDenied returns PostgreSQL's error for a missing privilege. explainDeniedRead reads the name of the object.

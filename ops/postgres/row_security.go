@@ -43,19 +43,39 @@ api_schema AS MATERIALIZED (
 
 // rowSecurityFindings are the findings of the checklist on who can reach which rows.
 func (r ReadinessReport) rowSecurityFindings() []ops.Finding {
+	b, fault := r.Bypasses.Value, r.Bypasses.Fault
+
 	findings := []ops.Finding{
 		CheckReading(RowSecurityTopic, r.Rows, RowSecurity.checkPolicies),
 		CheckReading(OpenTablesTopic, r.Rows, RowSecurity.checkOpenTables),
-		CheckReading(viewSecurityTopic, r.Bypasses, RowSecurityBypasses.checkViews),
-		CheckReading(definerFunctionsTopic, r.Bypasses, RowSecurityBypasses.checkSearchPaths),
+		checkCondition(viewSecurityTopic, fault, b.Views.Count == 0, "no view bypasses it", ops.Finding{
+			Summary: "views show rows that policies hide: " + b.Views.String(),
+			Why: "A view reads with its owner's rights, and the policies do not apply to this owner. " +
+				"With security_invoker, callers also need rights on the tables.",
+			Fix: b.Views.fixSQL(),
+		}),
+		checkCondition(definerFunctionsTopic, fault, b.UnsafeFunctions.Count == 0, "callers cannot change their search path", ops.Finding{
+			Summary: "callers can change the search path of " + b.UnsafeFunctions.String(),
+			Why: "Callers choose which tables and functions it uses, and so act as its owner. " +
+				"Add the other schemas that its body uses.",
+			Fix: b.UnsafeFunctions.fixSQL(),
+		}),
 	}
-	if !r.Bypasses.Value.HasAPI {
+	if !b.HasAPI {
 		return findings
 	}
 
 	return append(findings,
-		CheckReading(apiFunctionsTopic, r.Bypasses, RowSecurityBypasses.checkCallableFunctions),
-		CheckReading(policyClaimsTopic, r.Bypasses, RowSecurityBypasses.checkTrustingPolicies),
+		checkCondition(apiFunctionsTopic, fault, b.CallableFunctions.Count == 0, "none has its owner's rights without asking who calls it", ops.Finding{
+			Summary: "visitors of the API can call " + b.CallableFunctions.String(),
+			Why:     "Such a function runs with its owner's rights, so no policy applies, and it does not ask who calls it.",
+			Fix:     ops.Textf("%v\nOr check auth.uid() in the function.", b.CallableFunctions.fixSQL()),
+		}),
+		checkCondition(policyClaimsTopic, fault, b.TrustingPolicies.Count == 0, "no policy reads user_metadata", ops.Finding{
+			Summary: "policies trust user_metadata: " + b.TrustingPolicies.String(),
+			Why:     "Users can change their own user_metadata, and so give themselves these rights.",
+			Fix:     ops.Words("Keep such values in app_metadata or in a table, and read them there."),
+		}),
 		CheckReading(policySpeedTopic, r.Bypasses, RowSecurityBypasses.checkRepeatedCalls),
 		CheckReading(closedTablesTopic, r.Bypasses, RowSecurityBypasses.describeClosedTables))
 }
@@ -98,52 +118,6 @@ func (r RowSecurity) checkOpenTables() ops.Finding {
 		f.Why = "They need only the public key, or an account that they create themselves."
 	}
 	return f
-}
-
-func (r RowSecurityBypasses) checkViews() ops.Finding {
-	if r.Views.Count == 0 {
-		return okFinding("no view bypasses it")
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: "views show rows that policies hide: " + r.Views.String(),
-		Why: "A view reads with its owner's rights, and the policies do not apply to this owner. " +
-			"With security_invoker, callers also need rights on the tables.",
-		Fix: r.Views.fixSQL(),
-	}
-}
-
-func (r RowSecurityBypasses) checkSearchPaths() ops.Finding {
-	if r.UnsafeFunctions.Count == 0 {
-		return okFinding("callers cannot change their search path")
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: "callers can change the search path of " + r.UnsafeFunctions.String(),
-		Why: "Callers choose which tables and functions it uses, and so act as its owner. " +
-			"Add the other schemas that its body uses.",
-		Fix: r.UnsafeFunctions.fixSQL(),
-	}
-}
-
-func (r RowSecurityBypasses) checkCallableFunctions() ops.Finding {
-	if r.CallableFunctions.Count == 0 {
-		return okFinding("none has its owner's rights without asking who calls it")
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: "visitors of the API can call " + r.CallableFunctions.String(),
-		Why: "Such a function runs with its owner's rights, so no policy applies, and it does not ask who calls it.",
-		Fix: ops.Textf("%v\nOr check auth.uid() in the function.", r.CallableFunctions.fixSQL()),
-	}
-}
-
-func (r RowSecurityBypasses) checkTrustingPolicies() ops.Finding {
-	if r.TrustingPolicies.Count == 0 {
-		return okFinding("no policy reads user_metadata")
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: "policies trust user_metadata: " + r.TrustingPolicies.String(),
-		Why: "Users can change their own user_metadata, and so give themselves these rights.",
-		Fix: ops.Words("Keep such values in app_metadata or in a table, and read them there."),
-	}
 }
 
 // minRepeatedRows is the size of a table from which a call for each row slows queries down noticeably. The value is

@@ -175,7 +175,7 @@ func (s Settings) checkPendingRestart() ops.Finding {
 	if len(waiting) == 0 {
 		return okFinding("no changes are waiting")
 	}
-	names := joinFormatted(waiting, ", ", func(setting Setting) string { return setting.Name })
+	names := strings.Join(ops.Map(waiting, func(setting Setting) string { return setting.Name }), ", ")
 
 	return ops.Finding{
 		Severity: ops.Warning,
@@ -209,7 +209,7 @@ func checkPendingReload(lines []SettingLine) ops.Finding {
 	}
 	return ops.Finding{
 		Severity: ops.Warning,
-		Summary:  joinFormatted(waiting, ", ", func(line SettingLine) string { return line.Name }) + " differs from its file",
+		Summary:  strings.Join(ops.Map(waiting, func(line SettingLine) string { return line.Name }), ", ") + " differs from its file",
 		Why:      "The file has changed, but the server has not read it yet.", Fix: ops.SQL(reloadSQL),
 	}
 }

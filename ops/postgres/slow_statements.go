@@ -116,9 +116,7 @@ func pickWorst(statements []StatementCost, order StatementOrder, maxCount int) (
 	slices.SortFunc(statements, func(a, b StatementCost) int {
 		return cmp.Or(cmp.Compare(value(b), value(a)), cmp.Compare(a.ID, b.ID))
 	})
-	for _, s := range statements[:min(len(statements), spareTextsFactor*maxCount)] {
-		idsOfTextsToRead = append(idsOfTextsToRead, s.ID)
-	}
+	idsOfTextsToRead = ops.Map(statements[:min(len(statements), spareTextsFactor*maxCount)], func(s StatementCost) int64 { return s.ID })
 	return statements[:min(len(statements), maxCount)], idsOfTextsToRead
 }
 

@@ -17,10 +17,7 @@ var commandAndTable = lazyregexp.New(`(?is)^(SELECT .*? FROM|DELETE FROM|INSERT 
 func (n NormalizedSQL) Summarize() string {
 	var outside strings.Builder // the text without what is in brackets
 	depth := 0
-	for rest := string(n); rest != ""; {
-		_, size := ops.NextSQLToken(rest)
-		token := rest[:size]
-		rest = rest[size:]
+	for _, token := range n.splitTokens() {
 		if token == ")" {
 			depth--
 		}
@@ -45,11 +42,7 @@ func (n NormalizedSQL) Summarize() string {
 // IsPlannable reports whether the statement begins with a keyword for which PostgreSQL makes a plan.
 func (n NormalizedSQL) IsPlannable() bool {
 	first, _, _ := strings.Cut(strings.TrimLeft(string(n), "( "), " ")
-	switch strings.ToUpper(first) {
-	case "SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "VALUES", "WITH", "TABLE":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "VALUES", "WITH", "TABLE"}, strings.ToUpper(first))
 }
 
 // maxListRunes is the longest list of columns that an abbreviated statement keeps.

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"encoding/json"
 	"strings"
 	"time"
 
@@ -288,13 +287,9 @@ type NormalizedSQL string
 // hiddenQueryText is PostgreSQL's text for a statement that the role may not see.
 const hiddenQueryText = "<insufficient privilege>"
 
-// UnmarshalJSON normalizes the text that the server sent.
-func (n *NormalizedSQL) UnmarshalJSON(b []byte) error {
-	var text string
-	if err := json.Unmarshal(b, &text); err != nil {
-		return err
-	}
-	*n = NormalizeSQL(text)
+// UnmarshalText normalizes the text that the server sent.
+func (n *NormalizedSQL) UnmarshalText(text []byte) error {
+	*n = NormalizeSQL(string(text))
 	return nil
 }
 

@@ -3,7 +3,6 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -121,12 +120,10 @@ type Column struct {
 // RedactedSchemaSQL is SQL from the definition of a table. It contains no row values, so it is shown in full, except for secrets.
 type RedactedSchemaSQL string
 
-// UnmarshalJSON redacts secrets in the text that the server sent.
-func (r *RedactedSchemaSQL) UnmarshalJSON(b []byte) error {
-	var text string
-	err := json.Unmarshal(b, &text)
-	*r = RedactedSchemaSQL(redactStringConstants(text))
-	return err
+// UnmarshalText redacts secrets in the text that the server sent.
+func (r *RedactedSchemaSQL) UnmarshalText(text []byte) error {
+	*r = RedactedSchemaSQL(redactStringConstants(string(text)))
+	return nil
 }
 
 // redactStringConstants keeps conditions such as ticket_id = 42, because only a string constant can be a secret.

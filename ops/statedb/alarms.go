@@ -86,11 +86,9 @@ type lockedAlarmState struct {
 
 func (t *transaction) lockAlarmState(ctx context.Context) (locked lockedAlarmState, err error) {
 	var batch pgx.Batch
-	batch.Queue("SELECT turn, alarms, pg_current_xact_id()::text FROM dbbot.board FOR UPDATE").QueryRow(func(row pgx.Row) error {
-		return row.Scan(&locked.version, &locked.storedJSON, &locked.xid)
-	})
+	queueScan(&batch, "SELECT turn, alarms, pg_current_xact_id()::text FROM dbbot.board FOR UPDATE", &locked.version, &locked.storedJSON, &locked.xid)
 	// This is a separate statement, so that the time is read after the wait for the row.
-	batch.Queue("SELECT clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&locked.now) })
+	queueScan(&batch, "SELECT clock_timestamp()", &locked.now)
 	if err := t.SendBatch(ctx, &batch).Close(); err != nil {
 		return locked, err
 	}
@@ -125,8 +123,7 @@ func (t *transaction) commitAlarmUpdate(ctx context.Context, current lockedAlarm
 
 // FindMessage returns the message with the key, or approval.ErrNotFound.
 func (s *Store) FindMessage(ctx context.Context, key string) (Message, error) {
-	read := func(row pgx.CollectableRow) (Message, error) { return readMessage(row) }
-	return queryOne(ctx, s, read, "SELECT "+messageColumns+" FROM dbbot.messages m WHERE m.key = $1", key)
+	return queryOne(ctx, s, collectMessage, "SELECT "+messageColumns+" FROM dbbot.messages m WHERE m.key = $1", key)
 }
 
 // CountPostponedMessages counts the messages that dbbot has tried to send in vain, and will try again.

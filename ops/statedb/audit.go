@@ -32,10 +32,8 @@ func (t *transaction) commitWithEntry(ctx context.Context, e audit.Entry) error 
 	var xid string
 	var prev []byte
 	var lock pgx.Batch
-	lock.Queue("SELECT seq + 1, hash, pg_current_xact_id()::text FROM dbbot.audit_head FOR UPDATE").QueryRow(func(row pgx.Row) error {
-		return row.Scan(&e.Seq, &prev, &xid)
-	})
-	lock.Queue("SELECT clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&e.At) })
+	queueScan(&lock, "SELECT seq + 1, hash, pg_current_xact_id()::text FROM dbbot.audit_head FOR UPDATE", &e.Seq, &prev, &xid)
+	queueScan(&lock, "SELECT clock_timestamp()", &e.At)
 	if err := t.SendBatch(ctx, &lock).Close(); err != nil {
 		return err
 	}
@@ -71,33 +69,26 @@ func (s *Store) ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.E
 // listAuditSQL adds a condition only for the fields that the filter sets, so that PostgreSQL can use the matching
 // index.
 func listAuditSQL(f audit.Filter) (sql string, args pgx.NamedArgs) {
-	sql = "SELECT " + entryColumns + " FROM dbbot.audit WHERE true"
-	args = pgx.NamedArgs{"limit": clampLimit(f.Limit, defaultAuditLimit, maxAuditLimit)}
-	if f.Databases != nil {
-		sql += " AND database = ANY (@databases)"
-		args["databases"] = f.Databases
+	sql = "SELECT " + entryColumns + " FROM dbbot.audit WHERE true" +
+		andIf(f.Databases != nil, "database = ANY (@databases)") +
+		andIf(f.Actor != ops.PersonID{}, "team = @team AND member = @member AND member <> ''") +
+		andIf(f.RequestID != 0, "request = @request AND request <> 0") +
+		andIf(f.Events != nil, "event = ANY (@events)") +
+		andIf(!f.Since.IsZero(), "at >= @since") +
+		andIf(f.BeforeSeq != 0, "seq < @before")
+
+	return sql + " ORDER BY seq DESC LIMIT @limit", pgx.NamedArgs{
+		"databases": f.Databases, "team": f.Actor.Team, "member": f.Actor.User, "request": f.RequestID, "events": f.Events,
+		"since": f.Since, "before": f.BeforeSeq, "limit": clampLimit(f.Limit, defaultAuditLimit, maxAuditLimit),
 	}
-	if f.Actor != (ops.PersonID{}) {
-		sql += " AND team = @team AND member = @member AND member <> ''"
-		args["team"], args["member"] = f.Actor.Team, f.Actor.User
+}
+
+// andIf returns a further condition for a WHERE clause, or "" if it is not needed.
+func andIf(isNeeded bool, condition string) string {
+	if !isNeeded {
+		return ""
 	}
-	if f.RequestID != 0 {
-		sql += " AND request = @request AND request <> 0"
-		args["request"] = f.RequestID
-	}
-	if f.Events != nil {
-		sql += " AND event = ANY (@events)"
-		args["events"] = f.Events
-	}
-	if !f.Since.IsZero() {
-		sql += " AND at >= @since"
-		args["since"] = f.Since
-	}
-	if f.BeforeSeq != 0 {
-		sql += " AND seq < @before"
-		args["before"] = f.BeforeSeq
-	}
-	return sql + " ORDER BY seq DESC LIMIT @limit", args
+	return " AND " + condition
 }
 
 // ErrWrongAuditKey means that the audit belongs to another installation, or that the key was changed.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -99,11 +100,9 @@ func explainError(err error) error {
 // isUnavailable reports whether there is no connection or it broke. Then another attempt may succeed.
 func isUnavailable(err error) bool {
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
-		switch pgErr.Code {
-		case pgerrcode.AdminShutdown, pgerrcode.CrashShutdown, pgerrcode.CannotConnectNow, pgerrcode.TooManyConnections:
-			return true
-		}
-		return false
+		return slices.Contains([]string{
+			pgerrcode.AdminShutdown, pgerrcode.CrashShutdown, pgerrcode.CannotConnectNow, pgerrcode.TooManyConnections,
+		}, pgErr.Code)
 	}
 	if pgconn.Timeout(err) {
 		return false
@@ -115,11 +114,6 @@ func isUnavailable(err error) bool {
 
 // canRetry reports whether the same transaction may succeed if it is repeated. It implies that nothing was committed.
 func canRetry(err error) bool {
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
-		hasConflict := pgErr.Code == pgerrcode.SerializationFailure || pgErr.Code == pgerrcode.DeadlockDetected
-		if hasConflict {
-			return true
-		}
-	}
-	return isUnavailable(err)
+	code := connect.SQLState(err)
+	return code == pgerrcode.SerializationFailure || code == pgerrcode.DeadlockDetected || isUnavailable(err)
 }

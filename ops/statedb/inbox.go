@@ -134,10 +134,7 @@ func (s *Store) RecordHomeShown(ctx context.Context, person ops.PersonID, digest
 func (s *Store) EnsureHomeButtonTokens(
 	ctx context.Context, person ops.PersonID, requests []approval.RequestID,
 ) (map[approval.RequestID]string, error) {
-	newTokens := make([]string, len(requests))
-	for i, id := range requests {
-		newTokens[i] = newButtonToken(id)
-	}
+	newTokens := ops.Map(requests, newButtonToken)
 	_, err := s.exec(ctx, `INSERT INTO dbbot.tokens (token, request, team, member)
 		SELECT u.token, u.request, $3, $4 FROM unnest($1::text[], $2::bigint[]) u(token, request) JOIN dbbot.requests r ON r.id = u.request
 		ON CONFLICT DO NOTHING`, newTokens, requests, person.Team, person.User)
@@ -145,5 +142,5 @@ func (s *Store) EnsureHomeButtonTokens(
 		return nil, err
 	}
 	const sql = "SELECT request, token FROM dbbot.tokens WHERE request = ANY ($1) AND team = $2 AND member = $3 AND message IS NULL"
-	return queryTextsByRequest(ctx, s, sql, requests, person.Team, person.User)
+	return queryMap[approval.RequestID, string](ctx, s, sql, requests, person.Team, person.User)
 }

@@ -27,6 +27,8 @@ func readMessage(row pgx.Row, more ...any) (m Message, err error) {
 	return m, err
 }
 
+func collectMessage(row pgx.CollectableRow) (Message, error) { return readMessage(row) }
+
 // queueMessages creates or updates the request's card, and stores the other messages that the transition causes. It
 // adds the work of sending them to pendingWork.
 func (t *transaction) queueMessages(batch *pgx.Batch, m approval.Transition) {
@@ -73,34 +75,26 @@ func (t *transaction) queueMessages(batch *pgx.Batch, m approval.Transition) {
 func (s *Store) LeaseMessage(
 	ctx context.Context, messageID int64, lease time.Duration,
 ) (m Message, r approval.Request, ok bool, err error) {
-	err = s.retry(ctx, func(ctx context.Context, s *Store) (err error) {
-		m, r, ok, err = s.leaseMessageOnce(ctx, messageID, lease)
-		return err
-	})
-	return m, r, ok, err
-}
-
-func (s *Store) leaseMessageOnce(
-	ctx context.Context, messageID int64, lease time.Duration,
-) (m Message, r approval.Request, ok bool, err error) {
-	var batch pgx.Batch
-	batch.Queue(`WITH m AS (UPDATE dbbot.messages
+	err = s.retry(ctx, func(ctx context.Context, s *Store) error {
+		var batch pgx.Batch
+		batch.Queue(`WITH m AS (UPDATE dbbot.messages
 			SET leased = clock_timestamp() + $2::interval, turn = turn + 1, posts = posts + CASE stamp WHEN '' THEN 1 ELSE 0 END
 			WHERE id = $1 AND sent < wanted AND NOT lost AND (leased IS NULL OR leased < clock_timestamp()) RETURNING *)
 		SELECT `+messageColumns+`, m.stamp = '' AND m.posts > 1 FROM m`, messageID, lease).QueryRow(func(row pgx.Row) (err error) {
-		var mayBePosted bool
-		m, err = readMessage(row, &mayBePosted)
-		m.MayBePosted = mayBePosted
-		ok = err == nil
-		return ignoreNoRows(err)
+			var mayBePosted bool
+			m, err = readMessage(row, &mayBePosted)
+			m.MayBePosted = mayBePosted
+			ok = err == nil
+			return ignoreNoRows(err)
+		})
+		// This is a separate statement, so that it sees what others committed while the first one waited for the row.
+		const requestSQL = selectRequestSQL + " WHERE r.id = (SELECT request FROM dbbot.messages WHERE id = $1)"
+		batch.Queue(requestSQL, messageID).QueryRow(func(row pgx.Row) (err error) {
+			r, err = readRequest(row)
+			return ignoreNoRows(err)
+		})
+		return s.poolFor(ctx).SendBatch(ctx, &batch).Close()
 	})
-	// This is a separate statement, so that it sees what others committed while the first one waited for the row.
-	const requestSQL = selectRequestSQL + " WHERE r.id = (SELECT request FROM dbbot.messages WHERE id = $1)"
-	batch.Queue(requestSQL, messageID).QueryRow(func(row pgx.Row) (err error) {
-		r, err = readRequest(row)
-		return ignoreNoRows(err)
-	})
-	err = s.poolFor(ctx).SendBatch(ctx, &batch).Close()
 	if err != nil || !ok {
 		return Message{}, approval.Request{}, false, err
 	}
@@ -161,8 +155,7 @@ func (s *Store) GiveUpMessage(ctx context.Context, m Message, reason string) err
 
 // FindCard returns the message with the request's card, or approval.ErrNotFound.
 func (s *Store) FindCard(ctx context.Context, id approval.RequestID) (Message, error) {
-	read := func(row pgx.CollectableRow) (Message, error) { return readMessage(row) }
-	return queryOne(ctx, s, read, "SELECT "+messageColumns+" FROM dbbot.messages m WHERE m.request = $1 AND m.kind = 'card'", id)
+	return queryOne(ctx, s, collectMessage, "SELECT "+messageColumns+" FROM dbbot.messages m WHERE m.request = $1 AND m.kind = 'card'", id)
 }
 
 // FindLastNoticeKey returns the key of the newest notice whose key has the prefix, or "" if there is none.
@@ -174,21 +167,7 @@ func (s *Store) FindLastNoticeKey(ctx context.Context, prefix string) (key strin
 // ReadCardLinks returns the links to the cards of the requests. Requests without a posted card are missing in the map.
 func (s *Store) ReadCardLinks(ctx context.Context, ids []approval.RequestID) (map[approval.RequestID]string, error) {
 	const sql = "SELECT request, link FROM dbbot.messages WHERE request = ANY ($1) AND kind = 'card' AND link <> ''"
-	return queryTextsByRequest(ctx, s, sql, ids)
-}
-
-// queryTextsByRequest runs a query whose rows have a request's id and a text.
-func queryTextsByRequest(ctx context.Context, s *Store, sql string, args ...any) (map[approval.RequestID]string, error) {
-	type pair struct {
-		ID   approval.RequestID
-		Text string
-	}
-	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[pair], sql, args...)
-	found := map[approval.RequestID]string{}
-	for _, row := range rows {
-		found[row.ID] = row.Text
-	}
-	return found, err
+	return queryMap[approval.RequestID, string](ctx, s, sql, ids)
 }
 
 func ignoreNoRows(err error) error {

@@ -35,33 +35,20 @@ func collectRequest(row pgx.CollectableRow) (approval.Request, error) { return r
 // listRequestsSQL adds a condition only for the fields that the filter sets, so that PostgreSQL can use the matching
 // index.
 func listRequestsSQL(f approval.Filter) (sql string, args pgx.NamedArgs) {
-	args = pgx.NamedArgs{"limit": clampLimit(f.Limit, defaultListLimit, maxListLimit)}
-	sql = selectRequestSQL + " WHERE true"
-	if len(f.States) > 0 {
-		sql += " AND r.state = ANY (@states)"
-		args["states"] = f.States
-		hasEndedStates := slices.ContainsFunc(f.States, func(s approval.State) bool { return !s.IsOpen() })
-		if !hasEndedStates {
-			sql += " AND r.state IN ('pending', 'approved', 'running')" // the condition of the partial index
-		}
+	hasEndedStates := slices.ContainsFunc(f.States, func(s approval.State) bool { return !s.IsOpen() })
+
+	sql = selectRequestSQL + " WHERE true" +
+		andIf(len(f.States) > 0, "r.state = ANY (@states)") +
+		andIf(len(f.States) > 0 && !hasEndedStates, "r.state IN ('pending', 'approved', 'running')") + // the condition of the partial index
+		andIf(f.Requester.User != "", "r.requester_user = @user") +
+		andIf(f.Requester.Team != "", "r.requester_team = @team") + // may be unknown at a terminal
+		andIf(f.Databases != nil, "r.database = ANY (@databases)") +
+		andIf(!f.Since.IsZero(), "coalesce(r.ended, r.asked) > @since")
+
+	return sql + " ORDER BY r.id DESC LIMIT @limit", pgx.NamedArgs{
+		"states": f.States, "user": f.Requester.User, "team": f.Requester.Team, "databases": f.Databases, "since": f.Since,
+		"limit": clampLimit(f.Limit, defaultListLimit, maxListLimit),
 	}
-	if f.Requester.User != "" {
-		sql += " AND r.requester_user = @user"
-		args["user"] = f.Requester.User
-	}
-	if f.Requester.Team != "" { // may be unknown at a terminal
-		sql += " AND r.requester_team = @team"
-		args["team"] = f.Requester.Team
-	}
-	if f.Databases != nil {
-		sql += " AND r.database = ANY (@databases)"
-		args["databases"] = f.Databases
-	}
-	if !f.Since.IsZero() {
-		sql += " AND coalesce(r.ended, r.asked) > @since"
-		args["since"] = f.Since
-	}
-	return sql + " ORDER BY r.id DESC LIMIT @limit", args
 }
 
 // requestColumns are the columns that readRequest reads, in this order. The votes come as JSON, so that one row has the
@@ -112,18 +99,15 @@ func readRequest(row pgx.Row, more ...any) (r approval.Request, err error) {
 // immutableArgs has the columns that never change; mutableArgs has those that a transition may change.
 func immutableArgs(r approval.Request) pgx.NamedArgs {
 	required := r.RequiredApprovals
-	groups := required.Groups
-	if groups == nil {
-		groups = []string{}
-	}
+
 	return pgx.NamedArgs{
 		"key": r.IdempotencyKey, "command": r.Command, "words": r.EncodedCall, "risk": r.Risk,
 		"database": r.Target.Database, "environment": r.Target.Environment,
 		"system": r.DatabaseIdentity.System, "catalog": r.DatabaseIdentity.Database,
 		"requester_team": r.Requester.Team, "requester_user": r.Requester.User, "reason": r.Reason,
 		"channel": r.Conversation.Channel, "thread": r.Conversation.Thread,
-		"plan": nonNilBytes(r.Plan), "shown": nonNilBytes(r.PlanView), "digest": r.Digest,
-		"terms_by": groups, "terms_count": required.Count, "terms_within": required.Timeout,
+		"plan": nonNil(r.Plan), "shown": nonNil(r.PlanView), "digest": r.Digest,
+		"terms_by": nonNil(required.Groups), "terms_count": required.Count, "terms_within": required.Timeout,
 		"terms_alone": required.RequesterSuffices, "terms_glass": required.AllowsBreakGlass, "asked": r.RequestedAt,
 	}
 }
@@ -143,10 +127,10 @@ func mutableArgs(r approval.Request) pgx.NamedArgs {
 	return args
 }
 
-// nonNilBytes returns an empty slice for nil, because pgx stores nil as NULL.
-func nonNilBytes(b []byte) []byte {
-	if b == nil {
-		return []byte{}
+// nonNil returns an empty slice for nil, because pgx stores nil as NULL.
+func nonNil[T any](values []T) []T {
+	if values == nil {
+		return []T{}
 	}
-	return b
+	return values
 }

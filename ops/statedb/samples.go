@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/trend"
 
 	"github.com/jackc/pgx/v5"
@@ -30,11 +31,7 @@ var (
 
 // expandColumns repeats a piece of SQL for each column. The column replaces $.
 func expandColumns(columns []string, sql string) string {
-	parts := make([]string, len(columns))
-	for i, column := range columns {
-		parts[i] = strings.ReplaceAll(sql, "$", column)
-	}
-	return strings.Join(parts, ", ")
+	return strings.Join(ops.Map(columns, func(column string) string { return strings.ReplaceAll(sql, "$", column) }), ", ")
 }
 
 // binOriginSQL is the time from which bins are counted: a midnight, so that bins begin at full hours. truncateToBin
@@ -106,12 +103,7 @@ func (s *Store) AddSamples(ctx context.Context, readings []trend.Reading) error 
 	if _, err := s.exec(ctx, addSampleSQL, string(data)); err != nil {
 		return err
 	}
-	for _, sql := range compactSamplesSQL {
-		if _, err := s.exec(ctx, sql, pruneBatchSize); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.execInBatches(ctx, compactSamplesSQL)
 }
 
 // historySQL reads the samples of a database since $2, merged into points of width $3.
@@ -179,8 +171,11 @@ var pruneSQL = []string{
 }
 
 // Prune deletes rows that nobody needs any more. Each call deletes a limited number of them, so call it regularly.
-func (s *Store) Prune(ctx context.Context) error {
-	for _, sql := range pruneSQL {
+func (s *Store) Prune(ctx context.Context) error { return s.execInBatches(ctx, pruneSQL) }
+
+// execInBatches runs each statement for at most pruneBatchSize rows.
+func (s *Store) execInBatches(ctx context.Context, statements []string) error {
+	for _, sql := range statements {
 		if _, err := s.exec(ctx, sql, pruneBatchSize); err != nil {
 			return err
 		}

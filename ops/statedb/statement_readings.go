@@ -61,17 +61,6 @@ func (s *Store) listStatementReadings(ctx context.Context, database, maxAge stri
 
 // FindLastStatementReadings returns the time of the last reading of each database that has one in the last 25 hours.
 func (s *Store) FindLastStatementReadings(ctx context.Context) (map[string]time.Time, error) {
-	type lastReading struct {
-		Database string
-		At       time.Time
-	}
-	const lastReadingsSQL = `SELECT database, max(at) FROM dbbot.statement_readings
-		WHERE format = $1 AND at >= now() - interval '` + statementReadingTTL + `' GROUP BY database`
-	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[lastReading], lastReadingsSQL, statementReadingFormat)
-
-	found := map[string]time.Time{}
-	for _, row := range rows {
-		found[row.Database] = row.At
-	}
-	return found, err
+	return queryMap[string, time.Time](ctx, s, `SELECT database, max(at) FROM dbbot.statement_readings
+		WHERE format = $1 AND at >= now() - interval '`+statementReadingTTL+`' GROUP BY database`, statementReadingFormat)
 }

@@ -86,6 +86,27 @@ func queryOne[T any](ctx context.Context, s *Store, read pgx.RowToFunc[T], sql s
 	return found, err
 }
 
+// queryMap runs a query whose rows have a key and a value.
+func queryMap[K comparable, V any](ctx context.Context, s *Store, sql string, args ...any) (map[K]V, error) {
+	type pair struct {
+		Key   K
+		Value V
+	}
+	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[pair], sql, args...)
+
+	found := map[K]V{}
+	for _, row := range rows {
+		found[row.Key] = row.Value
+	}
+
+	return found, err
+}
+
+// queueScan queues a query whose only row is scanned into values.
+func queueScan(batch *pgx.Batch, sql string, values ...any) {
+	batch.Queue(sql).QueryRow(func(row pgx.Row) error { return row.Scan(values...) })
+}
+
 // ignoreNotFound turns approval.ErrNotFound into a zero value without an error.
 func ignoreNotFound[T any](found T, err error) (T, error) {
 	if errors.Is(err, approval.ErrNotFound) {
@@ -162,10 +183,7 @@ func (t *transaction) scanPendingWork(kind approval.WorkKind) func(pgx.Row) erro
 // notifyWorkers tells every instance about the work (ops/job/tasks.go) when the transaction commits. FindOrphanedWork
 // finds work whose notification was lost.
 func notifyWorkers(batch *pgx.Batch, work []approval.Work) {
-	notifications := make([]string, len(work))
-	for i, w := range work {
-		notifications[i] = fmt.Sprint(w.Kind, " ", w.ID)
-	}
+	notifications := ops.Map(work, func(w approval.Work) string { return fmt.Sprint(w.Kind, " ", w.ID) })
 	batch.Queue("SELECT pg_notify('dbbot_work', work) FROM unnest($1::text[]) work", notifications)
 }
 

@@ -84,7 +84,7 @@ func (t *transaction) lockRequest(ctx context.Context, id approval.RequestID) (r
 		return err
 	})
 	t.queueAuditEntries(&batch, "$1", id)
-	batch.Queue("SELECT clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
+	queueScan(&batch, "SELECT clock_timestamp()", &now)
 	return r, now, translateNoRows(t.SendBatch(ctx, &batch).Close())
 }
 
@@ -111,7 +111,7 @@ func (t *transaction) recordPressAndLockRequest(ctx context.Context, press appro
 		return err
 	})
 	t.queueAuditEntries(&batch, "(SELECT request FROM dbbot.tokens WHERE token = $1)", token)
-	batch.Queue("SELECT clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
+	queueScan(&batch, "SELECT clock_timestamp()", &now)
 	err = t.SendBatch(ctx, &batch).Close()
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):

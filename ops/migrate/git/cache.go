@@ -56,8 +56,7 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string) (fs.FS, migrate
 	if canUseLast {
 		timeout = answerTimeout
 	}
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
+
 	unreachableReason := r.String() + " does not answer."
 	select {
 	case result := <-done:
@@ -69,7 +68,7 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string) (fs.FS, migrate
 			return nil, migrate.Commit{}, result.Err
 		}
 		unreachableReason = ops.ErrorMessageWithHint(result.Err, unreachableReason)
-	case <-timer.C:
+	case <-time.After(timeout):
 		if !canUseLast {
 			return nil, migrate.Commit{}, &ops.Error{Message: unreachableReason, Cause: ops.ErrUnavailable}
 		}

@@ -132,12 +132,14 @@ func CheckRepositoryURL(address string) (problem, fix string) {
 		return "", ""
 	}
 	u, err := url.Parse(address)
-	switch {
-	case err != nil || !isRepositoryURL(u):
+	if err != nil || !isRepositoryURL(u) {
 		return "is not the address of a repository", "Write https://github.com/acme/shop.git, git@github.com:acme/shop.git or a folder."
-	case u.User != nil && (u.Scheme == "https" || hasPassword(u)):
+	}
+
+	if _, hasPassword := u.User.Password(); hasPassword || u.User != nil && u.Scheme == "https" {
 		return "contains a secret", "Remove the secret from it. Set GIT_TOKEN or GIT_TOKEN_FILE where dbbot runs."
 	}
+
 	return "", ""
 }
 
@@ -149,9 +151,4 @@ func isRepositoryURL(u *url.URL) bool {
 		return u.Path != ""
 	}
 	return false
-}
-
-func hasPassword(u *url.URL) bool {
-	_, hasPassword := u.User.Password()
-	return hasPassword
 }

@@ -21,7 +21,7 @@ type Query struct {
 	// query. conn is nil until the server has answered.
 	Store func(conn *Conn, answer []byte, err error)
 
-	Requirements Requirements
+	Requirements []Condition // in the order in which they are checked
 
 	HasForeignSQL       bool // contains SQL of somebody else: it is never prepared, and its transaction is rolled back
 	ReadsBackendPID     bool // its answer has the process id of the session as "backend"

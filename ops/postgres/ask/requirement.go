@@ -12,14 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// Requirements are what a query needs in order to succeed, such as a privilege or a table. A server logs every statement
+// Condition is what a query needs in order to succeed, such as a privilege or a table. A server logs every statement
 // that it refuses, so a connection first asks whether the requirements are met, and only then sends the query. It does
 // not ask again until the query fails.
-type Requirements struct {
-	Conditions []Condition // in the order in which they are checked
-}
-
-// Condition is one requirement.
 type Condition struct {
 	SQL     string          // a boolean expression; NULL counts as false
 	Refusal *pgconn.PgError // the query's error if it is false: what the server would answer
@@ -29,7 +24,7 @@ type Condition struct {
 
 // conditionsFor returns the conditions that a connection checks for a query.
 func (c *Conn) conditionsFor(q Query) []Condition {
-	return slices.DeleteFunc(slices.Clone(q.Requirements.Conditions), func(condition Condition) bool {
+	return slices.DeleteFunc(slices.Clone(q.Requirements), func(condition Condition) bool {
 		return condition.OnlyIfOwnerHelps && !c.hasOwnerFallback
 	})
 }

@@ -43,15 +43,16 @@ func Dial(ctx context.Context, config *pgx.ConnConfig, mustBeDedicated bool) (*p
 		return nil, err
 	}
 	if mustBeDedicated { // check before applying settings, because a pooled session takes them to other clients
-		if err := dedicatedRoutes.requireDedicatedSession(ctx, conn); err != nil {
-			Close(conn)
-			return nil, err
-		}
+		err = dedicatedRoutes.requireDedicatedSession(ctx, conn)
 	}
-	if err := applySettings(ctx, conn, settings); err != nil {
+	if err == nil {
+		err = applySettings(ctx, conn, settings)
+	}
+	if err != nil {
 		Close(conn)
 		return nil, err
 	}
+
 	return conn, nil
 }
 

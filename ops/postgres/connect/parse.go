@@ -196,10 +196,8 @@ func parseHosts(parameters map[string]string, list string) *AddressFault {
 		}
 		hosts, ports = append(hosts, name), append(ports, port)
 	}
-	parameters["host"], parameters["port"] = strings.Join(hosts, ","), strings.Trim(strings.Join(ports, ","), ",")
-	if len(hosts) > 1 {
-		parameters["port"] = strings.Join(ports, ",")
-	}
+	parameters["host"], parameters["port"] = strings.Join(hosts, ","), strings.Join(ports, ",")
+
 	return nil
 }
 

@@ -83,11 +83,8 @@ func FormatOption(name, value string) string { return "-c " + escapeOption(name+
 
 // formatOptions returns settings in the form of libpq's options keyword and of the startup message.
 func formatOptions(settings map[string]string) string {
-	var options []string
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		options = append(options, FormatOption(name, settings[name]))
-	}
-	return strings.Join(options, " ")
+	format := func(name string) string { return FormatOption(name, settings[name]) }
+	return strings.Join(ops.Map(slices.Sorted(maps.Keys(settings)), format), " ")
 }
 
 // escapeOption escapes white space, which otherwise separates options.
@@ -126,27 +123,20 @@ func splitOptions(text string) (words []string) {
 		text = strings.ReplaceAll(text, "+", " ")
 	}
 	var b strings.Builder
-	inWord := false
+	text += " " // ends the last word
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
-		case c == '\\' && i+1 < len(text):
+		case c == '\\' && i+2 < len(text):
 			i++
 			b.WriteByte(text[i])
-			inWord = true
-		case strings.IndexByte(" \t\n\r\v\f", c) >= 0:
-			if inWord {
-				words = append(words, b.String())
-			}
-			b.Reset()
-			inWord = false
-		default:
+		case strings.IndexByte(" \t\n\r\v\f", c) < 0:
 			b.WriteByte(c)
-			inWord = true
+		case b.Len() > 0:
+			words = append(words, b.String())
+			b.Reset()
 		}
 	}
-	if inWord {
-		words = append(words, b.String())
-	}
+
 	return words
 }
 
