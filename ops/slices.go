@@ -1,5 +1,7 @@
 package ops
 
+import "slices"
+
 // Map converts each item. It returns nil if there are no items.
 func Map[A, B any](items []A, convert func(A) B) (results []B) {
 	for _, item := range items {
@@ -16,4 +18,12 @@ func Filter[A any](items []A, keep func(A) bool) (kept []A) {
 		}
 	}
 	return kept
+}
+
+// Find returns the first item that matches, or the zero value.
+func Find[A any](items []A, matches func(A) bool) (item A, isFound bool) {
+	if i := slices.IndexFunc(items, matches); i >= 0 {
+		return items[i], true
+	}
+	return item, false
 }

@@ -179,17 +179,11 @@ func (s *Server) newInteractionPayload(kind string, target interactionTarget, st
 	return payload
 }
 
-// deliverInteraction delivers a payload whose ack contains no response. Callers hold mu.
+// deliverInteraction delivers an interaction payload. The ack of a suggestion or a submission can contain a response. Callers hold mu.
 func (s *Server) deliverInteraction(target interactionTarget, payload fields, onFinished func(*envelope)) {
+	acceptsResponse := payload["type"] == "block_suggestion" || payload["type"] == "view_submission"
 	s.deliverEnvelope(target.app, &envelope{
-		Delivery: Delivery{Type: "interactive", Payload: encodeJSON(payload)}, onFinished: onFinished,
-	})
-}
-
-// deliverInteractionWithResponse delivers a payload whose ack can contain a response. Callers hold mu.
-func (s *Server) deliverInteractionWithResponse(target interactionTarget, payload fields, onFinished func(*envelope)) {
-	s.deliverEnvelope(target.app, &envelope{
-		Delivery: Delivery{Type: "interactive", Payload: encodeJSON(payload)}, Answers: true, onFinished: onFinished,
+		Delivery: Delivery{Type: "interactive", Payload: encodeJSON(payload)}, Answers: acceptsResponse, onFinished: onFinished,
 	})
 }
 
@@ -201,5 +195,5 @@ func (s *Server) requestSelectOptions(
 	refuseIf(element == nil, "element_not_found")
 	payload := s.newInteractionPayload("block_suggestion", target, nil)
 	payload["block_id"], payload["action_id"], payload["value"] = block["block_id"], actionID, typed
-	s.deliverInteractionWithResponse(target, payload, onFinished)
+	s.deliverInteraction(target, payload, onFinished)
 }

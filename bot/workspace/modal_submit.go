@@ -14,7 +14,7 @@ func (s *Server) sendViewSubmission(v *view, state json.RawMessage, done func(*e
 	delete(payload, "container")
 	payload["trigger_id"] = s.newTriggerID(v.app, v.person, v)
 	payload["response_urls"] = s.newSubmissionResponseURLs(target)
-	s.deliverInteractionWithResponse(target, payload, func(e *envelope) {
+	s.deliverInteraction(target, payload, func(e *envelope) {
 		out, err := s.applySubmissionResponse(v, e)
 		done(e, out, err)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // AskAsText returns the answer to Ana's question as text.
@@ -27,13 +28,9 @@ func Ask(t *testing.T, tools Tools, who command.Asker, line string) answer.View 
 func answerLine(t *testing.T, c parse.CommandSet, who command.Asker, line string) answer.View {
 	t.Helper()
 	call, err := c.ParseLine(line)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	view, err := call.Answer(t.Context(), who, call.Targets)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	expectAdviceMarked(t, line, view)
 	return view
 }

@@ -2,7 +2,6 @@ package commandtest
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,10 +22,8 @@ func (f FakeBackupStore) ReadBackupStore(context.Context, string) (service.Store
 	return f.Contents, f.Err
 }
 
-func (f FakeBackupStore) Get(_ context.Context, _ string, id backup.ID) (b backup.Backup, err error) {
-	if i := slices.IndexFunc(f.Contents.Backups, func(b backup.Backup) bool { return b.ID == id }); i >= 0 {
-		b = f.Contents.Backups[i]
-	}
+func (f FakeBackupStore) Get(_ context.Context, _ string, id backup.ID) (backup.Backup, error) {
+	b, _ := ops.Find(f.Contents.Backups, func(b backup.Backup) bool { return b.ID == id })
 	return b, f.Err
 }
 

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // WithoutReadTime removes the time and the duration of the reading.
@@ -31,14 +33,10 @@ func ExpectGolden(t *testing.T, name, got string) {
 	t.Helper()
 	file := "testdata/" + name
 	if *update {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testkit.FailOnError(t, os.WriteFile(file, []byte(got), 0o644))
 	}
 	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	if got != string(want) {
 		t.Errorf("%s differs (go test -update writes it again)\ngot:\n%s\nwant:\n%s", file, got, want)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func (m *MigrationFixture) WithPolicy(rule policy.Rule, backups *FakeRequiredBackups) *MigrationFixture {
@@ -173,12 +174,8 @@ func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]strin
 func (m *MigrationFixture) WriteFile(t testing.TB, path, sql string) {
 	t.Helper()
 	full := filepath.Join(m.Dir, path)
-	if err := os.MkdirAll(filepath.Dir(full), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(full, []byte(sql), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, os.MkdirAll(filepath.Dir(full), 0o700))
+	testkit.FailOnError(t, os.WriteFile(full, []byte(sql), 0o600))
 }
 
 func (m *MigrationFixture) ParseChange(t *testing.T, line string) *command.BoundChange {

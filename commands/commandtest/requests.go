@@ -126,10 +126,8 @@ type FakeRequestStore struct {
 }
 
 func (f *FakeRequestStore) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
-	for _, r := range f.Requests {
-		if r.ID == id {
-			return r, f.Err
-		}
+	if r, isFound := ops.Find(f.Requests, func(r approval.Request) bool { return r.ID == id }); isFound {
+		return r, f.Err
 	}
 	return approval.Request{}, approval.ErrNotFound
 }

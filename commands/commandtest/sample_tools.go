@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func CheckTools(t *testing.T) Tools {
@@ -76,9 +77,7 @@ func StatusTools(t *testing.T) Tools {
 	for _, file := range []string{
 		"1_customers.up.sql", "2_orders.up.sql", "3_add_total.up.sql", "4_index_customer.up.sql", "5-typo.up.sql",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, file), []byte("SELECT 1;"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.FailOnError(t, os.WriteFile(filepath.Join(dir, file), []byte("SELECT 1;"), 0o600))
 	}
 	return Tools{
 		Targets: []ops.Target{Reporting, Archive, Orders}, Version: "1.2.3", RedisPinger: FakePinger{},

@@ -2,6 +2,7 @@ package requests
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -61,10 +62,7 @@ func undoButtons(r approval.Request, list []approval.Request) []answer.Button {
 }
 
 func isUndone(undo ops.CommandCall, list []approval.Request) bool {
-	for _, r := range list {
-		if r.Command == undo.Path && r.State == approval.Succeeded && ops.ParseCommandCall(r.EncodedCall).Args["request"] == undo.Args["request"] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(list, func(r approval.Request) bool {
+		return r.Command == undo.Path && r.State == approval.Succeeded && ops.ParseCommandCall(r.EncodedCall).Args["request"] == undo.Args["request"]
+	})
 }

@@ -305,11 +305,8 @@ func IsBlank(content []byte) bool {
 
 // Database returns the database with this name, or the zero Database.
 func (c Config) Database(name string) Database {
-	i := slices.IndexFunc(c.Databases, func(d Database) bool { return d.Name == name })
-	if i < 0 {
-		return Database{}
-	}
-	return c.Databases[i]
+	d, _ := ops.Find(c.Databases, func(d Database) bool { return d.Name == name })
+	return d
 }
 
 // fileErrorReason returns the operating system's message without the path, which the caller's message has already.

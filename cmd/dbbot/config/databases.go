@@ -63,7 +63,9 @@ func (c *checker) checkDatabase(path string, d Database) {
 	c.checkPostgresURL(path+".migrate_url", d.MigrateURL)
 	c.checkPostgresURL(path+".backup_url", d.BackupURL)
 	c.checkPostgresURL(path+".restore_url", d.RestoreURL)
-	c.checkQuerySettings(path, d)
+	c.checkPostgresURL(path+".query_url", d.QueryURL)
+	c.checkColumnPatterns(path+".hide", d.Hide)
+	c.checkColumnPatterns(path+".show", d.Show)
 	c.checkChannel(path+".channel", d.Channel)
 	if d.Migrations != nil {
 		c.requireOneOf(path+".migrations.tool", string(d.Migrations.Tool), "golang-migrate", "prisma", "supabase", "drizzle")

@@ -7,12 +7,6 @@ import (
 	"github.com/dbbot/dbbot/ops/query"
 )
 
-func (c *checker) checkQuerySettings(path string, d Database) {
-	c.checkPostgresURL(path+".query_url", d.QueryURL)
-	c.checkColumnPatterns(path+".hide", d.Hide)
-	c.checkColumnPatterns(path+".show", d.Show)
-}
-
 func (c *checker) checkColumnPatterns(path string, patterns []string) {
 	for i, text := range patterns {
 		if _, isValid := query.ParsePattern(text); !isValid {

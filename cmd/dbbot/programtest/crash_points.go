@@ -27,14 +27,17 @@ func withCrashAt(ctx context.Context) context.Context {
 	if into != "" {
 		go writeSteps(into, steps)
 	}
-	first, at := splitCrashPoint(at)
+	first, then, hasFirst := strings.Cut(at, ">")
+	if !hasFirst {
+		first, then = "", at
+	}
 	var armed atomic.Bool
 	armed.Store(first == "")
 	return ops.WithCrashPoints(ctx, func(step string) {
 		if step == first {
 			armed.Store(true)
 		}
-		if at != "" && step == at && armed.Load() {
+		if then != "" && step == then && armed.Load() {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {} // this goroutine must do nothing more until the signal arrives
 		}
@@ -43,14 +46,6 @@ func withCrashAt(ctx context.Context) context.Context {
 		default:
 		}
 	})
-}
-
-// splitCrashPoint splits "a>b".
-func splitCrashPoint(at string) (first, then string) {
-	if first, then, found := strings.Cut(at, ">"); found {
-		return first, then
-	}
-	return "", at
 }
 
 func writeSteps(path string, steps <-chan string) {

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
@@ -16,9 +17,7 @@ import (
 
 func QueryValue[T any](t testing.TB, conn *pgx.Conn, sql string) (value T) {
 	t.Helper()
-	if err := conn.QueryRow(t.Context(), sql).Scan(&value); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, conn.QueryRow(t.Context(), sql).Scan(&value))
 	return value
 }
 
@@ -63,13 +62,9 @@ func CreateDatabases(t testing.TB, server *privateserver.Cluster) Databases {
 			"INSERT INTO schema_migrations VALUES (3, false)", "GRANT SELECT ON schema_migrations TO reader")
 	}
 	key, err := audit.NewKey("only to make the tables, which it is no part of")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	state, err := statedb.Open(t.Context(), statedb.Options{URL: ops.Secret(s.OwnerURL(emptyState)), AuditKey: key})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	state.Close()
 	return s
 }

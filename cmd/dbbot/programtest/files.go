@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // WriteFile also creates the file's folder.
 func WriteFile(t testing.TB, path, text string) {
 	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)))
 }
 
 func FileExists(path string) bool { _, err := os.Stat(path); return err == nil }
@@ -33,9 +32,7 @@ func ReadManual(t *testing.T) map[string]string {
 	all := map[string]string{}
 	for _, path := range append(paths, filepath.Join(Root, "README.md")) {
 		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.FailOnError(t, err)
 		all[path] = string(text)
 	}
 	return all

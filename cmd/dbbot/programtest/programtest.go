@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -100,14 +101,10 @@ func WaitForLog(t *testing.T, log *LockedBuffer, pattern string) string {
 func FetchPage(t *testing.T, url string) (int, string) {
 	t.Helper()
 	answer, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	defer answer.Body.Close()
 	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	return answer.StatusCode, string(body)
 }
 
@@ -121,9 +118,7 @@ func StartProcess(t *testing.T, vars map[string]string, args ...string) (*exec.C
 	for name, value := range vars {
 		child.Env = append(child.Env, name+"="+value)
 	}
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, child.Start())
 	t.Cleanup(func() {
 		_ = child.Process.Kill() // has no effect after the process has ended
 		_ = child.Wait()

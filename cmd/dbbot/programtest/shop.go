@@ -2,7 +2,6 @@ package programtest
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -35,13 +35,18 @@ type Shop struct {
 // PrismaParameters are parameters that Prisma adds to its URLs. Other programs must accept the same URL.
 const PrismaParameters = "&schema=public&connection_limit=5&pool_timeout=10"
 
+func newEmptyShop(t testing.TB, databases Databases, tool string) Shop {
+	t.Helper()
+	name := "shop_" + strings.ToLower(rand.Text())
+	databases.createDatabase(t, "template1", name)
+	return Shop{Database: name, Dir: t.TempDir(), Tool: tool, URL: databases.OwnerURL(name)}
+}
+
 // NewPrismaShop creates an empty database, and one migration that creates a table.
 func NewPrismaShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
-	s := Shop{Database: "shop_" + strings.ToLower(rand.Text()), Dir: t.TempDir(), Tool: "prisma"}
+	s := newEmptyShop(t, databases, "prisma")
 	s.WriteFile(t, "20260101000000_carts/migration.sql", "CREATE TABLE carts (id bigint PRIMARY KEY);")
-	databases.createDatabase(t, "template1", s.Database)
-	s.URL = databases.OwnerURL(s.Database)
 	return s
 }
 
@@ -49,16 +54,10 @@ func NewPrismaShop(t testing.TB, databases Databases) Shop {
 func NewSupabaseShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
 	written := filepath.Join(Root, "ops/migrate/apply/testdata/supabase")
-	s := Shop{Database: "shop_" + strings.ToLower(rand.Text()), Dir: t.TempDir(), Tool: "supabase"}
+	s := newEmptyShop(t, databases, "supabase")
 	history, err := os.ReadFile(filepath.Join(written, "history.json"))
-	if err == nil {
-		err = os.CopyFS(s.Dir, os.DirFS(filepath.Join(written, "migrations")))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	databases.createDatabase(t, "template1", s.Database)
-	s.URL = databases.OwnerURL(s.Database)
+	testkit.FailOnError(t, err)
+	testkit.FailOnError(t, os.CopyFS(s.Dir, os.DirFS(filepath.Join(written, "migrations"))))
 	clustertest.Exec(t, s.URL, "CREATE TABLE carts (id bigint PRIMARY KEY, note text)",
 		"CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
@@ -70,7 +69,7 @@ func NewSupabaseShop(t testing.TB, databases Databases) Shop {
 // NewDrizzleShop creates migrations of drizzle-kit 0.31, of which the first and the third have run: the second one was merged late.
 func NewDrizzleShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
-	s := Shop{Database: "shop_" + strings.ToLower(rand.Text()), Dir: t.TempDir(), Tool: "drizzle"}
+	s := newEmptyShop(t, databases, "drizzle")
 	s.WriteFile(t, "meta/_journal.json", `{"version":"7","dialect":"postgresql","entries":[{"when":1797977880000,"tag":"0000_carts"},`+
 		`{"when":1797977882000,"tag":"0001_tax"},{"when":1797977884000,"tag":"0002_notes"}]}`)
 	statements := []string{"CREATE SCHEMA drizzle", "CREATE TABLE drizzle.__drizzle_migrations (id serial PRIMARY KEY, hash text NOT NULL, created_at bigint)"}
@@ -81,8 +80,6 @@ func NewDrizzleShop(t testing.TB, databases Databases) Shop {
 			statements = append(statements, sql, fmt.Sprintf(historySQL, sha256.Sum256([]byte(sql)), 1797977880000+2000*i))
 		}
 	}
-	databases.createDatabase(t, "template1", s.Database)
-	s.URL = databases.OwnerURL(s.Database)
 	clustertest.Exec(t, s.URL, statements...)
 	return s
 }
@@ -92,9 +89,7 @@ func NewMergedShop(t testing.TB, databases Databases) Shop {
 	t.Helper()
 	s := NewShop(t, databases)
 	s.Repository = t.TempDir()
-	if err := os.Rename(s.Dir, filepath.Join(s.Repository, "db")); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, os.Rename(s.Dir, filepath.Join(s.Repository, "db")))
 	s.Dir = filepath.Join(s.Repository, "db")
 	s.RunGit(t, "init", "--quiet", "--initial-branch=main")
 	s.Commit(t, "The shop")
@@ -140,9 +135,7 @@ func (s Shop) MoveRepository(t testing.TB, where string) {
 	if where == "there" {
 		from, to = to, from
 	}
-	if err := os.Rename(from, to); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, os.Rename(from, to))
 }
 
 func NewShop(t testing.TB, databases Databases) Shop {
@@ -166,16 +159,12 @@ const filledShop = "filled_shop"
 func FillShop(t testing.TB, databaseURL, migrations string) {
 	t.Helper()
 	up, err := filepath.Glob(filepath.Join(migrations, "*.up.sql"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	slices.Sort(up)
 	var all []string
 	for _, path := range up[:AppliedMigrationCount] {
 		sql, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testkit.FailOnError(t, err)
 		all = append(all, string(sql))
 	}
 	clustertest.Exec(t, databaseURL, append(all,
@@ -194,12 +183,8 @@ func (s Shop) CountStatements(t testing.TB, databases Databases) {
 // SlowestStatementID returns the id that people use for the shop's slowest query.
 func (s Shop) SlowestStatementID(t testing.TB) string {
 	t.Helper()
-	var id int64
-	row := clustertest.Connect(t, s.URL).QueryRow(context.Background(), `SELECT queryid FROM pg_stat_statements
+	id := QueryValue[int64](t, clustertest.Connect(t, s.URL), `SELECT queryid FROM pg_stat_statements
 WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND query LIKE 'SELECT%' ORDER BY total_exec_time DESC LIMIT 1`)
-	if err := row.Scan(&id); err != nil {
-		t.Fatal(err)
-	}
 	return postgres.ShortStatementID(id)
 }
 
@@ -234,9 +219,7 @@ func (s Shop) WriteFile(t testing.TB, path, sql string) {
 // CopyDemoMigrations copies the migrations of the demo's shop into a folder.
 func CopyDemoMigrations(t testing.TB, dir string) {
 	t.Helper()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(Root, "cmd/dbbot/demo/shop/migrations"))); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, os.CopyFS(dir, os.DirFS(filepath.Join(Root, "cmd/dbbot/demo/shop/migrations"))))
 }
 
 // AppliedMigrationCount is the number of the demo's migrations that have run in a new shop.

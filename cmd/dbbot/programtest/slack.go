@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/manifest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // StartSlack starts a local workspace, and returns it with the variables for dbbot. change may alter the workspace before it
@@ -13,9 +14,7 @@ import (
 func StartSlack(t *testing.T, change func(*workspace.Config)) (vars map[string]string, server *workspace.Server) {
 	t.Helper()
 	cfg, err := workspace.Load(workspace.Source{Name: "manifest.yml", Text: manifest.YAML}, workspace.DefaultSeed())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	vars = map[string]string{"SLACK_BOT_TOKEN": cfg.Apps[0].BotToken, "SLACK_APP_TOKEN": cfg.Apps[0].AppToken}
 	if change != nil {
 		change(&cfg)

@@ -178,22 +178,17 @@ func (b *Branch) listBranchesAndFindLive(ctx context.Context) (branches []branch
 	if err != nil {
 		return nil, live, b.explainNotFound(err)
 	}
-	live, err = b.findLiveBranch(branches)
-	return branches, live, err
-}
-
-// findLiveBranch looks for the name and not for the id, because a restore may change the id.
-func (b *Branch) findLiveBranch(branches []branch) (branch, error) {
-	i := slices.IndexFunc(branches, func(br branch) bool {
+	// A restore may change the id, so the branch is found by its name.
+	live, isFound := ops.Find(branches, func(br branch) bool {
 		return b.name == "" && br.Default || b.name != "" && string(br.Name) == b.name
 	})
-	if i < 0 {
-		return branch{}, &ops.Error{
+	if !isFound {
+		return branches, live, &ops.Error{
 			Message: "Neon has no branch “" + ops.PrintableName(b.name) + "” in this project.",
 			Hint:    "dbbot's operator sets provider: neon://project/branch, with the branch's name, not its id.",
 		}
 	}
-	return branches[i], nil
+	return branches, live, nil
 }
 
 func (b *Branch) listDatabases(ctx context.Context, br branch) (names []string, err error) {

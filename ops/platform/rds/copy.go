@@ -45,9 +45,9 @@ func (s *Server) EnsureCanRestoreNow(
 		point = restorepoint.Point{Name: snapshotName, At: snapshots[i].CreatedAt.UTC()}
 		return restorepoint.ChangeDone, nil
 	}
-	err = s.runChange(ctx, report, serverChange{
-		resultName: "snapshot", form: addTags(form, tag{liveNameTag, live.ID}),
-		phase: "creating a snapshot at Amazon (takes minutes)", checkProgress: checkSnapshot,
+	err = s.runChange(ctx, report, addTags(form, tag{liveNameTag, live.ID}), restorepoint.Change{
+		ResultName: "snapshot", Phase: "creating a snapshot at Amazon (takes minutes)",
+		CheckProgress: checkSnapshot,
 	})
 	return point, err
 }
@@ -76,9 +76,9 @@ func (s *Server) restoreCopy(
 		}
 	}
 	isListed := func(server) bool { return true }
-	err := s.runChange(ctx, report, serverChange{
-		resultName: "copy", form: form,
-		phase: "restoring at Amazon (takes from ten minutes to hours)", checkProgress: s.checkCopy(name, isListed),
+	err := s.runChange(ctx, report, form, restorepoint.Change{
+		ResultName: "copy", Phase: "restoring at Amazon (takes from ten minutes to hours)",
+		CheckProgress: s.checkCopy(name, isListed),
 	})
 	live := state.live
 	if err != nil || !live.isAurora() {
@@ -91,9 +91,9 @@ func (s *Server) restoreCopy(
 		instanceForm.Set("DBParameterGroupName", live.Members[0].ParameterGroup)
 	}
 	hasInstance := func(cluster server) bool { return len(cluster.Members) > 0 }
-	return s.runChange(ctx, report, serverChange{
-		resultName: "instance", form: instanceForm,
-		phase: "starting an instance for the copy", checkProgress: s.checkCopy(name, hasInstance),
+	return s.runChange(ctx, report, instanceForm, restorepoint.Change{
+		ResultName: "instance", Phase: "starting an instance for the copy",
+		CheckProgress: s.checkCopy(name, hasInstance),
 	})
 }
 
@@ -218,10 +218,9 @@ func (s *Server) DeleteCopy(ctx context.Context, name string) error {
 	if state.isSwappingNames() {
 		return state.newSwapRunningError(" Nothing was deleted.")
 	}
-	form := newActionForm("DeleteDBInstance", "DBInstanceIdentifier", name, "SkipFinalSnapshot", "true", "DeleteAutomatedBackups", "true")
-	if state.live.IsCluster {
-		form = newActionForm("DeleteDBCluster", "DBClusterIdentifier", name, "SkipFinalSnapshot", "true", "DeleteAutomatedBackups", "true")
-	}
+	kind := state.live.apiKind()
+	form := newActionForm("Delete"+kind, kind+"Identifier", name, "SkipFinalSnapshot", "true", "DeleteAutomatedBackups", "true")
+
 	if state.live.isAurora() { // Amazon deletes a cluster only after a deletion request for each instance in it
 		for _, member := range state.copies[i].Members {
 			if member.Status == "deleting" {
@@ -243,27 +242,17 @@ func (s *Server) DeleteCopy(ctx context.Context, name string) error {
 	return err
 }
 
-// serverChange is a change that takes time, and how to check its progress. Its fields are those of restorepoint.Change.
-type serverChange struct {
-	resultName    string // what the change creates: "snapshot"
-	form          url.Values
-	phase         string
-	checkProgress func(context.Context) (restorepoint.ChangeStatus, error)
-	canRepeat     bool // requesting it twice does no harm
-}
-
 const consoleHint = "To see the progress, open the RDS console."
 
-func (s *Server) runChange(ctx context.Context, report restorepoint.ProgressFunc, c serverChange) error {
-	return s.waitTimes.RunChange(ctx, report, restorepoint.Change{
-		Service: "Amazon", ConsoleHint: consoleHint, ResultName: c.resultName, Phase: c.phase,
-		CheckProgress: c.checkProgress, CanRepeat: c.canRepeat, IsBusy: isBusy,
-		RequestChange: func(ctx context.Context) error {
-			err := s.sendChange(ctx, c.form)
-			if strings.Contains(refusalCode(err), "AlreadyExists") { // an earlier attempt has created it
-				return nil
-			}
-			return err
-		},
-	})
+// runChange requests a change with a form. c has the names of the change, and checks its progress.
+func (s *Server) runChange(ctx context.Context, report restorepoint.ProgressFunc, form url.Values, c restorepoint.Change) error {
+	c.Service, c.ConsoleHint, c.IsBusy = "Amazon", consoleHint, isBusy
+	c.RequestChange = func(ctx context.Context) error {
+		err := s.sendChange(ctx, form)
+		if strings.Contains(refusalCode(err), "AlreadyExists") { // an earlier attempt has created it
+			return nil
+		}
+		return err
+	}
+	return s.waitTimes.RunChange(ctx, report, c)
 }

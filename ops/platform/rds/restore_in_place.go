@@ -87,8 +87,8 @@ func (s *Server) changeSettings(
 		}
 		return restorepoint.ChangeNotSeen, nil
 	}
-	return s.runChange(ctx, report, serverChange{
-		resultName: "change", form: form, canRepeat: true, phase: "copying the settings of the live server", checkProgress: checkSettings,
+	return s.runChange(ctx, report, form, restorepoint.Change{
+		ResultName: "change", CanRepeat: true, Phase: "copying the settings of the live server", CheckProgress: checkSettings,
 	})
 }
 
@@ -108,8 +108,8 @@ func (s *Server) tagLiveServer(ctx context.Context, replacementName, retainedNam
 		}
 		return restorepoint.ChangeDone, nil
 	}
-	return s.runChange(ctx, report, serverChange{
-		resultName: "mark", form: form, canRepeat: true, phase: "marking the live server", checkProgress: checkTags,
+	return s.runChange(ctx, report, form, restorepoint.Change{
+		ResultName: "mark", CanRepeat: true, Phase: "marking the live server", CheckProgress: checkTags,
 	})
 }
 
@@ -120,11 +120,11 @@ func (s *Server) swapNames(ctx context.Context, liveName, retainedName, replacem
 	if err != nil {
 		return err
 	}
-	isCluster := state.live.IsCluster
-	err = s.runChange(ctx, report, serverChange{
-		resultName: "new name", canRepeat: true, form: buildRenameForm(isCluster, liveName, retainedName),
-		phase: "renaming the live server: the database is unreachable for about 20 minutes",
-		checkProgress: func(ctx context.Context) (restorepoint.ChangeStatus, error) {
+	kind := state.live.apiKind()
+	err = s.runChange(ctx, report, buildRenameForm(kind, liveName, retainedName), restorepoint.Change{
+		ResultName: "new name", CanRepeat: true,
+		Phase: "renaming the live server: the database is unreachable for about 20 minutes",
+		CheckProgress: func(ctx context.Context) (restorepoint.ChangeStatus, error) {
 			state, err = s.readState(ctx)
 			switch {
 			case err != nil:
@@ -146,17 +146,17 @@ func (s *Server) swapNames(ctx context.Context, liveName, retainedName, replacem
 		}
 	}
 	if err == nil {
-		err = s.runChange(ctx, report, serverChange{
-			resultName: "new name", canRepeat: true, form: state.buildTakeLiveNameForm(replacementName),
-			phase: "giving its name to the restored server", checkProgress: s.newLiveNameCheck(replacementName),
+		err = s.runChange(ctx, report, state.buildTakeLiveNameForm(replacementName), restorepoint.Change{
+			ResultName: "new name", CanRepeat: true,
+			Phase: "giving its name to the restored server", CheckProgress: s.newLiveNameCheck(replacementName),
 		})
 	}
 	if err == nil || errors.Is(err, ops.ErrOutcomeUnclear) { // ResumeRestore continues if the outcome is unclear
 		return err
 	}
-	reverseErr := s.runChange(ctx, report, serverChange{
-		resultName: "old name", canRepeat: true, form: buildRenameForm(isCluster, retainedName, liveName),
-		phase: "giving the live server its name again", checkProgress: s.newLiveNameCheck(retainedName),
+	reverseErr := s.runChange(ctx, report, buildRenameForm(kind, retainedName, liveName), restorepoint.Change{
+		ResultName: "old name", CanRepeat: true,
+		Phase: "giving the live server its name again", CheckProgress: s.newLiveNameCheck(retainedName),
 	})
 	if reverseErr != nil {
 		message := "The live server of " + ops.PrintableName(liveName) + " is called " + retainedName +
@@ -209,7 +209,7 @@ func (s *Server) ResumeRestore(ctx context.Context) error {
 	if err == nil || mayStillSucceed { // the next call of ResumeRestore checks the result
 		return nil
 	}
-	return errors.Join(err, s.sendChange(ctx, buildRenameForm(state.live.IsCluster, state.live.ID, state.liveName())))
+	return errors.Join(err, s.sendChange(ctx, buildRenameForm(state.live.apiKind(), state.live.ID, state.liveName())))
 }
 
 // buildMemberSettingsForm returns the request that prepares the instance in an Aurora cluster that is about to become live, or nil if nothing is
@@ -234,7 +234,7 @@ func (s serverState) buildMemberSettingsForm(replacement server) url.Values {
 
 // buildTakeLiveNameForm returns the request that gives a server the live name, and the settings that only the live server has.
 func (s serverState) buildTakeLiveNameForm(replacementName string) url.Values {
-	form := buildRenameForm(s.live.IsCluster, replacementName, s.liveName())
+	form := buildRenameForm(s.live.apiKind(), replacementName, s.liveName())
 	form.Set("DeletionProtection", strconv.FormatBool(s.live.IsProtected))
 	if !s.live.IsCluster {
 		form.Set("PubliclyAccessible", strconv.FormatBool(s.live.IsPublic))
@@ -243,11 +243,7 @@ func (s serverState) buildTakeLiveNameForm(replacementName string) url.Values {
 }
 
 // buildRenameForm returns the request that renames a server immediately.
-func buildRenameForm(isCluster bool, oldName, newName string) url.Values {
-	kind := "DBInstance"
-	if isCluster {
-		kind = "DBCluster"
-	}
+func buildRenameForm(kind, oldName, newName string) url.Values {
 	return newActionForm("Modify"+kind, kind+"Identifier", oldName, "New"+kind+"Identifier", newName, "ApplyImmediately", "true")
 }
 

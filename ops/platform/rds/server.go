@@ -68,10 +68,16 @@ type server struct {
 }
 
 func (s server) tagValue(key string) string {
-	if i := slices.IndexFunc(s.Tags, func(t tag) bool { return t.Key == key }); i >= 0 {
-		return s.Tags[i].Value
+	found, _ := ops.Find(s.Tags, func(t tag) bool { return t.Key == key })
+	return found.Value
+}
+
+// apiKind is the word for the server in the names of actions and parameters.
+func (s server) apiKind() string {
+	if s.IsCluster {
+		return "DBCluster"
 	}
-	return ""
+	return "DBInstance"
 }
 
 // createdAt returns when dbbot created or renamed the server. While Amazon creates a server, its tags may be missing; then the result is

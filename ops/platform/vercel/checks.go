@@ -2,7 +2,6 @@ package vercel
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -45,12 +44,8 @@ func (p *Project) checksPath() string { return "/v2/projects/" + url.PathEscape(
 
 // findOwnCheck returns the check that dbbot has created, or the zero value.
 func findOwnCheck(checks []check) check {
-	for _, c := range checks {
-		if c.Name == checkName {
-			return c
-		}
-	}
-	return check{}
+	own, _ := ops.Find(checks, func(c check) bool { return c.Name == checkName })
+	return own
 }
 
 // WaitsForMigrations reports whether production builds wait for dbbot before they go live.
@@ -87,8 +82,7 @@ func (p *Project) SetWaitForMigrations(ctx context.Context, shouldWait bool) err
 	// Vercel documents no maximum for the timeout (https://vercel.com/docs/rest-api/checks-v2/create-a-check).
 	timeout := max(p.approvalTimeout+migrationTime, usualCheckTimeout)
 	err = p.createCheck(ctx, source, timeout)
-	refusal, isRefused := errors.AsType[*rest.Refusal](err)
-	if isRefused && refusal.Status == http.StatusBadRequest && timeout > usualCheckTimeout {
+	if rest.RefusalStatus(err) == http.StatusBadRequest && timeout > usualCheckTimeout {
 		return p.createCheck(ctx, source, usualCheckTimeout)
 	}
 	return err

@@ -7,7 +7,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -169,11 +168,7 @@ func (d Deployment) BuiltAt() time.Time {
 
 // FindRollingRelease returns the build that a rolling release gives to some of the visitors.
 func FindRollingRelease(builds []Deployment) (_ Deployment, isActive bool) {
-	i := slices.IndexFunc(builds, func(d Deployment) bool { return d.IsRolling })
-	if i < 0 {
-		return Deployment{}, false
-	}
-	return builds[i], true
+	return ops.Find(builds, func(d Deployment) bool { return d.IsRolling })
 }
 
 // ReadProduction reads the project, and the deployment that its production domain points to.

@@ -70,12 +70,10 @@ func (m *MemoryStore) nextRuns(move approval.Transition) []approval.Work {
 }
 
 func (m *MemoryStore) findRunning(database approval.DatabaseIdentity) approval.RequestID {
-	for _, r := range m.requests {
-		if r.State == approval.Running && r.DatabaseIdentity == database && !approval.RunsBesideOthers(r.Command) {
-			return r.ID
-		}
-	}
-	return 0
+	running, _ := ops.Find(m.requests, func(r approval.Request) bool {
+		return r.State == approval.Running && r.DatabaseIdentity == database && !approval.RunsBesideOthers(r.Command)
+	})
+	return running.ID
 }
 
 // draftKey returns a key that is equal for requests with the same change.

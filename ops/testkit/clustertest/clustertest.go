@@ -23,6 +23,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/secrets"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 var sharedServer struct {
@@ -121,7 +122,7 @@ func newDatabaseFrom(tb testing.TB, template string) string {
 	name := createDatabase(tb, template)
 	tb.Cleanup(func() {
 		// An error is no problem, because the server stops after the tests.
-		if err := dropDatabase(name); err != nil {
+		if err := execAsAdmin("DROP DATABASE IF EXISTS " + name + " WITH (FORCE)"); err != nil {
 			tb.Log("not dropped:", err)
 		}
 	})
@@ -148,10 +149,6 @@ func CopyDatabaseSQL(server *privateserver.Cluster, template, name string) strin
 		sql += " STRATEGY file_copy" // half the work if fsync is off; version 14 always does this
 	}
 	return sql
-}
-
-func dropDatabase(name string) error {
-	return execAsAdmin("DROP DATABASE IF EXISTS " + name + " WITH (FORCE)")
 }
 
 func execAsAdmin(sql string) (err error) {
@@ -294,7 +291,7 @@ func Exec(tb testing.TB, databaseURL string, statements ...string) {
 func Connect(tb testing.TB, databaseURL string) *pgx.Conn {
 	tb.Helper()
 	conn, err := pgx.Connect(tb.Context(), databaseURL)
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	tb.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
@@ -328,17 +325,10 @@ func WaitUntil(tb testing.TB, condition string, isTrue func() bool) {
 	}
 }
 
-func failOnError(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
-}
-
 func parseURL(tb testing.TB, databaseURL string) *url.URL {
 	tb.Helper()
 	u, err := url.Parse(databaseURL)
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	return u
 }
 
@@ -353,7 +343,7 @@ func skipWithoutPrograms(tb testing.TB, err error) {
 	if errors.Is(err, exec.ErrNotFound) {
 		tb.Skip(err)
 	}
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 }
 
 // UnusedAddress returns a loopback address at which nobody listens. It stays reserved until the end of the test, as the local address of a
@@ -361,9 +351,9 @@ func skipWithoutPrograms(tb testing.TB, err error) {
 func UnusedAddress(tb testing.TB) string {
 	tb.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	conn, err := net.Dial("tcp", listener.Addr().String())
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	tb.Cleanup(func() { _ = conn.Close(); _ = listener.Close() })
 	return conn.LocalAddr().String()
 }

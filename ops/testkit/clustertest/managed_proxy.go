@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"math/rand/v2"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // StartManagedProxy starts a proxy that behaves like those of managed services, and returns the URL of the same database through it.
@@ -23,17 +26,13 @@ func StartManagedProxy(tb testing.TB, databaseURL string) string {
 	tb.Helper()
 	u := parseURL(tb, databaseURL)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	failOnError(tb, err)
-	d := &managedProxy{serverAddress: u.Host, certificate: certificate(), serverPIDs: map[uint32]uint32{}, connections: map[net.Conn]bool{}}
+	testkit.FailOnError(tb, err)
+	ctx, closeConnections := context.WithCancel(context.Background())
+	d := &managedProxy{ctx: ctx, serverAddress: u.Host, certificate: certificate(), serverPIDs: map[uint32]uint32{}}
 	d.goroutines.Go(func() { d.acceptClients(listener) })
 	tb.Cleanup(func() {
 		_ = listener.Close()
-		d.mu.Lock()
-		d.closed = true
-		for conn := range d.connections {
-			_ = conn.Close()
-		}
-		d.mu.Unlock()
+		closeConnections()
 		d.goroutines.Wait()
 	})
 	query := u.Query()
@@ -43,14 +42,13 @@ func StartManagedProxy(tb testing.TB, databaseURL string) string {
 }
 
 type managedProxy struct {
+	ctx           context.Context // ends with the test
 	serverAddress string
 	certificate   tls.Certificate
 	goroutines    sync.WaitGroup
 
-	mu          sync.Mutex
-	serverPIDs  map[uint32]uint32 // the server's pid by the invented one
-	connections map[net.Conn]bool
-	closed      bool
+	mu         sync.Mutex
+	serverPIDs map[uint32]uint32 // the server's pid by the invented one
 }
 
 func (m *managedProxy) acceptClients(listener net.Listener) {
@@ -59,33 +57,17 @@ func (m *managedProxy) acceptClients(listener net.Listener) {
 		if err != nil {
 			return
 		}
-		if !m.trackConnection(client) {
-			return
-		}
 		m.goroutines.Go(func() {
-			defer m.closeConnection(client)
+			defer client.Close()
+			defer m.closeAtEndOfTest(client)()
 			_ = m.handleClient(client) // errors are normal, because one side has to end the connection
 		})
 	}
 }
 
-// trackConnection remembers a connection, so that the end of the test closes it. It returns false if the test has already ended.
-func (m *managedProxy) trackConnection(conn net.Conn) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.closed {
-		_ = conn.Close()
-		return false
-	}
-	m.connections[conn] = true
-	return true
-}
-
-func (m *managedProxy) closeConnection(conn net.Conn) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.connections, conn)
-	_ = conn.Close()
+// closeAtEndOfTest closes the connection at once if the test has already ended.
+func (m *managedProxy) closeAtEndOfTest(conn net.Conn) (cancel func() bool) {
+	return context.AfterFunc(m.ctx, func() { _ = conn.Close() })
 }
 
 func (m *managedProxy) handleClient(client net.Conn) error {
@@ -129,10 +111,11 @@ func sendMessage(out io.Writer, message pgproto3.Message) error {
 // forwardToServer connects a client with the server, and replaces the server's pid by an invented one.
 func (m *managedProxy) forwardToServer(client net.Conn, first pgproto3.Message) error {
 	server, err := net.Dial("tcp", m.serverAddress)
-	if err != nil || !m.trackConnection(server) {
+	if err != nil {
 		return err
 	}
-	defer m.closeConnection(server)
+	defer server.Close()
+	defer m.closeAtEndOfTest(server)()
 	if err := sendMessage(server, first); err != nil {
 		return err
 	}

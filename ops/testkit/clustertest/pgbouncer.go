@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // StartPgBouncer starts PgBouncer in front of a server until the end of the test, and returns the URL of the same database through it. mode
@@ -47,8 +48,8 @@ func StartPgBouncerFor(tb testing.TB, databaseURL string, databases, otherRoles 
 	}
 	configText := fmt.Sprintf("[databases]\n%s[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\n"+
 		"auth_type = plain\nauth_file = %s/users.txt\n%s\n", routes, port, dir, strings.Join(settings, "\n"))
-	failOnError(tb, os.WriteFile(config, []byte(configText), 0o600))
-	failOnError(tb, os.WriteFile(filepath.Join(dir, "users.txt"), []byte(users), 0o600))
+	testkit.FailOnError(tb, os.WriteFile(config, []byte(configText), 0o600))
+	testkit.FailOnError(tb, os.WriteFile(filepath.Join(dir, "users.txt"), []byte(users), 0o600))
 	bouncer := exec.Command(program, config)
 	bouncer.Dir, bouncer.SysProcAttr = "/", UnprivilegedProcessAttrs(tb, dir) // PgBouncer refuses to run as root
 	StartProcess(tb, bouncer, "process up", syscall.SIGKILL)
@@ -60,7 +61,7 @@ func StartPgBouncerFor(tb testing.TB, databaseURL string, databases, otherRoles 
 func FreePort(tb testing.TB) int {
 	tb.Helper()
 	port, err := privateserver.FindFreePort()
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	return port
 }
 
@@ -68,7 +69,7 @@ func FreePort(tb testing.TB) int {
 func CreateServerDir(tb testing.TB) string {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "dbbot-server-")
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
 }
@@ -84,10 +85,10 @@ func UnprivilegedProcessAttrs(tb testing.TB, dir string) *syscall.SysProcAttr {
 	if err != nil {
 		account, err = user.Lookup("nobody")
 	}
-	failOnError(tb, err)
+	testkit.FailOnError(tb, err)
 	uid, _ := strconv.Atoi(account.Uid) // numbers on every system with such an account
 	gid, _ := strconv.Atoi(account.Gid)
-	failOnError(tb, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+	testkit.FailOnError(tb, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // stopTimeout is how long a server may take to end until it is killed.
@@ -17,8 +19,8 @@ const stopTimeout = 20 * time.Second
 func StartProcess(tb testing.TB, server *exec.Cmd, readyWord string, end os.Signal) (stop func()) {
 	tb.Helper()
 	output, err := server.StderrPipe()
-	failOnError(tb, err)
-	failOnError(tb, server.Start())
+	testkit.FailOnError(tb, err)
+	testkit.FailOnError(tb, server.Start())
 	ready := make(chan bool, 1)
 	var log strings.Builder
 	go func() {

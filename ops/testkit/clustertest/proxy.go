@@ -10,6 +10,8 @@ import (
 	"github.com/Shopify/toxiproxy/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Proxy is a proxy in front of a server that can close, delay or damage connections.
@@ -25,7 +27,7 @@ func NewProxy(tb testing.TB, databaseURL string) Proxy {
 	u := parseURL(tb, databaseURL)
 	api := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(prometheus.NewRegistry()), zerolog.Nop())
 	p := toxiproxy.NewProxy(api, "postgres", "127.0.0.1:0", u.Host)
-	failOnError(tb, p.Start())
+	testkit.FailOnError(tb, p.Start())
 	tb.Cleanup(p.Stop)
 	proxy := Proxy{Proxy: p, tb: tb}
 	proxy.URL = proxy.URLThrough(databaseURL)
@@ -43,7 +45,7 @@ func (p Proxy) URLThrough(databaseURL string) string {
 func (p Proxy) AddToxic(toxic string) {
 	p.tb.Helper()
 	_, err := p.Toxics.AddToxicJson(strings.NewReader(toxic))
-	failOnError(p.tb, err)
+	testkit.FailOnError(p.tb, err)
 }
 
 func (p Proxy) RemoveToxics() {

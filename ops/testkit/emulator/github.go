@@ -16,7 +16,8 @@ type GitHub struct {
 	apiServer
 	statuses        []CommitStatus // the oldest first
 	refusesStatuses bool
-	pullRequests    gitHubPullRequests
+	pullRequests    []PullRequest
+	comments        []PullRequestComment // the id of each is its index plus one
 }
 
 // CommitStatus has the fields of https://docs.github.com/en/rest/commits/statuses.
@@ -62,7 +63,7 @@ func (g *GitHub) createStatus(r *http.Request) (int, any) {
 
 	switch {
 	case g.refusesStatuses:
-		return http.StatusForbidden, gitHubFault("", "Resource not accessible by personal access token")
+		return http.StatusForbidden, gitHubPermissionFault
 	case err != nil || !hasValidState:
 		return http.StatusUnprocessableEntity, gitHubFault("", "Validation Failed")
 	}

@@ -26,29 +26,24 @@ type PullRequestComment struct {
 	Author, Body string
 }
 
-type gitHubPullRequests struct {
-	open     []PullRequest
-	comments []PullRequestComment // the id of each is its index plus one
-}
-
 // PushPullRequest opens a pull request, or replaces the one with its number.
 func (g *GitHub) PushPullRequest(pull PullRequest) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	others := ops.Filter(g.pullRequests.open, func(p PullRequest) bool { return p.Number != pull.Number })
-	g.pullRequests.open = append([]PullRequest{pull}, others...)
+	others := ops.Filter(g.pullRequests, func(p PullRequest) bool { return p.Number != pull.Number })
+	g.pullRequests = append([]PullRequest{pull}, others...)
 }
 
 func (g *GitHub) AddComment(comment PullRequestComment) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.pullRequests.comments = append(g.pullRequests.comments, comment)
+	g.comments = append(g.comments, comment)
 }
 
 func (g *GitHub) Comments() []PullRequestComment {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.Clone(g.pullRequests.comments)
+	return slices.Clone(g.comments)
 }
 
 type gitHubObject = map[string]any
@@ -61,7 +56,7 @@ func (g *GitHub) getUser(*http.Request) (int, any) {
 // listPullRequests emulates "List pull requests" (https://docs.github.com/en/rest/pulls/pulls), with conditional requests
 // (https://docs.github.com/en/rest/using-the-rest-api/best-practices-for-using-the-rest-api).
 func (g *GitHub) listPullRequests(header http.Header, r *http.Request) (int, any) {
-	etag := fmt.Sprintf(`W/"%x"`, sha256.Sum256(fmt.Append(nil, g.pullRequests.open, g.IsPublic)))
+	etag := fmt.Sprintf(`W/"%x"`, sha256.Sum256(fmt.Append(nil, g.pullRequests, g.IsPublic)))
 	header.Set("ETag", etag)
 	if r.Header.Get("If-None-Match") == etag {
 		g.countRequest("not modified")
@@ -69,7 +64,7 @@ func (g *GitHub) listPullRequests(header http.Header, r *http.Request) (int, any
 	}
 
 	own := gitHubObject{"id": 1, "private": !g.IsPublic, "default_branch": "main"}
-	return http.StatusOK, selectPage(r, ops.Map(g.pullRequests.open, func(p PullRequest) gitHubObject {
+	return http.StatusOK, selectPage(r, ops.Map(g.pullRequests, func(p PullRequest) gitHubObject {
 		head := gitHubObject{"sha": p.Commit, "repo": own}
 		if p.IsFromFork {
 			head["repo"] = gitHubObject{"id": 2}
@@ -101,7 +96,7 @@ func (g *GitHub) refuseEmptyPullRequest(*http.Request) (int, any) {
 
 // listFiles emulates "List pull requests files" (https://docs.github.com/en/rest/pulls/pulls).
 func (g *GitHub) listFiles(r *http.Request) (int, any) {
-	for _, p := range g.pullRequests.open {
+	for _, p := range g.pullRequests {
 		if strconv.Itoa(p.Number) == r.PathValue("number") {
 			return http.StatusOK, selectPage(r, ops.Map(p.Files, func(name string) gitHubObject { return gitHubObject{"filename": name} }))
 		}
@@ -120,7 +115,7 @@ func (g *GitHub) getPermission(r *http.Request) (int, any) {
 // listComments emulates "List issue comments" (https://docs.github.com/en/rest/issues/comments).
 func (g *GitHub) listComments(r *http.Request) (int, any) {
 	var all []gitHubObject
-	for i, c := range g.pullRequests.comments {
+	for i, c := range g.comments {
 		if strconv.Itoa(c.Number) == r.PathValue("number") {
 			all = append(all, gitHubObject{"id": i + 1, "body": c.Body, "user": gitHubObject{"login": c.Author, "type": "User"}})
 		}
@@ -135,16 +130,16 @@ func (g *GitHub) writeComment(r *http.Request) (int, any) {
 	number, _ := strconv.Atoi(r.PathValue("number"))
 	id, _ := strconv.Atoi(r.PathValue("id"))
 
-	switch comments := &g.pullRequests.comments; {
+	switch {
 	case g.RefusesComments:
 		return http.StatusForbidden, gitHubPermissionFault
 	case err != nil || comment.Body == "":
 		return http.StatusUnprocessableEntity, gitHubFault("", "Validation Failed")
 	case number > 0:
-		*comments = append(*comments, PullRequestComment{Number: number, Author: GitHubLogin, Body: comment.Body})
-		return http.StatusCreated, gitHubObject{"id": len(*comments)}
-	case id > 0 && id <= len(*comments):
-		(*comments)[id-1].Body = comment.Body
+		g.comments = append(g.comments, PullRequestComment{Number: number, Author: GitHubLogin, Body: comment.Body})
+		return http.StatusCreated, gitHubObject{"id": len(g.comments)}
+	case id > 0 && id <= len(g.comments):
+		g.comments[id-1].Body = comment.Body
 		return http.StatusOK, gitHubObject{"id": id}
 	}
 	return http.StatusNotFound, gitHubFault("", "Not Found")

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // Neon emulates Neon's API with one project and its branch main. Set the exported fields before the first request.
@@ -89,15 +91,12 @@ func (n *Neon) AddAutomaticSnapshot(name string, at time.Time) {
 }
 
 // BranchNames returns the names of all branches, the oldest first.
-func (n *Neon) BranchNames() (names []string) {
+func (n *Neon) BranchNames() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.initialize()
 	n.deleteExpiredBranches()
-	for _, b := range n.branches {
-		names = append(names, b.Name)
-	}
-	return names
+	return ops.Map(n.branches, func(b *neonBranch) string { return b.Name })
 }
 
 // DataMoment returns the moment whose data a branch has, or zero for the present.
@@ -106,10 +105,8 @@ func (n *Neon) DataMoment(name string) time.Time { return n.copyBranchByName(nam
 func (n *Neon) copyBranchByName(name string) neonBranch {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, b := range n.branches {
-		if b.Name == name {
-			return *b
-		}
+	if b, isFound := ops.Find(n.branches, func(b *neonBranch) bool { return b.Name == name }); isFound {
+		return *b
 	}
 	return neonBranch{}
 }
@@ -188,10 +185,6 @@ func neonFault(code, message string) any {
 }
 
 func (n *Neon) findBranch(id string) *neonBranch {
-	for _, b := range n.branches {
-		if b.ID == id {
-			return b
-		}
-	}
-	return nil
+	b, _ := ops.Find(n.branches, func(b *neonBranch) bool { return b.ID == id })
+	return b
 }

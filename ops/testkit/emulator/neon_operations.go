@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 func (n *Neon) getProject(*http.Request) (int, any) {
@@ -82,12 +84,7 @@ func (n *Neon) addNewOperations(answer map[string]any) (int, any) {
 func (n *Neon) makeSnapshot(r *http.Request) (int, any) {
 	query, source := r.URL.Query(), n.findBranch(r.PathValue("branch"))
 	expires, err := time.Parse(time.RFC3339, query.Get("expires_at"))
-	manualCount := 0
-	for _, s := range n.snapshots {
-		if s.Manual {
-			manualCount++
-		}
-	}
+	manualCount := len(ops.Filter(n.snapshots, func(s *neonSnapshot) bool { return s.Manual }))
 	switch {
 	case r.ContentLength > 0:
 		return http.StatusBadRequest, neonFault("", "a snapshot takes parameters and no body")

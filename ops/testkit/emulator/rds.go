@@ -9,12 +9,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // RDS emulates Amazon's API for databases, with one region and one database server. Set the exported fields before the first request.
@@ -134,11 +135,8 @@ func (r *RDS) initialize() {
 }
 
 func (r *RDS) findServer(id string) *rdsServer {
-	i := slices.IndexFunc(r.servers, func(s *rdsServer) bool { return s.id == id })
-	if i < 0 {
-		return nil
-	}
-	return r.servers[i]
+	s, _ := ops.Find(r.servers, func(s *rdsServer) bool { return s.id == id })
+	return s
 }
 
 type rdsRefusal struct {

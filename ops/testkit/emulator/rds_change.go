@@ -1,6 +1,7 @@
 package emulator
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -8,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // rdsActions are the emulated actions. https://docs.aws.amazon.com/AmazonRDS/latest/APIReference/ has a page for each, called API_ and its
@@ -76,11 +79,8 @@ func (r *RDS) makeSnapshot(form url.Values) (string, *rdsRefusal) {
 		return "", refusal
 	case source.status != "available":
 		return "", newNotAvailableRefusal(source)
-	}
-	for _, s := range r.snapshots {
-		if s.id == id {
-			return "", newBadRequest("DBSnapshotAlreadyExists", "Cannot create the snapshot because a snapshot with the identifier "+id+" already exists.")
-		}
+	case slices.ContainsFunc(r.snapshots, func(s *rdsSnapshot) bool { return s.id == id }):
+		return "", newBadRequest("DBSnapshotAlreadyExists", "Cannot create the snapshot because a snapshot with the identifier "+id+" already exists.")
 	}
 	now := time.Now()
 	r.snapshots = append(r.snapshots, &rdsSnapshot{
@@ -215,16 +215,14 @@ func (r *RDS) deleteServer(form url.Values) (string, *rdsRefusal) {
 }
 
 func (r *RDS) addTags(form url.Values) (string, *rdsRefusal) {
-	for _, s := range r.servers {
-		if r.arn(s) == form.Get("ResourceName") {
-			if s.tags == nil {
-				s.tags = map[string]string{}
-			}
-			for key, value := range parseTags(form) {
-				s.tags[key] = value
-			}
-			return "", nil
-		}
+	s, isFound := ops.Find(r.servers, func(s *rdsServer) bool { return r.arn(s) == form.Get("ResourceName") })
+	if !isFound {
+		return "", &rdsRefusal{http.StatusNotFound, "DBInstanceNotFound", "The resource was not found."}
 	}
-	return "", &rdsRefusal{http.StatusNotFound, "DBInstanceNotFound", "The resource was not found."}
+
+	if s.tags == nil {
+		s.tags = map[string]string{}
+	}
+	maps.Copy(s.tags, parseTags(form))
+	return "", nil
 }

@@ -1,14 +1,15 @@
 // Package emulator emulates the services around a database on this machine, for tests and for dbbot demo. The emulators have a state and
-// are as strict as the services' documentation. The package imports only lazyregexp of our packages, so that it cannot repeat our mistakes.
+// are as strict as the services' documentation. It shares only general helpers with dbbot, so that it cannot repeat our mistakes.
 // Start with this file and api_server.go.
 package emulator
 
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // UnrequestedSecret is the value of every secret field in the answers that dbbot does not need. Tests check that dbbot never stores or
@@ -166,11 +167,7 @@ func (v *Vercel) projectID() string { return "prj_" + v.Project }
 
 // findBuild finds a build by its id or host name.
 func (v *Vercel) findBuild(name string) (Build, bool) {
-	i := slices.IndexFunc(v.builds, func(b Build) bool { return b.ID == name || v.hostOf(b) == name })
-	if i < 0 {
-		return Build{}, false
-	}
-	return v.builds[i], true
+	return ops.Find(v.builds, func(b Build) bool { return b.ID == name || v.hostOf(b) == name })
 }
 
 func (v *Vercel) hostOf(b Build) string {

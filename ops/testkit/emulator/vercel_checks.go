@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // check is a deployment check for which builds wait. The fields are from "Create a check" and "Update a check run" in Vercel's reference
@@ -76,16 +78,14 @@ func (v *Vercel) listRuns(r *http.Request) (int, any) {
 func (v *Vercel) updateRun(r *http.Request) (int, any) {
 	var request struct{ Status, Conclusion, ConclusionText string }
 	deployment := r.PathValue("deployment")
-	i := slices.IndexFunc(v.checkRuns[deployment], func(run *checkRun) bool { return run.ID == r.PathValue("run") })
+	run, isFound := ops.Find(v.checkRuns[deployment], func(run *checkRun) bool { return run.ID == r.PathValue("run") })
 	err := json.NewDecoder(r.Body).Decode(&request)
 	switch {
-	case i < 0:
+	case !isFound:
 		return http.StatusNotFound, vercelFault("not_found", "The check run could not be found.")
-	case err != nil || !slices.Contains(strings.Fields("queued running completed"), request.Status) ||
-		v.checkRuns[deployment][i].Status == "completed":
+	case err != nil || !slices.Contains(strings.Fields("queued running completed"), request.Status) || run.Status == "completed":
 		return http.StatusBadRequest, vercelFault("bad_request", "The check run cannot be updated.")
 	}
-	run := v.checkRuns[deployment][i]
 	run.Status, run.Conclusion = request.Status, request.Conclusion
 	v.releaseCheckedBuild(deployment)
 	return http.StatusOK, run

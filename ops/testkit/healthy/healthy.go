@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -64,9 +65,7 @@ func createDatabase(t *testing.T, server *privateserver.Cluster, name string) Da
 func runSQLFile(t *testing.T, url, name string) {
 	t.Helper()
 	sql, err := files.ReadFile("sql/" + name + ".sql")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	clustertest.Exec(t, url, strings.Split(string(sql), "\n\n")...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -34,9 +35,7 @@ func (s Server) offerExtension(tb testing.TB, name, script string) bool {
 		os.WriteFile(filepath.Join(dir, name+".control"), []byte("default_version = '1'\ntrusted = true\n"), 0o644),
 		os.WriteFile(filepath.Join(dir, name+"--1.sql"), []byte(script), 0o644),
 	)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.FailOnError(tb, err)
 	s.changeSetting(tb, setting, value)
 	return true
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -123,8 +124,6 @@ func passwordClause() string { return "PASSWORD '" + clustertest.SCRAMVerifier(P
 func readSQL(tb testing.TB, name string) string {
 	tb.Helper()
 	sql, err := files.ReadFile("sql/" + name + ".sql")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.FailOnError(tb, err)
 	return string(sql)
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -67,9 +68,7 @@ func CountRoundTrips(config *pgconn.Config) *atomic.Int64 {
 func StartFakeServer(t *testing.T, wantText string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
@@ -104,9 +103,7 @@ func StartTLSServer(t *testing.T, ends time.Duration, names ...string) (database
 		authority:                     {Type: "CERTIFICATE", Bytes: der},
 		filepath.Join(dir, "key.pem"): {Type: "PRIVATE KEY", Bytes: Must(x509.MarshalPKCS8PrivateKey(key))},
 	} {
-		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.FailOnError(t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
 	}
 	clustertest.UnprivilegedProcessAttrs(t, dir)
 	c := clustertest.Start(t, map[string]string{"ssl": "on", "ssl_cert_file": authority, "ssl_key_file": filepath.Join(dir, "key.pem")})

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -48,9 +49,7 @@ func (r RestartableServer) copyAsReplica(t *testing.T) RestartableServer {
 			0o700), os.WriteFile(filepath.Join(other.DataDir(), "standby.signal"), nil, 0o600),
 		os.WriteFile(filepath.Join(other.DataDir(), "postgresql.auto.conf"),
 			[]byte("primary_conninfo = 'host=127.0.0.1 user=postgres port="+strconv.Itoa(r.port)+"'\nprimary_slot_name = 'for_the_replica'\n"), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	other.attrs = clustertest.UnprivilegedProcessAttrs(t, other.dir)
 	return other
 }
@@ -76,9 +75,7 @@ func (r RestartableServer) Start(t *testing.T) (stop func()) {
 func CrashServer(t *testing.T, databaseURL string) {
 	t.Helper()
 	victim, witness := clustertest.Connect(t, databaseURL), clustertest.Connect(t, databaseURL)
-	if err := syscall.Kill(BackendPID(victim), syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, syscall.Kill(BackendPID(victim), syscall.SIGKILL))
 	watcher, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	for witness.Ping(watcher) == nil { // new sessions are accepted until the server has ended the old ones

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -93,9 +94,7 @@ func RequireBinaries(tb testing.TB) []privateserver.Binaries {
 	if errors.Is(err, exec.ErrNotFound) {
 		tb.Skip(err)
 	}
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.FailOnError(tb, err)
 	return all
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -18,9 +19,7 @@ func CountTrappedSessions(t *testing.T, app *pgx.Conn) (n int) {
 	t.Helper()
 	const sql = "SELECT count(DISTINCT pid) FROM pg_locks " +
 		"WHERE locktype = 'advisory' AND objid = 4242 AND pid <> pg_backend_pid()"
-	if err := app.QueryRow(t.Context(), sql).Scan(&n); err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, app.QueryRow(t.Context(), sql).Scan(&n))
 	return n
 }
 

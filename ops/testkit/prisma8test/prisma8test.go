@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Object is a JSON object. Its texts must not have <, > or &, which Go and Prisma encode differently.
@@ -75,12 +77,8 @@ func (p *Project) WriteJSON(name string, value any) {
 func (p *Project) WriteFile(name, text string) {
 	p.TB.Helper()
 	file := filepath.Join(p.Dir, name)
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		p.TB.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		p.TB.Fatal(err)
-	}
+	testkit.FailOnError(p.TB, os.MkdirAll(filepath.Dir(file), 0o755))
+	testkit.FailOnError(p.TB, os.WriteFile(file, []byte(text), 0o644))
 }
 
 // ReplaceInFile edits a file without changing any hash.

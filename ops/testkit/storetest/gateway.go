@@ -16,6 +16,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // S3Gateway is a real S3 server over a folder, for one test: versitygw.
@@ -50,7 +52,7 @@ func StartS3Gateway(t testing.TB) *S3Gateway {
 	dir := t.TempDir()
 	g := &S3Gateway{BucketsDir: filepath.Join(dir, "buckets")}
 	for _, folder := range []string{g.BucketsDir, filepath.Join(dir, "iam"), filepath.Join(dir, "attributes")} {
-		failOnError(t, os.Mkdir(folder, 0o700))
+		testkit.FailOnError(t, os.Mkdir(folder, 0o700))
 	}
 	g.Host = StartServer(t, func(host, port string) *exec.Cmd {
 		// The folder for attributes is necessary because some file systems do not support extended attributes.
@@ -61,7 +63,7 @@ func StartS3Gateway(t testing.TB) *S3Gateway {
 	})
 	var err error
 	g.RootClient, err = minio.NewCore(g.Host, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: region})
-	failOnError(t, err)
+	testkit.FailOnError(t, err)
 	return g
 }
 
@@ -70,7 +72,7 @@ func (s *S3Gateway) CreateBucket(t testing.TB) (name, url string) {
 	t.Helper()
 	s.bucketCount++
 	name = fmt.Sprintf("backups-%d", s.bucketCount)
-	failOnError(t, s.RootClient.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
+	testkit.FailOnError(t, s.RootClient.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
 	return name, "s3://" + name + "/of/shop?endpoint=http://" + s.Host
 }
 
@@ -81,12 +83,12 @@ func (s *S3Gateway) CreateUser(t testing.TB, access, secret string) {
 		XMLName              xml.Name `xml:"Account"`
 		Access, Secret, Role string
 	}{Access: access, Secret: secret, Role: "user"})
-	failOnError(t, err)
+	testkit.FailOnError(t, err)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPatch, "http://"+s.Host+"/create-user", bytes.NewReader(account))
-	failOnError(t, err)
+	testkit.FailOnError(t, err)
 	request.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256(account)))
 	response, err := http.DefaultClient.Do(signer.SignV4(*request, AccessKey, SecretKey, "", region))
-	failOnError(t, err)
+	testkit.FailOnError(t, err)
 	defer response.Body.Close()
 	if message, err := io.ReadAll(response.Body); err != nil || response.StatusCode >= http.StatusBadRequest {
 		t.Fatalf("%s: %s, %v", response.Status, message, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const (
@@ -26,12 +27,12 @@ func StartServer(t testing.TB, command func(host, port string) *exec.Cmd) (addre
 	var output bytes.Buffer
 	for range maxStartAttempts {
 		port, err := privateserver.FindFreePort()
-		failOnError(t, err)
+		testkit.FailOnError(t, err)
 		address = net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		server := command("127.0.0.1", strconv.Itoa(port))
 		output.Reset()
 		server.SysProcAttr, server.Stdout, server.Stderr = attributes(), &output, &output
-		failOnError(t, server.Start())
+		testkit.FailOnError(t, server.Start())
 		ended, markEnded := context.WithCancel(context.Background())
 		go func() {
 			defer markEnded()
@@ -63,11 +64,4 @@ func waitUntilListening(running context.Context, address string) bool {
 		ops.Sleep(ctx, 20*time.Millisecond)
 	}
 	return false
-}
-
-func failOnError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

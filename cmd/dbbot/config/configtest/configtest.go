@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // ExampleVariables are the variables that example.yml refers to.
@@ -51,8 +53,6 @@ func WithVariables(base map[string]string, pairs ...string) map[string]string {
 func WriteFile(tb testing.TB, text string) string {
 	tb.Helper()
 	path := filepath.Join(tb.TempDir(), "dbbot.yml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		tb.Fatal(err)
-	}
+	testkit.FailOnError(tb, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
