@@ -3,6 +3,7 @@ package blockkit
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -150,13 +151,8 @@ func escapeForMrkdwn(s string, maxLength int) string {
 
 // needsMrkdwn reports whether a text contains something that plain_text cannot show. plain_text is safer.
 func needsMrkdwn(t answer.Text) bool {
-	for _, s := range t {
-		switch s.Kind {
-		case answer.Mention, answer.Channel, answer.Moment, answer.Link:
-			return true
-		}
-	}
-	return false
+	kinds := []answer.SpanKind{answer.Mention, answer.Channel, answer.Moment, answer.Link}
+	return slices.ContainsFunc(t, func(s answer.Span) bool { return slices.Contains(kinds, s.Kind) })
 }
 
 // formattingReplacer replaces formatting characters in mrkdwn with similar ones. They could only change the style of a
@@ -170,16 +166,13 @@ func escapeAndTruncate(s string, limit int, suffix string) string {
 	if len(escaped) <= limit {
 		return escaped
 	}
-	limit -= len(suffix)
-	end := 0
-	for end < len(escaped) {
-		next := end + sizeOfFirstEscapedCharacter(escaped[end:])
-		if next > limit {
-			break
-		}
-		end = next
+
+	kept := strings.ToValidUTF8(escaped[:max(0, limit-len(suffix))], "")
+	if entity := strings.LastIndexByte(kept, '&'); entity > strings.LastIndexByte(kept, ';') {
+		kept = kept[:entity]
 	}
-	return escaped[:end] + suffix
+
+	return kept + suffix
 }
 
 // EscapeText escapes a short text for Slack, outside of the posts that this package draws. It also makes invisible
@@ -187,17 +180,6 @@ func escapeAndTruncate(s string, limit int, suffix string) string {
 func EscapeText(s string) string {
 	text, _ := joinFittingLines(strings.Split(s, "\n"), maxTextObject)
 	return escapeAndTruncate(text, maxFallbackBytes, "…")
-}
-
-// sizeOfFirstEscapedCharacter returns the size in bytes of the first character or entity of an escaped text.
-func sizeOfFirstEscapedCharacter(s string) int {
-	for _, entity := range []string{"&amp;", "&lt;", "&gt;"} {
-		if strings.HasPrefix(s, entity) {
-			return len(entity)
-		}
-	}
-	_, n := utf8.DecodeRuneInString(s)
-	return n
 }
 
 // oneLine converts external text to one printable line of at most maxLength characters. A shortened line ends with an
@@ -235,13 +217,8 @@ func isSafeLink(address string) bool {
 	if err != nil || u.Host == "" || u.User != nil || u.Opaque != "" {
 		return false
 	}
-	switch u.Scheme {
-	case "https":
-		return true
-	case "http":
-		return ops.IsLoopback(u.Hostname())
-	}
-	return false
+
+	return u.Scheme == "https" || u.Scheme == "http" && ops.IsLoopback(u.Hostname())
 }
 
 // isLink reports whether a span becomes a link. Otherwise its text is shown.

@@ -14,15 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
-// RefusalCode returns these values, among others, if the text of an error says more than its SQLSTATE.
-const (
-	UnknownRole          = errorcause.UnknownRole
-	PoolerLimitReached   = errorcause.PoolerLimitReached
-	PoolerWithoutServer  = errorcause.PoolerWithoutServer
-	RoleLimitReached     = errorcause.RoleLimitReached
-	DatabaseLimitReached = errorcause.DatabaseLimitReached
-)
-
 // tokenRefused replaces the code of a refused login if dbbot has sent a token of IAM.
 const tokenRefused = "token refused"
 
@@ -77,15 +68,15 @@ var ErrorTexts = ops.ErrorTexts[string]{
 		"does not understand the connection's settings",
 		"With a pooler, remove options and unusual parameters from {url}.",
 	},
-	UnknownRole: {
+	errorcause.UnknownRole: {
 		"does not know dbbot's role",
 		"Correct the user in {url}, or CREATE ROLE {role} LOGIN PASSWORD … A pooler has its own list of users.",
 	},
-	PoolerLimitReached: {
+	errorcause.PoolerLimitReached: {
 		"has no free connections in its pooler",
 		"End idle clients, or raise max_client_conn or the pool size in the pooler.",
 	},
-	PoolerWithoutServer: {
+	errorcause.PoolerWithoutServer: {
 		"has a pooler that cannot reach its server",
 		"Is PostgreSQL up, and does the pooler have the right address and password? Check the pooler's log.",
 	},
@@ -94,12 +85,12 @@ var ErrorTexts = ops.ErrorTexts[string]{
 		"GRANT rds_iam TO {role}; and let dbbot's IAM policy allow rds-db:connect for the server's resource id and this role: " +
 			"https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/UsingWithRDS.IAMDBAuth.IAMPolicy.html",
 	},
-	RoleLimitReached: {
+	errorcause.RoleLimitReached: {
 		"has no free connections for dbbot's role",
 		"That role has its own limit: " +
 			"end its idle sessions, or ALTER ROLE {role} CONNECTION LIMIT …;",
 	},
-	DatabaseLimitReached: {
+	errorcause.DatabaseLimitReached: {
 		"has reached its own connection limit",
 		"This database has its own limit: " +
 			"end its idle sessions, or ALTER DATABASE … CONNECTION LIMIT …;",
@@ -148,7 +139,7 @@ var ambiguousCodes = []string{
 }
 
 // limitsByRoutine tells the connection limits apart if the server translates its messages.
-var limitsByRoutine = map[string]string{"InitializeSessionUserId": RoleLimitReached, "CheckMyDatabase": DatabaseLimitReached}
+var limitsByRoutine = map[string]string{"InitializeSessionUserId": errorcause.RoleLimitReached, "CheckMyDatabase": errorcause.DatabaseLimitReached}
 
 // RefusalCode returns the SQLSTATE of the server's or pooler's error, or the refusal that errorcause finds in its text. It is
 // empty for all other errors.
@@ -173,7 +164,7 @@ func RefusalCode(err error) string {
 // IsLoginRefused reports whether the server answers, but does not accept dbbot's role. Applications may still work then.
 func IsLoginRefused(err error) bool {
 	return slices.Contains([]string{
-		pgerrcode.InvalidPassword, pgerrcode.InvalidAuthorizationSpecification, pgerrcode.InsufficientPrivilege, UnknownRole,
+		pgerrcode.InvalidPassword, pgerrcode.InvalidAuthorizationSpecification, pgerrcode.InsufficientPrivilege, errorcause.UnknownRole,
 	}, RefusalCode(err))
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
 // diagnoseTimeout limits a whole diagnosis. The steps that were finished by then are shown.
@@ -109,10 +110,10 @@ var stepByRefusal = map[string]ops.Topic{
 	pgerrcode.InvalidCatalogName:    databaseStep,
 	pgerrcode.InsufficientPrivilege: rightsStep,
 	pgerrcode.TooManyConnections:    connectionsStep,
-	connect.PoolerLimitReached:      connectionsStep,
-	connect.RoleLimitReached:        connectionsStep,
-	connect.DatabaseLimitReached:    connectionsStep,
-	connect.PoolerWithoutServer:     poolerStep,
+	errorcause.PoolerLimitReached:   connectionsStep,
+	errorcause.RoleLimitReached:     connectionsStep,
+	errorcause.DatabaseLimitReached: connectionsStep,
+	errorcause.PoolerWithoutServer:  poolerStep,
 	pgerrcode.AdminShutdown:         serverStep,
 	pgerrcode.CrashShutdown:         serverStep,
 	pgerrcode.CannotConnectNow:      serverStep,

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 )
@@ -60,18 +60,24 @@ func (d *diagnosisRun) checkNetwork(ctx context.Context) (succeeded bool) {
 // describeAddress shows the configured hosts, database and role, without secrets.
 func (d *diagnosisRun) describeAddress() string {
 	c := d.Driver
-	hosts := []string{net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port)))}
-	for _, fallback := range c.Fallbacks {
-		host := net.JoinHostPort(fallback.Host, strconv.Itoa(int(fallback.Port)))
-		if !slices.Contains(hosts, host) {
-			hosts = append(hosts, host)
-		}
-	}
+	hosts := ops.Map(d.listHosts(), func(h pgconn.FallbackConfig) string { return net.JoinHostPort(h.Host, strconv.Itoa(int(h.Port))) })
 	description := strings.Join(hosts, ", ")
 	if d.Config.URLSetting != typedAddressSetting {
 		description += fmt.Sprintf(", database %s, role %s, from %s", c.Database, c.User, d.Config.URLSetting)
 	}
 	return ops.RedactedExcerpt(description)
+}
+
+// listHosts returns each host of the URL once. pgconn lists a host twice if it is tried with and without TLS.
+func (d *diagnosisRun) listHosts() []pgconn.FallbackConfig {
+	hosts := []pgconn.FallbackConfig{{Host: d.Driver.Host, Port: d.Driver.Port}}
+	for _, fallback := range d.Driver.Fallbacks {
+		if host := (pgconn.FallbackConfig{Host: fallback.Host, Port: fallback.Port}); !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+
+	return hosts
 }
 
 // hostAddress is one network address of a server. A host can have several.
@@ -84,14 +90,8 @@ type hostAddress struct {
 // lookUpHosts finds the addresses of every host in the URL. It fails only if no host has an address.
 func (d *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress, summary string, err error) {
 	var descriptions []string
-	var lookedUp []string
-	hosts := append([]*pgconn.FallbackConfig{{Host: d.Driver.Host, Port: d.Driver.Port}}, d.Driver.Fallbacks...)
+	hosts := d.listHosts()
 	for _, h := range hosts {
-		key := h.Host + ":" + strconv.Itoa(int(h.Port))
-		if slices.Contains(lookedUp, key) { // pgconn lists a host twice if it is tried with and without TLS
-			continue
-		}
-		lookedUp = append(lookedUp, key)
 		if strings.HasPrefix(h.Host, "/") {
 			network, address := pgconn.NetworkAddress(h.Host, h.Port)
 			addresses = append(addresses, hostAddress{h.Host, network, address})
@@ -113,7 +113,7 @@ func (d *diagnosisRun) lookUpHosts(ctx context.Context) (addresses []hostAddress
 	if len(addresses) > 0 {
 		err = nil // one of several hosts is enough
 	}
-	if net.ParseIP(d.Driver.Host) != nil && len(lookedUp) == 1 {
+	if net.ParseIP(d.Driver.Host) != nil && len(hosts) == 1 {
 		descriptions = []string{"not needed"}
 	}
 	return addresses, ops.RedactedExcerpt(strings.Join(descriptions, ", ")), err

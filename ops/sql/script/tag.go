@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -12,12 +13,10 @@ import (
 // commandTag returns PostgreSQL's command tag for a statement (CreateCommandTag in tcop/utility.c). The server's answer differs
 // only for SELECT INTO and CREATE TABLE AS, for which it returns the number of rows.
 func commandTag(n *pg_query.Node) string {
-	if t := tagByObject(n); t != "" {
+	if t := cmp.Or(tagByObject(n), tagByKind(n)); t != "" {
 		return t
 	}
-	if t := tagByKind(n); t != "" {
-		return t
-	}
+
 	kind := strings.TrimSuffix(strings.TrimPrefix(fmt.Sprintf("%T", n.GetNode()), "*pg_query.Node_"), "Stmt")
 	if t, irregular := irregularTags[kind]; irregular {
 		return t
@@ -102,49 +101,32 @@ func tagByKind(n *pg_query.Node) string {
 	case *pg_query.Node_VariableSetStmt:
 		kind := s.VariableSetStmt.GetKind()
 		isReset := kind == pg_query.VariableSetKind_VAR_RESET || kind == pg_query.VariableSetKind_VAR_RESET_ALL
-		if isReset {
-			return "RESET"
-		}
-		return "SET"
+		return chooseTag(isReset, "RESET", "SET")
 	case *pg_query.Node_GrantStmt:
-		if s.GrantStmt.GetIsGrant() {
-			return "GRANT"
-		}
-		return "REVOKE"
+		return chooseTag(s.GrantStmt.GetIsGrant(), "GRANT", "REVOKE")
 	case *pg_query.Node_GrantRoleStmt:
-		if s.GrantRoleStmt.GetIsGrant() {
-			return "GRANT ROLE"
-		}
-		return "REVOKE ROLE"
+		return chooseTag(s.GrantRoleStmt.GetIsGrant(), "GRANT ROLE", "REVOKE ROLE")
 	case *pg_query.Node_VacuumStmt:
-		if s.VacuumStmt.GetIsVacuumcmd() {
-			return "VACUUM"
-		}
-		return "ANALYZE"
+		return chooseTag(s.VacuumStmt.GetIsVacuumcmd(), "VACUUM", "ANALYZE")
 	case *pg_query.Node_CreateFunctionStmt:
-		if s.CreateFunctionStmt.GetIsProcedure() {
-			return "CREATE PROCEDURE"
-		}
-		return "CREATE FUNCTION"
+		return chooseTag(s.CreateFunctionStmt.GetIsProcedure(), "CREATE PROCEDURE", "CREATE FUNCTION")
 	case *pg_query.Node_FetchStmt:
-		if s.FetchStmt.GetIsmove() {
-			return "MOVE"
-		}
-		return "FETCH"
+		return chooseTag(s.FetchStmt.GetIsmove(), "MOVE", "FETCH")
 	case *pg_query.Node_ClosePortalStmt:
-		if s.ClosePortalStmt.GetPortalname() == "" {
-			return "CLOSE CURSOR ALL"
-		}
-		return "CLOSE CURSOR"
+		return chooseTag(s.ClosePortalStmt.GetPortalname() == "", "CLOSE CURSOR ALL", "CLOSE CURSOR")
 	case *pg_query.Node_DeallocateStmt:
-		if s.DeallocateStmt.GetName() == "" {
-			return "DEALLOCATE ALL"
-		}
-		return "DEALLOCATE"
+		return chooseTag(s.DeallocateStmt.GetName() == "", "DEALLOCATE ALL", "DEALLOCATE")
 	case *pg_query.Node_DiscardStmt:
 		return strings.ReplaceAll(strings.Replace(s.DiscardStmt.GetTarget().String(), "DISCARD_", "DISCARD ", 1), "_", " ")
 	}
 	return ""
+}
+
+func chooseTag(condition bool, ifTrue, ifFalse string) string {
+	if condition {
+		return ifTrue
+	}
+	return ifFalse
 }
 
 func transactionTag(k pg_query.TransactionStmtKind) string {
