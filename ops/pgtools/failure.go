@@ -51,7 +51,7 @@ func (f *Failure) FirstErrorOrLastLine() string {
 }
 
 func (p *process) buildFailure(exit *exec.ExitError) *Failure {
-	f := &Failure{Program: filepath.Base(p.call.Path), ExitCode: exit.ExitCode(), StderrTail: p.stderr.copyLastLines()}
+	f := &Failure{Program: filepath.Base(p.call.Path), ExitCode: exit.ExitCode(), StderrTail: p.stderr.lastLines}
 	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		f.Signal = status.Signal()
 	}
@@ -65,13 +65,11 @@ const (
 
 // stderrReader reads a program's stderr up to its end and keeps the last lines.
 type stderrReader struct {
-	pipe     *os.File
-	onLine   func(string)
-	password string
-	finished sync.WaitGroup
-
-	mu        sync.Mutex
-	lastLines []string
+	pipe      *os.File
+	onLine    func(string)
+	password  string
+	finished  sync.WaitGroup
+	lastLines []string // others may read them after finished
 }
 
 func newStderrReader(onLine func(string)) *stderrReader { return &stderrReader{onLine: onLine} }
@@ -109,19 +107,11 @@ func (s *stderrReader) addLine(line string) {
 	}
 	line = copyRowPattern.ReplaceAllString(ops.Redact(strings.TrimRight(line, "\r\n")), `$1***`)
 	line = ops.Printable(line, maxLineBytes)
-	s.mu.Lock()
 	s.lastLines = append(s.lastLines, line)
 	if len(s.lastLines) > maxTailLines {
 		s.lastLines = s.lastLines[1:]
 	}
-	s.mu.Unlock()
 	if s.onLine != nil {
 		s.onLine(line)
 	}
-}
-
-func (s *stderrReader) copyLastLines() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return append([]string(nil), s.lastLines...)
 }

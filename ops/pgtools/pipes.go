@@ -9,38 +9,30 @@ import (
 )
 
 // connectPipes creates the pipes itself, because os/exec gives up if the reader of the output is slow.
-func (p *process) connectPipes() error {
-	ours, theirs, err := p.newOutputPipe()
-	if err != nil {
+func (p *process) connectPipes() (err error) {
+	var theirs *os.File
+	if p.stderr.pipe, theirs, err = os.Pipe(); err != nil {
 		return err
 	}
-	p.cmd.Stderr, p.stderr.pipe = theirs, ours
+	p.cmd.Stderr, p.childPipeEnds = theirs, append(p.childPipeEnds, theirs)
+
 	if p.call.Stdout != nil {
-		p.stdout, theirs, err = p.newOutputPipe()
-		if err != nil {
+		if p.stdout, theirs, err = newStdoutPipe(); err != nil {
 			return err
 		}
-		enlargePipe(p.stdout)
-		p.cmd.Stdout = theirs
+		p.cmd.Stdout, p.childPipeEnds = theirs, append(p.childPipeEnds, theirs)
 	}
+
 	if p.call.Stdin != nil {
-		r, w, err := os.Pipe()
-		if err != nil {
+		if theirs, p.stdin, err = os.Pipe(); err != nil {
 			return err
 		}
-		p.cmd.Stdin, p.stdin = r, w
-		p.ourPipeEnds, p.childPipeEnds = append(p.ourPipeEnds, w), append(p.childPipeEnds, r)
+		p.cmd.Stdin, p.childPipeEnds = theirs, append(p.childPipeEnds, theirs)
 	}
 	return nil
 }
 
-func (p *process) newOutputPipe() (ours, theirs *os.File, err error) {
-	ours, theirs, err = os.Pipe()
-	if err == nil {
-		p.ourPipeEnds, p.childPipeEnds = append(p.ourPipeEnds, ours), append(p.childPipeEnds, theirs)
-	}
-	return ours, theirs, err
-}
+func (p *process) closeOurPipeEnds() { closeFiles([]*os.File{p.stdin, p.stdout, p.stderr.pipe}) }
 
 // startCopying copies stdin, stdout and stderr in the background. An error ends the program.
 func (p *process) startCopying() {
@@ -54,37 +46,27 @@ func (p *process) startCopying() {
 }
 
 func (p *process) copyStdout() {
-	_, err := io.CopyBuffer(writerOnly{p.call.Stdout}, &batchReader{pipe: p.stdout}, make([]byte, pipeBufferSize))
+	_, err := io.CopyBuffer(writerOnly{p.call.Stdout}, pollingReader{p.stdout}, make([]byte, pipeBufferSize))
 	if err != nil && !errors.Is(err, os.ErrClosed) {
 		p.abort(err)
-		_, _ = io.Copy(io.Discard, p.stdout) // let the program write until it ends
+		_, _ = io.Copy(io.Discard, pollingReader{p.stdout}) // let the program write until it ends
 	}
 }
 
-// batchReader reads a pipe in large pieces. pg_dump writes 4 kB at a time, and each write would wake this process. According to
-// measurements, this costs both processes more processor time than the compression of the output. So batchReader waits before the next read
-// if it got only a little. The pipe has room for the output meanwhile.
-type batchReader struct {
-	pipe  *os.File
-	delay time.Duration // before the next read
-}
+// emptyPipeDelay is short enough that a program with 500 MB of output per second does not fill the pipe meanwhile.
+const emptyPipeDelay = 2 * time.Millisecond
 
-const (
-	minStreamRead = 4 << 10 // bytes per read; less means a short answer and not a stream
-	minReadDelay  = time.Millisecond / 4
-	maxReadDelay  = 8 * time.Millisecond
-)
+// pollingReader reads a pipe of newStdoutPipe.
+type pollingReader struct{ pipe *os.File }
 
-func (b *batchReader) Read(p []byte) (int, error) {
-	time.Sleep(b.delay) // 0 does not wait
-	n, err := b.pipe.Read(p)
-	switch {
-	case n < minStreamRead || n > pipeBufferSize/2: // a short answer, or the pipe is almost full
-		b.delay /= 4
-	case n < pipeBufferSize/4:
-		b.delay = min(max(2*b.delay, minReadDelay), maxReadDelay)
+func (r pollingReader) Read(p []byte) (int, error) {
+	for {
+		n, err := r.pipe.Read(p)
+		if !errors.Is(err, syscall.EAGAIN) {
+			return n, err
+		}
+		time.Sleep(emptyPipeDelay)
 	}
-	return n, err
 }
 
 // copyStdin feeds the program's stdin. A program may end before it has read everything, and its exit code says whether that is an error.
@@ -105,13 +87,13 @@ type (
 
 func closeFiles(files []*os.File) {
 	for _, f := range files {
-		_ = f.Close() // nothing is left to read or write; a second Close has no effect
+		_ = f.Close() // nothing is left to read or write; a second Close, or that of nil, has no effect
 	}
 }
 
 // releaseFiles closes everything that prepare opened, also if the program was never started.
 func (p *process) releaseFiles() {
-	closeFiles(p.ourPipeEnds)
+	p.closeOurPipeEnds()
 	closeFiles(p.childPipeEnds)
 	p.secretFiles.release()
 }

@@ -4,5 +4,5 @@ package pgtools
 
 import "os"
 
-// enlargePipe does nothing, because these systems cannot change the size of a pipe.
-func enlargePipe(*os.File) {}
+// newStdoutPipe returns an ordinary pipe, because these systems cannot change its size.
+func newStdoutPipe() (ours, theirs *os.File, err error) { return os.Pipe() }

@@ -56,20 +56,22 @@ func Run(ctx context.Context, c Command) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	p := &process{call: c, failed: make(chan struct{}), stderr: newStderrReader(c.OnStderrLine)}
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	p := &process{call: c, abort: abort, stderr: newStderrReader(c.OnStderrLine)}
 	defer p.releaseFiles()
 	if err := p.prepareCommand(); err != nil {
 		return err
 	}
-	done := make(chan error, 1)
-	go p.startAndWait(done)
-	select {
-	case err := <-done:
-		return p.selectError(ctx, err)
-	case <-ctx.Done():
-		p.abort(context.Cause(ctx))
-		return p.selectError(ctx, <-done)
+
+	err := p.startAndWait(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return p.buildFailure(exit)
+	}
+	return err
 }
 
 type process struct {
@@ -77,27 +79,13 @@ type process struct {
 	cmd             *exec.Cmd
 	secretFiles     *secretFiles
 	passwordExpires bool       // refreshPassword has to renew the password
-	ourPipeEnds     []*os.File // ends of the pipes that this process uses
 	childPipeEnds   []*os.File // ends of the pipes that the child uses
 	stdin           *os.File   // this process's end; nil if the call has no Stdin
 	stdout          *os.File
 	stderr          *stderrReader
 	stdoutCopied    sync.WaitGroup
 	stdinCopied     sync.WaitGroup
-
-	mu       sync.Mutex
-	firstErr error
-	failed   chan struct{} // closed when firstErr is set
-}
-
-// abort stores the first error and makes terminateOnFailure end the group.
-func (p *process) abort(cause error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.firstErr == nil {
-		p.firstErr = cause
-		close(p.failed)
-	}
+	abort           context.CancelCauseFunc // ends the group; the first cause is the error of Run
 }
 
 func (p *process) prepareCommand() error {
@@ -145,22 +133,21 @@ func (p *process) addConnectionSettings() error {
 
 // startAndWait starts the program and waits for its end on the same operating system thread. Linux ends the program (Pdeathsig) when the
 // thread that started it ends, not only when this process does.
-func (p *process) startAndWait(done chan<- error) {
+func (p *process) startAndWait(ctx context.Context) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := p.cmd.Start(); err != nil {
-		done <- &ops.Error{
+		return &ops.Error{
 			Message: ops.RedactedExcerpt(p.call.Path) + " cannot be started.",
 			Hint:    "Is it still installed, and executable?",
 			Cause:   err,
 		}
-		return
 	}
 	closeFiles(p.childPipeEnds)
 	p.startCopying()
 	ended := make(chan struct{})
 	var watchers sync.WaitGroup
-	watchers.Go(func() { p.terminateOnFailure(ended) })
+	watchers.Go(func() { p.terminateIfCancelled(ctx, ended) })
 	if p.passwordExpires {
 		watchers.Go(func() { p.refreshPassword(ended) })
 	}
@@ -168,7 +155,7 @@ func (p *process) startAndWait(done chan<- error) {
 	close(ended)
 	watchers.Wait()
 	p.killLeftoversAndFinishCopying()
-	done <- err
+	return err
 }
 
 // refreshPassword writes new tokens for the program until it ends, because pg_restore connects again at its end, which may be hours later.
@@ -187,10 +174,10 @@ func (p *process) refreshPassword(ended <-chan struct{}) {
 	}
 }
 
-// terminateOnFailure ends the group after the first error: with SIGTERM, and after terminateTimeout with SIGKILL.
-func (p *process) terminateOnFailure(ended <-chan struct{}) {
+// terminateIfCancelled ends the group when ctx ends: with SIGTERM, and after terminateTimeout with SIGKILL.
+func (p *process) terminateIfCancelled(ctx context.Context, ended <-chan struct{}) {
 	select {
-	case <-p.failed:
+	case <-ctx.Done():
 	case <-ended:
 		return
 	}
@@ -208,38 +195,21 @@ func (p *process) signalGroup(s syscall.Signal) { _ = syscall.Kill(-p.cmd.Proces
 // killLeftoversAndFinishCopying kills the processes that the program left in its group, and waits for the end of all copying. While such a process holds
 // stderr open, the group exists, so its id cannot belong to other processes.
 func (p *process) killLeftoversAndFinishCopying() {
-	stderrClosed := make(chan struct{})
-	go func() { p.stderr.finished.Wait(); close(stderrClosed) }()
-	if !waitWithTimeout(stderrClosed, stderrCloseTimeout) {
+	if !waitWithTimeout(&p.stderr.finished, stderrCloseTimeout) {
 		p.signalGroup(syscall.SIGKILL)
-		if !waitWithTimeout(stderrClosed, killTimeout) {
-			closeFiles(p.ourPipeEnds)
-			<-stderrClosed
+		if !waitWithTimeout(&p.stderr.finished, killTimeout) {
+			p.closeOurPipeEnds()
+			p.stderr.finished.Wait()
 		}
 	}
 	p.stdoutCopied.Wait() // as slow as the reader of Stdout, but ends with ctx
-	closeFiles(p.ourPipeEnds)
-	stdinDone := make(chan struct{})
-	go func() { p.stdinCopied.Wait(); close(stdinDone) }()
-	waitWithTimeout(stdinDone, stderrCloseTimeout)
+	p.closeOurPipeEnds()
+	waitWithTimeout(&p.stdinCopied, stderrCloseTimeout)
 }
 
-func (p *process) selectError(ctx context.Context, err error) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.firstErr != nil {
-		return p.firstErr
-	}
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		return p.buildFailure(exit)
-	}
-	if err == nil && ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}
-
-func waitWithTimeout(done <-chan struct{}, timeout time.Duration) bool {
+func waitWithTimeout(group *sync.WaitGroup, timeout time.Duration) bool {
+	done := make(chan struct{})
+	go func() { group.Wait(); close(done) }()
 	select {
 	case <-done:
 		return true

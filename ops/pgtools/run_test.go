@@ -93,7 +93,7 @@ func TestClientProgramStderrMasksPasswordsAndRowValues(t *testing.T) {
 	r.addLine("it was s3same all along\n")
 	r.addLine("CONTEXT:  COPY people, line 5, column born: \"Ana's secret\"\n")
 	r.addLine("COPY people, line 5: \"1\tAna's secret\"\n")
-	for _, line := range r.copyLastLines() {
+	for _, line := range r.lastLines {
 		if strings.Contains(line, "s3same") || strings.Contains(line, "Ana") || !strings.Contains(line, "***") {
 			t.Errorf("line = %q, want passwords and row values masked", line)
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -19,30 +18,17 @@ import (
 )
 
 // dumpArchive dumps the database into the store, and returns the contents of the archive.
-func (b *backupRun) dumpArchive(ctx context.Context, monitor *dumpMonitor) (backup.File, dumpfile.Contents, error) {
-	var contents dumpfile.Contents
-	file := b.newFileDescription("archive.dump", "custom")
-	f, err := b.storeFile(ctx, monitor, file, b.estimateArchiveSize(), func(ctx context.Context, w io.Writer) (err error) {
-		contents, err = b.dumpAndParseArchive(ctx, monitor, w)
+func (b *backupRun) dumpArchive(ctx context.Context) (contents dumpfile.Contents, err error) {
+	maxSize := b.preflight.preview.Server.Bytes // the archive is smaller than the database
+	b.manifest.Archive, err = b.storeFile(ctx, "archive.dump", "custom", maxSize, func(ctx context.Context, u *upload) (err error) {
+		contents, err = b.dumpAndParseArchive(ctx, u)
 		return err
 	})
 	if err == nil {
 		ops.MarkCrashPoint(ctx, "backup archived")
 	}
-	return f, contents, err
+	return contents, err
 }
-
-// newFileDescription describes a new file of this backup. Its name shows the compression and encryption.
-func (b *backupRun) newFileDescription(name, format string) backup.File {
-	f := backup.File{Name: name + ".zst", Format: format, HasZstdLayer: true, IsEncrypted: len(b.preflight.recipients) > 0}
-	if f.IsEncrypted {
-		f.Name += ".age"
-	}
-	return f
-}
-
-// estimateArchiveSize returns an upper limit for the size of the archive, which is smaller than the database.
-func (b *backupRun) estimateArchiveSize() int64 { return b.preflight.preview.Server.Bytes }
 
 // dumpArguments returns the arguments for every run of pg_dump. It does not compress, because dbbot hashes the rows first. Names and rows
 // have the database's encoding, whatever role and database have set.
@@ -58,46 +44,51 @@ func (b *backupRun) dumpArguments(format string) []string {
 	}
 }
 
-// dumpAndParseArchive runs pg_dump and writes the archive to w. Meanwhile it reads the archive to check that it is complete,
+// dumpAndParseArchive runs pg_dump and uploads its archive. Meanwhile it reads the archive to check that it is complete,
 // and to count and hash its rows.
-func (b *backupRun) dumpAndParseArchive(ctx context.Context, monitor *dumpMonitor, w io.Writer) (dumpfile.Contents, error) {
-	pipeReader, pipeWriter := io.Pipe()
-	var contents dumpfile.Contents
-	var readErr error
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		contents, readErr = dumpfile.ReadContentsAndCopyRows(io.TeeReader(pipeReader, w), b.startHashingRows)
-		pipeReader.CloseWithError(errorOrClosedPipe(readErr))
-	})
+func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (contents dumpfile.Contents, _ error) {
 	dump := b.runSingleDump
 	if b.options.ParallelSessions > 1 {
 		dump = b.runParallelDump
 	}
-	err := dump(ctx, monitor, addCrashPoint(ctx, pipeWriter))
-	monitor.dumpEnded.fire()
-	pipeWriter.CloseWithError(err)
-	reading.Wait()
-	if err == nil && readErr != nil {
-		err = damagedArchiveError{readErr}
-	}
+
+	pipeReader, pipeWriter := io.Pipe()
+	var dumpErr, readErr error
+	ops.RunParallel(func() {
+		dumpErr = dump(ctx, addCrashPoint(ctx, pipeWriter), u.markServerActive)
+		b.releaseSnapshot()
+		pipeWriter.CloseWithError(dumpErr)
+	}, func() {
+		contents, readErr = dumpfile.ReadContents(io.TeeReader(pipeReader, u), b.startReadingRows)
+		if readErr != nil {
+			readErr = damagedArchiveError{readErr}
+		}
+		pipeReader.CloseWithError(readErr)
+	})
 	ops.MarkCrashPoint(ctx, "backup dumped")
-	return contents, err
+	return contents, cmp.Or(dumpErr, readErr)
 }
 
-// startHashingRows returns the writer for the rows of a table in the archive.
-func (b *backupRun) startHashingRows(e *dumpfile.Entry) io.Writer {
+// startReadingRows returns the writer for the rows of a table in the archive.
+func (b *backupRun) startReadingRows(e *dumpfile.Entry) io.Writer {
+	progress := b.preflight.copyProgress.startTable(e.OID)
 	if !b.snapshot.dumpsCanonicalText {
-		return io.Discard
+		return progress
 	}
 	b.rowHashes[e.OID] = rowhash.NewSum(e.CopiedColumns())
-	return b.rowHashes[e.OID]
+	return io.MultiWriter(progress, b.rowHashes[e.OID])
 }
 
 // runSingleDump runs pg_dump with one session, which writes a stream.
-func (b *backupRun) runSingleDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
+func (b *backupRun) runSingleDump(ctx context.Context, w io.Writer, onMessage func()) error {
 	c := b.newCommand(b.preflight.programs.DumpPath, b.dumpArguments("custom")...)
 	c.Stdout = w
-	c.OnStderrLine = b.newDumpOutputListener(monitor)
+	c.OnStderrLine = func(line string) {
+		onMessage()
+		if strings.Contains(line, "last built-in OID is ") { // the first message after pg_dump has imported the snapshot
+			b.releaseSnapshot()
+		}
+	}
 	return pgtools.Run(ctx, c)
 }
 
@@ -116,20 +107,6 @@ func addCrashPoint(ctx context.Context, w io.Writer) io.Writer {
 		}
 		return w.Write(p)
 	})
-}
-
-// newDumpOutputListener returns a function that reads pg_dump's messages to follow its progress.
-func (b *backupRun) newDumpOutputListener(monitor *dumpMonitor) func(string) {
-	return func(line string) {
-		monitor.markServerActive()
-		if strings.Contains(line, "last built-in OID is ") { // the first message after pg_dump has imported the snapshot
-			monitor.snapshotImported.fire()
-		}
-		_, name, isTable := strings.Cut(line, `dumping contents of table "`)
-		if isTable {
-			monitor.addStartedTable(strings.TrimSuffix(name, `"`))
-		}
-	}
 }
 
 // checkArchiveAndCopyRowCounts compares the contents of the archive with the inventory of its snapshot, and copies the row counts and
@@ -205,21 +182,21 @@ func (b *backupRun) checkStoredSizes(ctx context.Context) error {
 
 // dumpGlobals stores the roles, their memberships and the tablespaces, which belong to no single database. It includes
 // password hashes only if the role may read them and the file is encrypted.
-func (b *backupRun) dumpGlobals(ctx context.Context) (globalsFile *backup.File, includesPasswords bool, _ error) {
-	hasPasswords := b.preflight.preview.HasPasswords
+func (b *backupRun) dumpGlobals(ctx context.Context) error {
+	b.manifest.HasPasswords = b.preflight.preview.HasPasswords
 	args := []string{"--globals-only", "--database=" + pgtools.DatabaseConninfo(b.preflight.preview.Server.DatabaseName)}
-	if !hasPasswords {
+	if !b.manifest.HasPasswords {
 		args = append(args, "--no-role-passwords")
 	}
-	file := b.newFileDescription("globals.sql", "sql")
-	stored, err := b.storeFile(ctx, b.newMonitor(), file, 0, func(ctx context.Context, w io.Writer) error {
+	stored, err := b.storeFile(ctx, "globals.sql", "sql", 0, func(ctx context.Context, u *upload) error {
 		c := b.newCommand(b.preflight.programs.DumpAllPath, args...)
-		c.Stdout = w
+		c.Stdout = u
 		return pgtools.Run(ctx, c)
 	})
 	if err != nil {
-		return nil, false, err
+		return err
 	}
 	ops.MarkCrashPoint(ctx, "backup globals")
-	return &stored, hasPasswords, nil
+	b.manifest.Globals = &stored
+	return nil
 }

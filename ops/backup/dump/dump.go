@@ -74,7 +74,6 @@ func (o Options) findPrograms(major int) (pgtools.Programs, error) {
 const (
 	PhaseWaiting  = "waiting for "
 	PhaseCopying  = "copying"
-	PhaseSending  = "sending to the store" // only with several sessions, after pg_dump has ended
 	PhaseChecking = "checking"
 )
 
@@ -110,18 +109,19 @@ const (
 type backupRun struct {
 	options   Options
 	timeouts  timeouts
-	progress  ops.Progress
-	preflight *preflightCheck // its connection holds the lock and reads the progress
+	progress  ops.Progress    // only one goroutine at a time calls it
+	preflight *preflightCheck // its connection holds the lock, and finds out who blocks pg_dump
 	snapshot  *snapshot
 	id        backup.ID
 	manifest  backup.Manifest
 
-	dumpStarted time.Time
-	rowHashes   map[uint32]*rowhash.Sum // of the rows in the archive, by the OID of their table
+	dumpStarted     time.Time
+	rowHashes       map[uint32]*rowhash.Sum // of the rows in the archive, by the OID of their table
+	lockHolder      string                  // a session that blocked pg_dump
+	releaseSnapshot func()                  // says that pg_dump has imported the snapshot or has ended
 
 	mu          sync.Mutex
 	storedNames []string // names of files that may exist in the store
-	lockHolder  string   // a session that blocked pg_dump
 }
 
 func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
@@ -148,7 +148,7 @@ func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
 	if err != nil {
 		return b.manifest, err
 	}
-	b.reportProgress(PhaseChecking, 0, 0)
+	b.progress(PhaseChecking, 0, 0)
 	if err := b.checkArchiveAndCopyRowCounts(ctx, contents); err != nil {
 		return b.manifest, err
 	}
@@ -173,57 +173,42 @@ func (b *backupRun) initManifest() {
 
 // dumpArchiveAndGlobals dumps the archive and the globals and lists the contents of the snapshot, all in parallel. The first
 // failure stops the others.
-func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (dumpfile.Contents, error) {
+func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents dumpfile.Contents, _ error) {
 	b.manifest.DumpProgram = b.preflight.programs.Version
 	b.dumpStarted = time.Now()
 	if connect.AcceptsStartupSettings(b.preflight.lockSession) {
 		b.manifest.MonetaryLocale = monetaryLocale
 	}
-	var contents dumpfile.Contents
+
 	g, ctx := errgroup.WithContext(ctx)
-	monitor := b.newMonitor()
+	dumpEnded := make(chan struct{})
+	snapshotNeeded, releaseSnapshot := context.WithCancel(ctx)
+	defer releaseSnapshot()
+	b.releaseSnapshot = releaseSnapshot
+
+	g.Go(func() error { return b.dumpGlobals(ctx) })
+	g.Go(func() error { return b.reportProgressUntilDumpEnds(ctx, dumpEnded) })
 	g.Go(func() (err error) {
-		defer monitor.dumpEnded.fire()
-		select {
-		case <-monitor.inventoryRead.done:
-		case <-ctx.Done():
-			return nil // the goroutine that failed returns the error
-		}
-		b.manifest.Archive, contents, err = b.dumpArchive(ctx, monitor)
-		return err
-	})
-	g.Go(func() (err error) {
-		b.manifest.Globals, b.manifest.HasPasswords, err = b.dumpGlobals(ctx)
-		return err
-	})
-	g.Go(func() (err error) {
-		b.manifest.Contents, err = b.snapshot.readInventory(ctx)
-		if err != nil {
+		if b.manifest.Contents, err = b.snapshot.readInventory(ctx); err != nil {
 			return err
 		}
 		ops.MarkCrashPoint(ctx, "backup listed")
-		monitor.inventoryRead.fire()
-		if _, err := b.snapshot.tx.Exec(ctx, "SET LOCAL max_parallel_workers_per_gather = 0"); err != nil { // leaves processors to the application
+		g.Go(func() (err error) {
+			if contents, err = b.dumpArchive(ctx); err == nil {
+				close(dumpEnded)
+			}
+			return err
+		})
+
+		if err := b.snapshot.hashOnServer(ctx, &b.manifest.Contents); err != nil {
 			return err
 		}
-		// A lost connection is an error. A table that cannot be hashed only is not compared later.
-		err = b.snapshot.hashOnServer(ctx, &b.manifest.Contents)
-		if err != nil && ctx.Err() == nil && b.snapshot.conn.IsClosed() {
-			return err
-		}
-		b.snapshot.awaitImportAndClose(ctx, monitor)
+		<-snapshotNeeded.Done()
+		b.snapshot.close() // as early as possible, because an open transaction holds back VACUUM
 		return nil
 	})
-	g.Go(func() error { return b.reportProgressUntilDumpEnds(ctx, monitor) })
 	err := g.Wait()
 	return contents, err
-}
-
-// reportProgress calls progress, but never twice at the same time.
-func (b *backupRun) reportProgress(phase string, done, total int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.progress(phase, done, total)
 }
 
 // closeSessions closes all sessions of the backup and waits until the server has ended them.

@@ -88,8 +88,8 @@ func (b *backupRun) explainStoreFailure(fault *ops.Error, store storeError) {
 func (b *backupRun) explainLockTimeout(fault *ops.Error) {
 	fault.Message = "A table of " + b.options.printableName() + " stayed locked for " + b.timeouts.tableLocks.String() + ", so the backup was ended."
 	fault.Hint = "See who holds the lock: /db locks"
-	if blocker := b.lastTableLockHolder(); blocker != "" {
-		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + blocker + " has it."
+	if b.lockHolder != "" {
+		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + b.lockHolder + " has it."
 	}
 }
 
@@ -147,13 +147,7 @@ func (b *backupRun) isConflict(err error) bool {
 
 // hasWaitedForLocks reports whether pg_dump has run long enough to give up waiting for a lock.
 func (b *backupRun) hasWaitedForLocks() bool {
-	return b.lastTableLockHolder() != "" && time.Since(b.dumpStarted) >= b.timeouts.tableLocks
-}
-
-func (b *backupRun) lastTableLockHolder() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lockHolder
+	return b.lockHolder != "" && time.Since(b.dumpStarted) >= b.timeouts.tableLocks
 }
 
 // formatReason formats the reason of a failure as the end of a sentence, in the words of PostgreSQL or the operating

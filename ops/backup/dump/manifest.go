@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
@@ -39,11 +38,8 @@ func (b *backupRun) storeManifest(ctx context.Context) error {
 	defer cancel()
 	ops.MarkCrashPoint(ctx, "backup manifest")
 	size, err := b.options.Store.Put(ctx, b.registerFileForCleanup(backup.ManifestFile), bytes.NewReader(text), int64(len(text)))
-	if err == nil && size != int64(len(text)) {
-		err = fmt.Errorf("it took %d bytes of %d", size, len(text))
-	}
-	if err != nil {
-		return storeError{err}
+	if err := (storeResult{size, err}).check(int64(len(text))); err != nil {
+		return err
 	}
 	ops.MarkCrashPoint(ctx, "backup taken")
 	return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"math"
 	"os"
@@ -18,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
@@ -27,71 +28,54 @@ import (
 // pg_dump can use several sessions only if it writes a folder. dbbot reads the files of this folder while they grow,
 // deletes them, and writes the same archive that a single session would have written.
 
-func (b *backupRun) runParallelDump(ctx context.Context, monitor *dumpMonitor, w io.Writer) error {
+func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onMessage func()) error {
 	tempFolder, err := workdir.Create(0)
 	if err != nil {
 		return err
 	}
 	defer tempFolder.Remove()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	folder := &dumpFolder{
-		ctx:             ctx,
-		dir:             filepath.Join(tempFolder.Dir, "archive"),
-		dumpEnded:       newOnceEvent(),
-		finishedEntries: map[string]bool{},
-	}
-	sent := make(chan error, 1)
-	go func() {
-		err := folder.sendArchiveWhileDumping(w, b.preflight.copyProgress.estimateCompletionOrder(b.options.ParallelSessions))
-		if err != nil {
-			cancel(err)
-		}
-		sent <- err
-	}()
+	folder := &dumpFolder{dir: filepath.Join(tempFolder.Dir, "archive")}
+
 	args := append(b.dumpArguments("directory"), "--jobs="+strconv.Itoa(b.options.ParallelSessions), "--no-sync", "--file="+folder.dir)
 	c := b.newCommand(b.preflight.programs.DumpPath, args...)
-	listen := b.newDumpOutputListener(monitor)
 	c.OnStderrLine = func(line string) {
-		listen(line)
-		folder.recordFinishedEntry(line)
-	}
-	if err := pgtools.Run(ctx, c); err != nil {
-		cancel(err)
-		<-sent
-		return err
-	}
-	monitor.dumpEnded.fire()
-	totalBytes := folder.countArchiveBytes()
-	folder.dumpEnded.fire()
-	for {
-		select {
-		case err := <-sent:
-			return err
-		case <-time.After(b.timeouts.pollInterval):
-			b.reportProgress(PhaseSending, folder.sentBytes.Load(), totalBytes)
+		onMessage()
+		if _, item, isFinished := strings.Cut(line, "finished item "); isFinished {
+			number, _, _ := strings.Cut(item, " ")
+			folder.finishedEntries.Store(number, true)
 		}
 	}
+
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer b.releaseSnapshot() // nobody knows when the last worker has imported it
+		err := pgtools.Run(ctx, c)
+		folder.isComplete.Store(err == nil)
+		return err
+	})
+	g.Go(func() error {
+		return folder.sendArchiveWhileDumping(ctx, w, b.preflight.copyProgress.estimateCompletionOrder(b.options.ParallelSessions))
+	})
+	return g.Wait()
 }
 
 // dumpFolder is the folder that pg_dump writes in the directory format.
 type dumpFolder struct {
-	ctx             context.Context
 	dir             string
-	dumpEnded       onceEvent // pg_dump has ended, so all files are complete
-	sentBytes       atomic.Int64
-	mu              sync.Mutex
-	finishedEntries map[string]bool // by the number of the entry
-	removedBytes    int64           // size of the deleted files
+	finishedEntries sync.Map    // the numbers of entries whose files are complete
+	isComplete      atomic.Bool // pg_dump has succeeded
 }
 
 const filePollInterval = 20 * time.Millisecond
 
 // sendArchiveWhileDumping writes the archive to w while pg_dump still writes the folder. sessionBytesAtCompletion comes from estimateCompletionOrder.
-func (d *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompletion map[uint32]int64) error {
-	if !d.waitForTableOfContents() {
-		return context.Cause(d.ctx)
+func (d *dumpFolder) sendArchiveWhileDumping(ctx context.Context, w io.Writer, sessionBytesAtCompletion map[uint32]int64) error {
+	for !d.hasTableOfContents() {
+		if !ops.Sleep(ctx, filePollInterval) {
+			return context.Cause(ctx)
+		}
 	}
+
 	err := dumpfile.DirectoryArchive{
 		Dir: d.dir,
 		CompletionOrder: func(e *dumpfile.Entry) int64 {
@@ -100,9 +84,12 @@ func (d *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompleti
 			}
 			return sessionBytesAtCompletion[e.OID]
 		},
-		OpenData: func(e *dumpfile.Entry) io.ReadCloser {
-			path := filepath.Join(d.dir, filepath.Base(e.DataFile))
-			return &growingSelfDeletingFile{dumpFolder: d, path: path, entryNumber: strconv.Itoa(e.ID)}
+		AwaitData: func(e *dumpfile.Entry) (bool, error) {
+			if _, isFinished := d.finishedEntries.Load(strconv.Itoa(e.ID)); isFinished || d.isComplete.Load() {
+				return true, nil
+			}
+			ops.Sleep(ctx, filePollInterval)
+			return false, context.Cause(ctx)
 		},
 	}.WriteAsCustomAndDelete(w)
 	switch {
@@ -121,112 +108,21 @@ func (d *dumpFolder) sendArchiveWhileDumping(w io.Writer, sessionBytesAtCompleti
 // probably be complete. The number is how many bytes the table's session has written by then. pg_dump begins with the
 // largest tables.
 func (c *copyProgress) estimateCompletionOrder(sessionCount int) (sessionBytesAtCompletion map[uint32]int64) {
-	tables := slices.SortedFunc(maps.Keys(c.byOID), func(a, b uint32) int { return cmp.Compare(c.byOID[b].bytes, c.byOID[a].bytes) })
+	tables := slices.SortedFunc(maps.Keys(c.tables), func(a, b uint32) int { return cmp.Compare(c.tables[b].bytes, c.tables[a].bytes) })
 	completion := map[uint32]int64{}
 	written := make([]int64, sessionCount)
 	for _, oid := range tables {
 		session := slices.Index(written, slices.Min(written))
-		written[session] += c.byOID[oid].bytes
+		written[session] += c.tables[oid].bytes
 		completion[oid] = written[session]
 	}
 	return completion
 }
 
-// waitForTableOfContents waits for the first data file, because the table of contents is complete then. It returns false if ctx
-// ends first.
-func (d *dumpFolder) waitForTableOfContents() bool {
-	for !d.isEntryFinished("") {
-		if files, _ := os.ReadDir(d.dir); len(files) > 1 { // the folder does not exist before pg_dump creates it
-			break
-		}
-		if !ops.Sleep(d.ctx, filePollInterval) {
-			return false
-		}
-	}
-	return true
-}
-
-// recordFinishedEntry reads from pg_dump's messages which entries have complete data.
-func (d *dumpFolder) recordFinishedEntry(line string) {
-	_, item, isFinished := strings.Cut(line, "finished item ")
-	if isFinished {
-		number, _, _ := strings.Cut(item, " ")
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.finishedEntries[number] = true
-	}
-}
-
-// isEntryFinished reports whether the data of an entry are complete. They always are after pg_dump has ended.
-func (d *dumpFolder) isEntryFinished(number string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	select {
-	case <-d.dumpEnded.done:
-		return true
-	default:
-		return d.finishedEntries[number]
-	}
-}
-
-// countArchiveBytes returns the size of the whole archive, including the files that were sent and deleted.
-func (d *dumpFolder) countArchiveBytes() int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	size := d.removedBytes
-	files, _ := os.ReadDir(d.dir) // an error only affects the progress report
-	for _, file := range files {
-		if info, err := file.Info(); err == nil {
-			size += info.Size()
-		}
-	}
-	return size
-}
-
-// growingSelfDeletingFile reads a file while pg_dump writes it. If pg_dump wrote no file, the data are empty, and checkArchiveAndCopyRowCounts
-// finds the missing table.
-type growingSelfDeletingFile struct {
-	*dumpFolder
-	path, entryNumber string
-	file              *os.File
-	readBytes         int64
-}
-
-func (g *growingSelfDeletingFile) Read(p []byte) (n int, err error) {
-	for {
-		isComplete := g.isEntryFinished(g.entryNumber)
-		if g.file == nil {
-			g.file, err = os.Open(g.path)
-		}
-		if err == nil {
-			n, err = g.file.Read(p)
-		}
-		if n > 0 || !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) {
-			g.readBytes += int64(n)
-			g.sentBytes.Add(int64(n))
-			return n, err
-		}
-		if isComplete {
-			return 0, io.EOF
-		}
-		err = nil
-		if !ops.Sleep(g.ctx, filePollInterval) {
-			return 0, context.Cause(g.ctx)
-		}
-	}
-}
-
-// Close deletes the file at once, to make room for data that pg_dump still writes.
-func (g *growingSelfDeletingFile) Close() error {
-	if g.file == nil {
-		return nil
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if os.Remove(g.path) == nil { // if this fails, the file is deleted with its folder
-		g.removedBytes += g.readBytes
-	}
-	return g.file.Close()
+// hasTableOfContents looks for the first data file, because the table of contents is complete then.
+func (d *dumpFolder) hasTableOfContents() bool {
+	files, _ := os.ReadDir(d.dir) // the folder does not exist before pg_dump creates it
+	return len(files) > 1 || d.isComplete.Load()
 }
 
 // checkTempSpace checks that the temporary folder has enough space for a dump with several sessions.

@@ -3,11 +3,9 @@ package dump
 import (
 	"bytes"
 	"encoding/binary"
-	"io"
 	"maps"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
@@ -54,7 +52,9 @@ func TestParallelArchiveOrdersDataByCompletionAndDependencies(t *testing.T) {
 	var out bytes.Buffer
 	err := dumpfile.DirectoryArchive{
 		Dir: dir, CompletionOrder: func(e *dumpfile.Entry) int64 { return int64(e.ID % 4) },
-		OpenData: func(*dumpfile.Entry) io.ReadCloser { return io.NopCloser(strings.NewReader("1\n\\.\n\n\n")) },
+		AwaitData: func(e *dumpfile.Entry) (bool, error) {
+			return true, os.WriteFile(dir+"/"+e.DataFile, []byte("1\n\\.\n\n\n"), 0o600)
+		},
 	}.WriteAsCustomAndDelete(&out)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestParallelArchiveOrdersDataByCompletionAndDependencies(t *testing.T) {
 
 func TestCompletionOrderAssignsLargestTablesToSessionsFirst(t *testing.T) {
 	t.Parallel()
-	w := &copyProgress{byOID: map[uint32]*tableProgress{1: {bytes: 900}, 2: {bytes: 300}, 3: {bytes: 200}, 4: {bytes: 100}}}
+	w := &copyProgress{tables: map[uint32]tableSize{1: {bytes: 900}, 2: {bytes: 300}, 3: {bytes: 200}, 4: {bytes: 100}}}
 	if got, want := w.estimateCompletionOrder(2), map[uint32]int64{1: 900, 2: 300, 3: 500, 4: 600}; !maps.Equal(got, want) {
 		t.Errorf("completion order = %v, want %v", got, want)
 	}

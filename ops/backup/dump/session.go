@@ -24,7 +24,7 @@ const (
 	cancelTimeout = 5 * time.Second
 )
 
-// minServerVersion is the first version with pg_stat_progress_copy and all settings that dbbot uses.
+// minServerVersion is the first version with all settings that dbbot uses.
 const minServerVersion = 14
 
 // applicationPrefix begins the application name of all sessions of backups, so that RemoveOrphanedBackupParts can find them.
@@ -192,7 +192,7 @@ func (b *backupRun) acquireLockAndAwaitMigrations(ctx context.Context) error {
 		} else if waitCtx.Err() == nil {
 			return err
 		}
-		b.reportProgress(PhaseWaiting+holder, 0, 0)
+		b.progress(PhaseWaiting+holder, 0, 0)
 		if ops.Sleep(waitCtx, ops.Backoff(minLockRetryDelay, maxLockRetryDelay, retry)) {
 			continue
 		}
@@ -215,11 +215,11 @@ func (b *backupRun) tryLockAndFindBlocker(ctx context.Context, migrationToolLock
 			return "somebody", err
 		}
 	}
-	keys := migrationToolLockKeys
-	if !*hasOwnLock {
-		keys = []int64{ops.DatabaseLockKey}
+	if *hasOwnLock {
+		return findLockHolder(ctx, b.preflight.lockSession, ops.LockHolderSQL, migrationToolLockKeys)
 	}
-	return findLockHolder(ctx, b.preflight.lockSession, keys)
+	blocker, err = findLockHolder(ctx, b.preflight.lockSession, ops.LockHolderSQL, []int64{ops.DatabaseLockKey})
+	return cmp.Or(blocker, "a session that has just ended"), err
 }
 
 func (b *backupRun) migrationToolLockKeys(ctx context.Context) []int64 {
@@ -239,13 +239,10 @@ func (b *backupRun) historySource() history.Source {
 	return source
 }
 
-// findLockHolder describes the session that holds one of the advisory locks. It returns nothing if they are free.
-func findLockHolder(ctx context.Context, conn *pgx.Conn, keys []int64) (string, error) {
+// findLockHolder describes the session that a query finds. It returns nothing if there is none.
+func findLockHolder(ctx context.Context, conn *pgx.Conn, sql string, argument any) (string, error) {
 	var holder ops.LockHolder
-	err := conn.QueryRow(ctx, ops.LockHolderSQL, keys).Scan(&holder.PID, &holder.Application, &holder.Role, &holder.Client, &holder.ConnectedAt)
-	if errors.Is(err, pgx.ErrNoRows) && len(keys) == 1 && keys[0] == ops.DatabaseLockKey {
-		return "a session that has just ended", nil
-	}
+	err := conn.QueryRow(ctx, sql, argument).Scan(&holder.PID, &holder.Application, &holder.Role, &holder.Client, &holder.ConnectedAt)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return "", nil
 	}

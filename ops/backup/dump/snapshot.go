@@ -19,9 +19,8 @@ import (
 
 // snapshot is the transaction that exported the snapshot for pg_dump.
 type snapshot struct {
-	conn       *pgx.Conn
-	tx         pgx.Tx
-	hasWorkers bool // pg_dump's workers import the snapshot too, at an unknown time
+	conn *pgx.Conn
+	tx   pgx.Tx
 	// dumpsCanonicalText means that pg_dump prints values as the hashes need them. Otherwise the server must hash all tables.
 	dumpsCanonicalText bool
 }
@@ -39,7 +38,7 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{conn: conn, hasWorkers: b.options.ParallelSessions > 1}
+	s := &snapshot{conn: conn}
 	s.tx, err = conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
 	if err == nil {
 		const exportSQL = "SELECT pg_export_snapshot() FROM set_config('lock_timeout', $1::text, true)"
@@ -84,28 +83,22 @@ func (s *snapshot) readInventory(ctx context.Context) (backup.Inventory, error) 
 	return contents, nil
 }
 
-// hashOnServer hashes the rows whose hashes cannot come from the archive.
+// hashOnServer hashes the rows whose hashes cannot come from the archive. Only a lost connection is an error. A table that cannot be
+// hashed is not compared later.
 func (s *snapshot) hashOnServer(ctx context.Context, contents *backup.Inventory) error {
-	if s.dumpsCanonicalText {
-		return inventory.HashComputedRows(ctx, s.tx, contents)
+	_, err := s.tx.Exec(ctx, "SET LOCAL max_parallel_workers_per_gather = 0") // leaves processors to the application
+	switch {
+	case err != nil:
+		return err
+	case s.dumpsCanonicalText:
+		err = inventory.HashComputedRows(ctx, s.tx, contents)
+	default:
+		err = inventory.HashRows(ctx, s.tx, contents, nil, func(int64, int64) {})
 	}
-	return inventory.HashRows(ctx, s.tx, contents, nil, func(int64, int64) {})
-}
-
-// awaitImportAndClose ends the transaction as soon as pg_dump has imported the snapshot, because an open transaction
-// holds back VACUUM. With several workers, it waits until the dump has ended: nobody knows when the last worker has
-// imported the snapshot, and pg_dump holds the same snapshot anyway.
-func (s *snapshot) awaitImportAndClose(ctx context.Context, monitor *dumpMonitor) {
-	imported := monitor.snapshotImported
-	if s.hasWorkers {
-		imported = monitor.dumpEnded
+	if ctx.Err() == nil && s.conn.IsClosed() {
+		return err
 	}
-	select {
-	case <-imported.done:
-	case <-monitor.dumpEnded.done:
-	case <-ctx.Done():
-	}
-	s.close()
+	return nil
 }
 
 func (s *snapshot) close() { connect.Close(s.conn) }

@@ -215,24 +215,23 @@ func TestBackupProgressNeverDecreasesAndEndsAtTotal(t *testing.T) {
 func TestBackupProgressOfTableIsEstimatedFromRowsOrBytes(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		one         tableProgress
-		rows, bytes int64
-		want        float64
+		table             tableSize
+		rows, bytes, want int64
 	}{
-		{tableProgress{bytes: 100, estimatedRows: 200}, 50, 9, 0.25},
-		{tableProgress{bytes: 100, estimatedRows: 200}, 400, 9, 0.99},
-		{tableProgress{bytes: 100, estimatedRows: -1}, 50, 40, 0.4},
-		{tableProgress{bytes: 0, estimatedRows: -1}, 50, 40, 0},
-		{tableProgress{bytes: 100, estimatedRows: 200, copiedShare: 0.5}, 50, 9, 0.5},
+		{tableSize{bytes: 100, estimatedRows: 200}, 50, 9, 25},
+		{tableSize{bytes: 100, estimatedRows: 200}, 400, 9, 99},
+		{tableSize{bytes: 100, estimatedRows: -1}, 50, 40, 40},
+		{tableSize{bytes: 0, estimatedRows: -1}, 50, 40, 0},
 	} {
-		if got := test.one.updateCopiedShare(test.rows, test.bytes); got != test.want {
-			t.Errorf("%+v: share = %v, want %v", test, got, test.want)
+		if got := test.table.estimateCopiedBytes(test.rows, test.bytes); got != test.want {
+			t.Errorf("%+v: copied bytes = %d, want %d", test, got, test.want)
 		}
 	}
-	a, b, c := &tableProgress{bytes: 100, started: true}, &tableProgress{bytes: 50, started: true}, &tableProgress{bytes: 7}
-	all := &copyProgress{byOID: map[uint32]*tableProgress{1: a, 2: b, 3: c}}
-	if got := all.sumCopiedBytes(map[*tableProgress]float64{b: 0.5}); got != 125 {
-		t.Errorf("copied bytes = %d, want 125", got)
+
+	all := &copyProgress{tables: map[uint32]tableSize{1: {bytes: 100}, 2: {bytes: 50, estimatedRows: 4}, 3: {bytes: 7}}}
+	all.startTable(1)
+	if _, err := io.WriteString(all.startTable(2), "a\nb\n"); err != nil || all.doneBytes.Load() != 125 {
+		t.Errorf("copied bytes = %d, %v; want 125", all.doneBytes.Load(), err)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1", "9"} {
-		got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(runPgDump(t, url, "--compress="+compress)))
+		got, err := dumpfile.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress="+compress)), nil)
 		if err != nil || !got.IsKnownFormat || got.LargeObjectCount != 2 || len(got.Tables) != 5 {
 			t.Fatalf("compression %s: contents = %+v, %v; want 5 tables and 2 large objects", compress, got, err)
 		}
@@ -43,7 +43,7 @@ func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
 			}
 		}
 	}
-	got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(runPgDump(t, url, "--compress=0", "--schema-only")))
+	got, err := dumpfile.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress=0", "--schema-only")), nil)
 	if err != nil || len(got.Tables) != 0 || got.LargeObjectCount != 0 {
 		t.Errorf("contents of a schema dump = %+v, %v; want no data", got, err)
 	}
@@ -57,7 +57,7 @@ func TestTruncatedArchiveNeverPassesAsComplete(t *testing.T) {
 	for _, compress := range []string{"0", "1"} {
 		archive := runPgDump(t, url, "--compress="+compress)
 		for n := 0; n < len(archive); n += 1 + len(archive)/199 {
-			got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(archive[:n]))
+			got, err := dumpfile.ReadContents(bytes.NewReader(archive[:n]), nil)
 			lacks := got.LargeObjectCount != 2
 			for _, one := range got.Tables {
 				lacks = lacks || !one.IsComplete
@@ -75,11 +75,11 @@ func TestUnknownArchiveVersionIsReadWithoutParsing(t *testing.T) {
 	t.Parallel()
 	later := append([]byte("PGDMP\x01\x11\x00\x04\x08\x01"), bytes.Repeat([]byte("x"), 1<<20)...)
 	from := bytes.NewReader(later)
-	if got, err := dumpfile.ReadContentsAndCountRows(from); err != nil || got.IsKnownFormat || from.Len() != 0 {
+	if got, err := dumpfile.ReadContents(from, nil); err != nil || got.IsKnownFormat || from.Len() != 0 {
 		t.Errorf("contents = %+v, %v, with %d unread bytes; want an unknown format, read to the end",
 			got, err, from.Len())
 	}
-	if _, err := dumpfile.ReadContentsAndCountRows(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull})); err == nil {
+	if _, err := dumpfile.ReadContents(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull}), nil); err == nil {
 		t.Error("error = nil, want that of the reader")
 	}
 }
@@ -88,7 +88,7 @@ func FuzzArchiveReaderRejectsShortInputWithoutPanic(f *testing.F) {
 	f.Add([]byte("PGDMP\x01\x0e\x00\x04\x08\x01"))
 	f.Add([]byte("PGDMP\x01\x10\x00\x04\x08\x05\x01\x00\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		got, err := dumpfile.ReadContentsAndCountRows(bytes.NewReader(text))
+		got, err := dumpfile.ReadContents(bytes.NewReader(text), nil)
 		if err == nil && got.IsKnownFormat && len(text) < 20 {
 			t.Errorf("%q is read as %+v, want an error or an unknown format", text, got)
 		}

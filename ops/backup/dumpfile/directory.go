@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // DirectoryArchive is an archive in the directory format. Only this format allows pg_dump to use several sessions.
@@ -19,9 +18,8 @@ type DirectoryArchive struct {
 	Dir string
 	// CompletionOrder orders entries by the time at which their data are complete, lowest first. nil: all are complete.
 	CompletionOrder func(*Entry) int64
-	// OpenData waits for the data of an entry, which are rows or the list of large objects. nil: all files are
-	// complete.
-	OpenData func(*Entry) io.ReadCloser
+	// AwaitData reports whether the file of an entry is complete, and otherwise waits a moment. nil: all files are complete.
+	AwaitData func(*Entry) (isComplete bool, err error)
 }
 
 // ErrUnknownFormat means that a later pg_dump wrote the archive, in a format that this package does not know.
@@ -54,12 +52,10 @@ func (d DirectoryArchive) WriteAsCustomAndDelete(w io.Writer) error {
 }
 
 func (d DirectoryArchive) moveEntryData(out *customWriter, e *Entry) error {
-	openData := d.OpenData
-	if openData == nil {
-		openData = d.openSelfDeletingDataFile
-	}
-	data := openData(e)
-	defer data.Close()
+	data := &dataFile{path: filepath.Join(d.Dir, filepath.Base(e.DataFile)), isComplete: d.AwaitData == nil}
+	data.await = func() (bool, error) { return d.AwaitData(e) }
+	defer data.closeAndDelete()
+
 	if e.Kind == KindLargeObjects {
 		return out.moveLargeObjects(e, d.Dir, data)
 	}
@@ -69,33 +65,46 @@ func (d DirectoryArchive) moveEntryData(out *customWriter, e *Entry) error {
 	return out.writeChunks(data)
 }
 
-// openSelfDeletingDataFile opens the file with an entry's data. A missing file counts as empty: the comparison of the tables will
-// find the missing rows.
-func (d DirectoryArchive) openSelfDeletingDataFile(e *Entry) io.ReadCloser {
-	file, err := openSelfDeletingFile(d.Dir, e.DataFile)
-	if err != nil {
-		return io.NopCloser(strings.NewReader(""))
+// dataFile reads the rows of a table, a large object or their list, perhaps while pg_dump still writes them. A missing file counts as
+// empty: the comparison of the tables will find the missing rows.
+type dataFile struct {
+	path       string   // without the suffix of a compressed file
+	file       *os.File // nil while it is missing
+	isComplete bool
+	await      func() (isComplete bool, err error)
+}
+
+func (f *dataFile) open() (err error) {
+	if f.file, err = os.Open(f.path); errors.Is(err, fs.ErrNotExist) {
+		f.file, err = os.Open(f.path + ".zst")
 	}
-	return file
+	return err
 }
 
-// selfDeletingFile is a file that is deleted when it is closed.
-type selfDeletingFile struct{ *os.File }
-
-func (s selfDeletingFile) Close() error {
-	_ = os.Remove(s.Name()) // if this fails, the file is deleted with its folder
-	return s.File.Close()
-}
-
-// openSelfDeletingFile opens a data file. The name in the table of contents lacks the suffix of a compressed file.
-func openSelfDeletingFile(dir, name string) (file selfDeletingFile, err error) {
-	for _, suffix := range []string{"", ".zst"} {
-		file.File, err = os.Open(filepath.Join(dir, filepath.Base(name)+suffix))
-		if err == nil {
-			return file, nil
+func (f *dataFile) Read(p []byte) (n int, err error) {
+	for err == nil {
+		if f.file == nil {
+			err = f.open()
 		}
+		if err == nil {
+			n, err = f.file.Read(p)
+		}
+		if !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) {
+			return n, err
+		}
+		if f.isComplete {
+			return 0, io.EOF
+		}
+		f.isComplete, err = f.await()
 	}
-	return file, err
+	return 0, err
+}
+
+func (f *dataFile) closeAndDelete() {
+	if f.file != nil {
+		_ = os.Remove(f.file.Name()) // if this fails, the file is deleted with its folder
+		_ = f.file.Close()
+	}
 }
 
 // customWriter writes an archive in the custom format.
@@ -173,15 +182,15 @@ func (c *customWriter) moveLargeObjects(e *Entry, dir string, list io.Reader) er
 		if _, err := fmt.Sscan(lines.Text(), &oid, &name); err != nil {
 			return err
 		}
-		file, err := openSelfDeletingFile(dir, name)
-		if err != nil {
+		file := &dataFile{path: filepath.Join(dir, filepath.Base(name)), isComplete: true}
+		if err := file.open(); err != nil {
 			return err
 		}
-		_, err = c.to.Write(c.appendInt(nil, int(int32(oid)))) // #nosec G115: as pg_dump writes it
+		_, err := c.to.Write(c.appendInt(nil, int(int32(oid)))) // #nosec G115: as pg_dump writes it
 		if err == nil {
 			err = c.writeChunks(file)
 		}
-		file.Close()
+		file.closeAndDelete()
 		if err != nil {
 			return err
 		}

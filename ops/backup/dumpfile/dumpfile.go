@@ -26,7 +26,7 @@ var ErrNoArchive = errors.New("that is no archive of pg_dump")
 // Reader reads an archive (pg_backup_archiver.c, pg_backup_custom.c).
 type Reader struct {
 	Contents
-	Entries     []*Entry // in the archive's order; empty in ReadContentsAndCountRows
+	Entries     []*Entry // in the archive's order; empty in ReadContents
 	SessionSQL  string   // settings for sessions that run the entries' SQL: encoding, strings, search path
 	input       *bufio.Reader
 	inputBytes  *countingReader // counts the bytes that input has read, including its buffer
@@ -84,15 +84,9 @@ func (r *Reader) readTableOfContents(visit func(*Entry)) error {
 	return r.readError()
 }
 
-// ReadContentsAndCountRows reads an archive in the custom format completely. It reads an archive in an unknown format, but does not
-// interpret it.
-func ReadContentsAndCountRows(from io.Reader) (Contents, error) {
-	return ReadContentsAndCopyRows(from, func(*Entry) io.Writer { return io.Discard })
-}
-
-// ReadContentsAndCopyRows is ReadContentsAndCountRows, and also writes the rows of each table with their end marker to the writer that
-// openRows returns for it. It does so only if the archive is not compressed, and ignores errors of the writers.
-func ReadContentsAndCopyRows(from io.Reader, openRows func(*Entry) io.Writer) (Contents, error) {
+// ReadContents reads an archive in the custom format completely, and counts its rows. It does not interpret an archive in an unknown
+// format. openRows may be nil. Otherwise its writer gets the rows of a table with their end marker, and must not fail.
+func ReadContents(from io.Reader, openRows func(*Entry) io.Writer) (Contents, error) {
 	r := newReader(from)
 	err := r.readTableOfContents(func(*Entry) {}) // the entries would only take memory
 	if err != nil {
@@ -204,18 +198,20 @@ func (r *Reader) countRows(e *Entry, openRows func(*Entry) io.Writer) {
 		_ = r.visitLargeObjects(func(uint32, io.Reader) error { r.LargeObjectCount++; return nil }) // r.err has its error
 		return
 	}
+
+	rows := &lineCounter{to: io.Discard}
+	if openRows != nil {
+		rows.to = openRows(e)
+	}
 	data := &chunkReader{archive: r}
-	var rows int64
-	if r.compression == uncompressed {
-		rows = data.copyAndCountLines(openRows(e)) - trailingLines
-	} else {
-		rows = countCompressedRows(data, r.compression)
-	}
+	isCounted := r.CanReadData() && decompress(data, r.compression, rows.copyFrom) == nil // the next reader reports damaged data
 	data.discard()
-	if r.err == nil {
-		e.Rows = rows
-		e.IsComplete = rows >= UnknownRows // truncated data lack the trailing lines, so that the number is lower
+
+	e.Rows = UnknownRows
+	if isCounted {
+		e.Rows = rows.lines - trailingLines
 	}
+	e.IsComplete = r.err == nil && (!isCounted || e.Rows >= 0) // truncated data lack the trailing lines
 }
 
 func (r *Reader) readByte() byte {

@@ -20,7 +20,7 @@ type Entry struct {
 	DataFile                  string // name of the file with the entry's data in the directory format
 
 	IsComplete bool  // the entry's data were read completely
-	Rows       int64 // UnknownRows: the data are compressed in a way that this package cannot read
+	Rows       int64 // UnknownRows: the data are damaged, or compressed in a way that this package cannot read
 }
 
 // The kinds of entries that have data.

@@ -34,29 +34,20 @@ var decoders = sync.Pool{New: func() any {
 	return decoder
 }}
 
-// countCompressedRows counts the rows of one table. It can count lines, since COPY writes a line break in a value as
-// \n. It returns UnknownRows for damaged data. The next reader of the data will report the damage.
-func countCompressedRows(data io.Reader, compression int) int64 {
-	if compression != zstdCompressed {
-		return UnknownRows
-	}
-	rows := lineCounter(-trailingLines)
-	err := decompress(data, compression, func(text io.Reader) error {
-		_, err := io.Copy(&rows, text)
-		return err
-	})
-	if err != nil {
-		return UnknownRows
-	}
-	return int64(rows)
+// lineCounter counts the line breaks that pass through it. COPY writes a line break in a value as \n, so each row is one line.
+type lineCounter struct {
+	to    io.Writer
+	lines int64
 }
 
-// lineCounter counts the line breaks that are written to it.
-type lineCounter int64
-
 func (l *lineCounter) Write(p []byte) (int, error) {
-	*l += lineCounter(bytes.Count(p, []byte{'\n'}))
-	return len(p), nil
+	l.lines += int64(bytes.Count(p, []byte{'\n'}))
+	return l.to.Write(p)
+}
+
+func (l *lineCounter) copyFrom(text io.Reader) error {
+	_, err := io.Copy(l, text)
+	return err
 }
 
 func (r *Reader) CanReadData() bool {
@@ -139,20 +130,6 @@ func (c *chunkReader) Read(p []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 	return 0, c.archive.readError()
-}
-
-// copyAndCountLines writes the rest of the data from the archive's own buffer, and counts its line breaks.
-func (c *chunkReader) copyAndCountLines(to io.Writer) (n int64) {
-	r := c.archive
-	for c.ensureUnreadChunk() {
-		var chunk []byte
-		chunk, r.err = r.input.Peek(min(c.remaining, bufferSize))
-		n += int64(bytes.Count(chunk, []byte{'\n'}))
-		_, _ = to.Write(chunk)
-		_, _ = r.input.Discard(len(chunk)) // was peeked
-		c.remaining -= len(chunk)
-	}
-	return n
 }
 
 func (c *chunkReader) discard() {

@@ -69,7 +69,7 @@ func (s Source) verifyArchive(ctx context.Context, progress ops.Progress) (found
 		return splitDamage(err)
 	}
 	defer in.Close()
-	read := func() (dumpfile.Contents, error) { return dumpfile.ReadContentsAndCountRows(in) }
+	read := func() (dumpfile.Contents, error) { return dumpfile.ReadContents(in, nil) }
 	if f.Format == directoryFormat {
 		read = func() (dumpfile.Contents, error) { return readDirectoryArchive(in) }
 	}
@@ -96,7 +96,7 @@ func readDirectoryArchive(in *backupFileReader) (contents dumpfile.Contents, err
 	defer folder.Remove()
 	pipeReader, pipeWriter := io.Pipe()
 	go func() { pipeWriter.CloseWithError(tempFolder{folder}.writeAsCustom(in, pipeWriter)) }()
-	contents, err = dumpfile.ReadContentsAndCountRows(pipeReader)
+	contents, err = dumpfile.ReadContents(pipeReader, nil)
 	pipeReader.Close()
 	return contents, err
 }
