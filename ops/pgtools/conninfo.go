@@ -96,9 +96,6 @@ func (c Command) buildConnection() (libpqConnection, error) {
 	return connection, nil
 }
 
-// FormatOption returns an element of Command.SessionOptions: "-c lock_timeout=1000".
-func FormatOption(name, value string) string { return connect.FormatOption(name, value) }
-
 // DatabaseConninfo returns a conninfo with any name of a database, for options that accept a name or a conninfo, such as pg_dumpall's
 // --database.
 func DatabaseConninfo(name string) string { return "dbname=" + connect.QuoteConninfoValue(name) }

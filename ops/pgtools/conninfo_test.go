@@ -47,7 +47,7 @@ func TestConninfoIsBuiltFromURLWithoutPassword(t *testing.T) {
 		"settings": {
 			Command{
 				URL: "postgres://app@db/shop?sslmode=disable&role=the%20owner&schema=x&pgbouncer=true&application_name=other&options=-c%20work_mem%3D1MB", ApplicationName: "dbbot backup 1",
-				SessionOptions: []string{FormatOption("lock_timeout", "1 s")},
+				SessionOptions: []string{connect.FormatOption("lock_timeout", "1 s")},
 			},
 			`host='db' port='5432' user='app' dbname='shop' sslmode='disable' application_name='dbbot backup 1' options='-c role=the\\ owner -c work_mem=1MB -c lock_timeout=1\\ s'`, "", nil,
 		},

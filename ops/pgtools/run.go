@@ -37,7 +37,7 @@ type Command struct {
 	Database          string           // replaces the URL's database; may be any name
 	Endpoint          connect.Endpoint // the server to which the URL must lead; may be zero
 	ApplicationName   string           // at most 63 bytes
-	SessionOptions    []string         // settings of the sessions: FormatOption("lock_timeout", "1000")
+	SessionOptions    []string         // settings of the sessions: connect.FormatOption("lock_timeout", "1000")
 	Env               []string         // NAME=value, in addition to the variables that every program gets
 	SecretFileContent ops.Secret       // text for a file that the program can read at SecretFilePath; may be empty
 	OmitSettings      bool             // leave out SessionOptions and the URL's settings: a pooler refuses them (connect.AcceptsStartupSettings)

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -241,7 +242,7 @@ func TestClientProgramHasNoPasswordInArgumentsOrEnvironment(t *testing.T) {
 		var out bytes.Buffer
 		c := Command{
 			Path: p.DumpPath, Args: []string{"--schema-only", "--create"}, URL: ops.Secret(database), Database: name, Stdout: &out, ApplicationName: "dbbot test",
-			SessionOptions: []string{FormatOption("lock_timeout", "1000")},
+			SessionOptions: []string{connect.FormatOption("lock_timeout", "1000")},
 		}
 		if err := Run(t.Context(), c); err != nil || !strings.Contains(out.String(), "CREATE DATABASE ") ||
 			strings.Contains(out.String(), "DATABASE postgres") {

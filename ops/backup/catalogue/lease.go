@@ -38,25 +38,26 @@ func (c *Catalogue) AcquireReadLease(ctx context.Context, id backup.ID, holder s
 	if err != nil {
 		return nil, err
 	}
-	folder, err := c.findFolder(ctx, id)
-	if err == nil && len(c.findActiveLeases(ctx, folder, deletionMarkPrefix, "")) > 0 {
-		err = &ops.Error{Message: "Backup " + string(id) + " is being deleted.", Cause: ErrBeingDeleted}
-	}
-	if err != nil {
+	if err := c.checkNotBeingDeleted(ctx, id); err != nil {
 		c.removeFile(ctx, id, leaseFile)
 		return nil, err
 	}
-	done := make(chan struct{})
 	renewCtx, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
-	go func() {
-		defer close(done)
-		c.renewLease(renewCtx, id, leaseFile, holder)
-	}()
+	var renewing sync.WaitGroup
+	renewing.Go(func() { c.renewLease(renewCtx, id, leaseFile, holder) })
 	return sync.OnceFunc(func() {
 		stopRenewing()
-		<-done // otherwise a renewal could write the file again
+		renewing.Wait() // otherwise a renewal could write the file again
 		c.removeFile(ctx, id, leaseFile)
 	}), nil
+}
+
+func (c *Catalogue) checkNotBeingDeleted(ctx context.Context, id backup.ID) error {
+	folder, err := c.findFolder(ctx, id)
+	if err == nil && len(c.findActiveLeases(ctx, folder, deletionMarkPrefix, "")) > 0 {
+		return &ops.Error{Message: "Backup " + string(id) + " is being deleted.", Cause: ErrBeingDeleted}
+	}
+	return err
 }
 
 // renewLease renews a lease regularly until ctx ends. It ignores errors, since the next renewal may succeed.

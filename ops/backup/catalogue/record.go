@@ -2,21 +2,16 @@ package catalogue
 
 import (
 	"context"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// recordTimeout limits the attempt to record a verification after the caller's context has ended. The verification may
-// have taken hours.
-const recordTimeout = 30 * time.Second
-
 // RecordVerificationUnlessWeaker stores the last verification of a backup, whether it passed or not. A passed verification does not
 // replace a passed one that was more thorough, but its proven keys are stored. RecordVerificationUnlessWeaker works even if ctx has
 // ended.
 func (c *Catalogue) RecordVerificationUnlessWeaker(ctx context.Context, id backup.ID, v backup.Verification) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if _, err := c.findFolder(ctx, id); err != nil {
 		return err
@@ -46,10 +41,7 @@ func (c *Catalogue) Keep(ctx context.Context, id backup.ID, reason backup.KeepRe
 	if err := c.writeJSON(ctx, id, backup.KeepReasonFile, reason); err != nil {
 		return err
 	}
-	folder, err := c.findFolder(ctx, id)
-	if err == nil && len(c.findActiveLeases(ctx, folder, deletionMarkPrefix, "")) > 0 {
-		err = &ops.Error{Message: "Backup " + string(id) + " is being deleted.", Cause: ErrBeingDeleted}
-	}
+	err = c.checkNotBeingDeleted(ctx, id)
 	if err != nil && !before.hasFile(backup.KeepReasonFile) {
 		c.removeFile(ctx, id, backup.KeepReasonFile)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 
 	"github.com/jackc/pgx/v5"
@@ -42,7 +41,7 @@ func applicationName(id backup.ID) string {
 func sessionOptions(major int) (options []string) {
 	for _, settings := range []map[string]string{sessionSettings, keepaliveSettings(major)} {
 		for name, value := range settings {
-			options = append(options, pgtools.FormatOption(name, value))
+			options = append(options, connect.FormatOption(name, value))
 		}
 	}
 	return options
@@ -150,13 +149,7 @@ func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn) (o
 			Hint:    "Use its own pg_dump until the server is upgraded.",
 		}
 	}
-	var names, values []string
-	for name, value := range keepaliveSettings(version) {
-		names = append(names, name)
-		values = append(values, value)
-	}
-	const applySQL = "SELECT set_config(n, v, false) FROM unnest($1::text[], $2::text[]) s (n, v) WHERE EXISTS (SELECT FROM pg_settings WHERE name = n)"
-	_, err = conn.Exec(ctx, applySQL, names, values)
+	_, err = conn.Exec(ctx, connect.SessionSettingsSQL(keepaliveSettings(version)))
 	return originalSearchPath, err
 }
 

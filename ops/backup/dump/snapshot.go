@@ -49,10 +49,10 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 		err = s.tx.QueryRow(ctx, canonicalTextSQL).Scan(&s.dumpsCanonicalText)
 	}
 	if err == nil { // a backup without the state of the migrations is still a backup
-		err = inventory.RunInRolledBackSavepoint(ctx, s.tx, func() (err error) {
+		_, err = inventory.TryReading(ctx, s.tx, func() (err error) {
 			b.manifest.Migration, err = readMigrationState(ctx, s.tx, b.historySource())
 			return err
-		}, func(string) { b.manifest.Migration = nil })
+		})
 	}
 	if err == nil {
 		b.manifest.DatabaseProperties, err = inventory.ReadDatabaseProperties(ctx, s.tx)
@@ -68,7 +68,7 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 // pg_dump must read them after readInventory, because a number that was used in between would otherwise be missing from
 // the dump. If PostgreSQL refuses to list the objects, the backup continues without the list.
 func (s *snapshot) readInventory(ctx context.Context) (backup.Inventory, error) {
-	contents, err := inventory.Read(ctx, s.tx, false, nil)
+	contents, err := inventory.Read(ctx, s.tx)
 	rejection, isRejected := errors.AsType[*pgconn.PgError](err)
 	isShutdown := isRejected && strings.HasPrefix(rejection.Code, "57") // or a cancelled query
 	if isRejected && !isShutdown && ctx.Err() == nil {

@@ -69,7 +69,7 @@ func readInventoryAfterChange(tb testing.TB, conn *pgx.Conn, change string) (con
 		_, err = tx.Exec(tb.Context(), change, pgx.QueryExecModeSimpleProtocol)
 	}
 	if err == nil {
-		contents, err = Read(tb.Context(), tx, true, ignoreProgress)
+		contents, err = readAndCount(tb.Context(), tx, ignoreProgress)
 	}
 	if err == nil {
 		err = HashRows(tb.Context(), tx, &contents, nil, ignoreProgress)
@@ -153,7 +153,7 @@ func TestRowSecurityCausesCountErrorInsteadOfLowerCount(t *testing.T) {
 	tx, err := conn.Begin(t.Context())
 	var contents backup.Inventory
 	if err == nil {
-		contents, err = Read(t.Context(), tx, true, ignoreProgress)
+		contents, err = readAndCount(t.Context(), tx, ignoreProgress)
 	}
 	at := slices.IndexFunc(contents.Tables, func(t backup.Table) bool { return t.Name == "orders" })
 	if err != nil || at < 0 || !strings.Contains(contents.Tables[at].CountError, "row-level security") {
@@ -174,7 +174,7 @@ func TestBatchedCountingGivesEachTableItsOwnCount(t *testing.T) {
 	var reports []int64
 	var contents backup.Inventory
 	runInSnapshot(t, url, func(tx pgx.Tx) (err error) {
-		contents, err = Read(t.Context(), tx, true, func(done, total int64) { reports = append(reports, done, total) })
+		contents, err = readAndCount(t.Context(), tx, func(done, total int64) { reports = append(reports, done, total) })
 		return err
 	})
 	for i, table := range contents.Tables {

@@ -3,8 +3,9 @@ package inventory
 import (
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -38,18 +39,19 @@ type columnsSQL struct {
 //go:embed relations.sql
 var relationsSQL string
 
-// readRelations returns all tables and sequences by schema and name.
-func readRelations(ctx context.Context, tx pgx.Tx) (map[[2]string]relationSQL, error) {
-	return readMatchingRelations(ctx, tx, "true")
-}
+// relationsByName has relations by schema and name.
+type relationsByName map[[2]string]relationSQL
 
-func readMatchingRelations(ctx context.Context, tx pgx.Tx, conditionSQL string, args ...any) (map[[2]string]relationSQL, error) {
+func (r relationsByName) of(t backup.Table) relationSQL { return r[[2]string{t.Schema, t.Name}] }
+
+// readRelations returns the tables, materialized views and sequences that fulfil a condition.
+func readRelations(ctx context.Context, tx pgx.Tx, conditionSQL string, args ...any) (relationsByName, error) {
 	if err := applyCanonicalSettings(ctx, tx); err != nil {
 		return nil, err
 	}
 	// The arrays must arrive in binary, because pgx would change names that are not UTF-8 in their text.
 	rows, _ := tx.Query(ctx, relationsSQL+" AND "+conditionSQL, append([]any{pgx.QueryExecModeDescribeExec}, args...)...) // ForEachRow has its error
-	relations := map[[2]string]relationSQL{}
+	relations := relationsByName{}
 	var schema, name string
 	var t relationSQL
 	columns := []any{
@@ -63,74 +65,96 @@ func readMatchingRelations(ctx context.Context, tx pgx.Tx, conditionSQL string, 
 	return relations, err
 }
 
-// tableQuery runs the same query for many tables. A query can fail for a table that COPY, and so pg_dump, can read: the
-// planner evaluates expressions of indexes and constraints, and their functions may use names without a schema.
-type tableQuery struct {
-	tx          pgx.Tx
-	buildSQL    func(n int, t backup.Table, w relationSQL) string
-	storeAnswer func(t *backup.Table, answer string) error
-	// fallback runs if PostgreSQL rejects the query for a table. It may be nil.
-	fallback func(ctx context.Context, t *backup.Table, w relationSQL) error
+// CountRows counts the rows of each table in tables, and releases its locks afterwards. If a table cannot be counted,
+// its CountError says why. CountRows returns an error only if the connection fails or ctx ends.
+func CountRows(ctx context.Context, tx pgx.Tx, tables []backup.Table, progress func(done, total int64)) error {
+	relations, err := readRelations(ctx, tx, "true")
+	if err != nil {
+		return err
+	}
+
+	answers, err := relations.aggregateRows(ctx, tx, tables, func(backup.Table) string { return "NULL" }, progress)
+	for i := 0; err == nil && i < len(tables); i++ {
+		if answer, isAnswered := answers[i]; isAnswered {
+			tables[i].Rows = answer.rows
+		} else {
+			err = relations.countByCopy(ctx, tx, &tables[i])
+		}
+	}
+	return err
 }
 
-// runForAllTables queries small tables in batches. If PostgreSQL rejects a batch, runForAllTables queries each of its tables
-// separately.
-func (t tableQuery) runForAllTables(
-	ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL, progress func(done, total int64),
-) error {
+// CountExtensionRowsOmittingEmpty counts the rows in tables of extensions, and removes the empty tables from the inventory.
+func CountExtensionRowsOmittingEmpty(ctx context.Context, tx pgx.Tx, inventory *backup.Inventory) error {
+	if len(inventory.ExtensionTables) == 0 {
+		return nil
+	}
+	relations, err := readRelations(ctx, tx, "true")
+	for i := 0; err == nil && i < len(inventory.ExtensionTables); i++ {
+		err = relations.countByCopy(ctx, tx, &inventory.ExtensionTables[i])
+	}
+	inventory.ExtensionTables = slices.DeleteFunc(inventory.ExtensionTables, func(t backup.Table) bool { return t.Rows == 0 && t.CountError == "" })
+	return err
+}
+
+// countByCopy counts the rows in the output of COPY, which runs no user functions.
+func (r relationsByName) countByCopy(ctx context.Context, tx pgx.Tx, t *backup.Table) (err error) {
+	t.CountError, err = TryReading(ctx, tx, func() error {
+		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, "COPY "+r.of(*t).name+" TO STDOUT")
+		t.Rows = copied.RowsAffected()
+		return err
+	})
+	return err
+}
+
+// aggregate is the number of rows of a table, and the value of an aggregate expression for them.
+type aggregate struct {
+	rows  int64
+	value string
+}
+
+// aggregateRows returns the aggregates by the index of their table. It omits a table if PostgreSQL rejects its query. That can happen
+// although COPY, and so pg_dump, can read it: the planner evaluates expressions of indexes and constraints, and their functions may use
+// names without a schema. Small tables are queried in batches, and those of a rejected batch separately.
+func (r relationsByName) aggregateRows(
+	ctx context.Context, tx pgx.Tx, tables []backup.Table, buildSQL func(backup.Table) string, progress func(done, total int64),
+) (map[int]aggregate, error) {
 	var done, total int64
-	for _, table := range tables {
-		total += table.Bytes
+	queries := make([]string, len(tables))
+	for i, t := range tables {
+		total += t.Bytes
+		queries[i] = fmt.Sprintf("SELECT %d, count(*), concat(%s) FROM ONLY %s t", i, buildSQL(t), r.of(t).name)
 	}
 	progress(0, total)
+
+	answers := map[int]aggregate{}
 	for len(tables) > 0 {
 		n, size := nextBatch(tables)
-		isRejected := false
-		err := RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.runBatch(ctx, tables[:n], relations) }, func(string) { isRejected = true })
-		if isRejected {
-			for i := 0; err == nil && i < n; i++ {
-				err = t.runForFirstTableWithFallback(ctx, tables[i:], relations)
-			}
+		rejection, err := queryAggregates(ctx, tx, queries[:n], answers)
+		for i := 0; rejection != "" && n > 1 && err == nil && i < n; i++ {
+			_, err = queryAggregates(ctx, tx, queries[i:i+1], answers)
 		}
 		if err != nil {
-			return fmt.Errorf("%s.%s and %d more: %w", tables[0].Schema, tables[0].Name, n-1, err)
+			return answers, fmt.Errorf("%s.%s and %d more: %w", tables[0].Schema, tables[0].Name, n-1, err)
 		}
-		tables = tables[n:]
+		tables, queries = tables[n:], queries[n:]
 		done += size
 		progress(done, total)
 	}
-	return nil
+	return answers, nil
 }
 
-func (t tableQuery) runBatch(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
-	parts := make([]string, len(tables))
-	for i, table := range tables {
-		parts[i] = t.buildSQL(i, table, relations[[2]string{table.Schema, table.Name}])
-	}
-	rows, _ := t.tx.Query(ctx, strings.Join(parts, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has its error
-	var n int
-	var answer string
-	_, err := pgx.ForEachRow(rows, []any{&n, &answer}, func() error { return t.storeAnswer(&tables[n], answer) })
-	return err
-}
-
-// runForFirstTableWithFallback queries the first of the tables, and uses the fallback if PostgreSQL rejects the query. If the
-// fallback is rejected too, the table's CountError says why.
-func (t tableQuery) runForFirstTableWithFallback(ctx context.Context, tables []backup.Table, relations map[[2]string]relationSQL) error {
-	table := &tables[0]
-	rejection := ""
-	setRejection := func(message string) { rejection = message }
-	err := RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.runBatch(ctx, tables[:1], relations) }, setRejection)
-	if err != nil || rejection == "" {
+func queryAggregates(ctx context.Context, tx pgx.Tx, queries []string, answers map[int]aggregate) (rejection string, _ error) {
+	return TryReading(ctx, tx, func() error {
+		rows, _ := tx.Query(ctx, strings.Join(queries, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has its error
+		var i int
+		var answer aggregate
+		_, err := pgx.ForEachRow(rows, []any{&i, &answer.rows, &answer.value}, func() error {
+			answers[i] = answer
+			return nil
+		})
 		return err
-	}
-	if t.fallback == nil {
-		return nil
-	}
-	rejection = ""
-	err = RunInRolledBackSavepoint(ctx, t.tx, func() error { return t.fallback(ctx, table, relations[[2]string{table.Schema, table.Name}]) }, setRejection)
-	table.CountError = rejection
-	return err
+	})
 }
 
 // nextBatch returns the number of tables in the next statement, at least one, and their total size.
@@ -148,26 +172,16 @@ func readSequenceValues(ctx context.Context, tx pgx.Tx, sequences []backup.Seque
 	if len(sequences) == 0 {
 		return nil
 	}
-	relations, err := readRelations(ctx, tx)
-	if err != nil {
-		return err
-	}
-	for len(sequences) > 0 {
-		n := min(maxBatchRelations, len(sequences))
-		var rejection error
-		err := RunInRolledBackSavepoint(ctx, tx, func() error {
-			rejection = readSequenceValuesBatch(ctx, tx, sequences[:n], relations)
-			return rejection
-		}, func(string) {})
-		if err = errors.Join(err, rejection); err != nil {
-			return err
+	relations, err := readRelations(ctx, tx, "relkind = 'S'")
+	for batch := range slices.Chunk(sequences, maxBatchRelations) {
+		if err == nil {
+			err = runReleasingLocks(ctx, tx, func() error { return readSequenceValuesBatch(ctx, tx, batch, relations) })
 		}
-		sequences = sequences[n:]
 	}
-	return nil
+	return err
 }
 
-func readSequenceValuesBatch(ctx context.Context, tx pgx.Tx, sequences []backup.Sequence, relations map[[2]string]relationSQL) error {
+func readSequenceValuesBatch(ctx context.Context, tx pgx.Tx, sequences []backup.Sequence, relations relationsByName) error {
 	parts := make([]string, len(sequences))
 	for i, s := range sequences {
 		parts[i] = fmt.Sprintf("SELECT %d AS n, last_value, is_called FROM %s", i, relations[[2]string{s.Schema, s.Name}].name)

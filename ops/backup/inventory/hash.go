@@ -39,9 +39,10 @@ func cutHashPrefix(hash string) (prefix, sums string) {
 	return hash[:end], hash[end:]
 }
 
-// buildHashSQL builds a query that adds up a hash of each row. The sum does not depend on the order of the rows and does not overflow. If
+// buildHashSQL builds an expression that adds up a hash of each row. The sum does not depend on the order of the rows and does not overflow. If
 // there are generated columns, their sum follows after a slash. t.Hash has only the prefix.
-func buildHashSQL(tableIndex int, t backup.Table, w relationSQL) string {
+func (r relationsByName) buildHashSQL(t backup.Table) string {
+	w := r.of(t)
 	var written, generated string // the hash of generated values includes the written ones, so that each must be in its own row
 	switch t.Hash {
 	case currentHashPrefix:
@@ -62,94 +63,71 @@ func buildHashSQL(tableIndex int, t backup.Table, w relationSQL) string {
 	if len(w.generated.plain) > 0 {
 		answer = "concat(" + answer + ", '/', coalesce(sum(" + generated + "), 0))"
 	}
-	return fmt.Sprintf("SELECT %d AS n, concat(count(*), ' ', %s) FROM ONLY %s t", tableIndex, answer, w.name)
+	return answer
 }
 
-// HashRows hashes all rows of tables and materialized views that have no hash yet, and counts those of the views. If like is not nil, it hashes
+// HashRows hashes all rows of tables and materialized views that have no hash yet, and counts them. If like is not nil, it hashes
 // the same tables in the same way. Otherwise it skips tables if reading them could run user functions. A table that cannot be hashed gets no hash.
 func HashRows(ctx context.Context, tx pgx.Tx, inventory, like *backup.Inventory, progress func(done, total int64)) error {
-	relations, err := readRelations(ctx, tx)
+	relations, err := readRelations(ctx, tx, "true")
 	if err != nil {
 		return err
 	}
-	return hashRelations(ctx, tx, relations, inventory, like, progress)
+	return relations.hashRows(ctx, tx, inventory, like, progress)
 }
 
 // HashComputedRows is HashRows for only the values that a restore computes, and that no archive has: those of materialized views, and of
 // tables with generated columns.
 func HashComputedRows(ctx context.Context, tx pgx.Tx, inventory *backup.Inventory) error {
 	const isComputedSQL = "(relkind = 'm' OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 's' AND NOT attisdropped))"
-	relations, err := readMatchingRelations(ctx, tx, isComputedSQL)
+	relations, err := readRelations(ctx, tx, isComputedSQL)
 	if err != nil {
 		return err
 	}
-	return hashRelations(ctx, tx, relations, inventory, nil, func(int64, int64) {})
+	return relations.hashRows(ctx, tx, inventory, nil, func(int64, int64) {})
 }
 
 // HashTable hashes one table in the same way as the backup did. The hash is empty if that is impossible.
 func HashTable(ctx context.Context, tx pgx.Tx, saved backup.Table) (string, error) {
-	relations, err := readMatchingRelations(ctx, tx, "nspname = $1 AND relname = $2", saved.Schema, saved.Name)
+	relations, err := readRelations(ctx, tx, "nspname = $1 AND relname = $2", saved.Schema, saved.Name)
 	if err != nil || len(relations) == 0 {
 		return "", err
 	}
 	restored := backup.Inventory{Tables: []backup.Table{{Schema: saved.Schema, Name: saved.Name}}}
-	err = hashRelations(ctx, tx, relations, &restored, &backup.Inventory{Tables: []backup.Table{saved}}, func(int64, int64) {})
+	err = relations.hashRows(ctx, tx, &restored, &backup.Inventory{Tables: []backup.Table{saved}}, func(int64, int64) {})
 	return restored.Tables[0].Hash, err
 }
 
-func hashRelations(
-	ctx context.Context, tx pgx.Tx, relations map[[2]string]relationSQL, inventory, like *backup.Inventory, progress func(done, total int64),
-) error {
-	known := map[string]string{}
+func (r relationsByName) hashRows(ctx context.Context, tx pgx.Tx, inventory, like *backup.Inventory, progress func(done, total int64)) error {
+	savedHashes := map[[2]string]string{}
 	if like != nil {
-		for _, t := range append(like.Tables[:len(like.Tables):len(like.Tables)], like.MaterializedViews...) {
-			known[qualifiedName(t.Schema, t.Name)] = t.Hash
+		for _, t := range slices.Concat(like.Tables, like.MaterializedViews) {
+			savedHashes[[2]string{t.Schema, t.Name}] = t.Hash
 		}
 	}
-	hash := func(tables []backup.Table, counts bool) error {
-		var selected []backup.Table
-		var indexes []int // of the selected tables
+
+	var selected []backup.Table // with only the prefix as their hash
+	var originals []*backup.Table
+	for _, tables := range [][]backup.Table{inventory.Tables, inventory.MaterializedViews} {
 		for i, t := range tables {
-			relation, isListed := relations[[2]string{t.Schema, t.Name}]
-			if t.Hash != "" || !isListed {
-				continue
+			prefix, isWanted := currentHashPrefix, !r.of(t).mayRunUserCode
+			if like != nil {
+				saved := savedHashes[[2]string{t.Schema, t.Name}]
+				prefix, _ = cutHashPrefix(saved)
+				isWanted = saved != "" && slices.Contains(comparedHashPrefixes, prefix)
 			}
-			hash, isKnown := known[qualifiedName(t.Schema, t.Name)]
-			t.Hash = currentHashPrefix
-			if isKnown {
-				t.Hash, _ = cutHashPrefix(hash)
-			}
-			isUnwanted := like != nil && (hash == "" || !slices.Contains(comparedHashPrefixes, t.Hash))
-			if isUnwanted || like == nil && relation.mayRunUserCode {
-				continue
-			}
-			selected = append(selected, t)
-			indexes = append(indexes, i)
-		}
-		query := tableQuery{tx: tx, buildSQL: buildHashSQL}
-		isHashed := map[*backup.Table]bool{}
-		query.storeAnswer = func(t *backup.Table, answer string) error {
-			isHashed[t] = true
-			var sum string
-			_, err := fmt.Sscan(answer, &t.Rows, &sum)
-			t.Hash += sum
-			return err
-		}
-		err := query.runForAllTables(ctx, selected, relations, progress)
-		for n, i := range indexes {
-			if isHashed[&selected[n]] {
-				tables[i].Hash = selected[n].Hash
-				if counts {
-					tables[i].Rows = selected[n].Rows
-				}
+			if isWanted && t.Hash == "" && r.of(t).name != "" {
+				t.Hash = prefix
+				selected, originals = append(selected, t), append(originals, &tables[i])
 			}
 		}
-		return err
 	}
-	if err := hash(inventory.Tables, false); err != nil {
-		return err
+
+	answers, err := r.aggregateRows(ctx, tx, selected, r.buildHashSQL, progress)
+	for i, answer := range answers {
+		originals[i].Rows, originals[i].Hash = answer.rows, selected[i].Hash+answer.value
 	}
-	return hash(inventory.MaterializedViews, true)
+	return err
 }
 
 // tableContents has the sums of the hashes of a table. Those of partitions are added up, because rows can be in another partition after a

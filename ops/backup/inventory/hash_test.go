@@ -114,7 +114,7 @@ func TestOlderBackupsAreComparedWithTheirOwnHashVersion(t *testing.T) {
 			_, err = tx.Exec(t.Context(), change)
 		}
 		if err == nil {
-			got, err = Read(t.Context(), tx, true, ignoreProgress)
+			got, err = readAndCount(t.Context(), tx, ignoreProgress)
 		}
 		if err == nil {
 			err = HashRows(t.Context(), tx, &got, &old, ignoreProgress)
@@ -134,7 +134,7 @@ func TestLiveServerHashesOnlyComputedValues(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TABLE computed (id int, twice int GENERATED ALWAYS AS (2 * id) STORED)", "CREATE TABLE plain (id int)",
 		"CREATE MATERIALIZED VIEW totals AS SELECT 1 AS n")
 	runInSnapshot(t, url, func(tx pgx.Tx) error {
-		got, err := Read(t.Context(), tx, false, nil)
+		got, err := Read(t.Context(), tx)
 		if err == nil {
 			err = HashComputedRows(t.Context(), tx, &got)
 		}

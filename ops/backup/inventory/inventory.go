@@ -8,13 +8,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -31,11 +30,10 @@ const canonicalSettingsSQL = `SET LOCAL search_path = ''; SET LOCAL row_security
 	SET LOCAL standard_conforming_strings = on; SET LOCAL quote_all_identifiers = off; SET LOCAL transform_null_equals = off; SET LOCAL array_nulls = on;
 	SET LOCAL lc_monetary = 'C'; SET LOCAL constraint_exclusion = off; SET LOCAL jit = off`
 
-// Read lists what the database of tx holds, in tx's snapshot. If countRows is set, it also counts the rows of all
-// tables and reports the progress in bytes. The values of sequences belong to no snapshot, so they are those of the
-// moment of reading. Read changes settings for the rest of tx (search_path is empty). The caller must set a lock
-// timeout.
-func Read(ctx context.Context, tx pgx.Tx, countRows bool, progress func(done, total int64)) (backup.Inventory, error) {
+// Read lists what the database of tx holds, in tx's snapshot, without counting rows. The values of sequences belong to no snapshot,
+// so they are those of the moment of reading. Read changes settings for the rest of tx (search_path is empty). The caller must set
+// a lock timeout.
+func Read(ctx context.Context, tx pgx.Tx) (backup.Inventory, error) {
 	var inventory backup.Inventory
 	if err := queryJSON(ctx, tx, inventorySQL, &inventory); err != nil {
 		return inventory, fmt.Errorf("reading the catalogue: %w", err)
@@ -43,10 +41,7 @@ func Read(ctx context.Context, tx pgx.Tx, countRows bool, progress func(done, to
 	if err := readSequenceValues(ctx, tx, inventory.Sequences); err != nil {
 		return inventory, fmt.Errorf("reading the sequences: %w", err)
 	}
-	if !countRows {
-		return inventory, nil
-	}
-	return inventory, CountRows(ctx, tx, inventory.Tables, progress)
+	return inventory, nil
 }
 
 // EmptyIndexSQL is a condition for an index that no row fulfils. Read describes the index without it.
@@ -58,63 +53,14 @@ func TreatAsLogged(ctx context.Context, tx pgx.Tx, tables []string) error {
 	return err
 }
 
-// CountRows counts the rows of each table in tables, and releases its locks afterwards. If a table cannot be counted,
-// its CountError says why. CountRows returns an error only if the connection fails or ctx ends.
-func CountRows(ctx context.Context, tx pgx.Tx, tables []backup.Table, progress func(done, total int64)) error {
-	relations, err := readRelations(ctx, tx)
-	if err != nil {
-		return err
-	}
-	query := tableQuery{tx: tx, buildSQL: func(n int, _ backup.Table, w relationSQL) string {
-		return fmt.Sprintf("SELECT %d AS n, count(*)::text FROM ONLY %s t", n, w.name)
-	}}
-	query.storeAnswer = func(t *backup.Table, answer string) (err error) {
-		t.Rows, err = strconv.ParseInt(answer, 10, 64)
-		return err
-	}
-	query.fallback = countByCopy(tx)
-	return query.runForAllTables(ctx, tables, relations, progress)
-}
-
-// countByCopy returns a fallback that counts the rows in the output of COPY. COPY runs no user functions.
-func countByCopy(tx pgx.Tx) func(context.Context, *backup.Table, relationSQL) error {
-	return func(ctx context.Context, t *backup.Table, w relationSQL) error {
-		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, "COPY "+w.name+" TO STDOUT")
-		t.Rows = copied.RowsAffected()
-		return err
-	}
-}
-
-// CountExtensionRowsOmittingEmpty counts the rows in tables of extensions, and removes the empty tables from the inventory.
-func CountExtensionRowsOmittingEmpty(ctx context.Context, tx pgx.Tx, inventory *backup.Inventory) error {
-	if len(inventory.ExtensionTables) == 0 {
-		return nil
-	}
-	relations, err := readRelations(ctx, tx)
-	for i := range inventory.ExtensionTables {
-		if err != nil {
-			break
-		}
-		t := &inventory.ExtensionTables[i]
-		count := func() error { return countByCopy(tx)(ctx, t, relations[[2]string{t.Schema, t.Name}]) }
-		err = RunInRolledBackSavepoint(ctx, tx, count, func(message string) { t.CountError = message })
-	}
-	inventory.ExtensionTables = slices.DeleteFunc(inventory.ExtensionTables, func(t backup.Table) bool { return t.Rows == 0 && t.CountError == "" })
-	return err
-}
-
 // queryJSON runs a query with one JSON value as its result, and releases all locks that the query took.
 func queryJSON(ctx context.Context, tx pgx.Tx, sql string, result any) error {
 	if err := applyCanonicalSettings(ctx, tx); err != nil {
 		return err
 	}
 	var text string
-	var rejection error
-	err := RunInRolledBackSavepoint(ctx, tx, func() error {
-		rejection = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec).Scan(&text)
-		return rejection
-	}, func(string) {})
-	if err = errors.Join(err, rejection); err != nil {
+	err := runReleasingLocks(ctx, tx, func() error { return tx.QueryRow(ctx, sql, pgx.QueryExecModeExec).Scan(&text) })
+	if err != nil {
 		return err
 	}
 	return json.Unmarshal([]byte(ToUTF8(text)), result)
@@ -131,22 +77,26 @@ func applyCanonicalSettings(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// RunInRolledBackSavepoint runs do in a savepoint, which it always rolls back to release the locks. If PostgreSQL rejects a
-// statement, RunInRolledBackSavepoint passes the message to onRejected and returns no error.
-func RunInRolledBackSavepoint(ctx context.Context, tx pgx.Tx, do func() error, onRejected func(why string)) error {
+// runReleasingLocks runs do in a savepoint, which it always rolls back. If the error is a *pgconn.PgError, tx can go on.
+func runReleasingLocks(ctx context.Context, tx pgx.Tx, do func() error) error {
 	if _, err := tx.Exec(ctx, "SAVEPOINT dbbot"); err != nil {
 		return err
 	}
 	err := do()
-	rejection, isRejected := errors.AsType[*pgconn.PgError](err)
-	if err != nil && (!isRejected || ctx.Err() != nil) {
+	if err != nil && (connect.SQLState(err) == "" || ctx.Err() != nil) {
 		return err
 	}
-	if isRejected {
-		onRejected(rejection.Message)
+	_, rollbackErr := tx.Conn().PgConn().Exec(ctx, "ROLLBACK TO SAVEPOINT dbbot; RELEASE SAVEPOINT dbbot").ReadAll()
+	return errors.Join(err, rollbackErr)
+}
+
+// TryReading runs do and releases its locks. If PostgreSQL rejects a statement, TryReading returns the message and no error.
+func TryReading(ctx context.Context, tx pgx.Tx, do func() error) (rejection string, _ error) {
+	err := runReleasingLocks(ctx, tx, do)
+	if serverError, ok := errors.AsType[*pgconn.PgError](err); ok && ctx.Err() == nil && !tx.Conn().IsClosed() {
+		return serverError.Message, nil
 	}
-	_, err = tx.Conn().PgConn().Exec(ctx, "ROLLBACK TO SAVEPOINT dbbot; RELEASE SAVEPOINT dbbot").ReadAll()
-	return err
+	return "", err
 }
 
 // singleByteEncodings are the encodings of PostgreSQL with one byte for each character.
@@ -206,8 +156,9 @@ func ReadDatabaseProperties(ctx context.Context, tx pgx.Tx) (backup.DatabaseProp
 		return properties, fmt.Errorf("reading the database's properties: %w", err)
 	}
 	// The position in the log is only shown to people, and some services (Aurora) do not provide it.
-	return properties, RunInRolledBackSavepoint(ctx, tx, func() error {
+	_, err := TryReading(ctx, tx, func() error {
 		const positionSQL = "SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END)::text"
 		return tx.QueryRow(ctx, positionSQL).Scan(&properties.LSN)
-	}, func(string) {})
+	})
+	return properties, err
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"context"
 	_ "embed"
 	"os"
 	"os/exec"
@@ -67,7 +68,7 @@ func runInSnapshot(tb testing.TB, database string, do func(pgx.Tx) error) {
 func readInventory(tb testing.TB, database string) (contents backup.Inventory) {
 	tb.Helper()
 	runInSnapshot(tb, database, func(tx pgx.Tx) (err error) {
-		if contents, err = Read(tb.Context(), tx, true, ignoreProgress); err == nil {
+		if contents, err = readAndCount(tb.Context(), tx, ignoreProgress); err == nil {
 			err = HashRows(tb.Context(), tx, &contents, nil, ignoreProgress)
 		}
 		return err
@@ -83,4 +84,13 @@ func newDatabaseOnOwnServer(tb testing.TB) string {
 	server := clustertest.Start(tb, nil)
 	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE shop")
 	return server.URL("shop")
+}
+
+// readAndCount reads the inventory and counts the rows of its tables.
+func readAndCount(ctx context.Context, tx pgx.Tx, progress func(done, total int64)) (backup.Inventory, error) {
+	contents, err := Read(ctx, tx)
+	if err != nil {
+		return contents, err
+	}
+	return contents, CountRows(ctx, tx, contents.Tables, progress)
 }

@@ -55,7 +55,7 @@ func compareWithPgRestore(b *testing.B, data []string) {
 		{Name: "then ANALYZE", ComparedWith: peer, Run: func() { clustertest.Exec(b, urlForDatabase(b, url, "theirs"), "ANALYZE") }}, // which dbbot includes
 		{Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") }, Run: func() { _, err := restoreInto(b.Context(), s, target, ignoreProgress); must(b, err) }},
 		{Name: "verified", ComparedWith: peer, Prepare: func() { clean("again") }, Run: func() {
-			_, err := VerifyByRestoringIfPossible(b.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+			_, err := Verify(b.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 			must(b, err)
 		}},
 		{Name: "read", Run: func() { _, err := VerifyByReading(b.Context(), s, ignoreProgress); must(b, err) }},

@@ -51,7 +51,7 @@ func (r *restoreRun) analyseAndReadInventory(ctx context.Context) (restored back
 			}
 		}
 		return r.readInSnapshot(ctx, func(tx pgx.Tx) error {
-			restored, err = inventory.Read(ctx, tx, false, nil)
+			restored, err = inventory.Read(ctx, tx)
 			if err == nil {
 				uncounted := r.applyCopiedCountsAndHashes(restored.Tables)
 				err = inventory.CountRows(ctx, tx, uncounted, func(done, total int64) { r.reportProgress("comparing", done, total) })

@@ -25,12 +25,11 @@ import (
 type restoreRun struct {
 	*scratchDatabase
 	archive               *archive
-	withoutOwners         bool                       // also without privileges and tablespaces
-	shouldOmit            func(*dumpfile.Entry) bool // reports whether an entry is not restored
-	selectedTables        map[int]bool               // the data entries that are restored, by ID; nil: all, and the archive is read to its end
-	unloggedTables        map[int]string             // "schema.table" of the tables that only this run creates as unlogged, by entry ID
-	emptyIndexes          map[int]bool               // the indexes that this run creates without rows, by entry ID
-	mainSession           *pgx.Conn                  // creates objects one after another; also one of idleSessions
+	omissions             omissions
+	selectedTables        map[int]bool   // the data entries that are restored, by ID; nil: all, and the archive is read to its end
+	unloggedTables        map[int]string // "schema.table" of the tables that only this run creates as unlogged, by entry ID
+	emptyIndexes          map[int]bool   // the indexes that this run creates without rows, by entry ID
+	mainSession           *pgx.Conn      // creates objects one after another; also one of idleSessions
 	idleSessions          chan *pgx.Conn
 	workers               *errgroup.Group
 	applicationSearchPath string // the search path with which the application finds names without a schema; empty if unknown
@@ -57,11 +56,9 @@ type restoreRun struct {
 
 // newRun opens the sessions of a restore. Their number depends on the size of the database and on the server's free
 // connections.
-func (s *scratchDatabase) newRun(
-	ctx context.Context, a *archive, withoutOwners bool, omits func(*dumpfile.Entry) bool, progress ops.Progress,
-) (*restoreRun, error) {
+func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissions, progress ops.Progress) (*restoreRun, error) {
 	m := &restoreRun{
-		scratchDatabase: s, archive: a, withoutOwners: withoutOwners, shouldOmit: omits, progress: progress, restoredEntries: map[int]bool{},
+		scratchDatabase: s, archive: a, omissions: omitted, progress: progress, restoredEntries: map[int]bool{},
 		savedTables: map[[2]string]backup.Table{}, copiedTables: map[[2]string]backup.Table{},
 	}
 	for _, t := range a.source.Backup.Contents.Tables {
@@ -94,6 +91,12 @@ func (s *scratchDatabase) newRun(
 		return nil, explainServerError(err)
 	}
 	return m, nil
+}
+
+// shouldOmit reports whether an entry is not restored.
+func (r *restoreRun) shouldOmit(e *dumpfile.Entry) bool {
+	isData := e.Kind == dumpfile.KindTableData || e.Kind == dumpfile.KindLargeObjects
+	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.shouldOmit(e)
 }
 
 // copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a table as

@@ -55,7 +55,7 @@ func runChildTask(text string) {
 	t := newTarget(task.URL, task.Name)
 	switch task.Operation {
 	case "verify":
-		_, err = VerifyByRestoringIfPossible(ctx, s, t, ignoreProgress)
+		_, err = Verify(ctx, s, t, backup.VerifyByRestoring, ignoreProgress)
 	case "copy":
 		_, err = CopyTables(ctx, s, t, scratchdb.TableSelection{IsUsed: func(string, string) bool { return true }})
 	case "into":

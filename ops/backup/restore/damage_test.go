@@ -97,7 +97,7 @@ func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 			if i%3 > 0 && !clustertest.WantsAllTests() { // reads the store in the same way as VerifyByReading
 				continue
 			}
-			if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems) == 0 {
+			if v, err := Verify(t.Context(), damaged, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) == 0 {
 				t.Errorf("%+v, %s: verification by restoring = %q, %v; want problems", format, what, v.Problems, err)
 			}
 		}
@@ -167,7 +167,7 @@ func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
 			if found, err := VerifyByReading(t.Context(), damaged, ignoreProgress); err != nil || len(found) == 0 {
 				t.Errorf("%s: VerifyByReading = %q, %v; want problems", what, found, err)
 			}
-			if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(elsewhere)}, ignoreProgress); err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
+			if v, err := Verify(t.Context(), damaged, Target{URL: ops.Secret(elsewhere)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
 				t.Errorf("%s: verification by restoring = %q, %v; want problems", what, v.Problems, err)
 			} else {
 				t.Logf("%s: %q", what, v.Problems)
@@ -189,7 +189,7 @@ func TestVerificationDetectsChangedValueWithSameRowCount(t *testing.T) {
 	s := takeBackup(t, url, format)
 	clustertest.Exec(t, url, "UPDATE orders SET note = 'x' WHERE id = 77")
 	s.storeArchive(t, runPgDump(t, url, s.Backup.Server.Major, format), format)
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || !slices.Equal(v.Problems, []string{"Table public.orders has the right number of rows, but not the same ones."}) {
 		t.Errorf("problems = %q, %v; want that orders has other rows", v.Problems, err)
 	}

@@ -145,7 +145,7 @@ func TestAllRowsAreRestoredAndRejectedObjectsReported(t *testing.T) {
 				t.Errorf("incomplete tables = %q, tables = %v; want all rows of %v",
 					r.IncompleteTables, got.Tables, s.Backup.Contents.Tables)
 			}
-			v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+			v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 			if err != nil || len(v.Problems) > 0 || len(v.IncompleteObjects) != incomplete || len(r.IncompleteObjects) != incomplete {
 				t.Errorf("want %d incomplete objects, got: %s\nverification = %+v, %v",
 					incomplete, backup.FormatRepairScript(r.IncompleteObjects), v, err)

@@ -41,7 +41,7 @@ func readInventory(tb testing.TB, address string) (all backup.Inventory, propert
 	must(tb, pgx.BeginTxFunc(tb.Context(), conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead}, func(tx pgx.Tx) (err error) {
 		properties, err = inventory.ReadDatabaseProperties(tb.Context(), tx)
 		must(tb, err)
-		all, err = inventory.Read(tb.Context(), tx, true, func(int64, int64) {})
+		all, err = readAndCount(tb.Context(), tx, func(int64, int64) {})
 		must(tb, err)
 		return inventory.HashRows(tb.Context(), tx, &all, nil, func(int64, int64) {})
 	}))
@@ -140,7 +140,7 @@ func TestRestoreCreatesMissingRolesOnAnotherServer(t *testing.T) {
 	setDatabaseProperties(t, from, "writer")
 	s := takeBackup(t, from, backupFormat{zstd: true})
 	other := newExclusiveDatabase(t)
-	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(other)}, ignoreProgress); err != nil || len(v.Problems) > 0 || !strings.Contains(fmt.Sprint(v.Notes), "policy") {
+	if v, err := Verify(t.Context(), s, Target{URL: ops.Secret(other)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) > 0 || !strings.Contains(fmt.Sprint(v.Notes), "policy") {
 		t.Errorf("verification = %+v, %v; want no problems and a note about the policy", v, err)
 	}
 	target := newTarget(other, "orders")

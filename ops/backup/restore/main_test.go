@@ -152,7 +152,7 @@ func takeBackup(tb testing.TB, url string, format backupFormat) Source {
 	var m backup.Manifest
 	m.DatabaseProperties, err = inventory.ReadDatabaseProperties(tb.Context(), tx)
 	must(tb, err)
-	m.Contents, err = inventory.Read(tb.Context(), tx, true, func(int64, int64) {})
+	m.Contents, err = readAndCount(tb.Context(), tx, func(int64, int64) {})
 	must(tb, err)
 	must(tb, inventory.HashRows(tb.Context(), tx, &m.Contents, nil, func(int64, int64) {}))
 	must(tb, conn.Close(tb.Context()))
@@ -269,4 +269,13 @@ func findLeftovers(tb testing.TB, url string) (all string) {
 		}
 	}
 	return all
+}
+
+// readAndCount reads the inventory and counts the rows of its tables.
+func readAndCount(ctx context.Context, tx pgx.Tx, progress func(done, total int64)) (backup.Inventory, error) {
+	contents, err := inventory.Read(ctx, tx)
+	if err != nil {
+		return contents, err
+	}
+	return contents, inventory.CountRows(ctx, tx, contents.Tables, progress)
 }

@@ -23,7 +23,7 @@ type omissions struct {
 	missingRoles      map[string]bool // roles of the backup that do not exist on this server
 	foreignRoles      map[string]bool // roles that dbbot's role is not a member of
 	isSuperuser       bool
-	isScratch         bool // the restore is only a verification
+	isScratch         bool // nobody will use the database, so it needs no owners, privileges and tablespaces, which PostgreSQL could reject
 	omitsPublications bool // a publication has a foreign role as its owner, so all are omitted
 }
 
@@ -56,8 +56,10 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	switch e.Kind {
 	case "DATABASE", "DATABASE PROPERTIES", "ENCODING", "STDSTRINGS", "SEARCHPATH": // applyProperties sets these
 		return true
-	case dumpfile.KindTableData, "SEQUENCE SET", "ACL":
-		return o.isOfSingleDatabaseExtension(e) || subjectKind(e) == "DATABASE"
+	case dumpfile.KindTableData, "SEQUENCE SET":
+		return o.isOfSingleDatabaseExtension(e)
+	case "ACL":
+		return o.isScratch || o.isOfSingleDatabaseExtension(e) || subjectKind(e) == "DATABASE"
 	case "EXTENSION":
 		return singleDatabaseExtensions[e.Name] != ""
 	case "COMMENT", "SECURITY LABEL":
@@ -69,7 +71,7 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	case "PUBLICATION", "PUBLICATION TABLE", "PUBLICATION TABLES IN SCHEMA":
 		return o.isScratch || o.omitsPublications
 	case "DEFAULT ACL":
-		return !o.isSuperuser && (o.isScratch || o.foreignRoles[e.Owner]) // only members may change a role's default privileges
+		return o.isScratch || !o.isSuperuser && o.foreignRoles[e.Owner] // only members may change a role's default privileges
 	case "POLICY", "USER MAPPING":
 		return o.isScratch && len(o.missingRoles) > 0
 	}
@@ -152,9 +154,7 @@ func (a *archive) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObj
 		return nil, err
 	}
 	defer closeData()
-	_, columnList, _ := strings.Cut(a.Entries[index].CopySQL, "(")
-	columnList, _, _ = strings.Cut(columnList, ")")
-	columns := strings.Split(strings.ReplaceAll(columnList, `"`, ""), ", ")
+	columns := a.Entries[index].CopiedColumns()
 	err = a.ReadRows(data, func(rows io.Reader) error {
 		lines := bufio.NewScanner(rows)
 		lines.Buffer(nil, maxCronJobBytes)

@@ -45,22 +45,16 @@ func (s *server) cleanUpAndFindRestoreOutcome(ctx context.Context) (run Orphaned
 	if err != nil {
 		return run, err
 	}
-	err = s.visitMarkedDatabases(ctx, `%{"dbbot":"%`, func(name string, mark databaseMark) {
-		if !mark.isOfRequest(s.target) || mark.IsSwapping {
-			return
+	marks, err := s.readMarks(ctx)
+	for name, mark := range marks {
+		if !mark.isOfRequest(s.target) || mark.IsSwapping || mark.Purpose != purposeRestored && !mark.Purpose.isRetained() {
+			continue
 		}
-		switch mark.Purpose {
-		case purposeRestored:
-			run.IsFinished = true
-			run.Name = name
-			run.IncompleteCount = mark.IncompleteCount
-		case purposeReplaced, purposeUndone, purposeReplacedRows, purposeUndoneRows:
-			run.IsFinished = true
-			run.Name = mark.LiveName
-			run.RetainedName = name
-			run.IncompleteCount = mark.IncompleteCount
+		run.IsFinished, run.Name, run.IncompleteCount = true, name, mark.IncompleteCount
+		if mark.Purpose.isRetained() {
+			run.Name, run.RetainedName = mark.LiveName, name
 		}
-	})
+	}
 	return run, err
 }
 

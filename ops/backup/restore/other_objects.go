@@ -57,7 +57,7 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *dumpfile.Entry, fail
 		}
 	}
 
-	if isOwn || isLoss && !r.withoutOwners {
+	if isOwn || isLoss && !r.omissions.isScratch {
 		r.outcome.incompleteTables = append(r.outcome.incompleteTables, sentence)
 		return nil
 	}
@@ -93,7 +93,7 @@ const maxNamedOtherObjects = 5
 // moveOtherObjectsToNote replaces the incomplete objects outside the application with one note. An object that protects data stays if the
 // database replaces the live one.
 func (r *restoreRun) moveOtherObjectsToNote() {
-	becomesLive := r.target.ReplacesLive && !r.withoutOwners
+	becomesLive := r.target.ReplacesLive && !r.omissions.isScratch
 	isOther := func(o backup.IncompleteObject) bool {
 		return o.IsOutsideApplication && !(o.ProtectsData && becomesLive)
 	}

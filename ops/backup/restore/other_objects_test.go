@@ -21,7 +21,7 @@ func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
 		CREATE EVENT TRIGGER watch ON sql_drop EXECUTE FUNCTION service.watch()`)
 	s := takeBackup(t, super, backupFormat{zstd: true})
 
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(own)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.IncompleteObjects) > 0 || len(v.Notes) != 1 {
 		t.Fatalf("verification = %+v, %v; want a restore with one note", v, err)
 	}
@@ -32,7 +32,7 @@ func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
 	}
 
 	s.Backup.Contents.Tables[0].Rows++
-	v, err = VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(own)}, ignoreProgress)
+	v, err = Verify(t.Context(), s, Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems) != 1 {
 		t.Errorf("verification with a missing row = %+v, %v; want a restore with one problem", v, err)
 	}
@@ -49,7 +49,7 @@ func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 		"CREATE TABLE orders AS SELECT 1 AS id")
 	s := takeBackup(t, url, backupFormat{zstd: true})
 
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if notes := strings.Join(v.Notes, " "); err != nil || len(v.Problems) > 0 || !strings.Contains(notes, "Table public.secrets is not filled") {
 		t.Errorf("verification = %+v, %v; want only a note about the table", v, err)
 	}
@@ -100,7 +100,7 @@ func TestVerificationOnlyReadsWithoutRoom(t *testing.T) {
 		"the provider is beyond": {provider: withRoom(-1), want: backup.VerifyByReading},
 	} {
 		clustertest.Exec(t, url, "ALTER DATABASE postgres SET neon.max_cluster_size = '"+tt.neonLimit+"'")
-		v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url), ReadLiveSpace: tt.provider}, ignoreProgress)
+		v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url), ReadLiveSpace: tt.provider}, backup.VerifyByRestoring, ignoreProgress)
 		hasReason := strings.HasPrefix(v.NotRestoredReason, "A test restore needs about ")
 		if err != nil || len(v.Problems) > 0 || v.Method != tt.want || hasReason != (tt.want == backup.VerifyByReading) {
 			t.Errorf("%s: verification = %+v, %v; want the method %s", name, v, err, tt.want)

@@ -62,7 +62,7 @@ func phaseOf(e *dumpfile.Entry, isAfterRows bool) int {
 func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) {
 	tableIndexes = map[int][]entryScript{}
 	dataEntries := map[int]int{} // IDs of the data entries, by the ID of their table
-	if !r.withoutOwners && r.Major > 14 && strings.HasPrefix(r.archive.source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
+	if !r.omissions.isScratch && r.Major > 14 && strings.HasPrefix(r.archive.source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
 		// Before version 15, everybody could create objects in the schema public. Dumps contain only differences from
 		// the server's default.
 		publicSchema := &dumpfile.Entry{Kind: "ACL", Name: "SCHEMA public"}
@@ -75,8 +75,7 @@ func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 			}
 			continue
 		}
-		isOmittedGrant := r.withoutOwners && (e.Kind == "ACL" || e.Kind == "DEFAULT ACL")
-		if r.shouldOmit(e) || e.Kind == dumpfile.KindLargeObjects || isOmittedGrant {
+		if r.shouldOmit(e) || e.Kind == dumpfile.KindLargeObjects {
 			continue
 		}
 		script := r.buildEntryScript(e)
@@ -168,18 +167,12 @@ func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.
 	return recreateScripts, nil
 }
 
-// These are the values for the parameter withoutOwners of restoreAndCompareArchive. A verification omits owners and privileges, so that
-// PostgreSQL cannot reject them.
-const keepOwners, omitOwners = false, true
-
 // restoreAndCompareArchive restores an archive into the scratch database and compares the result with the manifest.
-func (s *scratchDatabase) restoreAndCompareArchive(
-	ctx context.Context, a *archive, withoutOwners bool, omitted omissions, progress ops.Progress,
-) (restoreOutcome, error) {
+func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *archive, omitted omissions, progress ops.Progress) (restoreOutcome, error) {
 	if err := s.applySourceSettings(ctx, a.source.Backup); err != nil {
 		return restoreOutcome{}, err
 	}
-	run, err := s.newRun(ctx, a, withoutOwners, omitted.shouldOmit, progress)
+	run, err := s.newRun(ctx, a, omitted, progress)
 	if err != nil {
 		return restoreOutcome{}, err
 	}
@@ -213,7 +206,7 @@ func (s *scratchDatabase) restoreAndCompareArchive(
 	}
 	if lateEntries > 0 { // these entries change the list of objects, but no row counts
 		err = run.readInSnapshot(ctx, func(tx pgx.Tx) error {
-			updated, err := inventory.Read(ctx, tx, false, nil)
+			updated, err := inventory.Read(ctx, tx)
 			updated.Tables = restored.Tables
 			updated.MaterializedViews = restored.MaterializedViews
 			updated.ExtensionTables = restored.ExtensionTables

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -79,10 +78,7 @@ func (s *scratchDatabase) buildGrantSQL(ctx context.Context, privileges []string
 // createRoles creates roles without login and returns their names. Like scratch databases, they are locked and marked,
 // so that others can remove them if this process dies. unmarkRoles removes the mark.
 func (s *server) createRoles(ctx context.Context, names []string, id backup.ID) (created []string, err error) {
-	mark := databaseMark{
-		Purpose: purposeRole, Backup: id, Request: s.target.Request, RequestedAt: s.target.RequestedAt,
-		By: s.target.By, At: time.Now().UTC().Truncate(time.Second),
-	}
+	mark := s.target.newMark(purposeRole, id)
 	for _, name := range names {
 		if _, err := s.conn.Exec(ctx, scratchdb.OwnerLockSQL("pg_advisory_lock", name)); err != nil {
 			return created, explainServerError(err)

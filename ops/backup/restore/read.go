@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
@@ -135,37 +134,24 @@ const maxMessageLength = 400
 // directoryFormat is the File.Format of an archive with several files, which is stored as a tar.
 const directoryFormat = "directory"
 
-// VerifyByRestoringIfPossible verifies a backup as thoroughly as possible. It restores the backup into a scratch database, compares that
-// with the manifest, and always removes it. Without a key, it compares only the checksums and adds a note. An error
-// means that the backup could not be verified.
-func VerifyByRestoringIfPossible(ctx context.Context, s Source, t Target, progress ops.Progress) (backup.Verification, error) {
+// Verify verifies a backup. backup.VerifyByRestoring restores it into a scratch database, compares that with the manifest, and always
+// removes it. Without a key, Verify compares only the checksums and adds a note. An error means that the backup could not be verified.
+func Verify(ctx context.Context, s Source, t Target, method backup.VerifyMethod, progress ops.Progress) (v backup.Verification, err error) {
 	started := time.Now()
-	v := backup.Verification{At: started.UTC(), By: t.By, Method: backup.VerifyByRestoring}
-	var err error
-	if s.lacksIdentity() {
+	v = backup.Verification{At: started.UTC(), By: t.By, Method: method}
+	if s.lacksIdentity() && method != backup.VerifyByChecksum {
 		v.Method = backup.VerifyByChecksum
 		v.Notes = []string{"No key is configured that opens this backup, so only its checksum was compared."}
-		v.Problems, err = VerifyByChecksum(ctx, s, progress)
-	} else {
+	}
+
+	switch v.Method {
+	case backup.VerifyByRestoring:
 		err = s.verifyByRestoring(ctx, t, &v, progress)
+	case backup.VerifyByReading:
+		v.Problems, err = VerifyByReading(ctx, s, progress)
+	default:
+		v.Problems, err = VerifyByChecksum(ctx, s, progress)
 	}
 	v.Took = time.Since(started)
-	err = withContextCause(ctx, err)
-	if err != nil {
-		return v, fmt.Errorf("verifying %s: %w", s.Backup.ID, err)
-	}
-	return v, nil
-}
-
-func VerifyByMethod(ctx context.Context, s Source, t Target, method backup.VerifyMethod, progress ops.Progress) (backup.Verification, error) {
-	if method == backup.VerifyByRestoring {
-		return VerifyByRestoringIfPossible(ctx, s, t, progress)
-	}
-	verify := VerifyByChecksum
-	if method == backup.VerifyByReading {
-		verify = VerifyByReading
-	}
-	started := time.Now()
-	problems, err := verify(ctx, s, progress)
-	return backup.Verification{At: started.UTC(), Took: time.Since(started), Method: method, By: t.By, Problems: problems}, err
+	return v, withContextCause(ctx, err)
 }

@@ -146,7 +146,7 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
 		}
-		contents, err := inventory.Read(ctx, tx, false, nil)
+		contents, err := inventory.Read(ctx, tx)
 		if err == nil {
 			replaced.properties, err = inventory.ReadDatabaseProperties(ctx, tx)
 		}

@@ -101,7 +101,6 @@ func (s *server) replaceLiveRows(ctx context.Context, source Source, preview Pre
 	}
 	defer a.close()
 	preview.omissions.isScratch = true
-	preview.omissions.detectForeignPublications(a.Entries)
 
 	d, err := s.createScratchDatabase(ctx, source.Backup, "", purposeRestore)
 	if err != nil {
@@ -109,7 +108,7 @@ func (s *server) replaceLiveRows(ctx context.Context, source Source, preview Pre
 	}
 	defer d.dropOrReport(ctx, report)
 
-	outcome, err := d.restoreAndCompareArchive(ctx, a, omitOwners, preview.omissions, progress)
+	outcome, err := d.restoreAndCompareArchive(ctx, a, preview.omissions, progress)
 	if err != nil {
 		return report.recordAndExplainDamage(err)
 	}
@@ -226,8 +225,7 @@ func (s *scratchDatabase) renameInTransaction(ctx context.Context, tx *pgx.Conn,
 		return err
 	}
 
-	sql := "ALTER DATABASE " + connect.QuoteIdent(s.name) + " RENAME TO " + connect.QuoteIdent(newName) +
-		"; COMMENT ON DATABASE " + connect.QuoteIdent(newName) + " IS " + ops.QuoteLiteral(mark.String())
+	sql := "ALTER DATABASE " + connect.QuoteIdent(s.name) + " RENAME TO " + connect.QuoteIdent(newName) + "; " + setCommentSQL(newName, mark.String())
 	_, err := tx.Exec(ctx, sql, pgx.QueryExecModeSimpleProtocol)
 	return err
 }

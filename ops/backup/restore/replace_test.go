@@ -194,7 +194,7 @@ func TestMissingRowsBlockReplacementUnlessVerificationReportedThem(t *testing.T)
 	if err == nil || r.Name != "" || len(r.IncompleteTables) != 1 || !strings.Contains(err.Error(), r.IncompleteTables[0]) {
 		t.Errorf("restore = %+v, %v; want an error that names the incomplete table", r, err)
 	}
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, target, ignoreProgress)
+	v, err := Verify(t.Context(), s, target, backup.VerifyByRestoring, ignoreProgress)
 	must(t, err)
 	if s.Backup.LastVerification = &v; !s.Backup.FailedOnlyForMissingRows() {
 		t.Errorf("verification = %+v, want only missing rows", v)

@@ -24,7 +24,7 @@ func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
 		must(t, err)
 		properties, err := inventory.ReadDatabaseProperties(t.Context(), tx)
 		must(t, err)
-		contents, err := inventory.Read(t.Context(), tx, false, nil)
+		contents, err := inventory.Read(t.Context(), tx)
 		must(t, err)
 		_ = conn.Close(t.Context())
 		found, err := CheckRestorability(t.Context(), backup.Manifest{DatabaseProperties: properties, Contents: contents}, Target{URL: ops.Secret(url)})

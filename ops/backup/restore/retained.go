@@ -56,17 +56,18 @@ func listRetainedDatabases(ctx context.Context, url ops.Secret, matches func(Ret
 
 // listRetainedDatabases returns all retained databases of the server, newest first.
 func (s *server) listRetainedDatabases(ctx context.Context) (databases []RetainedDatabase, err error) {
-	err = s.visitMarkedDatabases(ctx, `%{"dbbot":"%`, func(name string, mark databaseMark) {
+	marks, err := s.readMarks(ctx)
+	for name, mark := range marks {
 		isCopy := mark.Purpose == purposeRestored && !mark.DropAt.IsZero()
 		if !mark.Purpose.isRetained() && !isCopy {
-			return
+			continue
 		}
 		databases = append(databases, RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
 			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneRows, IsRowsOnly: mark.Purpose.isRowsOnly(),
 			DropAt: mark.DropAt, mark: mark,
 		})
-	})
+	}
 	slices.SortFunc(databases, func(a, b RetainedDatabase) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(b.Name, a.Name)) })
 	for i := range databases {
 		// The size is optional, because somebody may drop the database meanwhile.
@@ -75,19 +76,21 @@ func (s *server) listRetainedDatabases(ctx context.Context) (databases []Retaine
 	return databases, err
 }
 
-// visitMarkedDatabases calls visit for each database with a mark whose comment matches the LIKE pattern.
-func (s *server) visitMarkedDatabases(ctx context.Context, pattern string, visit func(name string, m databaseMark)) error {
-	const markedSQL = "SELECT datname::text, shobj_description(oid, 'pg_database') FROM pg_database WHERE shobj_description(oid, 'pg_database') LIKE $1"
-	rows, _ := s.conn.Query(ctx, markedSQL, pattern) // ForEachRow has its error
-	var name string
-	var comment *string
+const markedDatabasesSQL = `SELECT datname::text, comment FROM pg_database, shobj_description(oid, 'pg_database') comment
+	WHERE comment LIKE '%{"dbbot":"%'`
+
+// readMarks returns the marks of all databases that have one, by name.
+func (s *server) readMarks(ctx context.Context) (map[string]databaseMark, error) {
+	rows, _ := s.conn.Query(ctx, markedDatabasesSQL) // ForEachRow has its error
+	marks := map[string]databaseMark{}
+	var name, comment string
 	_, err := pgx.ForEachRow(rows, []any{&name, &comment}, func() error {
 		if mark, isMarked := parseMark(comment); isMarked {
-			visit(name, mark)
+			marks[name] = mark
 		}
 		return nil
 	})
-	return explainServerError(err)
+	return marks, explainServerError(err)
 }
 
 // findRetainedDatabase returns the retained database with the given name, or an *ops.Error if there is none.

@@ -32,7 +32,7 @@ func TestNonSuperuserRestoreOmitsAndReportsSuperuserObjects(t *testing.T) {
 		"ALTER FUNCTION heard OWNER TO mason", "CREATE EVENT TRIGGER hear ON sql_drop EXECUTE FUNCTION heard()", "CREATE PUBLICATION everything FOR ALL TABLES",
 		"CREATE SUBSCRIPTION theirs CONNECTION 'host=nowhere' PUBLICATION p WITH (connect = false, slot_name = NONE)")
 	s := takeBackup(t, super, backupFormat{zstd: true})
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(own)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, ignoreProgress)
 	notes := strings.Join(v.Notes, " ")
 	if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || !strings.Contains(notes, "xtension pg_stat_statements is left out") || !strings.Contains(notes, "vent trigger hear is left out") {
 		t.Errorf("verification = %+v, %v; want notes about the extension and the event trigger", v, err)
@@ -109,7 +109,7 @@ func TestPolicyWithSeveralRolesPassesVerification(t *testing.T) {
 	s := takeBackup(t, url, backupFormat{zstd: true})
 	for _, digest := range []string{s.Backup.Contents.ObjectDigests["policy"], strings.Repeat("0f", 32)} {
 		s.Backup.Contents.ObjectDigests["policy"] = digest
-		if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems) > 0 {
+		if v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) > 0 {
 			t.Errorf("digest %s: verification = %+v, %v; want no problems", digest, v, err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
 	clustertest.Exec(t, super, "ALTER TABLE shared.theirs OWNER TO second", "ALTER TABLE shared.lost OWNER TO third", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO readonly",
 		"GRANT SELECT ON pg_stat_statements TO third", "SELECT lo_create(4711)")
 	s := takeBackup(t, super, backupFormat{zstd: true})
-	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(own)}, ignoreProgress); err != nil || len(v.Problems) > 0 {
+	if v, err := Verify(t.Context(), s, Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) > 0 {
 		t.Errorf("verification = %+v, %v; want no problems", v, err)
 	}
 	r, err := restoreInto(t.Context(), s, newTarget(own, "pots"), ignoreProgress)
@@ -167,7 +167,7 @@ func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 	} {
 		s.Backup.Server.Bytes, s.Backup.Server.SystemID = tt.bytes, tt.system
 		clustertest.Exec(t, super, tt.rights)
-		v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(own)}, ignoreProgress)
+		v, err := Verify(t.Context(), s, Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, ignoreProgress)
 		if err != nil || v.Method != tt.method || len(v.Problems) > 0 || (v.Method == backup.VerifyByReading) != strings.Contains(strings.Join(v.Notes, " "), "cannot see the free space of its server") {
 			t.Errorf("%+v: verification = %+v, %v; want this method, and a note if the backup is only read", tt, v, err)
 		}
@@ -181,7 +181,7 @@ func TestBackupIsVerifiedByReadingIfServerLacksExtension(t *testing.T) {
 	clustertest.Exec(t, url, shopSQL)
 	s := takeBackup(t, url, backupFormat{})
 	s.Backup.Contents.Extensions = append(s.Backup.Contents.Extensions, backup.Extension{Name: "postgis"})
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || v.Method != backup.VerifyByReading || len(v.Problems) > 0 || !strings.Contains(strings.Join(v.Notes, " "), "no extension postgis") {
 		t.Errorf("verification = %+v, %v; want it only read, with a note about postgis", v, err)
 	}
@@ -197,7 +197,7 @@ func TestVerificationStreamsArchiveIfTempSpaceIsShort(t *testing.T) {
 	format := backupFormat{zstd: true, age: true}
 	s := takeBackup(t, url, format)
 	s.extraTempBytes = 1 << 60
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || len(v.Problems) > 0 || len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "only one session") {
 		t.Errorf("verification = %+v, %v; want no problems and a note about one session", v, err)
 	}
@@ -207,12 +207,12 @@ func TestVerificationStreamsArchiveIfTempSpaceIsShort(t *testing.T) {
 			continue
 		}
 		damaged := all[what]
-		if v, err := VerifyByRestoringIfPossible(t.Context(), damaged, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems) == 0 {
+		if v, err := Verify(t.Context(), damaged, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) == 0 {
 			t.Errorf("%s: verification = %+v, %v; want problems", what, v, err)
 		}
 	}
 	s.Backup.Archive.Format = directoryFormat
-	if _, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress); err == nil || !strings.Contains(formatErrorChain(err), "cannot be restored as a stream") {
+	if _, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err == nil || !strings.Contains(formatErrorChain(err), "cannot be restored as a stream") {
 		t.Errorf("error for the directory format = %v, want that it cannot be streamed", err)
 	}
 	if got := findLeftovers(t, url); got != "" {
@@ -232,7 +232,7 @@ func TestDatabaseWithAllObjectKindsIsRestoredWithoutDifferences(t *testing.T) {
 	if found, err := VerifyByReading(t.Context(), s, ignoreProgress); err != nil || len(found) > 0 {
 		t.Errorf("VerifyByReading = %q, %v; want no problems", found, err)
 	}
-	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems) > 0 {
+	if v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems) > 0 {
 		t.Errorf("verification = %+v, %v; want no problems", v, err)
 	}
 	r, err := restoreInto(t.Context(), s, newTarget(url, `x" '=; --`), ignoreProgress)

@@ -155,7 +155,7 @@ func (s *scratchDatabase) fillAndConfigure(
 			RepairSQL: "ALTER DATABASE " + finalName + " SET TABLESPACE " + connect.QuoteIdent(properties.Tablespace) + ";",
 		})
 	}
-	outcome, err := s.restoreAndCompareArchive(ctx, a, keepOwners, preview.omissions, progress)
+	outcome, err := s.restoreAndCompareArchive(ctx, a, preview.omissions, progress)
 	if err != nil {
 		return report.recordAndExplainDamage(err)
 	}
@@ -198,9 +198,7 @@ func (r *Report) recordAndExplainDamage(err error) error {
 
 func (s *scratchDatabase) renameToTargetAndOpen(ctx context.Context, comment string, r *Report) error {
 	s.mark.Purpose = purposeRestored
-	if comment != "" {
-		s.mark.OriginalComment = &comment
-	}
+	s.mark.OriginalComment = comment
 	if err := s.refuseConnections(ctx, s.name); err != nil {
 		return explainServerError(err)
 	}
@@ -215,7 +213,7 @@ func (s *scratchDatabase) renameToTargetAndOpen(ctx context.Context, comment str
 		finalComment = comment
 	}
 	scratchName := connect.QuoteIdent(s.name)
-	err := s.exec(context.WithoutCancel(ctx), queryTimeout, "COMMENT ON DATABASE "+scratchName+" IS "+ops.QuoteLiteral(finalComment)+
+	err := s.exec(context.WithoutCancel(ctx), queryTimeout, setCommentSQL(s.name, finalComment)+
 		"; ALTER DATABASE "+scratchName+" ALLOW_CONNECTIONS true"+
 		"; ALTER DATABASE "+scratchName+" RENAME TO "+connect.QuoteIdent(s.target.Name))
 	if err != nil && s.hasComment(ctx, s.target.Name, finalComment) { // the statements succeeded, and only the reply was lost
@@ -233,11 +231,8 @@ func (s *scratchDatabase) renameToTargetAndOpen(ctx context.Context, comment str
 func (s *server) hasComment(ctx context.Context, name, want string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 	defer cancel()
-	var comment *string
-	if s.ensureConnected(ctx) != nil || s.conn.QueryRow(ctx, commentSQL, name).Scan(&comment) != nil {
-		return false
-	}
-	return comment == nil && want == "" || comment != nil && *comment == want
+	var comment string
+	return s.ensureConnected(ctx) == nil && s.conn.QueryRow(ctx, commentSQL, name).Scan(&comment) == nil && comment == want
 }
 
-const commentSQL = "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = $1"
+const commentSQL = "SELECT coalesce(shobj_description(oid, 'pg_database'), '') FROM pg_database WHERE datname = $1"

@@ -31,7 +31,7 @@ type databaseMark struct {
 	By              string    `json:"by,omitempty"`
 	At              time.Time `json:"at"`
 	LiveName        string    `json:"of,omitempty"`   // the live database
-	OriginalComment *string   `json:"was,omitempty"`  // the comment before the mark replaced it; nil: there was none
+	OriginalComment string    `json:"was,omitempty"`  // the comment before the mark replaced it
 	IsSwapping      bool      `json:"swap,omitempty"` // the database is about to replace LiveName, which is closed meanwhile
 	IncompleteCount int       `json:"left,omitempty"` // number of incomplete objects and tables
 	DropAt          time.Time `json:"until,omitzero"` // when a copy that was made to inspect a backup is dropped
@@ -59,15 +59,18 @@ func (p purpose) isRetained() bool {
 	return p == purposeReplaced || p == purposeUndone || p.isRowsOnly()
 }
 
+func (t Target) newMark(reason purpose, id backup.ID) databaseMark {
+	return databaseMark{Purpose: reason, Backup: id, Request: t.Request, RequestedAt: t.RequestedAt, By: t.By, At: time.Now().UTC().Truncate(time.Second)}
+}
+
 func (d databaseMark) isOfRequest(t Target) bool {
 	return d.Request == t.Request && d.RequestedAt.Equal(t.RequestedAt)
 }
 
 // String returns the comment with the mark. For a restored database, the original comment comes before the mark.
 func (d databaseMark) String() string {
-	if d.Purpose == purposeRestored && d.OriginalComment != nil {
-		comment := *d.OriginalComment
-		d.OriginalComment = nil
+	if comment := d.OriginalComment; d.Purpose == purposeRestored && comment != "" {
+		d.OriginalComment = ""
 		return comment + "\n" + d.String()
 	}
 	text, _ := json.Marshal(d) // plain data cannot fail
@@ -75,31 +78,23 @@ func (d databaseMark) String() string {
 }
 
 // parseMark reads the mark in a comment. In a restored database, the mark is the last line, after the original comment.
-func parseMark(comment *string) (m databaseMark, isMarked bool) {
-	if comment == nil {
-		return m, false
-	}
-	start := strings.LastIndex("\n"+*comment, "\n"+`{"dbbot":`)
-	if start < 0 || json.Unmarshal([]byte((*comment)[start:]), &m) != nil {
+func parseMark(comment string) (m databaseMark, isMarked bool) {
+	start := strings.LastIndex("\n"+comment, "\n"+`{"dbbot":`)
+	if start < 0 || json.Unmarshal([]byte(comment[start:]), &m) != nil {
 		return databaseMark{}, false
 	}
 	if start > 0 {
-		original := (*comment)[:start-1]
-		m.OriginalComment = &original
+		m.OriginalComment = comment[:start-1]
 	}
 	return m, true
 }
 
 // originalComment returns the original comment of a database, without the mark.
 func originalComment(comment string) string {
-	mark, isMarked := parseMark(&comment)
-	if !isMarked {
-		return comment
+	if mark, isMarked := parseMark(comment); isMarked {
+		return mark.OriginalComment
 	}
-	if mark.OriginalComment != nil {
-		return *mark.OriginalComment
-	}
-	return ""
+	return comment
 }
 
 // scratchDatabase is a database under a temporary name that a restore or verification fills.
@@ -114,11 +109,7 @@ type scratchDatabase struct {
 // createScratchDatabase creates an empty database with the encoding and locale of the backup. It uses the tablespace if
 // the role may do so. It locks the name until the session ends.
 func (s *server) createScratchDatabase(ctx context.Context, b backup.Backup, tablespace string, reason purpose) (*scratchDatabase, error) {
-	d := &scratchDatabase{server: s, name: scratchPrefix + randomSuffix()}
-	d.mark = databaseMark{
-		Purpose: reason, Backup: b.ID, Request: s.target.Request, RequestedAt: s.target.RequestedAt,
-		By: s.target.By, At: time.Now().UTC().Truncate(time.Second),
-	}
+	d := &scratchDatabase{server: s, name: scratchPrefix + randomSuffix(), mark: s.target.newMark(reason, b.ID)}
 	if reason == purposeRestore {
 		d.mark.LiveName = s.target.Name
 		d.mark.DropAt = s.target.DropAt
@@ -181,7 +172,12 @@ func (s *server) explainCreateError(err error, source backup.Server) error {
 }
 
 func (s *scratchDatabase) writeMark(ctx context.Context) error {
-	return s.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(s.name)+" IS "+ops.QuoteLiteral(s.mark.String()))
+	return s.exec(ctx, queryTimeout, setCommentSQL(s.name, s.mark.String()))
+}
+
+// setCommentSQL returns the statement that sets the comment of a database. An empty comment removes it.
+func setCommentSQL(database, comment string) string {
+	return "COMMENT ON DATABASE " + connect.QuoteIdent(database) + " IS " + ops.QuoteLiteral(comment)
 }
 
 // drop drops the database and ends its sessions. It works even if ctx has ended or the connection was lost.
@@ -216,7 +212,7 @@ func (s *server) cleanUpOrphanedRestores(ctx context.Context) (allRepairs []stri
 		return nil, explainServerError(err)
 	}
 	for _, database := range databases {
-		repairs, err := s.dropOrphanAndReopenLive(ctx, &scratchDatabase{server: s, name: database.Name}, &database.Comment)
+		repairs, err := s.dropOrphanAndReopenLive(ctx, &scratchDatabase{server: s, name: database.Name}, database.Comment)
 		allRepairs = append(allRepairs, repairs...)
 		if err != nil {
 			return allRepairs, err
@@ -234,16 +230,11 @@ const restoredMarkTTL = time.Hour
 
 // removeOldMarks gives restored databases their original comment back.
 func (s *server) removeOldMarks(ctx context.Context) error {
-	comments := map[string]string{}
-	err := s.visitMarkedDatabases(ctx, `%{"dbbot":"`+string(purposeRestored)+`"%`, func(name string, mark databaseMark) {
-		if mark.DropAt.IsZero() && time.Since(mark.At) > restoredMarkTTL {
-			mark.OriginalComment = cmp.Or(mark.OriginalComment, new(string))
-			comments[name] = *mark.OriginalComment
+	marks, err := s.readMarks(ctx)
+	for name, mark := range marks {
+		if mark.Purpose == purposeRestored && mark.DropAt.IsZero() && time.Since(mark.At) > restoredMarkTTL {
+			_ = s.exec(ctx, queryTimeout, setCommentSQL(name, mark.OriginalComment)) // only the owner may, and the mark does no harm
 		}
-	})
-	for name, comment := range comments {
-		// Only the owner can change a comment, and the old one does no harm.
-		_ = s.exec(ctx, queryTimeout, "COMMENT ON DATABASE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
 	}
 	return err
 }
@@ -259,7 +250,7 @@ func (s *server) tryCleanUpOrphanedRestores(ctx context.Context) []string {
 }
 
 // dropOrphanAndReopenLive repairs the work of one dead process. It reopens the live database first.
-func (s *server) dropOrphanAndReopenLive(ctx context.Context, d *scratchDatabase, comment *string) (repairs []string, err error) {
+func (s *server) dropOrphanAndReopenLive(ctx context.Context, d *scratchDatabase, comment string) (repairs []string, err error) {
 	d.mark, _ = parseMark(comment)
 	if d.mark.IsSwapping {
 		repairs, err = s.reopenLiveDatabase(ctx, d.mark.LiveName)

@@ -20,7 +20,7 @@ type entryScript struct {
 func (r *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
 	e = r.applyShortcuts(e)
 	p := entryScript{Entry: e, statements: []string{strings.TrimSpace(e.CreateSQL)}}
-	if !r.withoutOwners {
+	if !r.omissions.isScratch {
 		p.ownerSQL = e.ChangeOwnerSQL(connect.QuoteIdent(e.Owner))
 		if e.Tablespace != "" && r.SystemID == r.archive.source.Backup.Server.SystemID {
 			p.placementSQL = "SET LOCAL default_tablespace = " + connect.QuoteIdent(e.Tablespace) + "; "
@@ -37,7 +37,7 @@ func (r *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
 		p.statements = nil
 		for _, oid := range strings.Fields(largeObjectIDs(e)) {
 			p.statements = append(p.statements, "SELECT pg_catalog.lo_create("+oid+");")
-			if !r.withoutOwners {
+			if !r.omissions.isScratch {
 				p.statements = append(p.statements, alterLargeObject+oid+" OWNER TO "+connect.QuoteIdent(e.Owner)+";")
 			}
 		}

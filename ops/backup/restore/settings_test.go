@@ -29,7 +29,7 @@ func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 	s := takeBackup(t, url, backupFormat{zstd: true})
 	s.Backup.Server.Collation, s.Backup.Server.Ctype = "es_XX.UTF-8", "es_XX.UTF-8"
 	s.Backup.Settings = append(s.Backup.Settings, "session_preload_libraries=auto_explain, not_there")
-	if v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress); err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
+	if v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress); err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
 		t.Errorf("verification = %+v, %v; want no problems and no incomplete objects", v, err)
 	}
 	r, err := restoreInto(t.Context(), s, newTarget(url, "back"), ignoreProgress)

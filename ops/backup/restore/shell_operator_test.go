@@ -13,7 +13,7 @@ func TestOperatorWithoutFunctionPassesVerification(t *testing.T) {
 	clustertest.Exec(t, url, `CREATE OPERATOR === (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int, NEGATOR = !==);
 		CREATE OPERATOR <<< (FUNCTION = int4lt, LEFTARG = int, RIGHTARG = int, COMMUTATOR = >>>); DROP OPERATOR <<< (int, int)`)
 
-	v, err := VerifyByRestoringIfPossible(t.Context(), takeBackup(t, url, backupFormat{}), newTarget(url, ""), ignoreProgress)
+	v, err := Verify(t.Context(), takeBackup(t, url, backupFormat{}), newTarget(url, ""), backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || len(v.Problems) > 0 {
 		t.Errorf("problems = %q, %v; want none", v.Problems, err)
 	}

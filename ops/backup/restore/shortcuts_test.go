@@ -27,7 +27,7 @@ func TestVerificationWritesNoLogForRowsAndRestoreStaysLogged(t *testing.T) {
 	s := takeBackup(t, url, backupFormat{zstd: true})
 
 	start := queryText(t, url, "SELECT pg_current_wal_insert_lsn()::text")
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.Notes) > 0 {
 		t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 	}
@@ -64,7 +64,7 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 		t.Errorf("empty indexes = %q, want %q", empty, want)
 	}
 
-	v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.Notes) > 0 {
 		t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 	}

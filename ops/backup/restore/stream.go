@@ -44,11 +44,10 @@ type backupFileReader struct {
 
 	decoded      io.Reader // the output of the last decoder
 	layerName    string    // what decoded does, for messages: "read", "decrypted" …
-	decoders     []io.Closer
-	storedBytes  int64 // bytes read from stored
-	decodedBytes int64 // bytes read from decoded
-	storeErr     error // an error of the store, so that the file could not be checked
-	endErr       error // the result after the last byte; nil before that
+	storedBytes  int64     // bytes read from stored
+	decodedBytes int64     // bytes read from decoded
+	storeErr     error     // an error of the store, so that the file could not be checked
+	endErr       error     // the result after the last byte; nil before that
 }
 
 // These are the values for the parameter decode of openFile.
@@ -78,7 +77,7 @@ func (s Source) openFile(ctx context.Context, f backup.File, decode bool, progre
 		in.addDecryptionLayer(keys)
 	}
 	if f.HasZstdLayer && in.endErr == nil {
-		// Without concurrency, this decoder is fastest for a single reader.
+		// Without concurrency, this decoder is fastest for a single reader, and need not be closed.
 		decompressor, err := zstd.NewReader(in.decoded, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 		if err != nil {
 			_ = stored.Close() // nothing was read
@@ -86,7 +85,6 @@ func (s Source) openFile(ctx context.Context, f backup.File, decode bool, progre
 		}
 		in.decoded = decompressor
 		in.layerName = "decompressed"
-		in.decoders = append(in.decoders, decompressor.IOReadCloser())
 	}
 	return in, nil
 }
@@ -178,9 +176,6 @@ func (b *backupFileReader) readToEnd() error {
 func (b *backupFileReader) Close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, c := range b.decoders {
-		_ = c.Close() // a decompressor, whose errors Read has returned
-	}
 	_ = b.stored.Close()
 	if b.endErr == nil {
 		b.endErr = io.ErrClosedPipe

@@ -193,36 +193,24 @@ func (s *server) endSessions(ctx context.Context, database string, spared ...*pg
 
 // exchangeNamesWithLive renames both databases, opens the new live one and sets the comments, all in one transaction.
 func (s *scratchDatabase) exchangeNamesWithLive(ctx context.Context, live, newName string, oldLivePurpose purpose) error {
-	var liveComment *string
+	var liveComment string
 	if err := s.conn.QueryRow(ctx, commentSQL, live).Scan(&liveComment); err != nil {
 		return err
 	}
-	liveMark := s.mark
-	liveMark.Purpose = oldLivePurpose
-	liveMark.IsSwapping = false
-	liveMark.OriginalComment = liveComment
-	liveMark.LiveName = live
-	liveMark.Request = s.target.Request
-	liveMark.RequestedAt = s.target.RequestedAt
-	liveMark.By = s.target.By
+	liveMark := s.target.newMark(oldLivePurpose, s.mark.Backup)
 	liveMark.At = time.Now().UTC().Truncate(time.Millisecond)
-	if m, isMarked := parseMark(liveComment); isMarked { // an older mark does not apply any more
-		liveMark.OriginalComment = m.OriginalComment
-	}
+	liveMark.LiveName, liveMark.IncompleteCount, liveMark.DropAt = live, s.mark.IncompleteCount, s.mark.DropAt
+	liveMark.OriginalComment = originalComment(liveComment) // an older mark does not apply any more
+
 	// The live database keeps its comment: it is now the comment of the database that replaces it.
-	kept := liveMark.OriginalComment
-	comment := " IS NULL"
+	comment := liveMark.OriginalComment
 	if s.mark.Purpose == purposeReplaced {
-		kept = s.mark.OriginalComment
-	}
-	if kept != nil {
-		comment = " IS " + ops.QuoteLiteral(*kept)
+		comment = s.mark.OriginalComment
 	}
 	sql := "ALTER DATABASE " + connect.QuoteIdent(live) + " RENAME TO " + connect.QuoteIdent(newName) +
 		"; ALTER DATABASE " + connect.QuoteIdent(s.name) + " RENAME TO " + connect.QuoteIdent(live) +
 		"; ALTER DATABASE " + connect.QuoteIdent(live) + " ALLOW_CONNECTIONS true" +
-		"; COMMENT ON DATABASE " + connect.QuoteIdent(live) + comment +
-		"; COMMENT ON DATABASE " + connect.QuoteIdent(newName) + " IS " + ops.QuoteLiteral(liveMark.String())
+		"; " + setCommentSQL(live, comment) + "; " + setCommentSQL(newName, liveMark.String())
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -84,12 +84,7 @@ func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables 
 		return err
 	}
 	omitted.isScratch = true
-	omitted.detectForeignPublications(a.Entries)
-	shouldOmit := func(e *dumpfile.Entry) bool {
-		isOtherTable := e.Kind == dumpfile.KindTableData && !tables[e.ID]
-		return isOtherTable || e.Kind == dumpfile.KindLargeObjects || omitted.shouldOmit(e)
-	}
-	run, err := s.newRun(ctx, a, omitOwners, shouldOmit, func(string, int64, int64) {})
+	run, err := s.newRun(ctx, a, omitted, func(string, int64, int64) {})
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,16 +15,12 @@ import (
 // verifyByRestoring restores the backup into a scratch database and compares it with the manifest. It always removes
 // the scratch database. If the server cannot restore the backup, it only reads it.
 func (s Source) verifyByRestoring(ctx context.Context, t Target, v *backup.Verification, progress ops.Progress) (err error) {
-	server, err := connectServer(ctx, t, t.applicationName(s.Backup.ID))
+	server, report, err := connectLockAndCleanUp(ctx, t, s.Backup.ID)
 	if err != nil {
 		return err
 	}
 	defer server.close()
-	v.Server = server.address()
-	if err := server.lockRun(ctx); err != nil {
-		return err
-	}
-	v.Notes = append(v.Notes, server.tryCleanUpOrphanedRestores(ctx)...)
+	v.Server, v.Notes = server.address(), report.Notes
 	omitted, err := server.findOmissions(ctx, s.Backup)
 	if err != nil {
 		return err
@@ -47,14 +44,13 @@ func (s Source) verifyByRestoring(ctx context.Context, t Target, v *backup.Verif
 	}
 	defer a.close()
 	omitted.isScratch = true
-	omitted.detectForeignPublications(a.Entries)
 	v.Notes = append(v.Notes, a.restoreNotes(omitted)...)
 	d, err := server.createScratchDatabase(ctx, s.Backup, s.Backup.Tablespace, purposeVerify)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.drop(ctx)) }()
-	outcome, err := d.restoreAndCompareArchive(ctx, a, omitOwners, omitted, progress)
+	outcome, err := d.restoreAndCompareArchive(ctx, a, omitted, progress)
 	if err != nil {
 		return addDamageToVerification(v, err)
 	}
@@ -166,10 +162,5 @@ func (o omissions) missingExtensions() map[string]bool {
 }
 
 func joinNames(names map[string]bool) string {
-	var printable []string
-	for name := range names {
-		printable = append(printable, ops.PrintableName(name))
-	}
-	slices.Sort(printable)
-	return strings.Join(printable, ", ")
+	return strings.Join(ops.Map(slices.Sorted(maps.Keys(names)), ops.PrintableName), ", ")
 }

@@ -32,7 +32,7 @@ func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 			if found, err := VerifyByReading(t.Context(), s, ignoreProgress); err != nil || len(found) > 0 {
 				t.Errorf("VerifyByReading = %q, %v; want no problems", found, err)
 			}
-			v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(url)}, ignoreProgress)
+			v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
 			if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || len(v.Notes) > 0 || v.Server == "" || v.Took <= 0 {
 				t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 			}

@@ -32,7 +32,7 @@ func TestBackupRestoresIntoNewerServerAndIsOnlyReadForOlder(t *testing.T) {
 		c, err := privateserver.StartTemporary(t.Context(), privateserver.Options{Binaries: privateserver.Binaries{Dir: dir}})
 		must(t, err)
 		other := c.URL("postgres")
-		v, err := VerifyByRestoringIfPossible(t.Context(), s, Target{URL: ops.Secret(other)}, ignoreProgress)
+		v, err := Verify(t.Context(), s, Target{URL: ops.Secret(other)}, backup.VerifyByRestoring, ignoreProgress)
 		preview, failed := PreviewRestore(t.Context(), s, newTarget(other, "new"))
 		must(t, failed)
 		if preview.Major < s.Backup.Server.Major {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -35,12 +36,12 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 	shell := func(script string) func() {
 		return func() {
 			args := []string{"-c", "set -eo pipefail; " + script, programs.DumpPath, url, dir, programs.RestorePath, server.URL("theirs")}
-			if err := pgtools.Run(b.Context(), pgtools.Command{Path: "/bin/bash", Args: args}); err != nil {
+			if err := pgtools.Run(b.Context(), pgtools.Command{Path: "/bin/bash", Args: args, OnStderrLine: func(line string) { b.Log(line) }}); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
-	const dump = `"$0" -Fc -Z0 --dbname="$1" | zstd -1 -q -f -o "$2/dump.zst"`
+	const dump = `TIMEFORMAT='zstd alone: %U s user, %S s system'; "$0" -Fc -Z0 --dbname="$1" | { time zstd -1 -q -f -o "$2/dump.zst"; }`
 	shell(dump + `; zstd -d -q "$2/dump.zst"`)()
 
 	store := filepath.Join(dir, "store")
@@ -55,9 +56,12 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 	clustertest.CompareVariants(b, admin, []clustertest.Variant{
 		{Name: theirBackup, Prepare: reset, Run: shell(dump)},
 		{Name: "backup", ComparedWith: theirBackup, Run: func() {
-			if _, err := s.TakeBackup(b.Context(), "shop", Origin{}, ignoreProgress); err != nil {
+			taken, err := s.TakeBackup(b.Context(), "shop", Origin{}, ignoreProgress)
+			theirs, statErr := os.Stat(filepath.Join(dir, "dump.zst"))
+			if err := errors.Join(err, statErr); err != nil {
 				b.Fatal(err)
 			}
+			b.ReportMetric(float64(taken.Archive.Size)/float64(theirs.Size()), "size-ratio")
 		}},
 		{Name: theirNight, Run: shell(dump + `; "$3" -e -j2 --dbname="$4" "$2/dump"`)},
 		{Name: "backup and verification", ComparedWith: theirNight, Prepare: reset, Run: func() {

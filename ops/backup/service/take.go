@@ -172,7 +172,7 @@ func (s *Service) VerifyAndRecord(
 		return v, err
 	}
 	defer leased.release()
-	v, err = restore.VerifyByMethod(ctx, leased.Source, s.restoreTarget(database, origin), method, progress)
+	v, err = restore.Verify(ctx, leased.Source, s.restoreTarget(database, origin), method, progress)
 	if err != nil {
 		return v, err
 	}

@@ -206,50 +206,27 @@ func isMissingFile(err error) bool {
 
 func (f folderStore) printableRoot() string { return ops.Printable(f.root, maxQuotedLength) }
 
+var diskErrorTexts = ops.ErrorTexts[syscall.Errno]{
+	syscall.ENOSPC:  {"The disk of {root} is full.", "Free some space, or use another store. No partial file was left."},
+	syscall.EDQUOT:  {"The quota of {root} is used up.", "Raise the quota, or use another store. No partial file was left."},
+	syscall.EFBIG:   {"A file in {root} has reached the maximum file size.", "Check the limits of the file system and of the process (ulimit -f)."},
+	syscall.EACCES:  {"dbbot may not read or write in {root}.", "The folder must belong to the user that runs dbbot."},
+	syscall.EROFS:   {"{root} is mounted read-only.", "Mount it with write access, or use another store."},
+	syscall.ENOTDIR: {"There is a file in {root} in place of a folder.", "Move the file, or use another folder."},
+	syscall.EIO:     {"The disk of {root} has an I/O error.", "Check the system's log, and use another store."},
+}
+
+// diskErrorSynonyms leads from other errors to those of diskErrorTexts.
+var diskErrorSynonyms = map[syscall.Errno]syscall.Errno{syscall.EPERM: syscall.EACCES, syscall.ESTALE: syscall.EIO, syscall.ENXIO: syscall.EIO}
+
 func (f folderStore) explainError(err error) error {
-	shown, isExplained := errors.AsType[*ops.Error](err)
-	isExplained = isExplained && shown != nil
-	isCancelled := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-	switch {
-	case err == nil || isExplained || isCancelled:
+	_, isExplained := errors.AsType[*ops.Error](err)
+	code, _ := errors.AsType[syscall.Errno](err)
+	explained := diskErrorTexts.Explain(cmp.Or(diskErrorSynonyms[code], code), err, "{root}", f.printableRoot())
+	if isExplained || explained == nil {
 		return err
-	case errors.Is(err, syscall.ENOSPC):
-		return &ops.Error{
-			Message: "The disk of " + f.printableRoot() + " is full.",
-			Hint:    "Free some space, or use another store. No partial file was left.", Cause: err,
-		}
-	case errors.Is(err, syscall.EDQUOT):
-		return &ops.Error{
-			Message: "The quota of " + f.printableRoot() + " is used up.",
-			Hint:    "Raise the quota, or use another store. No partial file was left.", Cause: err,
-		}
-	case errors.Is(err, syscall.EFBIG):
-		return &ops.Error{
-			Message: "A file in " + f.printableRoot() + " has reached the maximum file size.",
-			Hint:    "Check the limits of the file system and of the process (ulimit -f).", Cause: err,
-		}
-	case errors.Is(err, fs.ErrPermission):
-		return &ops.Error{
-			Message: "dbbot may not read or write in " + f.printableRoot() + ".",
-			Hint:    "The folder must belong to the user that runs dbbot.", Cause: err,
-		}
-	case errors.Is(err, syscall.EROFS):
-		return &ops.Error{
-			Message: f.printableRoot() + " is mounted read-only.",
-			Hint:    "Mount it with write access, or use another store.", Cause: err,
-		}
-	case errors.Is(err, syscall.ENOTDIR):
-		return &ops.Error{
-			Message: "There is a file in " + f.printableRoot() + " in place of a folder.",
-			Hint:    "Move the file, or use another folder.", Cause: err,
-		}
-	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.ESTALE), errors.Is(err, syscall.ENXIO):
-		return &ops.Error{
-			Message: "The disk of " + f.printableRoot() + " has an I/O error.",
-			Hint:    "Check the system's log, and use another store.", Cause: err,
-		}
 	}
-	return err
+	return explained
 }
 
 // partialPrefix begins the names of incomplete files. No complete file begins with a dot.
