@@ -3,6 +3,7 @@ package restore
 import (
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
