@@ -15,14 +15,11 @@ import (
 // keep it, or if somebody is reading it. Delete removes the manifest first: if it fails later, the remaining files are
 // no backup, and RemoveIncompleteBackups removes them.
 func (c *Catalogue) Delete(ctx context.Context, id backup.ID) error {
-	return c.deleteBackupIfUnprotected(ctx, id, &verifiedCache{})
+	return c.deleteBackupIfUnprotected(ctx, id, new(backup.ID))
 }
 
-// verifiedCache remembers the newest verified backup during several deletions, so that they need not each list all
-// backups. The ID is empty until a deletion has needed it.
-type verifiedCache struct{ newest backup.ID }
-
-func (c *Catalogue) deleteBackupIfUnprotected(ctx context.Context, id backup.ID, verified *verifiedCache) error {
+// deleteBackupIfUnprotected remembers the newest verified backup in verified, so that several deletions need not each list all backups.
+func (c *Catalogue) deleteBackupIfUnprotected(ctx context.Context, id backup.ID, verified *backup.ID) error {
 	mark, err := c.writeLease(ctx, id, deletionMarkPrefix, "dbbot")
 	if err != nil {
 		return err
@@ -59,7 +56,7 @@ var errDeletionRefused = errors.New("the backup stays")
 
 // checkDeletable returns an error that says why the backup must not be deleted, or nil. It ignores the caller's own
 // deletion mark.
-func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, ownMark string, verified *verifiedCache) error {
+func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, ownMark string, verified *backup.ID) error {
 	refuse := func(reason string) error {
 		return &ops.Error{
 			Message: "Backup " + string(folder.id) + " was not deleted: " + reason + ".",
@@ -85,15 +82,15 @@ func (c *Catalogue) checkDeletable(ctx context.Context, folder backupFolder, own
 
 // isNewestVerified reports whether folder has the newest verified backup of its database. It lists all backups only if
 // this one has passed a verification, and the one in the cache no longer proves that there is a better one.
-func (c *Catalogue) isNewestVerified(ctx context.Context, folder backupFolder, verified *verifiedCache) (bool, error) {
+func (c *Catalogue) isNewestVerified(ctx context.Context, folder backupFolder, verified *backup.ID) (bool, error) {
 	folder.omitContents = true
 	own, err := c.readFolder(ctx, folder)
 	if err != nil || !own.backup.PassedVerification() {
 		return false, err
 	}
 
-	if verified.newest != folder.id && verified.newest.Database() == folder.id.Database() {
-		other, err := c.Get(ctx, verified.newest)
+	if *verified != folder.id && verified.Database() == folder.id.Database() {
+		other, err := c.Get(ctx, *verified)
 		isStillPreferred := other.IsVerified() || other.PassedVerification() && !own.backup.IsVerified()
 		if err == nil && isStillPreferred {
 			return false, nil
@@ -104,7 +101,7 @@ func (c *Catalogue) isNewestVerified(ctx context.Context, folder backupFolder, v
 	if err != nil || newest == nil {
 		return false, err
 	}
-	verified.newest = newest.ID
+	*verified = newest.ID
 	return newest.ID == folder.id, nil
 }
 
@@ -128,7 +125,7 @@ func (c *Catalogue) deleteFilesExceptManifest(ctx context.Context, folder backup
 // stays after all, because meanwhile somebody started to read it, wants to keep it, or it became the newest verified
 // one. Prune stops at the first error of the store.
 func (c *Catalogue) Prune(ctx context.Context, decisions []backup.RetentionDecision) (deleted []backup.ID, spared []string, err error) {
-	var verified verifiedCache
+	var verified backup.ID
 	for _, decision := range decisions {
 		if decision.Stays {
 			continue

@@ -33,7 +33,6 @@ type Options struct {
 	By, Why          string               // these four fields are copied to the manifest
 	Request          int64                // 0 from a terminal
 	RequestedAt      time.Time            // when the request was made
-	ID               backup.ID            // empty: a new ID
 
 	// Only tests set these fields.
 	timeouts *timeouts
@@ -161,10 +160,7 @@ func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
 func (b *backupRun) initManifest() {
 	o := b.options
 	now := time.Now().UTC()
-	b.id = o.ID
-	if b.id == "" {
-		b.id = backup.NewID(o.Database, now)
-	}
+	b.id = backup.NewID(o.Database, now)
 	b.manifest = backup.Manifest{
 		Format: backup.ManifestFormat, ID: b.id, Database: o.Database, Environment: o.Environment, Started: now.Truncate(time.Millisecond),
 		By: o.By, Request: o.Request, RequestedAt: o.RequestedAt.UTC(), Why: o.Why, Recipients: o.Recipients,

@@ -106,6 +106,14 @@ func TestStoreFailureIsExplainedAndLeavesNoBackup(t *testing.T) {
 	}
 }
 
+func TestBackupFailsIfServerSendsNothing(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, shopTemplate.NewDatabase(t))
+	w.timeouts.serverSilence = 300 * time.Millisecond
+	w.replaceProgram(t, "pg_dump", "exec sleep 600")
+	w.expectBackupFails(t, t.Context(), "the server sent no data for 300ms", "Nothing was stored.")
+}
+
 // The error names files that the store refuses to delete.
 func TestFailedBackupNamesFilesItCouldNotDelete(t *testing.T) {
 	t.Parallel()

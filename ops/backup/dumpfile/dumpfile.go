@@ -255,12 +255,7 @@ func (r *Reader) readText() string {
 	return text.String()
 }
 
-// skipText skips a string and returns its length, or -1 if the string is NULL.
-func (r *Reader) skipText() (textLength int) {
-	n := r.readInt()
-	r.discard(n)
-	return n
-}
+func (r *Reader) skipText() { r.discard(r.readInt()) }
 
 func (r *Reader) discard(n int) {
 	if n <= 0 || r.err != nil {

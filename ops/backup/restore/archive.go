@@ -143,11 +143,7 @@ func (a *archive) nextData() (*dumpfile.Entry, error) {
 // reopenData returns a reader that begins with the data of an entry, even if they were read before. If there is no
 // error, the caller must call closeData.
 func (a *archive) reopenData(ctx context.Context, e *dumpfile.Entry) (data io.Reader, closeData func(), err error) {
-	for {
-		_, isKnown := a.dataOffsets[e.ID]
-		if isKnown {
-			break
-		}
+	for a.dataOffsets[e.ID] == 0 { // no data begin at 0
 		if _, err := a.nextData(); err != nil {
 			return nil, nil, a.explainReadError(err)
 		}

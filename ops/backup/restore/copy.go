@@ -118,7 +118,7 @@ func (r *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScr
 		data := r.archive.openCurrentData(e)
 		load := func(conn *pgx.Conn) error {
 			if e.Kind == dumpfile.KindLargeObjects {
-				return r.copyLargeObjects(ctx, conn, e, data)
+				return r.copyLargeObjects(ctx, conn, data)
 			}
 			ops.MarkCrashPoint(ctx, "copying a table")
 			err := r.copyTable(ctx, conn, e, data, "", !extensionData[e.ID])
@@ -168,7 +168,7 @@ func (r *restoreRun) reportProgress(phase string, done, total int64) {
 const largeObjectPartSize = 1 << 20
 
 // copyLargeObjects writes the contents of large objects that already exist.
-func (r *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader) error {
+func (r *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, data io.Reader) error {
 	if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
 		return err
 	}

@@ -25,17 +25,14 @@ const (
 // CleanUpAndFindRestoreOutcome finds out how a request's orphaned verification or restore ended. It removes the remains of an
 // unfinished run and reopens a live database that the run had closed. Errors are *ops.Error, and the caller can try
 // again.
-func CleanUpAndFindRestoreOutcome(ctx context.Context, t Target) (OrphanedRunOutcome, error) {
+func CleanUpAndFindRestoreOutcome(ctx context.Context, t Target) (run OrphanedRunOutcome, err error) {
+	defer func() { err = withContextCause(ctx, err) }()
 	s, err := connectServer(ctx, t, "dbbot look")
 	if err != nil {
-		return OrphanedRunOutcome{}, withContextCause(ctx, err)
+		return run, err
 	}
 	defer s.close()
-	run, err := s.cleanUpAndFindRestoreOutcome(ctx)
-	return run, withContextCause(ctx, err)
-}
 
-func (s *server) cleanUpAndFindRestoreOutcome(ctx context.Context) (run OrphanedRunOutcome, err error) {
 	if err := s.endOrphanedSession(ctx); err != nil {
 		return run, err
 	}

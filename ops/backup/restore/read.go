@@ -27,12 +27,8 @@ func VerifyByChecksum(ctx context.Context, s Source, progress ops.Progress) (fou
 }
 
 // VerifyByReading decrypts, decompresses and reads a backup completely, and compares the archive's rows with the
-// manifest. It needs no server. Like VerifyByChecksum, it returns a sentence for each problem. If the backup is
-// encrypted and there is no key, it compares only the checksums.
+// manifest. It needs no server. Like VerifyByChecksum, it returns a sentence for each problem.
 func VerifyByReading(ctx context.Context, s Source, progress ops.Progress) (foundProblems []string, _ error) {
-	if s.lacksIdentity() {
-		return VerifyByChecksum(ctx, s, progress)
-	}
 	problems, err := s.verifyGlobals(ctx, progress)
 	if err != nil {
 		return problems, err

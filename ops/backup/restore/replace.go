@@ -17,10 +17,8 @@ import (
 )
 
 type LiveDatabase struct {
-	Owner        string
-	Settings     []string // the restored database gets the same settings
-	RetainedName string   // the name under which the replaced database stays, closed for connections, until somebody drops it
-	IsRowsOnly   bool     // the database stays, and only its replaced rows are retained
+	RetainedName string // the name under which the replaced database stays, closed for connections, until somebody drops it
+	IsRowsOnly   bool   // the database stays, and only its replaced rows are retained
 	properties   backup.DatabaseProperties
 }
 
@@ -167,8 +165,6 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 	if err != nil {
 		return explainServerError(err)
 	}
-	replaced.Owner = replaced.properties.Owner
-	replaced.Settings = replaced.properties.Settings
 	if b.Server.SystemID == s.SystemID && b.LSN != "" {
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
 		_ = s.conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).Scan(&loss.WALBytes)

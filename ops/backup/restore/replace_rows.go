@@ -28,11 +28,6 @@ func (s *server) replacesRowsOnly() bool {
 	return s.target.ReplacesLive && s.isSupabaseProject(s.target.Name)
 }
 
-func (s *server) selectApplicationTables(ctx context.Context, live *pgx.Conn) (liverows.Selection, error) {
-	selection, err := liverows.ReadSelection(ctx, live, s.target.HistoryTable)
-	return selection, explainServerError(err)
-}
-
 func (s *server) previewRowReplacement(ctx context.Context, source Source, preview *Preview) error {
 	live, err := s.openSession(ctx, s.target.Name)
 	if err != nil {
@@ -48,9 +43,9 @@ func (s *server) previewRowReplacement(ctx context.Context, source Source, previ
 
 func (s *server) checkRowsReplaceable(ctx context.Context, live *pgx.Conn, preview *Preview) error {
 	var err error
-	preview.replacedTables, err = s.selectApplicationTables(ctx, live)
+	preview.replacedTables, err = liverows.ReadSelection(ctx, live, s.target.HistoryTable)
 	if err != nil {
-		return err
+		return explainServerError(err)
 	}
 
 	obstacles, err := preview.replacedTables.FindObstacles(ctx, live)
@@ -181,9 +176,9 @@ func (s *server) exchangeRows(ctx context.Context, exchange rowExchange, report 
 		return explainServerError(err)
 	}
 
-	exchange.Selection, err = s.selectApplicationTables(ctx, exchange.Live)
+	exchange.Selection, err = liverows.ReadSelection(ctx, exchange.Live, s.target.HistoryTable)
 	if err != nil {
-		return err
+		return explainServerError(err)
 	}
 
 	retained, err := s.createScratchDatabase(ctx, saved, "", purposeRestore)

@@ -35,7 +35,7 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	visitor := clustertest.Connect(t, url)
 	clustertest.Exec(t, url, "SELECT pg_stat_force_next_flush()", "ANALYZE")
 	preview, err := previewRestoreOver(t.Context(), s, target)
-	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil || preview.ReplacedDatabase.Owner != "seller" || !strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {
+	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil || preview.ReplacedDatabase.properties.Owner != "seller" || !strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {
 		t.Fatalf("preview = %+v, %v; want no faults, the owner seller and a retained name", preview, err)
 	}
 	if lost := preview.Current.DataLoss; lost.WALBytes <= 0 || !reflect.DeepEqual(lost.MissingTables, []string{"public.later"}) || !reflect.DeepEqual(lost.Sessions, []string{"1 session of postgres"}) ||

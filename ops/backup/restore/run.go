@@ -118,7 +118,7 @@ func (s *server) restoreIntoScratch(
 	if err != nil {
 		return errors.Join(err, report.addLeftover("The new roles", s.dropCreatedRoles(ctx, report)))
 	}
-	err = d.fillAndConfigure(ctx, source.Backup, a, preview, properties, report, progress)
+	err = d.fillAndConfigure(ctx, a, preview, properties, report, progress)
 	if err == nil {
 		err = finish(d)
 	}
@@ -135,7 +135,7 @@ func (s *server) restoreIntoScratch(
 }
 
 func (s *scratchDatabase) fillAndConfigure(
-	ctx context.Context, b backup.Backup, a *archive, preview Preview, properties backup.DatabaseProperties, report *Report, progress ops.Progress,
+	ctx context.Context, a *archive, preview Preview, properties backup.DatabaseProperties, report *Report, progress ops.Progress,
 ) error {
 	finalName := connect.QuoteIdent(s.target.Name)
 	owner := connect.QuoteIdent(properties.Owner)

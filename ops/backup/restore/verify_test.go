@@ -42,3 +42,16 @@ func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 		})
 	}
 }
+
+func TestVerificationWithoutKeyClaimsOnlyChecksum(t *testing.T) {
+	t.Parallel()
+	s := Source{Store: memoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}}}
+	s.storeArchive(t, []byte("PGDMP"), backupFormat{age: true})
+	s.Identity = ""
+	for _, method := range []backup.VerifyMethod{backup.VerifyByReading, backup.VerifyByRestoring} {
+		v, err := Verify(t.Context(), s, Target{}, method, ignoreProgress)
+		if err != nil || v.Method != backup.VerifyByChecksum || len(v.Notes) != 1 || len(v.Problems) > 0 {
+			t.Errorf("%s: verification = %+v, %v; want a checksum with a note", method, v, err)
+		}
+	}
+}

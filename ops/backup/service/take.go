@@ -13,9 +13,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 )
 
-func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (Database, dump.Options, error) {
+func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
 	d, o, err := s.openStore(ctx, database)
-	return d, dump.Options{
+	return dump.Options{
 		URL: d.BackupURL, Database: d.Name, Environment: d.Environment,
 		Store: o.store, Catalogue: o.Catalogue, Recipients: d.Recipients, ParallelSessions: d.DumpSessions,
 		History: d.History,
@@ -26,7 +26,7 @@ func (s *Service) dumpOptions(ctx context.Context, database string, origin Origi
 // Preflight checks whether a backup can be taken, and reports all obstacles at once: the cause of its error is
 // dump.Faults.
 func (s *Service) Preflight(ctx context.Context, database string) (dump.Preview, error) {
-	_, options, err := s.dumpOptions(ctx, database, Origin{})
+	options, err := s.dumpOptions(ctx, database, Origin{})
 	if err != nil {
 		return dump.Preview{}, err
 	}
@@ -43,7 +43,7 @@ func (s *Service) Preflight(ctx context.Context, database string) (dump.Preview,
 
 // TakeBackup takes a backup. If ctx ends before that, nothing remains in the store.
 func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin, progress ops.Progress) (backup.Manifest, error) {
-	_, options, err := s.dumpOptions(ctx, database, origin)
+	options, err := s.dumpOptions(ctx, database, origin)
 	if err != nil {
 		return backup.Manifest{}, err
 	}
@@ -130,7 +130,7 @@ func (s *Service) TakeAndVerify(ctx context.Context, database string, origin Ori
 // RemoveOrphanedBackupParts removes the remains of backups whose process died: sessions in the database and unfinished files in
 // the store. It returns a description of each.
 func (s *Service) RemoveOrphanedBackupParts(ctx context.Context, database string) ([]string, error) {
-	_, o, err := s.dumpOptions(ctx, database, Origin{})
+	o, err := s.dumpOptions(ctx, database, Origin{})
 	if err != nil {
 		return nil, err
 	}
@@ -186,10 +186,7 @@ func (s *Service) VerifyAndRecord(
 	if excluded := contents.DescribeExcludedExtensionRows(); excluded != "" && v.Method != backup.VerifyByRestoring {
 		v.Notes = append(v.Notes, excluded)
 	}
-	_, o, err := s.openStore(ctx, database)
-	if err == nil {
-		err = o.RecordVerificationUnlessWeaker(ctx, id, v)
-	}
+	err = s.withStore(ctx, database, func(o storeCatalogue) error { return o.RecordVerificationUnlessWeaker(ctx, id, v) })
 	if err != nil {
 		return v, fmt.Errorf("%w: %w", ErrNotRecorded, err)
 	}

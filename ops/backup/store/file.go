@@ -30,6 +30,9 @@ const folderMode = 0o700
 // copyBufferSize is large enough that the cost of system calls does not matter.
 const copyBufferSize = 256 << 10
 
+// syncInterval is how often a growing file is written to the disk, so that little remains to wait for at its end.
+const syncInterval = time.Second
+
 // maxCreateAttempts limits the attempts to create a file. Its folder can disappear meanwhile, because another failed
 // upload removes the folder if it is empty.
 const maxCreateAttempts = 20
@@ -124,15 +127,25 @@ func retryCreation(create func() (*os.File, error)) (file *os.File, err error) {
 }
 
 func (f folderStore) writeSyncAndClose(file *os.File, source *uploadReader) (int64, error) {
-	// The struct hides os.File.ReadFrom, which would read only 32 KiB at a time.
-	_, err := io.CopyBuffer(struct{ io.Writer }{file}, source, make([]byte, copyBufferSize))
+	var err, syncErr error
+	writing, endWriting := context.WithCancel(context.Background())
+	ops.RunParallel(func() {
+		defer endWriting()
+		// The struct hides os.File.ReadFrom, which would read only 32 KiB at a time.
+		_, err = io.CopyBuffer(struct{ io.Writer }{file}, source, make([]byte, copyBufferSize))
+	}, func() {
+		for syncErr == nil && ops.Sleep(writing, syncInterval) {
+			syncErr = file.Sync() // the system reports an error of the disk only once
+		}
+	})
+
 	if source.sourceErr != nil {
 		return source.bytesRead, source.sourceErr
 	}
 	if err == nil {
 		err = file.Sync()
 	}
-	return source.bytesRead, f.explainError(cmp.Or(err, file.Close()))
+	return source.bytesRead, f.explainError(cmp.Or(syncErr, err, file.Close()))
 }
 
 // syncFoldersAbove syncs the folders above path to disk, up to the store's root, so that new names survive a power failure.
