@@ -54,7 +54,7 @@ func (v VerifyCommand) Run(ctx context.Context, p *terminal.Process) error {
 			backup.Verification
 		}{id, verification})
 	default:
-		err = v.printVerification(p, id, verification)
+		printVerification(p, id, verification)
 	}
 	return terminal.ExitFailureUnless(err, len(verification.Problems) == 0)
 }
@@ -107,7 +107,7 @@ func (bss *backupStoreSession) verifyAndRecordBackup(
 	return v, err
 }
 
-func (v VerifyCommand) printVerification(p *terminal.Process, id backup.ID, verification backup.Verification) error {
+func printVerification(p *terminal.Process, id backup.ID, verification backup.Verification) {
 	result := map[backup.VerifyMethod]string{
 		backup.VerifyByChecksum:  "is unchanged (level checksum). It was not decrypted or restored",
 		backup.VerifyByReading:   "was read completely and is intact (level read)",
@@ -123,5 +123,4 @@ func (v VerifyCommand) printVerification(p *terminal.Process, id backup.ID, veri
 	for _, problem := range append(verification.Problems, verification.Notes...) {
 		fmt.Fprintln(p.Stdout, " ", ops.Printable(problem, terminal.MaxLineLength))
 	}
-	return nil
 }

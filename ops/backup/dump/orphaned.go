@@ -98,8 +98,6 @@ func removeOrphanedStoredFiles(ctx context.Context, conn *pgx.Conn, o Options) (
 // probePrefix begins the names of the small files with which testStore tests a store.
 const probePrefix = "probe-"
 
-func newProbeName(database string) string { return database + "/" + probePrefix + ops.NewReference() }
-
 // awaitOrEndBackupSessions waits until the server has ended all sessions of this backup. A session of pg_dump can outlive
 // the program, because the server notices its end only later. awaitOrEndBackupSessions ends the sessions that remain.
 func (p *preflightCheck) awaitOrEndBackupSessions() {

@@ -221,7 +221,7 @@ const storeTestTimeout = 20 * time.Second
 func testStore(ctx context.Context, o Options) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, storeTestTimeout, errStoreStalled)
 	defer cancel()
-	name := newProbeName(o.Database)
+	name := o.Database + "/" + probePrefix + ops.NewReference()
 	text := []byte("dbbot tests whether it can write here.\n")
 	explain := func(problem string, err error) error {
 		fault := &ops.Error{Message: "The store " + o.Store.Location() + " " + problem + ".", Cause: err}

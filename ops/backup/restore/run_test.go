@@ -66,12 +66,12 @@ func TestRestoreOmitsArchiveEntriesByRightsAndForScratchDatabase(t *testing.T) {
 		wantOmitted string // numbers of the omitted entries
 	}{
 		"a superuser":                          {omissions{isSuperuser: true}, "3420 3290"},
-		"a superuser, scratch database":        {omissions{isSuperuser: true, isScratch: true}, "3420 3422 3280 3281 3290"},
+		"a superuser, scratch database":        {omissions{isSuperuser: true, isScratch: true}, "3420 3422 3280 3281 3290 3292"},
 		"an owner":                             {omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290"},
 		"no member of the publication's owner": {omissions{foreignRoles: map[string]bool{"admin": true}}, "3420 3422 3280 3281 3290"},
 		"no member of the tables' owner":       {omissions{foreignRoles: map[string]bool{"shop": true}}, "3420 3290 3292"},
 		"an owner, scratch database":           {omissions{isScratch: true}, "3420 3422 3280 3281 3290 3292"},
-		"missing role, scratch database":       {omissions{isScratch: true, isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3421 3422 3270 3280 3281 3290"},
+		"missing role, scratch database":       {omissions{isScratch: true, isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3421 3422 3270 3280 3281 3290 3292"},
 		"missing role, real restore":           {omissions{isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3290"},
 	} {
 		tt.out.detectForeignPublications(all)

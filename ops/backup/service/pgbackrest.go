@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -38,12 +37,9 @@ func (c *clusterInfoCache) readClusterBackup(ctx context.Context, stanza string)
 	}
 	cluster := &ClusterBackup{Name: "pgBackRest, stanza " + stanza}
 	info, err := c.readCachedInfo(ctx, stanza)
-	marked, ok := errors.AsType[*ops.Error](err)
 	switch {
-	case ok:
-		cluster.Fault = marked.Message
 	case err != nil:
-		cluster.Fault = "It did not answer."
+		cluster.Fault = ops.ErrorMessage(err, "It did not answer.")
 	case info.Fault != "":
 		cluster.Fault = "It says: " + info.Fault + "."
 	default:

@@ -137,9 +137,6 @@ func (s *Service) restoreTarget(database string, origin Origin) restore.Target {
 // resolveRestoreTarget returns the server and database that the destination means. If it is the live database without a name,
 // resolveRestoreTarget finds out its name and refuses to replace the database with dbbot's own tables.
 func (s *Service) resolveRestoreTarget(ctx context.Context, database string, origin Origin, destination Destination) (restore.Target, error) {
-	if _, _, err := s.openStore(ctx, database); err != nil {
-		return restore.Target{}, err
-	}
 	if destination.Name != "" {
 		target := s.restoreTarget(database, origin)
 		target.Name = destination.Name

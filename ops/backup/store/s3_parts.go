@@ -39,9 +39,11 @@ const (
 type multipartUpload struct {
 	s3Store
 	name, uploadID string
+	partUploads    errgroup.Group
 
 	mu             sync.Mutex
 	completedParts []minio.CompletePart
+	firstErr       error
 }
 
 // uploadInParts sends head and the rest of the source in parts, and then creates the object from them. If a step fails,
@@ -74,7 +76,6 @@ func (m *multipartUpload) sendParts(ctx context.Context, source io.Reader, partS
 	for range parallelUploads {
 		freeBuffers <- nil
 	}
-	uploads, untilFailure := errgroup.WithContext(ctx) // parts in progress go on after a failure
 	var err error
 	for n := 1; err == nil; n++ {
 		buffer := <-freeBuffers
@@ -83,14 +84,14 @@ func (m *multipartUpload) sendParts(ctx context.Context, source io.Reader, partS
 		}
 		var length int
 		length, err = io.ReadFull(source, buffer)
-		if length == 0 || errors.Is(err, errSourceFailed) || untilFailure.Err() != nil {
+		if length == 0 || errors.Is(err, errSourceFailed) || m.firstError() != nil {
 			break
 		}
 		if n > m.maxParts {
 			err = minio.ErrorResponse{Code: minio.EntityTooLarge}
 			break
 		}
-		uploads.Go(func() error {
+		m.partUploads.Go(func() error {
 			defer func() { freeBuffers <- buffer }()
 			return m.sendPart(ctx, n, buffer[:length])
 		})
@@ -98,7 +99,7 @@ func (m *multipartUpload) sendParts(ctx context.Context, source io.Reader, partS
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // ReadFull returns these errors for the last part, which is shorter
 		err = nil
 	}
-	return cmp.Or(uploads.Wait(), err)
+	return cmp.Or(m.partUploads.Wait(), err)
 }
 
 // sendPart sends one part. The client retries if that can help.
@@ -110,7 +111,14 @@ func (m *multipartUpload) sendPart(ctx context.Context, partNumber int, content 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.completedParts = append(m.completedParts, minio.CompletePart{PartNumber: partNumber, ETag: sent.ETag})
+	m.firstErr = cmp.Or(m.firstErr, err)
 	return err
+}
+
+func (m *multipartUpload) firstError() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.firstErr
 }
 
 // complete creates the object from the parts. It ignores a cancelled ctx, because an interrupted request would leave
