@@ -28,7 +28,8 @@ type changeFixture struct {
 	inspect   func(context.Context, json.RawMessage) (command.ChangeOutcome, answer.View, error)
 	risk      ops.Risk
 
-	difference string // result of DescribeDifference
+	hasLongPlan bool
+	difference  string // result of DescribeDifference
 }
 
 func newChangeFixture(t testing.TB, change ...func(*Options)) *changeFixture {
@@ -88,7 +89,8 @@ func (c *changeFixture) ParseLine(words string) (command.BoundCall, error) {
 	}
 	call := newDatabaseCall(path, database)
 	call.Reason = reason
-	return command.BoundCall{CommandInfo: command.CommandInfo{Path: path, Risk: risk}, Call: call, Targets: []ops.Target{target}, Change: &command.BoundChange{
+	info := command.CommandInfo{Path: path, Risk: risk, HasLongPlan: c.hasLongPlan}
+	return command.BoundCall{CommandInfo: info, Call: call, Targets: []ops.Target{target}, Change: &command.BoundChange{
 		Plan:               func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) { return c.plan(ctx) },
 		DescribeDifference: func(_, _ json.RawMessage) string { return c.difference },
 		ApprovalCovers:     func(_, _ json.RawMessage) bool { return false },

@@ -25,7 +25,7 @@ func (c *changeRequest) planChange() (command.PlannedChange[json.RawMessage], er
 
 	ctx, cancel := context.WithDeadline(c.ctx, c.receivedAt.Add(timeouts.plan))
 	defer cancel()
-	timeoutText := fmt.Sprintf("“%s” could not be planned in %d seconds. No request was created.", c.call.Path, int(timeouts.plan.Seconds()))
+	timeoutText := fmt.Sprintf("“%s” could not be planned in %d seconds. No request was created.", c.call.Name(), int(timeouts.plan.Seconds()))
 	return runWithDeadline(c.interaction, timeouts.abandonPlan, timeoutText, func() (command.PlannedChange[json.RawMessage], error) {
 		return c.call.Change.Plan(ctx)
 	})

@@ -154,7 +154,7 @@ func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, t
 	}
 
 	ctx := i.progress.AnswerInTime(i.ctx)
-	timeoutText := fmt.Sprintf("“%s” did not answer in three seconds.", call.Path)
+	timeoutText := fmt.Sprintf("“%s” did not answer in three seconds.", call.Name())
 	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
 	view, err := runWithDeadline(i, i.bot.timeouts.abandonRead, timeoutText, read)
 	if len(targets) > 1 && i.progress.WasPartial() {
@@ -170,7 +170,7 @@ func (i *interaction) runQuestionForAllDatabases(
 	defer cancelWait()
 	ctx := i.progress.WaitForAll(i.ctx, waitCtx)
 
-	timeoutText := fmt.Sprintf("“%s” did not answer in a minute.", call.Path)
+	timeoutText := fmt.Sprintf("“%s” did not answer in a minute.", call.Name())
 	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
 	return runWithDeadline(i, time.Minute, timeoutText, read)
 }

@@ -34,7 +34,9 @@ func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wan
 
 	i := slices.IndexFunc(commands, func(c command.CommandInfo) bool { return c.Path == wanted })
 	if i < 0 {
-		return commandListView(ops.Filter(commands, func(c command.CommandInfo) bool { return strings.HasPrefix(c.Path, wanted+" ") }))
+		return commandListView(ops.Filter(commands, func(c command.CommandInfo) bool {
+			return strings.HasPrefix(c.Path, wanted+" ") || strings.HasPrefix(c.Name()+" ", wanted+" ")
+		}))
 	}
 
 	view := commandHelpView(commands[i], asker, t.Targets)
@@ -66,17 +68,12 @@ var helpParents = map[string]string{
 	"whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run", "columns grant": "query",
 }
 
-// useEntryWord writes the entry for getting data back as people remember it: /db restore.
-func useEntryWord(line string) string {
-	return strings.Replace(line, command.BackupBeforeInfo.Path, "restore", 1)
-}
-
 // commandsInChapter sorts the commands of a chapter by their first word, and then by risk.
 func commandsInChapter(title string, commands []command.CommandInfo) []command.CommandInfo {
 	chapter := slices.DeleteFunc(slices.Clone(commands), func(a command.CommandInfo) bool { return a.Chapter != title })
 	slices.SortStableFunc(chapter, func(a, b command.CommandInfo) int {
-		firstWordA, _, _ := strings.Cut(a.Path, " ")
-		firstWordB, _, _ := strings.Cut(b.Path, " ")
+		firstWordA, _, _ := strings.Cut(a.Name(), " ")
+		firstWordB, _, _ := strings.Cut(b.Name(), " ")
 		return cmp.Or(cmp.Compare(firstWordA, firstWordB), cmp.Compare(slices.Index(ops.Risks(), a.Risk), slices.Index(ops.Risks(), b.Risk)))
 	})
 	return chapter
@@ -89,7 +86,7 @@ func (t Tools) mainCommandsShort(commands []command.CommandInfo) *answer.View {
 
 	for _, title := range command.HelpChapters {
 		names := ops.Map(commandsInChapter(title, main), func(c command.CommandInfo) answer.Text {
-			return answer.Text{answer.LiteralSpan(useEntryWord(c.Path))}
+			return answer.Text{answer.LiteralSpan(c.Name())}
 		})
 		if len(names) > 0 {
 			short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(title)}, answer.JoinTexts(" · ", names...))
@@ -120,6 +117,7 @@ func commandListView(commands []command.CommandInfo) answer.View {
 
 func commandHelpView(about command.CommandInfo, asker command.Asker, databases []ops.Target) answer.View {
 	view := answer.View{Title: "/db " + about.Usage(), Lead: answer.PlainText(answer.Capitalize(about.Summary) + ".")}
+	view.JSONTitle = about.UsePath(view.Title)
 	arguments := answer.Section{ID: "arguments", Title: "Arguments"}
 	for _, arg := range about.Args {
 		if arg.Kind != command.NamedArg || arg.Optional { // only buttons set the others

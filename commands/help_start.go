@@ -62,7 +62,7 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 		section := topic.heading
 		for _, entry := range topic.entries {
 			if call, ok := t.buildExampleCall(asker, entry.info); ok {
-				section.Lines = append(section.Lines, answer.Textf("%s  %v", entry.purpose, answer.LiteralSpan(prompt+useEntryWord(command.FormatCall(call)))))
+				section.Lines = append(section.Lines, answer.Textf("%s  %v", entry.purpose, answer.LiteralSpan(prompt+command.FormatCall(call))))
 			}
 		}
 		if len(section.Lines) > 0 {

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/queries"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -49,7 +51,7 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 				if call.Path != "status" {
 					t.Errorf("/db %s: command = %s, want status", typed, call.Path)
 				}
-			case strings.Replace(command.FormatCall(call.Call), "backup before", "restore", 1) != typed:
+			case command.FormatCall(call.Call) != typed:
 				t.Errorf("/db %s: parsed as /db %s, want the same", typed, command.FormatCall(call.Call))
 			}
 		}
@@ -123,3 +125,21 @@ func fullyConfiguredTools() Tools {
 type queryLoginEverywhere struct{ queries.Service }
 
 func (queryLoginEverywhere) IsConfigured(string) bool { return true }
+
+func TestMessagesSayRestoreWhileOldNamesAndJSONTitlesRemain(t *testing.T) {
+	tools := fullyConfiguredTools()
+	for _, about := range ops.Filter(command.Catalog(), func(c command.CommandInfo) bool { return c.Spelling != "" }) {
+		for _, example := range []string{about.Example, about.UsePath(about.Example)} {
+			if call, err := AllCommands(tools).ParseLine(example); err != nil || call.Path != about.Path {
+				t.Errorf("%s: got %v, %v, want %s", example, call.Call, err, about.Path)
+			}
+		}
+
+		page := Ask(t, tools, Ana, "help "+about.Path)
+		document, _ := answer.MarshalDocument(page)
+		text := page.FormatText() + Ask(t, tools, Ana, "help all").FormatText()
+		if strings.Contains(text, about.Path) || !strings.Contains(string(document), `"title": "/db `+about.Path) {
+			t.Errorf("got\n%s\n%s\nwant %q only in the JSON title", text, document, about.Path)
+		}
+	}
+}

@@ -76,7 +76,7 @@ var formerLineKeys = map[string]string{"running": "at work", "cache_hits": "foun
 
 func MarshalDocument(v View) ([]byte, error) {
 	d := Document{
-		Title: v.Title, Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
+		Title: cmp.Or(v.JSONTitle, v.Title), Headline: v.FirstAnswer().Title, Severity: v.Verdict(),
 		Lead: v.Lead.String(), Notes: FormatTexts(v.Notes),
 	}
 	for _, part := range v.Parts {
@@ -98,7 +98,7 @@ func (s Section) toDocument() DocumentSection {
 	return DocumentSection{
 		ID:        cmp.Or(s.ID, unknownID),
 		MergedIDs: s.MergedIDs,
-		Title:     s.Title,
+		Title:     cmp.Or(s.JSONTitle, s.Title),
 		Severity:  s.Severity,
 		Summary:   s.Summary.String(),
 		Lines:     FormatTexts(s.Lines),

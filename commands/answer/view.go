@@ -24,6 +24,8 @@ type View struct {
 	Short           *View `json:",omitempty"`
 	TitleIsSentence bool  `json:",omitempty"` // the title says what is wrong, so Slack shows the severity only as a colour
 
+	// JSONTitle replaces the title for scripts, if it is not empty.
+	JSONTitle string `json:"-"`
 	// NotificationTitle replaces the title and the severity in a notification.
 	NotificationTitle string `json:",omitempty"`
 	// Notification is the sentence that follows the title in a notification. The default is the view's first line.
@@ -95,6 +97,7 @@ type Section struct {
 
 	IsParagraph bool   `json:",omitempty"` // see Paragraph
 	Database    string `json:"-"`          // in an answer about several databases, the one that this section is about
+	JSONTitle   string `json:"-"`          // see View
 
 	Reasons map[string]string `json:",omitempty"` // for programs: the reason for each named thing; people read it in Lines
 }

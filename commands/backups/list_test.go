@@ -24,7 +24,7 @@ func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {
 	want := []string{
 		"Restore into shop_20261123: restore orders-20261123-030000-7f3a into shop_20261123 orders",
 		"Restore into shop_20261122: restore orders-20261122-030000-7f3a into shop_20261122 orders",
-		"Restore to a copy: rewind look latest orders",
+		"Restore to a copy: restore copy latest orders",
 	}
 	if got := ListButtons(Ask(t, BackupTools(well), Ana, "backup list orders")); !slices.Equal(got, want) {
 		t.Errorf("buttons = %q, want %q", got, want)

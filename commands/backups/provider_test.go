@@ -35,9 +35,9 @@ func TestBackupListIncludesProviderBackups(t *testing.T) {
 			}
 		}
 		if !slices.ContainsFunc(words, func(w string) bool {
-			return strings.HasPrefix(w, "rewind look 20") && strings.HasSuffix(w, "Z "+database)
+			return strings.HasPrefix(w, "restore copy 20") && strings.HasSuffix(w, "Z "+database)
 		}) {
-			t.Errorf("%s: buttons = %q, want rewind look with a time", database, words)
+			t.Errorf("%s: buttons = %q, want restore copy with a time", database, words)
 		}
 	}
 	neon.ReadErr = &ops.Error{Message: "Neon could not be reached."}

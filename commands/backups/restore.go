@@ -70,7 +70,7 @@ func (t Tools) parseRestoreInto(v command.Values) (wantedBackup, ops.Target, err
 func (w wantedBackup) replacesLive() bool { return w.newDatabase == "" }
 
 func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.PlannedChange[RestorePlan], error) {
-	exactPoint := t.suggestRewindToExactTime(ctx, wanted)
+	exactPoint := t.suggestExactPoint(ctx, wanted)
 	backups, b, err := t.findBackup(ctx, wanted.target, wanted.id)
 	if err == nil {
 		err = backups.checkRestorable(b, wanted.replacesLive())
@@ -97,23 +97,23 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 // exactPointTimeout limits the search for an exact point. The suggestion is optional, so the restore does not wait longer for it.
 const exactPointTimeout = 3 * time.Second
 
-// suggestRewindToExactTime suggests a rewind to the exact moment that the person named, if the provider can do it. A backup is always
+// suggestExactPoint suggests a restore to the exact moment that the person named, if the provider can do it. A backup is always
 // from before this moment.
-func (t Tools) suggestRewindToExactTime(ctx context.Context, wanted wantedBackup) []ops.Suggestion {
+func (t Tools) suggestExactPoint(ctx context.Context, wanted wantedBackup) []ops.Suggestion {
 	if _, isTime := parse.ParseAbsoluteTime(wanted.id); !isTime && wanted.id != command.LastReleaseWord {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, exactPointTimeout)
 	defer cancel()
 	past, point, err := t.findProviderPoint(ctx, wantedPoint{wanted.target, wanted.id})
-	rewind, refusal := command.RewindLookInfo, past.NoCopyReason
+	exact, refusal := command.RewindLookInfo, past.NoCopyReason
 	if wanted.replacesLive() {
-		rewind, refusal = command.RewindLiveInfo, past.NoRestoreReason
+		exact, refusal = command.RewindLiveInfo, past.NoRestoreReason
 	}
 	if err != nil || refusal != "" {
 		return nil
 	}
-	return command.CallSuggestions(rewind.Call(point.At.Format(command.PointTimeFormat), wanted.target.Database))
+	return command.CallSuggestions(exact.Call(point.At.Format(command.PointTimeFormat), wanted.target.Database))
 }
 
 // checkRestorable returns the reason why a backup cannot be restored. Only a verified backup may replace the live database. A

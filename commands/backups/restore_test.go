@@ -122,15 +122,15 @@ func TestRestoreToTimeSuggestsExactRewindAtProvider(t *testing.T) {
 	neon := &FakeProvider{History: restorepoint.History{Service: "Neon", EarliestMoment: at.Add(-time.Hour), LatestMoment: BackupsReadAt}}
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
 	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
-	for line, want := range map[string]string{"restore %s over reporting": "rewind live %s reporting", "restore %s into then reporting": "rewind look %s reporting"} {
+	for line, want := range map[string]string{"restore %s over reporting": "restore live %s reporting", "restore %s into then reporting": "restore copy %s reporting"} {
 		_, err := ParseChange(t, tools, fmt.Sprintf(line, at.Format(command.PointTimeFormat))).Plan(t.Context())
 		refused, _ := errors.AsType[*ops.Error](err)
 		if refused == nil || len(refused.Suggestions) != 1 || command.FormatCall(refused.Suggestions[0].Call) != fmt.Sprintf(want, at.Format(command.PointTimeFormat)) {
 			t.Errorf("%s: got %v, %+v, want the suggestion %s", line, err, refused, want)
 		}
 	}
-	if got := planAsText(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders"); !strings.Contains(got, "restore exactly that time: /db rewind live "+at.Format(command.PointTimeFormat)) {
-		t.Errorf("plan = %s\nwant a note about rewind live", got)
+	if got := planAsText(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders"); !strings.Contains(got, "restore exactly that time: /db restore live "+at.Format(command.PointTimeFormat)) {
+		t.Errorf("plan = %s\nwant a note about restore live", got)
 	}
 }
 

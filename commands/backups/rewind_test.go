@@ -114,8 +114,8 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 		t.Fatalf("got %v, calls %q\n%s\nwant one restore in place and no backup", err, neon.Calls, view.FormatText())
 	}
 	outcome, _ := json.Marshal(view)
-	if undo := command.FormatCall(requests.FindButtonCall(approval.Request{State: approval.Succeeded, OutcomeView: outcome}, backups.RestoreDataButtonName)); undo != "rewind live "+kept+" orders" {
-		t.Errorf("undo button = %q, want rewind live to %s", undo, kept)
+	if undo := command.FormatCall(requests.FindButtonCall(approval.Request{State: approval.Succeeded, OutcomeView: outcome}, backups.RestoreDataButtonName)); undo != "restore live "+kept+" orders" {
+		t.Errorf("undo button = %q, want restore live to %s", undo, kept)
 	}
 	neon.History.RetainsPresentState = false
 	if _, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress); err != nil || requiredBackups.TakenCount != 1 {

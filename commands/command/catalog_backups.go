@@ -30,9 +30,9 @@ var RewindPointArg = Arg{
 }
 
 var BackupBeforeInfo = declare(CommandInfo{
-	Path: "backup before", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Find lost data",
+	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Find lost data",
 	Summary: "where deleted rows may still exist, and how to restore them",
-	Example: "backup before 1h orders", Needs: NeedsBackupsOrProvider,
+	Example: "restore 1h orders", Needs: NeedsBackupsOrProvider,
 	Args: []Arg{
 		AgoArg,
 		{
@@ -139,9 +139,10 @@ var RestoreUndoInfo = declare(CommandInfo{
 })
 
 var RewindForgetInfo = declare(CommandInfo{
-	Path: "rewind forget", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
-	Summary: "delete a temporary copy before its day is over",
-	Example: "rewind forget dbbot-look-42-20261220-140500 orders",
+	Path: "rewind forget", Spelling: "restore forget", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	Summary:    "delete a temporary copy before its day is over",
+	ButtonText: "Delete copy",
+	Example:    "restore forget dbbot-look-42-20261220-140500 orders",
 	Args: []Arg{
 		{Name: "copy", Kind: WordArg, Hint: "the copy that /db restore has made"},
 		{Name: "database", Kind: DatabaseArg, Hint: "whose copy"},
@@ -149,10 +150,11 @@ var RewindForgetInfo = declare(CommandInfo{
 })
 
 var RewindLiveInfo = declare(CommandInfo{
-	Path: "rewind live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
-	Summary: "restore earlier data at the provider, and keep the current data",
-	Example: "rewind live 2026-12-20T14:05Z orders -- the import went wrong",
-	Aliases: []string{"go back in time", "put the data back"},
+	Path: "rewind live", Spelling: "restore live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
+	Summary:    "restore earlier data at the provider, and keep the current data",
+	ButtonText: "Replace data",
+	Example:    "restore live 2026-12-20T14:05Z orders -- the import went wrong",
+	Aliases:    []string{"go back in time", "put the data back"},
 	Args: []Arg{
 		RewindPointArg,
 		{
@@ -163,9 +165,10 @@ var RewindLiveInfo = declare(CommandInfo{
 })
 
 var RewindLookInfo = declare(CommandInfo{
-	Path: "rewind look", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
-	Summary: "restore earlier data to a temporary copy, for one day",
-	Example: "rewind look 2026-12-20T14:05Z orders",
-	Aliases: []string{"look back", "show old data"},
-	Args:    []Arg{RewindPointArg, {Name: "database", Kind: DatabaseArg, Hint: "whose data"}},
+	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	Summary:    "restore earlier data to a temporary copy, for one day",
+	ButtonText: "Restore to a copy",
+	Example:    "restore copy 2026-12-20T14:05Z orders",
+	Aliases:    []string{"look back", "show old data"},
+	Args:       []Arg{RewindPointArg, {Name: "database", Kind: DatabaseArg, Hint: "whose data"}},
 })

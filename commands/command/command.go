@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,6 +17,7 @@ import (
 // catalogue are derived from this declaration.
 type CommandInfo struct {
 	Path          string // the words after /db, for example "migrate up"
+	Spelling      string // replaces the path in messages; people can type both
 	Chapter       string // the chapter of /db help that lists the command: one of HelpChapters
 	ArgInsidePath bool   // the first argument follows the path's first word: "restore <id> into <name>"
 	Args          []Arg
@@ -30,6 +32,12 @@ type CommandInfo struct {
 	HasTimeout    bool     // a Question that must end after StatusTimeout; other commands have their own limits
 	HasLongPlan   bool     // a Change whose plan reads rows, and so gets more time
 }
+
+// Name returns the command as messages write it.
+func (c CommandInfo) Name() string { return cmp.Or(c.Spelling, c.Path) }
+
+// UsePath writes the command in a text with its path, on which scripts rely.
+func (c CommandInfo) UsePath(text string) string { return strings.Replace(text, c.Name(), c.Path, 1) }
 
 // Effect says what a Change does to migrations or releases. The timeline, the weekly message and the checks after a change
 // select requests by it.
@@ -257,7 +265,7 @@ func (c CommandInfo) Usage() string {
 // joinPathAndArgs puts the arguments after the path. If ArgInsidePath is set, the first argument follows the path's first word.
 func (c CommandInfo) joinPathAndArgs(args []string) string {
 	if !c.ArgInsidePath || len(args) == 0 {
-		return strings.Join(append([]string{c.Path}, args...), " ")
+		return strings.Join(append([]string{c.Name()}, args...), " ")
 	}
 	first, last, _ := strings.Cut(c.Path, " ")
 	return strings.Join(append([]string{first, args[0], last}, args[1:]...), " ")

@@ -23,5 +23,5 @@ type ParsedChange struct {
 
 func IgnoreProgress(string, int64, int64) {}
 
-// FormatBoundCall formats a call as people type it, without its reason.
-func FormatBoundCall(call command.BoundCall) string { return call.FormatCall(call.Call) }
+// FormatBoundCall formats a call with its path, without its reason.
+func FormatBoundCall(call command.BoundCall) string { return call.UsePath(call.FormatCall(call.Call)) }

@@ -25,7 +25,7 @@ func TestExplainAcceptsStatementIDOrTypedSQL(t *testing.T) {
 		"explain 4f3a9c orders": "4f3a9c", "explain orders 123456": "123456", "explain -8476060957269687309 orders": "-8476060957269687309",
 		"/db Explain 4F3A9C orders please":                                                             "4F3A9C",
 		"explain orders select * from customers where id = 1;":                                         "select * from customers where id = 1",
-		"explain analyze orders: SELECT count(*) FROM <http://public.events|public.events> -- all":     "SELECT count(*) FROM public.events -- all",
+		"explain analyze orders: SELECT count(*) FROM <http://public.events|public.events> -- all":     "SELECT count(*) FROM public.events",
 		"explain orders ```select “Note” from a where b = ‘it’ and c &lt; 2```":                        `select "Note" from a where b = 'it' and c < 2`,
 		"<@U0DBBOT> explain on orders\nwith x as (select 1)\n  select * from x where y = '\"quoted\"'": "with x as (select 1)\n  select * from x where y = '\"quoted\"'",
 		"explain (costs off) orders update orders set note = 'a & b' where id = 7":                     "update orders set note = 'a & b' where id = 7",

@@ -71,12 +71,12 @@ func (b backupRequirement) checkFulfilled() error {
 	switch {
 	case b.restorePoint.Fault != nil:
 		return &ops.Error{
-			Message: "dbbot's policy requires a restore point before " + name + " is migrated, and it cannot be created now: " +
+			Message: "dbbot's policy requires a restore point before this change of " + name + ", and it cannot be created now: " +
 				answer.ErrorText(b.restorePoint.Fault),
 			Hint: "Try again in a moment.", Cause: b.restorePoint.Fault,
 		}
 	case b.rule.Backup == policy.BeforeMigration && !b.isOnlyForLoss:
-		requirement = "dbbot's policy requires a backup before " + name + " is migrated"
+		requirement = "dbbot's policy requires a backup before this change of " + name
 	case b.rule.RequireBackup > 0:
 		maxAge := ops.Duration(b.rule.RequireBackup)
 		requirement = fmt.Sprintf("dbbot's policy requires a verified backup of %s that is at most %s old", name, maxAge)
@@ -129,7 +129,7 @@ func (b backupRequirement) section(irreversible []string) *answer.Section {
 		if b.newestVerified == nil && b.storeError == nil {
 			s.Severity = ops.NoSeverity
 		}
-		s.Lines = append(s.Lines, answer.PlainText("dbbot first takes and verifies a backup. If that fails, nothing is migrated."))
+		s.Lines = append(s.Lines, answer.PlainText("dbbot first takes and verifies a backup. If that fails, nothing is run."))
 	}
 	if len(irreversible) == 0 {
 		return s
@@ -202,7 +202,7 @@ func restorePointSection(p backups.ProviderBackups, irreversible []string) *answ
 		kind = "a point in time of "
 	}
 
-	lines := answer.NonEmptyLines("If that fails, nothing is migrated. Afterwards you can view or restore the earlier data.")
+	lines := answer.NonEmptyLines("If that fails, nothing is run. Afterwards you can view or restore the earlier data.")
 	if len(irreversible) > 0 {
 		lines = append(lines, answer.PlainText("Only this can undo "+answer.JoinNames(irreversible)+"."))
 	}

@@ -52,7 +52,7 @@ func TestMigrationIsRefusedWithoutBackupThatPolicyRequires(t *testing.T) {
 		{"unseen", day, &FakeRequiredBackups{ReadErr: down}, "dbbot's policy requires a verified backup of orders that is at most 1 day old, but the backup store could not be read: The store did not answer.", "Try again in a moment."},
 		{"one comes first", before, &FakeRequiredBackups{}, "", ""},
 		{"one comes first, unseen", before, &FakeRequiredBackups{ReadErr: down}, "", ""},
-		{"one comes first, without a store", before, &FakeRequiredBackups{HasNoStore: true}, "dbbot's policy requires a backup before orders is migrated, but no backup store is configured.", "Set backup: {store: …} of the database in dbbot.yml."},
+		{"one comes first, without a store", before, &FakeRequiredBackups{HasNoStore: true}, "dbbot's policy requires a backup before this change of orders, but no backup store is configured.", "Set backup: {store: …} of the database in dbbot.yml."},
 	}
 	for _, tt := range tests {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithPolicy(tt.rule, tt.backups)
@@ -82,7 +82,7 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 		{"none", never, &FakeRequiredBackups{}, "Backup: critical, there is no verified backup\n  " + oneWay + "take one with /db backup now orders."},
 		{"no store", policy.Rule{}, nil, "Backup: warning, none: no backup store is configured"},
 		{"unseen", policy.Rule{}, &FakeRequiredBackups{ReadErr: &ops.Error{Message: "It hangs."}}, "Backup: unknown, the backup store could not be read: It hangs."},
-		{"first", policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{}, "Backup: there is no verified backup\n  dbbot first takes and verifies a backup. If that fails, nothing is migrated.\n  " + oneWay + "the one that dbbot takes first."},
+		{"first", policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{}, "Backup: there is no verified backup\n  dbbot first takes and verifies a backup. If that fails, nothing is run.\n  " + oneWay + "the one that dbbot takes first."},
 		{"severe", policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil, "More approvals: critical, the linter found severe problems, so 3 must approve, not 1"},
 	}
 	for _, tt := range tests {

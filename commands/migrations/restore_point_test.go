@@ -23,7 +23,7 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	neon := NewFakeNeon()
 	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles).WithProvider(neon, nil)
 	planned := s.Plan(t, "migrate up 1 orders")
-	if text := planned.View.FormatText(); !strings.Contains(text, "Restore point: OK, a snapshot of the branch main of shop at Neon, created first\n  If that fails, nothing is migrated.") || strings.Contains(text, "Backup:") {
+	if text := planned.View.FormatText(); !strings.Contains(text, "Restore point: OK, a snapshot of the branch main of shop at Neon, created first\n  If that fails, nothing is run.") || strings.Contains(text, "Backup:") {
 		t.Errorf("plan =\n%s\nwant a snapshot and no backup", text)
 	}
 	neon.OnChange = func() {
@@ -42,7 +42,7 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	outcome, _ := json.Marshal(view)
 	done := approval.Request{ID: 7, State: approval.Succeeded, OutcomeView: outcome}
 	for button, want := range map[string]string{
-		backups.ViewPastDataButtonName: "rewind look dbbot-7-20261220-135500 orders", backups.RestoreDataButtonName: "rewind live dbbot-7-20261220-135500 orders",
+		backups.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders", backups.RestoreDataButtonName: "restore live dbbot-7-20261220-135500 orders",
 	} {
 		if got := command.FormatCall(requests.FindButtonCall(done, button)); got != want {
 			t.Errorf("button %s = %q, want %q", button, got, want)
@@ -90,8 +90,8 @@ func TestBackupReplacesRestorePointWithoutProviderSupport(t *testing.T) {
 		}
 		outcome, _ := json.Marshal(view)
 		done := approval.Request{State: approval.Succeeded, OutcomeView: outcome}
-		if look, back := command.FormatCall(requests.FindButtonCall(done, backups.ViewPastDataButtonName)), command.FormatCall(requests.FindButtonCall(done, backups.RestoreDataButtonName)); look != "rewind look orders-20261123-030000-7f3a orders" || back != "restore orders-20261123-030000-7f3a over orders" {
-			t.Errorf("%s: buttons = %q, %q, want rewind look and restore of the backup", name, look, back)
+		if look, back := command.FormatCall(requests.FindButtonCall(done, backups.ViewPastDataButtonName)), command.FormatCall(requests.FindButtonCall(done, backups.RestoreDataButtonName)); look != "restore copy orders-20261123-030000-7f3a orders" || back != "restore orders-20261123-030000-7f3a over orders" {
+			t.Errorf("%s: buttons = %q, %q, want restore copy and restore of the backup", name, look, back)
 		}
 		s.WithPolicy(RestorePointRule, &FakeRequiredBackups{HasNoStore: true})
 		if _, err := s.ParseChange(t, "migrate up 1 orders").Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "no backup store is configured") {

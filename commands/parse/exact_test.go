@@ -52,14 +52,14 @@ func TestExactCommandAcceptsExampleOfEveryCommand(t *testing.T) {
 func TestExactCommandIsNeverGuessed(t *testing.T) {
 	c := AllCommands(Tools{Targets: ShopTargets})
 	for in, want := range map[parse.ExactCommand]string{
-		{Line: "count orders by status"}:                          "Unknown command",
-		{Line: "stauts orders"}:                                   "Did you mean “status orders”?",
-		{Line: "DELETE FROM p WHERE id = 1"}:                      "Put it into the argument sql",
-		{Line: "status", SQL: "SELECT 1"}:                         "Only the commands run, query and explain",
-		{Line: "run UPDATE p SET a = ‘x y’ WHERE id = 1 orders"}:  "This is not valid SQL",
-		{Line: "query", SQL: "SELECT 1", Database: "ordres"}:      "There is no database called “ordres”.",
-		{Line: "query orders", SQL: "SELECT 1", Database: "shop"}: "The database is unclear",
-		{Line: "run", SQL: strings.Repeat(" ", 70_000)}:           "The limit is",
+		{Line: "count orders by status"}:                               "Unknown command",
+		{Line: "stauts orders"}:                                        "Did you mean “status orders”?",
+		{Line: "DELETE FROM p WHERE id = 1"}:                           "Put it into the argument sql",
+		{Line: "status", SQL: "SELECT 1"}:                              "Only the commands run, query and explain",
+		{Line: "run UPDATE p SET a = ‘x y’ WHERE id = 1 orders"}:       "This is not valid SQL",
+		{Line: "query", SQL: "SELECT 1", Database: "ordres"}:           "There is no database called “ordres”.",
+		{Line: "query orders", SQL: "SELECT 1", Database: "reporting"}: "takes one database at a time",
+		{Line: "run", SQL: strings.Repeat(" ", 70_000)}:                "The limit is",
 	} {
 		bound, err := c.BindExact(in)
 		if err == nil || !strings.Contains(ops.ErrorMessageWithHint(err, ""), want) {

@@ -88,7 +88,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 	if best.explanation != "" {
 		return command.BoundCall{}, &ops.Error{
 			Message:     best.explanation,
-			Hint:        "See /db " + best.Path + ".",
+			Hint:        "See /db " + best.Name() + ".",
 			Suggestions: command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{{Path: best.Path}})...),
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -19,7 +19,24 @@ import (
 // the reason of a change, and is not parsed. If ParseLine cannot understand the line, it returns an *ops.Error that suggests what
 // would work.
 func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
-	line = quoteRowSelection(c.quoteTypedSQL(explainSlowStatement(slackLinkPattern.ReplaceAllString(line, "$1$2"))))
+	if length := utf8.RuneCountInString(line); length > maxTypedRunes {
+		return command.BoundCall{}, tooLongError(length)
+	}
+
+	line = slackLinkPattern.ReplaceAllString(line, "$1$2")
+	if typed := c.findTypedStatement(line); typed.sql != "" && c.indexOf(cmp.Or(typed.verb, command.ExplainInfo.Path)) >= 0 {
+		bound, err := c.bindTypedStatement(typed)
+		return bound, warnOfSecret(err, script.Redact(typed.sql) != typed.sql)
+	}
+	return c.parseSentence(quoteRowSelection(line))
+}
+
+// slackLinkPattern matches the links that Slack makes of words that look like an address: public.events arrives as
+// <http://public.events|public.events>.
+var slackLinkPattern = lazyregexp.New(`<(?:https?://|mailto:|tel:)[^<>|]*\|([^<>]+)>|<((?:https?://|mailto:|tel:)[^<>|]*)>`)
+
+// parseSentence parses a line without a statement.
+func (c CommandSet) parseSentence(line string) (command.BoundCall, error) {
 	head, reason, hasReason := splitReason(line)
 	if hasReason {
 		words, err := c.parseWords(head)
@@ -36,49 +53,29 @@ func (c CommandSet) ParseLine(line string) (command.BoundCall, error) {
 	if bound, isError, err := c.bindPastedError(line, words); isError {
 		return bound, err
 	}
-	sqlCall, isSQL, sqlErr := c.correctOrRefuseBareSQL(line)
-	if isSQL {
-		if err != nil || !c.isProblemReport(words, line) {
-			return sqlCall, sqlErr
-		}
-		words = words[2:]
-	}
 	if err != nil {
 		return command.BoundCall{}, err
 	}
-	bound, err := c.interpretWords(words)
-	refusal, isRefusal := errors.AsType[*ops.Error](err)
-	if isRefusal && containsSecret(line) && !errors.Is(refusal, ops.ErrSecretTyped) {
-		withWarning := *refusal
-		withWarning.Hint += " Your message contains a password or key and is stored. Change that password or key."
-		return bound, &withWarning
-	}
+	bound, err := c.interpretWords(c.removeStatementName(words))
 	if hasReason && bound.Change != nil {
 		return command.BoundCall{}, &ops.Error{
 			Message: "After two dashes, dbbot expects a reason, not a command.",
 			Hint:    "Type it without the dashes: /db " + command.FormatCall(bound.Call),
 		}
 	}
-	return bound, err
+	return bound, warnOfSecret(err, ops.Redact(line) != line)
 }
 
-var commandWithSQL = lazyregexp.New(`(?i)^\s*(?:run|query|explain)\s+(?:select|insert|update|delete|with|merge|alter|create)\s`)
-
-// containsSecret reports whether a line has a password or key. In SQL, only a string can be one.
-func containsSecret(line string) bool {
-	if commandWithSQL.MatchString(line) {
-		return script.Redact(line) != line
+// warnOfSecret extends the hint of a refusal, which may be nil.
+func warnOfSecret(err error, hasSecret bool) error {
+	refusal, isRefusal := errors.AsType[*ops.Error](err)
+	if !isRefusal || !hasSecret || errors.Is(refusal, ops.ErrSecretTyped) {
+		return err
 	}
-	return ops.Redact(line) != line
-}
 
-// isProblemReport reports whether a line begins like SQL but describes a problem: "alter table hangs".
-func (c CommandSet) isProblemReport(words []Word, line string) bool {
-	if len(words) < 3 || strings.ContainsAny(line, "=(*;") || script.Parse([]byte(line)).ParseError == "" {
-		return false
-	}
-	matches := c.findMatches(words[2:])
-	return len(matches) > 0 && slices.Contains(currentStateQuestions, matches[0].Path)
+	withWarning := *refusal
+	withWarning.Hint += " Your message contains a password or key and is stored. Change that password or key."
+	return &withWarning
 }
 
 // parseWords splits a line into words and drops those without a meaning. An empty line means help.
@@ -87,11 +84,29 @@ func (c CommandSet) parseWords(line string) ([]Word, error) {
 		line = beforeReleasePattern.ReplaceAllString(line, command.LastReleaseWord)
 	}
 	words, err := splitWords(line)
-	words = c.splitDatabaseLists(removeMentionAndChatMarks(words))
+	words = c.replaceSpelling(c.splitDatabaseLists(removeMentionAndChatMarks(words)))
 	if err == nil && len(words) == 0 {
 		words = []Word{{Text: "help"}}
 	}
 	return words, err
+}
+
+// replaceSpelling puts the path of a command in place of its spelling, at the beginning or after "help". Elsewhere the same words
+// are part of a sentence. A spelling of one word is a phrase too, and needs no replacement.
+func (c CommandSet) replaceSpelling(words []Word) []Word {
+	if len(words) < 2 {
+		return words
+	}
+	if strings.EqualFold(words[0].Text, command.HelpInfo.Path) {
+		return append(words[:1:1], c.replaceSpelling(words[1:])...)
+	}
+
+	for _, about := range c.commands {
+		if strings.EqualFold(about.Spelling, words[0].Text+" "+words[1].Text) && !words[1].Quoted {
+			words[0].Text, words[1].Text, _ = strings.Cut(about.Path, " ")
+		}
+	}
+	return words
 }
 
 // Bind finds the command of a call and binds the arguments. It parses text only if an earlier version of dbbot stored the call as a
@@ -123,54 +138,6 @@ func NewCommandSet(databases []ops.Target, apps []command.App, commands []comman
 	}
 	c.buildPhraseTable()
 	return c
-}
-
-// correctOrRefuseBareSQL handles a line that is only SQL. It runs nothing, and suggests the commands run and explain with this statement.
-// If the first word of a statement after "explain" has a typo, correctOrRefuseBareSQL corrects the word and runs the command.
-func (c CommandSet) correctOrRefuseBareSQL(line string) (bound command.BoundCall, isSQL bool, err error) {
-	corrected := c.correctFirstSQLWord(line)
-	if quoted := c.quoteTypedSQL(corrected); quoted != corrected && corrected != line {
-		bound, err = c.ParseLine(corrected)
-		if err == nil && bound.Answer != nil {
-			bound = bound.WithAnswerNote(answer.PlainText("Understood as /db " + ops.Printable(corrected, answer.MaxEchoedRunes) + "."))
-		}
-		return bound, true, err
-	}
-	for _, candidate := range []string{line, corrected} {
-		parts := bareSQLPattern.FindStringSubmatch(candidate)
-		if parts == nil || c.indexOf("explain") < 0 {
-			continue
-		}
-		run, explain := c.suggestCommandForSQL(answer.AskAgain, "run", parts[1]), c.suggestCommandForSQL("Explain", "explain", parts[1])
-		return bound, true, &ops.Error{
-			Message:     "This is SQL, not a command. Nothing was run.",
-			Hint:        "To request it, type /db run and the statement. To see how PostgreSQL would run it, use /db explain.",
-			Suggestions: append(run, explain...),
-		}
-	}
-	return bound, false, nil
-}
-
-// suggestCommandForSQL suggests a command with a typed statement, for each database that is possible. It returns nothing if the command
-// does not accept the statement.
-func (c CommandSet) suggestCommandForSQL(button, path, sql string) (suggestions []ops.Suggestion) {
-	line := path + " " + sql
-	if path == "explain" && c.quoteTypedSQL(line) == line {
-		return nil
-	}
-	bound, err := c.ParseLine(line)
-	if err == nil {
-		return []ops.Suggestion{{Name: button, Call: bound.Call}}
-	}
-	if opsErr, ok := errors.AsType[*ops.Error](err); ok {
-		for _, suggestion := range opsErr.Suggestions {
-			if _, err := c.bindCall(suggestion.Call); err == nil && suggestion.Call.Path == path {
-				name := fmt.Sprint(button, " on ", suggestion.Call.Args[command.RequiredDatabaseArg.Name])
-				suggestions = append(suggestions, ops.Suggestion{Name: name, Call: suggestion.Call})
-			}
-		}
-	}
-	return suggestions
 }
 
 // splitDatabaseLists splits "orders,reporting" and "orders/reporting" if all parts are names of databases.

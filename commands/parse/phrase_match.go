@@ -87,7 +87,7 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	return matches
 }
 
-// mayHaveStatement reports whether the words can be a command with a statement, which is quoted by now, or the command
+// mayHaveStatement reports whether the words can be a command with a statement, such as the id of one in quotes, or the command
 // alone.
 func mayHaveStatement(words []Word) bool {
 	return len(words) == 1 || slices.ContainsFunc(words, func(w Word) bool { return w.Quoted })

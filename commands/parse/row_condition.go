@@ -8,7 +8,7 @@ import (
 )
 
 // textOutsideQuotesPattern matches the beginning of a line that does not end inside an argument in quotes.
-const textOutsideQuotesPattern = `(?is)^((?:[^"“”„]|["“„][^"“”„]*["“”])*?\s)`
+const textOutsideQuotesPattern = `(?is)^((?:[^"]|"[^"]*")*?\s)`
 
 var (
 	restoreRowsPattern  = lazyregexp.New("(?i)^(?:\\s*<@[^>]*>)?[\\s*~`]*(?:/db\\s+)?restore\\s+rows\\s")
@@ -28,33 +28,24 @@ func quoteRowSelection(line string) string {
 		return line
 	}
 
-	head, reason := splitAtReason(line)
-	condition := ""
+	head, condition, reason := straightenOutsideStrings(line), "", ""
+	if dash := reasonStartPattern.FindStringIndex(maskStringsAndNames(head)); dash != nil {
+		head, reason = head[:dash[0]], " -- "+head[dash[1]:]
+	}
 	if parts := rowConditionPattern.FindStringSubmatch(head); parts != nil {
 		head, condition = parts[1], command.QuoteText(command.ConditionArg+"="+unwrapCondition(parts[2]))
 	}
 
 	if list := columnListPattern.FindStringSubmatch(head); list != nil {
-		names := strings.NewReplacer(`"`, "", " ", "").Replace(straightenEverywhere(list[2]))
+		names := strings.NewReplacer(`"`, "", " ", "").Replace(list[2])
 		head = list[1] + command.QuoteText(command.ColumnsArg+"="+names) + list[3]
 	}
 	return head + condition + reason
 }
 
-// splitAtReason ignores dashes in the strings of a condition.
-func splitAtReason(line string) (head, reason string) {
-	for _, dash := range reasonStartPattern.FindAllStringIndex(line, -1) {
-		before := straightenOutsideStrings(line[:dash[0]])
-		if !isInsideStringOrComment(before+" ", len(before)) {
-			return line[:dash[0]], " -- " + line[dash[1]:]
-		}
-	}
-	return line, ""
-}
-
 // unwrapCondition removes quotes around a whole condition, but not those of a column such as "isActive".
 func unwrapCondition(typed string) string {
-	condition := strings.Trim(straightenOutsideStrings(slackEntityReplacer.Replace(typed)), " \n\t;`")
+	condition := strings.Trim(slackEntityReplacer.Replace(typed), statementEnds)
 	inner := strings.TrimSuffix(strings.TrimPrefix(condition, `"`), `"`)
 	isWrapped := len(inner) == len(condition)-2 && !strings.Contains(inner, `"`) && strings.ContainsAny(inner, " =<>")
 	if isWrapped {

@@ -207,14 +207,14 @@ func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 		"DROP TABLE orders;":                   `run DROP TABLE orders orders|run DROP TABLE orders reporting`,
 		"```select 1```":                       `query select 1 orders|query select 1 reporting`,
 		"delete from orders where id = 5 -- x": `run delete from orders where id = 5 orders|run delete from orders where id = 5 reporting|` +
-			"explain ```delete from orders where id = 5 -- x``` orders|explain ```delete from orders where id = 5 -- x``` reporting",
+			"explain delete from orders where id = 5 orders|explain delete from orders where id = 5 reporting",
 		"migrate up oders":                  "migrate up orders",
 		"restore the last backup into copy": "restore last into copy orders|restore last into copy reporting",
 		"restore orders into copy":          "restore latest into copy orders",
 		"backup now orders before deploy":   "backup now orders",
 		"backup orders before the release":  "backup now orders",
 		"cancel the backup":                 "requests",
-		"undo my last delete":               "backup before|requests mine",
+		"undo my last delete":               "restore|requests mine",
 		"migrate up orders, it’s urgent":    "migrate status orders",
 	} {
 		for _, words := range expectSuggestions(t, c, line, want) {
@@ -249,7 +249,7 @@ func TestDurationsParseWithSpelledOutUnits(t *testing.T) {
 		}
 	}
 	at3, _ := parse.ParseRecentClockTime("3am", time.Now())
-	words := expectSuggestions(t, c, "rewind live at 3am orders", "rewind look "+at3.Format(command.PointTimeFormat)+" orders")
+	words := expectSuggestions(t, c, "rewind live at 3am orders", "restore copy "+at3.Format(command.PointTimeFormat)+" orders")
 	if _, err := c.ParseLine(words[0]); err != nil {
 		t.Error(err)
 	}

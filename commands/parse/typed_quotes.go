@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Phones replace quotes with curly ones, and Slack replaces three characters with entities. PostgreSQL needs the plain
@@ -24,26 +25,20 @@ func straightenOutsideStrings(sql string) string {
 }
 
 func replaceOutsideStrings(sql string, replacer *strings.Replacer) string {
-	var replaced strings.Builder
-	for sql != "" {
-		kind, length := ops.NextSQLToken(sql)
-		token := sql[:length]
-		if kind != ops.SQLString {
-			token = replacer.Replace(token)
+	return sqltree.ReplaceTokens(sql, func(kind ops.SQLTokenKind, token string) string {
+		if kind == ops.SQLString {
+			return token
 		}
-		replaced.WriteString(token)
-		sql = sql[length:]
-	}
-	return replaced.String()
+		return replacer.Replace(token)
+	})
 }
 
-// isInsideStringOrComment reports whether a position of a statement is inside a string constant, a quoted name or /* */.
-func isInsideStringOrComment(sql string, position int) bool {
-	for start := 0; start <= position && start < len(sql); {
-		kind, length := ops.NextSQLToken(sql[start:])
-		if start += length; start > position {
-			return kind == ops.SQLString || kind == ops.SQLQuotedName || strings.HasPrefix(sql[start-length:], "/*")
+// maskStringsAndNames replaces each byte of string constants, quoted names and /* */ by an x.
+func maskStringsAndNames(sql string) string {
+	return sqltree.ReplaceTokens(sql, func(kind ops.SQLTokenKind, token string) string {
+		if kind == ops.SQLString || kind == ops.SQLQuotedName || strings.HasPrefix(token, "/*") {
+			return strings.Repeat("x", len(token))
 		}
-	}
-	return false
+		return token
+	})
 }

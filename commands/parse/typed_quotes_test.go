@@ -13,7 +13,7 @@ func TestTypedSQLKeepsCharactersInsideValidStringConstants(t *testing.T) {
 		`UPDATE p SET name = 'Ana’ WHERE note = 'b’`:     `UPDATE p SET name = 'Ana' WHERE note = 'b'`,
 		`UPDATE p SET name = 'a &amp; b' WHERE n &lt; 2`: `UPDATE p SET name = 'a & b' WHERE n < 2`,
 	} {
-		if got := chooseStraightenedSQL(typed, CommandSet{}.splitSQLAndReason); got.sql != want || got.rest != "" {
+		if got := (statementSplitter{}).split(typed); got.sql != want || got.args+got.reason != "" {
 			t.Errorf("%s\ngot  %+v\nwant %s", typed, got, want)
 		}
 	}

@@ -69,10 +69,7 @@ type Word struct {
 func splitWords(line string) ([]Word, error) {
 	runes := []rune(line)
 	if len(runes) > maxTypedRunes {
-		return nil, &ops.Error{
-			Message: fmt.Sprintf("The command has %d characters. The limit is %d.", len(runes), maxTypedRunes),
-			Hint:    "See /db help.",
-		}
+		return nil, tooLongError(len(runes))
 	}
 	words, _, openQuote := scanWords(runes)
 	if openQuote >= 0 {
@@ -82,6 +79,10 @@ func splitWords(line string) ([]Word, error) {
 		}
 	}
 	return words, nil
+}
+
+func tooLongError(length int) error {
+	return &ops.Error{Message: fmt.Sprintf("The command has %d characters. The limit is %d.", length, maxTypedRunes), Hint: "See /db help."}
 }
 
 func readUnquotedWord(runes []rune, i int) (bareWord string, endIndex int) {

@@ -104,7 +104,7 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 	return command.ChangeUnclear, answer.View{Title: "It is not known whether this ran", Lead: answer.PlainText(run.String())}, nil
 }
 
-// connectToTemporaryCopy connects to a copy that rewind look has made, on the database's own server or at its provider.
+// connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
 func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (connection tablerows.CopyConnection, err error) {
 	found, err := t.Backups.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {

@@ -82,6 +82,14 @@ func describeReferencingRows(tables []tablerows.ReferencingTable) (lines []answe
 	return lines
 }
 
+// newSentenceSection returns nil without lines.
+func newSentenceSection(id, title string, severity ops.Severity, lines []answer.Text) *answer.Section {
+	if len(lines) == 0 {
+		return nil
+	}
+	return &answer.Section{ID: id, Title: title, Severity: severity, Summary: lines[0], Lines: lines[1:]}
+}
+
 // triggerSection says which tables triggers may change, and whether an undo restores them. It is nil if they change none.
 func triggerSection(names []string, effect tablerows.TriggerEffect) *answer.Section {
 	subject := answer.PlainText("A function")
@@ -108,11 +116,7 @@ func triggerSection(names []string, effect tablerows.TriggerEffect) *answer.Sect
 		addLine("may also change %v, which Undo restores. Writes to %s wait while the statement runs.",
 			joinTableNames(effect.Saved), ops.Plural(len(effect.Saved), "that table", "those tables"))
 	}
-
-	if len(lines) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "triggers", Title: "Triggers", Severity: severity, Summary: lines[0], Lines: lines[1:]}
+	return newSentenceSection("triggers", "Triggers", severity, lines)
 }
 
 // describeTriggerTables names the tables whose changes by triggers dbbot has not saved. It returns nil if there are none.
@@ -140,11 +144,7 @@ func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
 
 // skippedRowsSection is nil if no rows are skipped.
 func skippedRowsSection(skipped []tablerows.SkippedRows) *answer.Section {
-	lines := describeSkippedRows(skipped)
-	if len(lines) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "not_restored", Title: "Not restored", Severity: ops.Warning, Summary: lines[0], Lines: lines[1:]}
+	return newSentenceSection("not_restored", "Not restored", ops.Warning, describeSkippedRows(skipped))
 }
 
 // addSections adds sections whose lines are sentences to the details, and as paragraphs to the short form. It skips nil sections.
@@ -162,9 +162,7 @@ func addSections(view *answer.View, sections ...*answer.Section) {
 
 // addWriteEffects says what else happens when dbbot restores rows.
 func addWriteEffects(view *answer.View, write tablerows.WritePreview) {
-	if lines := describeReferencingRows(write.ReferencingTables); len(lines) > 0 {
-		addSections(view, &answer.Section{ID: "related_rows", Title: "Related rows", Severity: ops.Warning, Summary: lines[0], Lines: lines[1:]})
-	}
+	addSections(view, newSentenceSection("related_rows", "Related rows", ops.Warning, describeReferencingRows(write.ReferencingTables)))
 	addSections(view, skippedRowsSection(write.Skipped), triggerSection(write.RunningTriggers, write.TriggerEffect))
 
 	if len(write.RunningTriggers) > 0 {

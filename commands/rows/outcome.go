@@ -119,11 +119,7 @@ func triggerChangesSection(result tablerows.ChangeResult) *answer.Section {
 	if len(saved) > 0 {
 		lines = append(lines, answer.Textf("Triggers also changed %v. Undo restores that too.", joinRowCounts(saved)))
 	}
-
-	if len(lines) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "triggers", Title: "Triggers", Severity: severity, Summary: lines[0], Lines: lines[1:]}
+	return newSentenceSection("triggers", "Triggers", severity, lines)
 }
 
 // stillChangedSection offers the rows that a restore from a copy has left with other values. It is nil if there are none.

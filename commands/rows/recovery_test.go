@@ -62,7 +62,7 @@ func TestStatementThatLosesDataHasBackupOrRestorePoint(t *testing.T) {
 			t.Errorf("%s: plan = %s, want a recovery point: %t", name, planned.Plan, wantPoint)
 		}
 		for _, card := range []string{planned.View.FormatText(), planned.View.Short.FormatText()} {
-			if !strings.Contains(card, tt.wantCard) || strings.Contains(card, "dbbot first") != wantPoint {
+			if !strings.Contains(card, tt.wantCard) || strings.Contains(card, "migrated") || strings.Contains(card, "dbbot first") != wantPoint {
 				t.Errorf("%s: card =\n%s\nwant %q", name, card, tt.wantCard)
 			}
 		}

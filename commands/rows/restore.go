@@ -110,10 +110,8 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
-	if gaps := r.describeDroppedParts(); len(gaps) > 0 {
-		lines := slices.Concat(gaps[1:], r.describeRecoverySteps())
-		addSections(&view, &answer.Section{ID: "only_in_copy", Title: "Only in the copy", Severity: ops.Warning, Summary: gaps[0], Lines: lines})
-	}
+	gaps := slices.Concat(r.describeDroppedParts(), r.describeRecoverySteps())
+	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
 	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, uncompared...))
 	}
@@ -139,11 +137,7 @@ func (r restoreCard) remainingDifferencesSection() *answer.Section {
 	if changed := r.countRows(func(d tablerows.TableDifference) int64 { return d.StillChangedRows }); len(changed) > 0 {
 		lines = append(lines, answer.Textf("Other changes since the copy stay in %v.", joinRowCounts(changed)))
 	}
-
-	if len(lines) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "unsaved_changes", Title: "Changes that stay", Severity: severity, Summary: lines[0], Lines: lines[1:]}
+	return newSentenceSection("unsaved_changes", "Changes that stay", severity, lines)
 }
 
 // describeOverwrittenRows returns nil if no existing row loses a later change.

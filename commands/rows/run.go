@@ -3,6 +3,7 @@ package rows
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -151,6 +153,10 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 	}
 	plan := rowChangePlan{Alias: wanted.target.Database, SQL: wanted.sql, Series: wanted.series}
 	step, _ := plan.asMigrationStep()
+	if err := t.checkReadsOnlyVisibleData(ctx, wanted, plan); err != nil {
+		return planned, err
+	}
+
 	var effects []tablerows.StatementEffect
 	read := tablerows.FindIndexUndoStatement(wanted.Node, &plan.UndoSQL)
 	if wanted.Kind() == script.KindRows {
@@ -200,6 +206,29 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 	planned = plan.toPlannedChange(server, card.view())
 	planned.Severe = isSevere
 	return planned, nil
+}
+
+// checkReadsOnlyVisibleData applies if nobody must approve a change of rows. Such a statement could otherwise copy a hidden column
+// into a visible one, or show its values through a condition.
+func (t Tools) checkReadsOnlyVisibleData(ctx context.Context, wanted wantedStatement, plan rowChangePlan) error {
+	database, needsApproval := wanted.target.Database, t.Policy.Rule(wanted.Risk(), wanted.target).Approve != nil
+	if needsApproval || wanted.Kind() != script.KindRows || !t.Databases[database].HasQueryLogin {
+		return nil
+	}
+
+	for _, statement := range plan.listRowStatements() {
+		_, err := t.Statements.RunReadOnly(ctx, database, t.Queries.CheckReads(database, statement.SQL))
+		if errors.Is(err, query.ErrStatement) {
+			return &ops.Error{
+				Message: "Without an approval, a statement can read only what a query can. " + ops.ErrorMessage(err, "") + " Nothing was run.",
+				Hint:    "Use other columns and fixed values, or write a migration. dbbot's operator can also add approve: to change in the policy.",
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // migrationFileNotes say what else each tool needs for a schema change.

@@ -167,15 +167,7 @@ func (s statementCard) describeAffectedRows() answer.Text {
 		text = answer.Textf("%v (%s)", text, keys)
 	}
 
-	sentences := []answer.Text{answer.Textf("%v.", text)}
-	for _, table := range s.effect.ReferencingTables {
-		consequence := "also change"
-		if table.Deleted {
-			consequence = "are also deleted"
-		}
-		rows := answer.FormatGroupedCount(table.Rows, "row")
-		sentences = append(sentences, answer.Textf("%s of %v refer to them and %s.", rows, tableNameSpan(table.Table), consequence))
-	}
+	sentences := append([]answer.Text{answer.Textf("%v.", text)}, describeReferencingRows(s.effect.ReferencingTables)...)
 
 	limit := ops.FormatCount(int(maxApprovedRows(s.effect.TotalRows())), "row")
 	sentences = append(sentences, answer.Textf("%s If more than %s would change, everything is undone.", kept, limit))

@@ -88,9 +88,7 @@ func (s statementCard) addEffectsOfEach(view *answer.View) {
 	section := answer.Section{ID: "statements", Title: "Statements", Lines: lines}
 	view.AddSection(section)
 	view.Short.AddSection(section)
-	if related := describeReferencingRows(s.effect.ReferencingTables); len(related) > 0 {
-		addSections(view, &answer.Section{ID: "related_rows", Title: "Related rows", Summary: related[0], Lines: related[1:]})
-	}
+	addSections(view, newSentenceSection("related_rows", "Related rows", ops.NoSeverity, describeReferencingRows(s.effect.ReferencingTables)))
 	addSections(view, triggerSection(s.effect.Triggers, s.effect.TriggerEffect))
 }
 

@@ -3,7 +3,6 @@ package rows
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -72,29 +71,23 @@ func (t Tools) planSeries(ctx context.Context, wanted requestedSeries) (planned 
 		return planned, err
 	}
 	plan.SystemID, plan.Database = server.System, server.Database
-	view := answer.View{
-		Title: "Series of statements on " + answer.ShortName(plan.Alias), Severity: ops.OK,
-		Lead: answer.Textf("The requester and their coding agents can change up to %s of %s for %s. "+
-			"Each INSERT, UPDATE or DELETE runs without another approval.",
-			answer.FormatGroupedCount(plan.Rows, "row"),
-			strings.Join(ops.Map(plan.Tables, formatTableName), ", "),
-			ops.Duration(time.Duration(plan.Minutes)*time.Minute)),
-		Notes: []answer.Text{answer.PlainText("The previous rows are kept for a week. You can undo all of it with one button.")},
-	}
-	view.Short = plan.shortView()
-	return command.PlannedChange[seriesPlan]{
-		Plan: plan, View: view, DatabaseIdentity: approval.DatabaseIdentity{System: server.System, Database: server.Database},
-	}, nil
+	identity := approval.DatabaseIdentity{System: server.System, Database: server.Database}
+	return command.PlannedChange[seriesPlan]{Plan: plan, View: plan.view(), DatabaseIdentity: identity}, nil
 }
 
-func (s seriesPlan) shortView() *answer.View {
-	duration := ops.Duration(time.Duration(s.Minutes) * time.Minute)
-	short := answer.NewShort(ops.OK, "Allow changes to "+answer.FormatGroupedCount(s.Rows, "row")+" of "+formatTablesInTitle(s.Tables))
-	short.AddParagraph(ops.NoSeverity, answer.Textf(
-		"For %s, the requester and their coding agents can run INSERT, UPDATE and DELETE on %v without another approval.",
-		duration, joinTableNames(s.Tables)))
-	short.AddParagraph(ops.OK, answer.PlainText("All of it can be undone with one button, for a week."))
-	return short
+func (s seriesPlan) view() answer.View {
+	rows, duration := answer.FormatGroupedCount(s.Rows, "row"), ops.Duration(time.Duration(s.Minutes)*time.Minute)
+	allowed := answer.Textf("For %s, the requester and their coding agents can run INSERT, UPDATE and DELETE on %v without another approval.",
+		duration, joinTableNames(s.Tables))
+	undo := answer.PlainText("All of it can be undone with one button, for a week.")
+
+	short := answer.NewShort(ops.OK, "Allow changes to "+rows+" of "+formatTablesInTitle(s.Tables))
+	short.AddParagraph(ops.NoSeverity, allowed)
+	short.AddParagraph(ops.OK, undo)
+	return answer.View{
+		Title: "Series of statements on " + answer.ShortName(s.Alias), Severity: ops.OK, Short: short,
+		Lead: answer.Textf("%v They can change up to %s.", allowed, rows), Notes: []answer.Text{undo},
+	}
 }
 
 // runSeries changes nothing by itself. It waits until the series ends, and reports what its statements have changed.

@@ -48,17 +48,7 @@ func (t Tools) addStatementButtonsToShortAnswer(short *answer.View, asker comman
 		return p.Section != nil && slices.ContainsFunc(p.Section.Buttons, isGreen)
 	})
 	return new(short.MapSections(func(section *answer.Section) {
-		target, found := findSectionTarget(section, targets)
-		if !found {
-			return
-		}
-
-		var buttons []answer.Button
-		for _, sql := range (answer.Part{Section: section}).RecommendedStatements() {
-			if button, err := t.BuildStatementRequestButton(sql, asker, target); err == nil {
-				buttons = append(buttons, button)
-			}
-		}
+		buttons := t.buildRecommendedButtons(answer.Part{Section: section}, asker, targets, map[string][]string{})
 		if len(buttons) == 1 && buttons[0].Name == requestIndexName && !hasGreenButton { // the fix comes before its explanation
 			buttons[0].Style, hasGreenButton = answer.Primary, true
 			section.Buttons = append(buttons, section.Buttons...)
@@ -66,6 +56,24 @@ func (t Tools) addStatementButtonsToShortAnswer(short *answer.View, asker comman
 		}
 		addFittingButtons(section, buttons)
 	}))
+}
+
+// buildRecommendedButtons adds the statements that get no button to refused, by reason.
+func (t Tools) buildRecommendedButtons(part answer.Part, asker command.Asker, targets []ops.Target, refused map[string][]string) (buttons []answer.Button) {
+	target, found := findSectionTarget(part.Section, targets)
+	if !found {
+		return nil
+	}
+
+	for _, sql := range part.RecommendedStatements() {
+		if button, err := t.BuildStatementRequestButton(sql, asker, target); err == nil {
+			buttons = append(buttons, button)
+		} else {
+			reason := ops.ErrorMessageWithHint(err, "")
+			refused[reason] = append(refused[reason], sql)
+		}
+	}
+	return buttons
 }
 
 const requestIndexName = "Request the index"
@@ -89,18 +97,7 @@ func (t Tools) addStatementButtons(view answer.View, asker command.Asker, target
 	refusedStatements := map[string][]string{}
 	parts := append(slices.Clone(view.Parts), answer.Part{Section: &answer.Section{ID: "notes", Lines: view.Notes}})
 	for i, part := range parts {
-		target, found := findSectionTarget(part.Section, targets)
-		if !found {
-			continue
-		}
-		var buttons []answer.Button
-		for _, sql := range part.RecommendedStatements() {
-			if button, err := t.BuildStatementRequestButton(sql, asker, target); err != nil {
-				refusedStatements[ops.ErrorMessageWithHint(err, "")] = append(refusedStatements[ops.ErrorMessageWithHint(err, "")], sql)
-			} else {
-				buttons = append(buttons, button)
-			}
-		}
+		buttons := t.buildRecommendedButtons(part, asker, targets, refusedStatements)
 		if part.Section != nil && i < len(view.Parts) {
 			section := *part.Section
 			buttons = addFittingButtons(&section, buttons)

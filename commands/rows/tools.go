@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -24,6 +25,7 @@ type Tools struct {
 	Policy     policy.Policy
 	Statements StatementRunner
 	Requests   requests.RequestReader // nil if changes are not configured
+	Queries    *query.Service         // needed only for databases with a login for queries
 	Backups    backups.Tools
 	Migrations migrations.Tools
 }
@@ -33,7 +35,7 @@ type Tools struct {
 type StatementRunner interface {
 	// RunReadOnly calls read in a read-only transaction.
 	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
-	// ConnectToCopy connects to a copy of the database that rewind look has made. host is empty if the copy is on the same server.
+	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
 	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
 	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
 	RunSteps(

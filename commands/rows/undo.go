@@ -111,11 +111,7 @@ func (r rowChangePlan) changedSinceSection(later tablerows.LaterChanges) *answer
 	if len(later.DeletedSince) > 0 {
 		lines = append(lines, describeDeletedSince(later.DeletedSince))
 	}
-
-	if len(lines) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "changed_since", Title: "Changed since", Severity: ops.Warning, Summary: lines[0], Lines: lines[1:]}
+	return newSentenceSection("changed_since", "Changed since", ops.Warning, lines)
 }
 
 // describeChangedValues returns "2 rows of users (plan and credits)".

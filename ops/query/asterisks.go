@@ -11,73 +11,51 @@ import (
 )
 
 // expandAsterisks replaces u.* by the visible columns of its table, and also * if a SELECT has only one table. Unlike a subquery, the
-// table then keeps its primary key, which GROUP BY u.id needs. It returns the tables whose whole rows the statement still reads.
-func (s Statement) expandAsterisks(tree *pg.Node, tables []Table) (whole map[*pg.RangeVar]bool, isExpanded bool) {
-	whole = map[*pg.RangeVar]bool{}
+// table then keeps its primary key, which GROUP BY u.id needs.
+func (s Statement) expandAsterisks(tree *pg.Node, tables []Table) (isExpanded bool) {
 	sqltree.WalkMessages(tree.ProtoReflect(), func(m protoreflect.Message) {
 		query, isSelect := m.Interface().(*pg.SelectStmt)
 		if !isSelect {
 			return
 		}
 
-		sources := listJoinedTables(query.GetFromClause(), whole)
 		var targets []*pg.Node
 		for _, target := range query.GetTargetList() {
-			fields := target.GetResTarget().GetVal().GetColumnRef().GetFields()
-			if columns := s.listVisibleTargets(query, fields, sources, tables); columns != nil {
+			if columns := s.listVisibleTargets(query, target.GetResTarget().GetVal().GetColumnRef().GetFields(), tables); columns != nil {
 				targets, isExpanded = append(targets, columns...), true
-				continue
-			}
-
-			targets = append(targets, target)
-			for _, source := range sources {
-				whole[source] = whole[source] || len(fields) == 1 && fields[0].GetAStar() != nil
+			} else {
+				targets = append(targets, target)
 			}
 		}
 		query.TargetList = targets
 	})
-
-	var rowNames []string
-	var references []*pg.RangeVar
-	sqltree.Walk(tree, func(n *pg.Node) {
-		references = append(references, n.GetRangeVar())
-		names := slices.DeleteFunc(sqltree.StringValues(n.GetColumnRef().GetFields()), func(name string) bool { return name == "" })
-		rowNames = append(rowNames, names[max(len(names)-1, 0):]...)
-	})
-	for _, reference := range references {
-		whole[reference] = whole[reference] || slices.Contains(rowNames, aliasOf(reference))
-	}
-	return whole, isExpanded
+	return isExpanded
 }
 
-// listJoinedTables returns the tables of a FROM clause. It marks those as whole that a join hides behind its own alias.
-func listJoinedTables(from []*pg.Node, whole map[*pg.RangeVar]bool) (tables []*pg.RangeVar) {
+// listJoinedTables returns the tables of a FROM clause, without those that a join hides behind its own alias.
+func listJoinedTables(from ...*pg.Node) (tables []*pg.RangeVar) {
 	for _, item := range from {
-		if table := cmp.Or(item.GetRangeVar(), item.GetRangeTableSample().GetRelation().GetRangeVar()); table != nil {
+		if table := findTableReference(item); table != nil {
 			tables = append(tables, table)
 		}
-
-		join := item.GetJoinExpr()
-		if join == nil {
-			continue
-		}
-		for _, table := range listJoinedTables([]*pg.Node{join.GetLarg(), join.GetRarg()}, whole) {
-			if join.GetAlias() == nil {
-				tables = append(tables, table)
-			} else {
-				whole[table] = true
-			}
+		if join := item.GetJoinExpr(); join != nil && join.GetAlias() == nil {
+			tables = append(tables, listJoinedTables(join.GetLarg(), join.GetRarg())...)
 		}
 	}
 	return tables
 }
 
+func findTableReference(n *pg.Node) *pg.RangeVar {
+	return cmp.Or(n.GetRangeVar(), n.GetRangeTableSample().GetRelation().GetRangeVar())
+}
+
 // listVisibleTargets returns nil unless the fields are an asterisk for one table, of which the login can read some columns.
-func (s Statement) listVisibleTargets(query *pg.SelectStmt, fields []*pg.Node, sources []*pg.RangeVar, tables []Table) (targets []*pg.Node) {
+func (s Statement) listVisibleTargets(query *pg.SelectStmt, fields []*pg.Node, tables []Table) (targets []*pg.Node) {
 	if len(fields) == 0 || len(fields) > 2 || fields[len(fields)-1].GetAStar() == nil {
 		return nil
 	}
 
+	sources := listJoinedTables(query.GetFromClause()...)
 	i := slices.IndexFunc(sources, func(source *pg.RangeVar) bool {
 		if len(fields) == 1 {
 			return len(query.GetFromClause()) == 1 && query.GetFromClause()[0].GetRangeVar() == source

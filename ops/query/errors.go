@@ -96,7 +96,8 @@ func (s *session) explainError(err error) error {
 // explainUnreadableColumns names the hidden or ungranted columns that the statement uses, because PostgreSQL only says
 // "permission denied for table". It returns nil if there are none.
 func (s *session) explainUnreadableColumns(wasDenied bool) *ops.Error {
-	isUsed := func(column string) bool { return slices.Contains(s.statement.columns, column) }
+	names := findColumnUses(s.statement.tree).names
+	isUsed := func(column string) bool { return slices.Contains(names, column) }
 	for _, table := range s.tables {
 		name := ops.PrintableName(table.DisplayName())
 		if used := ops.Filter(table.HiddenColumns(), isUsed); len(used) > 0 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -42,18 +41,16 @@ wanted AS (
 // PlanGrants compares the grants with the tables. It only reads. Errors are *ops.Error.
 func (s *Service) PlanGrants(ctx context.Context, database string) (grants Grants, _ error) {
 	d := s.databases[database]
-	address, fault := connect.ParseAddress(d.URL)
-	if fault != nil {
+	if _, fault := connect.ParseAddress(d.URL); fault != nil {
 		return Grants{}, fault.ErrorFor("The query_url of " + ops.PrintableName(database))
 	}
 
-	err := d.runAsOwner(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx) error {
-		tables, err := d.readTables(ctx, tx.Conn(), grantableTablesSQL, address.RoleName())
-		if err != nil {
-			return err
+	err := d.withGrantableTables(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx, tables []Table) error {
+		grants.Role = d.roleName()
+		for _, table := range tables {
+			grants.addTable(table)
 		}
 
-		grants = planGrants(address.RoleName(), tables)
 		const identitySQL = "SELECT system_identifier::text, current_database()::text FROM pg_control_system()"
 		return tx.QueryRow(ctx, identitySQL).Scan(&grants.SystemID, &grants.DatabaseName)
 	})
@@ -62,13 +59,13 @@ func (s *Service) PlanGrants(ctx context.Context, database string) (grants Grant
 
 // ApplyGrants runs all statements in one transaction. Errors are *ops.Error.
 func (s *Service) ApplyGrants(ctx context.Context, database string, grants Grants) error {
-	return s.databases[database].runAsOwner(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx) error {
-		_, err := tx.Conn().PgConn().Exec(ctx, strings.Join(grants.Statements, "\n")).ReadAll()
-		return err
+	return s.databases[database].withGrantableTables(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx, _ []Table) error {
+		return connect.ExecScript(ctx, tx.Conn(), grants.Statements...)
 	})
 }
 
-func (d Database) runAsOwner(ctx context.Context, mode pgx.TxAccessMode, run func(context.Context, pgx.Tx) error) error {
+// withGrantableTables calls run in a transaction of the tables' owner.
+func (d Database) withGrantableTables(ctx context.Context, mode pgx.TxAccessMode, run func(context.Context, pgx.Tx, []Table) error) error {
 	if d.OwnerURL == "" {
 		return &ops.Error{
 			Message: "dbbot cannot grant columns of " + ops.PrintableName(d.Name) + ", because it has no login of their owner.",
@@ -86,24 +83,19 @@ func (d Database) runAsOwner(ctx context.Context, mode pgx.TxAccessMode, run fun
 	defer connect.Close(conn)
 
 	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: mode}, func(tx pgx.Tx) error {
-		settings := fmt.Sprintf("%s; SET LOCAL lock_timeout = %d", connect.CatalogSettingsSQL, lockTimeout.Milliseconds())
-		if _, err := conn.PgConn().Exec(ctx, settings).ReadAll(); err != nil {
+		if err := connect.ExecScript(ctx, conn, connect.CatalogSettingsSQL, fmt.Sprint("SET LOCAL lock_timeout = ", lockTimeout.Milliseconds())); err != nil {
 			return err
 		}
-		return run(ctx, tx)
+		tables, err := d.readTables(ctx, conn, grantableTablesSQL, d.roleName())
+		if err != nil {
+			return err
+		}
+		return run(ctx, tx, tables)
 	})
 	if err != nil {
 		return options.ExplainError(err)
 	}
 	return nil
-}
-
-func planGrants(role string, tables []Table) Grants {
-	grants := Grants{Role: role}
-	for _, table := range tables {
-		grants.addTable(table)
-	}
-	return grants
 }
 
 // addTable replaces a grant on the whole table by grants on columns, because it would include every future column.

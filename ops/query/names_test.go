@@ -44,15 +44,19 @@ func TestOnlyFunctionsThatStatementCanMeanAreJudged(t *testing.T) {
 	s := newShop(t, `CREATE EXTENSION citext`, `CREATE EXTENSION pgcrypto`, `CREATE SCHEMA other`, `GRANT USAGE ON SCHEMA other TO PUBLIC`,
 		`CREATE FUNCTION other.lower(int) `+locks, `CREATE FUNCTION upper(text, int) `+locks, `CREATE FUNCTION status(int) `+locks,
 		`CREATE FUNCTION initcap(int, int = 1) `+locks, `CREATE FUNCTION md5(value text) `+locks,
-		`CREATE FUNCTION reverse(VARIADIC int[]) `+locks)
+		`CREATE FUNCTION reverse(VARIADIC int[]) `+locks, `CREATE FUNCTION round(float8, int) `+locks, `CREATE FUNCTION add(text, int) `+locks,
+		`CREATE OPERATOR + (LEFTARG = text, RIGHTARG = int, FUNCTION = add)`)
 
 	wantBySQL := map[string]string{
 		`SELECT split_part('a@b', '@', 2), replace('a'::citext, 'A', 'c'), length(gen_random_uuid()::text)`: "b,c,36",
 		`SELECT lower('A'), upper('a'), length(md5('a')), o.status FROM orders o WHERE id = 1`:              "a,A,32,paid",
+		`SELECT round(1.25, 1), reverse('ab'), initcap('ab'), 1 + 1`:                                        "1.3,ba,Ab,2",
+		`SELECT 'a'::text + 1`:     "A query cannot use the operator +…",
+		`SELECT round(nothing, 1)`: `PostgreSQL says: column "nothing" does not exist…`,
 	}
 	for _, call := range []string{
 		"other.lower(1)", "upper('a', 1)", "initcap(1)", "md5(value => 'a')", "public.md5('a')", "reverse(1, 2, 3)", "(1).status",
-		"n.status FROM generate_series(1, 1) n", "gen_salt('bf')",
+		"n.status FROM generate_series(1, 1) n", "gen_salt('bf')", "round(1.25::float8, 1)",
 	} {
 		wantBySQL["SELECT "+call] = "A query cannot call …"
 	}
@@ -82,7 +86,7 @@ func TestColumnsComputedFromHiddenOnesAreHiddenAndNamesCanBeShown(t *testing.T) 
 func TestGroupByPrimaryKeyWorksWithHiddenColumns(t *testing.T) {
 	t.Parallel()
 	const join = ` FROM "User" u JOIN orders o ON o.user_id = u.id WHERE u.id = 1 GROUP BY u.id`
-	newShop(t).expectAnswers(t, map[string]string{
+	wantBySQL := map[string]string{
 		`SELECT u.*, count(*)` + join:                                                    "1,Ana,5,2",
 		`SELECT * FROM (SELECT u.name, count(*)` + join + `) counted`:                    "Ana,2",
 		`SELECT * FROM "User" WHERE id = 1 GROUP BY id`:                                  "1,Ana,5",
@@ -90,7 +94,11 @@ func TestGroupByPrimaryKeyWorksWithHiddenColumns(t *testing.T) {
 		`SELECT j.* FROM ("User" JOIN orders USING (id)) j WHERE id = 1`:                 "1,Ana,5,1,paid",
 		`SELECT x.* FROM "User" u, LATERAL (SELECT u.*) x WHERE u.id = 1`:                "1,Ana,5",
 		`SELECT * FROM "User" WHERE id = 1 UNION ALL SELECT * FROM "User" WHERE id = 99`: "1,Ana,5",
-	})
+	}
+
+	s := newShop(t)
+	s.expectAnswers(t, wantBySQL)
+	s.withSettings(func(d *Database) { d.URL = ops.Secret(s.adminURL) }).expectAnswers(t, wantBySQL)
 }
 
 func TestQueryReadsCopyWithSameHiddenColumns(t *testing.T) {

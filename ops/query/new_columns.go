@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/ownership"
 )
 
@@ -20,15 +21,14 @@ type columnID struct {
 
 // ListColumns returns the columns that dbbot could grant. Errors are *ops.Error.
 func (s *Service) ListColumns(ctx context.Context, database string) (ColumnSet, error) {
-	d, columns := s.databases[database], ColumnSet{}
-	err := d.runAsOwner(ctx, pgx.ReadOnly, func(ctx context.Context, tx pgx.Tx) error {
-		tables, err := d.readTables(ctx, tx.Conn(), grantableTablesSQL, d.roleName())
+	columns := ColumnSet{}
+	err := s.databases[database].withGrantableTables(ctx, pgx.ReadOnly, func(_ context.Context, _ pgx.Tx, tables []Table) error {
 		for _, table := range tables {
 			for _, column := range table.Columns {
 				columns[columnID{table.OID, column.Number}] = true
 			}
 		}
-		return err
+		return nil
 	})
 	return columns, err
 }
@@ -37,12 +37,7 @@ func (s *Service) ListColumns(ctx context.Context, database string) (ColumnSet, 
 // has got another name. So does a new column with the name of a hidden one, because it may be a copy. Errors are *ops.Error.
 func (s *Service) GrantNewColumns(ctx context.Context, database string, old ColumnSet) (grants Grants, _ error) {
 	d := s.databases[database]
-	err := d.runAsOwner(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx) error {
-		tables, err := d.readTables(ctx, tx.Conn(), grantableTablesSQL, d.roleName())
-		if err != nil {
-			return err
-		}
-
+	err := d.withGrantableTables(ctx, pgx.ReadWrite, func(ctx context.Context, tx pgx.Tx, tables []Table) error {
 		grants.Role = d.roleName()
 		hiddenNames := d.collectHiddenNames(tables)
 		for _, table := range tables {
@@ -58,8 +53,7 @@ func (s *Service) GrantNewColumns(ctx context.Context, database string, old Colu
 				grants.addTable(table)
 			}
 		}
-		_, err = tx.Conn().PgConn().Exec(ctx, strings.Join(grants.Statements, "\n")).ReadAll()
-		return err
+		return connect.ExecScript(ctx, tx.Conn(), grants.Statements...)
 	})
 	return grants, err
 }

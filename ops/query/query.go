@@ -17,6 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sideeffects"
 )
 
 // The limits of a query.
@@ -191,7 +192,7 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 	}
 
 	var err error
-	if s.tables, err = s.readTables(ctx, s.conn, namedTablesSQL, encodeList(s.statement.relations)); err != nil {
+	if s.tables, err = s.readNamedTables(ctx, s.conn, s.statement, ""); err != nil {
 		return Result{}, err
 	}
 	if err := s.readSimilarTables(ctx); err != nil {
@@ -200,11 +201,11 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 	if err := s.allowOwnPolicies(ctx); err != nil {
 		return Result{}, err
 	}
-	if err := refuseUnsafeCode(ctx, s.conn, s.statement, s.tables); err != nil {
-		return Result{}, err
-	}
 	sql, err := s.statement.withoutHiddenColumns(s.tables)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := refuseUnsafeCode(ctx, s.conn, sql, s.statement.tree, s.tables); err != nil {
 		return Result{}, err
 	}
 
@@ -233,9 +234,9 @@ func (s *session) beginSQL() string {
 		SET LOCAL client_encoding = 'UTF8';
 		SET LOCAL datestyle = 'ISO';
 		SET LOCAL search_path TO DEFAULT;
-		SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true);
+		%s;
 		%s;
 		SELECT set_config('client_connection_check_interval', '%d', true) WHERE version() LIKE '%%linux%%'`,
 		ops.QuoteLiteral(s.applicationName), s.timeout().Milliseconds(), MaxDuration.Milliseconds(), lockTimeout.Milliseconds(),
-		connect.CatalogSettingsSQL, connectionCheckInterval.Milliseconds())
+		sideeffects.SaveSearchPathSQL, connect.CatalogSettingsSQL, connectionCheckInterval.Milliseconds())
 }

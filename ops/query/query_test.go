@@ -74,6 +74,7 @@ func TestQueryRefusesEveryWayToHaveSideEffectsEvenAsSuperuser(t *testing.T) {
 		`CREATE AGGREGATE lock_all(int) (SFUNC = take_lock, STYPE = int)`,
 		`CREATE DOMAIN locking AS int CHECK (take_lock(VALUE, 1) = 1)`,
 		`CREATE TYPE holder AS (value locking[])`,
+		`CREATE FUNCTION open(holder) RETURNS int LANGUAGE sql AS 'SELECT 1'`,
 		`CREATE VIEW inner_view AS SELECT pg_advisory_lock(1)::text AS taken`,
 		`CREATE VIEW outer_view AS SELECT * FROM inner_view`,
 	)
@@ -86,6 +87,7 @@ func TestQueryRefusesEveryWayToHaveSideEffectsEvenAsSuperuser(t *testing.T) {
 		`SELECT lock_all(id) FROM orders`:                 "A query cannot use the aggregate public.lock_all…",
 		`SELECT 1::locking`:                               "A query cannot use the domain locking…",
 		`SELECT '({1})'::holder`:                          "A query cannot use the domain locking…",
+		`SELECT open('({1})')`:                            "A query cannot use the domain locking…",
 		`SELECT * FROM outer_view`:                        "A query cannot use the view inner_view…",
 		`SELECT query FROM pg_stat_activity`:              "A query cannot use the view pg_stat_activity…",
 		`SELECT current_setting('transaction_read_only')`: "on",

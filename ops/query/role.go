@@ -74,7 +74,7 @@ func readClosedTables(ctx context.Context, conn *pgx.Conn, tables []Table) ([]st
 	granted := ops.Filter(tables, func(t Table) bool { return !t.IsView && t.CanUseSchema && len(t.visibleColumns()) > 0 })
 	filtered, err := readFilteredTables(ctx, conn, granted)
 	closed := ops.Filter(filtered, filteredTable.lacksPolicy)
-	return ops.Map(closed, func(f filteredTable) string { return sqltree.TableSQL(f.Schema, f.Name) }), err
+	return ops.Map(closed, filteredTable.sqlName), err
 }
 
 func (r *RoleRights) addTable(table Table) {

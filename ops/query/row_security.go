@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -18,22 +19,18 @@ const rowSecurityRoutine = "check_enable_rls"
 
 // filteredTable is a table to which row security applies.
 type filteredTable struct {
-	Schema, Name  string
+	relationName
 	IsReadByLogin bool // otherwise by the owner of a view
 	HasOwnPolicy  bool // a policy for SELECT names the role that reads it
 }
 
 // readFilteredTables returns the filtered tables among these tables, and behind these views.
 func readFilteredTables(ctx context.Context, conn *pgx.Conn, tables []Table) ([]filteredTable, error) {
-	rows, _ := conn.Query(ctx, rowSecuritySQL, encodeList(ops.Map(tables, func(t Table) uint32 { return t.OID })))
+	rows, _ := conn.Query(ctx, rowSecuritySQL, listOIDs(tables))
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[filteredTable])
 }
 
 func (f filteredTable) lacksPolicy() bool { return !f.HasOwnPolicy }
-
-func (f filteredTable) displayName() string {
-	return Table{relationName: relationName{Schema: f.Schema, Name: f.Name}}.DisplayName()
-}
 
 // allowOwnPolicies turns row security on if the team has written a policy for each filtered table. Otherwise it stays off,
 // and PostgreSQL refuses the statement instead of leaving out rows.
@@ -43,17 +40,15 @@ func (s *session) allowOwnPolicies(ctx context.Context) error {
 	if err != nil || len(filtered) == 0 || len(s.closedTables) > 0 {
 		return err
 	}
-
-	_, err = s.conn.PgConn().Exec(ctx, "SET LOCAL row_security = on").ReadAll()
-	return err
+	return connect.ExecScript(ctx, s.conn, "SET LOCAL row_security = on")
 }
 
 func (s *session) explainRowSecurity(table filteredTable) *ops.Error {
-	message := "Row security hides rows of " + ops.PrintableName(table.displayName()) + ", so the answer could be wrong."
+	message := "Row security hides rows of " + ops.PrintableName(table.DisplayName()) + ", so the answer could be wrong."
 	if !table.IsReadByLogin {
 		return statementError(message, "It also applies to the owner of the view. Query the table itself.")
 	}
-	advice := ShowAllRowsAdvice(s.roleName(), sqltree.TableSQL(table.Schema, table.Name))
+	advice := ShowAllRowsAdvice(s.roleName(), table.sqlName())
 	return ops.NewError(ops.Textf("%s", message), advice, ErrStatement)
 }
 

@@ -25,7 +25,6 @@ type Statement struct {
 	relations      []relationName
 	withNames      []string // of its common table expressions
 	functions      []string // names before a bracket
-	columns        []string // the last part of each reference to a column or a whole row
 	readsLoginName bool     // FROM user
 
 	copy Copy
@@ -109,8 +108,6 @@ func (s *Statement) collectNames(node any) {
 		s.withNames = append(s.withNames, n.GetCtename())
 	case *pg.FuncCall:
 		s.functions = append(s.functions, sqltree.UnqualifiedName(n.GetFuncname()))
-	case *pg.ColumnRef:
-		s.columns = append(s.columns, sqltree.UnqualifiedName(n.GetFields()))
 	case *pg.RangeFunction:
 		function := n.GetFunctions()[0].GetList().GetItems()[0]
 		s.readsLoginName = s.readsLoginName || function.GetSqlvalueFunction().GetOp() == pg.SQLValueFunctionOp_SVFOP_USER
@@ -121,7 +118,7 @@ func (s *Statement) collectNames(node any) {
 func (s Statement) Calls(function string) bool { return slices.Contains(s.functions, function) }
 
 // IsMaintenance reports whether the statement is there for its effect, like SELECT setval(…).
-func (s Statement) IsMaintenance() bool { return s.kind != script.KindReads }
+func (s Statement) IsMaintenance() bool { return s.kind == script.KindUpkeep }
 
 // OnlyCallsFunctions reports whether the statement calls a function and reads no table.
 func (s Statement) OnlyCallsFunctions() bool { return len(s.functions) > 0 && len(s.relations) == 0 }

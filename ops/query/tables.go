@@ -42,14 +42,15 @@ type TableColumn struct {
 }
 
 // DisplayName leaves out the schema public.
-func (t Table) DisplayName() string {
-	if t.Schema == "public" {
-		return t.Name
-	}
-	return t.Schema + "." + t.Name
-}
+func (r relationName) DisplayName() string { return strings.TrimPrefix(r.Schema+"."+r.Name, "public.") }
 
-func (t Table) sqlName() string { return sqltree.TableSQL(t.Schema, t.Name) }
+func listOIDs(tables []Table) []uint32 { return ops.Map(tables, func(t Table) uint32 { return t.OID }) }
+
+func (r relationName) sqlName() string { return sqltree.TableSQL(r.Schema, r.Name) }
+
+func (t Table) columnNames() []string {
+	return ops.Map(t.Columns, func(c TableColumn) string { return c.Name })
+}
 
 // HiddenColumns returns the columns that nobody may see.
 func (t Table) HiddenColumns() []string {
@@ -84,9 +85,9 @@ var columnsTemplate string
 
 var columnsSQL = strings.Replace(columnsTemplate, "{{relations of the application}}", ownership.RelationsSQL, 1)
 
-// namedTablesSQL resolves the names in $1 as the login's search path does.
+// namedTablesSQL resolves the names in $1 as the session's search path does. $2 is the role that reads them, or empty for the session's own.
 const namedTablesSQL = `
-WITH reader AS (SELECT oid FROM pg_roles WHERE rolname = current_user),
+WITH reader AS (SELECT oid FROM pg_roles WHERE rolname = coalesce(nullif($2, ''), current_user)),
 named AS (SELECT DISTINCT * FROM json_to_recordset($1::json) AS r (schema name, name name)),
 candidate AS (
   SELECT c.oid, c.relname, named.schema = '' AS is_unqualified,
@@ -98,6 +99,11 @@ wanted AS (
   WHERE NOT is_unqualified OR place = (SELECT min(place) FROM candidate WHERE relname = c.relname AND is_unqualified)
   GROUP BY oid)
 `
+
+func (d Database) readNamedTables(ctx context.Context, conn *pgx.Conn, s Statement, role string) ([]Table, error) {
+	names, _ := json.Marshal(append([]relationName{}, s.relations...)) // plain data: cannot fail
+	return d.readTables(ctx, conn, namedTablesSQL, string(names), role)
+}
 
 // readTables reads the tables that withSQL selects, and marks their hidden columns.
 func (d Database) readTables(ctx context.Context, conn *pgx.Conn, withSQL string, args ...any) (tables []Table, _ error) {
@@ -133,10 +139,4 @@ func (d Database) markHiddenColumns(table Table) {
 		usesHidden := slices.ContainsFunc(c.Sources, func(name string) bool { return slices.Contains(hidden, name) })
 		table.Columns[i].IsHidden = c.IsHidden || usesHidden
 	}
-}
-
-// encodeList returns a JSON array, also for nil.
-func encodeList[T any](items []T) string {
-	encoded, _ := json.Marshal(append([]T{}, items...)) // plain data: cannot fail
-	return string(encoded)
 }

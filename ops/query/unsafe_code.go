@@ -20,15 +20,14 @@ var sampleCatalogs = []string{
 
 // refuseUnsafeCode asks the server which functions the statement can reach. READ ONLY alone does not stop a function
 // that takes an advisory lock, ends a session, changes a setting or reads hidden columns for its caller.
-func refuseUnsafeCode(ctx context.Context, conn *pgx.Conn, s Statement, tables []Table) error {
+func refuseUnsafeCode(ctx context.Context, conn *pgx.Conn, sql string, tree *pg.Node, tables []Table) error {
 	for _, table := range tables {
 		if table.IsCatalog && slices.Contains(sampleCatalogs, table.Name) {
 			return statementError("A query cannot read "+table.Name+", because it can contain hidden values.", "")
 		}
 	}
 
-	oids := ops.Map(tables, func(t Table) uint32 { return t.OID })
-	found, err := sideeffects.Find(ctx, conn, sideeffects.Code{Nodes: []*pg.Node{s.tree}, Relations: oids})
+	found, err := sideeffects.Find(ctx, conn, sideeffects.Code{SQL: sql, Nodes: []*pg.Node{tree}, Relations: listOIDs(tables)})
 	if err != nil || found == nil {
 		return err
 	}

@@ -14,19 +14,20 @@ import (
 
 // withoutHiddenColumns returns the SQL to run, which is normally the statement as it was sent. PostgreSQL refuses
 // SELECT * if one column is not granted, so a table whose whole row it needs is replaced by a subquery. The same
-// keeps columns hidden from a login that has too many rights.
+// keeps columns hidden from a login that has too many rights, if the statement may read them.
 func (s Statement) withoutHiddenColumns(tables []Table) (string, error) {
 	tree := proto.CloneOf(s.tree)
-	readsWholeRow, isExpanded := s.expandAsterisks(tree, tables)
+	isExpanded := s.expandAsterisks(tree, tables)
+	uses := findColumnUses(tree)
 	var references []*pg.Node
 	sqltree.Walk(tree, func(n *pg.Node) { references = append(references, n) })
 
 	var replaced []Table
 	for _, node := range references {
-		reference := cmp.Or(node.GetRangeVar(), node.GetRangeTableSample().GetRelation().GetRangeVar())
-		table, found := s.findTable(tables, reference)
-		needsSubquery := len(table.exposedColumns()) > 0 || readsWholeRow[reference] && table.isPartlyVisible()
-		if !found || !needsSubquery {
+		reference := findTableReference(node)
+		table, _ := s.findTable(tables, reference)
+		lacksColumnsOfRow := table.isPartlyVisible() && uses.readsWholeRow(reference)
+		if !lacksColumnsOfRow && !uses.mayRead(reference, table, table.exposedColumns()) {
 			continue
 		}
 

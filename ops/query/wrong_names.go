@@ -77,7 +77,7 @@ const similarTablesSQL = `
 WITH reader AS (SELECT oid FROM pg_roles WHERE rolname = current_user),
 wanted AS (
   SELECT DISTINCT ON (typed) c.oid, n.nspname = ANY (current_setting('dbbot.path')::name[]) AS is_in_path
-  FROM json_array_elements_text($1::json) typed
+  FROM unnest($1::text[]) typed
   JOIN pg_class c ON rtrim(lower(replace(c.relname, '_', '')), 's') = typed AND c.relkind IN ('r', 'p', 'v', 'm')
   JOIN pg_namespace n ON n.oid = c.relnamespace AND n.nspname !~ '^(pg_|information_schema$)'
   ORDER BY typed, is_in_path DESC, has_any_column_privilege(c.oid, 'SELECT') DESC, c.oid)
@@ -97,7 +97,7 @@ func (s *session) readSimilarTables(ctx context.Context) (err error) {
 	}
 
 	if len(missing) > 0 {
-		s.similarTables, err = s.readTables(ctx, s.conn, similarTablesSQL, encodeList(missing))
+		s.similarTables, err = s.readTables(ctx, s.conn, similarTablesSQL, missing)
 	}
 	return err
 }
@@ -151,7 +151,7 @@ func (s *session) correctNames() *Correction {
 
 	var columns []string
 	for _, table := range slices.Concat(s.tables, s.similarTables) {
-		columns = append(columns, table.selectColumns(func(TableColumn) bool { return true })...)
+		columns = append(columns, table.columnNames()...)
 	}
 	sqltree.Walk(tree, func(n *pg.Node) {
 		fields := n.GetColumnRef().GetFields()

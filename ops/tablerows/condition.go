@@ -8,14 +8,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sideeffects"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // checkNoSideEffects refuses functions that change something or may return other rows each time, because dbbot counts the rows
-// before anybody approves the statement.
-func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, nodes ...*pg.Node) error {
+// before anybody approves the statement. The nodes are the parts of sql that find the rows.
+func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, sql string, nodes ...*pg.Node) error {
 	writes := false
 	for _, n := range nodes {
 		sqltree.WalkMessages(n.ProtoReflect(), func(m protoreflect.Message) {
@@ -29,7 +28,11 @@ func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, nodes ...*pg.Node) er
 		return &ops.Error{Message: "It contains a second statement that writes.", Hint: "Write them one after the other, with a semicolon between them."}
 	}
 
-	unsafe, err := findSideEffects(ctx, tx, nodes)
+	var unsafe *sideeffects.Finding
+	err := sideeffects.WithCatalogSettings(ctx, tx, func() (err error) {
+		unsafe, err = sideeffects.Find(ctx, tx, sideeffects.Code{SQL: sql, Nodes: nodes, MustRepeat: true})
+		return err
+	})
 	if err != nil || unsafe == nil {
 		return err
 	}
@@ -37,26 +40,6 @@ func checkNoSideEffects(ctx context.Context, tx *pgx.Conn, nodes ...*pg.Node) er
 		Message: "Its condition calls " + ops.PrintableName(unsafe.Function) + "(), which may change something or find other rows each time.",
 		Hint:    "dbbot counts the rows before the approval, so use fixed values instead.",
 	}
-}
-
-// findSideEffects searches with only pg_catalog in the search path, so that the search itself calls none of the application's
-// functions. The rollback restores the role's path.
-func findSideEffects(ctx context.Context, tx *pgx.Conn, nodes []*pg.Node) (*sideeffects.Finding, error) {
-	begin, rollback := "SAVEPOINT side_effects", "ROLLBACK TO side_effects; RELEASE side_effects"
-	if isIdle := tx.PgConn().TxStatus() == 'I'; isIdle { // the session of a copy has no transaction
-		begin, rollback = "BEGIN", "ROLLBACK"
-	}
-
-	const savePathSQL = "SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true)"
-	if err := connect.ExecScript(ctx, tx, begin, savePathSQL, connect.CatalogSettingsSQL); err != nil {
-		return nil, err
-	}
-
-	unsafe, err := sideeffects.Find(ctx, tx, sideeffects.Code{Nodes: nodes, MustRepeat: true})
-	if err != nil {
-		return nil, err
-	}
-	return unsafe, connect.ExecScript(ctx, tx, rollback)
 }
 
 // withClauseNode wraps a WITH clause, which may be nil.

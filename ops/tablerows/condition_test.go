@@ -22,3 +22,17 @@ func TestCheckOfConditionCallsNoFunctionOfApplication(t *testing.T) {
 		t.Errorf("deleted %d rows, want 1", done.Rows)
 	}
 }
+
+func TestConditionIsJudgedByTypesOfArguments(t *testing.T) {
+	t.Parallel()
+	d := newOwnedDatabase(t, "CREATE TABLE notes (id int PRIMARY KEY, price numeric)", "INSERT INTO notes VALUES (1, 1.25)",
+		"CREATE FUNCTION round(float8, int) RETURNS numeric LANGUAGE sql AS 'SELECT round($1::numeric, $2)'")
+
+	_, err := d.preview("DELETE FROM notes WHERE round(price::float8, 1) = 1.3")
+	if want := "Its condition calls round()"; !strings.Contains(ops.ErrorMessage(err, ""), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+	if _, done := d.run("DELETE FROM notes WHERE round(price, 1) = 1.3"); done.Rows != 1 {
+		t.Errorf("deleted %d rows, want 1", done.Rows)
+	}
+}

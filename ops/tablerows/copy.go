@@ -61,12 +61,7 @@ type DroppedColumn struct{ Name, Type string }
 
 // PreviewRestore returns a function that says what RestoreFromCopy would do.
 func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context, *pgx.Conn) (CopyPreview, error) {
-	return withComparisonTimeout(func(ctx context.Context, tx *pgx.Conn) (preview CopyPreview, err error) {
-		if err := useExactText(ctx, tx); err != nil {
-			return preview, err
-		}
-
-		live := newCatalog(tx, MaxRows)
+	return withComparisonTimeout(func(ctx context.Context, live *catalog) (preview CopyPreview, err error) {
 		compared, err := c.compareWith(ctx, live, selection)
 		if err != nil {
 			return preview, err

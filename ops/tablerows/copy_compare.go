@@ -65,7 +65,7 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, selection
 	if err != nil || len(pair.changedColumns) == 0 {
 		return err
 	}
-	liveConditionSQL, copyConditionSQL, err := c.buildConditions(ctx, selection)
+	liveConditionSQL, copyConditionSQL, err := c.buildConditions(ctx, pair.Table, selection)
 	if err != nil {
 		return err
 	}
@@ -156,19 +156,19 @@ func (t *tablePair) chooseColumns(typedNames []string) (chosen []string, err err
 }
 
 // buildConditions returns the SQL that selects changed rows in the live table, and missing rows in the copy.
-func (c *comparison) buildConditions(ctx context.Context, selection Selection) (liveSQL, copySQL string, err error) {
+func (c *comparison) buildConditions(ctx context.Context, table string, selection Selection) (liveSQL, copySQL string, err error) {
 	liveSQL = "true"
 	if selection.Condition != "" {
 		condition, err := parseRowCondition(selection.Condition)
 		if err != nil {
 			return "", "", err
 		}
+		liveSQL = sqltree.ExpressionSQL(condition)
 		for _, conn := range []*pgx.Conn{c.live.conn, c.copied.conn} {
-			if err := checkNoSideEffects(ctx, conn, condition); err != nil {
+			if err := checkNoSideEffects(ctx, conn, "SELECT FROM "+table+" WHERE "+liveSQL, condition); err != nil {
 				return "", "", err
 			}
 		}
-		liveSQL = sqltree.ExpressionSQL(condition)
 	}
 
 	if len(selection.Columns) > 0 {

@@ -32,10 +32,10 @@ func (s Statement) readInsertion(ctx context.Context, c *catalog) (insert insert
 	insert.isUpsert = insert.GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
 	insert.updatedColumns = findUpdatedColumns(insert.GetOnConflictClause())
 
-	if err := checkNoSideEffects(ctx, c.conn, withClauseNode(insert.GetWithClause())); err != nil {
+	if err := checkNoSideEffects(ctx, c.conn, s.SQL, withClauseNode(insert.GetWithClause())); err != nil {
 		return insert, err
 	}
-	insert.table, err = c.findStatementTable(ctx, insert.GetRelation())
+	insert.table, err = c.findExistingTable(ctx, sqltree.RangeVarSQL(insert.GetRelation()))
 	if err != nil {
 		return insert, err
 	}
@@ -80,12 +80,7 @@ func (s Statement) previewInsert(ctx context.Context, c *catalog) (effect Statem
 	if insert.isUpsert {
 		event.kinds |= updates
 	}
-	triggers, err := searchTriggers(ctx, c, []tableEvent{event}, s.SQL)
-	if err != nil {
-		return effect, err
-	}
-	effect.Triggers = sortedUnique(triggers.names)
-	effect.TriggerEffect, err = triggers.chooseSavedTables(ctx, insert.table)
+	effect.Triggers, effect.TriggerEffect, err = s.previewTriggers(ctx, c, []tableEvent{event}, insert.table)
 	if err != nil {
 		return effect, err
 	}
@@ -111,10 +106,10 @@ func countNewRows(ctx context.Context, tx *pgx.Conn, insert *pg.InsertStmt) (row
 		query.WithClause = insert.GetWithClause()
 	}
 	source := insert.GetSelectStmt()
-	if err := checkNoSideEffects(ctx, tx, source); err != nil {
+	sql := strings.TrimSuffix(sqltree.Deparse(source), ";")
+	if err := checkNoSideEffects(ctx, tx, sql, source); err != nil {
 		return 0, err
 	}
-	sql := strings.TrimSuffix(sqltree.Deparse(source), ";")
 	err = tx.QueryRow(ctx, fmt.Sprintf("SELECT pg_catalog.count(*) FROM (SELECT FROM (%s) source LIMIT %d) found", sql, MaxRows+1)).Scan(&rows)
 	return rows, err
 }

@@ -28,7 +28,7 @@ func FindIndexUndoStatement(n *pg.Node, undoSQL *string) TxFunc {
 			err := tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, $2::text),
 					EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = $2 AND relnamespace = n.oid)
 				FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = pg_catalog.to_regclass($1)`,
-				quoteRelationName(created.GetRelation()), created.GetIdxname()).Scan(undoSQL, &exists)
+				sqltree.RangeVarSQL(created.GetRelation()), created.GetIdxname()).Scan(undoSQL, &exists)
 			if err == nil && exists {
 				err = &ops.Error{Message: "The index " + ops.PrintableName(created.GetIdxname()) + " already exists.", Hint: "See /db indexes."}
 			}
@@ -37,10 +37,7 @@ func FindIndexUndoStatement(n *pg.Node, undoSQL *string) TxFunc {
 		if !dropped.GetConcurrent() || len(dropped.GetObjects()) != 1 {
 			return nil
 		}
-		var name pgx.Identifier
-		for _, part := range dropped.GetObjects()[0].GetList().GetItems() {
-			name = append(name, part.GetString_().GetSval())
-		}
+		name := pgx.Identifier(sqltree.NameParts(dropped.GetObjects()[0]))
 		var definition *string
 		err := tx.QueryRow(ctx, "SELECT pg_catalog.pg_get_indexdef(pg_catalog.to_regclass($1)::oid)", name.Sanitize()).Scan(&definition)
 		if err == nil && definition == nil {
@@ -55,30 +52,29 @@ func FindIndexUndoStatement(n *pg.Node, undoSQL *string) TxFunc {
 
 // checkRelationsExist returns an error if a table, index or sequence of the statement is missing, so that nobody approves a statement that
 // PostgreSQL refuses.
-func checkRelationsExist(ctx context.Context, tx *pgx.Conn, n *pg.Node) (err error) {
+func checkRelationsExist(ctx context.Context, tx *pgx.Conn, n *pg.Node) error {
 	if n.GetAlterSeqStmt().GetMissingOk() || n.GetAlterTableStmt().GetMissingOk() {
 		return nil
 	}
-	check := func(name, unqualifiedName string) {
-		if err == nil {
-			err = checkRelationExists(ctx, tx, name, unqualifiedName)
-		}
-	}
+
+	var names []string
 	sqltree.WalkMessages(n.ProtoReflect(), func(m protoreflect.Message) {
 		switch m := m.Interface().(type) {
 		case *pg.RangeVar:
-			check(quoteRelationName(m), m.GetRelname())
+			names = append(names, sqltree.RangeVarSQL(m))
 		case *pg.FuncCall:
-			name := ""
 			if sqltree.UnqualifiedName(m.GetFuncname()) == "setval" && len(m.GetArgs()) > 0 {
-				name = sqltree.StringConstant(m.GetArgs()[0])
-			}
-			if name != "" {
-				check(name, name)
+				names = append(names, sqltree.StringConstant(m.GetArgs()[0]))
 			}
 		}
 	})
-	return err
+
+	const missingSQL = "SELECT name FROM pg_catalog.unnest($1::text[]) name WHERE name <> '' AND pg_catalog.to_regclass(nullif(name, '')) IS NULL"
+	missing, err := queryTexts(ctx, tx, missingSQL, names)
+	if len(missing) == 0 {
+		return err
+	}
+	return missingRelationError(ctx, tx, missing[0])
 }
 
 // checkCanGrant returns an error if dbbot's role may not grant or revoke these roles or rights on tables, so that nobody approves a
@@ -91,7 +87,7 @@ func checkCanGrant(ctx context.Context, tx *pgx.Conn, n *pg.Node) error {
 	grant := n.GetGrantStmt()
 	if grant.GetObjtype() == pg.ObjectType_OBJECT_TABLE && grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_OBJECT {
 		for _, object := range grant.GetObjects() {
-			tables = append(tables, quoteRelationName(object.GetRangeVar()))
+			tables = append(tables, sqltree.RangeVarSQL(object.GetRangeVar()))
 		}
 	}
 	if len(roles)+len(tables) == 0 {
@@ -121,6 +117,7 @@ func FindDropOfNewIndex(n *pg.Node, undoSQL *string) TxFunc {
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		return tx.QueryRow(ctx, `SELECT format('DROP INDEX CONCURRENTLY %I.%I', n.nspname, c.relname) FROM pg_catalog.pg_index i
 			JOIN pg_catalog.pg_class c ON c.oid = i.indexrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-			WHERE i.indrelid = pg_catalog.to_regclass($1) ORDER BY i.indexrelid DESC LIMIT 1`, quoteRelationName(n.GetIndexStmt().GetRelation())).Scan(undoSQL)
+			WHERE i.indrelid = pg_catalog.to_regclass($1) ORDER BY i.indexrelid DESC LIMIT 1`,
+			sqltree.RangeVarSQL(n.GetIndexStmt().GetRelation())).Scan(undoSQL)
 	}
 }

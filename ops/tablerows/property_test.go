@@ -16,7 +16,6 @@ import (
 )
 
 const (
-	randomSchemas       = 16
 	statementsPerSchema = 6
 	rowsPerTable        = 6
 )
@@ -124,11 +123,16 @@ func (r *randomSchema) create(d *ownedDatabase) {
 		LOOP EXECUTE 'DROP ' || name || ' CASCADE'; END LOOP; END$$`, strings.Join(r.statements, ";\n"))
 }
 
-// forEachRandomSchema calls check for each seed, which returns how many changes it has checked.
+// forEachRandomSchema calls check for each seed, which returns how many changes it has checked. minChecked is their least average.
 func forEachRandomSchema(t *testing.T, minChecked int, check func(*randomSchema, *ownedDatabase) int) {
 	t.Helper()
+	schemaCount := 16
+	if testing.Short() {
+		schemaCount = 2
+	}
+
 	d, checked := newOwnedDatabase(t), 0
-	for seed := range uint64(randomSchemas) {
+	for seed := range uint64(schemaCount) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			schema := newRandomSchema(seed)
 			t.Cleanup(func() {
@@ -143,8 +147,8 @@ func forEachRandomSchema(t *testing.T, minChecked int, check func(*randomSchema,
 		})
 	}
 
-	if checked < minChecked {
-		t.Errorf("got %d checked changes, want at least %d", checked, minChecked)
+	if checked < minChecked*schemaCount {
+		t.Errorf("got %d checked changes, want at least %d", checked, minChecked*schemaCount)
 	}
 }
 
@@ -157,7 +161,7 @@ func isRefusedByPostgreSQL(d *ownedDatabase, sql string) bool {
 
 func TestUndoRestoresRandomSchemasExceptForNamedTables(t *testing.T) {
 	t.Parallel()
-	forEachRandomSchema(t, randomSchemas*statementsPerSchema/2, func(schema *randomSchema, d *ownedDatabase) (checked int) {
+	forEachRandomSchema(t, statementsPerSchema/2, func(schema *randomSchema, d *ownedDatabase) (checked int) {
 		for range statementsPerSchema {
 			sql, before := schema.statement(), d.readState()
 			effect, err := d.preview(sql)
@@ -188,7 +192,7 @@ const touchRowsSQL = `DO $$DECLARE name text; BEGIN FOR name IN SELECT tablename
 
 func TestUndoKeepsWhatTheApplicationWroteToOtherColumns(t *testing.T) {
 	t.Parallel()
-	forEachRandomSchema(t, randomSchemas, func(schema *randomSchema, d *ownedDatabase) (checked int) {
+	forEachRandomSchema(t, 1, func(schema *randomSchema, d *ownedDatabase) (checked int) {
 		for round := range statementsPerSchema / 2 {
 			sqls := []string{schema.statement(), schema.statement()}[:1+schema.IntN(2)]
 			before := d.readState()
@@ -222,7 +226,7 @@ func TestRestoreFromCopyRevertsDeletionInRandomSchemas(t *testing.T) {
 	clustertest.SkipIfShort(t)
 	t.Parallel()
 	copied := newOwnedDatabase(t)
-	forEachRandomSchema(t, randomSchemas, func(schema *randomSchema, d *ownedDatabase) (checked int) {
+	forEachRandomSchema(t, 1, func(schema *randomSchema, d *ownedDatabase) (checked int) {
 		copied.t = d.t
 		schema.create(copied)
 

@@ -54,12 +54,10 @@ func (r rowValues) joinValues(columns []string) (joined string, isComplete bool)
 	return joined, true
 }
 
-// useExactText makes the transaction convert values to text without loss. The session still reads dates in the role's own
+// exactTextSQL makes the transaction convert values to text without loss. The session still reads dates in the role's own
 // order of day and month, because a statement may contain some.
-func useExactText(ctx context.Context, tx *pgx.Conn) error {
-	return connect.ExecScript(ctx, tx, "SET LOCAL datestyle = 'ISO'", "SET LOCAL intervalstyle = 'postgres'",
-		"SET LOCAL extra_float_digits = 1", "SET LOCAL row_security = off", "SET LOCAL jit = off")
-}
+const exactTextSQL = `SET LOCAL datestyle = 'ISO'; SET LOCAL intervalstyle = 'postgres'; SET LOCAL extra_float_digits = 1;
+	SET LOCAL row_security = off; SET LOCAL jit = off`
 
 // queryTexts returns the only column of a query.
 func queryTexts(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {

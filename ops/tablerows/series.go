@@ -55,20 +55,12 @@ func (s SeriesLimits) Check(changed []ChangedTable) error {
 // could not restore its rows.
 func FindRestorableTables(typedNames []string) func(context.Context, *pgx.Conn) ([]string, error) {
 	return func(ctx context.Context, tx *pgx.Conn) (names []string, err error) {
+		c := newCatalog(tx, MaxRows)
 		for _, typed := range typedNames {
-			parts := strings.Split(strings.ReplaceAll(typed, `"`, ""), ".")
-			exact := pgx.Identifier(parts).Sanitize()
-			var oid *int64
-			err := tx.QueryRow(ctx, "SELECT coalesce(pg_catalog.to_regclass($1), pg_catalog.to_regclass(lower($1)))::oid::bigint", exact).Scan(&oid)
-			if err == nil && oid == nil {
-				err = checkRelationExists(ctx, tx, exact, parts[len(parts)-1])
-			}
-			if err != nil {
-				return nil, err
-			}
-			t, err := newCatalog(tx, MaxRows).readTable(ctx, *oid)
-			if err == nil {
-				err = t.checkRestorable()
+			name := pgx.Identifier(strings.Split(strings.ReplaceAll(typed, `"`, ""), ".")).Sanitize()
+			t, err := c.findExistingTable(ctx, name)
+			if t == nil && name != strings.ToLower(name) { // as PostgreSQL reads a name without quotes
+				t, err = c.findExistingTable(ctx, strings.ToLower(name))
 			}
 			if err != nil {
 				return nil, err
@@ -127,27 +119,9 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err == nil {
 			err = limits.Check(changed)
 		}
-		if err == nil {
-			err = series.checkSeriesKeys(ctx, tx, changed)
-		}
 		if err != nil {
 			return err
 		}
-		return series.checkSizeAndGrantReading(ctx, tx, limits.Tables)
+		return series.checkAndGrantReading(ctx, newCatalog(tx, MaxRows), limits.Tables)
 	}
-}
-
-// checkSeriesKeys returns an *ops.Error if the statements of a series have saved one row under two keys.
-func (u UndoTable) checkSeriesKeys(ctx context.Context, tx *pgx.Conn, changed []ChangedTable) error {
-	c := newCatalog(tx, MaxRows)
-	for _, saved := range changed {
-		t, err := c.findExistingTable(ctx, saved.Table)
-		if err != nil {
-			return err
-		}
-		if err := t.checkOneKeyPerRow(ctx, tx, u.String()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

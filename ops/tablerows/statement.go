@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // MaxRows is how many rows one request may change, because dbbot saves them all. Larger changes belong into a migration that runs in steps.
@@ -57,7 +58,7 @@ type Statements []Statement
 // PreviewEffects counts the rows that each statement would change. It returns an *ops.Error if dbbot could not restore them. It runs
 // no statement, so each condition sees the rows as they are now.
 func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects []StatementEffect, err error) {
-	if err := useExactText(ctx, tx); err != nil {
+	if err := connect.ExecScript(ctx, tx, exactTextSQL); err != nil {
 		return nil, err
 	}
 
@@ -86,7 +87,7 @@ func (s Statements) PreviewEffects(ctx context.Context, tx *pgx.Conn) (effects [
 }
 
 func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effect StatementEffect, err error) {
-	parts := splitStatement(s.Node)
+	parts := s.split()
 	own, changes, err := parts.findChangedRows(ctx, c)
 	if err != nil {
 		return effect, err
@@ -97,12 +98,7 @@ func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effec
 		ValuesSQL: parts.buildValuesQuery(own),
 	}
 
-	triggers, err := searchTriggers(ctx, c, changes.tableEvents(), s.SQL)
-	if err != nil {
-		return effect, err
-	}
-	effect.Triggers = sortedUnique(triggers.names)
-	effect.TriggerEffect, err = triggers.chooseSavedTables(ctx, nil)
+	effect.Triggers, effect.TriggerEffect, err = s.previewTriggers(ctx, c, changes.tableEvents(), nil)
 	if err != nil {
 		return effect, err
 	}
@@ -152,7 +148,7 @@ func (u UndoTable) runStatement(ctx context.Context, c *catalog, s Statement, ma
 
 func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s Statement, maxRows int64, result *ChangeResult) error {
 	tx := watch.catalog.conn
-	own, changes, err := splitStatement(s.Node).findChangedRows(ctx, watch.catalog)
+	own, changes, err := s.split().findChangedRows(ctx, watch.catalog)
 	if err != nil {
 		return err
 	}
@@ -209,6 +205,7 @@ func checkOwnRowsChanged(ctx context.Context, tx *pgx.Conn, own rowGroup, change
 
 // statementParts has the parts that UPDATE and DELETE have in common.
 type statementParts struct {
+	sql          string
 	relation     *pg.RangeVar
 	from         []*pg.Node
 	where        *pg.Node
@@ -218,29 +215,29 @@ type statementParts struct {
 	hasReturning bool
 }
 
-func splitStatement(n *pg.Node) statementParts {
-	if d := n.GetDeleteStmt(); d != nil {
+func (s Statement) split() statementParts {
+	if d := s.Node.GetDeleteStmt(); d != nil {
 		return statementParts{
 			relation: d.GetRelation(), from: d.GetUsingClause(), where: d.GetWhereClause(), with: d.GetWithClause(),
-			hasReturning: len(d.GetReturningList()) > 0,
+			sql: s.SQL, hasReturning: len(d.GetReturningList()) > 0,
 		}
 	}
 
-	u := n.GetUpdateStmt()
+	u := s.Node.GetUpdateStmt()
 	return statementParts{
 		relation: u.GetRelation(), from: u.GetFromClause(), where: u.GetWhereClause(), with: u.GetWithClause(),
-		assignments:  u.GetTargetList(),
-		setColumns:   ops.Map(u.GetTargetList(), func(set *pg.Node) string { return set.GetResTarget().GetName() }),
-		hasReturning: len(u.GetReturningList()) > 0,
+		assignments: u.GetTargetList(),
+		setColumns:  ops.Map(u.GetTargetList(), func(set *pg.Node) string { return set.GetResTarget().GetName() }),
+		sql:         s.SQL, hasReturning: len(u.GetReturningList()) > 0,
 	}
 }
 
 // findChangedRows returns the statement's own rows in the order of their keys, and all rows that change with them.
 func (s statementParts) findChangedRows(ctx context.Context, c *catalog) (own rowGroup, changes *changeSet, err error) {
-	if err := checkNoSideEffects(ctx, c.conn, append(slices.Clone(s.from), s.where, withClauseNode(s.with))...); err != nil {
+	if err := checkNoSideEffects(ctx, c.conn, s.sql, append(slices.Clone(s.from), s.where, withClauseNode(s.with))...); err != nil {
 		return own, nil, err
 	}
-	t, err := c.findStatementTable(ctx, s.relation)
+	t, err := c.findExistingTable(ctx, sqltree.RangeVarSQL(s.relation))
 	if err != nil {
 		return own, nil, err
 	}

@@ -162,13 +162,6 @@ func newCatalog(conn *pgx.Conn, maxRows int) *catalog {
 	return &catalog{conn: conn, tables: map[int64]*table{}, maxRows: maxRows}
 }
 
-// newLockingCatalog returns a catalog for a transaction that will change the rows that it finds.
-func newLockingCatalog(tx *pgx.Conn) *catalog {
-	c := newCatalog(tx, MaxRows)
-	c.locksRows = true
-	return c
-}
-
 func (c *catalog) readTable(ctx context.Context, oid int64) (*table, error) {
 	if t, isKnown := c.tables[oid]; isKnown {
 		return t, nil

@@ -194,11 +194,17 @@ const maxWatchedBytes = 32 << 20
 const tableBytesSQL = `SELECT sum(pg_catalog.pg_table_size(relid))::bigint
 	FROM (SELECT $1::bigint::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::bigint::oid)) parts(relid)`
 
-// chooseSavedTables decides for each written table whether dbbot saves its changes. Tables that only get new rows are logs,
-// which an undo should keep. The exception is rows that refer to the new rows of an INSERT into inserted, which may be nil.
-func (t *triggerSearch) chooseSavedTables(ctx context.Context, inserted *table) (TriggerEffect, error) {
-	effect := t.unsavedEffect()
-	for written, kinds := range t.written {
+// previewTriggers returns the triggers that a statement starts, and decides for each table that they write whether dbbot saves its
+// changes. Tables that only get new rows are logs, which an undo should keep. The exception is rows that refer to the new rows of an
+// INSERT into inserted, which may be nil.
+func (s Statement) previewTriggers(ctx context.Context, c *catalog, events []tableEvent, inserted *table) ([]string, TriggerEffect, error) {
+	search, err := searchTriggers(ctx, c, events, s.SQL)
+	if err != nil {
+		return nil, TriggerEffect{}, err
+	}
+
+	effect := search.unsavedEffect()
+	for written, kinds := range search.written {
 		refersToInserted := inserted != nil &&
 			slices.ContainsFunc(written.References, func(f foreignKey) bool { return f.Parent == inserted.OID })
 		isLog := kinds == inserts && !refersToInserted
@@ -207,8 +213,8 @@ func (t *triggerSearch) chooseSavedTables(ctx context.Context, inserted *table) 
 		}
 
 		var bytes int64
-		if err := t.catalog.conn.QueryRow(ctx, tableBytesSQL, written.OID).Scan(&bytes); err != nil {
-			return effect, err
+		if err := c.conn.QueryRow(ctx, tableBytesSQL, written.OID).Scan(&bytes); err != nil {
+			return nil, effect, err
 		}
 		if bytes <= maxWatchedBytes {
 			effect.Saved = append(effect.Saved, written.Name)
@@ -216,7 +222,7 @@ func (t *triggerSearch) chooseSavedTables(ctx context.Context, inserted *table) 
 	}
 
 	effect.Saved, effect.Unsaved = sortedUnique(effect.Saved), withoutNames(effect.Unsaved, effect.Saved)
-	return effect, nil
+	return sortedUnique(search.names), effect, nil
 }
 
 // unsavedEffect returns the effect if dbbot saves none of the tables.

@@ -25,12 +25,7 @@ type LaterChanges struct {
 
 // PreviewUndo returns a function that says what UndoChanges would do with the rows of this request.
 func (u UndoTable) PreviewUndo(includeChangedSince bool) func(context.Context, *pgx.Conn) (UndoPreview, error) {
-	return withComparisonTimeout(func(ctx context.Context, tx *pgx.Conn) (preview UndoPreview, err error) {
-		if err := useExactText(ctx, tx); err != nil {
-			return preview, err
-		}
-
-		c := newCatalog(tx, MaxRows)
+	return withComparisonTimeout(func(ctx context.Context, c *catalog) (preview UndoPreview, err error) {
 		wanted, later, err := u.findRowsToRestore(ctx, c, includeChangedSince)
 		if err != nil {
 			return preview, err

@@ -55,14 +55,12 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		*result = ChangeResult{} // the caller repeats the transaction after a lock timeout
 
-		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createUndoTableSQL, "UNLOGGED", u)); err != nil {
-			return err
-		}
-		if err := useExactText(ctx, tx); err != nil {
+		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createUndoTableSQL, "UNLOGGED", u), exactTextSQL); err != nil {
 			return err
 		}
 
-		c := newLockingCatalog(tx)
+		c := newCatalog(tx, MaxRows)
+		c.locksRows = true
 		if err := change(ctx, c); err != nil {
 			return err
 		}
@@ -140,10 +138,6 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog) error {
 			return err
 		}
 
-		if err := t.checkOneKeyPerRow(ctx, c.conn, wholeRows); err != nil {
-			return err
-		}
-
 		removable := t.writableColumns()
 		if u.keepsWholeRows {
 			removable = []string{}
@@ -157,16 +151,21 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog) error {
 	if err := connect.ExecScript(ctx, c.conn, "DROP TABLE "+wholeRows); err != nil {
 		return err
 	}
-	return u.checkSizeAndGrantReading(ctx, c.conn, append([]string{}, names...))
+	return u.checkAndGrantReading(ctx, c, names)
 }
 
 // checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a citext column.
 // An undo would delete that row and restore nothing.
-func (t *table) checkOneKeyPerRow(ctx context.Context, tx *pgx.Conn, undoTable string) error {
+func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog, tableName string) error {
+	t, err := c.findExistingTable(ctx, tableName)
+	if err != nil {
+		return err
+	}
+
 	const sharedRowSQL = `SELECT EXISTS (SELECT FROM %s k JOIN %s t ON %s WHERE k.relation = $1
 		GROUP BY t.tableoid, t.ctid HAVING pg_catalog.count(*) > 1)`
 	var isShared bool
-	err := tx.QueryRow(ctx, fmt.Sprintf(sharedRowSQL, undoTable, t.Name, t.hasKeySQL()), t.Name).Scan(&isShared)
+	err = c.conn.QueryRow(ctx, fmt.Sprintf(sharedRowSQL, u, t.Name, t.hasKeySQL()), t.Name).Scan(&isShared)
 	if err != nil || !isShared {
 		return err
 	}
@@ -176,9 +175,15 @@ func (t *table) checkOneKeyPerRow(ctx context.Context, tx *pgx.Conn, undoTable s
 	}
 }
 
-// checkSizeAndGrantReading returns an error if the saved rows are too large. Roles that may read all of the tables may then read the saved rows
-// too, because otherwise their backups would fail.
-func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, tables []string) error {
+// checkAndGrantReading returns an error if dbbot could not undo the saved rows. Roles that may read all of the tables may then read the
+// saved rows too, because otherwise their backups would fail.
+func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string) error {
+	for _, name := range tables {
+		if err := u.checkOneKeyPerRow(ctx, c, name); err != nil {
+			return err
+		}
+	}
+
 	var bytes int64
 	var readers *string
 	const sizeAndReadersSQL = `SELECT pg_catalog.pg_total_relation_size($1::regclass),
@@ -186,7 +191,7 @@ func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, t
 		FROM (SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = ANY ($2::regclass[]) AND a.privilege_type = 'SELECT'
 			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls))
 			GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`
-	err := tx.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
+	err := c.conn.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
 	if err == nil && bytes > maxUndoBytes {
 		err = &ops.Error{
 			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxUndoBytes)),
@@ -194,7 +199,7 @@ func (u UndoTable) checkSizeAndGrantReading(ctx context.Context, tx *pgx.Conn, t
 		}
 	}
 	if err == nil && readers != nil {
-		_, err = tx.Exec(ctx, "GRANT SELECT ON "+u.String()+" TO "+*readers)
+		_, err = c.conn.Exec(ctx, "GRANT SELECT ON "+u.String()+" TO "+*readers)
 	}
 	return err
 }
@@ -211,9 +216,8 @@ func StoreResult[T any](result *T, read func(context.Context, *pgx.Conn) (T, err
 
 // DropExpiredUndoTables drops the undo tables that are older than UndoTTL.
 func DropExpiredUndoTables(ctx context.Context, tx *pgx.Conn, now time.Time) error {
-	found, _ := tx.Query(ctx, `SELECT c.relname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+	names, err := queryTexts(ctx, tx, `SELECT c.relname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 		WHERE n.nspname = $1 AND c.relname ~ '^kept_\d+_[0-9a-f]+$' AND pg_catalog.pg_has_role(c.relowner, 'USAGE')`, undoSchema)
-	names, err := pgx.CollectRows(found, pgx.RowTo[string])
 	for _, name := range names {
 		var k UndoTable
 		var requestedAt int64

@@ -53,8 +53,5 @@ func formatNewValue(target *pg.ResTarget) string {
 	if len(target.GetIndirection()) > 0 || value.GetSetToDefault() != nil || value.GetMultiAssignRef() != nil {
 		return ""
 	}
-
-	query := &pg.SelectStmt{TargetList: []*pg.Node{pg.MakeResTargetNodeWithVal(value, 0)}}
-	sql := sqltree.Deparse(&pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: query}})
-	return strings.TrimSuffix(strings.TrimPrefix(sql, "SELECT "), ";")
+	return sqltree.ExpressionSQL(value)
 }

@@ -85,13 +85,13 @@ type plannedRow struct {
 const comparisonTimeout = 20 * time.Second
 
 // withComparisonTimeout gives a preview more time than counting needs, because no condition can make it faster.
-func withComparisonTimeout[T any](preview func(context.Context, *pgx.Conn) (T, error)) func(context.Context, *pgx.Conn) (T, error) {
+func withComparisonTimeout[T any](preview func(context.Context, *catalog) (T, error)) func(context.Context, *pgx.Conn) (T, error) {
 	return func(ctx context.Context, tx *pgx.Conn) (result T, err error) {
-		if err := connect.ExecScript(ctx, tx, fmt.Sprint("SET LOCAL statement_timeout = ", comparisonTimeout.Milliseconds())); err != nil {
+		if err := connect.ExecScript(ctx, tx, exactTextSQL, fmt.Sprint("SET LOCAL statement_timeout = ", comparisonTimeout.Milliseconds())); err != nil {
 			return result, err
 		}
 
-		result, err = preview(ctx, tx)
+		result, err = preview(ctx, newCatalog(tx, MaxRows))
 		if connect.SQLState(err) == pgerrcode.QueryCanceled {
 			err = &ops.Error{Message: "dbbot could not compare the rows in time.", Hint: "Try again when the database has less load.", Cause: err}
 		}

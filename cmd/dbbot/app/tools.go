@@ -60,12 +60,13 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Migrator: migrator, Rehearsals: migrator, Readings: optional.state, RequiredBackups: a.Backups,
 		Backups: t.Backups,
 	}
+	queryService := query.NewService(cfg.QueryDatabases())
 	t.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: migrator.ForStatements(), Requests: optional.state,
-		Backups: t.Backups, Migrations: t.Migrations,
+		Backups: t.Backups, Migrations: t.Migrations, Queries: queryService,
 	}
 	t.Queries = queries.Tools{
-		Policy: t.Policy, Service: query.NewService(cfg.QueryDatabases()), Audit: optional.state,
+		Policy: t.Policy, Service: queryService, Audit: optional.state,
 		FindCopy: t.Backups.FindTemporaryCopy,
 	}
 	t.Releases = releases.Tools{

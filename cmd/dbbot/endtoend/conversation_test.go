@@ -41,7 +41,8 @@ import (
 //	a build of it is ready                   visitors get "Gift notes"
 //	the shop runs: SQL                       the shop says 5 to: SQL
 //	the shop runs 200 times: SQL             30 minutes pass since the changes
-//	{shop} in any text is what its database is called on the server, {slow} the id of its slowest statement, {today} the date
+//	{shop} in any text is what its database is called on the server, {slow} the id of its slowest statement, {today} the date,
+//	{copy} the newest copy of the database trial
 //	2 days pass for "backup shop"            a minute begins | the clock stands still
 //
 // Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several. A text is

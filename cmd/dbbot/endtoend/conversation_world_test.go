@@ -72,7 +72,7 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 			w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 			w.shop.CountStatements(t, databases)
 		}
-	case name == "query.txt":
+	case strings.HasPrefix(name, "query"):
 		with = func(w *world) {
 			w.file, w.shop = "testdata/query.yml", programtest.NewPrismaShop(t, databases)
 			role := "query_" + w.shop.Database

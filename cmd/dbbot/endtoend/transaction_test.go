@@ -104,6 +104,9 @@ func (c *conversation) expandPlaceholders(text string) string {
 		if name == "{slow}" {
 			return c.world.shop.SlowestStatementID(c.t)
 		}
+		if name == "{copy}" {
+			return clustertest.QueryText(c.t, c.world.shop.URL, `SELECT max(datname::text) FROM pg_database WHERE datname LIKE 'trial\_%'`)
+		}
 		if !known {
 			return name
 		}

@@ -23,15 +23,15 @@ const defaultPolicyEntry = `  - environments: ["*"]
 `
 
 // relaxedPolicyEntry returns the entry for staging or development, where only destructive commands need an approval.
-// It omits statements about rights, because production may have the same roles. It also omits those about rows and the schema:
-// they would need no approval, and can copy hidden columns of production's data into visible ones.
+// It omits statements about rights, because production may have the same roles. It also omits those about the schema: they would
+// need no approval, and a view can show hidden columns of production's data.
 func relaxedPolicyEntry(environment string) string {
 	return "  - environments: [" + environment + `]
     read: {allow: [everyone]}
     operate: {allow: [everyone]}
     change: {allow: [everyone]}
     destroy: {allow: [everyone], approve: {by: [leads], count: 1, within: 24h}}
-    run: [upkeep]
+    run: [rows, upkeep]
 `
 }
 

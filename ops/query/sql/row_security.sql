@@ -3,7 +3,7 @@
 WITH RECURSIVE
 login AS (SELECT oid FROM pg_roles WHERE rolname = current_user),
 relation (oid, reader) AS (
-  SELECT json_array_elements_text($1::json)::oid, login.oid FROM login
+  SELECT unnest($1::oid[]), login.oid FROM login
   UNION
   SELECT behind[1]::oid, CASE WHEN EXISTS (
       SELECT FROM pg_options_to_table(c.reloptions)

@@ -36,6 +36,8 @@ var upkeepCommands = []pg_query.AlterTableType{
 	pg_query.AlterTableType_AT_SetStatistics, pg_query.AlterTableType_AT_ValidateConstraint,
 }
 
+var upkeepFunctions = []string{"setval", "pg_stat_statements_reset", "pg_stat_reset"}
+
 func isUpkeepCommand(c *pg_query.Node) bool {
 	return slices.Contains(upkeepCommands, c.GetAlterTableCmd().GetSubtype())
 }
@@ -44,7 +46,10 @@ func (s Statement) Kind() StatementKind {
 	switch n := s.Node.GetNode().(type) {
 	case *pg_query.Node_SelectStmt:
 		if call := onlySelectedCall(n.SelectStmt); call != nil {
-			kind := functionKind(call)
+			kind := KindOthers // most functions that people call this way change something on the server
+			if slices.Contains(upkeepFunctions, sqltree.UnqualifiedName(call.GetFuncname())) {
+				kind = KindUpkeep
+			}
 			if len(n.SelectStmt.GetFromClause()) == 0 || kind == KindUpkeep { // SELECT setval('…', max(id)) FROM …
 				return kind
 			}
@@ -81,16 +86,6 @@ func onlySelectedCall(s *pg_query.SelectStmt) *pg_query.FuncCall {
 		return nil
 	}
 	return targets[0].GetResTarget().GetVal().GetFuncCall()
-}
-
-// functionKind returns the kind of a SELECT that only calls a function. Most functions that people call this way change
-// something on the server.
-func functionKind(f *pg_query.FuncCall) StatementKind {
-	switch name := f.GetFuncname()[len(f.GetFuncname())-1].GetString_().GetSval(); name {
-	case "setval", "pg_stat_statements_reset", "pg_stat_reset":
-		return KindUpkeep
-	}
-	return KindOthers
 }
 
 // forbidsTransaction reports whether PostgreSQL refuses the statement inside a transaction (PreventInTransactionBlock), as far
@@ -211,17 +206,6 @@ func isTrue(n *pg_query.Node) bool {
 
 var transactionEnd = lazyregexp.New(`(?i)(?:^|[;\s])(?:commit|rollback)(?:\s+and\s+(?:no\s+)?chain)?\s*;`)
 
-// controlsTransaction reports whether a statement begins or ends a transaction. Savepoints do neither.
-func controlsTransaction(n *pg_query.Node) bool {
-	t := n.GetTransactionStmt()
-	switch t.GetKind() {
-	case pg_query.TransactionStmtKind_TRANS_STMT_SAVEPOINT, pg_query.TransactionStmtKind_TRANS_STMT_RELEASE,
-		pg_query.TransactionStmtKind_TRANS_STMT_ROLLBACK_TO:
-		return false
-	}
-	return t != nil
-}
-
 // SetsTransactionMode reports whether the statement is SET TRANSACTION or an equal setting. PostgreSQL refuses it after the
 // first query of a transaction.
 func (s Statement) SetsTransactionMode() bool {
@@ -231,7 +215,7 @@ func (s Statement) SetsTransactionMode() bool {
 
 // EndsTransaction reports whether the statement ends a transaction that the file may have begun.
 func (s Statement) EndsTransaction() bool {
-	return controlsTransaction(s.Node) && !sqltree.BeginsTransaction(s.Node)
+	return sqltree.IsTransactionBoundary(s.Node) && !sqltree.BeginsTransaction(s.Node)
 }
 
 // LeakedSettings returns the settings that the statements leave changed for the rest of the session: those changed by SET
@@ -286,8 +270,8 @@ type SettingChange struct {
 func SetConfigCalls(n *pg_query.Node) (changes []SettingChange) {
 	for _, target := range n.GetSelectStmt().GetTargetList() {
 		call := target.GetResTarget().GetVal().GetFuncCall()
-		names, args := call.GetFuncname(), call.GetArgs()
-		if len(names) == 0 || names[len(names)-1].GetString_().GetSval() != "set_config" || len(args) != 3 {
+		args := call.GetArgs()
+		if sqltree.UnqualifiedName(call.GetFuncname()) != "set_config" || len(args) != 3 {
 			continue
 		}
 		changes = append(changes, SettingChange{

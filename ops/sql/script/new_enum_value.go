@@ -1,6 +1,10 @@
 package script
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
 
 // maxSeparatedEnumValues limits the search for uses of new values, which reads the rest of the file for each value.
 const maxSeparatedEnumValues = 100
@@ -10,7 +14,7 @@ const maxSeparatedEnumValues = 100
 func separateNewEnumValues(statements []Statement) {
 	hasBegun, valueCount := false, 0
 	for i, s := range statements {
-		if controlsTransaction(s.Node) {
+		if sqltree.IsTransactionBoundary(s.Node) {
 			hasBegun = !s.EndsTransaction() || s.Node.GetTransactionStmt().GetChain()
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // syntaxReplacement writes newer syntax in an older way that takes the same locks and reads the same rows. The statement that runs stays
@@ -57,9 +58,8 @@ func parseNewerSyntax(sql string) (n *pg_query.Node, needsVersion int) {
 	}
 	// A constraint of a single column cannot be NOT VALID.
 	for _, text := range []string{sql, strings.ReplaceAll(sql, "NOT VALID", "")} {
-		tree, err := pg_query.Parse(text)
-		if err == nil && len(tree.GetStmts()) == 1 {
-			return tree.GetStmts()[0].GetStmt(), needsVersion
+		if n, err := parseSingleStatement(text, 0); err == nil {
+			return n, needsVersion
 		}
 	}
 	return nil, 0
@@ -78,15 +78,12 @@ func (s syntaxReplacement) replaceOutsideLiterals(sql string) string {
 
 // maskLiterals returns a text of the same length, without the content of strings and comments.
 func maskLiterals(sql string) string {
-	masked := []byte(sql)
-	for offset := 0; offset < len(sql); {
-		kind, length := ops.NextSQLToken(sql[offset:])
+	return sqltree.ReplaceTokens(sql, func(kind ops.SQLTokenKind, token string) string {
 		if kind == ops.SQLBlank || kind == ops.SQLString {
-			copy(masked[offset:], strings.Repeat(" ", length))
+			return strings.Repeat(" ", len(token))
 		}
-		offset += length
-	}
-	return string(masked)
+		return token
+	})
 }
 
 var generatedColumn = lazyregexp.New(`(?i)\bgenerated\s+always\s+as\s*\(`)

@@ -210,7 +210,7 @@ func findTransactionProblem(statements []Statement, refuseOpen func(Statement) s
 		switch {
 		case sqltree.BeginsTransaction(s.Node), transaction.GetChain():
 			open = &statements[i]
-		case controlsTransaction(s.Node):
+		case sqltree.IsTransactionBoundary(s.Node):
 			open = nil
 		case open != nil && s.ForbidsTransaction && !runsUnknownCode:
 			return fmt.Sprintf("Line %d (%s) cannot run in a transaction, but line %d begins one. "+

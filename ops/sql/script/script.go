@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 type Script struct {
@@ -107,7 +108,7 @@ func chooseRunMode(statements []Statement) RunMode {
 	mode := InTransaction
 	for _, s := range statements {
 		switch {
-		case controlsTransaction(s.Node), s.SetsTransactionMode(): // a transaction of dbbot begins with queries of the history
+		case sqltree.IsTransactionBoundary(s.Node), s.SetsTransactionMode(): // a transaction of dbbot begins with queries of the history
 			return AsWritten
 		case s.ForbidsTransaction:
 			mode = OneByOne
@@ -135,7 +136,7 @@ func (s Script) AtomicGroupEnd(firstStatement int) (endIndex int) {
 			return i + 1
 		case statement.ForbidsTransaction && !hasBegun:
 			return max(i, firstStatement+1)
-		case controlsTransaction(statement.Node):
+		case sqltree.IsTransactionBoundary(statement.Node):
 			hasBegun = true
 		}
 	}

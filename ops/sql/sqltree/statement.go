@@ -83,11 +83,10 @@ func BeginsTransaction(n *pg.Node) bool {
 // IsTransactionBoundary reports whether a statement begins or ends a transaction. Savepoints do neither.
 func IsTransactionBoundary(n *pg.Node) bool {
 	switch n.GetTransactionStmt().GetKind() {
-	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START, pg.TransactionStmtKind_TRANS_STMT_COMMIT,
-		pg.TransactionStmtKind_TRANS_STMT_ROLLBACK, pg.TransactionStmtKind_TRANS_STMT_PREPARE:
-		return true
+	case pg.TransactionStmtKind_TRANS_STMT_SAVEPOINT, pg.TransactionStmtKind_TRANS_STMT_RELEASE, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK_TO:
+		return false
 	}
-	return false
+	return n.GetTransactionStmt() != nil
 }
 
 // SearchCondition returns the WHERE clause of an UPDATE or DELETE, and the other tables that it joins.

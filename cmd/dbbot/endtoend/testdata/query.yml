@@ -8,6 +8,12 @@ policy:
     query: {allow: [engineers]}
     run: [rows]
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
+  - environments: [development]
+    read: {allow: [everyone]}
+    query: {allow: [engineers]}
+    operate: {allow: [everyone]}
+    change: {allow: [everyone]}
+    run: [rows]
   - environments: ["*"]
     read: {allow: [everyone]}
 databases:
@@ -19,6 +25,16 @@ databases:
     hide: [users.email]
     channel: C0ORDERS
     migrations: {tool: "${SHOP_TOOL}", dir: "${SHOP_MIGRATIONS}"}
+  - name: trial
+    environment: development
+    url: ${SHOP_URL}
+    migrate_url: ${SHOP_URL}
+    backup_url: ${SHOP_KEEPER_URL}
+    restore_url: ${SHOP_KEEPER_URL}
+    query_url: ${SHOP_QUERY_URL}
+    hide: [users.email]
+    channel: C0ORDERS
+    backup: {store: "file://${SHOP_STORE}", verify: never}
   - name: reporting
     environment: staging
     url: ${REPORTING_URL}
