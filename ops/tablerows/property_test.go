@@ -127,7 +127,7 @@ func (r *randomSchema) create(d *ownedDatabase) {
 func forEachRandomSchema(t *testing.T, minChecked int, check func(*randomSchema, *ownedDatabase) int) {
 	t.Helper()
 	schemaCount := 16
-	if testing.Short() {
+	if clustertest.IsShortened(t) {
 		schemaCount = 2
 	}
 
