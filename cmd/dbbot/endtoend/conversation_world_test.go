@@ -75,6 +75,7 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 	case strings.HasPrefix(name, "query"):
 		with = func(w *world) {
 			w.file, w.shop = "testdata/query.yml", programtest.NewPrismaShop(t, databases)
+			w.shop.BackupURL, w.shop.Store = databases.BackupURL(w.shop.Database), t.TempDir()
 			role := "query_" + w.shop.Database
 			login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
 			clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
