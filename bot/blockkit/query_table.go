@@ -84,9 +84,15 @@ func buildRowsTable(t *answer.Table, maxLength, room int) (table queryTable) {
 	return table
 }
 
+// maxWrappedColumns is how many columns leave room on a phone for a short text with line breaks. More squeeze it to single letters.
+const maxWrappedColumns = 3
+
 // needsWrapping reports whether a value is text that would push the other columns off a phone's screen.
 func needsWrapping(value *string, columnCount int) bool {
-	return value != nil && (strings.Contains(*value, "\n") || runeCount(*value) > maxUnwrappedLength || columnCount == 1)
+	if value == nil {
+		return false
+	}
+	return runeCount(*value) > maxUnwrappedLength || columnCount == 1 || strings.Contains(*value, "\n") && columnCount <= maxWrappedColumns
 }
 
 func buildOneRowTable(t *answer.Table, maxLength, room int) (table queryTable) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 
 	"github.com/slack-go/slack"
 )
@@ -114,10 +115,13 @@ func (t *tableExcerpt) slackTable(id string) *slack.TableBlock {
 	return table.WithColumnSettings(settings...)
 }
 
+// needsRichText matches line breaks, and words that a raw_text cell may show as an emoji: ":tada:" or ":100:", but no time.
+var needsRichText = lazyregexp.New(`\n|:(?:[\w+-]*[a-z][\w+-]*|[+-]1|\d{3,}):`)
+
 // newTableCell returns a raw_text cell for one line of unstyled text, and a rich_text cell for everything else.
 func newTableCell(line richTextLine) slack.TableCell {
 	if len(line.elements) == 1 {
-		if text, isText := line.elements[0].(*slack.RichTextSectionTextElement); isText && text.Style == nil && !strings.Contains(text.Text, "\n") {
+		if text, isText := line.elements[0].(*slack.RichTextSectionTextElement); isText && text.Style == nil && !needsRichText.MatchString(text.Text) {
 			return slack.NewTableRawTextCell(text.Text)
 		}
 	}
