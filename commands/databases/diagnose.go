@@ -119,4 +119,4 @@ func connectionView(r command.Report) answer.View {
 // minShownDuration hides the duration of steps that used no network.
 const minShownDuration = 50 * time.Microsecond
 
-var diagnoseQuestion = command.ReportQuestion{Path: "diagnose", OKTitle: "dbbot can connect to {databases}"}
+var diagnoseQuestion = command.ReportQuestion{Path: command.DiagnoseInfo.Path, OKTitle: "dbbot can connect to {databases}"}

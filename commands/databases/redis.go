@@ -17,7 +17,7 @@ func RedisCommand(t Tools) command.Command {
 			return struct{}{}, t.Targets, nil // people who may read at least one database may read Redis
 		},
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, _ []ops.Target) (answer.View, error) {
-			view := command.ReportQuestion{Path: "redis"}.ViewOfOne("", t.ReportRedis(ctx))
+			view := command.ReportQuestion{Path: command.RedisInfo.Path}.ViewOfOne("", t.ReportRedis(ctx))
 			if t.RedisReader == nil {
 				view.Notes = nil // nothing was read
 			}

@@ -19,7 +19,7 @@ func SizesCommand(
 ) command.Command {
 	return command.DatabasesQuestion(command.SizesInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
 		if len(targets) == 1 {
-			return command.ReportQuestion{Path: "sizes"}.ViewOfOne("Sizes", reportSizes(readOne(ctx, targets[0].Database))), nil
+			return command.ReportQuestion{Path: command.SizesInfo.Path}.ViewOfOne("Sizes", reportSizes(readOne(ctx, targets[0].Database))), nil
 		}
 		return databaseSizesView(readSeveral(ctx, parse.DatabaseNames(targets))), nil
 	})
@@ -228,7 +228,7 @@ func databaseSizesView(reports []postgres.DatabaseSizeReport) answer.View {
 		}
 	}
 
-	question := command.ReportQuestion{Path: "sizes", OKTitle: "{databases} together have " + sum.String(), Columns: columns}
+	question := command.ReportQuestion{Path: command.SizesInfo.Path, OKTitle: "{databases} together have " + sum.String(), Columns: columns}
 	view := question.ViewOfSeveral("Sizes", overviews)
 	if view.Severity > ops.OK { // otherwise the title has the sum
 		view.Lead = answer.Textf("%s in %s. %v", sum, ops.FormatCount(known, "database"), view.Lead)

@@ -55,7 +55,7 @@ func buildSlowView(all []slowStatements) answer.View {
 		return command.NoDatabaseView(title)
 	}
 
-	question := command.ReportQuestion{Path: "slow"}
+	question := command.ReportQuestion{Path: command.SlowInfo.Path}
 	view, short := question.ViewOfOne(title, all[0].Report), buildSlowShortAnswer(all)
 	if len(all) > 1 {
 		view = question.ViewOfSeveral(title, ops.Map(all, func(s slowStatements) command.Report { return s.Report }))

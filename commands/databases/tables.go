@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-var tablesQuestion = command.ReportQuestion{Path: "tables"}
+var tablesQuestion = command.ReportQuestion{Path: command.TablesInfo.Path}
 
 type tablesArgs struct {
 	table string

@@ -31,7 +31,7 @@ func HealthCommand(t Tools) command.Command {
 			}, nil
 		}
 
-		question := command.ReportQuestion{Path: "health", OKTitle: ops.FormatCount(len(reports), "health endpoint") + " are OK"}
+		question := command.ReportQuestion{Path: command.HealthInfo.Path, OKTitle: ops.FormatCount(len(reports), "health endpoint") + " are OK"}
 		view := question.ViewOfSeveral("Health", reports)
 		if len(unmonitored) > 0 {
 			view.Notes = append(view.Notes, answer.PlainText("Without an endpoint: "+answer.JoinFewNames(unmonitored)+"."))

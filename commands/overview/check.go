@@ -49,7 +49,7 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 		slices.Concat(backups, provider, t.Databases[target.Database].SecretFindings, database.Findings(database.At), migrations, releases, endpoints))
 }
 
-var checkQuestion = command.ReportQuestion{Path: "check", OKTitle: "All checks passed", IsChecklist: true}
+var checkQuestion = command.ReportQuestion{Path: command.CheckInfo.Path, OKTitle: "All checks passed", IsChecklist: true}
 
 // addChecks adds findings to a checklist. Its short answer counts them, and names the problems.
 func addChecks(r command.Report, findings []ops.Finding) command.Report {

@@ -15,7 +15,7 @@ import (
 )
 
 var statusQuestion = command.ReportQuestion{
-	Path: "status", OKTitle: "{databases} are healthy",
+	Path: command.StatusInfo.Path, OKTitle: "{databases} are healthy",
 	Columns: []answer.Column{
 		{ID: "connections", Name: "connections", AlignRight: true},
 		{ID: "size", Name: "size", AlignRight: true},
