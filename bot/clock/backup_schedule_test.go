@@ -126,7 +126,7 @@ func TestBackupThatCannotStartRaisesOneAlarmAndIsRetried(t *testing.T) {
 		}
 	}
 	messages := n.advanceAndTick(t, 10*minute)
-	want := "C0ORDERS: The backup of orders is overdue: critical / The scheduled backup of orders has not started: PostgreSQL 15's pg_dump is not installed here. Install it. dbbot retries every minute. Detected 2026-11-23 02:10:00 UTC."
+	want := "C0ORDERS: The backup of orders is overdue: critical / The scheduled backup of orders has not started: PostgreSQL 15's pg_dump is not installed here. Install it. dbbot keeps trying. Detected 2026-11-23 02:10:00 UTC."
 	if !strings.HasPrefix(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}

@@ -141,7 +141,7 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 		return nil // the next check finds no due slot and ends the alarm
 	}
 	if bc.now.Sub(slot.Due) >= maxBackupDelay {
-		bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot retries every minute.",
+		bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
 			bc.Target.Database, bot.ErrorMessageWithHint(err)))
 	}
 	return ownAlarmError{err}

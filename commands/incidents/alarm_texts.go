@@ -25,88 +25,88 @@ type conditionText struct {
 var conditionTexts = map[alarm.Condition]conditionText{
 	alarm.Unreachable: {
 		name: "No answer", headline: "%s does not answer", pluralHeadline: "%s do not answer",
-		past: "The database did not answer", helpfulQuestion: "diagnose",
+		past: "The database did not answer", helpfulQuestion: command.DiagnoseInfo.Path,
 	},
 	alarm.EndpointFailing: {
 		name: "Application", headline: "The application on %s fails", pluralHeadline: "The applications on %s fail",
-		past: "The application failed", helpfulQuestion: "timeline",
+		past: "The application failed", helpfulQuestion: command.TimelineInfo.Path,
 	},
 	alarm.StatementsFailing: {
-		name: "Failing statements", headline: "Statements fail on %s", past: "Statements failed", helpfulQuestion: "status",
+		name: "Failing statements", headline: "Statements fail on %s", past: "Statements failed", helpfulQuestion: command.StatusInfo.Path,
 	},
 	alarm.ConnectionsFull: {
 		name: "Connections", headline: "Connections are running out on %s",
-		past: "Connections were running out", helpfulQuestion: "connections",
+		past: "Connections were running out", helpfulQuestion: command.ConnectionsInfo.Path,
 	},
 	alarm.SessionsBlocked: {
-		name: "Blocked sessions", headline: "Sessions are blocked on %s", past: "Sessions were blocked", helpfulQuestion: "locks",
+		name: "Blocked sessions", headline: "Sessions are blocked on %s", past: "Sessions were blocked", helpfulQuestion: command.LocksInfo.Path,
 	},
 	alarm.Overloaded: {
 		name: "Load", headline: "%s is overloaded", pluralHeadline: "%s are overloaded",
-		past: "The database was overloaded", helpfulQuestion: "slow",
+		past: "The database was overloaded", helpfulQuestion: command.SlowInfo.Path,
 	},
 	alarm.IdleInTransaction: {
 		name: "Idle in transaction", headline: "A transaction was left open on %s",
-		past: "A transaction was left open", helpfulQuestion: "locks",
+		past: "A transaction was left open", helpfulQuestion: command.LocksInfo.Path,
 	},
 	alarm.ReplicationBehind: {
 		name: "Replication", headline: "Replication falls behind on %s",
-		past: "Replication was behind", helpfulQuestion: "replication",
+		past: "Replication was behind", helpfulQuestion: command.ReplicationInfo.Path,
 	},
 	alarm.DatabaseTooLarge: {
 		name: "Size", headline: "%s is too large", pluralHeadline: "%s are too large",
-		past: "The database was too large", helpfulQuestion: "sizes",
+		past: "The database was too large", helpfulQuestion: command.SizesInfo.Path,
 	},
 	alarm.TransactionIDsLow: {
 		name: "Transaction ids", headline: "Transaction ids are running out on %s",
-		past: "Transaction ids were running out", helpfulQuestion: "vacuum",
+		past: "Transaction ids were running out", helpfulQuestion: command.VacuumInfo.Path,
 	},
 	alarm.MigrationUnfinished: {
 		name: "Migrations", headline: "A migration is unfinished on %s",
-		past: "A migration was unfinished", helpfulQuestion: "migrate status",
+		past: "A migration was unfinished", helpfulQuestion: command.MigrateStatusInfo.Path,
 	},
 	alarm.ReleaseUnmigrated: {
 		name: "Live release", headline: "Live code lacks a migration on %s",
-		past: "Live code lacked a migration", helpfulQuestion: "migrate plan",
+		past: "Live code lacked a migration", helpfulQuestion: command.MigratePlanInfo.Path,
 	},
 	alarm.LimitNear: {
 		name: "Limit near", headline: "%s is close to a limit of its provider", pluralHeadline: "%s are close to a limit of their provider",
-		past: "A limit of the provider was near", helpfulQuestion: "status",
+		past: "A limit of the provider was near", helpfulQuestion: command.StatusInfo.Path,
 	},
 	alarm.LimitReached: {
 		name: "Limit reached", headline: "%s has reached a limit of its provider", pluralHeadline: "%s have reached a limit of their provider",
-		past: "A limit of the provider was reached", helpfulQuestion: "status",
+		past: "A limit of the provider was reached", helpfulQuestion: command.StatusInfo.Path,
 	},
 	alarm.TaskFailing: {
 		name: "Background tasks", headline: "A background task of dbbot fails for %s",
-		past: "A background task failed", helpfulQuestion: "status",
+		past: "A background task failed", helpfulQuestion: command.StatusInfo.Path,
 	},
 	alarm.BackupNotStarted: {
 		name: "Backup due", headline: "The backup of %s is overdue", pluralHeadline: "The backups of %s are overdue",
-		past: "The backup was overdue", helpfulQuestion: "backup schedule",
+		past: "The backup was overdue", helpfulQuestion: command.BackupScheduleInfo.Path,
 	},
 	alarm.BackupTooOld: {
 		name: "Backup too old", headline: "%s has no recent verified backup", pluralHeadline: "%s have no recent verified backup",
-		past: "There was no recent verified backup", helpfulQuestion: "backup list",
+		past: "There was no recent verified backup", helpfulQuestion: command.BackupListInfo.Path,
 	},
 	alarm.BackupUnusual: {
 		name: "Unusual backup", headline: "The latest backup of %s is unusual", pluralHeadline: "The latest backups of %s are unusual",
-		past: "The latest backup was unusual", helpfulQuestion: "backup list",
+		past: "The latest backup was unusual", helpfulQuestion: command.BackupListInfo.Path,
 	},
 	alarm.BackupSpaceLow: {
 		name: "Disk space for backups", headline: "Disk space for backups of %s is running out",
-		past: "Disk space for backups was running out", helpfulQuestion: "backup list",
+		past: "Disk space for backups was running out", helpfulQuestion: command.BackupListInfo.Path,
 	},
 	alarm.BackupStoreUnreadable: {
 		name: "Backup store", headline: "dbbot cannot read the backups of %s",
-		past: "dbbot could not read the backups", helpfulQuestion: "backup list",
+		past: "dbbot could not read the backups", helpfulQuestion: command.BackupListInfo.Path,
 	},
 }
 
 // findConditionText also has words for a condition that a newer instance has stored during an upgrade.
 func findConditionText(condition alarm.Condition) conditionText {
 	return cmp.Or(conditionTexts[condition], conditionText{
-		name: "Problem", headline: "There is a problem on %s", past: "There was a problem", helpfulQuestion: "status",
+		name: "Problem", headline: "There is a problem on %s", past: "There was a problem", helpfulQuestion: command.StatusInfo.Path,
 	})
 }
 
@@ -222,7 +222,7 @@ func (ag alarmGroup) questionButtons() []answer.Button {
 	if ag[0].Condition == alarm.TaskFailing {
 		return []answer.Button{command.CallButton(command.PingInfo.Call())}
 	}
-	return ops.Map(slices.Compact([]string{ag.texts().helpfulQuestion, "status"}), func(path string) answer.Button {
+	return ops.Map(slices.Compact([]string{ag.texts().helpfulQuestion, command.StatusInfo.Path}), func(path string) answer.Button {
 		return command.CallButton(command.FindInfo(path).DatabaseCall(ag[0].Database))
 	})
 }

@@ -296,7 +296,7 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 		ID: "restore_point", Title: "Restore point", Severity: ops.OK,
 		Summary: answer.Textf("the backup %v", backups.LiteralBackupID(r.backupID)),
 	}
-	path, point := "restore over", string(r.backupID)
+	path, point := command.RestoreOverInfo.Path, string(r.backupID)
 	warning := "The live database loses all changes since this backup."
 	switch {
 	case r.past.Service != "":

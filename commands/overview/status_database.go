@@ -143,19 +143,19 @@ func (d DatabaseStatus) findingFacts(f ops.Finding, described databases.Describe
 
 // questionsByTopic are the commands that tell more about a problem.
 var questionsByTopic = map[ops.Topic]string{
-	postgres.ConnectionsTopic:           "connections",
-	postgres.ReplicationTopic:           "replication",
-	postgres.ArchivingTopic:             "replication",
-	postgres.SubscriptionsTopic:         "replication",
-	postgres.SizeTopic:                  "sizes",
-	postgres.WraparoundTopic:            "vacuum",
-	postgres.AutovacuumTopic:            "vacuum",
-	postgres.LoadTopic:                  "slow",
-	postgres.CacheTopic:                 "slow",
-	postgres.ThroughputTopic:            "logs",
-	postgres.DeadlocksAndTempFilesTopic: "logs",
-	migrations.MigrationsTopic:          "migrate status",
-	backups.BackupsTopic:                "backup list",
+	postgres.ConnectionsTopic:           command.ConnectionsInfo.Path,
+	postgres.ReplicationTopic:           command.ReplicationInfo.Path,
+	postgres.ArchivingTopic:             command.ReplicationInfo.Path,
+	postgres.SubscriptionsTopic:         command.ReplicationInfo.Path,
+	postgres.SizeTopic:                  command.SizesInfo.Path,
+	postgres.WraparoundTopic:            command.VacuumInfo.Path,
+	postgres.AutovacuumTopic:            command.VacuumInfo.Path,
+	postgres.LoadTopic:                  command.SlowInfo.Path,
+	postgres.CacheTopic:                 command.SlowInfo.Path,
+	postgres.ThroughputTopic:            command.LogsInfo.Path,
+	postgres.DeadlocksAndTempFilesTopic: command.LogsInfo.Path,
+	migrations.MigrationsTopic:          command.MigrateStatusInfo.Path,
+	backups.BackupsTopic:                command.BackupListInfo.Path,
 }
 
 func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts command.FindingFacts) {
@@ -166,7 +166,7 @@ func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts comma
 	case migrations.MigrationsTopic:
 		p.Buttons = command.NewProblem(f).Buttons // the question's button replaces the advice
 		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
-			p.Question = "migrate plan"
+			p.Question = command.MigratePlanInfo.Path
 		}
 	case postgres.LoadTopic:
 		p.Advice = append(p.Advice, facts.ProblemLines...)

@@ -174,7 +174,7 @@ func (p *Project) completeCheck(ctx context.Context, deployment string, run chec
 	if err != nil {
 		return &ops.Error{
 			Message: "Vercel did not accept dbbot's answer for a waiting build.",
-			Hint:    "dbbot retries every minute.",
+			Hint:    "dbbot keeps trying.",
 			Cause:   err,
 		}
 	}
