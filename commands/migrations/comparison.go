@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -33,18 +33,13 @@ func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
 		groupAccessFailures(report.AccessFailures),
 		m.groupLiveStatements(*report),
 		groupUncheckedValues(report.Restrictions),
-		m.groupLostPrivileges(report.LostPrivileges),
-		m.groupChangedPolicies(report.Policies),
-		m.groupChangedViews(report.Views),
 		groupLostKeys(report.LostKeys),
-		m.groupShortSequences(report.ShortSequences),
 	} {
 		section, rest := group.toSection()
 		sections, further = append(sections, section), append(further, rest...)
 	}
 
-	minorPolicies := ops.Filter(report.Policies, func(c compare.PolicyChange) bool { return !m.needsReview(c) })
-	further = slices.Concat(further, ops.Map(minorPolicies, describePolicyChange), ops.Map(report.Statements.Retyped, describeRetypedStatement))
+	further = append(further, ops.Map(report.Statements.Retyped, describeRetypedStatement)...)
 	_, earlier := m.splitFailingStatements(report.Statements.Failing)
 	further = append(further, ops.Map(earlier, describeFailingStatement)...)
 	return append(sections, m.earlierStatementsSection(earlier), m.notTriedSection(), furtherEffectsSection(further))
@@ -64,6 +59,7 @@ func furtherEffectsSection(effects []effect) *answer.Section {
 func (m migrationPreview) notTriedSection() *answer.Section {
 	trace := m.rehearsal
 	reason := cmp.Or(trace.StopReason, trace.UncomparedReason)
+	changesPolicies := slices.ContainsFunc(m.findings, withEffect(access.ChangedPolicy))
 	switch {
 	case trace.IsRunning:
 		plan := "/db migrate plan " + command.QuoteArg(m.Target.Database)
@@ -73,7 +69,7 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 		reason = "The rehearsal is still running. For its result, type " + plan + " in a moment."
 	case m.hasStartedRehearsal && trace.RefusalReason != "":
 		reason = trace.RefusalReason
-	case trace.Comparison != nil && len(trace.Comparison.Policies) > 0 && len(trace.Comparison.UntriedRoles) > 0:
+	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
 	}
 
@@ -123,121 +119,57 @@ func describeAccessFailures(failures []compare.AccessFailure) effect {
 	return effect{answer.Textf("%s cannot use %v: %s.", formatRoles(roles), where, formatServerError(first.Error))}
 }
 
-// groupLostPrivileges omits the tables about whose privileges the linter says something, and those that a REVOKE
-// names: the linter knows whether row security had left these roles any rows.
-func (m migrationPreview) groupLostPrivileges(lost []compare.LostPrivilege) effectGroup {
-	group := effectGroup{section: answer.Section{ID: "lost_privileges", Title: "Lost privileges", Severity: ops.Warning}}
-	for _, l := range lost {
-		isKnown := slices.ContainsFunc(m.findings, func(f lint.Finding) bool {
-			f.AllowReason = ""
-			return f.ChangesAccess() && (f.Table == "" || f.Table == string(l.Table))
-		})
-		if !isKnown && !m.revokesOn(l.Table) {
-			group.effects = append(group.effects, effect{answer.Textf("%s may no longer run %s on %v.",
-				formatRoles(l.Roles), formatCommands(l.Commands), tableSpan(l.Table))})
+func withEffect(effect access.Effect) func(lint.Finding) bool {
+	return func(f lint.Finding) bool { return f.Effect == effect }
+}
+
+func isShortSequence(f lint.Finding) bool { return f.Rule == "sequence-ends-early" }
+
+func hasEffectSection(f lint.Finding) bool { return f.Effect != "" || isShortSequence(f) }
+
+// effectSections have the warnings of the linter that show more than a sentence.
+func (m migrationPreview) effectSections() []*answer.Section {
+	return []*answer.Section{
+		m.describeEffect(withEffect(access.LostPrivileges), answer.Section{ID: "lost_privileges", Title: "Lost privileges"}),
+		m.describeEffect(withEffect(access.ChangedPolicy), answer.Section{ID: "changed_policies", Title: "Changed policy"}),
+		m.describeEffect(withEffect(access.ChangedView), answer.Section{ID: "changed_views", Title: "Changed view"}),
+		m.describeEffect(isShortSequence, answer.Section{ID: "short_sequences", Title: "Sequence ends early"}),
+	}
+}
+
+// describeEffect returns nil if there is no such warning. The details of each file have all of them.
+func (m migrationPreview) describeEffect(isOfSection func(lint.Finding) bool, section answer.Section) *answer.Section {
+	group := effectGroup{section: section}
+	for _, f := range m.findings {
+		if !isOfSection(f) || f.Level == lint.Note || isAllowed(f) {
+			continue
 		}
-	}
-	return group
-}
 
-// revokesOn reports whether a REVOKE of the files names the table, or a whole schema.
-func (m migrationPreview) revokesOn(table compare.TableKey) bool {
-	_, name := schema.SplitKey(string(table))
-	for _, step := range m.steps {
-		for _, statement := range step.Script.Statements {
-			if statement.Tag != "REVOKE" {
-				continue
-			}
-
-			names := schema.NamesInStatements(statement.Node)
-			if len(names) == 0 || slices.ContainsFunc(names, func(n schema.RelationName) bool { return n.Name == name }) {
-				return true
-			}
+		lines := append(effect{answer.PlainText(f.Message)}, describeOldAndNewSQL(f)...)
+		if f.SaferSQL != "" {
+			lines = append(lines, answer.Figure("Add", formatCondition(f.SaferSQL)))
 		}
-	}
-	return false
-}
-
-func (m migrationPreview) groupChangedPolicies(changes []compare.PolicyChange) effectGroup {
-	return effectGroup{
-		section: answer.Section{ID: "changed_policies", Title: "Changed policy", Severity: ops.Warning},
-		effects: ops.Map(ops.Filter(changes, m.needsReview), describePolicyChange),
-		advice:  "A wider condition shows rows of other users. A narrower one hides rows without an error.",
-	}
-}
-
-func (m migrationPreview) needsReview(change compare.PolicyChange) bool {
-	return change.ChangesExistingRule && !m.isAllowedByFile("policy-changed", change.Table)
-}
-
-// isAllowedByFile reports whether a comment allows what the linter's rule finds about the table.
-func (m migrationPreview) isAllowedByFile(rule string, table compare.TableKey) bool {
-	return slices.ContainsFunc(m.findings, func(f lint.Finding) bool {
-		return f.Rule == rule && f.Table == string(table) && f.AllowReason != ""
-	})
-}
-
-// describePolicyChange shows the old rule above the new one.
-func describePolicyChange(change compare.PolicyChange) effect {
-	policy, state := change.After, ""
-	switch {
-	case change.After == nil:
-		policy, state = change.Before, ", is dropped"
-	case change.Before == nil:
-		state = ", is new"
+		group.effects, group.advice = append(group.effects, lines), f.Why
+		group.section.Severity = max(group.section.Severity, severityOfFinding(f))
 	}
 
-	lines := effect{answer.Textf("%v on %v, for %s%s.",
-		answer.LiteralName(policy.Name), tableSpan(change.Table), formatRoles(policy.Roles), state)}
-	if change.Before != nil {
-		lines = append(lines, answer.Figure("Before", formatRule(*change.Before, *policy)))
+	result, _ := group.toSection()
+	return result
+}
+
+func describeOldAndNewSQL(f lint.Finding) (lines []answer.Text) {
+	if f.Before != "" {
+		lines = append(lines, answer.Figure("Before", formatCondition(f.Before)))
 	}
-	if change.After != nil {
-		lines = append(lines, answer.Figure("After", formatRule(*change.After, *policy)))
+	if f.After != "" {
+		lines = append(lines, answer.Figure("After", formatCondition(f.After)))
 	}
 	return lines
-}
-
-// formatRule writes a policy as in CREATE POLICY. It names the roles only if they differ from those of the headline.
-func formatRule(p, headline compare.Policy) answer.Text {
-	var clauses []string
-	if p.IsRestrictive {
-		clauses = append(clauses, "AS RESTRICTIVE")
-	}
-	clauses = append(clauses, "FOR "+p.Command)
-	if !slices.Equal(p.Roles, headline.Roles) {
-		clauses = append(clauses, "TO "+formatRoles(p.Roles))
-	}
-	if p.Using != "" {
-		clauses = append(clauses, "USING ("+p.Using+")")
-	}
-	if p.Check != "" {
-		clauses = append(clauses, "WITH CHECK ("+p.Check+")")
-	}
-
-	return formatCondition(strings.Join(clauses, " "))
 }
 
 func formatCondition(sql string) answer.Text {
 	sql = strings.Join(strings.Fields(script.Redact(sql)), " ")
 	return answer.Text{answer.LiteralSpan(ops.Printable(sql, maxConditionRunes))}
-}
-
-func (m migrationPreview) groupChangedViews(changes []compare.ViewChange) effectGroup {
-	group := effectGroup{section: answer.Section{ID: "changed_views", Title: "Changed view", Severity: ops.Warning}}
-	for _, v := range changes {
-		lines := effect{answer.Textf("%v bypasses row security for %s.", tableSpan(v.View), formatRoles(v.Roles))}
-		if v.HasNewFilter() {
-			lines = append(lines, answer.Figure("Before", formatCondition(v.Before)), answer.Figure("After", formatCondition(v.After)))
-		}
-		if len(v.PublicColumns) > 0 {
-			lines = append(lines, answer.Figure("New columns", answer.TruncatedLiteralNames(v.PublicColumns, maxShownSchemaChanges)))
-		}
-		if len(lines) > 1 && !m.isAllowedByFile("no-row-security", v.View) {
-			group.effects = append(group.effects, lines)
-		}
-	}
-	return group
 }
 
 func groupLostKeys(keys []compare.LostKey) effectGroup {
@@ -253,18 +185,6 @@ func groupLostKeys(keys []compare.LostKey) effectGroup {
 		}),
 		advice: "If live code uses it, drop it after the release.",
 	}
-}
-
-func (m migrationPreview) groupShortSequences(sequences []compare.ShortSequence) effectGroup {
-	group := effectGroup{section: answer.Section{ID: "short_sequences", Title: "Sequence ends early", Severity: ops.Warning}}
-	for _, s := range sequences {
-		if !m.isAllowedByFile("sequence-ends-early", s.Table) {
-			group.effects = append(group.effects, effect{answer.Textf("%v is widened, but INSERT still fails after %s. Add %v",
-				answer.LiteralName(s.Table.String()+"."+s.Column), answer.GroupThousands(s.End),
-				answer.LiteralSpan(ops.Printable(s.RepairSQL(), maxSQLRunes)))})
-		}
-	}
-	return group
 }
 
 func tableSpan(table compare.TableKey) answer.Span { return answer.LiteralName(table.String()) }

@@ -9,7 +9,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -27,9 +30,6 @@ func newComparedFixture(t *testing.T, sql string, report compare.Report) *Migrat
 }
 
 func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
-	access := compare.Access{Table: "public.members", Roles: []string{"anon", "web"}, Commands: []string{"SELECT", "UPDATE", "DELETE"}}
-	own := compare.Policy{Name: "readers", Command: "SELECT", Roles: []string{"web"}, Using: "author = auth.uid()"}
-	wide := compare.Policy{Name: "readers", Command: "SELECT", Using: "author = auth.uid()\n OR sent"}
 	frequent := compare.LiveStatement{
 		RecordedStatement: compare.RecordedStatement{
 			Text: "SELECT phone FROM customers WHERE id = $1 /* for ana@example.com */", Role: "web",
@@ -38,6 +38,14 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
 	}
 	recursion := compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`}
+	members := compare.AccessFailure{Table: "public.members", Roles: []string{"anon", "web"}, Commands: []string{"SELECT", "UPDATE", "DELETE"}, Error: recursion}
+	own := schema.Policy{Name: "readers", Command: "SELECT", Roles: []string{"web"}, Using: "author = auth.uid()"}
+	wide := schema.Policy{Name: "readers", Command: "SELECT", Roles: []string{""}, Using: "author = auth.uid()\n OR sent"}
+	letters := func(oid int64, grants []schema.Grant, policies ...schema.Policy) schema.Facts {
+		a := schema.Access{OID: oid, Owner: "app", Grants: grants, HasRowSecurity: true, Policies: policies}
+		return schema.Facts{Tables: map[string]schema.Table{"public.letters": {Access: a}}}
+	}
+	forWeb := []schema.Grant{{Role: "web", Right: "SELECT"}}
 	once := frequent
 	once.Usage = compare.Usage{Calls: 1, Since: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC)}
 
@@ -68,25 +76,25 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 			Statements:   compare.StatementReport{Total: 9, Checked: 9},
 			Restrictions: []compare.Restriction{{Object: compare.Object{Table: "public.Post", Name: "state"}, Kind: compare.NewEnum, IsUsed: true}},
 		}, ops.Warning},
-		{"a view keeps its filter", compare.Report{Views: []compare.ViewChange{{View: "public.mine", Before: "FROM a", After: "FROM a"}}}, ops.OK},
-		{"a view has a new filter", compare.Report{Views: []compare.ViewChange{
-			{View: "public.mine", Roles: []string{"anon"}, Before: "FROM notes WHERE author = auth.uid()", After: "FROM notes"},
-		}}, ops.Warning},
-		{"a policy is recursive", compare.Report{AccessFailures: []compare.AccessFailure{{Access: access, Error: recursion}}}, ops.Critical},
+		{"a view has a new filter", compare.Report{Comparison: lint.Comparison{Findings: []lint.Finding{{
+			Rule: "no-row-security", Level: lint.Warning, Effect: access.ChangedView, Message: "mine bypasses row security for anon, and has another filter.",
+			Before: "FROM notes WHERE author = auth.uid()", After: "FROM notes",
+		}}}}, ops.Warning},
+		{"a policy is recursive", compare.Report{AccessFailures: []compare.AccessFailure{members}}, ops.Critical},
 		{"one policy breaks several tables", compare.Report{AccessFailures: []compare.AccessFailure{
-			{Access: access, Error: recursion},
-			{Access: compare.Access{Table: "public.notes", Roles: []string{"web"}, Commands: []string{"INSERT"}}, Error: recursion},
+			members, {Table: "public.notes", Roles: []string{"web"}, Commands: []string{"INSERT"}, Error: recursion},
 		}}, ops.Critical},
-		{"privileges are lost", compare.Report{LostPrivileges: []compare.LostPrivilege{{Access: access}}}, ops.Warning},
-		{"a policy is wider", compare.Report{
-			Policies: []compare.PolicyChange{{Table: "public.letters", Before: &own, After: &wide, ChangesExistingRule: true}},
-		}, ops.Warning},
+		{"privileges are lost", compare.Report{Comparison: lint.Comparison{Before: letters(1, forWeb), After: letters(2, nil)}}, ops.Critical},
+		{"a policy is wider", compare.Report{Comparison: lint.Comparison{Before: letters(1, forWeb, own), After: letters(1, forWeb, wide)}}, ops.Warning},
 		{"a new policy was not tried", compare.Report{
-			Policies: []compare.PolicyChange{{Table: "public.letters", After: &own}}, UntriedRoles: []string{"web"},
+			Comparison: lint.Comparison{Before: letters(1, forWeb), After: letters(1, forWeb, own)}, UntriedRoles: []string{"web"},
 		}, ops.Unknown},
 		{"a key is lost and a sequence is short", compare.Report{
-			LostKeys:       []compare.LostKey{{Table: "public.Rate", Parts: []string{"plan", "region"}, AllowsDuplicates: true}},
-			ShortSequences: []compare.ShortSequence{{Table: "public.visits", Column: "id", Name: "visits_id_seq", End: 2147483647}},
+			LostKeys: []compare.LostKey{{Table: "public.Rate", Parts: []string{"plan", "region"}, AllowsDuplicates: true}},
+			Comparison: lint.Comparison{Findings: []lint.Finding{{
+				Rule: "sequence-ends-early", Level: lint.Warning, Message: "visits.id is widened, but its sequence still ends at 2147483647.",
+				SaferSQL: "ALTER SEQUENCE visits_id_seq AS bigint NO MAXVALUE;",
+			}}},
 		}, ops.Warning},
 	} {
 		planned := newComparedFixture(t, "SELECT 1;", tt.report).Plan(t, "migrate up orders")
@@ -96,21 +104,6 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		text.WriteString("=== " + tt.name + "\n" + planned.View.Short.FormatText() + "\n\n")
 	}
 	ExpectGolden(t, "migrate_up_compared.golden", text.String())
-}
-
-func TestExplicitRevokeIsLeftToLinter(t *testing.T) {
-	access := compare.Access{Table: "public.orders", Roles: []string{"anon"}, Commands: []string{"DELETE"}}
-	report := compare.Report{LostPrivileges: []compare.LostPrivilege{{Access: access}}}
-	for sql, want := range map[string]bool{
-		"REVOKE DELETE ON orders FROM anon;":                   false,
-		"REVOKE ALL ON ALL TABLES IN SCHEMA public FROM anon;": false,
-		"REVOKE DELETE ON customers FROM anon;":                true,
-	} {
-		text := newComparedFixture(t, sql, report).Plan(t, "migrate up orders").View.FormatText()
-		if got := strings.Contains(text, "Lost privileges"); got != want {
-			t.Errorf("%s: reports lost privileges = %v, want %v", sql, got, want)
-		}
-	}
 }
 
 func TestSuccessfulRehearsalOverrulesPredictedError(t *testing.T) {

@@ -104,23 +104,19 @@ func (t Tools) previewAndRehearseMigration(
 		}
 	}
 	a.readDrift(ctx, t)
+	a.hasStartedRehearsal = a.willRehearse(t, wanted)
 	ops.RunParallel(
-		func() { a.rehearse(ctx, t, wanted) },
+		func() { err = a.rehearseAndReadFacts(ctx, t) },
 		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
 		func() { a.releases = t.readLiveReleases(ctx, a.Target) },
-		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) },
-		func() {
-			a.facts, err = t.Migrator.ReadFacts(ctx, wanted.target.Database, mentionedRelations(a.steps), apply.ToParsedSteps(a.steps))
-		})
+		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })
 	if err != nil {
 		if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
 			return a, err
 		}
 		a.factsError = answer.ErrorText(err)
 	}
-	a.readFactsOfLockedTables(ctx, t)
 	a.findings, a.workByStep = lint.CheckAndEstimate(a.tracedSteps, a.facts)
-	a.findings = a.rehearsal.ReviewFindings(a.findings)
 	if len(a.dataLossFindings()) > 0 {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}

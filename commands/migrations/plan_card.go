@@ -105,12 +105,12 @@ func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
 	return answer.PlainText(f.Message)
 }
 
-// describeRisks has one line for each different finding of a level, except for lost data and blocking sessions.
+// describeRisks has one line for each different finding of a level, except for those with a paragraph of their own.
 func (m migrationPreview) describeRisks(level lint.Level) (lines []answer.Text) {
 	isShown := map[string]bool{}
 	for _, f := range m.findingsOfLevel(level) {
 		isInBlockedTables := f.Rule == "lock-held" // see blockedTablesParagraph
-		if f.LosesData || f.Holder != nil || isInBlockedTables || isShown[f.Message] || len(lines) == maxShownLosses {
+		if f.LosesData || f.Holder != nil || hasEffectSection(f) || isInBlockedTables || isShown[f.Message] || len(lines) == maxShownLosses {
 			continue
 		}
 		isShown[f.Message] = true

@@ -17,40 +17,53 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
-// rehearse runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot runs it only
-// for people who may request the migration.
-func (m *migrationPreview) rehearse(ctx context.Context, t Tools, wanted wantedSteps) {
-	m.tracedSteps = apply.ToParsedSteps(m.steps)
+// willRehearse reports whether the steps run in a scratch database. Nobody has approved this SQL yet, so dbbot runs it only for
+// people who may request the migration.
+func (m *migrationPreview) willRehearse(t Tools, wanted wantedSteps) bool {
 	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
-	if !m.rehearsalConfigured {
-		return
-	}
 	switch {
+	case !m.rehearsalConfigured:
 	case m.steps[0].Step.Resume: // the schema that the scratch database copies already has the first statements
 		m.rehearsal.RefusalReason = "The run continues in the middle of a file."
-		return
 	case wanted.skipsRehearsal:
 		m.rehearsal.RefusalReason = "dbbot only rehearses for people who may request the migration."
-		return
+	default:
+		return true
 	}
-	m.rehearsal, m.hasStartedRehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps), true
-	for i := range m.tracedSteps {
-		step := &m.tracedSteps[i]
-		step.Traces = make([]*lint.StatementTrace, len(step.Script.Statements))
-		for n := range step.Traces {
-			if s, traced := m.rehearsal.StatementAt(i, n); traced {
-				step.Traces[n] = &s.Trace
-			}
-		}
-	}
+	return false
 }
 
-// readFactsOfLockedTables also reads the sizes of tables that the rehearsal locked and that no file names.
-func (m *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools) {
-	if m.facts.Tables == nil {
-		return
+// rehearseAndReadFacts does both at the same time. Meanwhile it asks the real database nothing that the rehearsal will show.
+func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools) (err error) {
+	m.tracedSteps = apply.ToParsedSteps(m.steps)
+	names := mentionedRelations(m.steps)
+	if !m.hasStartedRehearsal {
+		m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, names, m.tracedSteps)
+		return err
 	}
-	var names []string
+
+	asIfTried := ops.Map(m.tracedSteps, func(s lint.ParsedStep) lint.ParsedStep {
+		s.Rehearsal.TriedCount = len(s.Script.Statements)
+		return s
+	})
+	ops.RunParallel(
+		func() { m.rehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps) },
+		func() { m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, names, asIfTried) })
+	m.rehearsal.AddToSteps(m.tracedSteps)
+
+	lockedTables := m.listUnknownLockedTables()
+	needsPredictions := !m.hasPassedRehearsal() && m.rehearsal.Failure == nil
+	if err != nil || m.rehearsal.IsRunning || len(lockedTables) == 0 && !needsPredictions { // a running rehearsal has left no time
+		return err
+	}
+	if facts, err := t.Migrator.ReadFacts(ctx, m.Target.Database, append(names, lockedTables...), m.tracedSteps); err == nil {
+		m.facts = facts // otherwise the first facts stay
+	}
+	return nil
+}
+
+// listUnknownLockedTables returns the tables that the rehearsal locked and that no file names.
+func (m *migrationPreview) listUnknownLockedTables() (names []string) {
 	for _, step := range m.rehearsal.Steps {
 		for _, s := range step.Statements {
 			for _, l := range s.Trace.Locks {
@@ -60,14 +73,7 @@ func (m *migrationPreview) readFactsOfLockedTables(ctx context.Context, t Tools)
 			}
 		}
 	}
-	if len(names) == 0 {
-		return
-	}
-	names = append(mentionedRelations(m.steps), names...)
-	facts, err := t.Migrator.ReadFacts(ctx, m.Target.Database, names, apply.ToParsedSteps(m.steps))
-	if err == nil { // otherwise these sizes stay unknown
-		m.facts = facts
-	}
+	return names
 }
 
 // describeFailureRisk returns the beginning of the title. Only PostgreSQL's answers are certain: a rehearsal, and counted rows.

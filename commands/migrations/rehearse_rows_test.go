@@ -86,8 +86,8 @@ func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
 
 func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 	failure := compare.AccessFailure{
-		Access: compare.Access{Table: "public.crew", Roles: []string{"web"}, Commands: []string{"SELECT"}},
-		Error:  compare.ServerError{Code: "54001", Message: "stack depth limit exceeded"},
+		Table: "public.crew", Roles: []string{"web"}, Commands: []string{"SELECT"},
+		Error: compare.ServerError{Code: "54001", Message: "stack depth limit exceeded"},
 	}
 	for needsRows, want := range map[bool]ops.Severity{true: ops.Critical, false: ops.OK} {
 		failure.NeedsRows = needsRows

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -82,6 +83,11 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	view.AddCode("What runs", sql)
 
 	view.Short.AddWithSeverity(s.preview.harmParagraphs(command.UnrestrictedAsker)...)
+	for _, section := range s.preview.effectSections() {
+		if section != nil {
+			view.Short.AddWithSeverity(requests.AsParagraph(*section))
+		}
+	}
 	view.Short.AddWithSeverity(recovery)
 	addReadableSQL(view.Short, sql)
 }

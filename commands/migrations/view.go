@@ -54,6 +54,7 @@ func checkReadableSQL(steps []migrate.Step, rule policy.Rule) error {
 func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection(), m.liveCode)
+	view.AddSections(m.effectSections()...)
 	view.AddSections(m.comparisonSections()...)
 	view.AddSections(m.otherDatabasesSection())
 	view.AddSections(m.requirementSections()...)
@@ -156,7 +157,7 @@ func (m migrationPreview) riskSection() *answer.Section {
 	}
 	var messages []string
 	for _, f := range slices.Concat(m.findingsOfLevel(lint.Severe), m.findingsOfLevel(lint.Warning)) {
-		if f.LosesData || slices.Contains(messages, f.Message) {
+		if f.LosesData || hasEffectSection(f) || slices.Contains(messages, f.Message) {
 			continue
 		}
 		messages = append(messages, f.Message)
@@ -246,6 +247,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 	lines := []answer.Text{{
 		{Kind: answer.Strong, Text: string(f.Level)}, {Text: lineNumberSuffix(f.Line) + ", "}, answer.LiteralSpan(f.Rule), {Text: ": " + message},
 	}}
+	lines = append(lines, describeOldAndNewSQL(f)...)
 	if f.OffendingRowsSQL != "" {
 		lines = append(lines, answer.Text{{Text: "Query for these rows: "}, answer.LiteralSpan(ops.Printable(f.OffendingRowsSQL, maxSQLRunes))})
 	}

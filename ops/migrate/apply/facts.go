@@ -30,13 +30,19 @@ var factsSQL string
 func (c *Conn) ReadFacts(ctx context.Context, relationNames []string) (facts schema.Facts, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, historyReadTimeout)
 	defer cancel()
-	if err := c.queryReadOnly(ctx, historyReadTimeout, scanInto(&facts), factsSQL, relationNames); err != nil {
+	if err := c.queryReadOnly(ctx, historyReadTimeout, scanInto(&facts), factsSQL, relationNames, false); err != nil {
 		return facts, c.explainReadError(err)
 	}
 	facts.SearchPath, facts.Tool = c.searchPath, c.options.Tool
 	c.correctRowEstimates(ctx, facts.Tables)
 	c.measureRecentUse(ctx, facts.Tables)
 	return facts, nil
+}
+
+// ReadAccess reads only who can access the objects of a database.
+func ReadAccess(ctx context.Context, conn *pgx.Conn) (facts schema.Facts, err error) {
+	err = conn.QueryRow(ctx, factsSQL, nil, true).Scan(&facts)
+	return facts, err
 }
 
 // ReadPlanFacts is like ReadFacts. It also asks PostgreSQL about the rows, names and types in the statements of the steps.

@@ -1,12 +1,14 @@
 -- What the linter needs to know about the relations that a plan changes (their names are in $1; null means all) and about
 -- related tables: those connected by foreign keys, partitions and their parents. Sizes come from the catalogue, because the
 -- functions for them wait for locks. Only tables without statistics are measured, unless they are locked.
+-- If $2 is true, the result has only what decides who can access the objects of the application.
 WITH RECURSIVE ours AS MATERIALIZED (
   SELECT c.oid, c.relname, n.nspname, c.relkind, c.reltuples, c.relpages, c.reltoastrelid, c.relpersistence, c.relispartition
   FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
   WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname NOT LIKE 'pg\_%' AND n.nspname <> 'information_schema'
 ), named AS MATERIALIZED (
-  SELECT oid FROM ours WHERE $1::text[] IS NULL OR relname = ANY ($1)
+  SELECT oid FROM ours WHERE ($1::text[] IS NULL OR relname = ANY ($1))
+    AND NOT ($2::bool AND oid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e'))
   UNION SELECT i.indrelid FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE c.relname = ANY ($1)
   UNION SELECT d.refobjid FROM pg_depend d JOIN pg_class c ON c.oid = d.objid AND c.relkind = 'S' -- the tables of sequences
     WHERE c.relname = ANY ($1) AND d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
@@ -14,8 +16,12 @@ WITH RECURSIVE ours AS MATERIALIZED (
   SELECT oid FROM named
   UNION SELECT CASE WHEN h.inhparent = f.oid THEN h.inhrelid ELSE h.inhparent END
     FROM family f JOIN pg_inherits h ON f.oid IN (h.inhparent, h.inhrelid) JOIN ours o ON o.oid = h.inhparent WHERE o.relkind = 'p'
+), sources AS NOT MATERIALIZED ( -- of views
+  SELECT DISTINCT r.ev_class AS view, d.refobjid AS oid FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
+  WHERE d.refclassid = 'pg_class'::regclass AND d.refobjid <> r.ev_class AND r.ev_type = '1'
 ), wanted AS MATERIALIZED (
   SELECT oid FROM family
+  UNION SELECT s.oid FROM sources s JOIN family f ON f.oid = s.view
   UNION SELECT k.confrelid FROM pg_constraint k JOIN family f ON f.oid = k.conrelid WHERE k.contype = 'f'
   UNION SELECT k.conrelid FROM pg_constraint k JOIN family f ON f.oid = k.confrelid WHERE k.contype = 'f'
 ), held AS MATERIALIZED ( -- sessions with their locks; a prepared transaction has no session
@@ -58,7 +64,7 @@ WITH RECURSIVE ours AS MATERIALIZED (
 ), dependents AS NOT MATERIALIZED ( -- objects that prevent another object from being dropped
   SELECT refclassid AS class, refobjid AS oid, refobjsubid AS number, pg_describe_object(classid, objid, objsubid) AS what,
     (pg_identify_object_as_address(classid, objid, objsubid)).object_names[2] AS place
-  FROM pg_depend d WHERE deptype = 'n' AND NOT EXISTS ( -- a CHECK is dropped with its column
+  FROM pg_depend d WHERE NOT $2 AND deptype = 'n' AND NOT EXISTS ( -- a CHECK is dropped with its column
     SELECT FROM pg_depend own WHERE (own.classid, own.objid, own.refclassid, own.refobjid, own.refobjsubid) = (d.classid, d.objid, d.refclassid, d.refobjid, d.refobjsubid) AND own.deptype <> 'n')
 ), callable AS ( -- roles with the same privileges on all functions of a schema
   SELECT kind, role, "right" FROM (
@@ -73,7 +79,7 @@ WITH RECURSIVE ours AS MATERIALIZED (
       FROM pg_partition_tree(o.oid) t JOIN pg_class leaf ON leaf.oid = t.relid WHERE t.isleaf AND t.relid <> o.oid) END,
     'Bytes', CASE
       WHEN o.relkind = 'p' THEN (SELECT coalesce(sum(leaf.relpages), 0)::bigint * 8192 FROM pg_partition_tree(o.oid) t JOIN pg_class leaf ON leaf.oid = t.relid)
-      WHEN o.relkind IN ('v', 'f') THEN 0
+      WHEN o.relkind IN ('v', 'f') OR $2 THEN 0
       WHEN o.reltuples < 0 AND NOT coalesce(k.shut, false) THEN pg_table_size(o.oid)
       ELSE (o.relpages + coalesce((SELECT relpages FROM pg_class WHERE oid = o.reltoastrelid), 0))::bigint * 8192 END,
     'Scans', coalesce((coalesce(s.seq_scan, 0) + coalesce(s.idx_scan, 0)) / since.seconds, 0),
@@ -83,7 +89,10 @@ WITH RECURSIVE ours AS MATERIALIZED (
         'For', (extract(epoch FROM now() - xact_start) * 1e9)::bigint, 'Started', backend_start, 'Transaction', xact_start, 'Asked', query_start) ORDER BY xact_start)
       FROM holders h WHERE h.relation = o.oid),
     'Unlogged', o.relpersistence = 'u',
+    'OID', o.oid::bigint,
     'Owner', pg_get_userbyid(own.relowner),
+    'Sources', CASE WHEN o.relkind = 'v' THEN (SELECT json_agg(n.nspname || '.' || c.relname ORDER BY n.nspname, c.relname)
+      FROM sources s JOIN pg_class c USING (oid) JOIN pg_namespace n ON n.oid = c.relnamespace WHERE s.view = o.oid) END,
     'Grants', (SELECT json_agg(json_build_object('Role', role, 'Right', "right") ORDER BY role, "right") FROM granted g WHERE g.oid = o.oid),
     'Besides', (SELECT json_agg(json_build_object('Role', role, 'Right', "right") ORDER BY role, "right") FROM (
       SELECT pg_get_userbyid(nspowner) AS role, 'DROP' AS "right" FROM pg_namespace WHERE oid = own.relnamespace
@@ -91,10 +100,11 @@ WITH RECURSIVE ours AS MATERIALIZED (
         FROM pg_attribute c CROSS JOIN aclexplode(c.attacl) a LEFT JOIN pg_roles r ON r.oid = a.grantee WHERE c.attrelid = o.oid AND NOT c.attisdropped
       UNION SELECT current_user, allowed.right FROM (VALUES ('policy_grants', 'POLICY'), ('drop_trigger_grants', 'DROP TRIGGER')) allowed(setting, "right") -- Supabase allows its users this for tables of its own
         WHERE coalesce(nullif(current_setting('supautils.' || setting, true), ''), '{}')::jsonb -> current_user ? (o.nspname || '.' || o.relname)) rights),
-    'Policies', (SELECT json_agg(json_build_object('Name', polname, 'Command', polcmd, 'Restrictive', NOT polpermissive,
+    'Policies', (SELECT json_agg(json_build_object('Name', polname, 'Restrictive', NOT polpermissive, 'Checksum', md5(concat(polqual, ' ', polwithcheck)),
+        'Command', CASE polcmd WHEN 'r' THEN 'SELECT' WHEN 'a' THEN 'INSERT' WHEN 'w' THEN 'UPDATE' WHEN 'd' THEN 'DELETE' ELSE 'ALL' END,
         'Roles', (SELECT json_agg(coalesce(r.rolname, '')) FROM unnest(polroles) member LEFT JOIN pg_roles r ON r.oid = member),
-        'Using', coalesce(pg_get_expr(polqual, polrelid), ''), 'Check', coalesce(pg_get_expr(polwithcheck, polrelid), '')) ORDER BY polname) FROM pg_policy WHERE polrelid = o.oid),
-    'Options', (SELECT json_agg(split_part(x, '=', 1)) FROM unnest(own.reloptions) x WHERE o.relkind = 'v' AND split_part(x, '=', 2) IN ('true', 'on', 'yes', '1')),
+        'Using', coalesce(pg_get_expr(polqual, polrelid, true), ''), 'Check', coalesce(pg_get_expr(polwithcheck, polrelid, true), '')) ORDER BY polname) FROM pg_policy WHERE polrelid = o.oid),
+    'Options', (SELECT json_agg(split_part(x, '=', 1)) FROM unnest(own.reloptions) x WHERE o.relkind = 'v' AND split_part(x, '=', 2) ~* '^(t|on|y|1)'),
     'Dependents', (SELECT json_agg(json_build_object('Column', coalesce(attname, ''), 'What', what, 'On', place) ORDER BY what)
       FROM dependents d LEFT JOIN pg_attribute a ON a.attrelid = o.oid AND a.attnum = d.number AND d.number > 0 WHERE (d.class, d.oid) = ('pg_class'::regclass, o.oid)),
     'Secured', own.relrowsecurity,
@@ -106,12 +116,12 @@ WITH RECURSIVE ours AS MATERIALIZED (
           WHERE d.refclassid = 'pg_class'::regclass AND (d.refobjid, d.refobjsubid) = (a.attrelid, a.attnum) AND d.classid = 'pg_class'::regclass AND d.deptype = 'a' AND q.seqmax < 2::bigint ^ 62), ''),
         'Collation', coalesce((SELECT collname FROM pg_collation WHERE oid = a.attcollation AND oid <> y.typcollation), '')) ORDER BY attnum)
       FROM pg_attribute a JOIN types y ON y.oid = a.atttypid
-      WHERE attrelid = o.oid AND attnum > 0 AND NOT attisdropped),
+      WHERE NOT $2 AND attrelid = o.oid AND attnum > 0 AND NOT attisdropped),
     'Constraints', (SELECT json_agg(json_build_object('Name', conname, 'Kind', contype, 'Valid', convalidated, 'Deferrable', condeferrable, 'Deferred', condeferred,
         'Definition', CASE WHEN contype = 't' THEN (SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE tgconstraint = c.oid) ELSE pg_get_constraintdef(c.oid) END,
         'Columns', (SELECT json_agg(a.attname ORDER BY p.n) FROM unnest(c.conkey) WITH ORDINALITY p(num, n) JOIN pg_attribute a ON a.attrelid = o.oid AND a.attnum = p.num),
         'Table', coalesce((SELECT x.nspname || '.' || x.relname FROM ours x WHERE x.oid = c.confrelid), '')) ORDER BY conname)
-      FROM pg_constraint c WHERE conrelid = o.oid AND contype IN ('p', 'u', 'f', 'c', 'x', 't')),
+      FROM pg_constraint c WHERE NOT $2 AND conrelid = o.oid AND contype IN ('p', 'u', 'f', 'c', 'x', 't')),
     'Indexes', (SELECT json_agg(json_build_object('Name', x.relname, 'Unique', i.indisunique, 'Partial', i.indpred IS NOT NULL, 'Valid', i.indisvalid,
         'Bytes', x.relpages::bigint * 8192, 'Uses', coalesce(pg_stat_get_numscans(x.oid), 0),
         'Needed', EXISTS (SELECT FROM pg_constraint WHERE conindid = x.oid AND contype IN ('p', 'u', 'x')) OR EXISTS (SELECT FROM pg_inherits WHERE inhrelid = x.oid),
@@ -121,7 +131,7 @@ WITH RECURSIVE ours AS MATERIALIZED (
           WHERE d.classid = 'pg_class'::regclass AND d.objid = i.indexrelid AND d.refclassid = 'pg_class'::regclass AND d.refobjid = o.oid) END,
         'Columns', (SELECT json_agg(coalesce(a.attname, '') ORDER BY p.n) FROM unnest(i.indkey::smallint[]) WITH ORDINALITY p(num, n)
           LEFT JOIN pg_attribute a ON a.attrelid = o.oid AND a.attnum = p.num AND p.num <> 0 WHERE p.n <= i.indnkeyatts)) ORDER BY x.relname)
-      FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid WHERE i.indrelid = o.oid),
+      FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid WHERE NOT $2 AND i.indrelid = o.oid),
     'Partitions', CASE WHEN o.relkind = 'p' THEN (SELECT json_agg(x.nspname || '.' || x.relname ORDER BY x.nspname, x.relname) FROM pg_partition_tree(o.oid) t JOIN ours x ON x.oid = t.relid WHERE t.relid <> o.oid) END,
     'Key', (SELECT json_agg(coalesce(a.attname, '') ORDER BY p.n) FROM pg_partitioned_table t CROSS JOIN unnest(t.partattrs::smallint[]) WITH ORDINALITY p(num, n)
       LEFT JOIN pg_attribute a ON a.attrelid = o.oid AND a.attnum = p.num AND p.num <> 0 WHERE t.partrelid = o.oid),
@@ -137,7 +147,7 @@ WITH RECURSIVE ours AS MATERIALIZED (
   UNION ALL SELECT d.oid, d.key, t.typbasetype, greatest(d.mod, t.typtypmod) FROM domains d JOIN types t ON t.oid = d.base WHERE t.typtype = 'd'
 ), used AS MATERIALIZED (
   SELECT DISTINCT coalesce((SELECT d.base FROM domains d JOIN types b ON b.oid = d.base AND b.typtype <> 'd' WHERE d.oid = a.atttypid), a.atttypid) AS oid
-  FROM pg_attribute a JOIN wanted w ON w.oid = a.attrelid WHERE a.attnum > 0 AND NOT a.attisdropped
+  FROM pg_attribute a JOIN wanted w ON w.oid = a.attrelid WHERE NOT $2 AND a.attnum > 0 AND NOT a.attisdropped
 ), same AS ( -- bytes
   SELECT u.oid AS source, c.casttarget AS target FROM used u JOIN pg_cast c ON c.castsource = u.oid AND c.castmethod = 'b'
 ), sorted AS ( -- the default operator class of each of these types
@@ -164,11 +174,12 @@ SELECT json_build_object(
     FROM pg_default_acl WHERE defaclobjtype <> 'S'),
   'Neighbours', (SELECT json_object_agg(place, rights) FROM (SELECT place, json_agg(json_build_object('Role', role, 'Right', "right") ORDER BY role, "right") AS rights
     FROM (SELECT nspname::text AS place, role, "right" FROM shared UNION ALL SELECT * FROM callable UNION ALL SELECT 'schema ', role, 'USAGE' FROM everywhere) known GROUP BY place) places),
-  'Objects', (SELECT json_object_agg(kind || CASE kind WHEN 'schema' THEN ' ' ELSE '.' END || name || arguments, json_build_object('Owner', pg_get_userbyid(owner),
+  'Objects', (SELECT json_object_agg(kind || CASE kind WHEN 'schema' THEN ' ' ELSE '.' END || name || arguments, json_build_object('OID', oid::bigint, 'Owner', pg_get_userbyid(owner),
       'Grants', (SELECT json_agg(json_build_object('Role', coalesce(r.rolname, ''), 'Right', a.privilege_type)) FROM aclexplode(acl) a LEFT JOIN pg_roles r ON r.oid = a.grantee),
       'Dependents', (SELECT json_agg(json_build_object('What', what, 'On', place) ORDER BY what) FROM dependents d WHERE kind <> 'schema' AND (d.class, d.oid) = (objects.class, objects.oid)),
       'IsTriggerFunction', class = 'pg_proc'::regclass AND NOT called,
-      'Function', (SELECT json_build_object('RunsAsOwner', true, 'Body', prosrc, 'SetsSearchPath', EXISTS (SELECT FROM unnest(proconfig) c WHERE c LIKE 'search\_path=%'))
+      'Function', (SELECT json_build_object('RunsAsOwner', true, 'Body', coalesce(pg_get_function_sqlbody(p.oid), prosrc),
+          'ResultType', (SELECT typname FROM pg_type t WHERE t.oid = prorettype), 'SetsSearchPath', EXISTS (SELECT FROM unnest(proconfig) c WHERE c LIKE 'search\_path=%'))
         FROM pg_proc p WHERE class = 'pg_proc'::regclass AND p.oid = objects.oid AND prosecdef),
       'Besides', json_build_array(json_build_object('Role', pg_get_userbyid(nspowner), 'Right', 'DROP'))))
     FROM objects WHERE $1::text[] IS NULL OR kind NOT LIKE 'function %' OR name = ANY ($1)),

@@ -8,32 +8,22 @@ import (
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
-
-	"github.com/dbbot/dbbot/ops"
 )
 
 //go:embed probes.sql
 var probesSQL string
 
-// Access is what some roles do with a table or view.
-type Access struct {
-	Table    TableKey
-	Roles    []string // EveryRole stands for PUBLIC
-	Commands []string // SELECT, INSERT, UPDATE, DELETE
-}
-
 // AccessFailure is an error that roles get after the migration although they have the privilege.
 type AccessFailure struct {
-	Access
+	Table     TableKey
+	Roles     []string // EveryRole stands for PUBLIC
+	Commands  []string // SELECT, INSERT, UPDATE, DELETE
 	Error     ServerError
 	NeedsRows bool // PostgreSQL plans the statement, and fails when it reads a row
 }
 
 // IsOutage is false for a missing privilege, which may be intended.
 func (a AccessFailure) IsOutage() bool { return a.Error.Code != pgerrcode.InsufficientPrivilege }
-
-// LostPrivilege is what roles may no longer do with a table or view that still exists.
-type LostPrivilege struct{ Access }
 
 // privilege is one command that one role may use on one table.
 type privilege struct {
@@ -49,9 +39,9 @@ type probe struct {
 	plan, read       outcome
 }
 
-func listProbes(ctx context.Context, conn *pgx.Conn, application Application, knownRoles []string) ([]probe, error) {
-	// CollectRows has the error. The copies turn nil into an empty array.
-	rows, _ := conn.Query(ctx, probesSQL, append([]string{}, application.ExemptRoles...), append([]string{}, knownRoles...))
+func listProbes(ctx context.Context, conn *pgx.Conn, application Application) ([]probe, error) {
+	// CollectRows has the error. The copy turns nil into an empty array.
+	rows, _ := conn.Query(ctx, probesSQL, append([]string{}, application.ExemptRoles...))
 	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (p probe, err error) {
 		err = row.Scan(&p.role, &p.table, &p.command, &p.planSQL, &p.readSQL)
 		if p.role == conn.Config().User {
@@ -59,10 +49,6 @@ func listProbes(ctx context.Context, conn *pgx.Conn, application Application, kn
 		}
 		return p, err
 	})
-}
-
-func listRoles(probes []probe) []string {
-	return slices.Compact(slices.Sorted(slices.Values(ops.Map(probes, func(p probe) string { return p.role }))))
 }
 
 func (s *Snapshot) probeAttempts() (attempts []attempt) {
@@ -77,14 +63,6 @@ func (s *Snapshot) probeAttempts() (attempts []attempt) {
 		}
 	}
 	return attempts
-}
-
-func (s *Snapshot) probesByPrivilege() map[privilege]probe {
-	probes := make(map[privilege]probe, len(s.probes))
-	for _, p := range s.probes {
-		probes[p.privilege] = p
-	}
-	return probes
 }
 
 // findFault returns the error of the probe if the schema causes it, and otherwise nil.
@@ -108,7 +86,10 @@ func isSchemaFault(err *ServerError) bool {
 }
 
 func findAccessFailures(before, after *Snapshot) []AccessFailure {
-	oldProbes := before.probesByPrivilege()
+	oldProbes := map[privilege]probe{}
+	for _, p := range before.probes {
+		oldProbes[p.privilege] = p
+	}
 
 	var failures []AccessFailure
 	for _, p := range after.probes {
@@ -122,10 +103,12 @@ func findAccessFailures(before, after *Snapshot) []AccessFailure {
 		// Default privileges give a new table to roles that are not meant to use it, such as anon.
 		isMeantForOthers := !existed && fault.Code == pgerrcode.InsufficientPrivilege && after.worksForOtherRole(p)
 		if !isMeantForOthers {
-			failures = append(failures, AccessFailure{Access: p.toAccess(), Error: *fault, NeedsRows: needsRows})
+			failures = append(failures, AccessFailure{p.table, []string{p.role}, []string{p.command}, *fault, needsRows})
 		}
 	}
-	return mergeAccesses(failures, func(f *AccessFailure) (*Access, ServerError) { return &f.Access, f.Error })
+
+	failures = mergeFailures(failures, func(f AccessFailure) []string { return f.Roles })
+	return mergeFailures(failures, func(f AccessFailure) []string { return f.Commands })
 }
 
 func (s *Snapshot) worksForOtherRole(failed probe) bool {
@@ -136,55 +119,20 @@ func (s *Snapshot) worksForOtherRole(failed probe) bool {
 	})
 }
 
-func findLostPrivileges(before, after *Snapshot) []LostPrivilege {
-	remaining := after.probesByPrivilege()
-
-	var lost []LostPrivilege
-	for _, p := range before.probes {
-		_, remains := remaining[p.privilege]
-		if !remains && slices.ContainsFunc(after.tables, func(t table) bool { return t.Key == p.table }) {
-			lost = append(lost, LostPrivilege{p.toAccess()})
+// mergeFailures merges those with the same table and error that also have the same roles, or the same commands.
+func mergeFailures(failures []AccessFailure, common func(AccessFailure) []string) (merged []AccessFailure) {
+	for _, f := range failures {
+		i := slices.IndexFunc(merged, func(m AccessFailure) bool {
+			return m.Table == f.Table && m.Error == f.Error && slices.Equal(common(m), common(f))
+		})
+		switch {
+		case i < 0:
+			merged = append(merged, f)
+		case slices.Equal(merged[i].Roles, f.Roles):
+			merged[i].Commands = append(merged[i].Commands, f.Commands...)
+		default:
+			merged[i].Roles = append(merged[i].Roles, f.Roles...)
 		}
 	}
-	return mergeAccesses(lost, func(l *LostPrivilege) (*Access, ServerError) { return &l.Access, ServerError{} })
-}
-
-func (p privilege) toAccess() Access {
-	return Access{Table: p.table, Roles: []string{p.role}, Commands: []string{p.command}}
-}
-
-// mergeAccesses merges items with the same table and error: first the commands of each role, then the roles with the
-// same commands.
-func mergeAccesses[T any](items []T, split func(*T) (*Access, ServerError)) []T {
-	merge := func(items []T, tryMerge func(into, other *Access) bool) (merged []T) {
-		for _, item := range items {
-			access, err := split(&item)
-			isMerged := false
-			for i := 0; i < len(merged) && !isMerged; i++ {
-				into, intoErr := split(&merged[i])
-				isMerged = into.Table == access.Table && intoErr == err && tryMerge(into, access)
-			}
-			if !isMerged {
-				merged = append(merged, item)
-			}
-		}
-		return merged
-	}
-	return merge(merge(items, (*Access).tryAddCommands), (*Access).tryAddRoles)
-}
-
-func (a *Access) tryAddCommands(other *Access) bool {
-	hasSameRoles := slices.Equal(a.Roles, other.Roles)
-	if hasSameRoles {
-		a.Commands = append(a.Commands, other.Commands...)
-	}
-	return hasSameRoles
-}
-
-func (a *Access) tryAddRoles(other *Access) bool {
-	hasSameCommands := slices.Equal(a.Commands, other.Commands)
-	if hasSameCommands {
-		a.Roles = append(a.Roles, other.Roles...)
-	}
-	return hasSameCommands
+	return merged
 }

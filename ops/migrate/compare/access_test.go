@@ -47,8 +47,6 @@ var accessMigrations = []struct{ name, sql, want string }{
 		"ALTER TABLE secrets ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON secrets FOR SELECT USING (boat IN (TABLE secrets))",
 		"[app] [SELECT UPDATE DELETE] secrets 42P17",
 	},
-	{"a view is created again", "DROP VIEW fleet; CREATE VIEW fleet AS SELECT id, skipper FROM boats", "[web] lose [SELECT] fleet"},
-	{"a block revokes", "DO $$ BEGIN EXECUTE 'REVOKE ALL ON boats FROM anon'; END $$", "[anon] lose [SELECT] boats"},
 
 	{"a policy for another role is recursive", "CREATE POLICY mates ON crew TO anon USING (boat IN (SELECT boat FROM crew))", ""},
 	{"a policy needs a setting", "CREATE POLICY t ON boats USING (id = current_setting('app.tenant')::int)", ""},
@@ -66,11 +64,8 @@ var accessMigrations = []struct{ name, sql, want string }{
 }
 
 func formatAccess(report Report) string {
-	failures := formatAll(report.AccessFailures, func(f AccessFailure) string {
+	return formatAll(report.AccessFailures, func(f AccessFailure) string {
 		return fmt.Sprint(f.Roles, " ", f.Commands, " ", f.Table, " ", f.Error.Code)
-	})
-	return failures + formatAll(report.LostPrivileges, func(l LostPrivilege) string {
-		return fmt.Sprint(l.Roles, " lose ", l.Commands, " ", l.Table)
 	})
 }
 

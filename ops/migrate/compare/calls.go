@@ -4,9 +4,13 @@ import (
 	"context"
 	_ "embed"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 //go:embed calls.sql
@@ -17,12 +21,6 @@ type call struct {
 	function string // without its schema
 	sql      string
 	outcome  outcome
-}
-
-// brokenFunction is a function of which a call worked before the migration, and fails after it.
-type brokenFunction struct {
-	name string
-	err  ServerError
 }
 
 func listCalls(ctx context.Context, conn *pgx.Conn) ([]call, error) {
@@ -40,8 +38,8 @@ func (s *Snapshot) callAttempts() (attempts []attempt) {
 	return attempts
 }
 
-// findBrokenFunctions expects the same calls in both lists.
-func findBrokenFunctions(before, after []call) (broken []brokenFunction) {
+// findBrokenFunctions finds those of which a call worked before the migration, and fails after it. It expects the same calls in both lists.
+func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 	for i, c := range after {
 		oldErr, err := before[i].outcome.err, c.outcome.err
 		if err == nil || oldErr != nil && oldErr.Code == err.Code {
@@ -49,8 +47,12 @@ func findBrokenFunctions(before, after []call) (broken []brokenFunction) {
 		}
 
 		isFault := pgerrcode.IsSyntaxErrororAccessRuleViolation(err.Code) || err.Code == pgerrcode.InvalidSchemaName
-		if isFault && !slices.ContainsFunc(broken, func(f brokenFunction) bool { return f.name == c.function }) {
-			broken = append(broken, brokenFunction{c.function, *err})
+		if isFault && !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
+			broken = append(broken, lint.Finding{
+				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
+				Message: "Calls of " + ops.PrintableName(c.function) + " that work now fail after the migration.",
+				Why:     "PostgreSQL says: " + strings.TrimSuffix(err.Message, ".") + ".",
+			})
 		}
 	}
 	return broken

@@ -12,6 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
 // Application describes the users of the real database.
@@ -25,27 +28,20 @@ type Application struct {
 
 // Report is what a migration changes for the application.
 type Report struct {
+	lint.Comparison
+
 	AccessFailures []AccessFailure
-	LostPrivileges []LostPrivilege
 	UntriedRoles   []string // the session could not act as these roles
-	Policies       []PolicyChange
 	LostKeys       []LostKey
-	ShortSequences []ShortSequence
 	Statements     StatementReport
 	Restrictions   []Restriction // without recorded statements, all of them; otherwise those that the statements may meet
-	Views          []ViewChange
-
-	// CorrectFindings uses these.
-	droppedData     []Object
-	filledColumns   []Object // a default, a trigger or all recorded INSERTs fill them
-	brokenFunctions []brokenFunction
-	lostEnumValues  []lostEnumValues
 }
 
 // Snapshot is the state of a scratch database at one moment.
 type Snapshot struct {
 	application  Application
 	tables       []table
+	access       schema.Facts
 	probes       []probe
 	calls        []call    // of the functions that existed before the migration
 	statements   []outcome // in the order of the workload
@@ -64,18 +60,12 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		return Report{}, err
 	}
 
-	report := Report{
-		AccessFailures:  findAccessFailures(s, after),
-		LostPrivileges:  findLostPrivileges(s, after),
-		UntriedRoles:    after.untriedRoles,
-		droppedData:     findDroppedData(s.tables, after.tables),
-		brokenFunctions: findBrokenFunctions(s.calls, after.calls),
-	}
+	report := Report{AccessFailures: findAccessFailures(s, after), UntriedRoles: after.untriedRoles}
+	report.Before, report.After = s.access, after.access
+	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
 	for _, pair := range pairTables(s.tables, after.tables) {
-		report.Policies = append(report.Policies, pair.comparePolicies()...)
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
-		report.ShortSequences = append(report.ShortSequences, pair.findShortSequences()...)
-		report.Views = append(report.Views, pair.compareView(s, after)...)
+		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
 		if pair.before.StoresRows {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
 		}
@@ -84,11 +74,10 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	return report, nil
 }
 
-// takeSnapshot repeats the calls of the earlier snapshot, which may be nil. It also probes its roles, which may have lost their
-// last privilege.
+// takeSnapshot repeats the calls of the earlier snapshot, which may be nil.
 func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, earlier *Snapshot) (*Snapshot, error) {
 	// PostgreSQL writes the names of this search path without their schema.
-	if _, err := conn.Exec(ctx, "SET search_path = pg_catalog, public"); err != nil {
+	if _, err := conn.Exec(ctx, "SET search_path = pg_catalog, public; SET jit = off"); err != nil {
 		return nil, err
 	}
 
@@ -97,20 +86,24 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 		return nil, fmt.Errorf("tables: %w", err)
 	}
 
-	var knownRoles []string
+	facts, err := apply.ReadAccess(ctx, conn)
+	if err != nil {
+		return nil, fmt.Errorf("access: %w", err)
+	}
+
 	var calls []call
 	if earlier != nil {
-		knownRoles, calls = listRoles(earlier.probes), slices.Clone(earlier.calls)
+		calls = slices.Clone(earlier.calls)
 	} else if calls, err = listCalls(ctx, conn); err != nil {
 		return nil, fmt.Errorf("functions: %w", err)
 	}
 
-	probes, err := listProbes(ctx, conn, application, knownRoles)
+	probes, err := listProbes(ctx, conn, application)
 	if err != nil {
 		return nil, fmt.Errorf("privileges: %w", err)
 	}
 
-	s := &Snapshot{application: application, tables: tables, probes: probes, calls: calls}
+	s := &Snapshot{application: application, tables: tables, access: facts, probes: probes, calls: calls}
 	s.statements = make([]outcome, len(application.Workload.Statements))
 	s.untriedRoles, err = tryAsRoles(ctx, conn, application, slices.Concat(s.probeAttempts(), s.callAttempts(), s.statementAttempts()))
 	return s, err

@@ -1,9 +1,9 @@
 package compare
 
 import (
-	"fmt"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
@@ -31,12 +31,8 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 		{create("net anyelement"), drop + create("net anyelement"), false},
 		{"CREATE PROCEDURE price(int) LANGUAGE sql AS 'SELECT 1'", "DROP PROCEDURE price", true},
 	} {
-		report := compareMigration(t, owner, Application{}, tt.before, tt.migration)
-		predicted := []lint.Finding{{Rule: "function-dropped", Level: lint.Warning, Name: "price"}}
-		for _, findings := range [][]lint.Finding{predicted, nil} {
-			if got := report.CorrectFindings(findings, 0); len(got) > 1 || (len(got) == 1) != tt.isBroken {
-				t.Errorf("%s %s: got %+v, want a finding: %t", tt.before, tt.migration, got, tt.isBroken)
-			}
+		if got := lintMigration(t, owner, tt.before, tt.migration); len(got) > 1 || (len(got) == 1) != tt.isBroken {
+			t.Errorf("%s %s: got %+v, want a finding: %t", tt.before, tt.migration, got, tt.isBroken)
 		}
 	}
 }
@@ -44,17 +40,48 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 func TestDataThatNoStatementNamesIsReportedAsLost(t *testing.T) {
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
-	known := []lint.Finding{{Rule: "drop-column", Table: "public.a", Name: "x", Message: "x"}}
 
 	for sql, want := range map[string]string{
-		"ALTER TABLE a DROP x":                                   "x",
-		"ALTER TABLE a DROP y, ADD y int":                        "x; a.y was dropped in the rehearsal.",
-		"DROP TABLE b; CREATE TABLE b ()":                        "x; b was dropped in the rehearsal.",
-		"ALTER TABLE a RENAME y TO z; ALTER TABLE b RENAME TO c": "x",
+		"ALTER TABLE a DROP x": "The column x of a is dropped.",
+		"ALTER TABLE a DROP x;" + hideSQL("ALTER TABLE a DROP y, ADD y int"): "The column x of a is dropped.; a.y was dropped in the rehearsal.",
+		hideSQL("DROP TABLE b; CREATE TABLE b ()"):                           "b was dropped in the rehearsal.",
+		"ALTER TABLE a RENAME y TO z; ALTER TABLE b RENAME TO c":             "",
 	} {
-		report := compareMigration(t, owner, Application{}, "CREATE TABLE a (x int, y int); CREATE TABLE b ()", sql)
-		if got := formatAll(report.CorrectFindings(known, 0), func(f lint.Finding) string { return f.Message }); got != want {
+		findings := lintMigration(t, owner, "CREATE TABLE a (x int, y int); CREATE TABLE b ()", sql)
+		if got := formatMessages(ops.Filter(findings, func(f lint.Finding) bool { return f.LosesData })); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+// hideSQL returns a statement in which the linter does not see the SQL.
+func hideSQL(sql string) string { return "DO $$ BEGIN EXECUTE concat($sql$" + sql + "$sql$); END $$;" }
+
+func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = `CREATE TABLE notes (id int, author text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE TABLE cities ();
+		CREATE POLICY own ON notes TO web USING (author = current_user); GRANT SELECT ON notes, cities TO web, anon;
+		CREATE VIEW names WITH (security_invoker) AS SELECT id FROM notes; GRANT SELECT ON names TO web;
+		CREATE FUNCTION ids() RETURNS SETOF int LANGUAGE sql AS 'SELECT id FROM notes'`
+
+	for sql, want := range map[string]string{
+		"ALTER TABLE notes DISABLE ROW LEVEL SECURITY":                           "anon and web can now read all rows of notes.",
+		"DROP POLICY own ON notes":                                               "web can no longer read any rows of notes.",
+		"REVOKE ALL ON cities FROM anon":                                         "anon can no longer read any rows of cities.",
+		"CREATE TABLE t (); GRANT SELECT ON t TO anon":                           "anon can read all rows of the new table t. It has no row security.",
+		"ALTER FUNCTION ids SECURITY DEFINER":                                    "Every role can call the function ids().",
+		"DROP VIEW names; CREATE VIEW names WITH (security_invoker) AS SELECT 1": "web lose their rights on names: it is recreated.",
+		"CREATE VIEW v AS TABLE notes; GRANT SELECT ON v TO anon":                "anon can read rows of notes through the view v.",
+
+		"ALTER TABLE cities RENAME TO towns":                                                    "",
+		"CREATE TABLE t (); GRANT SELECT ON t TO anon; ALTER TABLE t ENABLE ROW LEVEL SECURITY": "",
+		"GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO anon":                               "",
+	} {
+		for _, sql := range []string{sql, hideSQL(sql)} {
+			if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
+				t.Errorf("%s: got %q, want %q", sql, got, want)
+			}
 		}
 	}
 }
@@ -68,27 +95,18 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 		CREATE VIEW safe AS SELECT 1 AS id; GRANT SELECT ON mine, everything, masked, safe TO web`
 	const replaceMine = "CREATE OR REPLACE VIEW mine AS SELECT id, email FROM notes WHERE "
 
-	for _, tt := range []struct{ view, sql, want string }{
-		{"mine", replaceMine + "(author = CURRENT_USER)", "false []"},
-		{"mine", replaceMine + "author = current_user OR id > 5", "true []"},
-		{"everything", "CREATE OR REPLACE VIEW everything AS SELECT id, email FROM notes", "false [email]"},
-		{"mine", "GRANT SELECT ON mine TO anon", "left to the linter"},
-		{"masked", "CREATE OR REPLACE VIEW masked AS SELECT id, email FROM notes", "left to the linter"},
-		{"masked", "CREATE OR REPLACE VIEW masked AS SELECT id, CASE WHEN id > 0 THEN email END AS email FROM notes", "left to the linter"},
-		{"safe", "CREATE OR REPLACE VIEW safe AS SELECT id FROM notes", "left to the linter"},
+	for sql, want := range map[string]string{
+		replaceMine + "(author = CURRENT_USER)":                                                                         "",
+		replaceMine + "author = current_user OR id > 5":                                                                 "mine bypasses row security for web, and has another filter.",
+		"CREATE OR REPLACE VIEW everything AS SELECT id, email FROM notes":                                              "everything bypasses row security for web, and now also shows email.",
+		"GRANT SELECT ON mine TO anon":                                                                                  "anon can now read all rows of mine.",
+		"CREATE OR REPLACE VIEW masked AS SELECT id, email FROM notes":                                                  "masked bypasses row security for web, and shows other values in email.",
+		"CREATE OR REPLACE VIEW safe AS SELECT id FROM notes":                                                           "web can read rows of notes through the view safe.",
+		"DROP VIEW everything; CREATE VIEW everything AS SELECT id FROM notes; GRANT SELECT ON everything TO web":       "",
+		"DROP VIEW everything; CREATE VIEW everything AS SELECT id FROM notes; GRANT SELECT ON everything TO web, anon": "anon and web can read rows of notes through the view everything.",
 	} {
-		report := compareMigration(t, owner, Application{}, schemaSQL, tt.sql)
-		got := ""
-		if len(report.CorrectFindings([]lint.Finding{{Rule: "no-row-security", Table: "public." + tt.view}}, 0)) > 0 {
-			got = "left to the linter"
-		}
-		for _, v := range report.Views {
-			if v.View.String() == tt.view {
-				got += fmt.Sprint(v.HasNewFilter(), " ", v.PublicColumns)
-			}
-		}
-		if got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.sql, got, tt.want)
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, sql)); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
 }

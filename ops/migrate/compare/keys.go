@@ -1,9 +1,11 @@
 package compare
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 // LostKey is a unique key that ON CONFLICT can no longer use, although its table and its columns still exist.
@@ -52,27 +54,20 @@ func (u uniqueKey) isReplacedBy(other uniqueKey) bool {
 	return u.isImpliedBy(other) && len(other.Parts) == len(u.Parts) && (u.IsDeferrable || !other.IsDeferrable)
 }
 
-// ShortSequence is a sequence that still ends where the old type of its widened column ended.
-type ShortSequence struct {
-	Table  TableKey
-	Column string
-	Name   string // as SQL
-	End    int64
-}
-
-// RepairSQL widens the sequence.
-func (s ShortSequence) RepairSQL() string {
-	return "ALTER SEQUENCE " + s.Name + " AS bigint NO MAXVALUE;"
-}
-
-func (t tablePair) findShortSequences() (short []ShortSequence) {
+// findShortSequences finds sequences that still end where the old type of their widened column ended.
+func (t tablePair) findShortSequences() (short []lint.Finding) {
 	for _, sequence := range t.after.Sequences {
 		wasWidened := slices.ContainsFunc(t.before.Sequences, func(old columnSequence) bool {
 			isSameColumn := old.Column == sequence.Column || t.before.OID == t.after.OID && old.Number == sequence.Number
 			return isSameColumn && old.ColumnEnd < sequence.ColumnEnd && sequence.End <= old.ColumnEnd
 		})
 		if wasWidened {
-			short = append(short, ShortSequence{Table: t.after.Key, Column: sequence.Column, Name: sequence.Name, End: sequence.End})
+			short = append(short, lint.Finding{
+				Rule: "sequence-ends-early", Level: lint.Warning, Table: string(t.after.Key),
+				Message:  fmt.Sprintf("%s is widened, but its sequence still ends at %d.", Object{t.after.Key, sequence.Column}, sequence.End),
+				Why:      "Every INSERT fails after that.",
+				SaferSQL: "ALTER SEQUENCE " + sequence.Name + " AS bigint NO MAXVALUE;",
+			})
 		}
 	}
 	return short

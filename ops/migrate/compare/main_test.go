@@ -8,7 +8,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -62,4 +65,19 @@ func compareMigration(t *testing.T, conn *pgx.Conn, application Application, sch
 
 func formatAll[T any](items []T, format func(T) string) string {
 	return strings.Join(ops.Map(items, format), "; ")
+}
+
+// lintMigration returns the linter's warnings after a rehearsal. The linter knows nothing else about the database.
+func lintMigration(t *testing.T, conn *pgx.Conn, schemaSQL, migrationSQL string) []lint.Finding {
+	t.Helper()
+	report := compareMigration(t, conn, Application{}, schemaSQL, migrationSQL)
+
+	step := lint.ParsedStep{Script: script.Parse([]byte(migrationSQL))}
+	step.Rehearsal = lint.Rehearsal{TriedCount: len(step.Script.Statements), Comparison: &report.Comparison}
+	findings := lint.Check([]lint.ParsedStep{step}, schema.Facts{Role: "app", ExposesNewTables: true})
+	return ops.Filter(findings, func(f lint.Finding) bool { return f.Level != lint.Note && f.AllowReason == "" })
+}
+
+func formatMessages(findings []lint.Finding) string {
+	return formatAll(findings, func(f lint.Finding) string { return f.Message })
 }

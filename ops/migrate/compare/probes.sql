@@ -1,5 +1,5 @@
 -- What each role may do with each table and view, and a statement that does it. The statement is empty if privileges
--- alone decide whether it works. $1 are roles to omit, and $2 roles to include even if they have no privilege.
+-- alone decide whether it works. $1 are roles to omit.
 -- UPDATE and DELETE read a column, because only then do the policies for SELECT apply to them.
 WITH relations AS MATERIALIZED (
   SELECT c.*, nspname || '.' || relname AS key, format('%I.%I', nspname, relname) AS name
@@ -13,9 +13,9 @@ WITH relations AS MATERIALIZED (
   UNION SELECT unnest(polroles) FROM pg_policy WHERE polroles <> '{0}'
 ), roles AS MATERIALIZED (
   SELECT rolname AS name, oid FROM pg_roles
-  WHERE (oid IN (SELECT oid FROM users) OR rolname = ANY ($2::text[])) AND rolname <> ALL ($1::text[])
+  WHERE oid IN (SELECT oid FROM users) AND rolname <> ALL ($1::text[])
     AND NOT rolsuper AND rolname !~ '^pg_'
-  UNION ALL SELECT 'public', NULL WHERE 0 IN (SELECT oid FROM users) OR 'public' = ANY ($2::text[])
+  UNION ALL SELECT 'public', NULL WHERE 0 IN (SELECT oid FROM users)
 )
 SELECT o.name::text, r.key, p.command,
   CASE WHEN relkind = 'v' OR relrowsecurity AND (relforcerowsecurity OR NOT coalesce(pg_has_role(o.oid, relowner, 'USAGE'), false))

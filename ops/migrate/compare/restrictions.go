@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -30,12 +31,6 @@ const (
 	NewConstraint
 )
 
-// lostEnumValues are the values that a column's type had before another enum replaced it.
-type lostEnumValues struct {
-	Object
-	Values []string
-}
-
 // tableUse is a recorded statement that names a table.
 type tableUse struct {
 	statement int // index in the workload
@@ -51,7 +46,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 	var required []column
 	for _, c := range t.after.Columns {
 		if c.IsFilled {
-			report.filledColumns = append(report.filledColumns, Object{t.after.Key, c.Name})
+			report.FilledColumns = append(report.FilledColumns, string(t.after.Key)+"."+c.Name)
 		} else if c.IsNotNull && !t.findColumnBefore(c.Number).isRequired() {
 			required = append(required, c)
 		}
@@ -63,7 +58,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 	uses := findTableUses(workload, t.before.Key)
 	for _, c := range required {
 		if t.checkInsertsFill(c, uses, outcomes) {
-			report.filledColumns = append(report.filledColumns, Object{t.after.Key, c.Name})
+			report.FilledColumns = append(report.FilledColumns, string(t.after.Key)+"."+c.Name)
 		}
 	}
 
@@ -94,7 +89,11 @@ func (t tablePair) findColumnRestrictions(report *Report) (restrictions []Restri
 		case c.EnumValues != nil && len(lostValues) > 0:
 			restrictions = append(restrictions, Restriction{Object: object, Kind: NewType})
 			if c.TypeOID != old.TypeOID { // otherwise the values have new names
-				report.lostEnumValues = append(report.lostEnumValues, lostEnumValues{object, lostValues})
+				report.Findings = append(report.Findings, lint.Finding{
+					Rule: "enum-replaced", Level: lint.Warning, Table: string(t.after.Key), Name: strings.Trim(old.Type, `"[]`),
+					Message: fmt.Sprintf("%s no longer accepts %s.", object, ops.JoinNames(lostValues, len(lostValues))),
+					Why:     "Code that still sends such a value fails.",
+				})
 			}
 		case c.EnumValues == nil && !c.acceptsValuesOf(old):
 			restrictions = append(restrictions, Restriction{Object: object, Kind: NewType})

@@ -70,12 +70,12 @@ func TestChangesThatDependOnValuesAreListed(t *testing.T) {
 		`ALTER TABLE "Post" ADD parent int REFERENCES "Post", ADD x int UNIQUE`: "",
 		`ALTER TYPE role ADD VALUE 'guest'`:                                     "",
 		swapRole("'member', 'guest', 'owner'"):                                  "",
-		swapRole("'member'"):                                                    "Post.role type, loses [owner]",
+		swapRole("'member'"):                                                    "Post.role type" + "Post.role no longer accepts owner.",
 	} {
 		report := compareMigration(t, owner, application, postsSQL, sql)
 		kinds := map[RestrictionKind]string{NewNotNull: "NOT NULL", NewType: "type", NewEnum: "enum", NewConstraint: "constraint"}
 		got := formatAll(report.Restrictions, func(r Restriction) string { return r.String() + " " + kinds[r.Kind] }) +
-			formatAll(report.lostEnumValues, func(l lostEnumValues) string { return fmt.Sprint(", loses ", l.Values) })
+			formatMessages(report.Findings)
 		if got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
@@ -89,6 +89,6 @@ func TestColumnWhoseDefaultBecomesTriggerStillWorks(t *testing.T) {
 
 	report := compareMigration(t, owner, Application{}, postsSQL, sql)
 	if !report.StillWorks("public.Post", "state") || report.StillWorks("public.Post", "slug") {
-		t.Errorf("filled columns = %v, want state but not slug", report.filledColumns)
+		t.Errorf("filled columns = %v, want state but not slug", report.FilledColumns)
 	}
 }

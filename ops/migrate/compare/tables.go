@@ -9,23 +9,22 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 //go:embed tables.sql
 var tablesSQL string
 
 type table struct {
-	OID            int64
-	Key            TableKey
-	HasRowSecurity bool
-	StoresRows     bool // it is no view
-	Columns        []column
-	Constraints    []constraint // except for unique keys
-	ViewSQL        string
-	BypassedTables []string // a view reads them with its owner's rights, so that their row security does not apply
-	Keys           []uniqueKey
-	Policies       []storedPolicy
-	Sequences      []columnSequence
+	OID                 int64
+	Key                 TableKey
+	StoresRows          bool // it is no view
+	Columns             []column
+	Constraints         []constraint // except for unique keys
+	ViewSQL             string
+	BypassesRowSecurity bool // a view reads a table with row security with its owner's rights
+	Keys                []uniqueKey
+	Sequences           []columnSequence
 }
 
 type column struct {
@@ -64,22 +63,6 @@ type columnSequence struct {
 	Column    string
 	Number    int
 	ColumnEnd int64 // the largest value of the column's type
-}
-
-// storedPolicy is a policy with what identifies it when its table or its columns get other names.
-type storedPolicy struct {
-	Policy
-	OID      int64
-	Checksum string
-}
-
-// Policy is a row security policy.
-type Policy struct {
-	Name          string
-	Command       string   // SELECT, INSERT, UPDATE, DELETE or ALL
-	Roles         []string // empty for every role
-	IsRestrictive bool
-	Using, Check  string // as PostgreSQL writes them; empty if there is none
 }
 
 func readTables(ctx context.Context, conn *pgx.Conn) ([]table, error) {
@@ -141,17 +124,24 @@ func (o Object) String() string {
 }
 
 // findDroppedData returns the tables and columns whose values are gone, even if new ones have their names.
-func findDroppedData(before, after []table) (dropped []Object) {
+func findDroppedData(before, after []table) (dropped []lint.Finding) {
+	add := func(rule string, o Object) {
+		dropped = append(dropped, lint.Finding{
+			Rule: rule, Level: lint.Severe, Table: string(o.Table), Name: o.Name, LosesData: true,
+			Message: o.String() + " was dropped in the rehearsal.", Why: "No statement names it.",
+		})
+	}
+
 	for _, old := range ops.Filter(before, func(t table) bool { return t.StoresRows }) {
 		i := slices.IndexFunc(after, func(t table) bool { return t.OID == old.OID })
 		if i < 0 {
-			dropped = append(dropped, Object{Table: old.Key})
+			add("drop-table", Object{Table: old.Key})
 			continue
 		}
 
 		for _, c := range old.Columns {
 			if after[i].findColumnByNumber(c.Number).Name == "" {
-				dropped = append(dropped, Object{old.Key, c.Name})
+				add("drop-column", Object{old.Key, c.Name})
 			}
 		}
 	}

@@ -1,4 +1,4 @@
--- The tables and views of the application, with their columns, unique keys and policies. Partitions follow their table.
+-- The tables and views of the application, with their columns and unique keys. Partitions follow their table.
 WITH sequences AS MATERIALIZED ( -- those that a column owns or that its default uses
   SELECT used.relation, used.number, seqrelid::regclass::text AS name, seqmax
   FROM (
@@ -10,7 +10,7 @@ WITH sequences AS MATERIALIZED ( -- those that a column owns or that its default
   WHERE seqincrement > 0
 )
 SELECT json_build_object(
-  'OID', c.oid::bigint, 'Key', nspname || '.' || relname, 'HasRowSecurity', relrowsecurity,
+  'OID', c.oid::bigint, 'Key', nspname || '.' || relname,
   'Sequences', (SELECT json_agg(json_build_object('Name', s.name, 'End', seqmax, 'Column', attname, 'Number', attnum,
       'ColumnEnd', CASE atttypid WHEN 'int2'::regtype THEN 32767 WHEN 'int4'::regtype THEN 2147483647 ELSE 9223372036854775807 END)
       ORDER BY attnum)
@@ -31,7 +31,7 @@ SELECT json_build_object(
       'Definition', replace(pg_get_constraintdef(k.oid), ' NOT VALID', '')) ORDER BY conname)
     FROM pg_constraint k WHERE conrelid = c.oid AND contype IN ('c', 'f', 'x')),
   'ViewSQL', CASE WHEN relkind = 'v' THEN pg_get_viewdef(c.oid, true) END,
-  'BypassedTables', ARRAY(SELECT DISTINCT source.oid::regclass::text
+  'BypassesRowSecurity', EXISTS (SELECT
     FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
       JOIN pg_class source ON source.oid = d.refobjid
     WHERE r.ev_class = c.oid AND c.relkind = 'v' AND source.relrowsecurity
@@ -42,13 +42,7 @@ SELECT json_build_object(
       'ColumnNumbers', ARRAY(SELECT n FROM unnest(indkey[0:indnkeyatts - 1]) n WHERE n > 0
         UNION SELECT refobjsubid FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = indexrelid
           AND refobjid = indrelid AND refobjsubid > 0 AND indexprs IS NOT NULL)) ORDER BY x.relname)
-    FROM pg_index JOIN pg_class x ON x.oid = indexrelid WHERE indrelid = c.oid AND indisunique AND indisvalid),
-  'Policies', (SELECT json_agg(json_build_object('OID', p.oid::bigint, 'Name', polname, 'IsRestrictive', NOT polpermissive,
-      'Command', CASE polcmd WHEN 'r' THEN 'SELECT' WHEN 'a' THEN 'INSERT' WHEN 'w' THEN 'UPDATE' WHEN 'd' THEN 'DELETE' ELSE 'ALL' END,
-      'Roles', ARRAY(SELECT rolname FROM pg_roles WHERE oid = ANY (polroles) ORDER BY 1),
-      'Using', coalesce(pg_get_expr(polqual, polrelid, true), ''), 'Check', coalesce(pg_get_expr(polwithcheck, polrelid, true), ''),
-      'Checksum', md5(concat_ws(' ', polroles, polqual, polwithcheck))) ORDER BY polname)
-    FROM pg_policy p WHERE polrelid = c.oid))
+    FROM pg_index JOIN pg_class x ON x.oid = indexrelid WHERE indrelid = c.oid AND indisunique AND indisvalid))
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 WHERE relkind IN ('r', 'p', 'v', 'm') AND NOT relispartition AND nspname !~ '^(pg_|information_schema$)'
 ORDER BY nspname, relname

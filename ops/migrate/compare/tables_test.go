@@ -3,6 +3,9 @@ package compare
 import (
 	"fmt"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 const ratesSQL = `CREATE TABLE "Rate" (id serial PRIMARY KEY, plan text, region text, email text, code int UNIQUE);
@@ -23,8 +26,8 @@ func TestLostKeysAndShortSequencesAreReported(t *testing.T) {
 		drop + `ALTER TABLE "Rate" ADD UNIQUE (plan, region) DEFERRABLE`:            "Rate_key [plan region] duplicates=false",
 		"DROP INDEX by_email":                         "by_email [lower(email)] duplicates=true",
 		`ALTER TABLE "Rate" DROP code, ADD code text`: "Rate_code_key [code] duplicates=true",
-		`ALTER TABLE "Rate" ALTER id TYPE bigint`:     `"Rate_id_seq" of id ends at 2147483647`,
-		"ALTER TABLE bills ALTER number TYPE integer": "numbers of number ends at 32767",
+		`ALTER TABLE "Rate" ALTER id TYPE bigint`:     `ALTER SEQUENCE "Rate_id_seq" AS bigint NO MAXVALUE;`,
+		"ALTER TABLE bills ALTER number TYPE integer": "ALTER SEQUENCE numbers AS bigint NO MAXVALUE;",
 
 		drop + `CREATE UNIQUE INDEX other ON "Rate" (region, plan) INCLUDE (id)`:                "",
 		`ALTER TABLE "Rate" DROP region, DROP email`:                                            "",
@@ -37,8 +40,8 @@ func TestLostKeysAndShortSequencesAreReported(t *testing.T) {
 		report := compareMigration(t, conn, Application{}, ratesSQL, sql)
 		got := formatAll(report.LostKeys, func(k LostKey) string {
 			return fmt.Sprint(k.Name, " ", k.Parts, " duplicates=", k.AllowsDuplicates)
-		}) + formatAll(report.ShortSequences, func(s ShortSequence) string {
-			return fmt.Sprint(s.Name, " of ", s.Column, " ends at ", s.End)
+		}) + formatAll(ops.Filter(report.Findings, func(f lint.Finding) bool { return !f.LosesData }), func(f lint.Finding) string {
+			return f.SaferSQL
 		})
 		if got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
@@ -55,31 +58,26 @@ func TestChangedPoliciesAreReportedWithOldAndNewCondition(t *testing.T) {
 	conn := connectAs(t, startServer(t), "app")
 
 	const replace = "DROP POLICY readers ON letters; CREATE POLICY "
+	const before = "FOR SELECT TO anon, web USING (author = me()) → "
 	for sql, want := range map[string]string{
-		replace + "readers ON letters FOR SELECT TO web, anon USING (author = me() OR sent)": "author = me() → author = me() OR sent, true",
-		replace + "others ON letters FOR SELECT TO web, anon USING (sent)":                   "author = me() → sent, true",
-		"ALTER POLICY readers ON letters USING (author <> me())":                             "author = me() → author <> me(), true",
-		"ALTER POLICY readers ON letters TO PUBLIC":                                          "author = me() → author = me(), true",
-		"CREATE POLICY hide ON letters AS RESTRICTIVE USING (false)":                         "none → false, true",
-		"ALTER POLICY readers ON letters TO web":                                             "author = me() → author = me(), false",
-		"CREATE POLICY sent ON letters USING (sent)":                                         "none → sent, false",
-		"DROP POLICY readers ON letters":                                                     "author = me() → none, false",
+		replace + "readers ON letters FOR SELECT TO web, anon USING (author = me() OR sent)":                           before + "FOR SELECT TO anon, web USING (author = me() OR sent)",
+		replace + "others ON letters FOR SELECT TO web, anon USING (sent)":                                             before + "FOR SELECT TO anon, web USING (sent)",
+		replace + "a ON letters FOR SELECT USING (sent); CREATE POLICY b ON letters FOR SELECT USING (author <> me())": before + "FOR SELECT USING (author <> me())",
+		"ALTER POLICY readers ON letters USING (author <> me())":                                                       before + "FOR SELECT TO anon, web USING (author <> me())",
+		"ALTER POLICY readers ON letters TO PUBLIC":                                                                    before + "FOR SELECT USING (author = me())",
+		"CREATE POLICY hide ON letters AS RESTRICTIVE USING (false)":                                                   " → AS RESTRICTIVE FOR ALL USING (false)",
 
-		replace + "renamed ON letters FOR SELECT TO anon, web USING ((letters.author) = me())": "",
-		"ALTER POLICY readers ON letters USING (author = (SELECT me()))":                       "",
-		"ALTER TABLE letters RENAME author TO writer; ALTER TABLE letters RENAME TO mails":     "",
-		"DROP TABLE letters; CREATE TABLE notes (); CREATE POLICY p ON notes USING (true)":     "",
+		"ALTER POLICY readers ON letters TO web":                                                              "",
+		"CREATE POLICY sent ON letters USING (sent)":                                                          "",
+		"DROP POLICY readers ON letters":                                                                      "",
+		replace + "renamed ON letters FOR SELECT TO anon, web USING ((letters.author) = me())":                "",
+		"ALTER POLICY readers ON letters USING (author = (SELECT me()))":                                      "",
+		"ALTER TABLE letters RENAME author TO writer; ALTER TABLE letters RENAME TO mails":                    "",
+		"DROP TABLE letters; CREATE TABLE notes (); CREATE POLICY p ON notes USING (true)":                    "",
+		"-- dbbot:allow policy-changed sent letters are public\nALTER POLICY readers ON letters USING (sent)": "",
 	} {
-		condition := func(p *Policy) string {
-			if p == nil {
-				return "none"
-			}
-			return p.Using
-		}
-		got := formatAll(compareMigration(t, conn, Application{}, lettersSQL, sql).Policies, func(c PolicyChange) string {
-			return fmt.Sprint(condition(c.Before), " → ", condition(c.After), ", ", c.ChangesExistingRule)
-		})
-		if got != want {
+		changes := ops.Filter(lintMigration(t, conn, lettersSQL, sql), func(f lint.Finding) bool { return f.Rule == "policy-changed" })
+		if got := formatAll(changes, func(f lint.Finding) string { return f.Before + " → " + f.After }); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}

@@ -2,99 +2,90 @@ package compare
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/access"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// ViewChange describes a view that bypasses row security, and did so before the migration for the same roles and tables. Its
-// filter alone decides which rows they see.
-type ViewChange struct {
-	View          TableKey
-	Roles         []string
-	Before, After string   // the query without its columns
-	PublicColumns []string // new columns, if all roles and users see the same rows
-}
-
-// compareView returns nothing for other views, if further roles or tables are involved after the migration, and if a column has
-// another expression, which may have hidden its values.
-func (t tablePair) compareView(before, after *Snapshot) []ViewChange {
+// compareView judges a view that bypasses row security, and did so before the migration. Its query alone decides what its readers
+// see. The linter reports views that begin to bypass it.
+func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 	roles := after.listReaders(t.after.Key)
-	isKnown := containsAll(before.listReaders(t.before.Key), roles) && containsAll(t.before.BypassedTables, t.after.BypassedTables)
-	if len(t.after.BypassedTables) == 0 || len(roles) == 0 || !isKnown || hasChangedColumn(t.before.ViewSQL, t.after.ViewSQL) {
+	if !t.before.BypassesRowSecurity || !t.after.BypassesRowSecurity || len(roles) == 0 {
 		return nil
 	}
 
-	change := ViewChange{View: t.after.Key, Roles: roles}
-	change.Before, _ = extractFilter(t.before.ViewSQL)
-	var mayDependOnUser bool
-	change.After, mayDependOnUser = extractFilter(t.after.ViewSQL)
+	add := func(change, oldSQL, newSQL string) {
+		findings = append(findings, lint.Finding{
+			Rule: "no-row-security", Level: lint.Warning, Effect: access.ChangedView, Table: string(t.after.Key), Before: oldSQL, After: newSQL,
+			Message: fmt.Sprintf("%s bypasses row security for %s, and %s.", t.after.Key, ops.JoinNames(roles, len(roles)), change),
+		})
+	}
+
+	old, now := parseView(t.before.ViewSQL), parseView(t.after.ViewSQL)
+	if old.filter != now.filter {
+		add("has another filter", old.filter, now.filter)
+	}
+
+	var newColumns []string
 	for _, c := range t.after.Columns {
-		if !mayDependOnUser && !slices.ContainsFunc(t.before.Columns, func(old column) bool { return old.Name == c.Name }) {
-			change.PublicColumns = append(change.PublicColumns, c.Name)
+		oldSQL, existed := old.columns[c.Name]
+		if existed && oldSQL != now.columns[c.Name] { // the old expression may have hidden values
+			add("shows other values in "+ops.PrintableName(c.Name), oldSQL, now.columns[c.Name])
+		}
+		if !now.mayDependOnUser && !slices.ContainsFunc(t.before.Columns, func(old column) bool { return old.Name == c.Name }) {
+			newColumns = append(newColumns, c.Name)
 		}
 	}
-	return []ViewChange{change}
+	if len(newColumns) > 0 {
+		add("now also shows "+ops.JoinNames(newColumns, len(newColumns)), "", "")
+	}
+	return findings
 }
 
-// HasNewFilter reports whether the roles may see other rows.
-func (v ViewChange) HasNewFilter() bool { return v.Before != v.After }
-
-func (s *Snapshot) listReaders(table TableKey) []string {
-	return listRoles(ops.Filter(s.probes, func(p probe) bool {
-		return p.table == table && p.command == "SELECT" && p.role != s.application.OwnerRole
-	}))
-}
-
-func containsAll(all, some []string) bool {
-	return !slices.ContainsFunc(some, func(name string) bool { return !slices.Contains(all, name) })
-}
-
-func hasChangedColumn(beforeSQL, afterSQL string) bool {
-	after := extractColumns(afterSQL)
-	for name, old := range extractColumns(beforeSQL) {
-		if expression, exists := after[name]; exists && expression != old {
-			return true
+func (s *Snapshot) listReaders(table TableKey) (roles []string) {
+	for _, p := range s.probes {
+		if p.table == table && p.command == "SELECT" && p.role != s.application.OwnerRole {
+			roles = append(roles, p.role)
 		}
 	}
-	return false
+	return roles
 }
 
-// extractColumns returns the SQL of a view's columns by name. Those of a UNION are a part of its filter.
-func extractColumns(viewSQL string) map[string]string {
-	tree, err := pg.Parse(simplifyCondition(viewSQL))
+type parsedView struct {
+	columns         map[string]string // their SQL by name; those of a UNION are a part of its filter
+	filter          string            // the query without its columns and its order
+	mayDependOnUser bool
+}
+
+func parseView(viewSQL string) parsedView {
+	tree, err := pg.Parse(access.SimplifyCondition(viewSQL))
 	if err != nil || len(tree.GetStmts()) != 1 {
-		return nil
+		return parsedView{filter: viewSQL}
 	}
 
-	columns := map[string]string{}
-	for _, node := range tree.GetStmts()[0].GetStmt().GetSelectStmt().GetTargetList() {
+	view, query := parsedView{columns: map[string]string{}}, tree.GetStmts()[0].GetStmt()
+	for _, node := range query.GetSelectStmt().GetTargetList() {
 		target := node.GetResTarget()
 		name := cmp.Or(target.GetName(), sqltree.UnqualifiedName(target.GetVal().GetColumnRef().GetFields()))
-		columns[name] = sqltree.Deparse(&pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: []*pg.Node{node}}}})
-	}
-	return columns
-}
-
-// extractFilter returns the query of a view without its columns and its order.
-func extractFilter(viewSQL string) (filter string, mayDependOnUser bool) {
-	tree, err := pg.Parse(simplifyCondition(viewSQL))
-	if err != nil || len(tree.GetStmts()) != 1 {
-		return viewSQL, false
+		view.columns[name] = sqltree.ExpressionSQL(target.GetVal())
 	}
 
-	query := tree.GetStmts()[0].GetStmt()
 	query.GetSelectStmt().TargetList, query.GetSelectStmt().SortClause = nil, nil
+	view.filter = strings.TrimSuffix(strings.TrimPrefix(sqltree.Deparse(query), "SELECT "), ";")
 	sqltree.Walk(query, func(n *pg.Node) {
 		isUserName := n.GetSqlvalueFunction().GetOp() >= pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE
 		name := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
 		isOwnFunction := name != "" && name != "now" && !schema.IsStableFunction(name)
-		mayDependOnUser = mayDependOnUser || isUserName || isOwnFunction || name == "current_setting"
+		view.mayDependOnUser = view.mayDependOnUser || isUserName || isOwnFunction || name == "current_setting"
 	})
-	return strings.TrimSuffix(strings.TrimPrefix(sqltree.Deparse(query), "SELECT "), ";"), mayDependOnUser
+	return view
 }

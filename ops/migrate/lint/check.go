@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -14,8 +15,10 @@ import (
 // planCheck is the check of a plan. It has what later steps need to know about previous ones.
 type planCheck struct {
 	schema           *schema.State
-	addedColumns     []string // names of columns that the steps add to any table, see rowEstimateQuery
-	countQueries     []string // see FactQueries
+	step             int                // the index of the current file
+	statements       []access.Statement // of the files so far
+	addedColumns     []string           // names of columns that the steps add to any table, see rowEstimateQuery
+	countQueries     []string           // see FactQueries
 	rowRequirements  []RowRequirement
 	queriesToAnalyze []string              // see FactQueries
 	rowChanges       map[string]rowChanges // by table
@@ -57,7 +60,6 @@ type judgedStatement struct {
 	schema      *schema.State     // the database before the statement
 	transaction *transactionState // what previous statements of the same transaction did
 	plan        *planCheck
-	access      *accessTracker
 	changes     *breaking.Tracker // what breaks code that is live now
 	reported    map[string]bool   // findings that appear only once for each table in a file, as "rule table"
 
@@ -78,7 +80,6 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 		schema:      p.schema,
 		transaction: newTransactionState(step.Script.IsOneTransaction()),
 		plan:        p,
-		access:      &accessTracker{changedBy: map[roleAccess]int{}},
 		reported:    map[string]bool{},
 
 		findLastSequenceStart: sync.OnceValue(func() int { return findLastSequenceStart(step.Script.Statements) }),
@@ -99,6 +100,13 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 // checkStatement checks a statement of the file or, for a DO block, the statements that it may run.
 func (j judgedStatement) checkStatement(index int, statement script.Statement) (findings []Finding, work StatementWork) {
 	isAlreadyApplied := index < j.file.Step.AppliedStatements
+	var allowedRules []string
+	for _, comment := range j.file.Script.AllowComments {
+		if comment.Statement == index {
+			allowedRules = append(allowedRules, comment.Rule)
+		}
+	}
+
 	for _, executed := range statement.ExecutedStatements() {
 		executed.Node = j.schema.QualifyNames(executed.Node)
 		judged := j
@@ -120,7 +128,8 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		judged.changes.TrackStatement(index, executed.Node)
 		judged.trackTransaction()
 		judged.recordRowChanges()
-		judged.applyToSchema()
+		j.schema.Apply(executed, len(j.plan.statements))
+		j.plan.statements = append(j.plan.statements, access.Statement{Statement: executed, Step: j.plan.step, Index: index, AllowedRules: allowedRules})
 		j.plan.recordRemovedParts(executed.Node)
 	}
 	return findings, work

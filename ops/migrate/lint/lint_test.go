@@ -62,7 +62,7 @@ func sampleFacts() schema.Facts {
 	theirs := of("admin", schema.Grant{Role: "web", Right: "SELECT"}, schema.Grant{Role: "app", Right: "INSERT"}, schema.Grant{Role: "staff", Right: "UPDATE"}, schema.Grant{Role: "", Right: "TRIGGER"})
 	tenants := of("app", schema.Grant{Role: "web", Right: "SELECT"})
 	tenants.HasRowSecurity, tenants.ForcesRowSecurity = true, true
-	tenants.Policies = []schema.Policy{{Name: "staff", Command: "d", Roles: []string{"staff"}, Using: "true"}, {Name: "any", Command: "r", Roles: []string{""}, Using: "true"}}
+	tenants.Policies = []schema.Policy{{Name: "staff", Command: "DELETE", Roles: []string{"staff"}, Using: "true"}, {Name: "any", Command: "SELECT", Roles: []string{""}, Using: "true"}}
 	report := of("app", schema.Grant{Role: "web", Right: "SELECT"}, schema.Grant{Role: "", Right: "SELECT"})
 	report.Kind, report.Options = schema.View, []string{"security_invoker"}
 	viewed := table(900)

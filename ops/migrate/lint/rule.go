@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -22,6 +23,8 @@ type ParsedStep struct {
 	Step   migrate.Step
 	Script script.Script
 	Traces []*StatementTrace // from a rehearsal, by statement; nil if there was no rehearsal
+
+	Rehearsal Rehearsal
 }
 
 // Level says how serious a finding is. Commands map it to ops.Severity, which is another scale.
@@ -51,7 +54,8 @@ type Finding struct {
 	Holder           *schema.Holder // the session for which the run would have to wait; nil if there is none
 	OffendingRowsSQL string         // the query that finds the rows that cause the finding; empty if no rows do
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
-	DependsOnServer  bool           // the predicted error comes from the version or the extensions of the server
+	Effect           access.Effect  // empty for most findings
+	Before, After    string         // the rule of a policy or a part of a view, as SQL; may be empty
 
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	alreadyExists bool              // the statement creates something that exists
@@ -66,12 +70,9 @@ func (f Finding) PredictsRefusal() bool {
 	return f.AllowReason == "" && f.Level == Severe && slices.Contains(refusalRules, f.Rule)
 }
 
-// accessRules are the rules about who can read and write which rows.
-var accessRules = []string{"changed-access", "policy-changed", "no-row-security", "grants", "grants-missing"}
-
 // ChangesAccess reports whether the finding warns that roles can access more or fewer rows after the statement.
 func (f Finding) ChangesAccess() bool {
-	return f.AllowReason == "" && f.Level != Note && slices.Contains(accessRules, f.Rule)
+	return f.AllowReason == "" && f.Level != Note && slices.Contains(access.RuleNames(), f.Rule)
 }
 
 // Check checks the steps of a plan. The findings are in the order of the files, and include allowed ones.
@@ -101,14 +102,19 @@ func CheckAndEstimate(steps []ParsedStep, f schema.Facts) (_ []Finding, workBySt
 	return newPlanCheck(steps, f).checkSteps(steps, 0)
 }
 
-func (p *planCheck) checkSteps(steps []ParsedStep, firstStep int) (findings []Finding, workByStep [][]StatementWork) {
+func (p *planCheck) checkSteps(steps []ParsedStep, firstStep int) (findings []Finding, _ [][]StatementWork) {
+	p.statements = nil
+	findingsByStep, workByStep := make([][]Finding, len(steps)), make([][]StatementWork, len(steps))
+	for p.step = range steps {
+		findingsByStep[p.step], workByStep[p.step] = p.checkFile(steps[p.step])
+	}
+	p.addResultFindings(steps, findingsByStep)
+
 	for i, step := range steps {
-		fileFindings, fileWork := p.checkFile(step)
-		for n := range fileFindings {
-			fileFindings[n].Step = firstStep + i
+		for _, f := range applyAllowComments(findingsByStep[i], step) {
+			f.Step = firstStep + i
+			findings = append(findings, f)
 		}
-		findings = append(findings, applyAllowComments(fileFindings, step.Script, firstStep+i)...)
-		workByStep = append(workByStep, fileWork)
 	}
 	return findings, workByStep
 }
@@ -146,9 +152,9 @@ func WorstUnallowedLevel(findings []Finding) Level {
 var levelRank = map[Level]int{Note: 1, Warning: 2, Severe: 3}
 
 // applyAllowComments marks the findings that the file allows. It adds a finding for each comment that allows nothing.
-func applyAllowComments(findings []Finding, s script.Script, step int) []Finding {
-	for _, a := range s.AllowComments {
-		isUsed := false
+func applyAllowComments(findings []Finding, step ParsedStep) []Finding {
+	for _, a := range step.Script.AllowComments {
+		isUsed := step.Rehearsal.TriedCount > 0 // the comment may be for a rule that only runs without a rehearsal
 		for i, f := range findings {
 			isSameRule := a.Rule == f.Rule || a.Rule == formerRules[f.Rule]
 			if isSameRule && (f.Statement == a.Statement || f.Statement == wholeFile) {
@@ -162,7 +168,7 @@ func applyAllowComments(findings []Finding, s script.Script, step int) []Finding
 				level = Note
 			}
 			findings = append(findings, Finding{
-				Rule: "allow", Level: level, Step: step, Statement: a.Statement, Line: a.Line, Message: problem,
+				Rule: "allow", Level: level, Statement: a.Statement, Line: a.Line, Message: problem,
 				Why: "The comment has no effect.", SaferSQL: "-- dbbot:allow <rule> <reason>",
 			})
 		}
@@ -183,7 +189,7 @@ var retiredRules = []string{
 }
 
 func isRuleName(name string) bool {
-	return slices.ContainsFunc(rules, func(r rule) bool { return r.name == name })
+	return slices.ContainsFunc(rules, func(r rule) bool { return r.name == name }) || slices.Contains(access.RuleNames(), name)
 }
 
 func allowCommentProblem(a script.AllowComment, isUsed bool) string {
@@ -207,7 +213,8 @@ type rule struct {
 	why           string
 	expectsLock   func(locking.Lock) bool // see withExpectedLock; nil if the rule expects none
 	judge         func(*judgedStatement)
-	judgesFile    bool // judge runs once for each file, not for each statement
+	judgesFile    bool                        // judge runs once for each file, not for each statement
+	isSettled     func(*judgedStatement) bool // see skippedIf; may be nil
 }
 
 func newStatementRule(name string, level Level, judge func(*judgedStatement), why string) rule {
@@ -225,6 +232,12 @@ func newFileRule(name string, level Level, judge func(*judgedStatement), why str
 	return rule{name: name, level: level, judge: judge, why: why, judgesFile: true}
 }
 
+// skippedIf is for a rule that predicts what a rehearsal can show.
+func (r rule) skippedIf(isSettled func(*judgedStatement) bool) rule {
+	r.isSettled = isSettled
+	return r
+}
+
 // withExpectedLock makes the rule depend on a lock. If a rehearsal did not show such a lock, the rule's findings are dropped.
 func (r rule) withExpectedLock(expectsLock func(locking.Lock) bool) rule {
 	r.expectsLock = expectsLock
@@ -238,7 +251,8 @@ const wholeFile = -1
 // applyRules runs the rules for a statement or, if index is wholeFile, those for the file.
 func (j *judgedStatement) applyRules() {
 	for _, j.rule = range rules {
-		if j.rule.judgesFile == (j.index == wholeFile) {
+		isSettled := j.rule.isSettled != nil && j.rule.isSettled(j)
+		if j.rule.judgesFile == (j.index == wholeFile) && !isSettled {
 			j.rule.judge(j)
 		}
 	}

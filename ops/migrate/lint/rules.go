@@ -9,7 +9,7 @@ const (
 	usedIndexText    = "These queries then read the whole table."
 )
 
-// rules are all rules. Findings about a statement are shown in this order.
+// rules are all rules, except those of package access. Findings about a statement are shown in this order.
 var rules = []rule{
 	// These findings may mean that the run does not happen at all, so they come first.
 	newStatementRule("table-held", Warning, checkBlockingSessions,
@@ -17,7 +17,9 @@ var rules = []rule{
 
 	// The statement contradicts the existing schema, so it fails whatever the rows are.
 	newStatementRule("does-not-fit", Severe, checkSchemaConflicts,
-		"PostgreSQL refuses the statement."),
+		"PostgreSQL refuses the statement.").skippedIf((*judgedStatement).wasTried),
+	newStatementRule("does-not-fit", Severe, checkServerSupport,
+		"PostgreSQL refuses the statement.").skippedIf((*judgedStatement).wasTriedOnRealServer),
 
 	newStatementRule("rows-in-the-way", Severe, checkOffendingRows,
 		"PostgreSQL refuses the statement while these rows exist."),
@@ -109,7 +111,7 @@ var rules = []rule{
 	newStatementRule("serial-is-no-type", Severe, checkAlterCommands(checkTypeChangeToSerial, pg.AlterTableType_AT_AlterColumnType),
 		"PostgreSQL refuses it: serial types only work for new columns."),
 	newStatementRule("sequence-ends-early", Warning, checkAlterCommands(checkNarrowSequenceOfBigint, pg.AlterTableType_AT_AlterColumnType),
-		"Every INSERT fails once the sequence reaches its end."),
+		"Every INSERT fails once the sequence reaches its end.").skippedIf((*judgedStatement).wasCompared),
 	newStatementRule("numbers-begin-anew", Severe, checkSequenceStart,
 		"INSERT fails with a duplicate key until the sequence has passed them."),
 	newTableRule("type-rebuilds-indexes", Warning, checkAlterCommands(checkIndexRebuild, pg.AlterTableType_AT_AlterColumnType),
@@ -155,29 +157,21 @@ var rules = []rule{
 	newStatementRule("drop-not-null", Note, checkAlterCommands(checkDropNotNull, pg.AlterTableType_AT_DropNotNull),
 		"Code that reads the column may now get NULL."),
 	newStatementRule("enum-replaced", Warning, checkEnumReplaced,
-		"Values may be lost, and PostgreSQL rewrites the columns of the type."),
+		"Values may be lost, and PostgreSQL rewrites the columns of the type.").skippedIf((*judgedStatement).wasCompared),
 	newStatementRule("function-dropped", Warning, checkDropFunction,
-		"Code and functions that call it fail."),
-	newStatementRule("grants", Warning, checkGrants,
-		newAccessText),
-	newFileRule("changed-access", Warning, checkChangedAccess, ""),
-	newFileRule("policy-changed", Warning, checkChangedPolicies,
-		"A wider condition shows rows of other users. A narrower one hides rows without an error."),
+		"Code and functions that call it fail.").skippedIf((*judgedStatement).wasCompared),
 
-	// A rehearsal cannot show these findings: there, the role that migrates owns everything, and no application works.
+	// The role that migrates or the application lacks a right.
 	newStatementRule("lacks-right", Severe, checkMissingRight,
 		"Approvals do not change that."),
 	newStatementRule("rows-hidden", Severe, checkRowsHiddenByRowSecurity,
 		"The statement succeeds, but skips these rows."),
-	newFileRule("grants-missing", Severe, checkMissingGrants,
-		"Code that needs these privileges fails."),
 
 	// Rules about rights and secrets.
 	newStatementRule("needs-superuser", Severe, checkNeedsSuperuser,
-		"The role that runs migrations is not one. It fails unless the provider allows it."),
+		"The role that runs migrations is not one. It fails unless the provider allows it.").skippedIf((*judgedStatement).wasTriedWithRealRights),
 	newStatementRule("security-definer", Warning, checkSecurityDefinerSearchPath,
 		"Its callers can choose the tables that it uses, with its owner's rights."),
-	newFileRule("no-row-security", Warning, checkExposedRows, ""),
 	newStatementRule("triggers-off", Severe, checkTriggersOff,
 		"PostgreSQL then checks no foreign keys for new rows."),
 	newStatementRule("password-in-file", Severe, checkSecretInFile,

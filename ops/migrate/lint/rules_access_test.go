@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -14,6 +15,8 @@ const accessHistory = `
 	ALTER TABLE profiles ENABLE ROW LEVEL SECURITY;
 	CREATE POLICY "own profile" ON profiles FOR SELECT TO authenticated USING (auth.uid() = id);
 	CREATE TABLE cities (id int PRIMARY KEY);
+	CREATE TABLE towns (id int);
+	CREATE VIEW own_emails WITH (security_invoker) AS SELECT email FROM profiles;
 	CREATE SCHEMA private;
 	CREATE TABLE private.keys (id int);`
 
@@ -56,7 +59,15 @@ func TestLintReportsEffectiveAccessChanges(t *testing.T) {
 		{
 			"new tables that everybody can read", `CREATE TABLE a (n int); ALTER TABLE a ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON a FOR SELECT USING (true);
 			CREATE TABLE b (n int); ALTER TABLE b ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON b FOR SELECT USING (true)`,
-			"note anon and authenticated can now read all rows of a.\nnote anon and authenticated can now read all rows of b.",
+			"note anon and authenticated can now read all rows of 2 tables (a, b).",
+		},
+		{
+			"several tables closed", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY; ALTER TABLE towns ENABLE ROW LEVEL SECURITY",
+			"warning anon and authenticated can no longer read or write any rows of 2 tables (cities, towns).",
+		},
+		{
+			"a view that no longer reads as its caller", "ALTER VIEW own_emails RESET (security_invoker)",
+			"warning anon and authenticated can read rows of profiles through the view own_emails.",
 		},
 		{"a view that counts", "CREATE VIEW n AS SELECT count(*) FROM profiles", "note anon and authenticated can read rows of profiles through the view n."},
 		{"a view that counts by value", "CREATE VIEW n AS SELECT email, count(*) FROM profiles GROUP BY 1", "warning anon and authenticated can read rows of profiles through the view n."},
@@ -97,6 +108,7 @@ func TestLintIgnoresAccessChangesWithoutEffect(t *testing.T) {
 		{"off and on again", "ALTER TABLE profiles DISABLE ROW LEVEL SECURITY; UPDATE profiles SET email = lower(email) WHERE email <> lower(email); ALTER TABLE profiles ENABLE ROW LEVEL SECURITY", ""},
 		{"a view that reads as its caller", "CREATE VIEW emails WITH (security_invoker = on) AS SELECT email FROM profiles", ""},
 		{"a function that asks who calls", "CREATE FUNCTION mine() RETURNS text LANGUAGE sql SECURITY DEFINER SET search_path = '' AS 'SELECT email FROM public.profiles WHERE id = auth.uid()'", ""},
+		{"default privileges that exist", "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO anon", ""},
 		{"a revoke that removes nothing", "REVOKE ALL ON private.keys FROM anon", ""},
 		{"a grant that gives nothing", "GRANT SELECT ON profiles TO anon", ""},
 		{"row security with a policy as before", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY; CREATE POLICY everybody ON cities USING (true)", ""},
@@ -110,7 +122,7 @@ func expectAccessFindings(t *testing.T, cases []accessCase) {
 		t.Run(test.name, func(t *testing.T) {
 			findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(test.sql)}}, schema.FolderFacts(true))
 			var lines []string
-			for _, rule := range accessRules {
+			for _, rule := range access.RuleNames() {
 				for _, f := range findingsOfRule(rule, findings) {
 					lines = append(lines, fmt.Sprintf("%s %s", f.Level, f.Message))
 				}
@@ -124,9 +136,15 @@ func expectAccessFindings(t *testing.T, cases []accessCase) {
 
 var policyExamples = []ruleExample{{
 	rule:     "policy-changed",
-	reported: []string{`ALTER POLICY "any" ON tenants USING (id = 1) --- ALTER POLICY "any" ON tenants USING (id > 1)`},
-	accepted: []string{
-		`ALTER POLICY "any" ON tenants USING (id = 1) --- ALTER POLICY "any" ON tenants USING ((id = '1'::bigint))`,
-		`ALTER POLICY "any" ON tenants USING (id = ANY (ARRAY[1, 2])) --- ALTER POLICY "any" ON tenants USING (id IN (1, 2))`,
-	},
+	reported: []string{`ALTER POLICY "any" ON tenants USING (id > 1)`},
+	accepted: []string{`ALTER POLICY "any" ON tenants USING (id = 1) --- ALTER POLICY "any" ON tenants USING (true)`},
 }}
+
+func TestPolicyWithSameTermsIsNoChange(t *testing.T) {
+	for stored, written := range map[string]string{"(id = '1'::bigint)": "id = 1", "id = ANY (ARRAY[1, 2])": "id IN (1, 2)"} {
+		history := accessHistory + "CREATE POLICY p ON profiles USING (" + stored + ");"
+		if got := listWarnedRules(history, "ALTER POLICY p ON profiles USING ("+written+")"); got != "" {
+			t.Errorf("%s: got the warnings %q, want none", written, got)
+		}
+	}
+}

@@ -33,7 +33,7 @@ type catalogueRequirement struct {
 	isTablePart bool // a statement that does not name the object may remove it, for example DROP TABLE
 }
 
-// findCatalogueConflict finds a policy, trigger, role, enum value, extension or type that exists already or is missing. The facts do not
+// findCatalogueConflict finds a policy, trigger, role, enum value or type that exists already or is missing. The facts do not
 // have these objects, so dbbot counts them together with the conflicting rows.
 func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 	if j.IsConditional || j.HandledErrors != "" {
@@ -60,7 +60,6 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 			}
 			message := cmp.Or(r.problem, r.description+state)
 			f = Finding{Message: message, SaferSQL: r.saferSQL, alreadyExists: exists}
-			f.DependsOnServer = j.Node.GetCreateExtensionStmt() != nil
 		}
 		known[r.query] = r.use != dropsObject
 	}
@@ -111,10 +110,6 @@ func (j *judgedStatement) catalogueRequirements() (requirements []catalogueRequi
 		requirements = append(j.droppedTablePartRequirements(n.DropStmt), droppedFunctionRequirements(n.DropStmt)...)
 	case *pg.Node_AlterEnumStmt:
 		requirements = enumValueRequirements(n.AlterEnumStmt)
-	case *pg.Node_CreateExtensionStmt:
-		r := namedRequirement(needsObject, "On this server, the extension", "pg_available_extensions WHERE name", n.CreateExtensionStmt.GetExtname())
-		r.name = ""
-		requirements = append(requirements, r)
 	case *pg.Node_CreatePublicationStmt:
 		name := n.CreatePublicationStmt.GetPubname()
 		requirements = append(requirements, namedRequirement(createsObject, "The publication", "pg_publication WHERE pubname", name))
@@ -244,7 +239,7 @@ func checkNewEnumValue(s *judgedStatement) {
 		}
 		return
 	}
-	if len(s.transaction.newEnumValues) == 0 {
+	if len(s.transaction.newEnumValues) == 0 || s.transaction.isOpen && s.wasTried() {
 		return
 	}
 	const saferSQL = "-- put ALTER TYPE … ADD VALUE into a migration before this one"

@@ -14,13 +14,22 @@ import (
 const withoutCascadeAdvice = "-- remove CASCADE: PostgreSQL then names the dependent objects, and you can drop each of them"
 
 func checkCascade(s *judgedStatement) {
+	why := ""
+	if comparison := s.file.Rehearsal.Comparison; comparison != nil {
+		if len(comparison.UnnamedDrops) == 0 {
+			return
+		}
+		why = "The rehearsal also dropped or changed: " + truncateText(strings.Join(comparison.UnnamedDrops, ", ")) + "."
+	}
+
 	const cascade = pg.DropBehavior_DROP_CASCADE
 	if d := s.Node.GetDropStmt(); d.GetBehavior() == cascade && d.GetRemoveType() != pg.ObjectType_OBJECT_SCHEMA {
-		f := Finding{Level: Warning, Message: s.Tag + " … CASCADE also drops dependent objects.", SaferSQL: withoutCascadeAdvice}
+		f := Finding{Level: Warning, Message: s.Tag + " … CASCADE also drops dependent objects.", Why: why, SaferSQL: withoutCascadeAdvice}
 		switch d.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_DOMAIN, pg.ObjectType_OBJECT_EXTENSION: // columns may depend on these
-			f.LosesData = true
-			f.Level = ""
+			if !s.wasCompared() { // otherwise each lost column has a finding
+				f.LosesData, f.Level = true, ""
+			}
 		}
 		if !slices.ContainsFunc(d.GetObjects(), s.mayCascadeFurther) {
 			f.Level = Note
@@ -30,7 +39,7 @@ func checkCascade(s *judgedStatement) {
 
 	checkAlterCommands(func(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		if c.GetBehavior() == cascade {
-			f := Finding{Table: table, Level: Warning, SaferSQL: withoutCascadeAdvice}
+			f := Finding{Table: table, Level: Warning, Why: why, SaferSQL: withoutCascadeAdvice}
 			s.addRelevantFinding(f.withMessage("CASCADE drops what depends on %s of %s, too.", truncateName(c.GetName()), schema.DisplayName(table)))
 		}
 	}, pg.AlterTableType_AT_DropColumn, pg.AlterTableType_AT_DropConstraint)(s)
@@ -77,7 +86,8 @@ func checkDropFunction(s *judgedStatement) {
 	case pg.ObjectType_OBJECT_FUNCTION, pg.ObjectType_OBJECT_PROCEDURE, pg.ObjectType_OBJECT_ROUTINE, pg.ObjectType_OBJECT_AGGREGATE:
 		for _, o := range d.GetObjects() {
 			key := s.schema.KeyOfObject(d.GetRemoveType(), o)
-			isHelperOfPlan := s.schema.IsCreated(key) && s.schema.FormerAccessTo(key).Owner == ""
+			_, existed := s.schema.CatalogueBeforePlan().Find(key)
+			isHelperOfPlan := s.schema.IsCreated(key) && !existed
 			isIgnored := d.GetMissingOk() && s.schema.Tables != nil && !s.schema.HasObject(key) && !s.schema.RanUnknownCode()
 			if s.schema.AccessTo(key).IsTriggerFunction || isHelperOfPlan || isIgnored {
 				continue
@@ -88,7 +98,6 @@ func checkDropFunction(s *judgedStatement) {
 			if slices.ContainsFunc(s.file.Script.Statements, acceptsOldCalls) {
 				f = Finding{Level: Note, Why: "A function with more optional arguments replaces it."}
 			}
-			f.Name = sqltree.UnqualifiedName(o.GetObjectWithArgs().GetObjname())
 			s.addRelevantFinding(f.withMessage("The function %s is dropped.", truncateName(name)))
 		}
 	}

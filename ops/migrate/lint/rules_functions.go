@@ -7,7 +7,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -28,13 +27,14 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 
 	f := Finding{SaferSQL: "-- add SET search_path = pg_catalog, pg_temp, and write each name in its body with its schema"}
 	key, _ := s.schema.CreatedObject(s.Node)
+	old, _ := s.schema.CatalogueBeforePlan().Find(key)
 	queries, isComplete := s.ParseFunctionBody()
 	switch {
-	case s.schema.FunctionBeforePlan(key).UsesCallersSearchPath():
+	case old.Function.UsesCallersSearchPath():
 		f.Level, f.Why = Note, "It had none before this migration either."
 	case isComplete && !namesTableWithoutSchema(queries) && !s.schema.MayOthersCreateFunctions():
 		f.Level, f.Why = Note, "It names the schema of each table, so its callers cannot choose other tables."
-	case s.schema.ExposesNewTables && isConditionOfPolicy(s.Node) && !s.schema.MayOthersCreateFunctions():
+	case s.schema.ExposesNewTables && schema.NewFunction(s.Node).IsConditionOfPolicy() && !s.schema.MayOthersCreateFunctions():
 		f.Level, f.Why = Note, "It only reads, and callers through Supabase's API cannot create tables for it."
 	}
 
@@ -59,62 +59,3 @@ func namesTableWithoutSchema(queries []*pg.Node) bool {
 		return slices.ContainsFunc(tables, func(name string) bool { return !slices.Contains(subqueries, name) })
 	})
 }
-
-// findExposedFunction finds a function that everyone can call and that reads or writes with the rights of its owner. Functions that ask
-// who calls them, and those of triggers, are fine.
-func (j *judgedStatement) findExposedFunction(n *pg.Node) Finding {
-	key, _ := j.schema.CreatedObject(n)
-	function, resultType := schema.NewFunction(n), sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType())
-	if strings.HasSuffix(resultType, "trigger") || !usesRowsForAnyCaller(function) {
-		return Finding{}
-	}
-
-	_, name, _ := schema.SplitObjectKey(key)
-	schemaName, _ := schema.SplitKey(name)
-	canCall := func(role string) bool {
-		hasSchema := j.schema.HasRight(role, "USAGE", j.schema.AccessTo("schema "+schemaName)) || j.schema.AccessTo("schema "+schemaName).Owner == ""
-		return hasSchema && slices.ContainsFunc(j.schema.AccessTo(key).Grants, func(g schema.Grant) bool { return g.Role == role && g.Right == "EXECUTE" })
-	}
-	roles := slices.DeleteFunc(append([]string{""}, publicRoles...), func(role string) bool { return !canCall(role) })
-	if len(roles) == 0 {
-		return Finding{}
-	}
-
-	level, grantees := Note, "PUBLIC"
-	if j.schema.ExposesNewTables {
-		level, grantees = Warning, "PUBLIC, anon, authenticated"
-	}
-
-	old, writes := j.schema.FunctionBeforePlan(key), functionWritesRows.MatchString(function.Body)
-	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!writes || functionWritesRows.MatchString(old.Body))
-	if wasAsOpen || isConditionOfPolicy(n) || functionHasGuard.MatchString(function.Body) {
-		level = Note
-	}
-
-	f := Finding{
-		Level:    level,
-		Why:      "It runs with its owner's rights, so row security does not apply.",
-		SaferSQL: "REVOKE EXECUTE ON " + objectSQL(key) + " FROM " + grantees + ";",
-	}
-	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), displayObject(key))
-}
-
-// isConditionOfPolicy reports whether a new function only reads and returns a boolean: the usual way to avoid recursive policies.
-func isConditionOfPolicy(n *pg.Node) bool {
-	resultType := sqltree.UnqualifiedTypeName(n.GetCreateFunctionStmt().GetReturnType())
-	return (resultType == "bool" || resultType == "boolean") && !functionWritesRows.MatchString(schema.NewFunction(n).Body)
-}
-
-func usesRowsForAnyCaller(f schema.Function) bool {
-	return f.RunsAsOwner && functionUsesRows.MatchString(f.Body) && !functionChecksCaller.MatchString(f.Body)
-}
-
-var (
-	functionUsesRows   = lazyregexp.New(`(?i)\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
-	functionWritesRows = lazyregexp.New(`(?i)\b(?:insert|update|delete|perform|execute|merge|truncate|call)\s`)
-	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
-	functionHasGuard = lazyregexp.New(`(?i)\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
-	// functionChecksCaller matches the ways in which a function finds out who calls it.
-	functionChecksCaller = lazyregexp.New(`(?i)auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|` +
-		`\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
-)

@@ -47,7 +47,7 @@ func (j *judgedStatement) removeDroppedTableFindings(findings []Finding) []Findi
 // checkRequiredColumns finds columns that live code leaves out, but that have neither a default nor NULL at the end of the file.
 func checkRequiredColumns(s *judgedStatement) {
 	for _, change := range s.changes.CollectChanges() {
-		if change.Kind != breaking.Required || s.schema.IsCreated(change.Table) {
+		if change.Kind != breaking.Required || s.schema.IsCreated(change.Table) || s.file.Rehearsal.Comparison.StillWorks(change.Table, change.Name) {
 			continue
 		}
 		statement := s.file.Script.Statements[change.Statement]

@@ -2,14 +2,12 @@ package lint
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -99,15 +97,16 @@ func checkMissingRight(s *judgedStatement) {
 	}
 	for _, r := range rights {
 		access := s.schema.AccessTo(r.key)
-		if s.schema.HasRight(s.schema.SessionRole(), r.right, access) {
+		isSettled := s.wasTriedWithRealRights() && !strings.HasPrefix(r.key, "schema ") // the role owns the scratch database itself
+		if isSettled || s.schema.HasRight(s.schema.SessionRole(), r.right, access) {
 			continue
 		}
-		object, role, owner := displayObject(r.key), truncateName(s.schema.SessionRole()), truncateName(access.Owner)
+		object, role, owner := schema.DisplayObject(r.key), truncateName(s.schema.SessionRole()), truncateName(access.Owner)
 		f := Finding{}.withMessage("PostgreSQL refuses %s by %s: %s belongs to %s.", s.Tag, role, object, owner)
 		if r.right != "" && !slices.Contains(ungrantableRights, r.right) {
 			f = f.withMessage("%s lacks the right %s on %s.", role, r.right, object)
 			f.SaferSQL = fmt.Sprintf("-- before it, as %s: GRANT %s ON %s TO %s",
-				owner, r.right, objectSQL(r.key), sqltree.QuoteIdentifier(s.schema.SessionRole()))
+				owner, r.right, safersql.Object(r.key), sqltree.QuoteIdentifier(s.schema.SessionRole()))
 		}
 		if kind, _, _ := schema.SplitObjectKey(r.key); kind == "" {
 			f.Table = r.key
@@ -155,66 +154,6 @@ func checkRowsHiddenByRowSecurity(s *judgedStatement) {
 		}
 		s.addRelevantFinding(f.withMessage("Row security hides rows of %s from %s.", schema.DisplayName(key), truncateName(s.schema.SessionRole())))
 	})
-}
-
-// comparedObjects names the objects whose common grants a new object of a kind should have, too.
-var comparedObjects = map[string]string{"": "other tables", "function": "other functions", "schema": "tables of the other schemas"}
-
-// checkMissingGrants finds grants and options that an object had before the plan recreated it, or that all similar objects
-// have, but a new one lacks.
-func checkMissingGrants(s *judgedStatement) {
-	recreated := s.schema.RecreatedObjects()
-	for _, key := range slices.Sorted(maps.Keys(recreated)) {
-		f, before, now := Finding{Statement: recreated[key]}, s.schema.FormerAccessTo(key), s.schema.AccessTo(key)
-		kind, _, _ := schema.SplitObjectKey(key)
-		if kind == "" {
-			f.Table = key
-		}
-		roles, grantSQL := findMissingGrants(s.schema.Facts, key, before.Grants, now)
-		f.SaferSQL = grantSQL
-		if roles != "" && before.Owner != "" {
-			s.addRelevantFinding(f.withMessage("%s lose their rights on %s: it is recreated.", roles, displayObject(key)))
-		} else if roles != "" {
-			f.Level = Warning
-			f.Why = "Code that connects with this role cannot use it."
-			s.addRelevantFinding(f.withMessage("%s has no rights on %s, but on all %s.", roles, displayObject(key), comparedObjects[kind]))
-		}
-		f.Why = "Its readers may then see hidden rows."
-		for _, option := range before.Options {
-			if !slices.Contains(now.Options, option) {
-				f.SaferSQL = "ALTER VIEW " + safersql.Relation(key) + " SET (" + option + " = true);"
-				s.addRelevantFinding(f.withMessage("%s is recreated without %s.", schema.DisplayName(key), truncateName(option)))
-			}
-		}
-		if before.HasRowSecurity && !now.HasRowSecurity {
-			f.SaferSQL = safersql.AlterTable(key, "ENABLE ROW LEVEL SECURITY") + " -- and its policies"
-			s.addRelevantFinding(f.withMessage("%s is recreated without row security.", schema.DisplayName(key)))
-		}
-		publicExecute := schema.Grant{Right: "EXECUTE"}
-		if slices.Contains(now.Grants, publicExecute) && before.Owner != "" && !slices.Contains(before.Grants, publicExecute) {
-			f.Why = "Only some roles could call it before."
-			f.SaferSQL = "REVOKE EXECUTE ON " + objectSQL(key) + " FROM PUBLIC;"
-			s.addRelevantFinding(f.withMessage("Everyone can call %s: it is recreated.", displayObject(key)))
-		}
-	}
-}
-
-func findMissingGrants(f schema.Facts, key string, expected []schema.Grant, a schema.Access) (roles, grantSQL string) {
-	rights := map[string][]string{}
-	for _, g := range expected {
-		if g.Role != schema.OtherRoles && !f.HasRight(g.Role, g.Right, a) {
-			role := sqltree.QuoteIdentifier(g.Role)
-			if g.Role == "" {
-				role = "PUBLIC"
-			}
-			rights[role] = append(rights[role], g.Right)
-		}
-	}
-	names := slices.Sorted(maps.Keys(rights))
-	grants := ops.Map(names, func(role string) string {
-		return fmt.Sprintf("GRANT %s ON %s TO %s;", strings.Join(rights[role], ", "), objectSQL(key), role)
-	})
-	return truncateText(strings.Join(names, ", ")), safersql.JoinLines(grants...)
 }
 
 func (f Finding) withMessage(format string, args ...any) Finding {

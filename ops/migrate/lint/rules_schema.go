@@ -14,12 +14,23 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
+// checkServerSupport finds syntax and extensions that the server does not have.
+func checkServerSupport(s *judgedStatement) {
+	if s.NeedsVersion > s.schema.Version && s.schema.Version > 0 {
+		s.addSchemaConflict(Finding{}.withMessage("This syntax needs PostgreSQL %d, and the server has %d.", s.NeedsVersion, s.schema.Version))
+	}
+
+	name := s.Node.GetCreateExtensionStmt().GetExtname()
+	if name == "" || s.IsConditional || s.HandledErrors != "" {
+		return
+	}
+	if exists, isKnown := s.readOrQueueExistence("SELECT FROM pg_catalog.pg_available_extensions WHERE name = " + ops.QuoteLiteral(name)); isKnown && !exists {
+		s.addSchemaConflict(Finding{}.withMessage("On this server, the extension %s does not exist.", truncateName(name)))
+	}
+}
+
 // checkSchemaConflicts finds contradictions between a statement and the schema after the previous statements.
 func checkSchemaConflicts(s *judgedStatement) {
-	if s.NeedsVersion > s.schema.Version && s.schema.Version > 0 {
-		f := Finding{DependsOnServer: true}
-		s.addSchemaConflict(f.withMessage("This syntax needs PostgreSQL %d, and the server has %d.", s.NeedsVersion, s.schema.Version))
-	}
 	if s.schema.Tables == nil || s.schema.RanUnknownCode() {
 		return
 	}
@@ -72,7 +83,7 @@ func checkSchemaConflicts(s *judgedStatement) {
 		}
 	}
 	if key, mayReplace := s.schema.CreatedObject(s.Node); key != "" && !mayReplace && s.schema.AccessTo(key).Owner != "" {
-		f = f.withExistingObject("%s already exists.", displayObject(key))
+		f = f.withExistingObject("%s already exists.", schema.DisplayObject(key))
 	}
 	for _, find := range []func() Finding{
 		s.findMissingSchema, s.findMissingReferencedKey, s.findUnloggedPublication, s.findCatalogueConflict, s.findMutableExpression, s.findAnalysisError,
@@ -96,6 +107,7 @@ func (j *judgedStatement) isSkippedByDoBlock() bool {
 	if !j.IsConditional && j.HandledErrors == "" {
 		return false
 	}
+	checkServerSupport(j)
 	checkSchemaConflicts(j)
 	findings := j.findings
 	j.findings = nil
@@ -326,7 +338,7 @@ func (j *judgedStatement) findDropConflict(d *pg.DropStmt) Finding {
 			dependents = slices.DeleteFunc(dependents, func(d schema.Dependent) bool { return strings.HasPrefix(d.Description, "index ") })
 		}
 		if len(dependents) > 0 && d.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
-			return j.dependentFinding(dependents[0], displayObject(key))
+			return j.dependentFinding(dependents[0], schema.DisplayObject(key))
 		}
 	}
 	return Finding{}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -45,13 +46,13 @@ func TestEveryLintRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 }
 
 func TestEveryLintRuleHasExamples(t *testing.T) {
-	for _, r := range rules {
-		i := slices.IndexFunc(examples, func(e ruleExample) bool { return e.rule == r.name })
-		if r.name == "seen-in-rehearsal" {
+	for _, name := range append(ruleNames(), access.RuleNames()...) {
+		i := slices.IndexFunc(examples, func(e ruleExample) bool { return e.rule == name })
+		if name == "seen-in-rehearsal" {
 			continue
 		}
 		if i < 0 || len(examples[i].reported) == 0 || len(examples[i].accepted) == 0 {
-			t.Errorf("%s: got no examples, want some with and without findings", r.name)
+			t.Errorf("%s: got no examples, want some with and without findings", name)
 		}
 	}
 	if names := ruleNames(); len(slices.Compact(slices.Sorted(slices.Values(names)))) != len(names) {
@@ -59,12 +60,13 @@ func TestEveryLintRuleHasExamples(t *testing.T) {
 	}
 }
 
+// ruleNames has one name for the adjacent parts of a rule.
 func ruleNames() []string {
 	var all []string
 	for _, r := range rules {
 		all = append(all, r.name)
 	}
-	return all
+	return slices.Compact(all)
 }
 
 // TestLintRuleMessagesMatchGoldenFile logs the findings of every rule for its first example, for people to read.

@@ -1,29 +1,12 @@
 package lint
 
 import (
-	"strings"
-
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
-
-// objectSQL returns an object as GRANT names it, for example "FUNCTION total(int4)".
-func objectSQL(key string) string {
-	kind, name, arguments := schema.SplitObjectKey(key)
-	return strings.TrimSpace(strings.ToUpper(kind) + " " + safersql.Relation(name) + arguments)
-}
-
-// displayObject returns an object for use in a sentence, for example "the function total(int4)".
-func displayObject(key string) string {
-	if kind, name, arguments := schema.SplitObjectKey(key); kind != "" {
-		return "the " + kind + " " + schema.DisplayName(name+arguments)
-	}
-	return schema.DisplayName(key)
-}
 
 // MentionedNames returns the relations and functions that the steps name, existing or not, without duplicates. Facts must describe
 // those that exist, the tables of the indexes, and the related partitions and foreign keys.

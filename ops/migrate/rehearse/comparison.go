@@ -97,7 +97,13 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 		}
 
 		report.UntriedRoles = slices.Compact(slices.Sorted(slices.Values(append(report.UntriedRoles, r.missing.roles...))))
-		r.rehearsal.updateTrace(func(t *Trace) { t.Comparison = &report })
+		if len(r.missing.roles) > 0 { // the catalogues lack their privileges and policies
+			report.Before, report.After = schema.Facts{}, schema.Facts{}
+		}
+		r.rehearsal.updateTrace(func(t *Trace) {
+			report.UnnamedDrops = listUnnamedDrops(t.Changes, r.steps)
+			t.Comparison = &report
+		})
 	}
 }
 

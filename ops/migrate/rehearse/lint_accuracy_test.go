@@ -124,7 +124,7 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 			if trace.RefusalReason != "" || trace.StopReason != "" {
 				t.Errorf("%s: got %s%s, want a complete rehearsal", name, trace.RefusalReason, trace.StopReason)
 			}
-			attachTraces(step, trace)
+			trace.AddToSteps(step)
 			rehearsedFailure = trace.Failure
 		}
 		found, work := lint.CheckAndEstimate(step, facts)
@@ -255,17 +255,6 @@ func readPlanFacts(t *testing.T, url string, step []lint.ParsedStep) schema.Fact
 		t.Fatal(err)
 	}
 	return facts
-}
-
-func attachTraces(step []lint.ParsedStep, trace Trace) {
-	for i := range step {
-		step[i].Traces = make([]*lint.StatementTrace, len(step[i].Script.Statements))
-		for n := range step[i].Traces {
-			if s, traced := trace.StatementAt(i, n); traced {
-				step[i].Traces[n] = &s.Trace
-			}
-		}
-	}
 }
 
 // longWorkRules has the rules that warn about work on many rows while others wait, and failing those that predict a failure.

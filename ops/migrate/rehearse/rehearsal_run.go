@@ -168,8 +168,9 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
 	if err == nil && r.rehearsal.allStepsPassed() {
-		err = r.recordSchemaChanges(ctx, before)
-		finishComparison()
+		if err = r.recordSchemaChanges(ctx, before); err == nil {
+			finishComparison()
+		}
 	}
 
 	r.rehearsal.updateTrace(func(t *Trace) {

@@ -18,6 +18,12 @@ func Relation(key string) string {
 	return sqltree.TableSQL(schemaName, name)
 }
 
+// Object returns an object as GRANT names it, for example "FUNCTION total(int4)".
+func Object(key string) string {
+	kind, name, arguments := schema.SplitObjectKey(key)
+	return strings.TrimSpace(strings.ToUpper(kind) + " " + Relation(name) + arguments)
+}
+
 func AlterTable(table string, format string, args ...any) string {
 	return "ALTER TABLE " + Relation(table) + " " + fmt.Sprintf(format, args...) + ";"
 }

@@ -14,6 +14,9 @@ import (
 
 // Access is who owns an object and who may do what with it.
 type Access struct {
+	OID       int64  // 0 for an object that exists only in the simulation
+	FormerKey string // of the object before the plan; empty if the plan creates it
+
 	Owner  string  // empty if unknown
 	Grants []Grant // including those of the owner
 	// ImplicitGrants are rights that no GRANT on the object gives, for example DROP, POLICY, and those on single columns.
@@ -26,6 +29,25 @@ type Access struct {
 	ForcesRowSecurity bool        `json:"Forced"` // row security applies to the owner, too
 	IsTriggerFunction bool        // only triggers can call the function
 	Function          Function    // zero for other objects
+
+	StoresRows  bool
+	IsPartition bool
+	Sources     []string // keys of the relations that a view reads
+	ViewSQL     string   // only if the plan defines the view
+	CopiedFrom  []string // keys of the relations from which the plan copies rows
+}
+
+// replaceRole gives the ownership and the grants of a role to another one.
+func (a *Access) replaceRole(oldRole, newRole string) {
+	if a.Owner == oldRole {
+		a.Owner = newRole
+	}
+	a.Grants = ops.Map(a.Grants, func(g Grant) Grant {
+		if g.Role == oldRole {
+			g.Role = newRole
+		}
+		return g
+	})
 }
 
 type Dependent struct {
@@ -54,54 +76,53 @@ func (f Facts) HasRole(role, otherRole string) bool {
 
 // HasRight reports whether a role has a right. An empty right means ownership.
 func (f Facts) HasRight(role, right string, a Access) bool {
-	if f.HasRole(role, a.Owner) {
-		return true
-	}
+	return f.HasRole(role, a.Owner) || f.HasGrant(role, right, a)
+}
+
+// HasGrant reports whether a role has a right without owning the object.
+func (f Facts) HasGrant(role, right string, a Access) bool {
 	return slices.ContainsFunc(slices.Concat(a.Grants, a.ImplicitGrants), func(g Grant) bool {
 		return g.Right == right && f.HasRole(role, g.Role)
 	})
 }
 
-func (s *State) AccessTo(key string) Access { return s.access.get(key) }
+func (s *State) AccessTo(key string) Access { return s.access.current[key] }
 
 // HasObject reports whether a relation, function, type or schema is known to exist.
 func (s *State) HasObject(key string) bool {
-	_, found := s.access.find(key)
+	_, found := s.access.current[key]
 	return found
 }
 
-// FormerAccessTo returns the access to the object that had this name before the plan dropped, moved or replaced it.
-func (s *State) FormerAccessTo(key string) Access { return s.formerAccess[key] }
+// AccessChanges returns what the statements of the plan have done to an object, the oldest change first.
+func (s *State) AccessChanges(key string) []AccessChange { return s.access.changes[key] }
 
 // RemainingDependents returns the dependents of an object that the plan has not altered or dropped. The names in excluded do not count
 // either.
 func (s *State) RemainingDependents(key string, excluded ...string) []Dependent {
-	return cloneWithout(s.access.get(key).Dependents, func(d Dependent) bool {
+	return cloneWithout(s.access.current[key].Dependents, func(d Dependent) bool {
 		return s.alteredNames[d.BelongsTo] || slices.Contains(excluded, d.BelongsTo)
 	})
 }
 
 // updateAccess changes the access to an object, if it exists.
 func (s *State) updateAccess(key string, change func(*Access)) {
-	if a, found := s.access.find(key); found {
+	if a, found := s.access.current[key]; found {
 		change(&a)
 		s.access.set(key, a)
 	}
 }
 
-// moveToFormerAccess removes the access to an object that lost its name, and keeps it as the former access. Users of the old object
-// expect the same access to the next object with this name.
-func (s *State) moveToFormerAccess(key string) {
-	if _, found := s.formerAccess[key]; !found && s.access.get(key).Owner != "" {
-		s.formerAccess[key] = s.access.get(key)
-	}
-	s.access.remove(key)
-}
-
 // trackCreatedRelation records that the session's role owns a new relation, with the default grants.
 func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	key, view := s.KeyOfRelation(created), n.GetViewStmt()
-	access := Access{Owner: s.session.role}
+	access := Access{Owner: s.session.role, IsPartition: n.GetCreateStmt().GetPartbound() != nil}
+	if created.GetRelpersistence() != "t" { // other sessions cannot use a temporary relation
+		access.StoresRows = view == nil && n.GetCreateSeqStmt() == nil
+		if view != nil {
+			access.Sources, access.ViewSQL = s.listNamedRelations(view.GetQuery()), sqltree.Deparse(view.GetQuery())
+		}
+	}
 	for _, o := range view.GetOptions() {
 		name := o.GetDefElem().GetDefname()
 		if script.IsOptionOn(view.GetOptions(), name, script.OffByDefault) {
@@ -110,13 +131,11 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	}
 	_, exists := s.Tables[key]
 	if s.Tables == nil { // earlier migrations may have created it
-		exists = s.access.get(key).Owner != ""
+		exists = s.access.current[key].Owner != ""
 	}
 	if exists {
 		if view.GetReplace() { // the view keeps its grants, but not its options
-			s.formerAccess[key] = s.access.get(key)
-			s.recreated[key] = s.index
-			s.updateAccess(key, func(a *Access) { a.Options = access.Options })
+			s.updateAccess(key, func(a *Access) { a.Options, a.Sources, a.ViewSQL = access.Options, access.Sources, access.ViewSQL })
 			return
 		}
 		if n.GetCreateStmt().GetIfNotExists() || n.GetCreateTableAsStmt().GetIfNotExists() {
@@ -128,15 +147,22 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 	schema, _ := SplitKey(key)
 	access.Grants = s.defaultGrants("", schema)
 	s.access.set(key, access)
-	isTemporary, isPartition := created.GetRelpersistence() == "t", n.GetCreateStmt().GetPartbound() != nil
-	if isTemporary || isPartition { // the application does not use these by their names
+}
+
+// trackCopiedRows records from which relations a statement fills a table. Subqueries in VALUES only look up single values.
+func (s *State) trackCopiedRows(n *pg.Node) {
+	target := sqltree.CreatedRelation(n)
+	switch {
+	case sqltree.InsertsFromSelect(n.GetInsertStmt()):
+		target = n.GetInsertStmt().GetRelation()
+	case n.GetCreateTableAsStmt() == nil && n.GetSelectStmt().GetIntoClause() == nil:
 		return
 	}
-	s.recreated[key] = s.index
-	isTable := view == nil && n.GetCreateSeqStmt() == nil
-	if _, existed := s.formerAccess[key]; !existed && isTable {
-		s.formerAccess[key] = Access{Grants: s.CommonGrants[schema]}
-	}
+	s.updateAccess(s.KeyOfRelation(target), func(a *Access) { a.CopiedFrom = slices.Concat(a.CopiedFrom, s.listNamedRelations(n)) })
+}
+
+func (s *State) listNamedRelations(query *pg.Node) []string {
+	return ops.Map(NamesInStatements(query), func(n RelationName) string { return s.resolveRelationKey(n.Schema, n.Name) })
 }
 
 // defaultGrants returns the grants on a new object of the session's role.
@@ -154,14 +180,26 @@ func (s *State) defaultGrants(kind, schema string) (grants []Grant) {
 	return grants
 }
 
+// HasDefaultGrants reports whether all these roles get privileges on new objects of a kind already.
+func (f Facts) HasDefaultGrants(kind pg.ObjectType, roles []string) bool {
+	for _, d := range f.DefaultGrants {
+		roles = cloneWithout(roles, func(role string) bool {
+			return d.Kind == objectKinds[kind] && slices.ContainsFunc(d.Grants, func(g Grant) bool { return g.Role == role })
+		})
+	}
+	return len(roles) == 0
+}
+
 // trackRights records the effects of a statement on owners, grants, roles and policies.
 func (s *State) trackRights(n *pg.Node) {
+	s.assumeChangedRelations(n)
 	if created := sqltree.CreatedRelation(n); created != nil {
 		s.trackCreatedRelation(n, created)
 	}
 	if key, mayReplace := s.CreatedObject(n); key != "" {
 		s.trackCreatedObject(n, key, mayReplace)
 	}
+	s.trackCopiedRows(n)
 	s.trackPolicy(n)
 	switch n := n.GetNode().(type) {
 	case *pg.Node_GrantStmt:
@@ -171,7 +209,7 @@ func (s *State) trackRights(n *pg.Node) {
 	case *pg.Node_AlterFunctionStmt:
 		s.trackAlteredFunction(n.AlterFunctionStmt)
 	case *pg.Node_GrantRoleStmt:
-		s.Members = maps.Clone(s.Members) // snapshots keep the old map
+		s.Members = maps.Clone(s.Members) // factsBeforePlan keeps the old map
 		members := s.RoleNames(n.GrantRoleStmt.GetGranteeRoles())
 		for _, r := range n.GrantRoleStmt.GetGrantedRoles() {
 			role := r.GetAccessPriv().GetPrivName()
@@ -200,7 +238,7 @@ func (s *State) trackRights(n *pg.Node) {
 // trackDefaultPrivileges takes the statement to be about the session's role, and a GRANT to be about all schemas.
 func (s *State) trackDefaultPrivileges(n *pg.AlterDefaultPrivilegesStmt) {
 	action := n.GetAction()
-	changed := DefaultGrants{Kind: objectKinds[action.GetObjtype()], Role: s.session.role, Grants: s.parseGrants(action)}
+	changed := DefaultGrants{Kind: objectKinds[action.GetObjtype()], Role: s.session.role, Grants: s.ParseGrants(action)}
 	if action.GetIsGrant() {
 		s.DefaultGrants = append(slices.Clone(s.DefaultGrants), changed)
 		return
@@ -227,14 +265,7 @@ func (s *State) trackSecurityCommand(a *Access, c *pg.AlterTableCmd) {
 	case pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity:
 		a.ForcesRowSecurity = c.GetSubtype() == pg.AlterTableType_AT_ForceRowSecurity
 	case pg.AlterTableType_AT_ChangeOwner:
-		oldOwner, newOwner := a.Owner, s.roleName(c.GetNewowner())
-		a.Grants = ops.Map(a.Grants, func(g Grant) Grant {
-			if g.Role == oldOwner {
-				g.Role = newOwner
-			}
-			return g
-		})
-		a.Owner = newOwner
+		a.replaceRole(a.Owner, s.roleName(c.GetNewowner()))
 	case pg.AlterTableType_AT_SetRelOptions:
 		options := c.GetDef().GetList().GetItems()
 		for _, o := range options {
@@ -272,9 +303,9 @@ var allPrivileges = map[string][]string{
 	"function": {"EXECUTE"}, "type": {"USAGE"}, "schema": {"USAGE", "CREATE"},
 }
 
-// parseGrants returns the rights that a GRANT or REVOKE names. A GRANT on some columns counts as one on the table. A REVOKE on
+// ParseGrants returns the rights that a GRANT or REVOKE names. A GRANT on some columns counts as one on the table. A REVOKE on
 // some columns counts as none.
-func (s *State) parseGrants(g *pg.GrantStmt) (grants []Grant) {
+func (s *State) ParseGrants(g *pg.GrantStmt) (grants []Grant) {
 	hasKnownKind := g.GetObjtype() == pg.ObjectType_OBJECT_TABLE || objectKinds[g.GetObjtype()] != ""
 	onlyRevokesOption := !g.GetIsGrant() && g.GetGrantOption()
 	if !hasKnownKind || onlyRevokesOption {
@@ -296,20 +327,14 @@ func (s *State) parseGrants(g *pg.GrantStmt) (grants []Grant) {
 }
 
 func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
-	grants := s.parseGrants(g)
+	grants := s.ParseGrants(g)
 	change := func(key string) {
-		s.updateAccess(key, func(a *Access) { a.Grants = slices.Concat(a.Grants, grants) })
-	}
-	if !g.GetIsGrant() {
-		isRevoked := func(existing Grant) bool { return slices.Contains(grants, existing) }
-		revoke := func(a *Access) { a.Grants = cloneWithout(a.Grants, isRevoked) }
-		change = func(key string) {
-			s.updateAccess(key, revoke)
-			if former, found := s.formerAccess[key]; found { // the author revokes them, so nobody expects them any more
-				revoke(&former)
-				s.formerAccess[key] = former
+		s.updateAccess(key, func(a *Access) {
+			a.Grants = cloneWithout(a.Grants, func(existing Grant) bool { return slices.Contains(grants, existing) })
+			if g.GetIsGrant() {
+				a.Grants = append(a.Grants, grants...)
 			}
-		}
+		})
 	}
 	for _, o := range g.GetObjects() {
 		kind := objectKinds[g.GetObjtype()]

@@ -3,45 +3,29 @@ package schema
 import "strings"
 
 // accessMap has the owners and grants of relations, functions, types and schemas, by key. It logs the changes of the
-// current plan, so that a snapshot copies no entries.
+// current plan, so that the state before the plan needs no copy.
 type accessMap struct {
 	current   map[string]Access
-	replaced  map[string][]replacedAccess // by key, oldest first
-	overloads map[string]map[string]bool  // keys of functions, by their key without arguments
-	version   int                         // counts the changes; the version of a snapshot stays behind
+	changes   map[string][]AccessChange  // by key, oldest first
+	overloads map[string]map[string]bool // keys of functions, by their key without arguments
+	statement int                        // the position of the current statement in the plan
 }
 
-// replacedAccess is an entry as it was until a version.
-type replacedAccess struct {
-	access      Access
-	existed     bool
-	lastVersion int
-}
-
-func newAccessMap() accessMap {
-	return accessMap{
-		current:   map[string]Access{},
-		replaced:  map[string][]replacedAccess{},
-		overloads: map[string]map[string]bool{},
-	}
-}
-
-func (a *accessMap) find(key string) (access Access, found bool) {
-	access, found = a.current[key]
-	log := a.replaced[key]
-	for i := len(log) - 1; i >= 0 && log[i].lastVersion >= a.version; i-- {
-		access, found = log[i].access, log[i].existed
-	}
-	return access, found
-}
-
-func (a *accessMap) get(key string) Access {
-	access, _ := a.find(key)
-	return access
+// AccessChange is what one statement does to an object. Before or After is zero if the object does not exist then.
+type AccessChange struct {
+	Before, After Access
+	Existed       bool
+	Statement     int // its position in the plan
 }
 
 func (a *accessMap) set(key string, access Access) {
-	a.logChange(key)
+	before, existed := a.current[key]
+	a.changes[key] = append(a.changes[key], AccessChange{before, access, existed, a.statement})
+	a.assume(key, access)
+}
+
+// assume adds an object that existed before the plan.
+func (a *accessMap) assume(key string, access Access) {
 	a.current[key] = access
 	if kind, _, arguments := SplitObjectKey(key); kind == "function" && arguments != "" {
 		addToSet(a.overloads, strings.TrimSuffix(key, arguments), key)
@@ -49,16 +33,10 @@ func (a *accessMap) set(key string, access Access) {
 }
 
 func (a *accessMap) remove(key string) {
-	a.logChange(key)
+	a.set(key, Access{})
 	delete(a.current, key)
 	_, _, arguments := SplitObjectKey(key)
 	delete(a.overloads[strings.TrimSuffix(key, arguments)], key)
-}
-
-func (a *accessMap) logChange(key string) {
-	access, existed := a.current[key]
-	a.replaced[key] = append(a.replaced[key], replacedAccess{access, existed, a.version})
-	a.version++
 }
 
 func addToSet(sets map[string]map[string]bool, name, member string) {

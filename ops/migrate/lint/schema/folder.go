@@ -1,6 +1,9 @@
 package schema
 
 import (
+	"cmp"
+	"slices"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
@@ -43,39 +46,60 @@ func (s *State) BeginPlan() {
 		s.folder.forgetPlan()
 	}
 
-	for key := range s.access.replaced {
-		if kind, _, _ := SplitObjectKey(key); s.Tables == nil && kind == "" && len(s.access.get(key).Grants) == 0 {
-			s.updateAccess(key, func(a *Access) { a.Grants = otherRoleGrants })
+	for key := range s.access.changes {
+		a, exists := s.access.current[key]
+		if kind, _, _ := SplitObjectKey(key); s.Tables == nil && kind == "" && len(a.Grants) == 0 {
+			a.Grants = otherRoleGrants
+		}
+		if exists {
+			a.FormerKey, a.CopiedFrom = key, nil
+			s.access.assume(key, a)
 		}
 	}
 	s.forgetPlan()
 }
 
-// AssumeRelations adds relations that a statement changes, but no migration has created. Without a database, such a relation exists with
-// the usual grants. Row security is in the state that the statement changes.
-func (s *State) AssumeRelations(n *pg.Node, keys []string) {
-	for _, key := range keys {
-		if _, known := s.access.find(key); known || s.Tables != nil {
+// assumeChangedRelations adds the relations whose access a statement changes, but which no migration has created. Without a
+// database, such a relation exists with the usual grants. Row security is in the state that the statement changes.
+func (s *State) assumeChangedRelations(n *pg.Node) {
+	for _, key := range s.listRelationsWithChangedAccess(n) {
+		if s.HasObject(key) || s.Tables != nil {
 			continue
 		}
 		schema, _ := SplitKey(key)
-		a := Access{Owner: s.Role, Grants: s.defaultGrants("", schema), HasRowSecurity: !sqltree.HasAlterCommand(n, pg.AlterTableType_AT_EnableRowSecurity)}
+		a := Access{FormerKey: key, Owner: s.Role, Grants: s.defaultGrants("", schema), StoresRows: true}
+		a.HasRowSecurity = !sqltree.HasAlterCommand(n, pg.AlterTableType_AT_EnableRowSecurity)
 		if len(a.Grants) == 0 && !s.ExposesNewTables {
 			a.Grants = otherRoleGrants
 		}
 		if n.GetDropStmt() != nil {
 			names := sqltree.NameParts(n.GetDropStmt().GetObjects()[0])
-			a.Policies = []Policy{{Name: names[len(names)-1], Command: "*", Roles: []string{""}, Using: UnknownCondition}}
+			a.Policies = []Policy{{Name: names[len(names)-1], Command: "ALL", Roles: []string{""}, Using: UnknownCondition}}
 		}
-		s.access.set(key, a)
+		s.access.assume(key, a)
 	}
 }
 
-// SnapshotAccess returns the present state for questions about the access to single objects. The answers do not change
-// with the original until its next BeginPlan.
-func (s *State) SnapshotAccess() *State {
-	snapshot := *s
-	return &snapshot
+func (s *State) listRelationsWithChangedAccess(n *pg.Node) []string {
+	policyTable := cmp.Or(n.GetCreatePolicyStmt().GetTable(), n.GetAlterPolicyStmt().GetTable())
+	switch {
+	case policyTable != nil:
+		return []string{s.KeyOfRelation(policyTable)}
+	case slices.ContainsFunc(sqltree.AlterCommands(n), changesAccess):
+		return []string{s.KeyOfRelation(n.GetAlterTableStmt().GetRelation())}
+	case n.GetGrantStmt().GetObjtype() == pg.ObjectType_OBJECT_TABLE, n.GetDropStmt().GetRemoveType() == pg.ObjectType_OBJECT_POLICY:
+		return s.listNamedRelations(n)
+	}
+	return nil
+}
+
+func changesAccess(c *pg.AlterTableCmd) bool {
+	switch c.GetSubtype() {
+	case pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
+		pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity, pg.AlterTableType_AT_ChangeOwner:
+		return true
+	}
+	return false
 }
 
 // FindColumn returns a column of the database or, without a database, of a table that a migration has created.

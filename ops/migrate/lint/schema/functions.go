@@ -6,7 +6,9 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Function is the part of a function's definition that decides what its callers can do with it.
@@ -14,11 +16,14 @@ type Function struct {
 	RunsAsOwner    bool // SECURITY DEFINER
 	SetsSearchPath bool
 	Body           string // may be empty unless the function runs as its owner
+	ResultType     string // as in pg_type; may be empty like Body
 }
 
 // NewFunction returns the function that a statement creates. It is zero for other statements.
 func NewFunction(n *pg.Node) Function {
-	return Function{Body: script.FunctionBody(n)}.withOptions(n.GetCreateFunctionStmt().GetOptions())
+	created := n.GetCreateFunctionStmt()
+	f := Function{Body: script.FunctionBody(n), ResultType: sqltree.UnqualifiedTypeName(created.GetReturnType())}
+	return f.withOptions(created.GetOptions())
 }
 
 func (f Function) withOptions(options []*pg.Node) Function {
@@ -32,6 +37,13 @@ func (f Function) withOptions(options []*pg.Node) Function {
 // UsesCallersSearchPath reports whether the function has the rights of its owner, but finds names where its caller wants.
 func (f Function) UsesCallersSearchPath() bool { return f.RunsAsOwner && !f.SetsSearchPath }
 
+var writingCommand = lazyregexp.New(`(?i)\b(?:insert|update|delete|perform|execute|merge|truncate|call)\s`)
+
+func (f Function) WritesRows() bool { return writingCommand.MatchString(f.Body) }
+
+// IsConditionOfPolicy reports whether the function only reads and returns a boolean: the usual way to avoid recursive policies.
+func (f Function) IsConditionOfPolicy() bool { return f.ResultType == "bool" && !f.WritesRows() }
+
 // SetsSearchPath reports whether the options of CREATE FUNCTION or ALTER FUNCTION give the function its own search path.
 func SetsSearchPath(options []*pg.Node) bool {
 	return slices.ContainsFunc(options, func(o *pg.Node) bool {
@@ -40,25 +52,9 @@ func SetsSearchPath(options []*pg.Node) bool {
 	})
 }
 
-// FunctionBeforePlan returns the function that had this key before the plan. It is zero if there was none.
-func (s *State) FunctionBeforePlan(key string) Function {
-	if former, isReplaced := s.formerAccess[key]; isReplaced || s.created[key] {
-		return former.Function
-	}
-	return s.access.get(key).Function
-}
-
-// redefineFunction changes the definition of an existing function, which keeps its owner and its privileges.
-func (s *State) redefineFunction(key string, f Function) {
-	if _, isRecorded := s.formerAccess[key]; !isRecorded && !s.created[key] && s.HasObject(key) {
-		s.formerAccess[key] = s.access.get(key)
-	}
-	s.updateAccess(key, func(a *Access) { a.Function = f })
-}
-
 func (s *State) trackAlteredFunction(n *pg.AlterFunctionStmt) {
 	key := s.KeyOfObject(pg.ObjectType_OBJECT_FUNCTION, &pg.Node{Node: &pg.Node_ObjectWithArgs{ObjectWithArgs: n.GetFunc()}})
-	s.redefineFunction(key, s.access.get(key).Function.withOptions(n.GetActions()))
+	s.updateAccess(key, func(a *Access) { a.Function = a.Function.withOptions(n.GetActions()) })
 }
 
 // MayOthersCreateFunctions reports whether a role without the rights of the session's role may create functions and

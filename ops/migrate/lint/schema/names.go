@@ -229,3 +229,11 @@ func SequenceOfCall(call *pg.FuncCall) (sequenceOrTable *pg.RangeVar, column str
 
 // DisplayName returns the name of a relation as people write it, without the schema public.
 func DisplayName(key string) string { return ops.Printable(strings.TrimPrefix(key, "public."), 80) }
+
+// DisplayObject returns an object for use in a sentence, for example "the function total(int4)".
+func DisplayObject(key string) string {
+	if kind, name, arguments := SplitObjectKey(key); kind != "" {
+		return "the " + kind + " " + DisplayName(name+arguments)
+	}
+	return DisplayName(key)
+}

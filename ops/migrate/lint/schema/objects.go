@@ -60,7 +60,7 @@ func (s *State) KeyOfNamedObject(kind string, names []string, arguments string) 
 		return kind + " " + RelationKey(names[len(names)-2], names[len(names)-1]+arguments)
 	}
 	for _, schema := range s.SearchPath {
-		if key := kind + " " + RelationKey(schema, names[0]+arguments); s.access.get(key).Owner != "" {
+		if key := kind + " " + RelationKey(schema, names[0]+arguments); s.access.current[key].Owner != "" {
 			return key
 		}
 	}
@@ -126,10 +126,8 @@ func (s *State) CreatedObject(n *pg.Node) (key string, mayReplace bool) {
 
 // trackCreatedObject records that the session's role owns a new function, type or schema, with the default grants.
 func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
-	if mayReplace && s.access.get(key).Owner != "" {
-		if n.GetCreateFunctionStmt() != nil {
-			s.redefineFunction(key, NewFunction(n))
-		}
+	if mayReplace && s.access.current[key].Owner != "" {
+		s.updateAccess(key, func(a *Access) { a.Function = NewFunction(n) })
 		return
 	}
 	kind, name, _ := SplitObjectKey(key)
@@ -142,10 +140,6 @@ func (s *State) trackCreatedObject(n *pg.Node, key string, mayReplace bool) {
 	s.access.set(key, Access{
 		Owner: s.session.role, Grants: s.defaultGrants(kind, schema), IsTriggerFunction: isTriggerFunction, Function: NewFunction(n),
 	})
-	s.recreated[key] = s.index
-	if _, existed := s.formerAccess[key]; !existed && !isTriggerFunction {
-		s.formerAccess[key] = Access{Grants: s.CommonGrants[kind+" "+schema]}
-	}
 }
 
 // trackDroppedObject records that an object is gone. A schema takes its functions and types with it.
@@ -153,21 +147,20 @@ func (s *State) trackDroppedObject(key string) {
 	if kind, schema, _ := SplitObjectKey(key); kind == "schema" {
 		for _, known := range mapKeys(s.access.current) {
 			if _, name, _ := SplitObjectKey(known); strings.HasPrefix(name, schema+".") {
-				s.moveToFormerAccess(known)
+				s.access.remove(known)
 			}
 		}
 	}
-	s.moveToFormerAccess(key)
+	s.access.remove(key)
 }
 
 // trackRenamedObject moves the owner and the privileges to the new name.
 func (s *State) trackRenamedObject(oldKey, newName string) {
 	newKey := RenameObjectKey(oldKey, newName)
-	access := s.access.get(oldKey)
+	access := s.access.current[oldKey]
 	s.trackDroppedObject(oldKey)
 	s.enumLabels[newKey], s.enumLabels[oldKey] = s.enumLabels[oldKey], ""
 	s.access.set(newKey, access)
-	s.recreated[newKey] = s.index
 }
 
 // RenameObjectKey returns the key that a function, type or schema has under another name.

@@ -55,12 +55,11 @@ func (s *State) trackRename(r *pg.RenameStmt) {
 
 // moveRelation records a relation's new name or schema, also in the facts about other tables.
 func (s *State) moveRelation(oldKey, newKey string) {
-	access, isCreated := s.access.get(oldKey), s.created[oldKey]
-	s.moveToFormerAccess(oldKey)
+	access, isCreated := s.access.current[oldKey], s.created[oldKey]
+	s.access.remove(oldKey)
 	delete(s.created, oldKey)
 	s.access.set(newKey, access)
 	s.created[newKey] = isCreated
-	s.recreated[newKey] = s.index
 	s.rowsChanged[oldKey] = true
 	s.rowsChanged[newKey] = true
 	if t, known := s.Tables[oldKey]; known {
@@ -125,7 +124,7 @@ func (s *State) trackDrop(d *pg.DropStmt, o *pg.Node) {
 }
 
 func (s *State) forgetRelation(key string) {
-	s.moveToFormerAccess(key)
+	s.access.remove(key)
 	for _, part := range s.Tables[key].Partitions {
 		s.deleteTable(part)
 	}

@@ -16,18 +16,17 @@ import (
 // State is a database after some statements of a plan. Its facts are those of the database at that moment.
 type State struct {
 	Facts
+	factsBeforePlan Facts // only its roles and default grants are as they were
+
 	changedTables map[string]tableVersion // the tables that the plan changed, as they were before it
 	created       map[string]bool         // relations, functions, types and schemas that the plan creates
 	access        accessMap
-	formerAccess  map[string]Access // the access before the plan dropped, moved or replaced an object
-	recreated     map[string]int    // see RecreatedObjects
 	rowsChanged   map[string]bool   // tables whose rows the plan may have changed
 	enumLabels    map[string]string // see EnumLabelsSQL
 	alteredNames  map[string]bool   // names of objects that the plan altered or dropped, so that their dependencies may have changed
 	newNames      map[string]bool   // names that the plan gave to functions, types and parts of them
 	addsExtension bool              // the plan created an extension, which may have created relations
 	runsCode      bool              // see RanUnknownCode
-	index         int               // of the current statement in its file
 	folder        *State            // the tables that the migrations created, if there is no database to ask; see FindColumn
 
 	initialSearchPath       []string // the search path of a session that has not set one
@@ -48,12 +47,13 @@ func NewState(f Facts) *State {
 	}
 	f.mentionedBy = map[string]map[string]bool{}
 
-	s := &State{Facts: f, access: newAccessMap(), enumLabels: map[string]string{}, initialSearchPath: initialSearchPath}
-	for key, a := range f.Objects {
-		s.access.set(key, a)
+	s := &State{Facts: f, enumLabels: map[string]string{}, initialSearchPath: initialSearchPath}
+	s.access = accessMap{current: map[string]Access{}, overloads: map[string]map[string]bool{}}
+	for key, a := range f.listObjects() {
+		a.FormerKey = key
+		s.access.assume(key, a)
 	}
 	for key, t := range f.Tables {
-		s.access.set(key, t.Access)
 		s.recordMentions(key, t)
 	}
 	s.forgetPlan()
@@ -63,8 +63,7 @@ func NewState(f Facts) *State {
 // forgetPlan empties the records of what the plan has changed.
 func (s *State) forgetPlan() {
 	s.changedTables = map[string]tableVersion{}
-	s.access.replaced = map[string][]replacedAccess{}
-	s.formerAccess = map[string]Access{}
+	s.factsBeforePlan, s.access.changes = s.Facts, map[string][]AccessChange{}
 	s.created, s.newNames = map[string]bool{}, map[string]bool{}
 	s.rowsChanged, s.alteredNames = map[string]bool{}, map[string]bool{}
 	s.addsExtension, s.runsCode = false, false
@@ -78,7 +77,6 @@ func (s *State) ResetSessionForFile() {
 		}
 		s.folder.ResetSessionForFile()
 	}
-	s.recreated = map[string]int{}
 	s.session = sessionSettings{role: s.Role, searchPath: s.initialSearchPath}
 	s.sessionAfterTransaction = nil
 	s.updateSearchPathAndSuperuser()
@@ -144,9 +142,6 @@ func (s *State) trackNewNames(n *pg.Node) {
 	}
 }
 
-// RecreatedObjects returns the objects that got their name in the current file, and the index of the statement that gave it to them.
-func (s *State) RecreatedObjects() map[string]int { return s.recreated }
-
 // HaveRowsChanged reports whether the plan may have changed rows of a table.
 func (s *State) HaveRowsChanged(key string) bool { return s.rowsChanged[key] }
 
@@ -163,10 +158,10 @@ func (s *State) EnumLabelsSQL(t *pg.TypeName) string {
 	return s.enumLabels[s.KeyOfNamedObject("type", sqltree.StringValues(t.GetNames()), "")]
 }
 
-// Apply changes the state as a statement changes the database. index is the statement's position in its file.
+// Apply changes the state as a statement changes the database. index is the statement's position in the plan.
 func (s *State) Apply(statement script.Statement, index int) {
 	n := statement.Node
-	s.index = index
+	s.access.statement = index
 	s.trackFolderTables(statement, index)
 	if n.GetCreateTableAsStmt() != nil || n.GetSelectStmt().GetIntoClause() != nil {
 		s.rowsChanged[s.KeyOfRelation(sqltree.CreatedRelation(n))] = true

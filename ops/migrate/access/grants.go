@@ -1,0 +1,205 @@
+package access
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// checkGrants reports who gains or loses a privilege on functions, schemas and other objects, or the membership in a role. The rule
+// changed-access reports the rows of tables.
+func (r *review) checkGrants() {
+	for _, s := range r.Statements {
+		if g := s.Node.GetGrantStmt(); g.GetObjtype() != pg.ObjectType_OBJECT_TABLE {
+			for _, object := range g.GetObjects() {
+				r.addFinding(r.findChangedGrant(g, object), s)
+			}
+		}
+		for _, role := range s.Node.GetGrantRoleStmt().GetGrantedRoles() {
+			r.addFinding(r.findChangedMembership(s.Node.GetGrantRoleStmt(), role.GetAccessPriv().GetPrivName()), s)
+		}
+		r.addFinding(r.findPublicDefaultGrant(s.Node.GetAlterDefaultPrivilegesStmt().GetAction()), s)
+	}
+}
+
+func (r *review) findPublicDefaultGrant(g *pg.GrantStmt) Finding {
+	roles := r.State.RoleNames(g.GetGrantees())
+	isHarmless := g.GetObjtype() == pg.ObjectType_OBJECT_SEQUENCE || r.before.HasDefaultGrants(g.GetObjtype(), roles)
+	if !g.GetIsGrant() || !slices.ContainsFunc(roles, isPublicRole) || isHarmless {
+		return Finding{}
+	}
+	return Finding{Why: publicKeyWarning(roles)}.withMessage("%s can use all future %ss.", formatRoleList(roles), objectTypeWord(g.GetObjtype()))
+}
+
+func (r *review) findChangedMembership(g *pg.GrantRoleStmt, role string) Finding {
+	changed := ops.Filter(r.State.RoleNames(g.GetGranteeRoles()), func(member string) bool {
+		return r.State.Role == "" || r.before.HasRole(member, role) != g.GetIsGrant()
+	})
+
+	f := Finding{Severity: ops.OK}
+	isPowerful := slices.Contains(r.State.Superusers, role) || slices.Contains(r.State.BypassRLSRoles, role)
+	switch {
+	case len(changed) == 0:
+		return Finding{}
+	case !g.GetIsGrant():
+		return Finding{Why: lostAccessText}.withMessage("%s can no longer use the privileges of %s.", formatRoleList(changed), ops.PrintableName(role))
+	case isPowerful || slices.ContainsFunc(changed, isPublicRole):
+		f.Severity = ops.Warning
+	}
+	return f.withMessage("%s can now use the privileges of %s.", formatRoleList(changed), ops.PrintableName(role))
+}
+
+// findChangedGrant reports a GRANT or REVOKE unless the catalogues show that it changes nothing.
+func (r *review) findChangedGrant(g *pg.GrantStmt, object *pg.Node) Finding {
+	key, word := r.State.KeyOfObject(g.GetObjtype(), object), objectTypeWord(g.GetObjtype())
+	keys, name := []string{key}, schema.DisplayObject(key)
+	if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
+		place := strings.Join(sqltree.NameParts(object), ".")
+		keys, name = []string{""}, word+"s of "+ops.PrintableName(place)
+		if word == "function" && !r.isSimulated { // the simulation knows only some functions
+			keys = r.after.ListKeys("function " + place + ".")
+		}
+	}
+
+	changed := ops.Filter(r.State.RoleNames(g.GetGrantees()), func(role string) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return r.changesGrant(key, role, g.GetIsGrant()) })
+	})
+	hasRoleBesides := func(names ...string) bool {
+		return slices.ContainsFunc(changed, func(role string) bool { return !slices.Contains(names, role) })
+	}
+
+	f := Finding{Severity: ops.OK}
+	switch {
+	case len(changed) > 0 && g.GetIsGrant():
+		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
+		if slices.ContainsFunc(changed, isPublicRole) && !isNewFunction && !slices.Contains([]string{"type", "domain", "sequence"}, word) {
+			f.Severity = ops.Warning
+		}
+		f.Why = publicKeyWarning(changed)
+		return f.withMessage("%s can now use %s.", formatRoleList(changed), name)
+	case hasRoleBesides(""): // a migration often revokes from PUBLIC before it grants to some roles
+		if word == "schema" || hasRoleBesides("", "anon") { // otherwise it is the usual way to close a function to the public
+			f.Severity = ops.Warning
+		}
+		f.Why = lostAccessText
+		return f.withMessage("%s can no longer use %s.", formatRoleList(changed), name)
+	}
+	return Finding{}
+}
+
+// changesGrant reports whether a role gains or loses the right to use an object. It returns true if the object is unknown.
+func (r *review) changesGrant(key, role string, isGain bool) bool {
+	before, existed := r.before.Find(key)
+	after, exists := r.after.Find(key)
+	grant := schema.Grant{Role: role, Right: "USAGE"}
+	if strings.HasPrefix(key, "function ") {
+		grant.Right = "EXECUTE"
+	}
+
+	switch {
+	case !existed && !exists:
+		return !r.State.IsCreated(key)
+	case isGain:
+		return !r.before.HasGrant(role, grant.Right, before) && slices.Contains(after.Grants, grant)
+	}
+	return exists && slices.Contains(before.Grants, grant) && !slices.Contains(after.Grants, grant)
+}
+
+func objectTypeWord(kind pg.ObjectType) string {
+	return strings.ToLower(strings.TrimPrefix(kind.String(), "OBJECT_"))
+}
+
+// checkMissingGrants finds grants and options that an object had before the plan recreated it, or that all similar objects
+// have, but a new one lacks.
+func (r *review) checkMissingGrants() {
+	for _, o := range r.changed {
+		add := func(f Finding, format string, args ...any) {
+			if kind, _, _ := schema.SplitObjectKey(o.Key); kind == "" {
+				f.Table = o.Key
+			}
+			r.addFinding(f.withMessage(format, args...), r.findDefinition(o.Key))
+		}
+		name := schema.DisplayObject(o.Key)
+
+		commonGrants, others := r.findCommonGrants(o)
+		if roles, sql := r.findMissingGrants(o, commonGrants); roles != "" {
+			f := Finding{Severity: ops.Warning, Why: "Code that connects with this role cannot use it.", SaferSQL: sql}
+			add(f, "%s has no rights on %s, but on all %s.", roles, name, others)
+		}
+
+		const why = "Its readers may then see hidden rows."
+		for _, option := range o.Before.Options {
+			if !slices.Contains(o.After.Options, option) && r.findDefinition(o.Key).Tag != "ALTER VIEW" {
+				sql := "ALTER VIEW " + safersql.Relation(o.Key) + " SET (" + option + " = true);"
+				add(Finding{Why: why, SaferSQL: sql}, "%s is recreated without %s.", name, ops.PrintableName(option))
+			}
+		}
+		if !o.IsRecreated {
+			continue
+		}
+
+		if roles, sql := r.findMissingGrants(o, o.Before.Grants); roles != "" {
+			add(Finding{Effect: LostPrivileges, SaferSQL: sql}, "%s lose their rights on %s: it is recreated.", roles, name)
+		}
+		if o.Before.HasRowSecurity && !o.After.HasRowSecurity {
+			sql := safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and its policies"
+			add(Finding{Why: why, SaferSQL: sql}, "%s is recreated without row security.", name)
+		}
+		if forAll := (schema.Grant{Right: "EXECUTE"}); slices.Contains(o.After.Grants, forAll) && !slices.Contains(o.Before.Grants, forAll) {
+			sql := "REVOKE EXECUTE ON " + safersql.Object(o.Key) + " FROM PUBLIC;"
+			add(Finding{Why: "Only some roles could call it before.", SaferSQL: sql}, "Everyone can call %s: it is recreated.", name)
+		}
+	}
+}
+
+// findCommonGrants returns the grants that a new table, function or schema should have, and which objects all have them.
+func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others string) {
+	kind, name, _ := schema.SplitObjectKey(o.Key)
+	schemaName, _ := schema.SplitKey(name)
+	switch {
+	case !o.IsNew:
+	case o.After.StoresRows && !o.After.IsPartition:
+		return r.State.CommonGrants[schemaName], "other tables"
+	case kind == "function" && !o.After.IsTriggerFunction:
+		return r.State.CommonGrants["function "+schemaName], "other functions"
+	case kind == "schema":
+		return r.State.CommonGrants["schema "], "tables of the other schemas"
+	}
+	return nil, ""
+}
+
+// findMissingGrants omits the grants that the plan revokes on purpose, and MAINTAIN, which applications do not need.
+func (r *review) findMissingGrants(o changedObject, expected []schema.Grant) (roles, grantSQL string) {
+	var revoked []schema.Grant
+	for _, change := range r.State.AccessChanges(o.Key) {
+		if s := r.Statements[change.Statement]; s.Tag == "REVOKE" {
+			revoked = append(revoked, r.State.ParseGrants(s.Node.GetGrantStmt())...)
+		}
+	}
+
+	rights := map[string][]string{}
+	for _, g := range expected {
+		if g.Role == schema.OtherRoles || g.Right == "MAINTAIN" || slices.Contains(revoked, g) || r.after.HasRight(g.Role, g.Right, o.After) {
+			continue
+		}
+		role := "PUBLIC"
+		if g.Role != "" {
+			role = sqltree.QuoteIdentifier(g.Role)
+		}
+		rights[role] = append(rights[role], g.Right)
+	}
+
+	names := slices.Sorted(maps.Keys(rights))
+	grants := ops.Map(names, func(role string) string {
+		return fmt.Sprintf("GRANT %s ON %s TO %s;", strings.Join(rights[role], ", "), safersql.Object(o.Key), role)
+	})
+	return ops.Printable(strings.Join(names, ", "), 100), safersql.JoinLines(grants...)
+}

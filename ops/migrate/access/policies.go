@@ -1,0 +1,96 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+// checkChangedPolicies shows the old and the new rule of each policy that selects other rows after the plan. After a rehearsal,
+// it also has a note for each other change of a policy.
+func (r *review) checkChangedPolicies() {
+	for _, o := range r.changed {
+		if o.IsNew {
+			continue
+		}
+		for _, change := range comparePolicies(o.Before.Policies, o.After.Policies) {
+			name := cmp.Or(change.After, change.Before).Name
+			keepPolicy := func(a schema.Access) []schema.Policy {
+				return slices.DeleteFunc(slices.Clone(a.Policies), func(p schema.Policy) bool { return p.Name != name })
+			}
+			cause := r.findCause(o.Key, func(c schema.AccessChange) bool {
+				return len(comparePolicies(keepPolicy(c.Before), keepPolicy(c.After))) > 0
+			})
+
+			if f := r.describePolicyChange(o, change); f.Severity != ops.OK || !r.isSimulated {
+				r.addFinding(f, cause)
+			}
+		}
+	}
+}
+
+func (r *review) describePolicyChange(o changedObject, change policyChange) Finding {
+	policy := *cmp.Or(change.After, change.Before)
+	table, name := schema.DisplayName(o.Key), ops.PrintableName(policy.Name)
+	f := Finding{Table: o.Key, Effect: ChangedPolicy, Before: formatPolicy(change.Before), After: formatPolicy(change.After)}
+
+	roles := r.listRolesWithSomeRows(o, policy)
+	switch {
+	case !change.changesExistingRule() || !o.Before.HasRowSecurity || !o.After.HasRowSecurity || len(roles) == 0:
+		f.Severity = ops.OK
+		return f.withMessage("The policy %s of %s changes.", name, table)
+	case change.Before == nil:
+		f.Why = hiddenRowsText
+		return f.withMessage("%s can only use the rows of %s that the new restrictive policy %s allows.", formatRoleList(roles), table, name)
+	case change.After == nil:
+		return f.withMessage("%s can use more rows of %s, because the restrictive policy %s is dropped.", formatRoleList(roles), table, name)
+	}
+	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
+}
+
+// listRolesWithSomeRows returns the roles of a policy whose rows a condition selects after the plan. The rule changed-access
+// reports roles that get all rows or none. If no role of the policy has a privilege, the result has them all.
+func (r *review) listRolesWithSomeRows(o changedObject, policy schema.Policy) (roles []string) {
+	isUsed := false
+	for _, role := range r.listRoles(o) {
+		for _, privilege := range schema.RowPrivileges {
+			if !r.after.IsBoundBy(policy, role, privilege) {
+				continue
+			}
+			isUsed = isUsed || role != o.After.Owner
+			if r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows {
+				roles = append(roles, role)
+			}
+		}
+	}
+
+	if !isUsed && len(roles) == 0 {
+		return policy.Roles
+	}
+	return roles
+}
+
+// formatPolicy writes a policy as in CREATE POLICY. It returns "" for nil.
+func formatPolicy(p *schema.Policy) string {
+	if p == nil {
+		return ""
+	}
+
+	clauses := []string{"FOR " + p.Command}
+	if p.Restrictive {
+		clauses = slices.Insert(clauses, 0, "AS RESTRICTIVE")
+	}
+	if !slices.Contains(p.Roles, "") {
+		clauses = append(clauses, "TO "+strings.Join(slices.Sorted(slices.Values(p.Roles)), ", "))
+	}
+	if p.Using != "" {
+		clauses = append(clauses, "USING ("+p.Using+")")
+	}
+	if p.Check != "" {
+		clauses = append(clauses, "WITH CHECK ("+p.Check+")")
+	}
+	return strings.Join(clauses, " ")
+}

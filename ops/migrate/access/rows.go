@@ -1,0 +1,208 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+const (
+	newAccessText  = "Code and people with these roles get access that they did not have."
+	lostAccessText = "Code that connects with these roles fails."
+	hiddenRowsText = "Queries do not find the other rows, and report no error."
+)
+
+// accessChange is the same change for several privileges, roles and tables.
+type accessChange struct {
+	accessChangeKind
+	cause                     Statement // the first one
+	privileges, roles, tables []string
+}
+
+type accessChangeKind struct {
+	isLoss         bool
+	level          schema.AccessLevel // after the plan
+	isNewTable     bool
+	hasRowSecurity bool
+	isExpected     bool // anon loses rows that a policy allowed, because the plan writes that policy anew
+	step           int
+	tag            string // of the cause
+	allowedAt      int    // the line of a cause with an allow comment, which must silence no other change
+}
+
+// checkChangedAccess reports who can read or write other rows after the plan than before. It has one finding for all roles and
+// tables with the same change.
+func (r *review) checkChangedAccess() {
+	var changes []accessChange
+	for _, o := range r.changed {
+		if kind, _, _ := schema.SplitObjectKey(o.Key); kind != "" {
+			continue
+		}
+		for _, role := range r.listRoles(o) {
+			for _, privilege := range schema.RowPrivileges {
+				changes = append(changes, r.compareRowAccess(o, role, privilege)...)
+			}
+		}
+	}
+
+	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.tables, c.roles) })
+	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.tables, c.formatVerbs()) })
+	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles, c.formatVerbs()) })
+	for _, c := range changes {
+		r.addFinding(c.describe(), c.cause)
+	}
+}
+
+// compareRowAccess returns at most one change. Other rules check new relations, unless a policy opens one to everybody.
+func (r *review) compareRowAccess(o changedObject, role, privilege string) []accessChange {
+	before, after := r.before.RowAccess(o.Key, o.Before, role, privilege), r.after.RowAccess(o.Key, o.After, role, privilege)
+	isOpenedByPolicy := after.Level == schema.AllRows && isPublicRole(role) && o.After.HasRowSecurity
+	isNewTable := o.IsNew || o.IsRecreated
+	if before == after || isNewTable && !isOpenedByPolicy {
+		return nil
+	}
+
+	cause := r.findCause(o.Key, func(c schema.AccessChange) bool {
+		return r.after.RowAccess(o.Key, c.Before, role, privilege) != r.after.RowAccess(o.Key, c.After, role, privilege)
+	})
+	kind := accessChangeKind{level: after.Level, isNewTable: isNewTable, step: cause.Step, tag: cause.Tag}
+	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
+	kind.hasRowSecurity = o.After.HasRowSecurity
+	kind.isExpected = kind.isLoss && role == "anon" && before.Level == schema.SomeRows && writesPolicy(o)
+	if slices.Contains(cause.AllowedRules, r.rule.name) {
+		kind.allowedAt = cause.Line
+	}
+	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
+}
+
+func writesPolicy(o changedObject) bool {
+	return slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
+}
+
+// mergeAccessChanges merges the changes that have the same kind and the same key.
+func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string) (merged []accessChange) {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+	positions := map[string]int{}
+	for _, c := range changes {
+		key := fmt.Sprint(c.accessChangeKind, keyOf(c))
+		position, isKnown := positions[key]
+		if !isKnown {
+			positions[key], merged = len(merged), append(merged, c)
+			continue
+		}
+
+		into := &merged[position]
+		into.privileges, into.roles, into.tables = union(into.privileges, c.privileges), union(into.roles, c.roles), union(into.tables, c.tables)
+		if c.cause.Index < into.cause.Index {
+			into.cause = c.cause
+		}
+	}
+	return merged
+}
+
+func (c accessChange) formatVerbs() string {
+	switch {
+	case c.level == schema.AllRows && slices.Equal(c.privileges, []string{"INSERT"}):
+		return "insert"
+	case !slices.Contains(c.privileges, "SELECT"):
+		return "write"
+	case len(c.privileges) == 1:
+		return "read"
+	case c.level == schema.NoRows:
+		return "read or write"
+	}
+	return "read and write"
+}
+
+// sideEffectTags are the statements that change the access of roles without naming them and their tables.
+var sideEffectTags = []string{"ALTER TABLE", "DROP POLICY", "GRANT ROLE", "REVOKE ROLE", "ALTER ROLE"}
+
+func (c accessChange) describe() Finding {
+	f := Finding{Table: c.tables[0], Severity: ops.OK, Why: cmp.Or(publicKeyWarning(c.roles), newAccessText)}
+	roles, verbs, tables := formatRoleList(c.roles), c.formatVerbs(), schema.DisplayName(c.tables[0])
+	if len(c.tables) > 1 {
+		f.Table = ""
+		tables = fmt.Sprintf("%d tables (%s)", len(c.tables), ops.JoinNames(ops.Map(c.tables, schema.DisplayName), len(c.tables)))
+	}
+
+	arePublic := !slices.ContainsFunc(c.roles, func(role string) bool { return !isPublicRole(role) })
+	isSideEffect := slices.Contains(sideEffectTags, c.tag)
+	switch {
+	case c.level == schema.NoRows:
+		f = f.withMessage("%s can no longer %s any rows of %s.", roles, verbs, tables)
+		f.Severity, f.Why = ops.Warning, lostAccessText
+		if isSideEffect && !arePublic && roles != schema.OtherRoles {
+			f.Severity = ops.Critical
+		}
+		if c.hasRowSecurity && c.tag != "REVOKE" {
+			f.Why = "No policy allows it. Queries find no rows, and report no error."
+			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(c.tables[0]) + " for these roles"
+		}
+	case c.isLoss:
+		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", roles, verbs, tables)
+		f.Why = hiddenRowsText
+		if !arePublic || c.tag == "DROP POLICY" {
+			f.Severity = ops.Warning
+		}
+	case c.level == schema.AllRows:
+		f = f.withMessage("%s can now %s all rows of %s.", roles, verbs, tables)
+		if verbs == "insert" {
+			f = f.withMessage("%s can now insert rows with any values into %s.", roles, tables)
+		}
+		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
+		isNewPublicList := verbs == "read" && c.isNewTable
+		if isSideEffect {
+			f.Severity = ops.Critical
+		} else if slices.ContainsFunc(c.roles, isPublicRole) && !isNewPublicList {
+			f.Severity = ops.Warning
+		}
+	default:
+		f = f.withMessage("%s can now %s the rows of %s that a policy allows.", roles, verbs, tables)
+	}
+
+	if c.isExpected {
+		f.Severity = ops.OK
+	}
+	return f
+}
+
+// publicRoles are the roles of Supabase that anybody can use from outside.
+var publicRoles = []string{"anon", "authenticated"}
+
+// isPublicRole also returns true for PUBLIC, the empty role.
+func isPublicRole(role string) bool { return role == "" || slices.Contains(publicRoles, role) }
+
+func publicKeyWarning(roles []string) string {
+	switch {
+	case slices.Contains(roles, "anon"):
+		return "Everyone with the project's public key has the role anon."
+	case slices.Contains(roles, "authenticated"):
+		return "Everyone who signs up has the role authenticated."
+	}
+	return ""
+}
+
+// formatRoleList lists roles for a sentence, for example "anon and web".
+func formatRoleList(roles []string) string {
+	names := ops.Map(slices.Sorted(slices.Values(roles)), func(role string) string {
+		if role == "" {
+			return "Every role"
+		}
+		return ops.PrintableName(role)
+	})
+	names = slices.Compact(names)
+	const maxNames = 4
+	if len(names) > maxNames {
+		names = append(names[:maxNames:maxNames], fmt.Sprintf("%d other roles", len(names)-maxNames))
+	}
+	last := len(names) - 1
+	if last < 1 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}

@@ -1,0 +1,41 @@
+package lint
+
+import "testing"
+
+func TestPredictionsDoNotRunForWhatRehearsalHasShown(t *testing.T) {
+	tried := Rehearsal{TriedCount: 1}
+	compared := Rehearsal{TriedCount: 1, Comparison: &Comparison{FilledColumns: []string{"public.big.id"}}}
+
+	for _, tt := range []struct {
+		rule, sql        string
+		settles, tooWeak Rehearsal
+	}{
+		{"does-not-fit", "ALTER TABLE big ADD note text", tried, Rehearsal{}},
+		{"does-not-fit", "SELECT 1; ALTER TABLE big ADD note text", Rehearsal{TriedCount: 2}, tried},
+		{"does-not-fit", "ALTER TABLE big ALTER total SET EXPRESSION AS (1)", Rehearsal{TriedCount: 1, IsOnRealServer: true}, tried},
+		{"lacks-right", "ALTER TABLE theirs ADD x int", Rehearsal{TriedCount: 1, HadRealRights: true}, tried},
+		{"needs-superuser", "CREATE EXTENSION postgis", Rehearsal{TriedCount: 1, HadRealRights: true}, tried},
+		{"function-dropped", "DROP FUNCTION secret()", compared, tried},
+		{"required-column", "ALTER TABLE big ALTER id DROP DEFAULT", compared, tried},
+		{"cascade", "DROP TYPE mood CASCADE", compared, Rehearsal{Comparison: &Comparison{UnnamedDrops: []string{"column moods.mood"}}}},
+	} {
+		step := parseStep(tt.sql)
+		for rehearsal, want := range map[Rehearsal]int{tt.settles: 0, tt.tooWeak: 1} {
+			step.Rehearsal = rehearsal
+			if got := findingsOfRule(tt.rule, Check([]ParsedStep{step}, sampleFacts())); len(got) != want {
+				t.Errorf("%s after %+v: got %d findings, want %d", tt.sql, rehearsal, len(got), want)
+			}
+		}
+	}
+}
+
+func TestRealDatabaseIsNotAskedWhatRehearsalShows(t *testing.T) {
+	step := parseStep("CREATE POLICY p ON small TO web USING (total > 0); CREATE VIEW v AS SELECT total FROM big")
+	for triedCount, wantsQueries := range map[int]bool{0: true, 2: false} {
+		step.Rehearsal.TriedCount = triedCount
+		queries := ListFactQueries([]ParsedStep{step}, sampleFacts())
+		if (len(queries.ToAnalyze) > 0) != wantsQueries || (len(queries.RowCounts) > 0) != wantsQueries {
+			t.Errorf("%d statements tried: got %q, want queries: %t", triedCount, queries, wantsQueries)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package rehearse
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// AddToSteps gives the linter what the rehearsal has shown about the steps. The zero Trace stands for no rehearsal.
+func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
+	for i := range steps {
+		step := &steps[i]
+		step.Traces = make([]*lint.StatementTrace, len(step.Script.Statements))
+		for n := range step.Traces {
+			if s, isTraced := t.StatementAt(i, n); isTraced {
+				step.Traces[n] = &s.Trace
+			}
+		}
+
+		step.Rehearsal = lint.Rehearsal{TriedCount: t.countTriedStatements(i), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights}
+		if t.Comparison != nil {
+			step.Rehearsal.Comparison = &t.Comparison.Comparison
+		}
+	}
+}
+
+func (t *Trace) countTriedStatements(step int) int {
+	switch {
+	case step >= len(t.Steps) || t.Steps[step].RefusalReason != "":
+		return 0
+	case t.Failure != nil && t.Failure.Step == step:
+		return len(t.Steps[step].Statements) + 1
+	}
+	return len(t.Steps[step].Statements)
+}
+
+// listUnnamedDrops returns the dropped objects and the changed columns that no DROP or ALTER TABLE of the steps names.
+func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string) {
+	var statements []string
+	for _, step := range steps {
+		for _, statement := range step.Script.Statements {
+			for _, s := range statement.ExecutedStatements() {
+				if s.Node.GetDropStmt() != nil || s.Node.GetAlterTableStmt() != nil {
+					statements = append(statements, sqltree.Deparse(s.Node))
+				}
+			}
+		}
+	}
+
+	for _, c := range ops.Filter(changes, func(c Change) bool { return c.Action == Removed || c.Action == Altered && c.Kind == "column" }) {
+		name, _, _ := strings.Cut(c.Name, "(")
+		name = strings.Trim(name[strings.LastIndexByte(name, '.')+1:], `"`)
+		naming := regexp.MustCompile(`(?is)^(?:alter table|drop ` + c.Kind + `)\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`)
+		if !slices.ContainsFunc(statements, naming.MatchString) {
+			names = append(names, c.Kind+" "+c.Name)
+		}
+	}
+	return names
+}

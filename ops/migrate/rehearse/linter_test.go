@@ -1,0 +1,38 @@
+package rehearse
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOnlyStatementsThatServerHasSeenCountAsTried(t *testing.T) {
+	for name, tt := range map[string]struct {
+		trace Trace
+		want  int
+	}{
+		"no rehearsal":          {Trace{}, 0},
+		"both passed":           {Trace{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
+		"the first failed":      {Trace{Steps: []Step{{}}, Failure: &Failure{}}, 1},
+		"the second still runs": {Trace{Steps: []Step{{Statements: make([]Statement, 1)}}, IsRunning: true}, 1},
+		"the file was skipped":  {Trace{Steps: []Step{{RefusalReason: "No.", Statements: make([]Statement, 1)}}}, 0},
+	} {
+		steps := parseSteps("SELECT 1; SELECT 2")
+		tt.trace.AddToSteps(steps)
+		if got := steps[0].Rehearsal.TriedCount; got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
+	}
+}
+
+func TestDropsThatNoStatementNamesAreListed(t *testing.T) {
+	changes := []Change{{Removed, "function", "touch()"}, {Removed, "trigger", `"Note".touch`}, {Added, "table", "gifts"}}
+	for sql, want := range map[string]string{
+		"DROP FUNCTION touch CASCADE":                                  `trigger "Note".touch`,
+		"DROP FUNCTION touch CASCADE; -- DROP TRIGGER touch":           `trigger "Note".touch`,
+		`drop trigger touch on "Note"; drop function touch() cascade;`: "",
+	} {
+		if got := strings.Join(listUnnamedDrops(changes, parseSteps(sql)), "; "); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
