@@ -26,6 +26,8 @@ type View struct {
 
 	// JSONTitle replaces the title for scripts, if it is not empty.
 	JSONTitle string `json:"-"`
+	// Forecast is, in a plan, the beginning of the title that only applies while its request is pending.
+	Forecast string `json:",omitempty"`
 	// NotificationTitle replaces the title and the severity in a notification.
 	NotificationTitle string `json:",omitempty"`
 	// Notification is the sentence that follows the title in a notification. The default is the view's first line.

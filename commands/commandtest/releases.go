@@ -27,6 +27,8 @@ func CommitNumber(sha string) int { n, _ := strconv.Atoi(sha); return n }
 
 func (*FakeBranch) Address() string { return "/shop" }
 
+func (*FakeBranch) HasOwnCommit(context.Context, string) (bool, error) { return true, nil }
+
 func (*FakeBranch) HasRecentAncestor(_ context.Context, commit, other string) (bool, error) {
 	return CommitNumber(other) <= CommitNumber(commit), nil
 }

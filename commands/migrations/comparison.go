@@ -58,7 +58,7 @@ func furtherEffectsSection(effects []effect) *answer.Section {
 // notTriedSection says what the rehearsal has not tried although the migrations affect it. It is nil if there is nothing.
 func (m migrationPreview) notTriedSection() *answer.Section {
 	trace := m.rehearsal
-	reason := cmp.Or(trace.StopReason, trace.UncomparedReason)
+	reason := cmp.Or(m.distrustReason, trace.StopReason, trace.UncomparedReason)
 	changesPolicies := slices.ContainsFunc(m.findings, withEffect(access.ChangedPolicy))
 	switch {
 	case trace.IsRunning:

@@ -104,9 +104,8 @@ func (t Tools) previewAndRehearseMigration(
 		}
 	}
 	a.readDrift(ctx, t)
-	a.hasStartedRehearsal = a.willRehearse(t, wanted)
 	ops.RunParallel(
-		func() { err = a.rehearseAndReadFacts(ctx, t) },
+		func() { err = a.rehearseAndReadFacts(ctx, t, wanted) },
 		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
 		func() { a.releases = t.readLiveReleases(ctx, a.Target) },
 		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })

@@ -29,6 +29,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
 
 	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps))
+	short.Forecast = m.describeFailureRisk()
 	short.AddWithSeverity(append(problems, m.blockedTablesParagraph(), m.recoveryParagraph())...)
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	addReadableSQL(short, m.joinRedactedSQL())

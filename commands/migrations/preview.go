@@ -27,6 +27,7 @@ type wantedSteps struct {
 	revision  string // an unmerged branch, commit or pull request to read the files from; empty for the configured branch
 
 	skipsRehearsal bool // the asker may not request this migration, so it is not rehearsed
+	isTrusted      bool // GitHub has confirmed that the revision comes from somebody who can push
 }
 
 // stepChooser chooses the migrations of a command.
@@ -75,6 +76,7 @@ type migrationPreview struct {
 	rehearsalConfigured bool
 	hasStartedRehearsal bool
 	revision            string // see wantedSteps
+	distrustReason      string // why no database got the SQL; empty if it comes from somebody who can push
 	releases            liveReleases
 	otherDatabases      []otherDatabase
 	rehearsal           rehearse.Trace

@@ -38,12 +38,12 @@ func (p pullRequestReview) buildView(ctx context.Context) (answer.View, error) {
 	switch {
 	case err != nil || view.Title == "":
 		return view, err
-	case !p.isTrusted: // without the command for a plan, which would rehearse the SQL
+	case !p.isTrusted:
 		addParagraph(&view, ops.Unknown, answer.PlainText("dbbot has read only the files, because they come from a fork or from a person who cannot push."))
 		return view, nil
 	}
 
-	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA}
+	wanted := wantedSteps{target: p.target, revision: p.pull.Head.SHA, isTrusted: true}
 	preview, err := p.tools.previewAndRehearseMigration(ctx, wanted, ops.RiskChange, planUpSteps)
 	isPrivate := p.pull.Base.Repo.Private
 	switch {

@@ -17,31 +17,50 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
-// willRehearse reports whether the steps run in a scratch database. Nobody has approved this SQL yet, so dbbot runs it only for
-// people who may request the migration.
-func (m *migrationPreview) willRehearse(t Tools, wanted wantedSteps) bool {
-	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
+// findDistrustReason returns a sentence unless the files come from somebody who can push.
+func (t Tools) findDistrustReason(ctx context.Context, d DatabaseMigrations, wanted wantedSteps) string {
+	if wanted.revision == "" || wanted.isTrusted {
+		return ""
+	}
+
+	isOwn, err := t.Databases[d.Target.Database].Migrations.Repository.HasOwnCommit(ctx, d.Set.Commit.ID)
 	switch {
+	case err != nil:
+		return "dbbot could not check whether the files come from a fork: " + answer.ErrorText(err)
+	case !isOwn:
+		return "No branch of the repository has this commit, so it may come from a fork. dbbot sends such SQL to no database."
+	}
+	return ""
+}
+
+// rehearseAndReadFacts runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot
+// runs it only for people who may request the migration.
+func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools, wanted wantedSteps) (err error) {
+	m.tracedSteps = apply.ToParsedSteps(m.steps)
+	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
+	m.distrustReason = t.findDistrustReason(ctx, m.DatabaseMigrations, wanted)
+
+	checkedSteps := m.tracedSteps
+	switch {
+	case m.distrustReason != "":
+		m.rehearsal.RefusalReason, checkedSteps = m.distrustReason, nil
 	case !m.rehearsalConfigured:
 	case m.steps[0].Step.Resume: // the schema that the scratch database copies already has the first statements
 		m.rehearsal.RefusalReason = "The run continues in the middle of a file."
 	case wanted.skipsRehearsal:
 		m.rehearsal.RefusalReason = "dbbot only rehearses for people who may request the migration."
 	default:
-		return true
+		return m.readFactsDuringRehearsal(ctx, t)
 	}
-	return false
+
+	m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, mentionedRelations(m.steps), checkedSteps)
+	return err
 }
 
-// rehearseAndReadFacts does both at the same time. Meanwhile it asks the real database nothing that the rehearsal will show.
-func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools) (err error) {
-	m.tracedSteps = apply.ToParsedSteps(m.steps)
+// readFactsDuringRehearsal asks the real database nothing that the rehearsal will show. It reads the facts again if the rehearsal
+// could not try the files, or locked further tables.
+func (m *migrationPreview) readFactsDuringRehearsal(ctx context.Context, t Tools) (err error) {
 	names := mentionedRelations(m.steps)
-	if !m.hasStartedRehearsal {
-		m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, names, m.tracedSteps)
-		return err
-	}
-
 	asIfTried := ops.Map(m.tracedSteps, func(s lint.ParsedStep) lint.ParsedStep {
 		s.Rehearsal.TriedCount = len(s.Script.Statements)
 		return s
@@ -49,6 +68,7 @@ func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools) (e
 	ops.RunParallel(
 		func() { m.rehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps) },
 		func() { m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, names, asIfTried) })
+	m.hasStartedRehearsal = true
 	m.rehearsal.AddToSteps(m.tracedSteps)
 
 	lockedTables := m.listUnknownLockedTables()

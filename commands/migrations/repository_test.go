@@ -14,11 +14,15 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
 // fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.
 type fakeRepository struct {
 	unreachableReason string
+	isFork            bool
 	branch            fstest.MapFS
 	pullRequest       fstest.MapFS
 }
@@ -26,6 +30,8 @@ type fakeRepository struct {
 func (*fakeRepository) HasRecentAncestor(context.Context, string, string) (bool, error) {
 	return true, nil
 }
+
+func (f *fakeRepository) HasOwnCommit(context.Context, string) (bool, error) { return !f.isFork, nil }
 
 func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (string, error) {
 	return "", nil
@@ -98,6 +104,31 @@ func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
 	})
 	if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
 		t.Errorf("folder without a repository: got %s, want an error about branches", got)
+	}
+}
+
+// stepCounter counts the steps about which the database is asked.
+type stepCounter struct {
+	*FakeMigrator
+	count int
+}
+
+func (s *stepCounter) ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
+	s.count += len(steps)
+	return s.FakeMigrator.ReadFacts(ctx, database, names, steps)
+}
+
+func TestPlanSendsSQLOfForkToNoDatabase(t *testing.T) {
+	for _, isFork := range []bool{true, false} {
+		s, r := newGitFixture(t)
+		database := &stepCounter{FakeMigrator: s.FakeMigrator}
+		r.isFork, s.Tools.Migrator = isFork, database
+		s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{Server: "the same server"}}
+
+		got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12")
+		if strings.Contains(got, "may come from a fork") != isFork || strings.Contains(got, "Rehearsed in") == isFork || (database.count == 0) != isFork {
+			t.Errorf("fork: %t: the database got %d steps, and the plan is\n%s", isFork, database.count, got)
+		}
 	}
 }
 

@@ -210,3 +210,14 @@ func TestNotificationTitleHasNumberChangeAndState(t *testing.T) {
 		}
 	}
 }
+
+func TestTitleHasForecastOnlyWhileRequestIsPending(t *testing.T) {
+	short := answer.NewShort(ops.Critical, "Will fail: Add check")
+	short.Forecast = "Will fail: "
+
+	for state, want := range map[approval.State]string{approval.Pending: short.Title, approval.Withdrawn: "Add check"} {
+		if got := requests.PlanTitle(approval.Request{State: state, PlanView: MarshalView(answer.View{Short: short})}); got != want {
+			t.Errorf("%s: got %q, want %q", state, got, want)
+		}
+	}
+}

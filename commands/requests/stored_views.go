@@ -28,7 +28,11 @@ func parseStoredViews(r approval.Request) storedViews {
 // details, without the evidence, and names the command because the title may need it.
 func (s storedViews) shortPlan() answer.View {
 	if s.plan.Short != nil {
-		return *s.plan.Short
+		short := *s.plan.Short
+		if s.request.State != approval.Pending {
+			short.Title = strings.TrimPrefix(short.Title, short.Forecast)
+		}
+		return short
 	}
 
 	call := ops.Printable(command.FormatRequestCall(s.request), answer.MaxCommandRunes)

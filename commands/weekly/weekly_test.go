@@ -108,6 +108,9 @@ var weekCases = map[string]struct {
 		blocked := alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}
 		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Observation: blocked, FirstSeenAt: daysAgo(0)}}}}
 	}, []string{"2 things to do", "3 sessions wait", "The last migration", "Alarms 2"}},
+	"changed schema": {func(wf *weekFixture) { wf.Drift = "1 object. Created: table notes" }, []string{
+		"1 thing to do", "The schema was changed outside migrations.", "Created: table notes", "Backups",
+	}},
 	"new installation": {func(wf *weekFixture) {
 		wf.Backups, wf.StatementReadings, wf.Alarms.History = nil, wf.StatementReadings[11:], alarm.History{Since: daysAgo(2)}
 	}, []string{"no verified backup", "Backups none", "Alarms none (since December 19)", "Slower than before not compared"}},

@@ -38,6 +38,8 @@ type Repository interface {
 	Address() string
 	// HasRecentAncestor also returns true if both commits are the same.
 	HasRecentAncestor(ctx context.Context, commit, other string) (bool, error)
+	// HasOwnCommit returns false for a commit that only a fork has.
+	HasOwnCommit(ctx context.Context, commit string) (bool, error)
 	// FindVerifiedAuthorEmail returns the e-mail address of the person who put the commit on the branch, or "" if that person is not
 	// known for certain. The error says why the repository's host gave no answer.
 	FindVerifiedAuthorEmail(ctx context.Context, c Commit) (string, error)

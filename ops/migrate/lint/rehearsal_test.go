@@ -12,7 +12,7 @@ func TestPredictionsDoNotRunForWhatRehearsalHasShown(t *testing.T) {
 	}{
 		{"does-not-fit", "ALTER TABLE big ADD note text", tried, Rehearsal{}},
 		{"does-not-fit", "SELECT 1; ALTER TABLE big ADD note text", Rehearsal{TriedCount: 2}, tried},
-		{"does-not-fit", "ALTER TABLE big ALTER total SET EXPRESSION AS (1)", Rehearsal{TriedCount: 1, IsOnRealServer: true}, tried},
+		{"does-not-fit", "ALTER TABLE big ADD x int GENERATED ALWAYS AS (total) VIRTUAL", Rehearsal{TriedCount: 1, IsOnRealServer: true}, tried},
 		{"lacks-right", "ALTER TABLE theirs ADD x int", Rehearsal{TriedCount: 1, HadRealRights: true}, tried},
 		{"needs-superuser", "CREATE EXTENSION postgis", Rehearsal{TriedCount: 1, HadRealRights: true}, tried},
 		{"function-dropped", "DROP FUNCTION secret()", compared, tried},

@@ -259,15 +259,20 @@ const minRowsForFullUpdate = 100
 func (j *judgedStatement) matchesEveryRow(key string) bool {
 	n := j.schema.AddSchemasToNames(j.Node)
 	relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
-	rows := j.schema.TableWithPartitions(key).RowCount()
-	isTooSmall := rows < 2 || n.GetUpdateStmt() != nil && rows < minRowsForFullUpdate
-	if relation == nil || isTooSmall {
+	if relation == nil || j.schema.TableWithPartitions(key).RowCount() < 2 {
 		return false
 	}
+
+	allRows, rows := "SELECT 1 FROM "+fromAndWhereSQL(relation, nil), j.schema.TableWithPartitions(key).RowCount()
+	if j.schema.Tables[key].Rows < 0 { // the size of a table without statistics says little about its rows
+		rows, _ = j.countRows(RowRequirement{OffendingRowsSQL: allRows, Table: key, isOptional: true})
+	}
+	isTooSmall := rows < 2 || n.GetUpdateStmt() != nil && rows < minRowsForFullUpdate
+
 	where, otherTables := sqltree.SearchCondition(n)
-	query := "SELECT 1 FROM " + fromAndWhereSQL(relation, nil) + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
+	query := allRows + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
 	otherRows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
-	return isCounted && otherRows == 0
+	return isCounted && otherRows == 0 && !isTooSmall
 }
 
 // overwritesValues reports whether an UPDATE replaces old values. If it only fills columns that the plan adds, it does not.

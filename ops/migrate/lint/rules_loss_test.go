@@ -97,3 +97,16 @@ func TestExecuteOfConstantIsCheckedLikeItsStatement(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyTableWithoutStatisticsDoesNotLoseEveryRow(t *testing.T) {
+	for rows, want := range map[int64]int{0: 0, 40: 1} {
+		facts := sampleFacts()
+		facts.Tables["public.fresh"] = schema.Table{Kind: schema.OrdinaryTable, Rows: -1, Bytes: 8192}
+		facts.CountedRows["SELECT count(*) FROM (SELECT 1 FROM public.fresh LIMIT 1000) r"] = rows
+		facts.CountedRows["SELECT count(*) FROM (SELECT 1 FROM public.fresh WHERE (id = 7) IS NOT TRUE LIMIT 1000) r"] = 0
+
+		if got := findingsOfRule("change-without-where", checkFiles(facts, "DELETE FROM fresh WHERE id = 7")); len(got) != want {
+			t.Errorf("%d rows: got %+v, want %d findings", rows, got, want)
+		}
+	}
+}

@@ -23,6 +23,9 @@ type Function struct {
 func NewFunction(n *pg.Node) Function {
 	created := n.GetCreateFunctionStmt()
 	f := Function{Body: script.FunctionBody(n), ResultType: sqltree.UnqualifiedTypeName(created.GetReturnType())}
+	if created.GetSqlBody() != nil {
+		f.Body = sqltree.Deparse(n)
+	}
 	return f.withOptions(created.GetOptions())
 }
 
