@@ -38,6 +38,11 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 			w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 			w.startWithStoppedClock(t)
 		}
+	case name == "migrate_staging.txt":
+		with = func(w *world) {
+			w.file, w.shop = "testdata/migrate_staging.yml", programtest.NewShop(t, databases)
+			w.shop.RehearsalURL = programtest.NewShop(t, databases).URL
+		}
 	case name == "migrate_policy.txt":
 		with = func(w *world) { w.file, w.shop = "testdata/migrate_policy.yml", programtest.NewShop(t, databases) }
 	case name == "rewind_rds.txt": // the provider restores a whole server, so dbbot's own tables must be on another one

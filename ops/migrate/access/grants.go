@@ -17,16 +17,21 @@ import (
 // checkGrants reports who gains or loses a privilege on functions, schemas and other objects, or the membership in a role. The rule
 // changed-access reports the rows of tables.
 func (r *review) checkGrants() {
+	var changes []accessChange
 	for _, s := range r.Statements {
 		if g := s.Node.GetGrantStmt(); g.GetObjtype() != pg.ObjectType_OBJECT_TABLE {
 			for _, object := range g.GetObjects() {
-				r.addFinding(r.findChangedGrant(g, object), s)
+				changes = append(changes, r.compareGrant(s, object)...)
 			}
 		}
 		for _, role := range s.Node.GetGrantRoleStmt().GetGrantedRoles() {
 			r.addFinding(r.findChangedMembership(s.Node.GetGrantRoleStmt(), role.GetAccessPriv().GetPrivName()), s)
 		}
 		r.addFinding(r.findPublicDefaultGrant(s.Node.GetAlterDefaultPrivilegesStmt().GetAction()), s)
+	}
+
+	for _, c := range mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles) }) {
+		r.addFinding(c.describeGrant(), c.cause)
 	}
 }
 
@@ -57,8 +62,9 @@ func (r *review) findChangedMembership(g *pg.GrantRoleStmt, role string) Finding
 	return f.withMessage("%s can now use the privileges of %s.", formatRoleList(changed), ops.PrintableName(role))
 }
 
-// findChangedGrant reports a GRANT or REVOKE unless the catalogues show that it changes nothing.
-func (r *review) findChangedGrant(g *pg.GrantStmt, object *pg.Node) Finding {
+// compareGrant returns the change of a GRANT or REVOKE, unless the catalogues show that it changes nothing.
+func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
+	g := s.Node.GetGrantStmt()
 	key, word := r.State.KeyOfObject(g.GetObjtype(), object), objectTypeWord(g.GetObjtype())
 	keys, name := []string{key}, schema.DisplayObject(key)
 	if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
@@ -72,27 +78,34 @@ func (r *review) findChangedGrant(g *pg.GrantStmt, object *pg.Node) Finding {
 	changed := ops.Filter(r.State.RoleNames(g.GetGrantees()), func(role string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return r.changesGrant(key, role, g.GetIsGrant()) })
 	})
-	hasRoleBesides := func(names ...string) bool {
-		return slices.ContainsFunc(changed, func(role string) bool { return !slices.Contains(names, role) })
+	if !g.GetIsGrant() { // a migration often revokes from PUBLIC before it grants to some roles
+		changed = ops.Filter(changed, func(role string) bool { return role != "" })
+	}
+	if len(changed) == 0 {
+		return nil
 	}
 
-	f := Finding{Severity: ops.OK}
-	switch {
-	case len(changed) > 0 && g.GetIsGrant():
+	kind := r.newChangeKind(s)
+	after, _ := r.after.Find(key)
+	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
+		closesToPublic := word != "schema" && slices.Equal(changed, []string{"anon"})
+		kind.isExpected = closesToPublic || after.IsTriggerFunction
+	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
-		if slices.ContainsFunc(changed, isPublicRole) && !isNewFunction && !slices.Contains([]string{"type", "domain", "sequence"}, word) {
-			f.Severity = ops.Warning
-		}
-		f.Why = publicKeyWarning(changed)
-		return f.withMessage("%s can now use %s.", formatRoleList(changed), name)
-	case hasRoleBesides(""): // a migration often revokes from PUBLIC before it grants to some roles
-		if word == "schema" || hasRoleBesides("", "anon") { // otherwise it is the usual way to close a function to the public
-			f.Severity = ops.Warning
-		}
-		f.Why = lostAccessText
-		return f.withMessage("%s can no longer use %s.", formatRoleList(changed), name)
+		kind.isExpected = isNewFunction || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
-	return Finding{}
+	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}
+}
+
+func (c accessChange) describeGrant() Finding {
+	f, verb := Finding{Why: publicKeyWarning(c.roles)}, "now"
+	if c.isLoss {
+		f.Why, verb = lostAccessText, "no longer"
+	}
+	if c.isExpected {
+		f.Severity = ops.OK
+	}
+	return f.withMessage("%s can %s use %s.", formatRoleList(c.roles), verb, ops.JoinNames(c.objects, len(c.objects)))
 }
 
 // changesGrant reports whether a role gains or loses the right to use an object. It returns true if the object is unknown.

@@ -89,7 +89,7 @@ func formatPolicy(p *schema.Policy) string {
 	if p.Using != "" {
 		clauses = append(clauses, "USING ("+p.Using+")")
 	}
-	if p.Check != "" {
+	if p.Check != "" && p.Check != p.Using {
 		clauses = append(clauses, "WITH CHECK ("+p.Check+")")
 	}
 	return strings.Join(clauses, " ")

@@ -2,7 +2,9 @@ package access
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -76,7 +78,9 @@ func hasSameRule(p, other schema.Policy) bool {
 
 	isEqual := func(a, b string) bool { return a == b || slices.Equal(listConditionTerms(a), listConditionTerms(b)) }
 	if p.Checksum != "" && other.Checksum != "" {
-		isEqual = func(a, b string) bool { return SimplifyCondition(a) == SimplifyCondition(b) }
+		isEqual = func(a, b string) bool {
+			return numberTables(SimplifyCondition(a)) == numberTables(SimplifyCondition(b))
+		}
 	}
 	return isEqual(p.Using, other.Using) && isEqual(cmp.Or(p.Check, p.Using), cmp.Or(other.Check, other.Using))
 }
@@ -89,12 +93,23 @@ func countCommonTerms(p, other schema.Policy) int {
 var (
 	// callInSubquery matches (SELECT auth.uid()), with which a policy calls a function only once for each statement.
 	callInSubquery = lazyregexp.New(`\(\( SELECT ([\w.]+\([^()]*\)) AS \w+\)\)|\( SELECT ([\w.]+\([^()]*\)) AS \w+\)`)
-	whiteSpace     = lazyregexp.New(`\s+`)
+	// tableInSubquery matches a table and its alias. PostgreSQL writes keywords in capitals.
+	tableInSubquery = lazyregexp.New(`\b((?:FROM|JOIN) (?:\w+\.)?(\w+))(?: ([a-z_]\w*))?`)
+	whiteSpace      = lazyregexp.New(`\s+`)
 )
 
 // SimplifyCondition removes the parts that make no difference from SQL that PostgreSQL has written.
 func SimplifyCondition(condition string) string {
 	return callInSubquery.ReplaceAllString(whiteSpace.ReplaceAllString(condition, " "), "$1$2")
+}
+
+// numberTables calls the tables of subqueries by their position, so that aliases make no difference.
+func numberTables(condition string) string {
+	for i, match := range tableInSubquery.FindAllStringSubmatch(condition, -1) {
+		qualifier := regexp.MustCompile(`\b` + cmp.Or(match[3], match[2]) + `\.`)
+		condition = qualifier.ReplaceAllString(condition, strconv.Itoa(i)+".")
+	}
+	return tableInSubquery.ReplaceAllString(condition, "$1")
 }
 
 // listConditionTerms returns the names, operators and constants of a condition, sorted. It ignores what PostgreSQL adds

@@ -17,11 +17,11 @@ const (
 	hiddenRowsText = "Queries do not find the other rows, and report no error."
 )
 
-// accessChange is the same change for several privileges, roles and tables.
+// accessChange is the same change for several privileges, roles and objects.
 type accessChange struct {
 	accessChangeKind
-	cause                     Statement // the first one
-	privileges, roles, tables []string
+	cause                      Statement // the first one
+	privileges, roles, objects []string
 }
 
 type accessChangeKind struct {
@@ -29,7 +29,7 @@ type accessChangeKind struct {
 	level          schema.AccessLevel // after the plan
 	isNewTable     bool
 	hasRowSecurity bool
-	isExpected     bool // anon loses rows that a policy allowed, because the plan writes that policy anew
+	isExpected     bool // the change is only worth a note
 	step           int
 	tag            string // of the cause
 	allowedAt      int    // the line of a cause with an allow comment, which must silence no other change
@@ -50,8 +50,8 @@ func (r *review) checkChangedAccess() {
 		}
 	}
 
-	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.tables, c.roles) })
-	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.tables, c.formatVerbs()) })
+	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.roles) })
+	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.formatVerbs()) })
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles, c.formatVerbs()) })
 	for _, c := range changes {
 		r.addFinding(c.describe(), c.cause)
@@ -70,14 +70,21 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	cause := r.findCause(o.Key, func(c schema.AccessChange) bool {
 		return r.after.RowAccess(o.Key, c.Before, role, privilege) != r.after.RowAccess(o.Key, c.After, role, privilege)
 	})
-	kind := accessChangeKind{level: after.Level, isNewTable: isNewTable, step: cause.Step, tag: cause.Tag}
+	kind := r.newChangeKind(cause)
+	kind.level, kind.isNewTable = after.Level, isNewTable
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.hasRowSecurity = o.After.HasRowSecurity
+	// Teams often limit a policy to people who have signed in. It rarely showed rows to others.
 	kind.isExpected = kind.isLoss && role == "anon" && before.Level == schema.SomeRows && writesPolicy(o)
+	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
+}
+
+func (r *review) newChangeKind(cause Statement) accessChangeKind {
+	kind := accessChangeKind{step: cause.Step, tag: cause.Tag}
 	if slices.Contains(cause.AllowedRules, r.rule.name) {
 		kind.allowedAt = cause.Line
 	}
-	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
+	return kind
 }
 
 func writesPolicy(o changedObject) bool {
@@ -97,7 +104,7 @@ func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string)
 		}
 
 		into := &merged[position]
-		into.privileges, into.roles, into.tables = union(into.privileges, c.privileges), union(into.roles, c.roles), union(into.tables, c.tables)
+		into.privileges, into.roles, into.objects = union(into.privileges, c.privileges), union(into.roles, c.roles), union(into.objects, c.objects)
 		if c.cause.Index < into.cause.Index {
 			into.cause = c.cause
 		}
@@ -123,11 +130,11 @@ func (c accessChange) formatVerbs() string {
 var sideEffectTags = []string{"ALTER TABLE", "DROP POLICY", "GRANT ROLE", "REVOKE ROLE", "ALTER ROLE"}
 
 func (c accessChange) describe() Finding {
-	f := Finding{Table: c.tables[0], Severity: ops.OK, Why: cmp.Or(publicKeyWarning(c.roles), newAccessText)}
-	roles, verbs, tables := formatRoleList(c.roles), c.formatVerbs(), schema.DisplayName(c.tables[0])
-	if len(c.tables) > 1 {
+	f := Finding{Table: c.objects[0], Severity: ops.OK, Why: cmp.Or(publicKeyWarning(c.roles), newAccessText)}
+	roles, verbs, tables := formatRoleList(c.roles), c.formatVerbs(), schema.DisplayName(c.objects[0])
+	if len(c.objects) > 1 {
 		f.Table = ""
-		tables = fmt.Sprintf("%d tables (%s)", len(c.tables), ops.JoinNames(ops.Map(c.tables, schema.DisplayName), len(c.tables)))
+		tables = fmt.Sprintf("%d tables (%s)", len(c.objects), ops.JoinNames(ops.Map(c.objects, schema.DisplayName), len(c.objects)))
 	}
 
 	arePublic := !slices.ContainsFunc(c.roles, func(role string) bool { return !isPublicRole(role) })
@@ -141,7 +148,7 @@ func (c accessChange) describe() Finding {
 		}
 		if c.hasRowSecurity && c.tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
-			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(c.tables[0]) + " for these roles"
+			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(c.objects[0]) + " for these roles"
 		}
 	case c.isLoss:
 		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", roles, verbs, tables)

@@ -82,3 +82,15 @@ func TestChangedPoliciesAreReportedWithOldAndNewCondition(t *testing.T) {
 		}
 	}
 }
+
+func TestAliasesInPolicyMakeNoDifference(t *testing.T) {
+	t.Parallel()
+	conn := connectAs(t, startServer(t), "app")
+	const schemaSQL = lettersSQL + "CREATE TABLE boxes (id int); CREATE POLICY boxed ON letters USING (EXISTS (SELECT FROM boxes WHERE boxes.id = letters.id))"
+
+	for condition, want := range map[string]int{"b.id = letters.id": 0, "b.id = b.id": 1} {
+		if got := lintMigration(t, conn, schemaSQL, "ALTER POLICY boxed ON letters USING (EXISTS (SELECT FROM boxes b WHERE "+condition+"))"); len(got) != want {
+			t.Errorf("%s: got %q, want %d warnings", condition, formatMessages(got), want)
+		}
+	}
+}

@@ -32,6 +32,8 @@ func TestWarningsFollowResultOfWholeFile(t *testing.T) {
 		"ALTER DEFAULT PRIVILEGES IN SCHEMA public REVOKE ALL ON TABLES FROM anon, authenticated; CREATE TABLE t (a int)": "",
 		definer + "'BEGIN DELETE FROM public.notes; END'":                                                                 "no-row-security",
 		definer + "'BEGIN IF NOT public.is_admin() THEN RAISE ''no''; END IF; DELETE FROM public.notes; END'":             "",
+		"REVOKE EXECUTE ON FUNCTION touch FROM PUBLIC, anon, authenticated":                                               "",
+		"GRANT USAGE ON SCHEMA private TO anon; GRANT USAGE ON SCHEMA other TO anon":                                      "grants",
 		"DROP FUNCTION total":                            "function-dropped",
 		"DROP TYPE tone CASCADE":                         "cascade",
 		"BEGIN; ALTER TABLE notes ADD body text; COMMIT": "",

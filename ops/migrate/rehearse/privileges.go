@@ -84,18 +84,16 @@ func (r *rehearsalRun) copyOwnersAndPrivileges(ctx context.Context) error {
 
 // tryCommands runs the commands in one round trip, and continues after those that fail.
 func tryCommands(ctx context.Context, conn *pgx.Conn, commands []string) (failureCount int, err error) {
-	if _, err := conn.Exec(ctx, "SELECT pg_catalog.set_config('dbbot.commands', $1::text[]::text, false)", append([]string{}, commands...)); err != nil {
-		return 0, err
-	}
-
-	_, err = conn.Exec(ctx, `DO $$ DECLARE command text; failed int := 0; BEGIN
+	var batch pgx.Batch
+	batch.Queue("SELECT pg_catalog.set_config('dbbot.commands', $1::text[]::text, false)", append([]string{}, commands...))
+	batch.Queue(`DO $$ DECLARE command text; failed int := 0; BEGIN
 		FOREACH command IN ARRAY pg_catalog.current_setting('dbbot.commands')::text[] LOOP
 			BEGIN EXECUTE command; EXCEPTION WHEN OTHERS THEN failed := failed + 1; END;
 		END LOOP;
 		PERFORM pg_catalog.set_config('dbbot.failed', failed::text, false);
 	END $$`)
-	if err == nil {
-		err = conn.QueryRow(ctx, "SELECT pg_catalog.current_setting('dbbot.failed')::int").Scan(&failureCount)
-	}
+	batch.Queue("SELECT pg_catalog.current_setting('dbbot.failed')::int").QueryRow(func(row pgx.Row) error { return row.Scan(&failureCount) })
+
+	err = conn.SendBatch(ctx, &batch).Close()
 	return failureCount, err
 }

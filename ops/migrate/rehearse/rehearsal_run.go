@@ -136,11 +136,7 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 	if r.scratchServer.templateDatabase != "" {
 		return nil // The copy has the schema already.
 	}
-	schema, err := dump()
-	if err != nil {
-		return err
-	}
-	return r.restoreSchema(ctx, scratch, schema)
+	return r.restoreSchema(ctx, scratch, dump)
 }
 
 // runFiles runs the files in the filled database, and completes the trace.

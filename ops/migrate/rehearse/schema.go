@@ -23,6 +23,9 @@ const maxSchemaBytes = 64 << 20
 // maxNamedMissing limits the missing objects that dbbot lists by name.
 const maxNamedMissing = 8
 
+// firstBatchingDumpVersion is the first pg_dump that locks all tables in one round trip. Older ones need one for each table.
+const firstBatchingDumpVersion = 16
+
 var errSchemaTooLarge = errors.New("the schema is larger than 64 MB")
 
 // limitedBuffer accepts a limited number of bytes. After that, Write fails.
@@ -41,7 +44,10 @@ func (l *limitedBuffer) Write(p []byte) (int, error) {
 
 // dumpSchema dumps the schema of the real database, without rows. It waits for a lock only briefly.
 func dumpSchema(ctx context.Context, o Options, r *realDatabase, application string) ([]byte, error) {
-	programs, err := pgtools.FindProgramsOrNewer(r.version / 10000)
+	programs, err := pgtools.FindProgramsOrNewer(max(r.version/10000, firstBatchingDumpVersion))
+	if err != nil {
+		programs, err = pgtools.FindProgramsOrNewer(r.version / 10000)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -113,18 +119,22 @@ var kindsWithoutObject = []string{"ENCODING", "STDSTRINGS", "SEARCHPATH", "DATAB
 
 // restoreSchema restores the schema into the scratch database in few round trips. It adds objects that cannot be created
 // there to r.missing, and continues.
-func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, schema []byte) error {
-	archive, err := dumpfile.Open(bytes.NewReader(schema))
-	if err != nil || !archive.IsKnownFormat {
-		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
-	}
-
+func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) error {
 	// The session of the files must keep its encoding.
 	conn, err := r.openSession(ctx, scratch)
 	if err != nil {
 		return err
 	}
 	defer connect.Close(conn)
+
+	schema, err := waitForDump()
+	if err != nil {
+		return err
+	}
+	archive, err := dumpfile.Open(bytes.NewReader(schema))
+	if err != nil || !archive.IsKnownFormat {
+		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
+	}
 	if err := conn.PgConn().Exec(ctx, archive.SessionSQL+restoreSettingsSQL).Close(); err != nil {
 		return err
 	}
