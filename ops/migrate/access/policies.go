@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -47,9 +48,23 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		return f.withMessage("%s can only use the rows of %s that the new restrictive policy %s allows.", formatRoleList(roles), table, name)
 	case change.After == nil:
 		return f.withMessage("%s can use more rows of %s, because the restrictive policy %s is dropped.", formatRoleList(roles), table, name)
+	case hasSameRule(*change.Before, *change.After):
+		if requiresLogin(policy) && slices.Equal(change.Before.Roles, []string{"authenticated"}) {
+			f.Severity = ops.OK
+		}
+		return f.withMessage("The policy %s of %s now applies to %s.", name, table, formatRoleList(roles))
 	}
 	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
 }
+
+// requiresLogin reports whether a permissive policy asks Supabase who has signed in, and has no alternative to that.
+func requiresLogin(p schema.Policy) bool {
+	return !p.Restrictive && !slices.ContainsFunc([]string{p.Using, p.Check}, func(condition string) bool {
+		return condition != "" && (!strings.Contains(condition, "auth.uid()") || alternative.MatchString(condition))
+	})
+}
+
+var alternative = lazyregexp.New(`(?i)\b(?:or|not|null|case|coalesce|distinct)\b`)
 
 // listRolesWithSomeRows returns the roles of a policy whose rows a condition selects after the plan. The rule changed-access
 // reports roles that get all rows or none. If no role of the policy has a privilege, the result has them all.
