@@ -160,7 +160,7 @@ func (r *review) checkMissingGrants() {
 		}
 
 		if roles, sql := r.findMissingGrants(o, o.Before.Grants); roles != "" {
-			add(Finding{Effect: LostPrivileges, SaferSQL: sql}, "%s lose their rights on %s: it is recreated.", roles, name)
+			add(Finding{Effect: LostPrivileges, SaferSQL: sql}, "%s is recreated without the privileges of %s.", name, roles)
 		}
 		if o.Before.HasRowSecurity && !o.After.HasRowSecurity {
 			sql := safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and its policies"

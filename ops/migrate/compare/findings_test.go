@@ -71,7 +71,7 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 		"REVOKE ALL ON cities FROM anon":                                         "anon can no longer read any rows of cities.",
 		"CREATE TABLE t (); GRANT SELECT ON t TO anon":                           "anon can read all rows of the new table t. It has no row security.",
 		"ALTER FUNCTION ids SECURITY DEFINER":                                    "Every role can call the function ids().",
-		"DROP VIEW names; CREATE VIEW names WITH (security_invoker) AS SELECT 1": "web lose their rights on names: it is recreated.",
+		"DROP VIEW names; CREATE VIEW names WITH (security_invoker) AS SELECT 1": "names is recreated without the privileges of web.",
 		"CREATE VIEW v AS TABLE notes; GRANT SELECT ON v TO anon":                "anon can read rows of notes through the view v.",
 
 		"ALTER TABLE cities RENAME TO towns":                                                    "",
