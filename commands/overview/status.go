@@ -110,8 +110,9 @@ func addServiceProblems(view *answer.View, redis, dbbot command.Report) {
 			continue
 		}
 
-		if verdict := view.Verdict(); verdict > ops.OK && verdict < service.Severity() {
-			view.Short.Title = "" // it would name a lesser problem
+		if verdict := view.Verdict(); verdict > ops.OK && verdict < service.Severity() { // the title names a lesser problem
+			view.Short.Lead = answer.JoinTexts(" ", command.TitleSentence(view.Short), view.Short.Lead)
+			view.Short.Title = ""
 		}
 		view.Short.AddUnrelatedProblem(service.Severity(), sentence).Buttons = []answer.Button{command.CallButton(service.question.Call())}
 		view.Severity, view.Lead = view.Verdict(), answer.JoinTexts(" ", view.Lead, sentence)
