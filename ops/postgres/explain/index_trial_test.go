@@ -31,7 +31,8 @@ func TestIndexIsOfferedOnlyIfThePlannerUsesItInATrial(t *testing.T) {
 	// An index on the column has another collation than the second comparison.
 	const useful, useless = "SELECT note FROM visits WHERE page = 7", `SELECT note FROM visits WHERE path = 'p7' COLLATE "C"`
 	findIndexes := func(sql string) (typed, counted string) {
-		return explainer.Explain(t.Context(), "orders", sql).MissingIndex().Columns, runAndExplain(t, app, explainer, sql).MissingIndex().Columns
+		counted = runAndExplain(t, app, explainer, sql).MissingIndex().Columns // first, so that the server keeps the application's text
+		return explainer.Explain(t.Context(), "orders", sql).MissingIndex().Columns, counted
 	}
 	if typed, counted := findIndexes(useless); typed != "path" || counted != "path" {
 		t.Errorf("without HypoPG: indexes = %q and %q, want path", typed, counted)
