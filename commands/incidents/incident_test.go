@@ -114,3 +114,17 @@ func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicationAlarmNamesItsProblemOnce(t *testing.T) {
+	for problem, want := range map[string]string{
+		"replica b is 2 min behind":                         "Replica b is 2 min behind on orders",
+		"slot warehouse keeps 40 GB of WAL":                 "Slot warehouse keeps 40 GB of WAL on orders",
+		"every commit waits for 1 more synchronous replica": "Every commit waits for 1 more synchronous replica on orders",
+	} {
+		observation := alarm.Observation{Database: "orders", Condition: alarm.ReplicationBehind, Problem: problem}
+		view := incidents.IncidentView(alarm.Incident{Alarms: []alarm.Alarm{{Observation: observation, FirstSeenAt: Noon}}})
+		if view.Title != want || strings.Contains(view.Lead.String(), problem[1:]) {
+			t.Errorf("got %s\nwant the title %q, and the problem only there", view.FormatText(), want)
+		}
+	}
+}
