@@ -51,7 +51,7 @@ func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
 	setUp(production, []programtest.Reply{{Question: "Create the role"}},
 		"--name", "shop", "--environment", "production", "--backups", t.TempDir(), "--lead", "lee, mia", "--channel", "orders")
 	setUp(staging, []programtest.Reply{{Question: "store backups"}, {Question: "Create the role"}},
-		"--name", "shop-staging", "--environment", "staging")
+		"--name", "shop-staging", "--environment", "staging", "--hide", "Customer.phone")
 
 	written, err := os.ReadFile(filepath.Join(dir, "dbbot.yml"))
 	if err != nil {

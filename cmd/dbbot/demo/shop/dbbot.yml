@@ -9,7 +9,7 @@ policy:                       # as dbbot init writes it, with queries turned on
     operate: {allow: [everyone]}
     change: {allow: [everyone]}
     destroy: {allow: [everyone], approve: {by: [leads], count: 1, within: 24h}}
-    run: [upkeep]
+    run: [rows, upkeep]
     query: {allow: [engineers, leads]}
   - environments: ["*"]
     read: {allow: [everyone]}
