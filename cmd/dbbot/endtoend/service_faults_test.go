@@ -133,10 +133,8 @@ func (g *gatedStores) addStore() (storeURL string, _ breaker) {
 // startGatedProxy is for a server without HTTP. While it is unavailable, it refuses connections.
 func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (proxyURL string, _ breaker) {
 	proxy := clustertest.NewProxy(t, serverURL)
-	start := func() {
-		if err := proxy.Start(); err != nil {
-			t.Error(err)
-		}
+	start := func() { // a child process that is just starting may still hold the port
+		clustertest.WaitUntil(t, "the proxy listens again", func() bool { return proxy.Start() == nil })
 	}
 
 	port, err := privateserver.FindFreePort() // the system gives it to no other program while the proxy is stopped
