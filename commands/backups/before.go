@@ -31,7 +31,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			}
 			changes := requests.UndoSections(ctx, t.Requests, targets)
 			if len(changes) > 0 {
-				view.Lead = append(answer.PlainText("dbbot still has the old rows of the changes below: press Undo. "), view.Lead...)
+				view.Lead = append(answer.PlainText("If one of the changes below has lost the rows, press its Undo. "), view.Lead...)
 				view.AddSections(changes...)
 			}
 			states := ops.MapParallel(targets, func(target ops.Target) *answer.Section {

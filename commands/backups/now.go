@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -93,7 +94,7 @@ func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	addPlannedVerification(view.Short, method)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
-		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", ops.FormatCount(len(deleted), "expired backup")))
+		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("Then it deletes %s.", d.describeDeletedBackups(deleted)))
 	}
 	return view
 }
@@ -129,6 +130,22 @@ func (d databaseBackups) deletedByNextBackup(method backup.VerifyMethod, request
 	}
 	slices.Sort(deleted)
 	return deleted
+}
+
+// describeDeletedBackups gives the age of the newest one, because that decides what people may miss.
+func (d databaseBackups) describeDeletedBackups(ids []string) string {
+	var newest time.Time
+	for _, b := range d.Backups {
+		if slices.Contains(ids, string(b.ID)) && b.Started.After(newest) {
+			newest = b.Started
+		}
+	}
+
+	age := answer.FormatElapsed(d.ReadAt, newest)
+	if len(ids) == 1 {
+		return "the backup that is " + age + " old"
+	}
+	return ops.FormatCount(len(ids), "backup") + " that are at least " + age + " old"
 }
 
 // runBackup deletes old backups only after it has verified the new one.

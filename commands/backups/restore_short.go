@@ -94,7 +94,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 // addRestoreGaps says what a restored database lacks, missing rows first.
 func addRestoreGaps(short *answer.View, result restore.Report) {
 	addProblem(short, ops.Critical, firstSentences(result.IncompleteTables, "table")...)
-	addListedProblem(short, ops.Warning, "The restore is not exact.", describeObjects(result.IncompleteObjects))
+	addListedProblem(short, ops.Warning, "These objects differ from the backup:", describeObjects(result.IncompleteObjects))
 
 	if slices.ContainsFunc(result.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }) {
 		short.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))

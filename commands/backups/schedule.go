@@ -40,7 +40,7 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 	how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
 	if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
 		deletedSection.Summary = answer.LiteralNames(deleted)
-		note := answer.Textf("After the next backup, dbbot deletes %s.", ops.FormatCount(len(deleted), "expired backup"))
+		note := answer.Textf("After the next backup, dbbot deletes %s.", k.describeDeletedBackups(deleted))
 		summary.short.Notes = append(summary.short.Notes, note)
 	}
 	return summary, []*answer.Section{t.scheduleSection(k), t.backupOutcomesSection(runs, err), deletedSection}

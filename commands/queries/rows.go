@@ -125,7 +125,7 @@ func ungrantedSection(columns []string, target ops.Target) *answer.Section {
 }
 
 func grantButton(target ops.Target) answer.Button {
-	return answer.Button{Name: "Request the grants", Call: command.GrantColumnsInfo.Call(target.Database)}
+	return answer.Button{Name: "Allow these columns", Call: command.GrantColumnsInfo.Call(target.Database)}
 }
 
 func columnNames(names []string) answer.Text {

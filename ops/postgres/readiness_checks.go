@@ -125,7 +125,7 @@ func (s SafetySettings) checkTimeouts() ops.Finding {
 		}
 		if t.RolesWithout.Count > 0 {
 			roles := t.RolesWithout.String()
-			timeoutsByRoles[roles] = append(timeoutsByRoles[roles], t.Name)
+			timeoutsByRoles[roles] = append(timeoutsByRoles[roles], timeoutSubjects[t.Name])
 		}
 		for _, role := range t.RolesWithout.First {
 			fixes = append(fixes, fmt.Sprintf("ALTER ROLE %s IN DATABASE %s SET %s = '%s';", role, s.Database, t.Name, suggestedTimeouts[t.Name]))
@@ -133,7 +133,7 @@ func (s SafetySettings) checkTimeouts() ops.Finding {
 	}
 	var missing []string
 	for _, roles := range slices.Sorted(maps.Keys(timeoutsByRoles)) {
-		missing = append(missing, "no "+strings.Join(timeoutsByRoles[roles], " and no ")+" for "+roles)
+		missing = append(missing, "none for "+strings.Join(timeoutsByRoles[roles], " and ")+" of "+roles)
 	}
 	switch {
 	case len(missing) > 0:
@@ -151,6 +151,8 @@ func (s SafetySettings) checkTimeouts() ops.Finding {
 }
 
 // suggestedTimeouts are reasonable first values. They are dbbot's own choice.
+var timeoutSubjects = map[string]string{"statement_timeout": "statements", "idle_in_transaction_session_timeout": "idle transactions"}
+
 var suggestedTimeouts = map[string]string{"statement_timeout": "60s", "idle_in_transaction_session_timeout": "60s"}
 
 // maxUnpooledConnections is the number of sessions from which a server needs a pooler, because the sessions themselves use up

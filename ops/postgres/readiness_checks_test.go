@@ -149,9 +149,9 @@ func TestChecklistWarnsAboutRolesWithoutTimeouts(t *testing.T) {
 		own := pgtest.CreateRole(t, url, "looker")
 		r := newTestReader(t, Database{URL: ops.Secret(own)})
 		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning,
-			`no statement_timeout and no idle_in_transaction_session_timeout for "Web Worker"`)
+			`none for statements and idle transactions of "Web Worker"`)
 		pgtest.ExecSQL(t, super, "ALTER ROLE looker SET statement_timeout = '5s'")
-		expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "no idle_in_transaction_session_timeout")
+		expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "none for idle transactions")
 		pgtest.ExecSQL(t, super,
 			"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET idle_in_transaction_session_timeout = %L', current_database(), '1min'); END $$")
 		expectFinding(t, readChecklist(t, newTestReader(t, Database{URL: ops.Secret(own)})), "Timeouts", ops.Unknown,

@@ -134,5 +134,5 @@ func (d Database) roleName() string {
 }
 
 func notGrantedError(object string) *ops.Error {
-	return &ops.Error{Message: object + " is not granted for queries yet.", Hint: "Request the grants.", Cause: ErrNotGranted}
+	return &ops.Error{Message: object + " is not granted for queries yet.", Hint: "Request access to the new columns.", Cause: ErrNotGranted}
 }

@@ -46,10 +46,24 @@ func createOrUpdateSchema(ctx context.Context, config *pgxpool.Config) error {
 	if _, err := conn.Exec(ctx, timeoutSQL); err != nil {
 		return err
 	}
+	if err := lockSchema(ctx, conn); err != nil {
+		return err
+	}
+	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return migrateSchema(ctx, tx, schemaFiles) })
+}
+
+// lockSchema first asks whether the lock is free, so that a slow server is not mistaken for another instance.
+func lockSchema(ctx context.Context, conn *pgx.Conn) error {
+	var isAcquired bool
+	err := conn.QueryRow(ctx, "SELECT pg_try_advisory_lock($1)", int64(schemaLockKey)).Scan(&isAcquired)
+	if err != nil || isAcquired {
+		return err
+	}
+
 	if _, err := conn.Exec(ctx, "SELECT pg_advisory_lock($1)", int64(schemaLockKey)); err != nil {
 		return errors.Join(errSchemaLocked, err)
 	}
-	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return migrateSchema(ctx, tx, schemaFiles) })
+	return nil
 }
 
 // createSchemaAndVersionTable creates only what is missing. It does not use IF NOT EXISTS, which requires the right to create even
