@@ -10,6 +10,7 @@ import (
 )
 
 func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	master := startServer(t, 0)
 	host, port, _ := strings.Cut(master.address(), ":")
 	replica := startServer(t, 0, "--replicaof", host, port)

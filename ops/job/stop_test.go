@@ -17,6 +17,7 @@ func withGracePeriod(d time.Duration) func(*Options) { return func(o *Options) {
 
 // A run that ends within the grace period ends normally.
 func TestShutdownLetsRunFinishWithinGracePeriod(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	h := newEnvironment(t)
 	runs, release := make(chan bool), make(chan bool)
 	d := &fakeHandler{}

@@ -18,6 +18,7 @@ import (
 // A transaction pooler can run each transaction in another session. A status is one transaction, and leaves nothing behind in
 // the session.
 func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	through, past := pgtest.StartPooler(t)
 	r := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})

@@ -130,6 +130,7 @@ func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
 
 // The server stops accepting writes because of its oldest database, whichever database is read.
 func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url, neighbour := pgtest.CreateShop(t, c), clustertest.Connect(t, pgtest.CreateShop(t, c))
 		r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})
@@ -203,6 +204,7 @@ func TestOldestTablesIncludeSystemAndTemporaryTables(t *testing.T) {
 }
 
 func TestVacuumReportEstimatesTableBloat(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	conn := clustertest.Connect(t, url)
 	r := newTestReader(t, Database{URL: ops.Secret(url)})

@@ -193,6 +193,7 @@ func TestStateStoreExplainsConnectionErrorsWithHint(t *testing.T) {
 
 // Open waits for the lock of the schema only as long as there is time.
 func TestOpeningStateStoreTimesOutWhileSchemaIsLocked(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	holder := clustertest.Connect(t, databaseURL)

@@ -223,6 +223,7 @@ func TestAgentEndpointRejectsForeignOriginsAndHosts(t *testing.T) {
 // The story of an agent without a model: it finds a blocked table, asks to end the session that blocks it, and reads the outcome after a lead has
 // pressed Approve.
 func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	session, err := connectAgent(t, address, c.newToken("ana"), "")

@@ -76,6 +76,7 @@ var allowedStatuses = map[string]string{
 // TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed kills the only instance at each step of a migration. Afterwards, status shows what exists, the
 // request claims no more than that, nothing is left behind, and the migration can be completed.
 func TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	migrationCrashes := slices.DeleteFunc(slices.Clone(migrationCrashes), func(w crashCase) bool { return !w.always && !wantsEveryStep() })
 	for n := range min(environmentCount, len(migrationCrashes)) {

@@ -188,6 +188,7 @@ var shownSQL = regexp.MustCompile(`\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|R
 
 // After a waiting statement is cancelled, it has no effect, its session is gone, and it can be requested again.
 func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c := newStatementRunner(t, statementsSchemaSQL)
 	other := clustertest.Connect(t, c.url)

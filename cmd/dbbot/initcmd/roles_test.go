@@ -75,6 +75,7 @@ func TestInitAndSetupLeaveOutRolesThatOwnerCannotGrant(t *testing.T) {
 }
 
 func TestInitExplainsWrongAddressAndLoginThatCannotCreateRoles(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
 	for url, want := range map[string]string{
@@ -88,6 +89,7 @@ func TestInitExplainsWrongAddressAndLoginThatCannotCreateRoles(t *testing.T) {
 }
 
 func TestInitLetsOnlyNewQueryRoleBypassRowSecurity(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
 	clustertest.Exec(t, server.SuperuserURL(), "CREATE DATABASE reports OWNER app")

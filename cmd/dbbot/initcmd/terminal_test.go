@@ -82,6 +82,7 @@ func TestInitSetsUpReleasesFromLinkedProjectInCheckout(t *testing.T) {
 }
 
 func TestInitTakesSafeDefaultsIfInputEnds(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
 	programtest.RunAtTerminal(t, in.vars, nil, "init", in.dir, "--migrations", in.app)
@@ -94,6 +95,7 @@ func TestInitTakesSafeDefaultsIfInputEnds(t *testing.T) {
 }
 
 func TestInitRenamesDatabaseOrSaysWhyNot(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
 	in.runInit(t, "\nyes\n")

@@ -50,6 +50,7 @@ func (in *installation) openState(t *testing.T) (config.Config, *statedb.Store) 
 
 // The tables move from the private server to another one and back, and the audit record is complete each time.
 func TestStateMoveKeepsAuditLogInBothDirections(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	cfg, store := a.openState(t)

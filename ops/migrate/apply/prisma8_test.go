@@ -86,6 +86,7 @@ func TestPrisma8RunStopsIfMarkerHasMoved(t *testing.T) {
 }
 
 func TestPrisma8OtherLayoutsAreUnknownForBothFolders(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	for _, change := range []string{
 		"ALTER SCHEMA prisma_contract RENAME TO prisma",

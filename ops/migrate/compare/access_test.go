@@ -70,6 +70,7 @@ func formatAccess(report Report) string {
 }
 
 func TestRolesThatCanNoLongerUseTablesAreReported(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	url := startServer(t)
 	conn := connectAs(t, url, "app")

@@ -84,6 +84,7 @@ func TestDiagnoseNamesTheFailingStep(t *testing.T) {
 
 // If all slots are in use, the password was right, and the diagnosis does not blame it.
 func TestDiagnoseBlamesConnectionsNotLoginOnFullServer(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "6", "superuser_reserved_connections": "2"})
 	admin := clustertest.Connect(t, c.URL("postgres"))
@@ -104,6 +105,7 @@ func TestDiagnoseBlamesConnectionsNotLoginOnFullServer(t *testing.T) {
 }
 
 func TestDiagnoseDetectsPooler(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	through, _ := pgtest.StartPooler(t)
 	d := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(through)}).Diagnose(t.Context(), "orders")

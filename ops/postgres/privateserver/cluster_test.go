@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // holdClusterVariable is a variable that makes this test binary start a cluster, print its directory and wait until the test kills it. If the value
@@ -67,6 +69,7 @@ func TestPrivateServerStartsWithGivenSettings(t *testing.T) {
 }
 
 func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	t.Parallel()
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	template, err := CreateTemporary(t.Context(), Options{})
@@ -140,6 +143,7 @@ func TestStoppingPrivateServerRemovesProcessAndDirectory(t *testing.T) {
 }
 
 func TestPrivateServerThatExitsEarlyIsReportedAtStart(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	_, err := StartTemporary(t.Context(), Options{Settings: map[string]string{"shared_buffers": "plenty"}})
 	if err == nil || !strings.Contains(err.Error(), "before it was ready") {
@@ -148,6 +152,7 @@ func TestPrivateServerThatExitsEarlyIsReportedAtStart(t *testing.T) {
 }
 
 func TestRemoveOrphanedServersCleansUpAfterKilledProcess(t *testing.T) {
+	clustertest.SkipIfShort(t)
 	startTestCluster(t, Options{}) // a running cluster, which must stay
 	holder := exec.Command(os.Args[0])
 	holder.Env = append(os.Environ(), holdClusterVariable+"=1")
