@@ -19,7 +19,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// folderTimeout limits the reading of a folder, which may be on a slow network disk.
+// folderTimeout limits the reading of a folder on this machine, which may be on a slow network disk. A repository has a
+// limit of its own, after which it returns the last known folder or an error with its name.
 const folderTimeout = 20 * time.Second
 
 // DatabaseMigrations compares the migration history of a database with the files in its folder.
@@ -84,6 +85,10 @@ func (t Tools) readDatabaseMigrationsAfterMerge(ctx context.Context, target ops.
 }
 
 func (t Tools) ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReading {
+	if folder.Repository != nil {
+		return ReadFolder(ctx, folder, folder.Load)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
 	defer cancel()
 	return ReadFolder(ctx, folder, folder.Load)
