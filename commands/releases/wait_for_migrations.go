@@ -54,7 +54,7 @@ func (t Tools) ReleaseNewestMigratedBuild(
 	})
 	for i, d := range waiting {
 		hasRun, err := t.hasMigrationsOfWaitingBuild(ctx, app.Target, d)
-		if err != nil && time.Since(d.ReadyAt) < releaseWarningDelay {
+		if isRetriedSilently(err, time.Since(d.ReadyAt)) {
 			return outcome, err
 		}
 		if hasRun && err == nil {
@@ -129,7 +129,7 @@ func (t Tools) explainWhyPersonMustRelease(ctx context.Context, releases command
 
 	isNewer, err := t.Databases[releases.App.Target.Database].Migrations.Repository.HasRecentAncestor(ctx, d.Commit.SHA, live.Commit.SHA)
 	switch {
-	case err != nil && time.Since(d.ReadyAt) < releaseWarningDelay:
+	case isRetriedSilently(err, time.Since(d.ReadyAt)):
 		return "", err
 	case err != nil:
 		return "Could not check if its commit is based on the live commit. " + ops.ErrorMessage(err, "See dbbot's log."), nil
@@ -178,13 +178,18 @@ func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d ve
 	if d.Commit.SHA == "" {
 		return "It was built without a commit, so dbbot cannot know which migrations it needs."
 	}
+	if readError != nil {
+		return "Could not check if its migrations have run. " + ops.ErrorMessageWithHint(readError, "See dbbot's log.")
+	}
+
 	dir := t.Databases[target.Database].Migrations
 	branch := t.Migrations.ReadMigrationFiles(ctx, dir)
 	dir.Revision = d.Commit.SHA
 	own := t.Migrations.ReadMigrationFiles(ctx, dir)
-	if err := cmp.Or(readError, own.Err, branch.Err); err != nil {
-		return "Could not check if its migrations have run. " + ops.ErrorMessageWithHint(err, "See dbbot's log.")
+	if own.Err != nil || branch.Err != nil {
+		return "" // the task that announces merges reports a repository that keeps failing
 	}
+
 	merged := migrate.Names(branch.Set.Migrations)
 	missing := ops.Filter(migrate.Names(own.Set.Migrations), func(name string) bool { return !slices.Contains(merged, name) })
 	switch {

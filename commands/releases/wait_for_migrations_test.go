@@ -88,8 +88,8 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 			r.Branch = FakeBranch{1, 2}
 			return emulator.Build{SHA: CommitSHA(1)}
 		},
-		"Could not check if its migrations have run. The server is away.": func(r *ReleaseFixture) emulator.Build {
-			r.HistoryErr = &ops.Error{Message: "The server is away.", Cause: ops.ErrUnavailable}
+		"Could not check if its migrations have run. The table is damaged.": func(r *ReleaseFixture) emulator.Build {
+			r.HistoryErr = &ops.Error{Message: "The table is damaged."}
 			return emulator.Build{SHA: CommitSHA(0)}
 		},
 	} {

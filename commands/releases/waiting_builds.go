@@ -2,6 +2,7 @@ package releases
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -48,7 +49,7 @@ func (t Tools) checkBuildSparingly(
 	}
 
 	check := checkMigrations()
-	if check.err != nil && waited < releaseWarningDelay {
+	if isRetriedSilently(check.err, waited) {
 		return check // the database may only be waking up, so the next check tries again
 	}
 
@@ -92,5 +93,12 @@ func (t Tools) confirmStoredBuildCheck(ctx context.Context, target ops.Target, d
 	return &ops.Error{Message: "The migrations of " + d.ShortName() + " are no longer applied."}
 }
 
-// releaseWarningDelay is how long a build may wait for a service that does not answer, before dbbot notifies people.
+// releaseWarningDelay is how long a build may wait for anything but its migrations, before dbbot notifies people.
 const releaseWarningDelay = 10 * time.Minute
+
+// isRetriedSilently reports whether a failed check of a build only makes the background task fail. The age of a build does
+// not say how long a service has been away, but the alarm about the task measures that.
+func isRetriedSilently(err error, waited time.Duration) bool {
+	isServiceAway := errors.Is(err, ops.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)
+	return isServiceAway || err != nil && waited < releaseWarningDelay
+}

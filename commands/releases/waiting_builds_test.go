@@ -2,6 +2,8 @@ package releases_test
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"testing"
 	"time"
 
@@ -10,10 +12,12 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
 // sleepingDatabase counts the reads of its migration history, and knows when the last request ended.
@@ -65,5 +69,50 @@ func TestWaitingBuildReadsSleepingDatabaseAgainOnlyAfterRunAndBeforeRelease(t *t
 	r.MigrateTo(2)
 	if live := check(nil); live != 1 {
 		t.Errorf("after the migration: got commit %d, want 1", live)
+	}
+}
+
+// failingRepository fails to read the branch or the commits.
+type failingRepository struct {
+	*FakeBranch
+	branchErr, commitErr error
+}
+
+func (f *failingRepository) ReadFolderOrLastKnown(dir, at string) (fs.FS, migrate.Commit, error) {
+	files, commit, _ := f.FakeBranch.ReadFolderOrLastKnown(dir, at)
+	if at == "" {
+		return files, commit, f.branchErr
+	}
+	return files, commit, f.commitErr
+}
+
+func TestShortOutageNeitherBlocksNorDelaysBuildThatHasWaitedForLong(t *testing.T) {
+	t.Parallel()
+	away := &ops.Error{Message: "It is away.", Cause: ops.ErrUnavailable}
+	slow := &ops.Error{Message: "It is slow.", Cause: context.DeadlineExceeded}
+	for name, tt := range map[string]struct{ branchErr, commitErr, historyErr, want error }{
+		"the branch is slow":   {branchErr: slow},
+		"the commit is slow":   {commitErr: slow, want: slow},
+		"the git host is away": {branchErr: away, commitErr: away, want: away},
+		"the database is away": {historyErr: away, want: away},
+	} {
+		r, end := NewReleaseFixture(t)
+		defer end()
+		repository := &failingRepository{&r.Branch, tt.branchErr, tt.commitErr}
+		r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle, d.Migrations.Repository = true, repository })
+		r.Branch, r.HistoryErr = FakeBranch{1, 2}, tt.historyErr
+		r.Vercel.Deploy(emulator.Build{ID: "dpl_1", SHA: CommitSHA(1), Created: Noon.Add(time.Minute), ReadyAt: time.Now().Add(-time.Hour)})
+		tools := r.Tools.Wire().Releases
+		tools.Requests, tools.BuildChecks = &sleepingDatabase{}, &releases.BuildChecks{}
+
+		got, err := tools.ReleaseNewestMigratedBuild(t.Context(), r.App, allowRelease)
+		if !errors.Is(err, tt.want) || got.Blocked.ID != "" {
+			t.Errorf("%s: got %q, %v, want no blocked build and %v", name, got.BlockedReason, err, tt.want)
+		}
+
+		repository.branchErr, repository.commitErr, r.HistoryErr = nil, nil, nil
+		if got, err := tools.ReleaseNewestMigratedBuild(t.Context(), r.App, allowRelease); err != nil || len(got.WaitingIDs) != 1 {
+			t.Errorf("%s, afterwards: got %+v, %v, want a waiting build and no error", name, got, err)
+		}
 	}
 }
