@@ -58,7 +58,7 @@ func (p *Project) writeTrialStatus(ctx context.Context, name string) error {
 // ReportWaitingBuild shows at GitHub why a build waits, if it waits for a commit status. This also replaces a successful
 // status from an earlier build of the commit. It writes the status once for each build.
 func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment) error {
-	if build.Commit.SHA == "" || !p.statuses.findTime(build.ID, statusPending).IsZero() {
+	if build.Commit.SHA == "" || !p.statuses.find(build.ID, statusPending).since.IsZero() {
 		return nil
 	}
 
@@ -109,18 +109,24 @@ type writtenStatuses struct {
 }
 
 type writtenStatus struct {
-	state string
-	since time.Time
+	state         string
+	since, lastAt time.Time // when it was first and last written
 }
 
-// findTime returns since when the status of a build has a state, or zero if it has another one.
-func (ws *writtenStatuses) findTime(deployment, state string) time.Time {
+// isRepetitionDue doubles the time until dbbot repeats a status that Vercel has not read. GitHub accepts only 1,000 statuses
+// for a commit and context (https://docs.github.com/en/rest/commits/statuses).
+func (w writtenStatus) isRepetitionDue() bool {
+	return time.Since(w.lastAt) > max(time.Minute, w.lastAt.Sub(w.since))
+}
+
+// find returns the status of a build, or the zero value if it has another state.
+func (ws *writtenStatuses) find(deployment, state string) writtenStatus {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if status := ws.byBuild[deployment]; status.state == state {
-		return status.since
+		return status
 	}
-	return time.Time{}
+	return writtenStatus{}
 }
 
 func (ws *writtenStatuses) record(deployment, state string) {
@@ -130,8 +136,11 @@ func (ws *writtenStatuses) record(deployment, state string) {
 		ws.byBuild = map[string]writtenStatus{}
 	}
 
-	maps.DeleteFunc(ws.byBuild, func(_ string, s writtenStatus) bool { return time.Since(s.since) > writtenStatusTTL })
-	if ws.byBuild[deployment].state != state {
-		ws.byBuild[deployment] = writtenStatus{state: state, since: time.Now()}
+	maps.DeleteFunc(ws.byBuild, func(_ string, s writtenStatus) bool { return time.Since(s.lastAt) > writtenStatusTTL })
+	status := ws.byBuild[deployment]
+	if status.state != state {
+		status = writtenStatus{state: state, since: time.Now()}
 	}
+	status.lastAt = time.Now()
+	ws.byBuild[deployment] = status
 }

@@ -183,3 +183,30 @@ func TestWaitingBuildGetsOnePendingStatusAndUnreadSuccessIsNoticed(t *testing.T)
 		}
 	}
 }
+
+func TestUnreadSuccessIsRepeatedAtDoublingIntervals(t *testing.T) {
+	t.Parallel()
+	v, p, github := newProjectAtGitHub(t)
+	waitAndDeploy(t, v, p, "e5")
+	github.isSlow = true
+
+	const checkInterval = 45 * time.Second
+	var writingChecks []int
+	for check := range 40 {
+		github.written = nil
+		if _, err := p.ReleaseDeployment(t.Context(), "dpl_e5", nil, allowChange); err != nil {
+			t.Fatal(err)
+		}
+		if len(github.written) > 0 {
+			writingChecks = append(writingChecks, check)
+		}
+
+		status := p.statuses.byBuild["dpl_e5"]
+		status.since, status.lastAt = status.since.Add(-checkInterval), status.lastAt.Add(-checkInterval)
+		p.statuses.byBuild["dpl_e5"] = status
+	}
+
+	if len(writingChecks) < 3 || len(writingChecks) > 7 {
+		t.Errorf("checks that wrote the status = %v, want 3 to 7 of 40", writingChecks)
+	}
+}

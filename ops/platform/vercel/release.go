@@ -31,7 +31,7 @@ func (p *Project) ReleaseDeployment(
 	}
 
 	if status.isWaitingForDbbot() {
-		release.UnreadStatusAt = p.statuses.findTime(deployment, statusSuccess)
+		release.UnreadStatusAt = p.statuses.find(deployment, statusSuccess).since
 	} else if p.needsPromotion(status) {
 		// Vercel would queue each promotion, and start it at a time when dbbot checks nothing.
 		builds, err := p.ListDeployments(ctx)
@@ -77,8 +77,10 @@ func (p *Project) needsPromotion(status checkStatus) bool {
 // answerOwnCheck tells Vercel that the migrations of a build have run, in the way that the check expects.
 func (p *Project) answerOwnCheck(ctx context.Context, status checkStatus, deployment string, olderToCancel []string) error {
 	if source := status.ownCheck.Source; source.Kind == commitStatusKind {
-		if !status.isWaitingForDbbot() && !p.statuses.findTime(deployment, statusSuccess).IsZero() {
-			return nil // an earlier attempt has written it, and only the promotion is left
+		written := p.statuses.find(deployment, statusSuccess)
+		mustRepeat := status.isWaitingForDbbot() && written.isRepetitionDue()
+		if !written.since.IsZero() && !mustRepeat {
+			return nil // an earlier attempt has written it
 		}
 		build, err := p.findUnreplacedBuild(ctx, deployment) // older builds get no status, so they keep waiting
 		if err != nil {
