@@ -21,6 +21,9 @@ func (t Tools) BuildTaskProbes(targets []ops.Target) []probe {
 	}
 
 	isShown := func(r alarm.TaskRecord) bool {
+		if r.Name == "redis" { // Redis has a probe and a report of its own
+			return false
+		}
 		return r.Database == "" || slices.ContainsFunc(targets, func(target ops.Target) bool { return target.Database == r.Database })
 	}
 	return []probe{func(ctx context.Context) answer.Section {

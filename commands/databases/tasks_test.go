@@ -19,16 +19,18 @@ func (f fakeTasks) ReadAlarmState(context.Context) (alarm.State, error) {
 func TestTaskProbeWarnsOnlyAboutLastingFailuresOfTheAskedDatabases(t *testing.T) {
 	task := alarm.Task{Name: "releases", Database: "orders", Activity: "Releasing web", Consequence: "No release of web can go live"}
 	lasting := alarm.TaskRecord{Task: task, FailureCount: 11, NeedsPerson: true, LastError: "Vercel refuses.", Fix: "Renew it."}
+	redis := alarm.TaskRecord{Task: alarm.Task{Name: "redis"}, FailureCount: 11, NeedsPerson: true}
 	for name, tt := range map[string]struct {
 		database string
 		record   alarm.TaskRecord
 		severity ops.Severity
 		want     string
 	}{
-		"it works":         {"orders", alarm.TaskRecord{Task: task}, ops.OK, "1 of 1 work"},
-		"a short failure":  {"orders", alarm.TaskRecord{Task: task, FailureCount: 1}, ops.NoSeverity, "dbbot retries 1 of 1"},
-		"a long failure":   {"orders", lasting, ops.Warning, "No release of web can go live [Vercel refuses. Renew it."},
-		"another database": {"reporting", lasting, ops.NoSeverity, "none has run yet"},
+		"it works":          {"orders", alarm.TaskRecord{Task: task}, ops.OK, "1 of 1 work"},
+		"a short failure":   {"orders", alarm.TaskRecord{Task: task, FailureCount: 1}, ops.NoSeverity, "dbbot retries 1 of 1"},
+		"a long failure":    {"orders", lasting, ops.Warning, "No release of web can go live [Vercel refuses. Renew it."},
+		"another database":  {"reporting", lasting, ops.NoSeverity, "none has run yet"},
+		"Redis has a probe": {"orders", redis, ops.NoSeverity, "none has run yet"},
 	} {
 		probes := Tools{Tasks: fakeTasks{tt.record}}.BuildTaskProbes([]ops.Target{{Database: tt.database}})
 		got := RunProbes(t.Context(), probes)[0]

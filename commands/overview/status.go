@@ -110,7 +110,7 @@ func addServiceProblems(view *answer.View, redis, dbbot command.Report) {
 			continue
 		}
 
-		if verdict := view.Verdict(); verdict > ops.OK && verdict < service.Severity() { // the title names a lesser problem
+		if service.Severity() >= ops.Warning && service.Severity() > view.Verdict() { // the title names the worst problem
 			view.Short.Lead = answer.JoinTexts(" ", command.TitleSentence(view.Short), view.Short.Lead)
 			view.Short.Title = ""
 		}

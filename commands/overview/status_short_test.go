@@ -119,8 +119,11 @@ func TestShortStatusEndsWithOneLineAboutFailingRedis(t *testing.T) {
 	tools.RedisReader = FakeRedisReport{Down: &ops.Error{Message: "Redis does not answer."}}
 	first := Ask(t, tools, Ana, "status").FirstAnswer()
 
-	if want := "Both databases are healthy. Redis does not answer"; first.Title != want || first.Severity != ops.Critical {
+	if want := "Redis does not answer"; first.Title != want || first.Severity != ops.Critical {
 		t.Errorf("title = %q, %s; want %q, critical", first.Title, first.Severity, want)
+	}
+	if got, want := first.Lead.String(), "Both databases are healthy."; got != want {
+		t.Errorf("lead = %q, want %q", got, want)
 	}
 	if last := first.Parts[len(first.Parts)-1].Section; len(last.Lines) != 0 || len(last.Buttons) != 1 || last.Buttons[0].Name != "Show Redis" {
 		t.Errorf("last part = %+v, want one line and the button Show Redis", last)
