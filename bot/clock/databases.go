@@ -62,6 +62,7 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) {
 	databases, suspendedObservations, activityErr := s.includeDatabasesInUse(ctx, state)
 	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, databases)
 	s.gauges.setReadings(statuses)
+	s.hasDownDatabase.Store(slices.ContainsFunc(statuses, func(status postgres.Status) bool { return status.Down != nil }))
 	samples := []trend.Reading{}
 	for _, status := range statuses {
 		samples = append(samples, toTrendReading(status))

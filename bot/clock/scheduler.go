@@ -13,6 +13,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -94,6 +95,7 @@ type Scheduler struct {
 	outage               outage   // outage of dbbot's own database
 	queuedRehearsals     chan approval.RequestID
 	taskResults          taskResults
+	hasDownDatabase      atomic.Bool // in the last check
 }
 
 // New does no I/O.

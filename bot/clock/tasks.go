@@ -21,6 +21,8 @@ import (
 const (
 	failedChecksUntilAlarm = 10
 	minTaskAlarmDelay      = 20 * time.Second
+	// downDatabaseDelay lets the pings raise the alarm about a database before its tasks raise theirs.
+	downDatabaseDelay = 90 * time.Second
 )
 
 // taskResults has the last result of each task that has run since results were last stored.
@@ -87,6 +89,10 @@ func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task
 
 	interval := cmp.Or(s.CheckInterval, time.Minute)
 	check := alarm.CheckResult{TaskAlarmDelay: max(failedChecksUntilAlarm*interval, minTaskAlarmDelay)}
+	if s.hasDownDatabase.Load() {
+		check.TaskAlarmDelay = max(check.TaskAlarmDelay, downDatabaseDelay)
+	}
+
 	var errs []error
 	for _, task := range tasks {
 		check.TaskResults = append(check.TaskResults, newTaskResult(task, errorOf[task]))

@@ -104,6 +104,22 @@ func TestTaskRaisesNoAlarmForFailuresThatAreShortOrExplained(t *testing.T) {
 	}
 }
 
+func TestFrequentChecksLeaveTimeForAlarmAboutDownDatabase(t *testing.T) {
+	err := ops.ErrUnavailable
+	n := newFailingReleaseFixture(t, &err) // its database is down
+	n.CheckInterval = 3 * time.Second
+
+	for _, wantAlarm := range []bool{false, true} {
+		messages := ""
+		for range time.Minute / n.CheckInterval {
+			messages += n.advanceAndTickDespiteErrors(t, n.CheckInterval)
+		}
+		if strings.Contains(messages, "No release") != wantAlarm {
+			t.Errorf("messages of a minute = %q, want an alarm about the release = %t", messages, wantAlarm)
+		}
+	}
+}
+
 func TestAlarmOfTaskThatNoLongerRunsEndsSilently(t *testing.T) {
 	err := ops.ErrUnavailable
 	n := newFailingReleaseFixture(t, &err)
