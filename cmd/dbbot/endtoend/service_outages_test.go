@@ -99,6 +99,7 @@ func (o *outageWorld) playOutage(row outage) {
 
 	func() {
 		defer o.breakers[row.service](row.fault)()
+		o.hasSilentService = row.fault == silence
 		o.causeWork()
 		o.runCheck()
 		o.backdateGitCache(row.duration)
@@ -108,6 +109,7 @@ func (o *outageWorld) playOutage(row outage) {
 			o.runCheck()
 		}
 	}()
+	o.hasSilentService = false
 
 	// The end of the outage changes its report, so the test reads it before the next check.
 	o.waitUntilIdle()
@@ -121,7 +123,8 @@ func (o *outageWorld) playOutage(row outage) {
 		o.t.Errorf("reports = %q, want %d with %q", reports, wantCount, outageReports[row.service])
 	}
 
-	for i := 0; i < maxChecks && (i < 2 || !o.hasOnlyAlarmAboutLock()); i++ {
+	isDone := func() bool { return o.hasOnlyAlarmAboutLock() && len(o.readChannel()) >= len(workMessages)+wantCount }
+	for i := 0; i < maxChecks && (i < 2 || !isDone()); i++ {
 		o.runCheck()
 		o.waitUntilIdle()
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http/httptest"
 	"os"
@@ -40,6 +41,7 @@ type outageWorld struct {
 	gitAddress         string // without .git
 	breakers           map[string]breaker
 	stateConn          *pgx.Conn // works during an outage of the state database
+	hasSilentService   bool
 }
 
 func startOutageWorld(t *testing.T, databases programtest.Databases, stores *gatedStores) *outageWorld {
@@ -142,10 +144,19 @@ func (o *outageWorld) blockSession() {
 	o.waitUntil("the session has waited for blocked_bad", fmt.Sprintf(isLongEnoughSQL, waiter.PgConn().PID()))
 }
 
-// runCheck does what the program does by itself in a minute.
+const maxTickAttempts = 3
+
+// runCheck does what the program does by itself in a minute. It repeats a tick in which a healthy service was too slow.
+// Otherwise backdateFailures would turn a busy machine into a second outage.
 func (o *outageWorld) runCheck() {
-	o.Neon.RecordQuery(time.Now())
-	_ = o.app.Scheduler.Tick(o.t.Context()) // the log has the errors
+	for range maxTickAttempts {
+		o.Neon.RecordQuery(time.Now())
+		err := o.app.Scheduler.Tick(o.t.Context()) // the log has the errors
+		if o.hasSilentService || !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+		o.t.Logf("a tick was too slow: %v", err)
+	}
 	o.app.Scheduler.RaiseAlarmsOrPostStateDBOutage(o.t.Context(), nil)
 
 	const hasTriedSQL = "SELECT coalesce(max(attempts) > 0, true) FROM dbbot.messages WHERE sent < wanted AND NOT lost"
