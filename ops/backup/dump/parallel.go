@@ -28,7 +28,7 @@ import (
 // pg_dump can use several sessions only if it writes a folder. dbbot reads the files of this folder while they grow,
 // deletes them, and writes the same archive that a single session would have written.
 
-func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onMessage func()) error {
+func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onActivity func()) error {
 	tempFolder, err := workdir.Create(0)
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onMessage 
 	args := append(b.dumpArguments("directory"), "--jobs="+strconv.Itoa(b.options.ParallelSessions), "--no-sync", "--file="+folder.dir)
 	c := b.newCommand(b.preflight.programs.DumpPath, args...)
 	c.OnStderrLine = func(line string) {
-		onMessage()
+		onActivity()
 		if _, item, isFinished := strings.Cut(line, "finished item "); isFinished {
 			number, _, _ := strings.Cut(item, " ")
 			folder.finishedEntries.Store(number, true)
@@ -47,7 +47,13 @@ func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onMessage 
 	}
 
 	g, ctx := errgroup.WithContext(ctx)
+	watchCtx, stopWatching := context.WithCancel(ctx)
 	g.Go(func() error {
+		folder.watchSize(watchCtx, b.timeouts.serverSilence/sizeChecksPerSilence, onActivity)
+		return nil
+	})
+	g.Go(func() error {
+		defer stopWatching()
 		defer b.releaseSnapshot() // nobody knows when the last worker has imported it
 		err := pgtools.Run(ctx, c)
 		folder.isComplete.Store(err == nil)
@@ -66,7 +72,29 @@ type dumpFolder struct {
 	isComplete      atomic.Bool // pg_dump has succeeded
 }
 
-const filePollInterval = 20 * time.Millisecond
+const (
+	filePollInterval     = 20 * time.Millisecond
+	sizeChecksPerSilence = 10
+)
+
+// watchSize calls onChange while pg_dump writes any file. The archive can wait long for a table that no session has begun.
+func (d *dumpFolder) watchSize(ctx context.Context, interval time.Duration, onChange func()) {
+	var previousSize int64
+	for ops.Sleep(ctx, interval) {
+		var size int64
+		files, _ := os.ReadDir(d.dir) // the folder does not exist before pg_dump creates it
+		for _, file := range files {
+			if info, err := file.Info(); err == nil { // otherwise it was sent and deleted
+				size += info.Size()
+			}
+		}
+
+		if size != previousSize {
+			onChange()
+		}
+		previousSize = size
+	}
+}
 
 // sendArchiveWhileDumping writes the archive to w while pg_dump still writes the folder. sessionBytesAtCompletion comes from estimateCompletionOrder.
 func (d *dumpFolder) sendArchiveWhileDumping(ctx context.Context, w io.Writer, sessionBytesAtCompletion map[uint32]int64) error {

@@ -7,8 +7,10 @@ import (
 	"os"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // buildTableOfContents builds a table of contents in the directory format of pg_dump 15. Some of its rows depend on others, which
@@ -77,5 +79,23 @@ func TestCompletionOrderAssignsLargestTablesToSessionsFirst(t *testing.T) {
 	w := &copyProgress{tables: map[uint32]tableSize{1: {bytes: 900}, 2: {bytes: 300}, 3: {bytes: 200}, 4: {bytes: 100}}}
 	if got, want := w.estimateCompletionOrder(2), map[uint32]int64{1: 900, 2: 300, 3: 500, 4: 600}; !maps.Equal(got, want) {
 		t.Errorf("completion order = %v, want %v", got, want)
+	}
+}
+
+func TestParallelBackupIsSilentOnlyIfNoFileGrows(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	const createFolder = `for arg; do [[ $arg == --file=* ]] && dir=${arg#--file=}; done; mkdir "$dir"; echo row > "$dir/9.dat"; `
+	for name, test := range map[string]struct{ script, want string }{
+		"grows":  {`for _ in {1..40}; do echo row >> "$dir/9.dat"; sleep 0.1; done; echo "pg_dump: error: last row" >&2; exit 1`, "last row"},
+		"stalls": {"exec sleep 600", "the server sent no data for 3s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newFixture(t, shopTemplate.NewDatabase(t))
+			w.ParallelSessions, w.timeouts.serverSilence = 2, 3*time.Second
+			w.replaceProgram(t, "pg_dump", createFolder+test.script)
+			w.expectBackupFails(t, t.Context(), test.want)
+		})
 	}
 }
