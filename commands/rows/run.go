@@ -208,12 +208,17 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 	return planned, nil
 }
 
-// checkReadsOnlyVisibleData applies if nobody must approve a change of rows. Such a statement could otherwise copy a hidden column
-// into a visible one, or show its values through a condition.
+// checkReadsOnlyVisibleData applies if nobody must approve a change of rows, as in a series. Such a statement could otherwise copy
+// a hidden column into a visible one, or show its values through a condition.
 func (t Tools) checkReadsOnlyVisibleData(ctx context.Context, wanted wantedStatement, plan rowChangePlan) error {
-	database, needsApproval := wanted.target.Database, t.Policy.Rule(wanted.Risk(), wanted.target).Approve != nil
-	if needsApproval || wanted.Kind() != script.KindRows || !t.Databases[database].HasQueryLogin {
+	database, hasApprovers := wanted.target.Database, t.Policy.Rule(wanted.Risk(), wanted.target).Approve != nil
+	if hasApprovers && wanted.series == 0 || wanted.Kind() != script.KindRows || !t.Databases[database].HasQueryLogin {
 		return nil
+	}
+
+	hint := "Use other columns and fixed values, or write a migration. dbbot's operator can also add approve: to change in the policy."
+	if hasApprovers {
+		hint = "Request it without the series, so that people approve it."
 	}
 
 	for _, statement := range plan.listRowStatements() {
@@ -221,7 +226,7 @@ func (t Tools) checkReadsOnlyVisibleData(ctx context.Context, wanted wantedState
 		if errors.Is(err, query.ErrStatement) {
 			return &ops.Error{
 				Message: "Without an approval, a statement can read only what a query can. " + ops.ErrorMessage(err, "") + " Nothing was run.",
-				Hint:    "Use other columns and fixed values, or write a migration. dbbot's operator can also add approve: to change in the policy.",
+				Hint:    hint,
 			}
 		}
 		if err != nil {

@@ -38,6 +38,8 @@ func findColumnUses(tree *pg.Node) columnUses {
 			if n.GetAlias() != nil {
 				uses.wholeTables = append(uses.wholeTables, listJoinedTables(n.GetLarg(), n.GetRarg())...)
 			}
+		case *pg.IndexElem: // ON CONFLICT (email)
+			uses.names = append(uses.names, n.GetName())
 		case *pg.ColumnRef:
 			name, alias := sqltree.UnqualifiedName(n.GetFields()), sqltree.UnqualifiedName(n.GetFields()[:len(n.GetFields())-1])
 			uses.names, uses.qualified[alias] = append(uses.names, name), append(uses.qualified[alias], name)
@@ -66,7 +68,7 @@ func (c columnUses) mayRead(reference *pg.RangeVar, table Table, columns []strin
 }
 
 // CheckReads returns a function that refuses an INSERT, UPDATE or DELETE that could copy values to where a query can read them.
-// The function gets the transaction that would run the statement. Its refusals have the cause ErrStatement.
+// The function gets the transaction that would run the statement. Its refusals of the statement have the cause ErrStatement.
 func (s *Service) CheckReads(database, sql string) func(context.Context, *pgx.Conn) error {
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		parsed, err := pg.Parse(sql)
@@ -80,13 +82,38 @@ func (s *Service) CheckReads(database, sql string) func(context.Context, *pgx.Co
 	}
 }
 
+// conflictColumnsSQL returns the columns of the constraint $2 of the tables $1.
+const conflictColumnsSQL = `
+SELECT coalesce(array_agg(attname::text), '{}') FROM pg_constraint JOIN pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey)
+WHERE conrelid = ANY ($1::oid[]) AND conname = $2`
+
 func (d Database) checkReads(ctx context.Context, tx *pgx.Conn, s Statement) error {
-	tables, err := d.readNamedTables(ctx, tx, s, d.roleName())
+	role, roleExists := d.roleName(), false
+	if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = $1)", role).Scan(&roleExists); err != nil {
+		return err
+	}
+	if !roleExists {
+		return &ops.Error{
+			Message: "The role “" + ops.PrintableName(role) + "” of query_url does not exist, so dbbot cannot check what this reads. Nothing was run.",
+			Hint:    "dbbot's operator can create the role, or correct query_url.",
+		}
+	}
+
+	tables, err := d.readNamedTables(ctx, tx, s, role)
 	if err != nil {
 		return err
 	}
 
-	uses := findColumnUses(s.tree)
+	uses, insert := findColumnUses(s.tree), s.tree.GetInsertStmt()
+	if constraint := insert.GetOnConflictClause().GetInfer().GetConname(); constraint != "" {
+		var columns []string
+		if err := tx.QueryRow(ctx, conflictColumnsSQL, listOIDs(tables), constraint).Scan(&columns); err != nil {
+			return err
+		}
+		uses.names = append(uses.names, columns...)
+	}
+
+	var readTables []Table
 	for _, reference := range uses.tables {
 		table, _ := s.findTable(tables, reference)
 		isGrantable := table.IsOfApplication && !table.IsView
@@ -95,6 +122,13 @@ func (d Database) checkReads(ctx context.Context, tx *pgx.Conn, s Statement) err
 			column := closed[max(0, slices.IndexFunc(closed, func(name string) bool { return slices.Contains(uses.names, name) }))]
 			return statementError("A query cannot read "+ops.PrintableName(table.DisplayName())+"."+ops.PrintableName(column)+".", "")
 		}
+
+		if onlyAddsRows := reference == insert.GetRelation() && insert.GetOnConflictClause() == nil; !onlyAddsRows {
+			readTables = append(readTables, table)
+		}
+	}
+	if err := refuseFilteredTables(ctx, tx, readTables, role); err != nil {
+		return err
 	}
 	return refuseUnsafeCode(ctx, tx, s.text, s.tree, tables)
 }

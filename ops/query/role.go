@@ -72,7 +72,7 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 
 func readClosedTables(ctx context.Context, conn *pgx.Conn, tables []Table) ([]string, error) {
 	granted := ops.Filter(tables, func(t Table) bool { return !t.IsView && t.CanUseSchema && len(t.visibleColumns()) > 0 })
-	filtered, err := readFilteredTables(ctx, conn, granted)
+	filtered, err := readFilteredTables(ctx, conn, granted, "")
 	closed := ops.Filter(filtered, filteredTable.lacksPolicy)
 	return ops.Map(closed, filteredTable.sqlName), err
 }

@@ -3,6 +3,7 @@ package query
 import (
 	"context"
 	_ "embed"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -22,11 +23,12 @@ type filteredTable struct {
 	relationName
 	IsReadByLogin bool // otherwise by the owner of a view
 	HasOwnPolicy  bool // a policy for SELECT names the role that reads it
+	MayHideRows   bool // its policies do not plainly allow all rows
 }
 
-// readFilteredTables returns the filtered tables among these tables, and behind these views.
-func readFilteredTables(ctx context.Context, conn *pgx.Conn, tables []Table) ([]filteredTable, error) {
-	rows, _ := conn.Query(ctx, rowSecuritySQL, listOIDs(tables))
+// readFilteredTables returns the filtered tables among these tables, and behind these views. An empty role is the session's own.
+func readFilteredTables(ctx context.Context, conn *pgx.Conn, tables []Table, role string) ([]filteredTable, error) {
+	rows, _ := conn.Query(ctx, rowSecuritySQL, listOIDs(tables), role)
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[filteredTable])
 }
 
@@ -35,12 +37,30 @@ func (f filteredTable) lacksPolicy() bool { return !f.HasOwnPolicy }
 // allowOwnPolicies turns row security on if the team has written a policy for each filtered table. Otherwise it stays off,
 // and PostgreSQL refuses the statement instead of leaving out rows.
 func (s *session) allowOwnPolicies(ctx context.Context) error {
-	filtered, err := readFilteredTables(ctx, s.conn, s.tables)
+	filtered, err := readFilteredTables(ctx, s.conn, s.tables, "")
+	for i, table := range s.tables {
+		hidesRows := func(f filteredTable) bool {
+			return f.relationName == table.relationName && f.IsReadByLogin && f.MayHideRows
+		}
+		s.tables[i].HasRowSecurity = slices.ContainsFunc(filtered, hidesRows)
+	}
+
 	s.closedTables = ops.Filter(filtered, filteredTable.lacksPolicy)
 	if err != nil || len(filtered) == 0 || len(s.closedTables) > 0 {
 		return err
 	}
 	return connect.ExecScript(ctx, s.conn, "SET LOCAL row_security = on")
+}
+
+// refuseFilteredTables is for a statement that runs with another login, and so would see the rows that a role's policies hide.
+func refuseFilteredTables(ctx context.Context, conn *pgx.Conn, tables []Table, role string) error {
+	filtered, err := readFilteredTables(ctx, conn, tables, role)
+	for _, table := range filtered {
+		if table.lacksPolicy() || table.MayHideRows {
+			return statementError("Row security hides rows of "+ops.PrintableName(table.DisplayName())+" from queries.", "")
+		}
+	}
+	return err
 }
 
 func (s *session) explainRowSecurity(table filteredTable) *ops.Error {

@@ -22,7 +22,7 @@ type Table struct {
 	IsView          bool           `json:"is_view"`    // also materialized views and foreign tables
 	IsCatalog       bool           `json:"is_catalog"`
 	IsOfApplication bool           `json:"is_of_application"`
-	HasRowSecurity  bool           `json:"has_row_security"` // it may hide rows from the role that asked
+	HasRowSecurity  bool           `json:"-"` // it may hide rows from the query; see allowOwnPolicies
 	CanUseSchema    bool           `json:"can_use_schema"`
 	HasTableGrant   bool           `json:"has_table_grant"` // to the role itself
 	Ancestors       []relationName `json:"ancestors"`       // of a partition

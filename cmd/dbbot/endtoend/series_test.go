@@ -23,7 +23,12 @@ type seriesAgent struct {
 func newSeriesAgent(t *testing.T) seriesAgent {
 	t.Helper()
 	databases := programtest.TakeDatabases(t)
-	c, address := newAgentConversationWith(t, "testdata/migrate.yml", databases, programtest.NewShop(t, databases))
+	return newSeriesAgentWith(t, "testdata/migrate.yml", databases, programtest.NewShop(t, databases))
+}
+
+func newSeriesAgentWith(t *testing.T, configuration string, databases programtest.Databases, shop programtest.Shop) seriesAgent {
+	t.Helper()
+	c, address := newAgentConversationWith(t, configuration, databases, shop)
 	token := c.newToken("ana")
 	session, err := connectAgent(t, address, token, "")
 	if err != nil {
@@ -125,6 +130,24 @@ func TestStatementSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
 	a.expectOutcome(6, "Request 6: succeeded.")
 	a.playStep("the shop says by somebody else to: SELECT note FROM parcels WHERE id = 1")
 	a.playStep("the shop says 1-9 9 to: SELECT concat(min(id), '-', max(id), ' ', (SELECT count(*) FROM labels)) FROM parcels")
+}
+
+func TestStatementOfSeriesMayReadOnlyWhatQueryCan(t *testing.T) {
+	clustertest.SkipIfShort(t)
+	t.Parallel()
+	databases := programtest.TakeDatabases(t)
+	shop := programtest.NewPrismaShop(t, databases)
+	shop.QueryURL, shop.BackupURL, shop.Store = shop.URL, databases.BackupURL(shop.Database), t.TempDir()
+	a := newSeriesAgentWith(t, "testdata/query.yml", databases, shop)
+	a.execInShop("CREATE TABLE users (id int PRIMARY KEY, name text, email text); INSERT INTO users VALUES (1, 'Ben', 'ben@example.com')")
+	a.startSeries(1, "series 5 30m users shop")
+
+	const copyEmail = "run UPDATE users SET name = email WHERE id = 1 shop"
+	a.expectAnswer(copyEmail, 1, "A query cannot read users.email.")
+	a.expectAnswer(copyEmail, 1, "Request it without the series")
+	a.expectAnswer("run UPDATE users SET name = upper(name) WHERE id = 1 shop", 1, "Request 2: succeeded.")
+	a.expectAnswer(copyEmail, 0, "Request 3: pending.")
+	a.playStep("the shop says BEN to: SELECT name FROM users")
 }
 
 // A series also ends when its time is over, and when a person ends it.

@@ -4,10 +4,6 @@ SELECT coalesce(json_agg(json_build_object(
   'is_view', c.relkind NOT IN ('r', 'p'),
   'is_catalog', n.nspname IN ('pg_catalog', 'information_schema'),
   'is_of_application', c.oid IN ({{relations of the application}}),
-  'has_row_security', row_security_active(c.oid) AND (
-    SELECT bool_or(polpermissive AND pg_get_expr(polqual, polrelid) = 'true') IS NOT TRUE OR bool_or(NOT polpermissive)
-    FROM pg_policy WHERE polrelid = c.oid AND polcmd IN ('r', '*')
-      AND EXISTS (SELECT FROM unnest(polroles) role WHERE role = 0 OR pg_has_role(nullif(role, 0), 'USAGE'))),
   'can_use_schema', has_schema_privilege(reader.oid, n.oid, 'USAGE'),
   'has_table_grant', EXISTS (
     SELECT FROM aclexplode(c.relacl) g WHERE g.grantee = reader.oid AND g.privilege_type = 'SELECT'),
