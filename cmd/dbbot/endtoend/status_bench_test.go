@@ -15,7 +15,6 @@ import (
 
 // BenchmarkStatusFromCommandToAnswer measures the whole `/db status`, over the local workspace, on a database with
 // 200 tables. With traffic, dbbot takes more samples of the sessions to measure the load.
-// Use -benchtime 20x at most, because dbbot limits the commands of each person.
 func BenchmarkStatusFromCommandToAnswer(b *testing.B) {
 	for _, clients := range []int{0, 4} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) { benchmarkStatus(b, clients) })
@@ -33,6 +32,10 @@ func benchmarkStatus(b *testing.B, clients int) {
 
 	var durations []time.Duration
 	for b.Loop() {
+		if len(durations) > 0 {
+			ops.Sleep(b.Context(), 2*time.Second) // dbbot limits the commands of each person
+		}
+
 		sentAt := time.Now()
 		w.callPage(b, "say", map[string]any{"as": "U0ANA", "channel": "C0ORDERS", "text": "/db status orders"}, nil)
 		ana.waitForText(b, lanePrivate, "the status", "…orders · production…")
@@ -40,6 +43,7 @@ func benchmarkStatus(b *testing.B, clients int) {
 	}
 
 	slices.Sort(durations)
+	b.ReportMetric(0, "ns/op") // it would include the pauses
 	b.ReportMetric(float64(durations[len(durations)/2].Milliseconds()), "p50-ms")
 	b.ReportMetric(float64(durations[len(durations)-1].Milliseconds()), "longest-ms")
 }
