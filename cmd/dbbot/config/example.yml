@@ -30,7 +30,8 @@ policy:
       # backup: never         # by default, a change that loses data first takes a backup, or else makes a restore point
       restore_point: before   # before each migration, make a restore point at the provider, or take a backup
     destroy: {allow: [leads],     approve: {by: [leads], count: 2, within: 15m}}
-    run: [rows, upkeep]       # statements for /db run: rows, upkeep, rights, schema. values: show text keys. Default: off
+    run: [rows, upkeep]       # statements for /db run: rows, upkeep, rights, schema. values: show text keys.
+                              # Default: off in production, and elsewhere only with an approval
     restore_into: operate     # risk of a restore into a new database. Default: operate
   - environments: ["*"]
     read:    {allow: [everyone]}
