@@ -103,7 +103,7 @@ func describeAccessFailures(failures []compare.AccessFailure) effect {
 	first := failures[0]
 	if len(failures) == 1 {
 		return effect{answer.Textf("%s cannot run %s on %v: %s.",
-			formatRoles(first.Roles), formatCommands(first.Commands), tableSpan(first.Table), formatServerError(first.Error))}
+			formatRoles(first.Roles), formatCommands(first.Commands), tableSpan(first.Table), formatServerError(first.Error.Message, first.Error.Code))}
 	}
 
 	var roles, tables []string
@@ -116,7 +116,7 @@ func describeAccessFailures(failures []compare.AccessFailure) effect {
 	if len(tables) > maxTablesOfFailure {
 		where = answer.Textf("%d tables, such as %v", len(tables), where)
 	}
-	return effect{answer.Textf("%s cannot use %v: %s.", formatRoles(roles), where, formatServerError(first.Error))}
+	return effect{answer.Textf("%s cannot use %v: %s.", formatRoles(roles), where, formatServerError(first.Error.Message, first.Error.Code))}
 }
 
 func withEffect(effect access.Effect) func(lint.Finding) bool {
@@ -148,6 +148,9 @@ func (m migrationPreview) describeEffect(isOfSection func(lint.Finding) bool, se
 		lines := append(effect{answer.PlainText(f.Message)}, describeOldAndNewSQL(f)...)
 		if f.SaferSQL != "" {
 			lines = append(lines, answer.Figure("Add", formatCondition(f.SaferSQL)))
+		}
+		if len(group.effects) > 0 { // an empty line begins a paragraph
+			lines = slices.Insert(lines, 0, answer.Text{{}})
 		}
 		group.effects, group.advice = append(group.effects, lines), f.Why
 		group.section.Severity = max(group.section.Severity, severityOfFinding(f))

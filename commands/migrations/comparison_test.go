@@ -86,6 +86,12 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 		}}, ops.Critical},
 		{"privileges are lost", compare.Report{Comparison: lint.Comparison{Before: letters(1, forWeb), After: letters(2, nil)}}, ops.Critical},
 		{"a policy is wider", compare.Report{Comparison: lint.Comparison{Before: letters(1, forWeb, own), After: letters(1, forWeb, wide)}}, ops.Warning},
+		{"two tables are opened", compare.Report{Comparison: lint.Comparison{Findings: []lint.Finding{
+			{Rule: "no-row-security", Level: lint.Warning, Message: "anon can read rows of notes through the view a."},
+			{Rule: "no-row-security", Level: lint.Warning, Message: "anon can read rows of notes through the view b."},
+			{Rule: "policy-changed", Level: lint.Warning, Effect: access.ChangedPolicy, Message: "The policy a changes.", After: "USING (a)"},
+			{Rule: "policy-changed", Level: lint.Warning, Effect: access.ChangedPolicy, Message: "The policy b changes.", After: "USING (b)"},
+		}}}, ops.Warning},
 		{"a new policy was not tried", compare.Report{
 			Comparison: lint.Comparison{Before: letters(1, forWeb), After: letters(1, forWeb, own)}, UntriedRoles: []string{"web"},
 		}, ops.Unknown},

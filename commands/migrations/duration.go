@@ -63,7 +63,8 @@ type blockedTable struct {
 	untimedStatement string // the first one whose time is unknown; empty if there is none
 }
 
-// blockedTablesParagraph has a line for each table that a transaction with a warning about locks blocks.
+// blockedTablesParagraph has a line for each table that a transaction with a warning about locks blocks. A card with
+// other warnings also has the tables that stay blocked during a backfill.
 func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	var lines []answer.Text
 	severity := ops.NoSeverity
@@ -73,14 +74,15 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 			warnings := ops.Filter(m.stepFindings(step), func(f lint.Finding) bool {
 				return f.Statement >= first && f.Statement < end && (hasDuration(f) || f.Rule == "lock-held") && f.Level != lint.Note && !isAllowed(f)
 			})
+			tables := m.listBlockedTables(step, first, end)
 			if len(warnings) == 0 {
-				continue
+				tables = ops.Filter(tables, func(t blockedTable) bool { return t.untimedStatement != "" && m.severity() > ops.OK })
 			}
 
 			for _, f := range ops.Filter(warnings, func(f lint.Finding) bool { return f.Rule == "lock-held" }) {
 				severity = max(severity, severityOfFinding(f))
 			}
-			lines = append(lines, ops.Map(m.listBlockedTables(step, first, end), blockedTable.describe)...)
+			lines = append(lines, ops.Map(tables, blockedTable.describe)...)
 		}
 	}
 	if len(lines) == 0 {

@@ -26,7 +26,11 @@ func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
 		"BEGIN; ALTER TABLE tags ADD n int; COMMIT;\nBEGIN; CREATE INDEX ON orders (total); COMMIT;": {
 			"orders is blocked for writes from line 2 until the commit. dbbot estimates about 8 seconds.",
 		},
-		"ALTER TABLE tags ADD n int;": nil,
+		"ALTER TABLE tags ADD n int;\nUPDATE tags SET n = 1;\nALTER TABLE tags RENAME TO labels;": {
+			"tags is blocked for reads and writes from line 1 " + untimed + "UPDATE in line 2.",
+		},
+		"ALTER TABLE tags ADD n int;\nUPDATE tags SET n = 1;": nil,
+		"ALTER TABLE tags ADD n int;":                         nil,
 	} {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
 			"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,

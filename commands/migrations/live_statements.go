@@ -133,7 +133,7 @@ func groupUncheckedValues(restrictions []compare.Restriction) effectGroup {
 }
 
 func describeFailingStatement(s compare.LiveStatement) effect {
-	return effect{answer.Textf("%v (%v) fails: %s.", statementSpan(s), describeUsage(s), formatServerError(s.Error))}
+	return effect{answer.Textf("%v (%v) fails: %s.", statementSpan(s), describeUsage(s), formatServerError(s.Error.Message, s.Error.Code))}
 }
 
 func describeRetypedStatement(s compare.LiveStatement) effect {
@@ -158,8 +158,8 @@ func describeUsage(s compare.LiveStatement) answer.Text {
 	return answer.Textf("%s, %s since %v", role, answer.FormatGroupedCount(s.Calls, "call"), answer.MomentSpan(s.Since))
 }
 
-func formatServerError(e compare.ServerError) string {
-	return strings.TrimSuffix(e.Message, ".") + answer.SQLStateInBrackets(e.Code)
+func formatServerError(message, code string) string {
+	return strings.TrimSpace(strings.TrimSuffix(message, ".") + answer.SQLStateInBrackets(code))
 }
 
 // describeUncheckedStatements says why live statements were not checked. It is empty if the card's figures say it all.

@@ -48,15 +48,12 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 	}
 	switch {
 	case nonBlocking > 0 && len(lines) > 0:
-		lines = append(lines, answer.Textf("The other %s nothing.", statementsKeepVerbText(nonBlocking)))
+		others := ops.Plural(nonBlocking, "statement blocks", fmt.Sprintf("%d statements block", nonBlocking))
+		lines = append(lines, answer.Textf("The other %s nothing.", others))
 	case nonBlocking > 0:
 		lines = append(lines, answer.PlainText("Blocks nothing."))
 	}
 	return lines
-}
-
-func statementsKeepVerbText(n int) string {
-	return ops.Plural(n, "statement blocks", fmt.Sprintf("%d statements block", n))
 }
 
 // describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.

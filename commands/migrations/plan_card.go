@@ -65,15 +65,14 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section 
 	blockers := answer.Paragraph(ops.Warning, m.describeLockHolders()...)
 	blockers.Buttons = m.endLockHolderButtons(asker)
 
-	paragraphs := []*answer.Section{
-		m.dataLossParagraph(),
-		answer.Paragraph(ops.Critical, m.describeRisks(lint.Severe)...),
-		answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...),
-		blockers,
-		answer.Paragraph(ops.Warning, m.describeRisks(lint.Warning)...),
-		answer.Paragraph(ops.Warning, m.describeUncheckedParts()...),
-		answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)),
-	}
+	paragraphs := slices.Concat(
+		[]*answer.Section{m.dataLossParagraph()},
+		m.riskParagraphs(lint.Severe),
+		[]*answer.Section{answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...), blockers},
+		m.riskParagraphs(lint.Warning),
+	)
+	paragraphs = append(paragraphs,
+		answer.Paragraph(ops.Warning, m.describeUncheckedParts()...), answer.Paragraph(ops.Warning, describeCommitDoubts(m.Set.Commit)))
 	return ops.Filter(paragraphs, func(s *answer.Section) bool { return len(s.Summary) > 0 })
 }
 
@@ -106,18 +105,20 @@ func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
 	return answer.PlainText(f.Message)
 }
 
-// describeRisks has one line for each different finding of a level, except for those with a paragraph of their own.
-func (m migrationPreview) describeRisks(level lint.Level) (lines []answer.Text) {
-	isShown := map[string]bool{}
-	for _, f := range m.findingsOfLevel(level) {
-		isInBlockedTables := f.Rule == "lock-held" // see blockedTablesParagraph
-		if f.LosesData || f.Holder != nil || hasEffectSection(f) || isInBlockedTables || isShown[f.Message] || len(lines) == maxShownLosses {
-			continue
+// riskParagraphs gives each of the first findings about access a paragraph. The other findings of the level share one.
+func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer.Section) {
+	var lines []answer.Text
+	for _, f := range m.listRisks(level) {
+		line := answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + m.describeMeasuredDuration(f))
+		switch {
+		case f.Holder != nil, f.Rule == "lock-held": // see describeLockHolders and blockedTablesParagraph
+		case f.ChangesAccess() && len(paragraphs) < maxShownRisks:
+			paragraphs = append(paragraphs, answer.Paragraph(severityOfFinding(f), line))
+		case len(lines) < maxShownLosses:
+			lines = append(lines, line)
 		}
-		isShown[f.Message] = true
-		lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)+m.describeMeasuredDuration(f)))
 	}
-	return lines
+	return append(paragraphs, answer.Paragraph(severityOfFinding(lint.Finding{Level: level}), lines...))
 }
 
 func (m migrationPreview) describeLockHolders() []answer.Text {

@@ -118,7 +118,7 @@ func (m migrationPreview) checkCanSucceed() error {
 	file := ops.Printable(m.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
 	hint := "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + "."
 	return &ops.Error{
-		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, m.rehearsalErrorText(), m.describeScratchDatabase()),
+		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, formatServerError(f.Message, f.Code), m.describeScratchDatabase()),
 		Hint:    cmp.Or(m.suggestBaseline(), hint),
 	}
 }
@@ -163,11 +163,6 @@ func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Ta
 	return view
 }
 
-func (m migrationPreview) rehearsalErrorText() string {
-	f := m.rehearsal.Failure
-	return strings.TrimSpace(strings.TrimSuffix(f.Message, ".") + answer.SQLStateInBrackets(f.Code))
-}
-
 func (m migrationPreview) describeScratchDatabase() string {
 	content := "made from the schema, without rows"
 	if m.rehearsal.HasRows {
@@ -186,7 +181,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 	step := m.steps[f.Step]
 	section := answer.Section{ID: "rehearsal_failed", Title: "The rehearsal failed", Severity: ops.Critical}
 	name := answer.StrongSpan(answer.ShortName(step.Step.Migration.Name))
-	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + m.rehearsalErrorText()}}
+	section.Summary = answer.Text{name, {Text: lineNumberSuffix(f.Line) + ": " + formatServerError(f.Message, f.Code)}}
 	if f.Statement >= 0 && f.Statement < len(step.Script.Statements) {
 		text := step.Script.Statements[f.Statement].DisplayText()
 		sql := ops.Printable(strings.Join(strings.Fields(text[ops.FirstSQLTokenOffset(text):]), " "), maxSQLRunes)

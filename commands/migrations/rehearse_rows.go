@@ -169,7 +169,7 @@ func rowAccessFailureSection(report *compare.Report) *answer.Section {
 func rowFailureSection(trace rehearse.Trace, step apply.PreparedStep, showsAllKeys bool) answer.Section {
 	f := trace.Failure
 	where := answer.ShortName(step.Step.Migration.Name) + lineNumberSuffix(f.Line)
-	message := strings.TrimSpace(strings.TrimSuffix(f.Message, ".") + answer.SQLStateInBrackets(f.Code))
+	message := formatServerError(f.Message, f.Code)
 	section := answer.Section{ID: "fails_on_real_rows", Title: "Fails on real rows", Severity: ops.Critical}
 	if f.Rows == nil {
 		section.Summary = answer.PlainText(where + ": " + message)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -149,27 +148,28 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 // maxShownRisks is how many of the linter's warnings are shown before the files.
 const maxShownRisks = 5
 
-// riskSection lists the linter's warnings of all files, without repetitions and the severe ones first. It is nil if there are none.
+// listRisks returns the different findings of a level that have no section of their own.
+func (m migrationPreview) listRisks(level lint.Level) []lint.Finding {
+	isListed := map[string]bool{}
+	return ops.Filter(m.findingsOfLevel(level), func(f lint.Finding) bool {
+		isNew := !f.LosesData && !hasEffectSection(f) && !isListed[f.Message]
+		isListed[f.Message] = isListed[f.Message] || isNew
+		return isNew
+	})
+}
+
+// riskSection lists the linter's warnings of all files, the severe ones first. It is nil if there are none.
 func (m migrationPreview) riskSection() *answer.Section {
-	section := &answer.Section{ID: "risks", Title: "Risks", Severity: ops.Warning}
-	if m.countFindings(lint.Severe) > 0 {
-		section.Severity = ops.Critical
-	}
-	var messages []string
-	for _, f := range slices.Concat(m.findingsOfLevel(lint.Severe), m.findingsOfLevel(lint.Warning)) {
-		if f.LosesData || hasEffectSection(f) || slices.Contains(messages, f.Message) {
-			continue
-		}
-		messages = append(messages, f.Message)
-		if len(messages) <= maxShownRisks {
-			section.Lines = append(section.Lines, answer.PlainText(f.Message+m.describeDuration(f)))
-		}
-	}
-	if len(messages) == 0 {
+	risks := append(m.listRisks(lint.Severe), m.listRisks(lint.Warning)...)
+	if len(risks) == 0 {
 		return nil
 	}
-	if more := len(messages) - maxShownRisks; more > 0 {
-		section.Lines = append(section.Lines, answer.Textf("and %d more, in their files", more))
+
+	lines := ops.Map(risks, func(f lint.Finding) answer.Text { return answer.PlainText(f.Message + m.describeDuration(f)) })
+	section := &answer.Section{ID: "risks", Title: "Risks", Severity: ops.Warning}
+	section.Lines = answer.TruncateLines(maxShownRisks, lines, "and %d more, in their files")
+	if m.countFindings(lint.Severe) > 0 {
+		section.Severity = ops.Critical
 	}
 	return section
 }
@@ -273,10 +273,7 @@ func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
 	code := answer.Code{Title: fmt.Sprintf("%s, sum %s", ops.Printable(file.Path, answer.MaxNameRunes), file.Sum[:min(len(file.Sum), shortSumLength)])}
 	sql := string(file.SQL)
 	if len(sql) > *bytesLeft {
-		sql = sql[:*bytesLeft]
-		for !utf8.ValidString(sql) && sql != "" {
-			sql = sql[:len(sql)-1]
-		}
+		sql = strings.ToValidUTF8(sql[:*bytesLeft], "")
 		code.Title += fmt.Sprintf(": the first %s of %s", ops.Bytes(len(sql)), ops.Bytes(len(file.SQL)))
 	}
 	*bytesLeft -= len(sql)

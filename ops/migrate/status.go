@@ -52,10 +52,7 @@ func (s Status) HistoryRows() []HistoryRow { return s.history.Rows }
 // BranchConflicts returns the migrations of the folder that contradict each other, with what to do in this database.
 func (s Status) BranchConflicts() (sentences []string) {
 	isPending := func(name string) bool { return slices.Contains(Names(s.Pending), name) }
-	for _, c := range s.set.BranchConflicts {
-		sentences = append(sentences, c.String()+" "+c.Advice(isPending))
-	}
-	return sentences
+	return ops.Map(s.set.BranchConflicts, func(c BranchConflict) string { return c.String() + " " + c.Advice(isPending) })
 }
 
 // CurrentName returns CurrentVersion, or the name of its migration if people know the tool's migrations by their names.

@@ -20,6 +20,13 @@ type Plan struct {
 	Statements    []Statement   // in the order in which State got them; not empty
 	State         *schema.State // after all of them
 	Before, After schema.Facts  // of a rehearsal; zero without one
+	LiveUses      []Use         // of tables whose policies change; empty without a rehearsal
+}
+
+// Use says that a recorded statement of a role reads a table, or writes to it.
+type Use struct {
+	Role, Table string
+	Writes      bool
 }
 
 // Statement is a statement of a file or of a DO block.

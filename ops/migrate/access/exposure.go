@@ -145,7 +145,8 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	}
 
 	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!function.WritesRows() || old.WritesRows())
-	if wasAsOpen || function.IsConditionOfPolicy() || functionHasGuard.MatchString(function.Body) {
+	isHarmlessRead := !function.WritesRows() && (r.returnsOneKey(function) || r.isGrantedToAnon(o.Key))
+	if wasAsOpen || isHarmlessRead || functionHasGuard.MatchString(function.Body) {
 		severity = ops.OK
 	}
 
@@ -155,6 +156,21 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 		SaferSQL: "REVOKE EXECUTE ON " + safersql.Object(o.Key) + " FROM " + grantees + ";",
 	}
 	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), schema.DisplayObject(o.Key))
+}
+
+// returnsOneKey reports whether the result is one flag, integer, id or enum value. Policies look up a user's role or team like this.
+func (r *review) returnsOneKey(f schema.Function) bool {
+	_, isOwnType := r.after.Find("type public." + f.ResultType)
+	return !f.ReturnsSet && (isOwnType || slices.Contains([]string{"bool", "int2", "int4", "int8", "uuid"}, f.ResultType))
+}
+
+// isGrantedToAnon reports whether a file publishes this function by name. It ignores GRANT ALL, which dumps write for every function.
+func (r *review) isGrantedToAnon(key string) bool {
+	return slices.ContainsFunc(r.Statements, func(s Statement) bool {
+		g := s.Node.GetGrantStmt()
+		namesFunction := slices.ContainsFunc(g.GetObjects(), func(o *pg.Node) bool { return r.State.KeyOfObject(g.GetObjtype(), o) == key })
+		return namesFunction && g.GetIsGrant() && len(g.GetPrivileges()) > 0 && slices.Contains(r.State.RoleNames(g.GetGrantees()), "anon")
+	})
 }
 
 // usesRowsForAnyCaller returns true if the body is unknown.

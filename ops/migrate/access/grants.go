@@ -89,10 +89,12 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	after, _ := r.after.Find(key)
 	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
 		closesToPublic := word != "schema" && slices.Equal(changed, []string{"anon"})
-		kind.isExpected = closesToPublic || after.IsTriggerFunction
+		closesOwnersRights := after.Function.RunsAsOwner && !slices.ContainsFunc(changed, func(role string) bool { return !isPublicRole(role) })
+		kind.isExpected = closesToPublic || closesOwnersRights || after.IsTriggerFunction
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
-		kind.isExpected = isNewFunction || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
+		isHarmless := isNewFunction || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
+		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // checkChangedPolicies shows the old and the new rule of each policy that selects other rows after the plan. After a rehearsal,
@@ -48,13 +49,37 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		return f.withMessage("%s can only use the rows of %s that the new restrictive policy %s allows.", formatRoleList(roles), table, name)
 	case change.After == nil:
 		return f.withMessage("%s can use more rows of %s, because the restrictive policy %s is dropped.", formatRoleList(roles), table, name)
+	case !slices.ContainsFunc(roles, func(role string) bool { return !r.getsNoFurtherRows(o, change, role) }):
+		f.Severity = ops.OK
+		return f.withMessage("The policy %s of %s changes, and allows no further rows.", name, table)
 	case hasSameRule(*change.Before, *change.After):
-		if requiresLogin(policy) && slices.Equal(change.Before.Roles, []string{"authenticated"}) {
-			f.Severity = ops.OK
-		}
 		return f.withMessage("The policy %s of %s now applies to %s.", name, table, formatRoleList(roles))
 	}
 	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
+}
+
+// getsNoFurtherRows is only true for Supabase's public roles. Other roles are the application's own, for which fewer rows are a risk too.
+func (r *review) getsNoFurtherRows(o changedObject, change policyChange, role string) bool {
+	old, now := *change.Before, *change.After
+	if old.Restrictive || now.Restrictive || !slices.Contains(publicRoles, role) {
+		return false
+	}
+
+	keepsCheck := keepsConditions(cmp.Or(old.Check, old.Using), cmp.Or(now.Check, now.Using))
+	keepsRule := hasSameRule(old, now) || keepsConditions(old.Using, now.Using) && keepsCheck
+	return role == "anon" && requiresLogin(now) || !slices.ContainsFunc(schema.RowPrivileges, func(privilege string) bool {
+		hadAllRows := r.before.RowAccess(o.Key, o.Before, role, privilege).Level == schema.AllRows
+		return r.after.IsBoundBy(now, role, privilege) && !hadAllRows && !(keepsRule && r.before.IsBoundBy(old, role, privilege))
+	})
+}
+
+// keepsConditions reports whether the new condition is the old one, or adds to it with AND.
+func keepsConditions(old, now string) bool {
+	split := func(condition string) []string {
+		return ops.Map(sqltree.Conjuncts(sqltree.ParseExpression(SimplifyCondition(condition))), sqltree.ExpressionSQL)
+	}
+	oldParts, newParts := split(old), split(now)
+	return old == now || len(oldParts) > 0 && !slices.ContainsFunc(oldParts, func(part string) bool { return !slices.Contains(newParts, part) })
 }
 
 // requiresLogin reports whether a permissive policy asks Supabase who has signed in, and has no alternative to that.

@@ -74,8 +74,7 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	kind.level, kind.isNewTable = after.Level, isNewTable
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.hasRowSecurity = o.After.HasRowSecurity
-	// Teams often limit a policy to people who have signed in. It rarely showed rows to others.
-	kind.isExpected = kind.isLoss && role == "anon" && before.Level == schema.SomeRows && writesPolicy(o)
+	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause)
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
 }
 
@@ -87,8 +86,25 @@ func (r *review) newChangeKind(cause Statement) accessChangeKind {
 	return kind
 }
 
-func writesPolicy(o changedObject) bool {
-	return slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
+// isIntendedLoss reports whether a file closes rows to Supabase's public roles on purpose. Signed-in users are the application, so
+// they must keep some rows. So must anon if a live statement needs them, or if nobody who signs in can read them either.
+func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause Statement) bool {
+	writesPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
+	before, isRead := r.before.RowAccess(o.Key, o.Before, role, privilege), privilege == "SELECT"
+
+	switch {
+	case r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows:
+		return slices.Contains(publicRoles, role) && (writesPolicy || before.Level == schema.AllRows)
+	case role != "anon":
+		return false
+	case before.Level == schema.SomeRows && writesPolicy: // such a policy rarely showed rows without a login
+		return true
+	case slices.Contains(r.LiveUses, Use{role, o.Key, !isRead}):
+		return false
+	case isRead:
+		return (writesPolicy || cause.Tag == "REVOKE") && r.after.RowAccess(o.Key, o.After, "authenticated", privilege).Level != schema.NoRows
+	}
+	return writesPolicy || cause.Tag == "REVOKE" || cause.Tag == "DROP POLICY"
 }
 
 // mergeAccessChanges merges the changes that have the same kind and the same key.

@@ -96,10 +96,10 @@ func (c *Conn) queryReadOnlyWithSetting(
 }
 
 // smallTableRowsSQL counts the rows of small tables, because the catalogue's estimates are often wrong for them. It reads
-// only tables that nobody has locked, that this role may read, and that have no row security policy.
+// only tables that nobody has locked, that this role may read, and whose row security does not apply to it.
 const smallTableRowsSQL = `WITH free AS MATERIALIZED (
 	SELECT c.oid, n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-	WHERE n.nspname || '.' || c.relname = ANY ($1) AND c.relkind = 'r' AND c.relpages <= 128 AND NOT c.relrowsecurity
+	WHERE n.nspname || '.' || c.relname = ANY ($1) AND c.relkind = 'r' AND c.relpages <= 128 AND NOT row_security_active(c.oid)
 	AND has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE')
 	AND NOT EXISTS (SELECT FROM pg_locks l WHERE l.relation = c.oid AND l.mode = 'AccessExclusiveLock'))
 	SELECT nspname || '.' || relname,

@@ -32,6 +32,20 @@ func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 }
 
 // The use of a table is its current use, not the average since the server began to count.
+func TestSmallTableIsCountedUnlessRowSecurityHidesRows(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE tees AS SELECT generate_series(1, 5) AS n", "ALTER TABLE tees ENABLE ROW LEVEL SECURITY")
+
+	facts, err := openConn(t, url, migrate.GolangMigrate, 0).ReadFacts(t.Context(), []string{"tees"})
+	if got := facts.Tables["public.tees"].Size(); err != nil || got != "5 rows, 8 kB" {
+		t.Errorf("got %q, %v, want 5 rows, 8 kB", got, err)
+	}
+	if got := (schema.Table{Rows: -1, Bytes: 16384}).Size(); got != "few rows, 16 kB" {
+		t.Errorf("without a count: got %q, want few rows, 16 kB", got)
+	}
+}
+
 func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)

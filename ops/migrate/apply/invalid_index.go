@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // ConcurrentIndexName returns the name of the index that a statement creates with CONCURRENTLY. It returns "" for other
@@ -135,11 +136,7 @@ func concurrentlyDroppedIndex(s script.Statement) string {
 	if !n.GetConcurrent() || n.GetRemoveType() != pg_query.ObjectType_OBJECT_INDEX || len(n.GetObjects()) != 1 {
 		return ""
 	}
-	var name pgx.Identifier
-	for _, part := range n.GetObjects()[0].GetList().GetItems() {
-		name = append(name, part.GetString_().GetSval())
-	}
-	return name.Sanitize()
+	return pgx.Identifier(sqltree.NameParts(n.GetObjects()[0])).Sanitize()
 }
 
 func (r *run) isRelationGone(ctx context.Context, relation string) (isGone bool, err error) {

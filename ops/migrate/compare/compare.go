@@ -6,6 +6,7 @@ package compare
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -66,6 +67,9 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	for _, pair := range pairTables(s.tables, after.tables) {
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
+		if key := string(pair.before.Key); !reflect.DeepEqual(s.access.Tables[key].Policies, after.access.Tables[key].Policies) {
+			report.LiveUses = append(report.LiveUses, listLiveUses(s.application.Workload, pair.before.Key)...)
+		}
 		if pair.before.StoresRows {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
 		}

@@ -86,6 +86,23 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 	}
 }
 
+func TestClosingTableToAnonWarnsOnlyIfLiveStatementWritesToIt(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = `CREATE TABLE leads (email text); ALTER TABLE leads ENABLE ROW LEVEL SECURITY;
+		GRANT INSERT ON leads TO anon; CREATE POLICY adds ON leads FOR INSERT WITH CHECK (true)`
+
+	for statement, want := range map[string]string{
+		"INSERT INTO leads (email) VALUES ($1)": "anon can no longer write any rows of leads.",
+		"SELECT $1::int":                        "",
+	} {
+		application := Application{Workload: Workload{Total: 1, Statements: []RecordedStatement{{Role: "anon", Text: statement}}}}
+		if got := formatMessages(lintMigrationOf(t, owner, application, schemaSQL, "DROP POLICY adds ON leads")); got != want {
+			t.Errorf("%s: got %q, want %q", statement, got, want)
+		}
+	}
+}
+
 func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")

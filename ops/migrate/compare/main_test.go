@@ -70,7 +70,12 @@ func formatAll[T any](items []T, format func(T) string) string {
 // lintMigration returns the linter's warnings after a rehearsal. The linter knows nothing else about the database.
 func lintMigration(t *testing.T, conn *pgx.Conn, schemaSQL, migrationSQL string) []lint.Finding {
 	t.Helper()
-	report := compareMigration(t, conn, Application{}, schemaSQL, migrationSQL)
+	return lintMigrationOf(t, conn, Application{}, schemaSQL, migrationSQL)
+}
+
+func lintMigrationOf(t *testing.T, conn *pgx.Conn, application Application, schemaSQL, migrationSQL string) []lint.Finding {
+	t.Helper()
+	report := compareMigration(t, conn, application, schemaSQL, migrationSQL)
 
 	step := lint.ParsedStep{Script: script.Parse([]byte(migrationSQL))}
 	step.Rehearsal = lint.Rehearsal{TriedCount: len(step.Script.Statements), Comparison: &report.Comparison}

@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -159,6 +160,12 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 		uses = append(uses, use)
 	}
 	return uses
+}
+
+func listLiveUses(workload Workload, table TableKey) []access.Use {
+	return ops.Map(findTableUses(workload, table), func(use tableUse) access.Use {
+		return access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Writes: use.writes}
+	})
 }
 
 // checkInsertsFill reports whether there are INSERTs, and all of them give the column a value. The others get an error.

@@ -102,10 +102,8 @@ func findColumn(number int, from, to table) column {
 }
 
 func (t table) findColumnByNumber(number int) column {
-	if i := slices.IndexFunc(t.Columns, func(c column) bool { return c.Number == number }); i >= 0 {
-		return t.Columns[i]
-	}
-	return column{}
+	c, _ := ops.Find(t.Columns, func(c column) bool { return c.Number == number })
+	return c
 }
 
 func (t tablePair) findColumnAfter(number int) column { return findColumn(number, t.before, t.after) }

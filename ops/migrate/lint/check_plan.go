@@ -29,7 +29,8 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		}
 	}
 
-	for _, f := range access.Check(access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After}) {
+	plan := access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After, LiveUses: comparison.LiveUses}
+	for _, f := range access.Check(plan) {
 		add(Finding{
 			Rule: f.Rule, Level: levelsBySeverity[f.Severity], Table: f.Table, Message: f.Message, Why: f.Why, SaferSQL: f.SaferSQL,
 			Effect: f.Effect, Before: f.Before, After: f.After,

@@ -8,7 +8,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -58,7 +57,7 @@ func rowEstimateQuery(s script.Statement, addedColumns []string) string {
 	}
 	where, otherTables := sqltree.SearchCondition(s.Node)
 	from := append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: proto.Clone(table).(*pg.RangeVar)}}}, otherTables...)
-	conditions := slices.DeleteFunc(conjuncts(where), func(c *pg.Node) bool {
+	conditions := slices.DeleteFunc(sqltree.Conjuncts(where), func(c *pg.Node) bool {
 		return slices.ContainsFunc(sqltree.ReferencedColumns(c), isAdded)
 	})
 	return sqltree.SelectSQL(sqltree.NullNode(), from, combineConditions(conditions))
@@ -78,17 +77,6 @@ func targetColumns(targets []*pg.Node) []string {
 		}
 	}
 	return columns
-}
-
-// conjuncts splits a condition at its ANDs.
-func conjuncts(where *pg.Node) []*pg.Node {
-	if where == nil {
-		return nil
-	}
-	if expr := where.GetBoolExpr(); expr.GetBoolop() == pg.BoolExprType_AND_EXPR {
-		return slices.Concat(ops.Map(expr.GetArgs(), conjuncts)...)
-	}
-	return []*pg.Node{where}
 }
 
 func combineConditions(conditions []*pg.Node) *pg.Node {
@@ -119,7 +107,7 @@ func (j *judgedStatement) estimateChangedRows(key string) int64 {
 // for other conditions.
 func maxRowsByUniqueKey(f schema.Facts, key string, where *pg.Node) int64 {
 	values := map[string]int64{}
-	for _, c := range conjuncts(where) {
+	for _, c := range sqltree.Conjuncts(where) {
 		e := c.GetAExpr()
 		name := sqltree.UnqualifiedName(e.GetLexpr().GetColumnRef().GetFields())
 		switch {

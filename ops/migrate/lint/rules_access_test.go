@@ -115,6 +115,59 @@ func TestLintIgnoresAccessChangesWithoutEffect(t *testing.T) {
 	})
 }
 
+func TestIntendedRestrictionsOfPublicRolesAreNoWarning(t *testing.T) {
+	const history = accessHistory + `
+		CREATE TABLE posts (author uuid, public bool); ALTER TABLE posts ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY reads ON posts FOR SELECT USING (true); CREATE POLICY adds ON posts FOR INSERT TO anon WITH CHECK (true);
+		CREATE POLICY edits ON posts FOR UPDATE TO authenticated USING (author = auth.uid());
+		CREATE FUNCTION tidy() RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = '' AS 'DELETE FROM public.posts'`
+	const replaceReads = "DROP POLICY reads ON posts; CREATE POLICY r ON posts FOR SELECT "
+
+	for sql, want := range map[string]string{
+		"ALTER POLICY reads ON posts USING (public)":                             "",
+		"ALTER POLICY edits ON posts USING (NOT public AND author = auth.uid())": "",
+		replaceReads + "TO authenticated USING (true)":                           "",
+		replaceReads + "TO authenticated USING (author = auth.uid())":            "",
+		"DROP POLICY adds ON posts":                                              "",
+		"REVOKE ALL ON posts FROM anon":                                          "",
+		"REVOKE EXECUTE ON FUNCTION tidy FROM PUBLIC, anon, authenticated":       "",
+
+		"ALTER POLICY edits ON posts USING (public OR author = auth.uid())":                      "policy-changed",
+		"ALTER POLICY edits ON posts USING (public)":                                             "policy-changed",
+		"ALTER POLICY edits ON posts USING (author = auth.uid() AND public) WITH CHECK (public)": "policy-changed",
+		"DROP POLICY reads ON posts":                                                             "changed-access",
+		"DROP POLICY edits ON posts":                                                             "changed-access",
+		"REVOKE ALL ON posts FROM authenticated":                                                 "changed-access",
+	} {
+		if got := listWarnedRules(history, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsKeyOrIsPublished(t *testing.T) {
+	create := func(result, body string) string {
+		return "CREATE FUNCTION f() RETURNS " + result + " LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "';"
+	}
+	const readsID, readsEmail = "SELECT id FROM public.profiles", "SELECT email FROM public.profiles"
+	const publish = "GRANT EXECUTE ON FUNCTION f() TO anon"
+
+	for sql, want := range map[string]string{
+		create("uuid", readsID):                    "",
+		create("SETOF text", readsEmail) + publish: "",
+
+		create("SETOF uuid", readsID):                                                 "no-row-security",
+		create("text", readsEmail):                                                    "no-row-security",
+		create("text", readsEmail) + "GRANT ALL ON FUNCTION f() TO anon":              "no-row-security",
+		create("text", readsEmail) + "GRANT EXECUTE ON FUNCTION f() TO authenticated": "no-row-security",
+		create("uuid", "DELETE FROM public.profiles RETURNING id") + publish:          "no-row-security",
+	} {
+		if got := listWarnedRules(accessHistory, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}
+
 // expectAccessFindings checks migrations of a folder alone, without a database.
 func expectAccessFindings(t *testing.T, cases []accessCase) {
 	t.Helper()

@@ -289,10 +289,8 @@ func (j *judgedStatement) findTypedConstants() (constants []typedConstant) {
 		return ""
 	}
 	add := func(typeName string, value *pg.Node) {
-		for _, n := range append([]*pg.Node{value}, value.GetList().GetItems()...) { // a list for IN
-			if text := sqltree.StringConstant(n); text != "" && typeName != "" {
-				constants = append(constants, typedConstant{text, typeName})
-			}
+		if text := sqltree.StringConstant(value); text != "" && typeName != "" {
+			constants = append(constants, typedConstant{text, typeName})
 		}
 	}
 	visitTypedValues(j.Node, columnType, add)
@@ -306,26 +304,11 @@ func visitTypedValues(statement *pg.Node, columnType func(string) string, visit 
 			visit(columnType(c.GetName()), c.GetDef())
 		}
 	}
-	if insert := statement.GetInsertStmt(); insert != nil {
-		for _, row := range insert.GetSelectStmt().GetSelectStmt().GetValuesLists() {
-			for i, value := range row.GetList().GetItems() {
-				if i < len(insert.GetCols()) {
-					visit(columnType(insert.GetCols()[i].GetResTarget().GetName()), value)
-				}
-			}
-		}
-	}
-	for _, target := range statement.GetUpdateStmt().GetTargetList() {
-		visit(columnType(target.GetResTarget().GetName()), target.GetResTarget().GetVal())
-	}
+	sqltree.VisitColumnValues(statement, func(column string, value *pg.Node) { visit(columnType(column), value) })
 	sqltree.WalkMessages(statement.ProtoReflect(), func(m protoreflect.Message) {
 		switch m := m.Interface().(type) {
 		case *pg.TypeCast:
 			visit(sqltree.UnqualifiedTypeName(m.GetTypeName()), m.GetArg())
-		case *pg.A_Expr:
-			left, right := m.GetLexpr(), m.GetRexpr()
-			visit(columnType(sqltree.UnqualifiedName(left.GetColumnRef().GetFields())), right)
-			visit(columnType(sqltree.UnqualifiedName(right.GetColumnRef().GetFields())), left)
 		case *pg.ColumnDef:
 			for _, con := range m.GetConstraints() {
 				visit(sqltree.UnqualifiedTypeName(m.GetTypeName()), con.GetConstraint().GetRawExpr())

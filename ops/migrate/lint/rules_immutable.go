@@ -44,9 +44,7 @@ func (j *judgedStatement) findMutableExpression() (f Finding) {
 
 // immutableExpressions returns the expressions of an index and of stored generated columns.
 func immutableExpressions(n *pg.Node) (expressions []*pg.Node) {
-	for _, p := range n.GetIndexStmt().GetIndexParams() {
-		expressions = append(expressions, p.GetIndexElem().GetExpr())
-	}
+	expressions = ops.Map(n.GetIndexStmt().GetIndexParams(), func(p *pg.Node) *pg.Node { return p.GetIndexElem().GetExpr() })
 	expressions = append(expressions, n.GetIndexStmt().GetWhereClause())
 	columns := n.GetCreateStmt().GetTableElts()
 	for _, c := range sqltree.AlterCommands(n) {

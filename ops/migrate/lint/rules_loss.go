@@ -212,7 +212,7 @@ func changesEveryRow(n *pg.Node) bool {
 		relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
 		return !namesTable(cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname()), append(otherTables, where))
 	}
-	return !slices.ContainsFunc(conjuncts(where), func(condition *pg.Node) bool {
+	return !slices.ContainsFunc(sqltree.Conjuncts(where), func(condition *pg.Node) bool {
 		value, isConstant := sqltree.ConstantCondition(condition)
 		return !(isConstant && value) && !holdsForAllIDs(condition)
 	})
@@ -281,7 +281,7 @@ func (j *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
 		return false
 	}
 	onlyFills := map[string]bool{}
-	for _, condition := range conjuncts(u.GetWhereClause()) {
+	for _, condition := range sqltree.Conjuncts(u.GetWhereClause()) {
 		if test := condition.GetNullTest(); test.GetNulltesttype() == pg.NullTestType_IS_NULL {
 			onlyFills[sqltree.UnqualifiedName(test.GetArg().GetColumnRef().GetFields())] = true
 		}
@@ -304,6 +304,9 @@ func checkDeletedRows(s *judgedStatement) {
 	}
 	f := Finding{Table: key, LosesData: true, Message: "Rows of " + schema.DisplayName(key) + " are deleted."}
 	if rows, found := s.schema.EstimatedRows[rowEstimateQuery(s.Statement, s.plan.addedColumns)]; found {
+		if t.IsCounted { // without statistics, the planner assumes ten full pages
+			rows = min(rows, t.Rows)
+		}
 		f = f.withMessage("It deletes about %s of %s, as PostgreSQL estimates.", schema.FormatRows(rows), schema.DisplayName(key))
 		f.Why = "The rows are lost."
 	}

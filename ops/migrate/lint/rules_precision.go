@@ -3,7 +3,6 @@ package lint
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -25,8 +24,11 @@ func checkLostPrecision(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 
 	query := "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(table)) + " WHERE " + condition
 	if rows, _ := s.countRows(RowRequirement{OffendingRowsSQL: query, Table: table, isOptional: true}); rows > 0 {
-		f := Finding{Table: table, LosesData: true}
-		s.addRelevantFinding(f.withMessage("%s, which %s.", s.describeTypeChange(table, c), loss))
+		f, count := Finding{Table: table, LosesData: true}, schema.FormatRows(rows)
+		if rows >= maxCountedRows {
+			count = "at least " + count
+		}
+		s.addRelevantFinding(f.withMessage("%s, which %s in %s.", s.describeTypeChange(table, c), loss, count))
 	}
 }
 
@@ -45,18 +47,9 @@ func (j *judgedStatement) describeLostPrecision(column schema.Column, changed *p
 	case isOneOf(from.Key, "timestamp", "timestamptz") && isOneOf(to.Key, "date"):
 		return name + "::time <> '00:00'", "drops the time of day"
 	case schema.UsingChangesValues(changed.GetRawDefault(), column.Name, changed.GetTypeName()): // for example euros to cents
-	case from.Key == to.Key && len(from.Modifiers) > 0 && numericScale(from.Modifiers) <= numericScale(to.Modifiers):
+	case from.Key == to.Key && len(from.Modifiers) > 0 && schema.NumericScale(from.Modifiers) <= schema.NumericScale(to.Modifiers):
 	case isOneOf(from.Key, "numeric", "float4", "float8") && hasFixedScale:
-		return fmt.Sprintf("%s::numeric <> round(%[1]s::numeric, %d)", name, numericScale(to.Modifiers)), "rounds values"
+		return fmt.Sprintf("%s::numeric <> round(%[1]s::numeric, %d)", name, schema.NumericScale(to.Modifiers)), "rounds values"
 	}
 	return "", ""
-}
-
-// numericScale returns the number of digits after the point, from the modifiers of numeric.
-func numericScale(modifiers []string) int {
-	if len(modifiers) < 2 {
-		return 0
-	}
-	scale, _ := strconv.Atoi(modifiers[1]) // PostgreSQL refuses anything but a number
-	return scale
 }

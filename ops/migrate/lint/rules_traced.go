@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -96,10 +97,7 @@ func (p ParsedStep) TracedOrExpectedLocks(index int, s script.Statement, f schem
 }
 
 func findLock(locks []locking.Lock, relation string) (l locking.Lock, found bool) {
-	if i := slices.IndexFunc(locks, func(l locking.Lock) bool { return l.Relation == relation }); i >= 0 {
-		return locks[i], true
-	}
-	return locking.Lock{}, false
+	return ops.Find(locks, func(l locking.Lock) bool { return l.Relation == relation })
 }
 
 // correctExpectedLocks replaces the expected locks by those from the rehearsal, as far as it could show them.

@@ -95,9 +95,7 @@ func (m *missingObjects) addObject(description string) {
 }
 
 func (m *missingObjects) describe() (descriptions []string) {
-	for _, e := range m.extensions {
-		descriptions = append(descriptions, "the extension "+ops.PrintableName(e))
-	}
+	descriptions = ops.Map(m.extensions, func(e string) string { return "the extension " + ops.PrintableName(e) })
 	for _, role := range m.roles[:min(len(m.roles), maxNamedMissing)] {
 		descriptions = append(descriptions, "the role "+ops.PrintableName(role))
 	}

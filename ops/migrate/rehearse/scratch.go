@@ -217,8 +217,8 @@ func findOrphanedDatabases(ctx context.Context, c *pgx.Conn) (orphaned []Orphane
 	return orphaned, err
 }
 
-// dropUnusedOrphanedDatabases drops the orphaned databases that no session uses. It returns the last error.
-func dropUnusedOrphanedDatabases(ctx context.Context, c *pgx.Conn) error {
+// removeOrphanedDatabases drops the orphaned databases that no session uses. It logs the last error.
+func (r *Rehearser) removeOrphanedDatabases(ctx context.Context, o Options, c *pgx.Conn) {
 	databases, err := findOrphanedDatabases(ctx, c)
 	for _, database := range databases {
 		if database.Sessions > 0 {
@@ -229,7 +229,9 @@ func dropUnusedOrphanedDatabases(ctx context.Context, c *pgx.Conn) error {
 			err = fmt.Errorf("%s: %w", database.Name, dropErr)
 		}
 	}
-	return err
+	if err != nil {
+		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
+	}
 }
 
 // FindAndDropOrphanedDatabases returns the scratch databases on the server for rehearsals whose process has ended. In the background it
@@ -253,11 +255,4 @@ func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options)
 		r.removeOrphanedDatabases(ctx, o, c)
 	})
 	return databases, nil
-}
-
-// removeOrphanedDatabases drops orphaned databases, and logs an error.
-func (r *Rehearser) removeOrphanedDatabases(ctx context.Context, o Options, c *pgx.Conn) {
-	if err := dropUnusedOrphanedDatabases(ctx, c); err != nil {
-		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
-	}
 }

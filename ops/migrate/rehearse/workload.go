@@ -132,40 +132,9 @@ func (r *rehearsalRun) fillParameters(ctx context.Context, query string, n *pg.N
 // parameterColumns returns the columns with which parameters are compared, or to which they are assigned, by the number of the parameter.
 func parameterColumns(n *pg.Node) map[int32]string {
 	columns := map[int32]string{}
-	add := func(parameter *pg.Node, column string) {
-		for parameter.GetTypeCast() != nil {
-			parameter = parameter.GetTypeCast().GetArg()
-		}
-		if p := parameter.GetParamRef(); p != nil && column != "" {
+	sqltree.VisitColumnValues(n, func(column string, value *pg.Node) {
+		if p := sqltree.WithoutCast(value).GetParamRef(); p != nil && column != "" {
 			columns[p.GetNumber()] = column
-		}
-	}
-	columnOf := func(n *pg.Node) string {
-		fields := sqltree.StringValues(n.GetColumnRef().GetFields())
-		if len(fields) == 0 {
-			return ""
-		}
-		return fields[len(fields)-1]
-	}
-	sqltree.Walk(n, func(n *pg.Node) {
-		if e := n.GetAExpr(); e != nil {
-			add(e.GetRexpr(), columnOf(e.GetLexpr()))
-			add(e.GetLexpr(), columnOf(e.GetRexpr()))
-			for _, item := range e.GetRexpr().GetList().GetItems() {
-				add(item, columnOf(e.GetLexpr()))
-			}
-		}
-		if t := n.GetResTarget(); t != nil {
-			add(t.GetVal(), t.GetName())
-		}
-		if insert := n.GetInsertStmt(); insert != nil {
-			for _, row := range insert.GetSelectStmt().GetSelectStmt().GetValuesLists() {
-				for i, item := range row.GetList().GetItems() {
-					if i < len(insert.GetCols()) {
-						add(item, insert.GetCols()[i].GetResTarget().GetName())
-					}
-				}
-			}
 		}
 	})
 	return columns

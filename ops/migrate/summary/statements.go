@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -225,10 +226,7 @@ func createdName(n *pg.Node) string {
 
 // describeIndex returns "on orders (customer_id)", which says more than the generated name of an index.
 func describeIndex(s *pg.IndexStmt) string {
-	var columns []string
-	for _, parameter := range s.GetIndexParams() {
-		columns = append(columns, cmp.Or(parameter.GetIndexElem().GetName(), "expression"))
-	}
+	columns := ops.Map(s.GetIndexParams(), func(p *pg.Node) string { return cmp.Or(p.GetIndexElem().GetName(), "expression") })
 	return "on " + relationName(s.GetRelation()) + " (" + strings.Join(columns, ", ") + ")"
 }
 

@@ -6,6 +6,7 @@ import (
 
 	pg_query "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -36,10 +37,7 @@ func (s Statement) ParseFunctionBody() (queries []*pg_query.Node, isComplete boo
 	switch strings.ToLower(FindOption(function.GetOptions(), "language").GetArg().GetString_().GetSval()) {
 	case "sql":
 		tree, err := pg_query.Parse(body)
-		for _, statement := range tree.GetStmts() {
-			queries = append(queries, statement.GetStmt())
-		}
-		return queries, err == nil
+		return ops.Map(tree.GetStmts(), (*pg_query.RawStmt).GetStmt), err == nil
 	case "plpgsql":
 		return parsePLpgSQLQueries(s.Text)
 	}

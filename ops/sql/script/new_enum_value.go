@@ -1,6 +1,7 @@
 package script
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -38,10 +39,6 @@ func separateNewEnumValues(statements []Statement) {
 // mentionsEnumValue reports whether the SQL has the value as a string, or in the text of an array. The string may belong to another type.
 func mentionsEnumValue(sql, value string) bool {
 	value = strings.ReplaceAll(value, "'", "''")
-	for _, form := range []string{"'" + value + "'", "{" + value + "}", "{" + value + ",", "," + value + "}"} {
-		if strings.Contains(sql, form) {
-			return true
-		}
-	}
-	return false
+	forms := []string{"'" + value + "'", "{" + value + "}", "{" + value + ",", "," + value + "}"}
+	return slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(sql, form) })
 }

@@ -90,21 +90,9 @@ func constantComparison(e *pg.A_Expr) (value, isConstant bool) {
 		return false, false
 	}
 	order := compareConstants(left.GetAConst(), right.GetAConst())
-	switch operator {
-	case "=":
-		return order == 0, true
-	case "<>":
-		return order != 0, true
-	case "<":
-		return order < 0, true
-	case "<=":
-		return order <= 0, true
-	case ">":
-		return order > 0, true
-	case ">=":
-		return order >= 0, true
-	}
-	return false, false
+	results := map[string]bool{"=": order == 0, "<>": order != 0, "<": order < 0, "<=": order <= 0, ">": order > 0, ">=": order >= 0}
+	value, isConstant = results[operator]
+	return value, isConstant
 }
 
 func compareConstants(a, b *pg.A_Const) int {

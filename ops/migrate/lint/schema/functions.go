@@ -17,12 +17,14 @@ type Function struct {
 	SetsSearchPath bool
 	Body           string // may be empty unless the function runs as its owner
 	ResultType     string // as in pg_type; may be empty like Body
+	ReturnsSet     bool
 }
 
 // NewFunction returns the function that a statement creates. It is zero for other statements.
 func NewFunction(n *pg.Node) Function {
 	created := n.GetCreateFunctionStmt()
 	f := Function{Body: script.FunctionBody(n), ResultType: sqltree.UnqualifiedTypeName(created.GetReturnType())}
+	f.ReturnsSet = created.GetReturnType().GetSetof()
 	if created.GetSqlBody() != nil {
 		f.Body = sqltree.Deparse(n)
 	}

@@ -213,10 +213,7 @@ func SequenceOfCall(call *pg.FuncCall) (sequenceOrTable *pg.RangeVar, column str
 	if sqltree.UnqualifiedName(call.GetFuncname()) != "setval" || len(call.GetArgs()) == 0 {
 		return nil, ""
 	}
-	name := call.GetArgs()[0]
-	if cast := name.GetTypeCast(); cast != nil {
-		name = cast.GetArg()
-	}
+	name := sqltree.WithoutCast(call.GetArgs()[0])
 	if inner := name.GetFuncCall(); sqltree.UnqualifiedName(inner.GetFuncname()) == "pg_get_serial_sequence" && len(inner.GetArgs()) == 2 {
 		name, column = inner.GetArgs()[0], sqltree.StringConstant(inner.GetArgs()[1])
 	}

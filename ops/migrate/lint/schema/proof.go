@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -39,7 +40,7 @@ func (f Facts) IsProvenNotNull(key, column string) bool {
 
 // DefaultPartition returns the key of the default partition, or "" if there is none.
 func (f Facts) DefaultPartition(parent string) string {
-	part, _ := findFirst(f.Tables[parent].Partitions, func(p string) bool {
+	part, _ := ops.Find(f.Tables[parent].Partitions, func(p string) bool {
 		return f.Tables[p].IsDefaultPartition && f.Tables[p].Parent == parent
 	})
 	return part
@@ -69,9 +70,7 @@ func (f Facts) ChecksProveBounds(key, parent string, bounds *pg.PartitionBoundSp
 
 // mentionsValue reports whether a constraint's definition contains a value. PostgreSQL may have added a cast, or a time to a date.
 func mentionsValue(definition string, value *pg.Node) bool {
-	if cast := value.GetTypeCast(); cast != nil {
-		value = cast.GetArg()
-	}
+	value = sqltree.WithoutCast(value)
 	constant := value.GetAConst()
 	if constant == nil {
 		isMinOrMaxValue := value.GetColumnRef() != nil // these need no condition

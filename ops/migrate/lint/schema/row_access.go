@@ -107,7 +107,7 @@ func resolveSupabaseCaller(condition *pg.Node, role string) {
 		comparison, test := n.GetAExpr(), n.GetNullTest()
 		switch {
 		case comparison != nil && sqltree.UnqualifiedName(comparison.GetName()) == "=" && calledFunction(comparison.GetLexpr()) == "auth.role":
-			value = sqltree.StringConstant(withoutCast(comparison.GetRexpr())) == role
+			value = sqltree.StringConstant(sqltree.WithoutCast(comparison.GetRexpr())) == role
 		case test != nil && calledFunction(test.GetArg()) == "auth.uid":
 			value = (test.GetNulltesttype() == pg.NullTestType_IS_NOT_NULL) == (role == "authenticated")
 		default:
@@ -119,18 +119,11 @@ func resolveSupabaseCaller(condition *pg.Node, role string) {
 
 // calledFunction returns the name of the function if an expression only calls it, also as (SELECT f()).
 func calledFunction(n *pg.Node) string {
-	n = withoutCast(n)
+	n = sqltree.WithoutCast(n)
 	if targets := n.GetSubLink().GetSubselect().GetSelectStmt().GetTargetList(); len(targets) == 1 {
-		n = withoutCast(targets[0].GetResTarget().GetVal())
+		n = sqltree.WithoutCast(targets[0].GetResTarget().GetVal())
 	}
 	return strings.Join(sqltree.StringValues(n.GetFuncCall().GetFuncname()), ".")
-}
-
-func withoutCast(n *pg.Node) *pg.Node {
-	for n.GetTypeCast() != nil {
-		n = n.GetTypeCast().GetArg()
-	}
-	return n
 }
 
 // HidesRows reports whether row security may hide rows from the session's role, for any of the privileges.

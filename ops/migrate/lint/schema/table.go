@@ -121,27 +121,20 @@ type Index struct {
 }
 
 func (t Table) Column(name string) (Column, bool) {
-	return findFirst(t.Columns, func(c Column) bool { return c.Name == name })
+	return ops.Find(t.Columns, func(c Column) bool { return c.Name == name })
 }
 
 func (t Table) Constraint(name string) (Constraint, bool) {
-	return findFirst(t.Constraints, func(c Constraint) bool { return c.Name == name })
+	return ops.Find(t.Constraints, func(c Constraint) bool { return c.Name == name })
 }
 
 func (t Table) Index(name string) (Index, bool) {
-	return findFirst(t.Indexes, func(i Index) bool { return i.Name == name })
+	return ops.Find(t.Indexes, func(i Index) bool { return i.Name == name })
 }
 
 func (t Table) PrimaryKey() []string {
-	key, _ := findFirst(t.Constraints, func(c Constraint) bool { return c.Kind == PrimaryKey })
+	key, _ := ops.Find(t.Constraints, func(c Constraint) bool { return c.Kind == PrimaryKey })
 	return key.Columns
-}
-
-func findFirst[T any](items []T, matches func(T) bool) (item T, found bool) {
-	if i := slices.IndexFunc(items, matches); i >= 0 {
-		return items[i], true
-	}
-	return item, false
 }
 
 const (
@@ -165,11 +158,13 @@ func (t Table) IsBusy() bool {
 
 // Size returns the size for people, for example "about 2.4 million rows, 1.2 GB".
 func (t Table) Size() string {
-	about := "about "
-	if t.IsCounted {
-		about = ""
+	rows := FormatRows(t.RowCount())
+	if t.Rows < 0 && t.Bytes > 0 && t.Bytes < maxEmptyTableBytes { // the size of a few pages says little about their rows
+		rows = "few rows"
+	} else if !t.IsCounted {
+		rows = "about " + rows
 	}
-	return about + FormatRows(t.RowCount()) + ", " + ops.Bytes(t.Bytes).String()
+	return rows + ", " + ops.Bytes(t.Bytes).String()
 }
 
 func FormatRows(n int64) string {
@@ -232,11 +227,7 @@ func (f Facts) IsPartition(parent, key string) bool {
 
 func (f Facts) ReferencingTables(key string) (tables []string) {
 	refersToKey := func(c Constraint) bool { return c.ReferencedTable == key }
-	for _, other := range f.tablesThatMayMention(key) {
-		if slices.ContainsFunc(f.Tables[other].Constraints, refersToKey) {
-			tables = append(tables, other)
-		}
-	}
+	tables = ops.Filter(f.tablesThatMayMention(key), func(other string) bool { return slices.ContainsFunc(f.Tables[other].Constraints, refersToKey) })
 	slices.Sort(tables)
 	return tables
 }

@@ -162,16 +162,18 @@ func FitsLengthAndPrecision(from, to StoredType) bool {
 	}
 	oldLength, _ := strconv.Atoi(from.Modifiers[0])
 	newLength, _ := strconv.Atoi(to.Modifiers[0])
-	return newLength >= oldLength && scaleOfModifiers(from.Modifiers) == scaleOfModifiers(to.Modifiers)
+	return newLength >= oldLength && NumericScale(from.Modifiers) == NumericScale(to.Modifiers)
 }
 
 var timeTypes = []string{SystemSchema + ".timestamp", SystemSchema + ".timestamptz", SystemSchema + ".time", SystemSchema + ".timetz"}
 
-func scaleOfModifiers(modifiers []string) string {
-	if len(modifiers) > 1 {
-		return modifiers[1]
+// NumericScale returns the number of digits after the point, from the modifiers of numeric.
+func NumericScale(modifiers []string) int {
+	if len(modifiers) < 2 {
+		return 0
 	}
-	return "0"
+	scale, _ := strconv.Atoi(modifiers[1]) // PostgreSQL refuses anything but a number
+	return scale
 }
 
 // UsingChangesValues reports whether the USING clause may change values. A clause that only names the column, or casts it to the new
