@@ -101,7 +101,12 @@ func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task
 			errs = append(errs, fmt.Errorf("%s: %w", task.Activity, err))
 		}
 	}
-	return errors.Join(append(errs, s.updateAlarms(context.WithoutCancel(ctx), check))...)
+
+	err := s.updateAlarms(context.WithoutCancel(ctx), check)
+	if err != nil {
+		s.Log.Warn("the results of background tasks were not stored", "error", ops.Redact(err.Error()))
+	}
+	return errors.Join(append(errs, err)...)
 }
 
 func newTaskResult(task alarm.Task, err error) alarm.TaskResult {

@@ -104,11 +104,14 @@ func (t Tools) previewAndRehearseMigration(
 		}
 	}
 	a.readDrift(ctx, t)
+
+	other := a // the rehearsal may use all fields of a, so the other reads fill a copy
 	ops.RunParallel(
 		func() { err = a.rehearseAndReadFacts(ctx, t, wanted) },
-		func() { a.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
-		func() { a.releases = t.readLiveReleases(ctx, a.Target) },
-		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })
+		func() { other.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
+		func() { other.releases = t.readLiveReleases(ctx, other.Target) },
+		func() { other.otherDatabases = t.readOtherDatabases(ctx, other.DatabaseMigrations) })
+	a.backup, a.releases, a.otherDatabases = other.backup, other.releases, other.otherDatabases
 	if err != nil {
 		if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
 			return a, err
