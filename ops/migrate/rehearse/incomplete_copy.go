@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -38,16 +39,16 @@ func (r *rehearsalRun) findMissingNames(ctx context.Context) (err error) {
 	return err
 }
 
-// subtractNames returns the names of the first query that the second one lacks.
+// subtractNames returns the names of the first query that the second one lacks. It needs two different connections.
 func subtractNames(ctx context.Context, first *pgx.Conn, firstSQL string, second *pgx.Conn, secondSQL string) ([]string, error) {
-	names, err := readStrings(ctx, first, firstSQL)
-	if err != nil {
-		return nil, err
-	}
+	var names, others []string
+	var firstErr, secondErr error
+	ops.RunParallel(
+		func() { names, firstErr = readStrings(ctx, first, firstSQL) },
+		func() { others, secondErr = readStrings(ctx, second, secondSQL) })
 
-	others, err := readStrings(ctx, second, secondSQL)
 	slices.Sort(others)
-	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found }), err
+	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found }), errors.Join(firstErr, secondErr)
 }
 
 func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {

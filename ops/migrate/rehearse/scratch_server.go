@@ -38,10 +38,11 @@ func openRealDatabase(ctx context.Context, o Options, application string) (*real
 	r := &realDatabase{Conn: c}
 	var schemas []string
 	const searchPathSQL = "SELECT pg_catalog.current_schemas(false)::pg_catalog.text[], pg_catalog.current_setting('search_path')"
-	err = r.QueryRow(ctx, searchPathSQL).Scan(&schemas, &r.searchPath)
-	if err == nil { // With the role's own path, dbbot could run functions that others have created there, as the owner of everything.
-		_, err = r.Exec(ctx, "SET search_path = pg_catalog")
-	}
+	var batch pgx.Batch
+	batch.Queue(searchPathSQL).QueryRow(func(row pgx.Row) error { return row.Scan(&schemas, &r.searchPath) })
+	// With the role's own path, dbbot could run functions that others have created there, as the owner of everything.
+	batch.Queue("SET search_path = pg_catalog")
+	err = r.SendBatch(ctx, &batch).Close()
 	if err == nil {
 		err = r.QueryRow(ctx, `SELECT current_database()::text, current_setting('server_version_num')::int, current_user::text,
 			(SELECT `+canActBeyondSQL+` FROM pg_roles me WHERE rolname = current_user), current_setting('TimeZone'),

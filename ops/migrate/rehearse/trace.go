@@ -187,16 +187,18 @@ type schemaChecksums map[schemaObject]string
 
 func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (schemaChecksums, error) {
 	// With an empty search path, PostgreSQL writes all names with their schema.
-	if _, err := c.Exec(ctx, "SET search_path = ''"); err != nil {
-		return nil, err
-	}
-	rows, _ := c.Query(ctx, schemaSQL+`SELECT kind, name, belongs, md5(string_agg(definition, ' ' ORDER BY definition))
-		FROM things GROUP BY 1, 2, 3`)
+	var batch pgx.Batch
+	batch.Queue("SET search_path = ''")
+
 	objects := schemaChecksums{}
-	var object schemaObject
-	var sum string
-	_, err := pgx.ForEachRow(rows, []any{&object.kind, &object.name, &object.parent, &sum}, func() error { objects[object] = sum; return nil })
-	return objects, err
+	batch.Queue(schemaSQL + `SELECT kind, name, belongs, md5(string_agg(definition, ' ' ORDER BY definition))
+		FROM things GROUP BY 1, 2, 3`).Query(func(rows pgx.Rows) error {
+		var object schemaObject
+		var sum string
+		_, err := pgx.ForEachRow(rows, []any{&object.kind, &object.name, &object.parent, &sum}, func() error { objects[object] = sum; return nil })
+		return err
+	})
+	return objects, c.SendBatch(ctx, &batch).Close()
 }
 
 func (s schemaChecksums) fingerprint(omittedExtensions []string) string {
