@@ -149,13 +149,13 @@ func (m migrationPreview) stepSeverity(step int) ops.Severity {
 var prismaRowWarnings = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
 
 // uncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot do so
-// after statements that run other code.
+// for a fork, or after statements that run other code.
 func (m migrationPreview) uncheckedPrismaWarnings(step int) []string {
 	warnings := m.steps[step].Script.PrismaWarnings
 	runsUnknownCode := func(s apply.PreparedStep) bool {
 		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
 	}
-	if m.factsError != "" || slices.ContainsFunc(m.steps[:step+1], runsUnknownCode) {
+	if m.factsError != "" || m.distrustReason != "" || slices.ContainsFunc(m.steps[:step+1], runsUnknownCode) {
 		return warnings
 	}
 

@@ -132,6 +132,18 @@ func TestPlanSendsSQLOfForkToNoDatabase(t *testing.T) {
 	}
 }
 
+func TestPrismaWarningAboutRowsCountsInPlanOfFork(t *testing.T) {
+	const sql = "/*\n  Warnings:\n\n  - Made the column `code` on table `orders` required.\n*/\nSELECT 1;"
+	for _, isFork := range []bool{true, false} {
+		s, r := newGitFixture(t)
+		r.isFork, r.pullRequest["0009_code.up.sql"] = isFork, &fstest.MapFile{Data: []byte(sql)}
+
+		if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); strings.Contains(got, "0009_code: warning") != isFork {
+			t.Errorf("got\n%s\nwant a warning for 0009_code: %t", got, isFork)
+		}
+	}
+}
+
 func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 	s, r := newGitFixture(t)
 	r.unreachableReason = "acme/shop does not answer."

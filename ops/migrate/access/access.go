@@ -113,11 +113,14 @@ func (r *review) findChangedObjects(keys []string) []changedObject {
 	changed := ops.Filter(r.pairObjects(keys), func(o changedObject) bool { return !reflect.DeepEqual(o.Before, o.After) })
 
 	isOldSchema := func(o changedObject) bool { return strings.HasPrefix(o.Key, "schema ") && !o.IsNew }
-	changesRole := func(s Statement) bool { return s.Node.GetGrantRoleStmt() != nil || s.Node.GetAlterRoleStmt() != nil }
 	if slices.ContainsFunc(changed, isOldSchema) || slices.ContainsFunc(r.Statements, changesRole) {
 		return r.pairObjects(r.after.ListKeys(""))
 	}
 	return changed
+}
+
+func changesRole(s Statement) bool {
+	return s.Node.GetGrantRoleStmt() != nil || s.Node.GetAlterRoleStmt() != nil
 }
 
 // pairObjects finds each object in the old catalogue: by its name, which the application uses, or under its former name.

@@ -123,8 +123,8 @@ func (r *review) findExposedSource(o changedObject, sources []string) (source st
 	return "", nil
 }
 
-// findExposedFunction finds a function that everyone can call and that reads or writes with the rights of its owner. Functions that ask
-// who calls them, and those of triggers, are fine.
+// findExposedFunction finds a function that reads or writes with the rights of its owner, if everyone can call it or if it had
+// its caller's rights before. Functions that ask who calls them, and those of triggers, are fine.
 func (r *review) findExposedFunction(o changedObject) Finding {
 	function, old := o.After.Function, o.Before.Function
 	isRedefined := function != old || o.IsRecreated
@@ -132,10 +132,12 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 		return Finding{}
 	}
 
-	roles := ops.Filter(append([]string{""}, publicRoles...), func(role string) bool {
-		return r.after.CanUseSchemaOf(o.Key, role) && slices.Contains(o.After.Grants, schema.Grant{Role: role, Right: "EXECUTE"})
+	roles := ops.Filter(r.listRoles(o), func(role string) bool {
+		mayCall := r.after.CanUseSchemaOf(o.Key, role) && slices.Contains(o.After.Grants, schema.Grant{Role: role, Right: "EXECUTE"})
+		return mayCall && (role == "" || role != o.After.Owner)
 	})
-	if len(roles) == 0 {
+	publicCallers, gainsOwnersRights := ops.Filter(roles, isPublicRole), !o.IsNew && !old.RunsAsOwner
+	if len(roles) == 0 || len(publicCallers) == 0 && !gainsOwnersRights {
 		return Finding{}
 	}
 
@@ -143,9 +145,14 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	if r.State.ExposesNewTables {
 		severity, grantees = ops.Warning, "PUBLIC, anon, authenticated"
 	}
+	if gainsOwnersRights {
+		severity = ops.Warning
+	}
 
 	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!function.WritesRows() || old.WritesRows())
-	isHarmlessRead := !function.WritesRows() && (r.returnsOneKey(function) || r.isGrantedToAnon(o.Key))
+	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
+	returnsOneDecimal := !function.ReturnsSet && slices.Contains([]string{"numeric", "float4", "float8"}, function.ResultType)
+	isHarmlessRead := !function.WritesRows() && (r.returnsOneKey(function) || returnsOneDecimal && r.isGrantedToAnon(o.Key))
 	if wasAsOpen || isHarmlessRead || functionHasGuard.MatchString(function.Body) {
 		severity = ops.OK
 	}
@@ -155,13 +162,18 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 		Why:      "It runs with its owner's rights, so row security does not apply.",
 		SaferSQL: "REVOKE EXECUTE ON " + safersql.Object(o.Key) + " FROM " + grantees + ";",
 	}
-	return f.withMessage("%s can call %s.", formatRoleList(roles[:1]), schema.DisplayObject(o.Key))
+	if len(publicCallers) == 0 {
+		f.SaferSQL = "ALTER " + safersql.Object(o.Key) + " SECURITY INVOKER;"
+		return f.withMessage("%s can now call %s with its owner's rights.", formatRoleList(roles), schema.DisplayObject(o.Key))
+	}
+	return f.withMessage("%s can call %s.", formatRoleList(publicCallers[:1]), schema.DisplayObject(o.Key))
 }
 
 // returnsOneKey reports whether the result is one flag, integer, id or enum value. Policies look up a user's role or team like this.
 func (r *review) returnsOneKey(f schema.Function) bool {
 	_, isOwnType := r.after.Find("type public." + f.ResultType)
-	return !f.ReturnsSet && (isOwnType || slices.Contains([]string{"bool", "int2", "int4", "int8", "uuid"}, f.ResultType))
+	_, isDomain := r.State.Domains["public."+f.ResultType]
+	return !f.ReturnsSet && (isOwnType && !isDomain || slices.Contains([]string{"bool", "int2", "int4", "int8", "uuid"}, f.ResultType))
 }
 
 // isGrantedToAnon reports whether a file publishes this function by name. It ignores GRANT ALL, which dumps write for every function.

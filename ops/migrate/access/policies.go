@@ -49,7 +49,11 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		return f.withMessage("%s can only use the rows of %s that the new restrictive policy %s allows.", formatRoleList(roles), table, name)
 	case change.After == nil:
 		return f.withMessage("%s can use more rows of %s, because the restrictive policy %s is dropped.", formatRoleList(roles), table, name)
-	case !slices.ContainsFunc(roles, func(role string) bool { return !r.getsNoFurtherRows(o, change, role) }):
+	}
+
+	roles = ops.Filter(roles, func(role string) bool { return !r.getsNoFurtherRows(o, change, role) })
+	switch {
+	case len(roles) == 0:
 		f.Severity = ops.OK
 		return f.withMessage("The policy %s of %s changes, and allows no further rows.", name, table)
 	case hasSameRule(*change.Before, *change.After):
@@ -101,7 +105,8 @@ func (r *review) listRolesWithSomeRows(o changedObject, policy schema.Policy) (r
 				continue
 			}
 			isUsed = isUsed || role != o.After.Owner
-			if r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows {
+			givesNoRows := !policy.Restrictive && policy.Level(role, privilege) == schema.NoRows
+			if !givesNoRows && r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows {
 				roles = append(roles, role)
 			}
 		}

@@ -67,15 +67,28 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 		return nil
 	}
 
-	cause := r.findCause(o.Key, func(c schema.AccessChange) bool {
-		return r.after.RowAccess(o.Key, c.Before, role, privilege) != r.after.RowAccess(o.Key, c.After, role, privilege)
-	})
+	cause := r.findCauseOfRowAccess(o, role, privilege)
 	kind := r.newChangeKind(cause)
 	kind.level, kind.isNewTable = after.Level, isNewTable
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.hasRowSecurity = o.After.HasRowSecurity
 	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause)
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
+}
+
+// findCauseOfRowAccess returns the last change of a role if the new roles alone change the access, otherwise a change of the relation.
+func (r *review) findCauseOfRowAccess(o changedObject, role, privilege string) Statement {
+	withOldRoles := r.after
+	withOldRoles.Facts = r.before.Facts
+	if withOldRoles.RowAccess(o.Key, o.Before, role, privilege) != r.after.RowAccess(o.Key, o.Before, role, privilege) {
+		if roleChanges := ops.Filter(r.Statements, changesRole); len(roleChanges) > 0 {
+			return roleChanges[len(roleChanges)-1]
+		}
+	}
+
+	return r.findCause(o.Key, func(c schema.AccessChange) bool {
+		return r.after.RowAccess(o.Key, c.Before, role, privilege) != r.after.RowAccess(o.Key, c.After, role, privilege)
+	})
 }
 
 func (r *review) newChangeKind(cause Statement) accessChangeKind {

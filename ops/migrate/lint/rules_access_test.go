@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -145,7 +146,7 @@ func TestIntendedRestrictionsOfPublicRolesAreNoWarning(t *testing.T) {
 	}
 }
 
-func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsKeyOrIsPublished(t *testing.T) {
+func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsOneKeyOrNumber(t *testing.T) {
 	create := func(result, body string) string {
 		return "CREATE FUNCTION f() RETURNS " + result + " LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "';"
 	}
@@ -153,9 +154,16 @@ func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsKeyOrIsPublished(t *testing.T) {
 	const publish = "GRANT EXECUTE ON FUNCTION f() TO anon"
 
 	for sql, want := range map[string]string{
-		create("uuid", readsID):                    "",
-		create("SETOF text", readsEmail) + publish: "",
+		create("uuid", readsID): "",
+		create("numeric", "SELECT avg(id) FROM public.cities") + publish: "",
 
+		create("SETOF text", readsEmail) + publish:                                    "no-row-security",
+		create("text", readsEmail) + publish:                                          "no-row-security",
+		create("TABLE (id uuid)", readsID) + publish:                                  "no-row-security",
+		create("profiles", "SELECT * FROM public.profiles") + publish:                 "no-row-security",
+		create("uuid[]", "SELECT array_agg(id) FROM public.profiles") + publish:       "no-row-security",
+		"CREATE TYPE card AS (email text);" + create("card", readsEmail) + publish:    "no-row-security",
+		"CREATE DOMAIN mail AS text;" + create("mail", readsEmail) + publish:          "no-row-security",
 		create("SETOF uuid", readsID):                                                 "no-row-security",
 		create("text", readsEmail):                                                    "no-row-security",
 		create("text", readsEmail) + "GRANT ALL ON FUNCTION f() TO anon":              "no-row-security",
@@ -164,6 +172,64 @@ func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsKeyOrIsPublished(t *testing.T) {
 	} {
 		if got := listWarnedRules(accessHistory, sql); got != want {
 			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestOnlyIDsOfAllRowsAreNoCopy(t *testing.T) {
+	const history = accessHistory + "CREATE TABLE prices (id uuid, note text);"
+	for query, want := range map[string]bool{
+		"SELECT id, 30 FROM profiles":              false,
+		"SELECT p.id, now()::text FROM profiles p": false,
+		"SELECT id FROM auth.users":                false,
+
+		"SELECT id, lower(email) FROM profiles":                     true,
+		"SELECT * FROM profiles":                                    true,
+		"SELECT id FROM profiles WHERE email LIKE '%.gov'":          true,
+		"SELECT id, (SELECT max(email) FROM profiles) FROM towns":   true,
+		"SELECT NULL, id FROM (SELECT email AS id FROM profiles) p": true,
+	} {
+		if got := listWarnedRules(history, "INSERT INTO prices "+query); strings.Contains(got, "no-row-security") != want {
+			t.Errorf("%s: got the warnings %q, want one about a copy: %t", query, got, want)
+		}
+	}
+}
+
+func TestPolicyThatAsksForLoginGivesAnonNoRows(t *testing.T) {
+	const history = accessHistory + `CREATE POLICY admins ON profiles USING (is_admin(auth.uid()));
+		CREATE POLICY team ON profiles FOR SELECT TO authenticated USING (true)`
+	for condition, want := range map[string]string{
+		"auth.uid() IS NOT NULL":               "",
+		"(SELECT auth.uid()) IS NOT NULL":      "",
+		"auth.role() = 'authenticated'":        "",
+		"auth.uid() IS NOT NULL OR email > ''": "policy-changed",
+	} {
+		sql := "DROP POLICY team ON profiles; CREATE POLICY team ON profiles FOR SELECT USING (" + condition + ")"
+		if got := listWarnedRules(history, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}
+
+func TestChangesOfRolesAndFunctionsKeepTheirLevel(t *testing.T) {
+	const history = `CREATE TABLE orders (id int); ALTER TABLE orders ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON orders USING (id > 0);
+		GRANT SELECT ON orders TO app; CREATE FUNCTION list() RETURNS SETOF orders LANGUAGE sql AS 'SELECT * FROM public.orders';`
+	const onlyApp = "REVOKE ALL ON FUNCTION list FROM PUBLIC; GRANT EXECUTE ON FUNCTION list TO app"
+	const definer = "ALTER FUNCTION list() SECURITY DEFINER SET search_path = pg_catalog, pg_temp"
+
+	for _, c := range []struct{ history, sql, want string }{
+		{"", "ALTER ROLE app BYPASSRLS; GRANT SELECT ON orders TO reporting", "severe app can now read all rows of orders."},
+		{"ALTER TABLE orders OWNER TO boss", "GRANT boss TO app; GRANT SELECT ON orders TO reporting", "severe app can now read and write all rows of orders."},
+		{"", definer, "warning Every role can call the function list()."},
+		{onlyApp, definer, "warning app can now call the function list() with its owner's rights."},
+	} {
+		findings := CheckHistory([]ParsedStep{parseStep(history + c.history)}, [][]ParsedStep{{parseStep(c.sql)}}, schema.FolderFacts(false))
+		var lines []string
+		for _, f := range findings {
+			lines = append(lines, fmt.Sprintf("%s %s", f.Level, f.Message))
+		}
+		if !slices.Contains(lines, c.want) {
+			t.Errorf("%s: got %q, want %q", c.sql, lines, c.want)
 		}
 	}
 }

@@ -54,7 +54,11 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 	for _, c := range ops.Filter(changes, func(c Change) bool { return c.Action == Removed || c.Action == Altered && c.Kind == "column" }) {
 		name, _, _ := strings.Cut(c.Name, "(")
 		name = strings.Trim(name[strings.LastIndexByte(name, '.')+1:], `"`)
-		naming := regexp.MustCompile(`(?is)^(?:alter table|drop ` + c.Kind + `)\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`)
+		commands := "drop " + c.Kind
+		if slices.Contains([]string{"column", "constraint", "index", "sequence"}, c.Kind) {
+			commands += "|alter table"
+		}
+		naming := regexp.MustCompile(`(?is)^(?:` + commands + `)\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`)
 		if !slices.ContainsFunc(statements, naming.MatchString) {
 			names = append(names, c.Kind+" "+c.Name)
 		}

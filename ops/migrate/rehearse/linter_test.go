@@ -24,6 +24,14 @@ func TestOnlyStatementsThatServerHasSeenCountAsTried(t *testing.T) {
 	}
 }
 
+func TestAlterTableDoesNotNameViewOfSameName(t *testing.T) {
+	changes := []Change{{Removed, "column", "users.email"}, {Removed, "view", "api.users"}, {Removed, "policy", "users.email"}}
+	got := listUnnamedDrops(changes, parseSteps("ALTER TABLE users DROP COLUMN email CASCADE"))
+	if want := "view api.users; policy users.email"; strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestDropsThatNoStatementNamesAreListed(t *testing.T) {
 	changes := []Change{{Removed, "function", "touch()"}, {Removed, "trigger", `"Note".touch`}, {Added, "table", "gifts"}}
 	for sql, want := range map[string]string{

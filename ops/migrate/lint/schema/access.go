@@ -153,12 +153,27 @@ func (s *State) trackCreatedRelation(n *pg.Node, created *pg.RangeVar) {
 func (s *State) trackCopiedRows(n *pg.Node) {
 	target := sqltree.CreatedRelation(n)
 	switch {
+	case selectsOnlyIDs(n.GetInsertStmt().GetSelectStmt().GetSelectStmt()) && n.GetInsertStmt().GetWithClause() == nil:
+		return
 	case sqltree.InsertsFromSelect(n.GetInsertStmt()):
 		target = n.GetInsertStmt().GetRelation()
 	case n.GetCreateTableAsStmt() == nil && n.GetSelectStmt().GetIntoClause() == nil:
 		return
 	}
 	s.updateAccess(s.KeyOfRelation(target), func(a *Access) { a.CopiedFrom = slices.Concat(a.CopiedFrom, s.listNamedRelations(n)) })
+}
+
+// selectsOnlyIDs reports whether a query takes nothing but the column id from one table. With a filter, the ids would tell more.
+func selectsOnlyIDs(query *pg.SelectStmt) bool {
+	from := query.GetFromClause()
+	isOnlyIDs := len(from) == 1 && from[0].GetRangeVar() != nil && query.GetWhereClause() == nil && query.GetWithClause() == nil
+	for _, target := range query.GetTargetList() {
+		value := sqltree.WithoutCast(target.GetResTarget().GetVal())
+		if sqltree.UnqualifiedName(value.GetColumnRef().GetFields()) != "id" {
+			sqltree.Walk(value, func(n *pg.Node) { isOnlyIDs = isOnlyIDs && n.GetColumnRef() == nil && n.GetSubLink() == nil })
+		}
+	}
+	return isOnlyIDs
 }
 
 func (s *State) listNamedRelations(query *pg.Node) []string {

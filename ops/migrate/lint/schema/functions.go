@@ -25,6 +25,9 @@ func NewFunction(n *pg.Node) Function {
 	created := n.GetCreateFunctionStmt()
 	f := Function{Body: script.FunctionBody(n), ResultType: sqltree.UnqualifiedTypeName(created.GetReturnType())}
 	f.ReturnsSet = created.GetReturnType().GetSetof()
+	if len(created.GetReturnType().GetArrayBounds()) > 0 {
+		f.ResultType = "_" + f.ResultType
+	}
 	if created.GetSqlBody() != nil {
 		f.Body = sqltree.Deparse(n)
 	}

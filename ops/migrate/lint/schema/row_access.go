@@ -55,7 +55,7 @@ func (f Facts) accessByPolicies(a Access, role, privilege string) RowAccess {
 		if !f.IsBoundBy(p, role, privilege) {
 			continue
 		}
-		level := p.level(role, privilege)
+		level := p.Level(role, privilege)
 		if p.Restrictive {
 			isRestricted = isRestricted || level != AllRows
 			continue
@@ -74,8 +74,8 @@ func (f Facts) accessByPolicies(a Access, role, privilege string) RowAccess {
 	return access
 }
 
-// level returns for which rows the policy's conditions are true for a role. PostgreSQL uses USING for new rows, too, if there is no WITH CHECK.
-func (p Policy) level(role, privilege string) AccessLevel {
+// Level returns for which rows the policy's conditions are true for a role. PostgreSQL uses USING for new rows, too, if there is no WITH CHECK.
+func (p Policy) Level(role, privilege string) AccessLevel {
 	conditions := []string{p.Using}
 	if privilege == "INSERT" && p.Check != "" {
 		conditions = []string{p.Check}
