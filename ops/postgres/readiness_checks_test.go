@@ -171,7 +171,7 @@ func TestTimeoutFixDoesNotAffectSuperuser(t *testing.T) {
 		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, url, "looker"))})
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
 		clustertest.Connect(t, pgtest.CreateRole(t, url, "web"))
-		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for web")
+		found := expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "of web")
 		super := clustertest.Connect(t, url)
 		pgtest.ExecSQL(t, super, sqlLinesOf(found.Fix.Verbatim())...)
 		expectFinding(t, readChecklist(t, r), "Timeouts", ops.OK, "")
@@ -185,7 +185,7 @@ func TestTimeoutFixDoesNotAffectSuperuser(t *testing.T) {
 // The reading role owns the database, and may well be the application's role.
 func TestChecklistWarnsAboutTimeoutsOfOwningReader(t *testing.T) {
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
-	expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "for postgres")
+	expectFinding(t, readChecklist(t, r), "Timeouts", ops.Warning, "of postgres")
 }
 
 // By its name, the server could be on another machine.
