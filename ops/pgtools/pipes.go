@@ -59,9 +59,9 @@ const emptyPipeDelay = 2 * time.Millisecond
 // pollingReader reads a pipe of newStdoutPipe.
 type pollingReader struct{ pipe *os.File }
 
-func (r pollingReader) Read(p []byte) (int, error) {
+func (reader pollingReader) Read(p []byte) (int, error) {
 	for {
-		n, err := r.pipe.Read(p)
+		n, err := reader.pipe.Read(p)
 		if !errors.Is(err, syscall.EAGAIN) {
 			return n, err
 		}

@@ -78,14 +78,7 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 			w.shop.CountStatements(t, databases)
 		}
 	case strings.HasPrefix(name, "query"):
-		with = func(w *world) {
-			w.file, w.shop = "testdata/query.yml", programtest.NewPrismaShop(t, databases)
-			w.shop.BackupURL, w.shop.Store = databases.BackupURL(w.shop.Database), t.TempDir()
-			role := "query_" + w.shop.Database
-			login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
-			clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
-			w.shop.QueryURL = clustertest.URLForRole(t, w.shop.URL, role, programtest.Password)
-		}
+		with = func(w *world) { w.addQueryShop(t, databases) }
 	case name == "usergroups.txt":
 		with = func(w *world) { w.file = "testdata/usergroups.yml" }
 	case name == "watch.txt" && instances > 1: // instances share the answers behind buttons through Redis
@@ -100,4 +93,15 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 		with = func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases) }
 	}
 	return with
+}
+
+// addQueryShop creates a shop with backups and a role for queries.
+func (w *world) addQueryShop(t *testing.T, databases programtest.Databases) {
+	t.Helper()
+	w.file, w.shop = "testdata/query.yml", programtest.NewPrismaShop(t, databases)
+	w.shop.BackupURL, w.shop.Store = databases.BackupURL(w.shop.Database), t.TempDir()
+	role := "query_" + w.shop.Database
+	login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
+	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
+	w.shop.QueryURL = clustertest.URLForRole(t, w.shop.URL, role, programtest.Password)
 }

@@ -79,12 +79,12 @@ type zstdFrame struct {
 
 // compress uses the C library of zstd. Its Go binding omits the checksum of the uncompressed data, with which `zstd -d` finds damage.
 // So compress adds it according to RFC 8878: a flag in the byte after the magic number, and four bytes at the end.
-func (f *zstdFrame) compress() (err error) {
-	if f.output, err = f.library.CompressLevel(f.output, f.input, zstdLevel); err != nil {
+func (z *zstdFrame) compress() (err error) {
+	if z.output, err = z.library.CompressLevel(z.output, z.input, zstdLevel); err != nil {
 		return err
 	}
 	const checksumFlag = 1 << 2
-	f.output[4] |= checksumFlag
-	f.output = binary.LittleEndian.AppendUint32(f.output, uint32(xxhash.Sum64(f.input))) // #nosec G115: the format has only the lower half
+	z.output[4] |= checksumFlag
+	z.output = binary.LittleEndian.AppendUint32(z.output, uint32(xxhash.Sum64(z.input))) // #nosec G115: the format has only the lower half
 	return nil
 }

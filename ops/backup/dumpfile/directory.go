@@ -74,36 +74,36 @@ type dataFile struct {
 	await      func() (isComplete bool, err error)
 }
 
-func (f *dataFile) open() (err error) {
-	if f.file, err = os.Open(f.path); errors.Is(err, fs.ErrNotExist) {
-		f.file, err = os.Open(f.path + ".zst")
+func (d *dataFile) open() (err error) {
+	if d.file, err = os.Open(d.path); errors.Is(err, fs.ErrNotExist) {
+		d.file, err = os.Open(d.path + ".zst")
 	}
 	return err
 }
 
-func (f *dataFile) Read(p []byte) (n int, err error) {
+func (d *dataFile) Read(p []byte) (n int, err error) {
 	for err == nil {
-		if f.file == nil {
-			err = f.open()
+		if d.file == nil {
+			err = d.open()
 		}
 		if err == nil {
-			n, err = f.file.Read(p)
+			n, err = d.file.Read(p)
 		}
 		if !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) {
 			return n, err
 		}
-		if f.isComplete {
+		if d.isComplete {
 			return 0, io.EOF
 		}
-		f.isComplete, err = f.await()
+		d.isComplete, err = d.await()
 	}
 	return 0, err
 }
 
-func (f *dataFile) closeAndDelete() {
-	if f.file != nil {
-		_ = os.Remove(f.file.Name()) // if this fails, the file is deleted with its folder
-		_ = f.file.Close()
+func (d *dataFile) closeAndDelete() {
+	if d.file != nil {
+		_ = os.Remove(d.file.Name()) // if this fails, the file is deleted with its folder
+		_ = d.file.Close()
 	}
 }
 

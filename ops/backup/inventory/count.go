@@ -42,7 +42,7 @@ var relationsSQL string
 // relationsByName has relations by schema and name.
 type relationsByName map[[2]string]relationSQL
 
-func (r relationsByName) of(t backup.Table) relationSQL { return r[[2]string{t.Schema, t.Name}] }
+func (r relationsByName) findTable(t backup.Table) relationSQL { return r[[2]string{t.Schema, t.Name}] }
 
 // readRelations returns the tables, materialized views and sequences that fulfil a condition.
 func readRelations(ctx context.Context, tx pgx.Tx, conditionSQL string, args ...any) (relationsByName, error) {
@@ -100,7 +100,7 @@ func CountExtensionRowsOmittingEmpty(ctx context.Context, tx pgx.Tx, inventory *
 // countByCopy counts the rows in the output of COPY, which runs no user functions.
 func (r relationsByName) countByCopy(ctx context.Context, tx pgx.Tx, t *backup.Table) (err error) {
 	t.CountError, err = TryReading(ctx, tx, func() error {
-		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, "COPY "+r.of(*t).name+" TO STDOUT")
+		copied, err := tx.Conn().PgConn().CopyTo(ctx, io.Discard, "COPY "+r.findTable(*t).name+" TO STDOUT")
 		t.Rows = copied.RowsAffected()
 		return err
 	})
@@ -123,7 +123,7 @@ func (r relationsByName) aggregateRows(
 	queries := make([]string, len(tables))
 	for i, t := range tables {
 		total += t.Bytes
-		queries[i] = fmt.Sprintf("SELECT %d, count(*), concat(%s) FROM ONLY %s t", i, buildSQL(t), r.of(t).name)
+		queries[i] = fmt.Sprintf("SELECT %d, count(*), concat(%s) FROM ONLY %s t", i, buildSQL(t), r.findTable(t).name)
 	}
 	progress(0, total)
 

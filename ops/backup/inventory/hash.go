@@ -42,7 +42,7 @@ func cutHashPrefix(hash string) (prefix, sums string) {
 // buildHashSQL builds an expression that adds up a hash of each row. The sum does not depend on the order of the rows and does not overflow. If
 // there are generated columns, their sum follows after a slash. t.Hash has only the prefix.
 func (r relationsByName) buildHashSQL(t backup.Table) string {
-	w := r.of(t)
+	w := r.findTable(t)
 	var written, generated string // the hash of generated values includes the written ones, so that each must be in its own row
 	switch t.Hash {
 	case currentHashPrefix:
@@ -110,13 +110,13 @@ func (r relationsByName) hashRows(ctx context.Context, tx pgx.Tx, inventory, lik
 	var originals []*backup.Table
 	for _, tables := range [][]backup.Table{inventory.Tables, inventory.MaterializedViews} {
 		for i, t := range tables {
-			prefix, isWanted := currentHashPrefix, !r.of(t).mayRunUserCode
+			prefix, isWanted := currentHashPrefix, !r.findTable(t).mayRunUserCode
 			if like != nil {
 				saved := savedHashes[[2]string{t.Schema, t.Name}]
 				prefix, _ = cutHashPrefix(saved)
 				isWanted = saved != "" && slices.Contains(comparedHashPrefixes, prefix)
 			}
-			if isWanted && t.Hash == "" && r.of(t).name != "" {
+			if isWanted && t.Hash == "" && r.findTable(t).name != "" {
 				t.Hash = prefix
 				selected, originals = append(selected, t), append(originals, &tables[i])
 			}

@@ -99,15 +99,15 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}
 }
 
-func (c accessChange) describeGrant() Finding {
-	f, verb := Finding{Why: publicKeyWarning(c.roles)}, "now"
-	if c.isLoss {
+func (change accessChange) describeGrant() Finding {
+	f, verb := Finding{Why: publicKeyWarning(change.roles)}, "now"
+	if change.isLoss {
 		f.Why, verb = lostAccessText, "no longer"
 	}
-	if c.isExpected {
+	if change.isExpected {
 		f.Severity = ops.OK
 	}
-	return f.withMessage("%s can %s use %s.", formatRoleList(c.roles), verb, ops.JoinNames(c.objects, len(c.objects)))
+	return f.withMessage("%s can %s use %s.", formatRoleList(change.roles), verb, ops.JoinNames(change.objects, len(change.objects)))
 }
 
 // changesGrant reports whether a role gains or loses the right to use an object. It returns true if the object is unknown.

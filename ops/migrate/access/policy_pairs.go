@@ -51,11 +51,11 @@ func comparePolicies(before, after []schema.Policy) (changes []policyChange) {
 }
 
 // changesExistingRule reports whether roles get other rows through a rule that they already had, or a restriction begins or ends.
-func (c policyChange) changesExistingRule() bool {
-	if c.Before == nil || c.After == nil {
-		return cmp.Or(c.Before, c.After).Restrictive
+func (change policyChange) changesExistingRule() bool {
+	if change.Before == nil || change.After == nil {
+		return cmp.Or(change.Before, change.After).Restrictive
 	}
-	return !hasSameRule(*c.Before, *c.After) || c.After.Restrictive || !coversRolesOf(*c.Before, *c.After)
+	return !hasSameRule(*change.Before, *change.After) || change.After.Restrictive || !coversRolesOf(*change.Before, *change.After)
 }
 
 func isSame(p, other schema.Policy) bool {

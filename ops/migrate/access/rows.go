@@ -141,15 +141,15 @@ func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string)
 	return merged
 }
 
-func (c accessChange) formatVerbs() string {
+func (change accessChange) formatVerbs() string {
 	switch {
-	case c.level == schema.AllRows && slices.Equal(c.privileges, []string{"INSERT"}):
+	case change.level == schema.AllRows && slices.Equal(change.privileges, []string{"INSERT"}):
 		return "insert"
-	case !slices.Contains(c.privileges, "SELECT"):
+	case !slices.Contains(change.privileges, "SELECT"):
 		return "write"
-	case len(c.privileges) == 1:
+	case len(change.privileges) == 1:
 		return "read"
-	case c.level == schema.NoRows:
+	case change.level == schema.NoRows:
 		return "read or write"
 	}
 	return "read and write"
@@ -158,50 +158,50 @@ func (c accessChange) formatVerbs() string {
 // sideEffectTags are the statements that change the access of roles without naming them and their tables.
 var sideEffectTags = []string{"ALTER TABLE", "DROP POLICY", "GRANT ROLE", "REVOKE ROLE", "ALTER ROLE"}
 
-func (c accessChange) describe() Finding {
-	f := Finding{Table: c.objects[0], Severity: ops.OK, Why: cmp.Or(publicKeyWarning(c.roles), newAccessText)}
-	roles, verbs, tables := formatRoleList(c.roles), c.formatVerbs(), schema.DisplayName(c.objects[0])
-	if len(c.objects) > 1 {
+func (change accessChange) describe() Finding {
+	f := Finding{Table: change.objects[0], Severity: ops.OK, Why: cmp.Or(publicKeyWarning(change.roles), newAccessText)}
+	roles, verbs, tables := formatRoleList(change.roles), change.formatVerbs(), schema.DisplayName(change.objects[0])
+	if len(change.objects) > 1 {
 		f.Table = ""
-		tables = fmt.Sprintf("%d tables (%s)", len(c.objects), ops.JoinNames(ops.Map(c.objects, schema.DisplayName), len(c.objects)))
+		tables = fmt.Sprintf("%d tables (%s)", len(change.objects), ops.JoinNames(ops.Map(change.objects, schema.DisplayName), len(change.objects)))
 	}
 
-	arePublic := !slices.ContainsFunc(c.roles, func(role string) bool { return !isPublicRole(role) })
-	isSideEffect := slices.Contains(sideEffectTags, c.tag)
+	arePublic := !slices.ContainsFunc(change.roles, func(role string) bool { return !isPublicRole(role) })
+	isSideEffect := slices.Contains(sideEffectTags, change.tag)
 	switch {
-	case c.level == schema.NoRows:
+	case change.level == schema.NoRows:
 		f = f.withMessage("%s can no longer %s any rows of %s.", roles, verbs, tables)
 		f.Severity, f.Why = ops.Warning, lostAccessText
 		if isSideEffect && !arePublic && roles != schema.OtherRoles {
 			f.Severity = ops.Critical
 		}
-		if c.hasRowSecurity && c.tag != "REVOKE" {
+		if change.hasRowSecurity && change.tag != "REVOKE" {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
-			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(c.objects[0]) + " for these roles"
+			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(change.objects[0]) + " for these roles"
 		}
-	case c.isLoss:
+	case change.isLoss:
 		f = f.withMessage("%s can only %s the rows of %s that a policy allows.", roles, verbs, tables)
 		f.Why = hiddenRowsText
-		if !arePublic || c.tag == "DROP POLICY" {
+		if !arePublic || change.tag == "DROP POLICY" {
 			f.Severity = ops.Warning
 		}
-	case c.level == schema.AllRows:
+	case change.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", roles, verbs, tables)
 		if verbs == "insert" {
 			f = f.withMessage("%s can now insert rows with any values into %s.", roles, tables)
 		}
 		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
-		isNewPublicList := verbs == "read" && c.isNewTable
+		isNewPublicList := verbs == "read" && change.isNewTable
 		if isSideEffect {
 			f.Severity = ops.Critical
-		} else if slices.ContainsFunc(c.roles, isPublicRole) && !isNewPublicList {
+		} else if slices.ContainsFunc(change.roles, isPublicRole) && !isNewPublicList {
 			f.Severity = ops.Warning
 		}
 	default:
 		f = f.withMessage("%s can now %s the rows of %s that a policy allows.", roles, verbs, tables)
 	}
 
-	if c.isExpected {
+	if change.isExpected {
 		f.Severity = ops.OK
 	}
 	return f

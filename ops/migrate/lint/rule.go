@@ -214,7 +214,7 @@ type rule struct {
 	expectsLock   func(locking.Lock) bool // see withExpectedLock; nil if the rule expects none
 	judge         func(*judgedStatement)
 	judgesFile    bool                        // judge runs once for each file, not for each statement
-	isSettled     func(*judgedStatement) bool // see skippedIf; may be nil
+	isSettled     func(*judgedStatement) bool // see withSkipCondition; may be nil
 }
 
 func newStatementRule(name string, level Level, judge func(*judgedStatement), why string) rule {
@@ -232,8 +232,8 @@ func newFileRule(name string, level Level, judge func(*judgedStatement), why str
 	return rule{name: name, level: level, judge: judge, why: why, judgesFile: true}
 }
 
-// skippedIf is for a rule that predicts what a rehearsal can show.
-func (r rule) skippedIf(isSettled func(*judgedStatement) bool) rule {
+// withSkipCondition is for a rule that predicts what a rehearsal can show.
+func (r rule) withSkipCondition(isSettled func(*judgedStatement) bool) rule {
 	r.isSettled = isSettled
 	return r
 }

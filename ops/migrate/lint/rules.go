@@ -17,9 +17,9 @@ var rules = []rule{
 
 	// The statement contradicts the existing schema, so it fails whatever the rows are.
 	newStatementRule("does-not-fit", Severe, checkSchemaConflicts,
-		"PostgreSQL refuses the statement.").skippedIf((*judgedStatement).wasTried),
+		"PostgreSQL refuses the statement.").withSkipCondition((*judgedStatement).wasTried),
 	newStatementRule("does-not-fit", Severe, checkServerSupport,
-		"PostgreSQL refuses the statement.").skippedIf((*judgedStatement).wasTriedOnRealServer),
+		"PostgreSQL refuses the statement.").withSkipCondition((*judgedStatement).wasTriedOnRealServer),
 
 	newStatementRule("rows-in-the-way", Severe, checkOffendingRows,
 		"PostgreSQL refuses the statement while these rows exist."),
@@ -111,7 +111,7 @@ var rules = []rule{
 	newStatementRule("serial-is-no-type", Severe, checkAlterCommands(checkTypeChangeToSerial, pg.AlterTableType_AT_AlterColumnType),
 		"PostgreSQL refuses it: serial types only work for new columns."),
 	newStatementRule("sequence-ends-early", Warning, checkAlterCommands(checkNarrowSequenceOfBigint, pg.AlterTableType_AT_AlterColumnType),
-		"Every INSERT fails once the sequence reaches its end.").skippedIf((*judgedStatement).wasCompared),
+		"Every INSERT fails once the sequence reaches its end.").withSkipCondition((*judgedStatement).wasCompared),
 	newStatementRule("numbers-begin-anew", Severe, checkSequenceStart,
 		"INSERT fails with a duplicate key until the sequence has passed them."),
 	newTableRule("type-rebuilds-indexes", Warning, checkAlterCommands(checkIndexRebuild, pg.AlterTableType_AT_AlterColumnType),
@@ -157,9 +157,9 @@ var rules = []rule{
 	newStatementRule("drop-not-null", Note, checkAlterCommands(checkDropNotNull, pg.AlterTableType_AT_DropNotNull),
 		"Code that reads the column may now get NULL."),
 	newStatementRule("enum-replaced", Warning, checkEnumReplaced,
-		"Values may be lost, and PostgreSQL rewrites the columns of the type.").skippedIf((*judgedStatement).wasCompared),
+		"Values may be lost, and PostgreSQL rewrites the columns of the type.").withSkipCondition((*judgedStatement).wasCompared),
 	newStatementRule("function-dropped", Warning, checkDropFunction,
-		"Code and functions that call it fail.").skippedIf((*judgedStatement).wasCompared),
+		"Code and functions that call it fail.").withSkipCondition((*judgedStatement).wasCompared),
 
 	// The role that migrates or the application lacks a right.
 	newStatementRule("lacks-right", Severe, checkMissingRight,
@@ -169,7 +169,7 @@ var rules = []rule{
 
 	// Rules about rights and secrets.
 	newStatementRule("needs-superuser", Severe, checkNeedsSuperuser,
-		"The role that runs migrations is not one. It fails unless the provider allows it.").skippedIf((*judgedStatement).wasTriedWithRealRights),
+		"The role that runs migrations is not one. It fails unless the provider allows it.").withSkipCondition((*judgedStatement).wasTriedWithRealRights),
 	newStatementRule("security-definer", Warning, checkSecurityDefinerSearchPath,
 		"Its callers can choose the tables that it uses, with its owner's rights."),
 	newStatementRule("triggers-off", Severe, checkTriggersOff,
