@@ -162,6 +162,9 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 			t.Errorf("status = %s\nwant it to begin with a critical finding", view.FormatText())
 			return
 		}
+		if first.ID == "app_failure" { // it summarises the finding that follows
+			first = view.Parts[1].Section
+		}
 		text := strings.Join(first.FormatLines(), "\n")
 		maps.DeleteFunc(uncovered, func(_ string, s criticalText) bool { return s.appearsIn(text) })
 	}
