@@ -38,8 +38,12 @@ func benchmarkStatus(b *testing.B, clients int) {
 
 		sentAt := time.Now()
 		w.callPage(b, "say", map[string]any{"as": "U0ANA", "channel": "C0ORDERS", "text": "/db status orders"}, nil)
-		ana.waitForText(b, lanePrivate, "the status", "…orders · production…")
+		status := ana.waitForNext(b, lanePrivate, false, "the status").text()
 		durations = append(durations, time.Since(sentAt))
+
+		if !matchesPattern(status, "…orders · production…") {
+			b.Fatalf("got %q, want the status", status)
+		}
 	}
 
 	slices.Sort(durations)
