@@ -82,11 +82,7 @@ func conversationWorld(t *testing.T, name string, databases programtest.Database
 	case name == "usergroups.txt":
 		with = func(w *world) { w.file = "testdata/usergroups.yml" }
 	case name == "watch.txt" && instances > 1: // instances share the answers behind buttons through Redis
-		withoutRedis, err := os.ReadFile("testdata/watch.yml")
-		if err != nil {
-			t.Fatal(err)
-		}
-		with = func(w *world) { w.file = configtest.WriteFile(t, string(withoutRedis)+`redis: {url: "${REDIS_URL}"}`) }
+		with = func(w *world) { w.file = writeConfigWithRedis(t, "testdata/watch.yml") }
 	case name == "watch.txt":
 		with = func(w *world) { w.file = "testdata/watch.yml" }
 	case strings.HasPrefix(name, "migrate_"), strings.HasPrefix(name, "run_"), name == "indexes.txt":
@@ -104,4 +100,14 @@ func (w *world) addQueryShop(t *testing.T, databases programtest.Databases) {
 	login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
 	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
 	w.shop.QueryURL = clustertest.URLForRole(t, w.shop.URL, role, programtest.Password)
+}
+
+// writeConfigWithRedis returns the path of a copy of a configuration, which also names Redis.
+func writeConfigWithRedis(t *testing.T, path string) string {
+	t.Helper()
+	withoutRedis, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return configtest.WriteFile(t, string(withoutRedis)+`redis: {url: "${REDIS_URL}"}`)
 }
