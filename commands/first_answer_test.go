@@ -28,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -104,7 +105,7 @@ func TestEveryQuestionHasAnAskedFact(t *testing.T) {
 }
 
 func TestFirstAnswerContainsTheAskedFact(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	cluster := clustertest.Start(t, map[string]string{"fsync": "on", "full_page_writes": "on", "synchronous_commit": "on"})
 	urls := map[ops.Target]string{}
 	for _, target := range ShopTargets {

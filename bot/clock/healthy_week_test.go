@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/load"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/healthy"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/dbbot/dbbot/ops/trend"
@@ -81,7 +81,7 @@ func (sd *simulatedDatabase) addSample(now time.Time, sessions int64) {
 }
 
 func TestFiveHealthyDatabasesRaiseNoAlarmInSimulatedWeek(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	n := newSchedulerFixture(t)
 	n.Databases = nil
 	var simulated []*simulatedDatabase

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -154,7 +155,7 @@ var historyCases = map[string]historyCase{
 // The three read with different roles. A backup has no folder, so it records no version if only the names of the files
 // can tell whose history a table is.
 func TestStatusMigrationsAndBackupAgreeAboutHistory(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	for name, test := range historyCases {

@@ -8,6 +8,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -26,7 +27,7 @@ var productionSQL = []string{
 }
 
 func TestFactsOfTheServerTellCausesApart(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, server *privateserver.Cluster) {
 		te := newTeam(t, server)
 		pgtest.CreateRole(t, te.productionURL, "departed")

@@ -13,6 +13,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -152,7 +153,7 @@ var unblockArchivingSQL = slices.Concat([]string{shellCommandSQL + "touch told'"
 // A status must begin with everything that any question calls critical. The test finds all such texts in the sources, and each of
 // them needs a state here in which it appears.
 func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	uncovered := criticalSentences(t)
 	observed := func(t *testing.T, view answer.View) {

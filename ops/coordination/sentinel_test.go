@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	master := startServer(t, 0)
 	host, port, _ := strings.Cut(master.address(), ":")
 	replica := startServer(t, 0, "--replicaof", host, port)

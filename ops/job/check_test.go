@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
@@ -226,7 +226,7 @@ func (u unavailableStore) UpdateRequest(ctx context.Context, id approval.Request
 // An *ops.Error of the store must not be taken for a refusal of the request. Here the store is unavailable when the
 // request starts, until the worker gives up.
 func TestUnavailableStoreDoesNotInvalidateRequest(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var r *instance
 	var checked, over atomic.Bool

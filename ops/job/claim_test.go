@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // A second notification, here or at another instance, takes nothing away from a worker that has the request.
@@ -98,7 +98,7 @@ func (t takeoverStore) UpdateRequest(ctx context.Context, id approval.RequestID,
 
 // A run does not begin after another worker has started to inspect it.
 func TestRunDoesNotBeginAfterTakeover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	r := h.startInstance(&fakeHandler{}, func(o *Options) { o.Store = takeoverStore{o.Store.(*statedb.Store)} })
 	id := h.createRequest(r, "1")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 var (
@@ -35,7 +35,7 @@ var crashPointCases = []struct {
 
 // A worker is killed at each crash point. Another worker brings the request to its true end without running it again.
 func TestRequestOfKilledWorkerGetsTrueFinalStateWithoutSecondRun(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	var mu sync.Mutex
 	var took []time.Duration
@@ -104,7 +104,7 @@ func (e *environment) requestUntilWorkerKilled(other *instance, step string) (id
 // A worker process that is suspended while it has a request still looks alive to the kernel. Another worker ends its
 // session and takes the request over. When the process continues, it neither runs the request nor writes anything.
 func TestSuspendedWorkerWritesNothingAfterTakeover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, step := range []string{"claimed", "started", "running", "ran"} {
 		t.Run(step, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -72,7 +73,7 @@ func TestRunSurvivesBriefLossOfWorkerLock(t *testing.T) {
 // A worker that loses its state database is told to stop its run before another worker inspects the run. Whatever the
 // first worker writes afterwards is refused.
 func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, startOutage := range outages {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -68,7 +69,7 @@ func TestPostponedAndFailedMessagesAreRetried(t *testing.T) {
 
 // Approvers get one reminder, and then the request expires. A request that was decided in the meantime does not change.
 func TestPendingRequestGetsReminderThenExpires(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	r := h.startInstance(&fakeHandler{})
 	soon := func(r *approval.Request) {
@@ -107,7 +108,7 @@ func TestChangedMessageSkipsRetryDelay(t *testing.T) {
 // Orphaned work is found and done: an approved request whose notification was lost, a message, and a command whose
 // process has ended.
 func TestOrphanedRequestsMessagesAndCommandsAreResumed(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	before := h.newInstance(&fakeHandler{})
 	if err := before.registerWorker(t.Context()); err != nil { // this process ends after it has received a command

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // One of two instances runs the periodic tasks, at once after its start. An instance that starts later does not repeat
 // them in the same period.
 func TestPeriodicTasksRunOncePerPeriodAcrossInstances(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checkpoints, prunings atomic.Int64
 	daily := func(o *Options) {

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -51,7 +52,7 @@ func newFullDiskStore(report, start bool) (fullDiskStore, func(*Options)) {
 // The disk fills up right after the start of a request, and has space again hours later. The request must not run then,
 // because nobody expects it any more.
 func TestRunIsCancelledIfFirstProgressReportKeepsFailing(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	disk, change := newFullDiskStore(true, false)
 	r := h.startInstance(&fakeHandler{}, change)
@@ -65,7 +66,7 @@ func TestRunIsCancelledIfFirstProgressReportKeepsFailing(t *testing.T) {
 
 // If the disk fills up between the check and the start, the request is checked again once there is space.
 func TestRequestIsRecheckedAfterFailedStart(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checks atomic.Int64
 	disk, change := newFullDiskStore(false, false)
@@ -86,7 +87,7 @@ func TestRequestIsRecheckedAfterFailedStart(t *testing.T) {
 
 // A failed check is recorded in the audit once, however often it is repeated.
 func TestRepeatedCheckFailureIsAuditedOnce(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var checks atomic.Int64
 	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
@@ -178,7 +179,7 @@ func (e *environment) startStalledRun(server string) (r *instance, lease *pgx.Co
 
 // A chat that hangs delays messages, but not the take-over of a run.
 func TestHangingDeliveriesDoNotDelayTakeover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	before, alive, id := h.startStalledRun("1")
 	clustertest.Exec(t, h.url, `INSERT INTO dbbot.messages (key, request, kind, recipient, thread, due)
@@ -199,7 +200,7 @@ func TestHangingDeliveriesDoNotDelayTakeover(t *testing.T) {
 // A hundred backups that are due at the same time use all slots for runs. They delay neither a request that ends a
 // session nor a take-over.
 func TestFullRunSlotsDelayNeitherTerminateNorTakeover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	_, alive, left := h.startStalledRun("left")
 	var hanging atomic.Int64

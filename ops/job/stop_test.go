@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -17,7 +18,7 @@ func withGracePeriod(d time.Duration) func(*Options) { return func(o *Options) {
 
 // A run that ends within the grace period ends normally.
 func TestShutdownLetsRunFinishWithinGracePeriod(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	runs, release := make(chan bool), make(chan bool)
 	d := &fakeHandler{}
@@ -76,7 +77,7 @@ func TestShutdownCancelsRunAfterGracePeriod(t *testing.T) {
 
 // A run that ignores the cancellation is abandoned. Stop returns an error, and the next worker inspects the run.
 func TestShutdownAbandonsRunThatIgnoresCancellation(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	runs, release := make(chan bool, 1), make(chan bool)
 	r := h.startInstance(&fakeHandler{run: func(context.Context, approval.Request, func(string, int64, int64)) RunResult {
@@ -104,7 +105,7 @@ func TestShutdownAbandonsRunThatIgnoresCancellation(t *testing.T) {
 // After SIGTERM, a second signal during the grace period ends the process at once. The next worker finds out what
 // really happened.
 func TestSecondSIGTERMExitsAndNextWorkerRecoversRequest(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, signals := range []int{1, 2} {
 		t.Run(map[int]string{1: "one", 2: "two"}[signals], func(t *testing.T) {
@@ -138,7 +139,7 @@ func TestSecondSIGTERMExitsAndNextWorkerRecoversRequest(t *testing.T) {
 // The state database becomes unavailable, and then dbbot is stopped. dbbot exits in time, and the next start finds out
 // what really happened.
 func TestWorkerShutdownCompletesWithoutStateDatabase(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, startOutage := range outages {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // These are changes as drizzle-kit 1.0 writes them into its snapshots.
@@ -71,7 +71,7 @@ func TestDrizzleBranchConflictsMatchDrizzleKitCheck(t *testing.T) {
 		if c.want == "" && len(conflicts) > 0 || c.want != "" && (len(conflicts) != 1 || !strings.HasPrefix(conflicts[0].String(), c.want)) {
 			t.Errorf("%s: got %v, want a conflict that begins with %q", name, conflicts, c.want)
 		}
-		if packages := os.Getenv("DRIZZLE"); !clustertest.IsShortened(t) && packages != "" {
+		if packages := os.Getenv("DRIZZLE"); !testkit.IsShortened(t) && packages != "" {
 			if output, err := checkWithDrizzle(t, packages, files); (err != nil) != (c.want != "") {
 				t.Errorf("%s: drizzle-kit check returned %v: %s, want conflict %q", name, err, output, c.want)
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -20,7 +21,7 @@ const (
 // The checklist, the settings and the replication report agree on archiving that does not work. The suggested fix removes the
 // finding.
 func TestAllReportsAgreeOnBrokenWALArchiving(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, b := range pgtest.RequireBinaries(t) {
 		t.Run(fmt.Sprintf("PostgreSQL %d", b.Major), func(t *testing.T) {

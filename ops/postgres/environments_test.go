@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -231,7 +232,7 @@ type EnvironmentRun struct {
 
 // ForEachEnvironment runs a check in each environment. It is exported for the tests in package postgres_test.
 func ForEachEnvironment(t *testing.T, check func(*testing.T, EnvironmentRun)) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		for _, name := range slices.Sorted(maps.Keys(environments)) {
 			t.Run(name, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -45,7 +46,7 @@ func TestEachReportTakesOneRoundTrip(t *testing.T) {
 const silenceToxic = `{"name": "silence", "type": "timeout", "stream": "downstream", "attributes": {"timeout": 0}}`
 
 func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
 	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c))), AnswerTimeout: shortAnswerTimeout})
@@ -80,7 +81,7 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 
 // If a server stops answering, dbbot says so, keeps what it has read, and says that the rest is missing.
 func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	databaseURL := pgtest.CreateShop(t, c)
 	p := clustertest.NewProxy(t, c.URL("postgres"))

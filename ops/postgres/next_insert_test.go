@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -31,7 +32,7 @@ func (h *haltingConn) Read(b []byte) (int, error) {
 
 // A server that answers only the first queries is down. Its first facts are no status.
 func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	const aboveDrainTimeout = 11 * time.Second // DBBOT_MIN_TIMEOUT can be that long
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: aboveDrainTimeout})
 	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,

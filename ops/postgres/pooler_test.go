@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -18,7 +19,7 @@ import (
 // A transaction pooler can run each transaction in another session. A status is one transaction, and leaves nothing behind in
 // the session.
 func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	through, past := pgtest.StartPooler(t)
 	r := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
@@ -82,7 +83,7 @@ func readSessionSettings(t *testing.T, databaseURL string) (all string) {
 // PgBouncer up to 1.18 has one SQLSTATE for all refusals, even for those of the server.
 func TestPoolerRefusalsAreExplained(t *testing.T) {
 	t.Parallel()
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	through, _ := pgtest.StartPooler(t)
 	named := func(database string) string {
 		u := pgtest.Must(url.Parse(through))

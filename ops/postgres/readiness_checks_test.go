@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -26,7 +27,7 @@ func expectFinding(t *testing.T, all map[string]ops.Finding, title string, resul
 }
 
 func TestChecklistJudgesDurabilityArchivingAndTLS(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	well := map[string]string{"fsync": "on", "full_page_writes": "on", "archive_mode": "on", "archive_command": "true"}
 	ill := map[string]string{"archive_mode": "on", "archive_command": "false"}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -96,7 +97,7 @@ func sqlLinesOf(fix string) []string {
 }
 
 func TestChecklistFindsSchemaFaultsWithWorkingFixes(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")

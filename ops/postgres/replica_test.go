@@ -7,12 +7,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestPrimaryAndReplicaReportStreamingAndLag(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		// A replica refuses settings that many databases have as their default.
 		primaryURL, replicaURL := pgtest.StartPrimaryAndReplica(t, c,
@@ -92,7 +93,7 @@ func checkLaggingReplica(t *testing.T, primaryURL, replicaURL string, primary, r
 // With hot_standby_feedback, the queries of a replica keep dead rows on the primary: while the replica is connected, after it
 // has gone and left its slot, and without a slot. Each blocker is named, and ends as the hint says.
 func TestVacuumReportNamesReplicaThatKeepsDeadRows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		primaryURL, replicaURL := pgtest.StartPrimaryAndReplica(t, c,
 			"INSERT INTO orders SELECT n, 'x' FROM generate_series(10001, 50000) n", "ANALYZE orders")

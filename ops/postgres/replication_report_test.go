@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -64,7 +65,7 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 
 // PostgreSQL waits for as many synchronous replicas as its setting demands. /db status and the alarms count all of them.
 func TestMissingSynchronousReplicasAreCritical(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url, _ := pgtest.StartPrimaryAndReplica(t, c)
 		r := newTestReader(t, Database{URL: ops.Secret(url)})

@@ -5,13 +5,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // After a restart of the server, the next read works although dbbot has kept a connection.
 func TestStatusReconnectsAfterRestartAndCrash(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		s := pgtest.NewRestartableServer(t, c)
 		stop := s.Start(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -96,7 +97,7 @@ func TestUnusedIndexIsReportedAfterOneWeek(t *testing.T) {
 
 // What a server counted as a replica says nothing about a primary's work, so after a failover the week begins again.
 func TestUnusedIndexPeriodRestartsAfterFailover(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		s := pgtest.NewRestartableServer(t, c)
 		stop := s.Start(t)
@@ -145,7 +146,7 @@ func TestUnusedIndexPeriodRestartsAfterFailover(t *testing.T) {
 
 // A crash resets the counters, although the uptime of the server does not change.
 func TestUnusedIndexPeriodRestartsAfterCrash(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		s := pgtest.NewRestartableServer(t, c)
 		s.Start(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -44,7 +45,7 @@ func readMissingSetup(t *testing.T, r *Reader, duties []Duty) MissingSetup {
 
 // After the printed statements have run, nothing is missing, whoever owned the tables.
 func TestSetupPrintsScriptThatLeavesNothingMissing(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		for _, owner := range []string{"postgres", `Shop's "owner"`} {
 			t.Run(owner, func(t *testing.T) {
@@ -154,7 +155,7 @@ func TestSetupGrantsCreateUntilHistorySchemaExists(t *testing.T) {
 
 // The owner of a table cannot change while somebody reads the table. The statement gives up before all others wait behind it.
 func TestOwnershipTransferTimesOutOnLockedTable(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.CreateRole(t, url, "heir")

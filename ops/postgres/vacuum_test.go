@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/jackc/pgx/v5"
 )
@@ -130,7 +131,7 @@ func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
 
 // The server stops accepting writes because of its oldest database, whichever database is read.
 func TestWraparoundInAnotherDatabaseIsCritical(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url, neighbour := pgtest.CreateShop(t, c), clustertest.Connect(t, pgtest.CreateShop(t, c))
 		r := newTestReader(t, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})
@@ -204,7 +205,7 @@ func TestOldestTablesIncludeSystemAndTemporaryTables(t *testing.T) {
 }
 
 func TestVacuumReportEstimatesTableBloat(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	conn := clustertest.Connect(t, url)
 	r := newTestReader(t, Database{URL: ops.Secret(url)})

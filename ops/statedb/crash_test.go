@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -90,7 +91,7 @@ func TestRequestUpdateResultsMatchStoredStateAcrossCrashes(t *testing.T) {
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	stores := []*Store{openStore(t, databaseURL), openStore(t, databaseURL)}
 	crashes := 3
-	if clustertest.IsShortened(t) {
+	if testkit.IsShortened(t) {
 		crashes = 1
 	}
 	ctx, stop := context.WithCancel(t.Context())

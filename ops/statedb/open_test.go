@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -193,7 +194,7 @@ func TestStateStoreExplainsConnectionErrorsWithHint(t *testing.T) {
 
 // Open waits for the lock of the schema only as long as there is time.
 func TestOpeningStateStoreTimesOutWhileSchemaIsLocked(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := clustertest.NewDatabase(t)
 	holder := clustertest.Connect(t, databaseURL)

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -66,7 +67,7 @@ func firstArg(args []any) any {
 
 // With twenty thousand requests and their data, no call scans a whole table.
 func TestStateStoreQueriesDoNotScanLargeTables(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	openStore(t, databaseURL)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -109,7 +110,7 @@ func (o *ownedDatabase) killAtEachStep(change killedChange, wantSteps int) {
 }
 
 func TestKillAtAnyStepLeavesAllRowsOrNoneAndNoTriggerDisabled(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	schema := []string{
 		prismaSchemaSQL, "CREATE TABLE counts (id int PRIMARY KEY, n int); INSERT INTO counts VALUES (1, 0)",

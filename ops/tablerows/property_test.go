@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/tablerows"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const (
@@ -127,7 +127,7 @@ func (r *randomSchema) create(d *ownedDatabase) {
 func forEachRandomSchema(t *testing.T, minChecked int, check func(*randomSchema, *ownedDatabase) int) {
 	t.Helper()
 	schemaCount := 16
-	if clustertest.IsShortened(t) {
+	if testkit.IsShortened(t) {
 		schemaCount = 2
 	}
 
@@ -223,7 +223,7 @@ func TestUndoKeepsWhatTheApplicationWroteToOtherColumns(t *testing.T) {
 }
 
 func TestRestoreFromCopyRevertsDeletionInRandomSchemas(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	copied := newOwnedDatabase(t)
 	forEachRandomSchema(t, 1, func(schema *randomSchema, d *ownedDatabase) (checked int) {

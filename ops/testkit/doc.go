@@ -11,3 +11,20 @@ func FailOnError(tb testing.TB, err error) {
 		tb.Fatal(err)
 	}
 }
+
+// SkipIfShort skips a test of more than a few seconds under go test -short.
+func SkipIfShort(tb testing.TB) {
+	tb.Helper()
+	if testing.Short() {
+		tb.Skip("it takes long: run it without -short")
+	}
+}
+
+// IsShortened reports whether a test does less, because of -short. It logs that, so that a later stage of CI repeats the test.
+func IsShortened(tb testing.TB) bool {
+	tb.Helper()
+	if testing.Short() {
+		tb.Log("the test is shortened")
+	}
+	return testing.Short()
+}

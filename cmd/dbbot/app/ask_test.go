@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -30,7 +31,7 @@ func TestAskAnswersQuestionsFromRealServer(t *testing.T) {
 
 // Every question works at a terminal, as text and as JSON, or says what is missing there.
 func TestEveryQuestionWorksAtTerminalAsTextAndJSON(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
 	for _, about := range commands.All(commands.Tools{}).Commands() {

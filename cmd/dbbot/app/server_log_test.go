@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -18,7 +19,7 @@ var loggedError = regexp.MustCompile(`(ERROR|FATAL): .*\n(?:.*(?:DETAIL|HINT|CON
 
 // The server has the extension pg_stat_statements, but has not loaded it. Prisma has run in orders, and never in reporting.
 func TestQuestionsCauseNoErrorsInServerLog(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	var log programtest.LockedBuffer
 	databases := programtest.CreateDatabases(t, clustertest.StartWithLog(t, map[string]string{"log_min_messages": "error"}, &log))

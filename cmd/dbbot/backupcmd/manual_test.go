@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -31,7 +32,7 @@ const problematicSchemaSQL = `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET 
 // TestRestoreCommandsInManualWorkAsWritten types every command of the manual's page about restoring, one after the other. It only replaces the
 // names of servers, files and databases.
 func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	_, page, found := strings.Cut(programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/restoring.md")], "\n## The bad day\n")
 	page, _, _ = strings.Cut(page, "\n## ")

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // After each typing mistake, dbbot says what to type.
 func TestBackupCommandsExplainWrongArguments(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key)
@@ -70,7 +71,7 @@ func TestBackupCommandsExplainWrongArguments(t *testing.T) {
 
 // dbbot finds a damaged backup, and does not restore it.
 func TestDamagedBackupFailsVerificationAndIsNotRestored(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // interruptingWriter is a terminal at which somebody presses Ctrl-C when a phase begins.
@@ -28,7 +28,7 @@ func (i *interruptingWriter) Write(p []byte) (int, error) {
 
 // After Ctrl-C in any phase, dbbot reports the cancellation, and nothing unfinished is left in the store or on the server.
 func TestInterruptedBackupOrRestoreLeavesNothingBehind(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")

@@ -3,11 +3,12 @@ package backupcmd
 import (
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestRestoreRolesRestoresLoginsAndKeepsServersOwnPassword(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	lost := clustertest.Start(t, nil).URL("postgres")

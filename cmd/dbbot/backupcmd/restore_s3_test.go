@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
 // The same works with a store in S3 whose credentials are in the environment.
 func TestBackupAndRestoreWorkWithS3Store(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	g := storetest.StartS3Gateway(t)
 	_, url := g.CreateBucket(t)
 	d := newBareMachine(t)
@@ -57,7 +57,7 @@ func TestReadOnlyStoreAllowsRestoreButNoBackup(t *testing.T) {
 
 // With a configuration file, no flags are necessary.
 func TestBackupCommandsTakeSettingsFromConfigurationFile(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	cfg := filepath.Join(t.TempDir(), "dbbot.yml")

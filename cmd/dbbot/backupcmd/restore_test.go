@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"filippo.io/age"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // bareMachine is a machine with only a store, a key and a server: no configuration file, no Slack, no state database.
@@ -93,7 +94,7 @@ func (b bareMachine) listDatabases(name string) (found []string) {
 // TestBackupVerifyAndRestoreWorkWithoutConfiguration takes a backup, finds it by the store's URL alone, verifies it, restores it next to the live database,
 // replaces the live database, undoes that, and drops the replaced database.
 func TestBackupVerifyAndRestoreWorkWithoutConfiguration(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	out, _ := d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key, "--why", "a test")
@@ -124,7 +125,7 @@ func TestBackupVerifyAndRestoreWorkWithoutConfiguration(t *testing.T) {
 
 // A restore over the live database, its undo and the final drop each ask for the name first.
 func TestRestoreOverLiveDatabaseNeedsConfirmationAndCanBeUndone(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newBareMachine(t)
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")

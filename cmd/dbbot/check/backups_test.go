@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // collectFindings runs some checks and returns their findings.
@@ -35,7 +35,7 @@ func formatFindings(findings []ops.Finding) string {
 }
 
 func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
 	key, other := newIdentity(t), newIdentity(t)
@@ -90,7 +90,7 @@ func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 
 // Two installations with the same store and the same name would delete each other's backups.
 func TestCheckWarnsAboutStoreSharedWithOtherInstallation(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	shop := programtest.NewShop(t, programtest.TakeDatabases(t))
 	d := config.Database{Name: "shop", Environment: "staging", URL: ops.Secret(shop.BackupURL), Backup: &config.Backup{Store: "file://" + t.TempDir()}}

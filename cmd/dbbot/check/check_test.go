@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -30,7 +31,7 @@ func createLoginRole(t *testing.T, database, role, options string) string {
 }
 
 func TestCheckReportsEachMisconfigurationWithoutPasswords(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	database := clustertest.NewDatabase(t)
 	suffix := strings.ToLower(rand.Text()) // roles belong to the server, which all tests share

@@ -8,13 +8,14 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // On a managed service without a superuser, the admin runs exactly the SQL that /db setup prints. Then backups,
 // verifications, restores and migrations work, and /db setup has named everything that does not.
 func TestSetupSQLWorksOnManagedServiceWithoutSuperuser(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("no psql: what /db setup prints cannot be pasted")

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -123,7 +124,7 @@ func (s *setupSession) runPrintedSQL(view answer.View) {
 // TestRolesFromSetupSQLCanMigrateBackUpAndRestore runs the SQL of /db setup on a server without dbbot's roles until nothing is missing. Then
 // everything must work with exactly these roles.
 func TestRolesFromSetupSQLCanMigrateBackUpAndRestore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("no psql: what /db setup prints cannot be pasted")

@@ -12,15 +12,15 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/chromedp/chromedp"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 var updatePictures = flag.Bool("update", false, "write the pictures of the manual anew")
 
 func TestDemoShowsStatusAndRunsApprovedChangeInBrowser(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))

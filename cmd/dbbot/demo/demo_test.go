@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const readyMessage = "Ctrl-C stops the demo"
@@ -82,7 +82,7 @@ func expectEmptyDir(t *testing.T, dir string) {
 }
 
 func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)
 	first, log := startDemoProcess(t, dir)
@@ -117,7 +117,7 @@ func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
 }
 
 func TestDemoInterruptedDuringStartLeavesNoFiles(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)
 	child, log := startDemoProcess(t, dir)
@@ -144,7 +144,7 @@ func TestDemoFailsBeforeStartingServersIfPortIsInUse(t *testing.T) {
 }
 
 func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)
 	child, log := startDemoProcess(t, dir, "REDIS_URL", "http://this-is-no-redis") // only the last step reads this variable

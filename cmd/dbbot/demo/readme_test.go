@@ -9,13 +9,13 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // With -update, the test writes README's pictures.
 func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))

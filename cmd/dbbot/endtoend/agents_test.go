@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
@@ -114,7 +114,7 @@ func readAsAgent(t *testing.T, session *mcp.ClientSession, command string) strin
 }
 
 func TestAgentTokenAllowsReadingUntilRevokedOrOwnerLeaves(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	token := c.newToken("ana")
@@ -182,7 +182,7 @@ func TestAgentTokenAllowsReadingUntilRevokedOrOwnerLeaves(t *testing.T) {
 
 // Browsers send the origin of the page. No page but dbbot's own may use a token, and none may reach dbbot through a foreign name.
 func TestAgentEndpointRejectsForeignOriginsAndHosts(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	token := c.newToken("ana")
@@ -223,7 +223,7 @@ func TestAgentEndpointRejectsForeignOriginsAndHosts(t *testing.T) {
 // The story of an agent without a model: it finds a blocked table, asks to end the session that blocks it, and reads the outcome after a lead has
 // pressed Approve.
 func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	session, err := connectAgent(t, address, c.newToken("ana"), "")
@@ -280,7 +280,7 @@ func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
 
 // The policy lets engineers change reporting alone, but not their agents. If nobody else may approve, dbbot refuses.
 func TestAgentChangesAlwaysNeedAnotherPersonsApproval(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
 	session, err := connectAgent(t, address, c.newToken("lee"), "")

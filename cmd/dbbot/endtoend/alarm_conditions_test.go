@@ -16,12 +16,13 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
 // Each alarm rule finds its problem on a real server, and finds nothing before.
 func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"max_connections": "16", "wal_level": "logical", "autovacuum": "off"})
 	url := server.URL("postgres")

@@ -6,13 +6,14 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // Somebody has acknowledged an alarm about waiting sessions, and then the server goes down. dbbot mentions people again, in
 // the thread of the same message.
 func TestAcknowledgedAlarmMentionsPeopleAgainWhenItWorsens(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	h := newFleet(t, programtest.TakeDatabases(t))
 	h.sessions = map[string]*transaction{}
@@ -34,7 +35,7 @@ func TestAcknowledgedAlarmMentionsPeopleAgainWhenItWorsens(t *testing.T) {
 // If dbbot's own database is read-only, dbbot can store no readings and no alarms. It tells people so, and /db watch does
 // not claim that all is well.
 func TestReadOnlyStateDatabaseRaisesAlarm(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	h := newFleet(t, programtest.StartDatabases(t))
 	h.channel = "C0DBOPS"

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -101,7 +102,7 @@ func (f *fleet) expectAnaReceives(where lane, how, want string) {
 // If a server with twenty databases stops, there is one message, however many instances notice it and however often, even if
 // dbbot restarts meanwhile. There is one more when the server is back.
 func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	h := newFleet(t, programtest.TakeDatabases(t))
 	h.pingDatabases(2)
@@ -130,7 +131,7 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 
 // If dbbot's own database is down together with all others, the instances still post only one message.
 func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	h := newFleet(t, programtest.TakeDatabases(t))
 	h.pingDatabases(1)

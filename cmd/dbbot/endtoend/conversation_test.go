@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -62,7 +63,7 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), instances), func(t *testing.T) {
 				t.Parallel()
 				if !slices.Contains(inShortMode, filepath.Base(file)) {
-					clustertest.SkipIfShort(t)
+					testkit.SkipIfShort(t)
 				}
 				databases := programtest.TakeDatabases(t)
 				with := conversationWorld(t, filepath.Base(file), databases, instances)

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -76,7 +77,7 @@ var allowedStatuses = map[string]string{
 // TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed kills the only instance at each step of a migration. Afterwards, status shows what exists, the
 // request claims no more than that, nothing is left behind, and the migration can be completed.
 func TestCrashDuringMigrationLeavesTrueStatusAndCanBeResumed(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	migrationCrashes := slices.DeleteFunc(slices.Clone(migrationCrashes), func(w crashCase) bool { return !w.always && !wantsEveryStep() })
 	for n := range min(environmentCount, len(migrationCrashes)) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -34,7 +35,7 @@ databases:
 
 // The only instance is killed when the copy for a rehearsal is complete. The next one removes it at its start.
 func TestCrashDuringRehearsalLeavesCopyThatNextInstanceRemoves(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, provider := range map[string]string{"from a backup": "", "on a branch": "neon://shop/main"} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -21,7 +22,7 @@ var releaseCrashes = []string{"releasing", "released"}
 // migration. Visitors must never get a build before its migrations, or an older one again. The channel must have a button as
 // long as the build waits, and the build must go live in the end.
 func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	w, space := emptyWorld(t, databases)

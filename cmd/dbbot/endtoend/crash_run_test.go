@@ -7,13 +7,14 @@ import (
 
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
 // TestCrashDuringSeriesEndsItAndAllowsUndo kills the only instance while it runs the second statement of a series. That ends
 // the series, and one request restores all rows that it has changed.
 func TestCrashDuringSeriesEndsItAndAllowsUndo(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	here := []crashCase{{tool: "golang-migrate", at: "finished>written"}, {tool: "golang-migrate", at: "finished>ran"}}
 	h := newCrashEnvironment(t)
@@ -66,7 +67,7 @@ func (c *crashEnvironment) approveSeries(t *testing.T, state *pgx.Conn, id int64
 // TestCrashDuringStatementAppliesAllOrNothing kills the only instance while it runs a requested statement. Afterwards, either the whole statement
 // has taken effect, the old rows are kept, and the request says so, or nothing has changed. The statement never runs twice.
 func TestCrashDuringStatementAppliesAllOrNothing(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	here := []crashCase{{tool: "golang-migrate", at: "written"}, {tool: "golang-migrate", at: "written>committed"}}
 	if wantsEveryStep() {

@@ -8,11 +8,11 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestDemoShowsCommentsOnPullRequests(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "prisma"}, &programtest.LockedBuffer{})
 	response, err := http.Get(d.Addresses().PullRequests)

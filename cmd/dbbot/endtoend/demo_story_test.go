@@ -13,12 +13,13 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // With each provider, the demo has the same story of a bad release, from the alarm to the restored data.
 func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
 		t.Skip(err)
@@ -41,7 +42,7 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 
 // README's order of steps is tested in package demo, in a browser.
 func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for tool, files := range map[string][]string{"prisma": {"merge_first"}, "drizzle": {"late_rollback", "late_promotion"}} {
 		t.Run(files[0], func(t *testing.T) {
@@ -88,7 +89,7 @@ func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *dem
 }
 
 func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
 		t.Skip(err)

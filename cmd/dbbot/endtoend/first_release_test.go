@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -36,7 +37,7 @@ type firstProject struct {
 }
 
 func playFirstRelease(t *testing.T, project firstProject) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	guide := programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/first-release.md")]
 	w, _ := emptyWorld(t, programtest.TakeDatabases(t))
 	neon := hosted.StartNeon(t)

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
 
 func TestFirstWeekAfterInitWorksOnEachKindOfServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, start := range map[string]func(testing.TB) hosted.Server{
 		"own": hosted.StartOwn, "neon": hosted.StartNeon, "supabase": hosted.StartSupabase,

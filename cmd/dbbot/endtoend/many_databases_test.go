@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -23,7 +24,7 @@ const databasesPerServer = 60
 // At the start, dbbot connects to all databases of one server. With the real timeouts, none of them counts as down only
 // because it has to wait for the others.
 func TestSixtyDatabasesOnOneServerAreAllUpAtStart(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	server := clustertest.Start(t, map[string]string{"max_connections": "100"})
 	vars, _ := programtest.StartSlack(t, nil)
 	vars[programtest.AsProgramVariable] = programtest.WithRealTimeouts
@@ -50,7 +51,7 @@ func TestSixtyDatabasesOnOneServerAreAllUpAtStart(t *testing.T) {
 // dbbot does not wake a suspended database: in ten minutes without a question, it never connects to the database, whatever
 // else it does.
 func TestSuspendedDatabaseGetsNoConnectionUntilQuestion(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	w, _ := emptyWorld(t, databases)

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // A hundred pending files fit on one card, and run once.
 func TestHundredMigrationsFitOnOneCardAndAreApplied(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	var script strings.Builder
 	script.WriteString("in #orders\nlee hears nothing\n")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -56,7 +56,7 @@ func TestChannelLearnsOfMissingMigrationIfVercelIgnoresCheck(t *testing.T) {
 // and with a second database for staging.
 func startGateConversation(t *testing.T, replacements ...string) *gateConversation {
 	t.Helper()
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	databases := programtest.TakeDatabases(t)
 	replacements = append(replacements, "apps:", "  - {name: reporting, environment: staging, url: \"${REPORTING_URL}\"}\napps:")
 

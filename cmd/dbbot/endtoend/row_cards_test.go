@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -96,7 +97,7 @@ func (s *statementRunner) showCardAndOutcome(t *testing.T, line string) string {
 }
 
 func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	runner := newRowRunner(t)
 	const stateSQL = `SELECT concat_ws(' ', (SELECT count(*) FROM customers), (SELECT sum(credits) FROM customers),

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
@@ -99,7 +100,7 @@ func (s seriesAgent) startSeries(series int, command string) {
 
 // One approval covers a series of statements. It refuses a statement that is too large, ends at its limit of rows, and one button restores all of them.
 func TestStatementSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newSeriesAgent(t)
 	a.startSeries(1, "series 5 30m parcels,labels shop")
@@ -133,7 +134,7 @@ func TestStatementSeriesStopsAtRowLimitAndCanBeUndone(t *testing.T) {
 }
 
 func TestStatementOfSeriesMayReadOnlyWhatQueryCan(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	shop := programtest.NewPrismaShop(t, databases)
@@ -152,7 +153,7 @@ func TestStatementOfSeriesMayReadOnlyWhatQueryCan(t *testing.T) {
 
 // A series also ends when its time is over, and when a person ends it.
 func TestStatementSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newSeriesAgent(t)
 	a.startSeries(1, "series 5 30m parcels shop")
@@ -176,7 +177,7 @@ func TestStatementSeriesEndsOnTimeoutOrButtonAndRefusesOtherPeople(t *testing.T)
 }
 
 func TestAgentWithdrawsAndRevokedTokenEndsItsRequests(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newSeriesAgent(t)
 	expectResult := func(tool string, arguments map[string]any, want string) {

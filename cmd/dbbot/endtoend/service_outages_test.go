@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -71,7 +72,7 @@ func listOutages() (all []outage) {
 const maxParallelOutages = 12
 
 func TestWorkHappensOnceDespiteOutageAndOnlyLongOutageIsReported(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases, stores := programtest.TakeDatabases(t), startGatedStores(t)
 

@@ -172,13 +172,7 @@ func (o *outageWorld) waitUntilIdle() {
 // waitUntil repeats a query in the state database until it returns true.
 func (o *outageWorld) waitUntil(condition, sql string) {
 	o.t.Helper()
-	clustertest.WaitUntil(o.t, condition, func() bool {
-		if programtest.QueryValue[bool](o.t, o.stateConn, sql) {
-			return true
-		}
-		time.Sleep(100 * time.Millisecond) // saves processor time while dbbot waits
-		return false
-	})
+	clustertest.WaitUntil(o.t, condition, func() bool { return programtest.QueryValue[bool](o.t, o.stateConn, sql) })
 }
 
 // backdateFailures makes everything that fails now have failed for that much longer.

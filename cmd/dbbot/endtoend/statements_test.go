@@ -30,6 +30,7 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -142,7 +143,7 @@ CREATE ROLE dbbot;`
 
 // Every kind of statement runs once, is recorded, has the announced effect, and can be undone if that is possible.
 func TestEachStatementKindRunsOnceAndIsRecorded(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := newStatementRunner(t, statementsSchemaSQL)
 	for _, tt := range []struct {
@@ -188,7 +189,7 @@ var shownSQL = regexp.MustCompile(`\b(?:ALTER|ANALYZE|CREATE|DELETE|DROP|GRANT|R
 
 // After a waiting statement is cancelled, it has no effect, its session is gone, and it can be requested again.
 func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := newStatementRunner(t, statementsSchemaSQL)
 	other := clustertest.Connect(t, c.url)
@@ -303,7 +304,7 @@ var numberPattern = regexp.MustCompile(`\d+`)
 
 // Every statement in dbbot's answers runs if somebody requests it, or the refusal says what to do instead.
 func TestRecommendedSQLRunsOrIsRefusedWithHint(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := newStatementRunner(t, statementsSchemaSQL+`
 		CREATE TABLE items (id int PRIMARY KEY, order_id int, state text, total int);

@@ -7,12 +7,13 @@ import (
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // Two instances see the second program, and post one message.
 func TestForeignUseOfSlackTokenIsPostedOnceByTwoInstances(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	w, space := emptyWorld(t, databases)

@@ -9,13 +9,13 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
 
 func TestInitAddsLeadByNameWithoutDatabaseAddress(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, slack := newInstaller(t, hosted.StartOwn(t).SuperuserURL())
 	in.runInit(t, "\nyes\n"+slack["SLACK_APP_TOKEN"]+"\n"+slack["SLACK_BOT_TOKEN"]+"\nlee, mia\norders\n")
@@ -82,7 +82,7 @@ func TestInitNamesJSONFilesThatItCannotRead(t *testing.T) {
 }
 
 func TestFirstStartSetsUpFromVariablesOnceAndContinuesAfterMistake(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, slack := newInstaller(t, "")
 	in.vars = map[string]string{

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
@@ -46,7 +47,7 @@ func TestInitKeepsRolesIfServerRefusesGrant(t *testing.T) {
 }
 
 func TestInitReusesRolesThatBranchHasInherited(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	parent, branch := hosted.StartNeon(t), hosted.StartNeon(t)
 	in, _ := newInstaller(t, parent.OwnerURL())
@@ -75,7 +76,7 @@ func TestInitAndSetupLeaveOutRolesThatOwnerCannotGrant(t *testing.T) {
 }
 
 func TestInitExplainsWrongAddressAndLoginThatCannotCreateRoles(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
 	for url, want := range map[string]string{
@@ -89,7 +90,7 @@ func TestInitExplainsWrongAddressAndLoginThatCannotCreateRoles(t *testing.T) {
 }
 
 func TestInitLetsOnlyNewQueryRoleBypassRowSecurity(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
 	clustertest.Exec(t, server.SuperuserURL(), "CREATE DATABASE reports OWNER app")

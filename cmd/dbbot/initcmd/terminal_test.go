@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -82,7 +83,7 @@ func TestInitSetsUpReleasesFromLinkedProjectInCheckout(t *testing.T) {
 }
 
 func TestInitTakesSafeDefaultsIfInputEnds(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
 	programtest.RunAtTerminal(t, in.vars, nil, "init", in.dir, "--migrations", in.app)
@@ -95,7 +96,7 @@ func TestInitTakesSafeDefaultsIfInputEnds(t *testing.T) {
 }
 
 func TestInitRenamesDatabaseOrSaysWhyNot(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
 	in.runInit(t, "\nyes\n")
@@ -121,7 +122,7 @@ func TestInitRenamesDatabaseOrSaysWhyNot(t *testing.T) {
 }
 
 func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.StartDatabases(t)
 	clustertest.Exec(t, databases.OwnerURL("orders"), "CREATE TABLE users (id int, email text, password_hash text)")
@@ -151,7 +152,7 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 }
 
 func TestInitAsksAgainAfterMistakes(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	databases := programtest.StartDatabases(t)
 	in, slack := newInstaller(t, "")
 	vercel := &emulator.Vercel{Token: "the right token", Team: "team_1", TeamSlug: "acme", Project: "store"}
@@ -203,7 +204,7 @@ func commitProject(t *testing.T, dir string) {
 }
 
 func TestInitSetsUpRepositoryReleasesAndQueriesWithoutTerminal(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.StartDatabases(t)
 	clustertest.Exec(t, databases.OwnerURL("orders"), "CREATE TABLE users (id int, email text)")
@@ -234,7 +235,7 @@ func TestInitSetsUpRepositoryReleasesAndQueriesWithoutTerminal(t *testing.T) {
 }
 
 func TestInitCreatesPostponedRolesWithTheirStoredPasswords(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
 	in.runInit(t, "\nno\n")

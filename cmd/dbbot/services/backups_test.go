@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"filippo.io/age"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // ignoreProgress ignores the progress.
@@ -56,7 +57,7 @@ func takeBackup(t *testing.T, b *service.Service, n approval.RequestID) (backup.
 }
 
 func TestConfiguredBackupServiceTakesVerifiesPrunesAndRestores(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	t.Run("cancelled", func(t *testing.T) { testCancelledBackupLeavesNothing(t, programtest.NewShop(t, databases), databases) }) // not parallel, because it looks for leftovers

@@ -13,12 +13,13 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // dbbot rehearses the shop's pending migrations where the configuration says: with the backup role, on the same server.
 func TestRehearsalRunsOnConfiguredServerAndLeavesNothing(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databases := programtest.TakeDatabases(t)
 	for _, s := range []programtest.Shop{programtest.NewShop(t, databases), programtest.NewPrismaShop(t, databases)} {

@@ -10,13 +10,14 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // The audit records if the policy, or the environment of a database, has changed since the last start. Another password or a
 // restart is no change.
 func TestProcessStartRecordsPolicyChangeInAuditLog(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	secret := ops.Secret(strings.Repeat("0123456789abcdef", 4))

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -91,7 +92,7 @@ func (in *installation) expectRun(t *testing.T, code int, wantText string, args 
 }
 
 func TestAuditVerifyAcceptsIntactLogAndReportsTampering(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newInstallation(t)
 	a.expectRun(t, 2, "There are no entries", "audit", "verify")

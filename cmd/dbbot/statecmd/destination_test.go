@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -61,7 +62,7 @@ func TestStateRestoreWithoutBackupFailsAndKeepsAuditLog(t *testing.T) {
 }
 
 func TestAbortedStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newAfterLostMachine(t)
 
@@ -81,7 +82,7 @@ func TestAbortedStateRestoreLeavesNoServerAndCanBeRepeated(t *testing.T) {
 }
 
 func TestFailedStateMoveKeepsTablesAndAddsNoServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		sql, wantText, wantAudit string
@@ -110,7 +111,7 @@ func TestFailedStateMoveKeepsTablesAndAddsNoServer(t *testing.T) {
 }
 
 func TestKilledStateMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newInFirstDatabase(t)
 	a.runUntilKilled(t, "state verified", "move")
@@ -124,7 +125,7 @@ func TestKilledStateMoveKeepsOldTablesAndCanBeRepeated(t *testing.T) {
 
 // The folder may be a mounted volume.
 func TestStateMoveFillsExistingEmptyServerFolder(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newInFirstDatabase(t)
 	if err := os.Mkdir(filepath.Join(a.dir, "postgres"), 0o755); err != nil {

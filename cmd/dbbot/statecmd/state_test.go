@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -50,7 +51,7 @@ func (in *installation) openState(t *testing.T) (config.Config, *statedb.Store) 
 
 // The tables move from the private server to another one and back, and the audit record is complete each time.
 func TestStateMoveKeepsAuditLogInBothDirections(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	cfg, store := a.openState(t)
@@ -106,7 +107,7 @@ func newAfterLostMachine(t *testing.T) *installation {
 
 // A new machine with the same key and store gets the record of a lost machine back.
 func TestStateRestoreRecoversAuditLogFromBackup(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newAfterLostMachine(t)
 	a.expectRun(t, 0, "OK: entries 1 to 2", "state", "restore")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -38,7 +39,7 @@ const formattedValuesSQL = `CREATE TABLE formats (z timestamptz, "a ""b"", (c" b
 
 // The hashes from the archive do not depend on the encoding, on the formats that a database sets, or on the number of sessions.
 func TestHashesOfArchiveEqualThoseOfRestoredServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	for i, encoding := range []string{"UTF8", "LATIN1", "SQL_ASCII", "EUC_JP"} {
@@ -64,7 +65,7 @@ func TestHashesOfArchiveEqualThoseOfRestoredServer(t *testing.T) {
 
 // PgBouncer refuses dbbot's settings, so pg_dump prints times in the zone of the database.
 func TestServerHashesRowsIfPgDumpHasOtherFormats(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newDatabase(t, formattedValuesSQL,
 		"DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET timezone = ''Asia/Kolkata''', current_database()); END $$")

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -175,7 +176,7 @@ func openSessionWith(t *testing.T, url string, sql string) (pid string, conn *pg
 }
 
 func TestLockedTableTimesOutBackupAndNamesBlocker(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	w := newFixture(t, url)
@@ -189,7 +190,7 @@ func TestLockedTableTimesOutBackupAndNamesBlocker(t *testing.T) {
 
 // A backup does not run at the same time as a migration, whether dbbot or a person runs that.
 func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	name := url[strings.LastIndex(url, "/")+1:]

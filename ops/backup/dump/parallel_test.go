@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // buildTableOfContents builds a table of contents in the directory format of pg_dump 15. Some of its rows depend on others, which
@@ -83,7 +83,7 @@ func TestCompletionOrderAssignsLargestTablesToSessionsFirst(t *testing.T) {
 }
 
 func TestParallelBackupIsSilentOnlyIfNoFileGrows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const createFolder = `for arg; do [[ $arg == --file=* ]] && dir=${arg#--file=}; done; mkdir "$dir"; echo row > "$dir/9.dat"; `
 	for name, test := range map[string]struct{ script, want string }{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -84,7 +85,7 @@ func TestBackupRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 // A role that can read everything needs no other rights. Without access to pg_authid, the backup contains no password
 // hashes.
 func TestRoleWithOnlyReadRightsCanTakeBackup(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	adminURL := newDatabaseOnOwnServer(t, append(shopSQL, "CREATE TABLE secret (id int)", "ALTER TABLE secret ENABLE ROW LEVEL SECURITY", "INSERT INTO secret VALUES (1)")...)
 	clustertest.Exec(t, adminURL, "SELECT lo_unlink(oid) FROM pg_largeobject_metadata")
@@ -187,7 +188,7 @@ func TestBackupPreflightRejectsUnwritableStore(t *testing.T) {
 
 // The administrator of a managed service can back up the application's objects completely, through the service's proxy.
 func TestManagedServiceAdminCanTakeBackupThroughProxy(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	admin, app := clustertest.CreateManagedRoles(t, newDatabase(t))
 	clustertest.Exec(t, app, "CREATE TABLE orders (id int PRIMARY KEY)", "INSERT INTO orders VALUES (1), (2)")

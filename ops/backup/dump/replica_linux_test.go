@@ -18,12 +18,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // A replica may cancel a dump and does not know the locks of the primary, so dbbot refuses it.
 func TestBackupRefusesReplicaAndChoosesPrimary(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	primary := clustertest.Start(t, nil)
 	w := newFixture(t, startReplica(t, primary))

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -117,7 +118,7 @@ func (f *fixture) expectFilesMatchManifest(t *testing.T, m backup.Manifest) {
 
 // A database can have any name.
 func TestBackupAcceptsDatabaseNamesWithSpecialCharacters(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	adminURL := newDatabaseOnOwnServer(t)
 	for _, name := range []string{"-x", "host=evil port=1", "a'b\"c\\d\n50% two"} {
@@ -143,7 +144,7 @@ func urlForDatabase(url, name string) string {
 
 // Names and row counts are correct whatever client encoding people have set.
 func TestClientEncodingDoesNotAffectTableNamesOrRowCounts(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newDatabaseOnOwnServer(t)
 	clustertest.Exec(t, url, "CREATE DATABASE western TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'", "ALTER DATABASE western SET client_encoding = 'UTF8'")

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // runPgDump dumps a database with pg_dump alone.
@@ -51,7 +51,7 @@ func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
 
 // A truncated archive must never pass: either it cannot be parsed, or its missing data are noticed.
 func TestTruncatedArchiveNeverPassesAsComplete(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1"} {

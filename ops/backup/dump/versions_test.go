@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -35,7 +36,7 @@ func listOtherServerVersions(t *testing.T) (all []privateserver.Binaries) {
 }
 
 func TestBackupOfOtherPostgresVersionsCanBeRestored(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	for _, binaries := range listOtherServerVersions(t) {
 		server, err := privateserver.StartTemporary(t.Context(), privateserver.Options{Binaries: binaries})
 		if err != nil {

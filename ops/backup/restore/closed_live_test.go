@@ -9,13 +9,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // If the live database cannot be reopened, the error says so first. The next cleanup reopens it with the help of the
 // mark in the database that was to replace it.
 func TestCleanupReopensLiveDatabaseLeftClosedByFailedRestore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "locksmith")
 	db := databaseName(t, url)
@@ -68,7 +69,7 @@ func TestCleanupReopensLiveDatabaseLeftClosedByFailedRestore(t *testing.T) {
 
 // If the lock on the live database was lost, it is not replaced, because a migration may be running.
 func TestLiveDatabaseIsNotReplacedAfterLockSessionIsLost(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "watchman")
 	db := databaseName(t, url)

@@ -6,12 +6,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // The roles of a killed restore are removed. Those of a completed restore stay.
 func TestCleanupDropsRolesOfKilledRestoreOnly(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)
@@ -39,7 +40,7 @@ func TestCleanupDropsRolesOfKilledRestoreOnly(t *testing.T) {
 
 // CleanUpOrphanedRestores never touches the work of a living process.
 func TestCleanupLeavesRunningRestoreAlone(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "diver")
 	var repairs []string
@@ -80,7 +81,7 @@ func TestConcurrentRestoreOfSameRequestIsRefused(t *testing.T) {
 // If somebody creates a database with the target's name during the restore, that database stays, and the restore leaves
 // nothing.
 func TestRestoreFailsCleanlyIfTargetNameIsTakenMeanwhile(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)
@@ -105,7 +106,7 @@ func TestRestoreFailsCleanlyIfTargetNameIsTakenMeanwhile(t *testing.T) {
 
 // Monitoring tools connect to the scratch database, too. They must not prevent its removal.
 func TestRestoreSucceedsDespiteForeignSessionInScratchDatabase(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "looker")
 	onStep := func(step string) {
@@ -127,7 +128,7 @@ func TestRestoreSucceedsDespiteForeignSessionInScratchDatabase(t *testing.T) {
 
 // A restore waits for a running migration or backup of the live database, and then gives up without any change.
 func TestRestoreOverLiveDatabaseGivesUpWhileMigrationRuns(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "carver")
 	conn := clustertest.Connect(t, url)

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -185,7 +186,7 @@ func revertFinishedRun(t *testing.T, url string, found OrphanedRunOutcome) {
 
 // If a process is killed while it undoes a restore, the live database is open and the replaced one still exists.
 func TestKilledUndoLeavesLiveDatabaseOpenAndKeepsReplacedOne(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "tailor")
 	db := databaseName(t, url)

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -71,7 +72,7 @@ func damageInStore(tb testing.TB, s, other Source) map[string]Source {
 
 // Every method of verification finds all damage that a store can cause.
 func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, elsewhere := newExclusiveDatabase(t), newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)
@@ -150,7 +151,7 @@ func readKilledDump(tb testing.TB, url string, major, after int) []byte {
 
 // An archive that was damaged before it was stored has the right checksum, but is found all the same.
 func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	elsewhere := newExclusiveDatabase(t)
 	clustertest.Exec(t, elsewhere, shopSQL, "ALTER TABLE customers RENAME TO clients")
@@ -181,7 +182,7 @@ func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
 
 // If the manifest has hashes, a verification finds changed values even if all row counts are right.
 func TestVerificationDetectsChangedValueWithSameRowCount(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -52,7 +53,7 @@ func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.
 // If the server has few free connections, a restore uses fewer sessions, at least one. If not even one fits, it
 // refuses.
 func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "12", "superuser_reserved_connections": "2"})
 	clustertest.Exec(t, c.URL("postgres"), "CREATE DATABASE crowded")

@@ -3,11 +3,12 @@ package restore
 import (
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestRestoreOverDatabasePostgresSurvivesKillAndCanBeUndone(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")
 	clustertest.Exec(t, url, "CREATE TABLE note AS SELECT generate_series(1, 50) id")

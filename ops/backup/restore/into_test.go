@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -81,7 +82,7 @@ func TestRestoreRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 }
 
 func TestRestoreIntoNewDatabaseReproducesDataAndProperties(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	from := newExclusiveDatabase(t)
 	clustertest.Exec(t, from, shopSQL)
@@ -133,7 +134,7 @@ func TestRestoreIntoNewDatabaseReproducesDataAndProperties(t *testing.T) {
 
 // The server of this restore has none of the backup's roles.
 func TestRestoreCreatesMissingRolesOnAnotherServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	from := newExclusiveDatabase(t)
 	clustertest.Exec(t, from, shopSQL, "CREATE ROLE reader", "GRANT SELECT ON orders TO reader", "CREATE POLICY p ON orders TO reader USING (true)")
@@ -160,7 +161,7 @@ func TestRestoreCreatesMissingRolesOnAnotherServer(t *testing.T) {
 
 // If the restore finds damage, nothing remains, not even the roles.
 func TestFailedRestoreLeavesNoDatabaseOrRoles(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	from := newExclusiveDatabase(t)
 	clustertest.Exec(t, from, shopSQL)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -23,7 +24,7 @@ func withThreeSessions(t Target) Target {
 // Several sessions restore a table exactly, whatever its rows look like: longer than a buffer, with line breaks, equal
 // to the end marker of COPY, or in another encoding.
 func TestParallelRestorePreservesLongAndSpecialRows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := newExclusiveDatabase(t)
 	clustertest.Exec(t, server, "CREATE DATABASE western TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
@@ -97,7 +98,7 @@ func withUTF8Encoding(t *testing.T, address string) string {
 
 // If the server fails, the error says so and does not report missing rows.
 func TestLostSessionsFailRestoreWithoutReportingMissingRows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE many AS SELECT n, repeat('x', 200) AS text FROM generate_series(1, 50000) n")

@@ -8,11 +8,12 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "tenant")
 	clustertest.Exec(t, own, "CREATE TABLE orders AS SELECT 1 AS id")
@@ -40,7 +41,7 @@ func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
 
 // The archive has the rows of an extension's table without the table itself, as it has those of Supabase's vault.secrets.
 func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE secrets AS SELECT 1 AS id", "CREATE TABLE empty (id int)",
@@ -78,7 +79,7 @@ func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {
 }
 
 func TestVerificationOnlyReadsWithoutRoom(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE orders AS SELECT 1 AS id")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
@@ -47,7 +48,7 @@ type supabaseProject struct {
 
 func newSupabaseProject(t *testing.T) supabaseProject {
 	t.Helper()
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	server := hosted.StartSupabase(t)
 	p := supabaseProject{t: t, adminURL: server.SuperuserURL(), url: server.OwnerURL()}
 	clustertest.Exec(t, p.url, projectSQL)

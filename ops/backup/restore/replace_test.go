@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -27,7 +28,7 @@ func newChangedLiveDatabase(tb testing.TB, role string) (string, Source) {
 }
 
 func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "seller")
 	db := databaseName(t, url)
@@ -103,7 +104,7 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 
 // ListReplacedDatabases returns the database that was replaced last first.
 func TestReplacedDatabasesAreListedNewestFirst(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)
@@ -126,7 +127,7 @@ func TestReplacedDatabasesAreListedNewestFirst(t *testing.T) {
 
 // Whatever fails before the swap, the live database stays unchanged and open.
 func TestCancelledRestoreLeavesLiveDatabaseUnchangedAndOpen(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "baker")
 	db := databaseName(t, url)
@@ -186,7 +187,7 @@ func TestRestorePreviewListsAllObstacles(t *testing.T) {
 
 // If rows are missing, the live database stays, unless an earlier verification has reported that to the approvers.
 func TestMissingRowsBlockReplacementUnlessVerificationReportedThem(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "approver")
 	target := newTarget(url, databaseName(t, url))

@@ -7,12 +7,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // CheckRestorability predicts what a restore would omit or refuse, before there is a backup.
 func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "prophet")
 	db := databaseName(t, super)

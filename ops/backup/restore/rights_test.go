@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -24,7 +25,7 @@ func newDatabaseWithOwner(tb testing.TB, role string) (super, own string) {
 
 // Extensions that only a superuser can create are omitted and reported if no data need them.
 func TestNonSuperuserRestoreOmitsAndReportsSuperuserObjects(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "mason")
 	clustertest.Exec(t, own, shopSQL, "CREATE EXTENSION pgcrypto", "ALTER TABLE customers ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON customers USING (id > 0)")
@@ -73,7 +74,7 @@ func TestNonSuperuserRestoreOmitsAndReportsSuperuserObjects(t *testing.T) {
 
 // An owner without superuser rights can restore over their own database, and owns everything again.
 func TestNonSuperuserOwnerCanRestoreOverOwnDatabase(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "owner")
 	clustertest.Exec(t, super, "GRANT pg_signal_backend TO owner")
@@ -102,7 +103,7 @@ func TestNonSuperuserOwnerCanRestoreOverOwnDatabase(t *testing.T) {
 // pg_dump writes the roles of a policy in its own order. Older manifests, whose digests depend on that order, stay
 // valid.
 func TestPolicyWithSeveralRolesPassesVerification(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL, "CREATE ROLE zoe", "CREATE ROLE adam", "ALTER TABLE customers ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON customers TO adam, zoe USING (id > 0)")
@@ -117,7 +118,7 @@ func TestPolicyWithSeveralRolesPassesVerification(t *testing.T) {
 
 // If the role may not change an owner or grant a privilege, the restore succeeds and reports the necessary statement.
 func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "potter")
 	clustertest.Exec(t, super, "CREATE EXTENSION pg_stat_statements", "CREATE ROLE readonly", "CREATE ROLE second", "GRANT second TO potter", "CREATE ROLE third", "GRANT third TO potter")
@@ -149,7 +150,7 @@ func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
 
 // If the free disk space is unknown, a large database is not restored beside the live one.
 func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "blind")
 	clustertest.Exec(t, own, shopSQL)
@@ -222,7 +223,7 @@ func TestVerificationStreamsArchiveIfTempSpaceIsShort(t *testing.T) {
 
 // The restored database is equal to the original, with all kinds of objects that PostgreSQL has.
 func TestDatabaseWithAllObjectKindsIsRestoredWithoutDifferences(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	rich, err := os.ReadFile("../inventory/testdata/rich.sql")
 	must(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -58,7 +59,7 @@ func TestRowDistributorStopsAfterConsumerFailsWithinRow(t *testing.T) {
 
 // Several sessions copy a large table. If PostgreSQL refuses a late row, the next attempt must not add the earlier ones again.
 func TestLargeTableIsCopiedBySeveralSessionsWithoutDuplicates(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'",

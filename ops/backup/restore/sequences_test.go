@@ -4,11 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestRestoreAndUndoRepeatNoIssuedNumber(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, `CREATE TABLE "Order" (id serial); CREATE TABLE gone (); CREATE SEQUENCE down INCREMENT -1;

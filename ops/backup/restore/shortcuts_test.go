@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -20,7 +21,7 @@ const loggedSchemaSQL = `CREATE TABLE regions (id int PRIMARY KEY); CREATE TABLE
 	CREATE EXTENSION bloom; CREATE TABLE tags (id int); CREATE INDEX ON tags USING bloom (id)`
 
 func TestVerificationWritesNoLogForRowsAndRestoreStaysLogged(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, loggedSchemaSQL)
@@ -45,7 +46,7 @@ func TestVerificationWritesNoLogForRowsAndRestoreStaysLogged(t *testing.T) {
 }
 
 func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, `CREATE TABLE t (id int PRIMARY KEY, name text, body jsonb); INSERT INTO t VALUES (1, 'a', '{}');

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -26,7 +27,7 @@ const rowCountsSQL = `SELECT coalesce(string_agg(relname || ' ' || reltuples::in
 	WHERE relkind = 'r' AND relnamespace = 'public'::regnamespace AND reltuples > 0`
 
 func TestCopyTablesFillsAllTablesOrElseSelectedAndRelatedOnes(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, relatedTablesSQL)

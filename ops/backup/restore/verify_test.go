@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -14,7 +15,7 @@ const shopSQL = `CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL)
 	CREATE INDEX by_total ON orders (total); CREATE VIEW large AS SELECT * FROM orders WHERE total > 100; SELECT lo_from_bytea(7, 'large')`
 
 func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)

@@ -10,13 +10,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // A backup can be restored into newer servers, but not into an older one. DBBOT_OTHER_SERVERS lists the folders with
 // the programs of such servers, separated like a PATH.
 func TestBackupRestoresIntoNewerServerAndIsOnlyReadForOlder(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	folders := filepath.SplitList(os.Getenv("DBBOT_OTHER_SERVERS"))
 	if len(folders) == 0 {
 		t.Skip("DBBOT_OTHER_SERVERS names no other servers")

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -31,7 +32,7 @@ var similarValues = map[string][]string{
 // Each table has random values of one type. After the first backup, one value of some tables changes. The second archive is then
 // verified against the first manifest.
 func TestVerificationNoticesOneChangedValueOfAnyType(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d, random := newShopDatabase(t), rand.New(rand.NewPCG(1, 2))
 	s := New(nil, d)

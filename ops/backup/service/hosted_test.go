@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
@@ -22,7 +23,7 @@ func newHostedService(t *testing.T, server hosted.Server) *Service {
 }
 
 func TestSupabaseBackupIsRestoredUnlessFreePlanMayLackRoom(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newHostedService(t, hosted.StartSupabase(t))
 	taken, err := s.TakeAndVerify(t.Context(), "shop", Origin{}, ignoreProgress)
@@ -43,7 +44,7 @@ func TestSupabaseBackupIsRestoredUnlessFreePlanMayLackRoom(t *testing.T) {
 }
 
 func TestFullNeonBranchIsOnlyReadAndRefusesRestore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartNeon(t)
 	s := newHostedService(t, server)

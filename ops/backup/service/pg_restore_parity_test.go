@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -91,7 +92,7 @@ func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(str
 	if err != nil {
 		t.Skip(err)
 	}
-	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); !clustertest.IsShortened(t) && folder != "" {
+	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); !testkit.IsShortened(t) && folder != "" {
 		if like, err = privateserver.InspectBinaries(t.Context(), folder); err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +109,7 @@ func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(str
 // dbbot restores the same database on another server as pg_dump and pg_restore -C do, whatever the settings and
 // encodings are. PostgreSQL itself writes both databases for the comparison.
 func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	version, err := clustertest.FindBinaries(t.Context())

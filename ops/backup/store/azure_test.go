@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 func TestAzureStoreMeetsStoreContract(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	program := os.Getenv("AZURITE")
 	if program == "" {
 		t.Skip("AZURITE names no program: npm install azurite, and name its azurite-blob")

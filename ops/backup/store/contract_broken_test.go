@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestMemoryStoreMeetsBackupStoreContract(t *testing.T) {
@@ -21,7 +21,7 @@ func TestMemoryStoreMeetsBackupStoreContract(t *testing.T) {
 
 // Each of these stores violates one clause of the contract. The suite must find every one of them.
 func TestBackupStoreContractDetectsEachBrokenStore(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	for _, broken := range []map[string]brokenStoreFactory{storesWithBrokenPut, storesWithOtherFaults} {
 		for name, of := range broken {
 			t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
@@ -29,7 +29,7 @@ func openGoogleStore(t *testing.T, address string) googleStore {
 }
 
 func TestGoogleStoreMeetsStoreContract(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	google := storetest.StartGoogle(t)
 	t.Setenv("STORAGE_EMULATOR_HOST", google.URL)
 	buckets := 0

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
@@ -21,7 +21,7 @@ import (
 const smallPart = 5 << 20
 
 func TestS3StoreMeetsStoreContract(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	g := storetest.StartS3Gateway(t)
 	runContract(t, func(t *testing.T) Fixture {
 		name, url := g.CreateBucket(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -53,7 +54,7 @@ func assertSameSchema(t *testing.T, when, ours, theirs string) {
 // A whole history of golang-migrate leaves the same database with dbbot as with the tool, all the way up and down, with
 // rows in the tables.
 func TestGolangMigrateCorpusGivesSameDatabaseAsTool(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	requireCLI(t)
 	f := corpusFolder("golang")
@@ -93,7 +94,7 @@ func TestGolangMigrateCorpusGivesSameDatabaseAsTool(t *testing.T) {
 
 // The same for a history of Prisma, which has no down migrations.
 func TestPrismaCorpusGivesSameDatabaseAsEngine(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	f := corpusFolder("prisma")

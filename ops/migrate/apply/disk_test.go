@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -48,7 +49,7 @@ func startServerWithTinyDisk(t *testing.T) *privateserver.Cluster {
 
 // If the disk is full in the middle of a migration, the error has PostgreSQL's message and truly says what is applied.
 func TestFullDiskDuringMigrationReportsWhichChangesRemain(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := startServerWithTinyDisk(t)
 	fill := "CREATE TABLE filled (n int, text text) TABLESPACE tiny;\nINSERT INTO filled SELECT n, repeat(md5(n::text), 10) FROM generate_series(1, 20000) n;\n"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -80,7 +81,7 @@ var drizzleMigrations = [][2]string{
 
 // Whoever runs a migration, dbbot or drizzle-kit, the other one does not run it again.
 func TestAlternatingWithDrizzleKitRunsEachMigrationOnce(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for version := range drizzleVersions {
 		t.Run(version, func(t *testing.T) {
@@ -117,7 +118,7 @@ func TestAlternatingWithDrizzleKitRunsEachMigrationOnce(t *testing.T) {
 }
 
 func TestDrizzleFileThatLeavesTransactionOpenIsCommitted(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const sql = "COMMIT;--> statement-breakpoint\nCREATE INDEX CONCURRENTLY price_n ON price (n);--> statement-breakpoint\n" +
 		"BEGIN;--> statement-breakpoint\nUPDATE price SET n = 7;"
@@ -137,7 +138,7 @@ func TestDrizzleFileThatLeavesTransactionOpenIsCommitted(t *testing.T) {
 
 // While dbbot runs a file, Drizzle waits, and then finds nothing to do. Drizzle itself takes no lock.
 func TestDrizzleKitWaitsForRunningMigrationAndDoesNotRepeatIt(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	drizzlePackages(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
@@ -207,7 +208,7 @@ func TestDrizzleFileCanAddAndUseEnumValue(t *testing.T) {
 
 // A table of Drizzle 1.0 has more columns, and a row without a name would run again.
 func TestMarkAppliedRepairsDrizzleRowWithoutName(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	old, all1 := drizzleFolder(t, "stable", drizzleMigrations[0]), drizzleFolder(t, "one", drizzleMigrations[:2]...)

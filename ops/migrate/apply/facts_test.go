@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -72,7 +73,7 @@ func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 }
 
 func TestReadFactsDescribesTablesIndexesPartitionsAndDomains(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url,

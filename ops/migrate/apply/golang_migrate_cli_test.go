@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -135,7 +136,7 @@ const databaseStateSQL = `SELECT concat_ws(E'\n', (SELECT string_agg(to_jsonb(m)
 // TestAlternatingWithGolangMigrateCLIGivesSameDatabase runs the same actions four times: with the command line alone, with dbbot alone,
 // and alternating, with either one first. After each action the databases must be equal.
 func TestAlternatingWithGolangMigrateCLIGivesSameDatabase(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	requireCLI(t)
 	type runner func(testing.TB, string, migrate.Folder, []string, int64) error

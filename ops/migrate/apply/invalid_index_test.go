@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -42,7 +43,7 @@ func TestConcurrentIndexIsNotRetriedAfterLockTimeout(t *testing.T) {
 // If a file failed while an index was built, the next run finds out whether the index was completed. It compares the
 // whole definition, not only the name.
 func TestResumedMigrationAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const wanted = "CREATE UNIQUE INDEX CONCURRENTLY by_total ON orders (total DESC, lower(note)) WHERE orders.id > 1"
 	for index, same := range map[string]bool{

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/prisma8test"
 )
@@ -21,7 +22,7 @@ type prisma8CLI struct {
 
 func newPrisma8CLI(t *testing.T) *prisma8CLI {
 	t.Helper()
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	packages := os.Getenv("PRISMA8")
 	if packages == "" {
 		t.Skip("PRISMA8 does not say where .ci/prisma8 is (.ci/run installs what it needs)")

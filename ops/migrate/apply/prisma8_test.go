@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/prisma8test"
 )
@@ -86,7 +87,7 @@ func TestPrisma8RunStopsIfMarkerHasMoved(t *testing.T) {
 }
 
 func TestPrisma8OtherLayoutsAreUnknownForBothFolders(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, change := range []string{
 		"ALTER SCHEMA prisma_contract RENAME TO prisma",

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // In a database that has tables already, Prisma's engine and dbbot both refuse to begin. After a baseline both have
 // written the same rows.
 func TestBaselineWritesSameRowsAsPrismaEngine(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	f := writeFolder(t, migrate.Prisma, prismaActionFiles)
@@ -78,7 +79,7 @@ func TestHistoryTableHasSameColumnsAsPrismaEngine(t *testing.T) {
 // leaves no row, and the engine continues from there. A down migration, which Prisma does not have, leaves a row that
 // the engine understands.
 func TestPrismaEngineContinuesAfterRolledBackFailureAndDownMigration(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	bad := fileContents{"1_a/migration.sql": "CREATE TABLE a ();", "1_a/down.sql": "DROP TABLE a;", "2_b/migration.sql": "CREATE TABLE b (); SELECT 1 / 0;"}
@@ -115,7 +116,7 @@ func TestPrismaEngineContinuesAfterRolledBackFailureAndDownMigration(t *testing.
 
 // A failed down migration stops the engine, and the engine's own resolve command helps.
 func TestFailedDownMigrationBlocksPrismaEngineUntilResolved(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	f := writeFolderWithDown(t, "DROP INDEX CONCURRENTLY by_x; DROP TABLE nothere;")
@@ -140,7 +141,7 @@ func TestFailedDownMigrationBlocksPrismaEngineUntilResolved(t *testing.T) {
 
 // Changes of the folder after the files were applied are reported by both in the same way, or only by dbbot.
 func TestStatusOfChangedFolderMatchesPrismaEngine(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	for name, change := range map[string]func(dir string) error{

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -141,7 +142,7 @@ const prismaHistorySQL = `SELECT coalesce(string_agg(concat_ws(' ', migration_na
 // The test runs the same actions four times: with the engine, with dbbot, and alternating with either one first. It
 // compares the engine's status each time.
 func TestAlternatingWithPrismaEngineGivesSameHistory(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	e := startEngine(t)
 	type runner func(testing.TB, string, migrate.Folder, prismaAction, int64) bool

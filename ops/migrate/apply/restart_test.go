@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -40,7 +41,7 @@ func crashServer(t *testing.T, server *privateserver.Cluster) {
 // The server restarts in the middle of a migration. The error agrees with what is applied, and a later inspection finds
 // the same.
 func TestServerRestartDuringMigrationReportsTrueOutcome(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil) // with synchronous_commit = off, as on some servers
 	transaction := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();\nCREATE TABLE b ();"}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -164,7 +165,7 @@ func sqlOnlyServerParses(t *testing.T, url string) (sql string) {
 }
 
 func TestMigrationOnPermanentlyLockedTableFailsAndNamesBlockingSession(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	f := writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); ALTER TABLE orders ADD note text;"})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -83,7 +84,7 @@ func buildLargeInserts(bytes int) string {
 // Files with megabytes of rows work. If the last of many statements fails, the error has its line and a readable part
 // of its text, and nothing remains.
 func TestLargeMigrationRunsAndItsFailureShowsShortRedactedStatement(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	size := 1 << 20
 	if clustertest.WantsAllTests() {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -70,7 +71,7 @@ func formatAccess(report Report) string {
 }
 
 func TestRolesThatCanNoLongerUseTablesAreReported(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := startServer(t)
 	conn := connectAs(t, url, "app")

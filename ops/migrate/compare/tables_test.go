@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const ratesSQL = `CREATE TABLE "Rate" (id serial PRIMARY KEY, plan text, region text, email text, code int UNIQUE);
@@ -15,7 +15,7 @@ const ratesSQL = `CREATE TABLE "Rate" (id serial PRIMARY KEY, plan text, region 
 	CREATE SEQUENCE numbers AS smallint; CREATE TABLE bills (number smallint DEFAULT nextval('numbers'));`
 
 func TestLostKeysAndShortSequencesAreReported(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")
 
@@ -56,7 +56,7 @@ const lettersSQL = `CREATE TABLE letters (id int, author text, sent bool); ALTER
 	CREATE POLICY readers ON letters FOR SELECT TO web, anon USING (author = me());`
 
 func TestChangedPoliciesAreReportedWithOldAndNewCondition(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")
 

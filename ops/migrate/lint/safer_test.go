@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -147,7 +148,7 @@ END $$; GRANT SELECT, INSERT ON ALL TABLES IN SCHEMA public TO advised_reader`
 // TestSaferSQLRunsAtItsPlaceInMigrationCorpus runs each piece of advice at its place in complete histories. The tables have rows, and the role is
 // no superuser.
 func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	clustertest.Exec(t, server.URL("postgres"), "CREATE ROLE advised_reader", "CREATE ROLE advised_owner LOGIN PASSWORD 'swordfish'")

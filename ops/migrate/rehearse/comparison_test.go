@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -30,7 +31,7 @@ func startTeamServer(t *testing.T) (options Options, webURL string) {
 }
 
 func TestRehearsalComparesCopyWithRealPrivilegesAndStatements(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	options, webURL := startTeamServer(t)
 	rehearser := newTestRehearser(t)
@@ -71,7 +72,7 @@ const triggerSQL = `CREATE TABLE plans (id int PRIMARY KEY); CREATE TABLE subs (
 	CREATE TRIGGER check_plan BEFORE UPDATE ON subs FOR EACH ROW EXECUTE FUNCTION check_plan()`
 
 func TestRehearsalOnRowsGivesNoResultThatDependsOnUncopiedTables(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, _ := startShopServer(t)
 	clustertest.Exec(t, url, triggerSQL, "CREATE ROLE web")

@@ -13,13 +13,14 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // TestTracedLocksMatchPredictedLocks traces the statements for which the linter's table of locks was measured. Both must
 // agree, with rows and without.
 func TestTracedLocksMatchPredictedLocks(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, rows := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)

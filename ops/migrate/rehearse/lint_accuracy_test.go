@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 )
@@ -60,7 +61,7 @@ func readHistory(tb testing.TB, path string) sampleHistory {
 // file with what the server then locked, rewrote, scanned and refused. By default it runs two histories with the rules
 // alone. With -judge-all it runs all histories, also with rehearsals, and prints the counts.
 func TestLintFindingsMatchServerBehaviorInOver99PercentOfFiles(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	all := readHistories(t)
 	if !*judgeAll {

@@ -9,12 +9,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // TestLintPredictsExactlyTheFilesThatServerRefuses plans the files of each history one by one, on tables with rows, and then runs them.
 func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, h := range append(readHistories(t), readHistory(t, "testdata/refused_by_rows.sql"), readHistory(t, "testdata/refused_by_names.sql")) {
 		t.Run(h.name, func(t *testing.T) {

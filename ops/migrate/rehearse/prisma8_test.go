@@ -5,12 +5,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/prisma8test"
 )
 
 func TestRehearsalSkipsDoneOperationsButTriesDataMigrations(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	done := prisma8test.WithCheck(prisma8test.Operation("CREATE TABLE orders (); SELECT 1/0"), "postcheck", "SELECT to_regclass('orders')")
 	backfill := prisma8test.WithCheck(prisma8test.Operation("UPDATE orders SET missing = 1"), "postcheck", "SELECT true")
 	backfill["operationClass"] = "data"

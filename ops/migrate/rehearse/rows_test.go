@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -52,7 +53,7 @@ func (f *fakeRowSource) CopyTables(
 }
 
 func TestRehearsalOnRowsSelectsUsedTablesAndDropsCopy(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, other := newShopDatabase(t), clustertest.Start(t, nil)
 	rows := &fakeRowSource{tb: t, sql: shopSQL}
@@ -143,7 +144,7 @@ var brokenMigrations = []struct{ first, sql, code, want string }{
 }
 
 func TestRehearsalOnRowsListsOffendingRowsAndRepairSQL(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, other := newShopDatabase(t), clustertest.Start(t, nil)
 	o := Options{Alias: "orders", URL: ops.Secret(url), ScratchServerURL: ops.Secret(other.URL("postgres")), Rows: &fakeRowSource{tb: t, sql: shopSQL}, Tool: migrate.GolangMigrate}
@@ -175,7 +176,7 @@ func TestRehearsalOnRowsListsOffendingRowsAndRepairSQL(t *testing.T) {
 
 // The application's own statements run beside the files, with values of the copy. They wait as long as a lock lasts.
 func TestRehearsalMeasuresLockWaitsOfApplicationQueries(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	live, other := clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"}), clustertest.Start(t, nil)
 	url := live.URL("postgres")

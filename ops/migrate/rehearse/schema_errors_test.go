@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // TestRehearsalFindsSchemaErrorsThatLintCannotPredict has failures that no rule of the linter predicts, because a rehearsal is
 // certain of them.
 func TestRehearsalFindsSchemaErrorsThatLintCannotPredict(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	h := readHistory(t, "testdata/refused.sql")
 	url := clustertest.NewDatabase(t)

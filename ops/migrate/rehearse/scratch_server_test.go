@@ -6,11 +6,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestRehearsalOnAnotherServerUsesBranchRowsAndCreatesRoles(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	other := clustertest.Start(t, nil)
 	t.Run("a branch has rows", func(t *testing.T) { checkRehearsalOnBranch(t, other) })

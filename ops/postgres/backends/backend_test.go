@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -122,7 +123,7 @@ func TestReadBackendTakesOneRoundTrip(t *testing.T) {
 
 // Forty sessions wait for one session. Each is counted once, whatever the order in which they wait.
 func TestTerminatingBlockerFreesFortyWaiters(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "70"})
 	url := c.URL("postgres")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -84,7 +85,7 @@ func TestDiagnoseNamesTheFailingStep(t *testing.T) {
 
 // If all slots are in use, the password was right, and the diagnosis does not blame it.
 func TestDiagnoseBlamesConnectionsNotLoginOnFullServer(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "6", "superuser_reserved_connections": "2"})
 	admin := clustertest.Connect(t, c.URL("postgres"))
@@ -105,7 +106,7 @@ func TestDiagnoseBlamesConnectionsNotLoginOnFullServer(t *testing.T) {
 }
 
 func TestDiagnoseDetectsPooler(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	through, _ := pgtest.StartPooler(t)
 	d := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(through)}).Diagnose(t.Context(), "orders")
@@ -116,7 +117,7 @@ func TestDiagnoseDetectsPooler(t *testing.T) {
 
 // If a step hangs, the diagnosis shows that step and the findings of the steps before.
 func TestDiagnoseNamesTheStepThatHangs(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	p := clustertest.NewProxy(t, c.URL("postgres"))
 	p.AddToxic(`{"type": "timeout", "stream": "downstream", "attributes": {"timeout": 0}}`)

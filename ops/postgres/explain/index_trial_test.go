@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -22,7 +23,7 @@ func installHypoPG(t *testing.T, url string) bool {
 }
 
 func TestIndexIsOfferedOnlyIfThePlannerUsesItInATrial(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	app, explainer := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
 	pgtest.ExecSQL(t, app, "CREATE TABLE visits (id int PRIMARY KEY, page int, path text, note text)",

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // holdClusterVariable is a variable that makes this test binary start a cluster, print its directory and wait until the test kills it. If the value
@@ -67,7 +69,7 @@ func TestPrivateServerStartsWithGivenSettings(t *testing.T) {
 }
 
 func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	template, err := CreateTemporary(t.Context(), Options{})
@@ -141,7 +143,7 @@ func TestStoppingPrivateServerRemovesProcessAndDirectory(t *testing.T) {
 }
 
 func TestPrivateServerThatExitsEarlyIsReportedAtStart(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	_, err := StartTemporary(t.Context(), Options{Settings: map[string]string{"shared_buffers": "plenty"}})
 	if err == nil || !strings.Contains(err.Error(), "before it was ready") {
@@ -150,7 +152,7 @@ func TestPrivateServerThatExitsEarlyIsReportedAtStart(t *testing.T) {
 }
 
 func TestRemoveOrphanedServersCleansUpAfterKilledProcess(t *testing.T) {
-	skipIfShort(t)
+	testkit.SkipIfShort(t)
 	startTestCluster(t, Options{}) // a running cluster, which must stay
 	holder := exec.Command(os.Args[0])
 	holder.Env = append(os.Environ(), holdClusterVariable+"=1")
@@ -240,13 +242,5 @@ func TestServerLogKeepsLastLinesAndDetectsReadiness(t *testing.T) {
 	lines := strings.Split(l.lastLines(), "\n")
 	if lines[1] != "two and more" || len(lines[2]) > 2*maxLineBytes {
 		t.Errorf("lines = %q, want pieces joined and the long line truncated", lines[:2])
-	}
-}
-
-// skipIfShort is clustertest.SkipIfShort, which these tests cannot import.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("it takes long: run it without -short")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -28,7 +29,7 @@ var stateTemplate = clustertest.Template{Fill: func(t testing.TB, databaseURL st
 
 // TestStateDatabaseMeetsApprovalStoreContract tests dbbot's own tables with the contract. Two processes share the database.
 func TestStateDatabaseMeetsApprovalStoreContract(t *testing.T) {
-	clustertest.SkipIfShort(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	runContract(t, func(t *testing.T) Fixture {
 		databaseURL := stateTemplate.NewDatabase(t)

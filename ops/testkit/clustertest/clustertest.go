@@ -251,23 +251,6 @@ func SCRAMVerifier(password string) string {
 	return secrets.SCRAMVerifier(password, []byte("the salt of tests"), 1)
 }
 
-// SkipIfShort skips a test of more than a few seconds under go test -short.
-func SkipIfShort(tb testing.TB) {
-	tb.Helper()
-	if testing.Short() {
-		tb.Skip("it takes long: run it without -short")
-	}
-}
-
-// IsShortened reports whether a test does less, because of -short. It logs that, so that a later stage of CI repeats the test.
-func IsShortened(tb testing.TB) bool {
-	tb.Helper()
-	if testing.Short() {
-		tb.Log("the test is shortened")
-	}
-	return testing.Short()
-}
-
 // BenchmarkSize returns the amount of data for a benchmark: few if it runs only once, as a test that it works, and otherwise many.
 func BenchmarkSize(many, few int) int {
 	if flag.Lookup("test.benchtime").Value.String() == "1x" {
@@ -315,13 +298,15 @@ func URLForRole(tb testing.TB, databaseURL, role, password string) string {
 }
 
 // WaitUntil waits until isTrue returns true, and fails the test after three minutes. Between two calls it pauses, so that the awaited work
-// gets the processor.
+// gets the processor. The pauses grow during a long wait.
 func WaitUntil(tb testing.TB, condition string, isTrue func() bool) {
 	tb.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); !isTrue(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	for startedAt := time.Now(); !isTrue(); {
+		waited := time.Since(startedAt)
+		if waited > 3*time.Minute {
 			tb.Fatalf("timed out waiting until %s", condition)
 		}
+		time.Sleep(min(10*time.Millisecond+waited/20, 100*time.Millisecond))
 	}
 }
 
