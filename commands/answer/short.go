@@ -121,3 +121,10 @@ func (v View) FormatShortAndDetails() string {
 	}
 	return v.FirstAnswer().FormatText() + "\n\n--- Details ---\n\n" + v.Details().FormatText()
 }
+
+// WithShortTitle is for a view whose lead says everything. People see the lead and the notes below a title that is a sentence.
+func (v View) WithShortTitle(title string) View {
+	v.Short = NewShort(v.Severity, title)
+	v.Short.Lead, v.Short.Notes = v.Lead, slices.Clone(v.Notes)
+	return v
+}

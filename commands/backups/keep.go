@@ -194,7 +194,7 @@ func (s storedBackupChange) run(ctx context.Context, r approval.Request, p Store
 
 func (s storedBackupChange) doneView(p StoredBackupPlan) answer.View {
 	view := answer.View{Title: "Done", Severity: ops.OK, Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}
-	return withShortTitle(s.doneVerb+" a backup of "+answer.ShortName(p.Alias), view)
+	return view.WithShortTitle(s.doneVerb + " a backup of " + answer.ShortName(p.Alias))
 }
 
 // inspectOrphaned only checks the backup's present state, because it does not matter who brought the backup into this state.

@@ -90,7 +90,7 @@ func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	add("newest_verified", "Until now", severity, newest)
 	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 
-	view = withShortTitle(view.Title, view)
+	view = view.WithShortTitle(view.Title)
 	addPlannedVerification(view.Short, method)
 	if deleted := d.deletedByNextBackup(method, ""); len(deleted) > 0 {
 		add("deleted_afterwards", "Deleted afterwards", ops.NoSeverity, answer.LiteralNames(deleted))
@@ -163,7 +163,7 @@ func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, 
 			Title: "Backup taken from another database", Severity: ops.Warning,
 			Lead: describeTakenBackup(taken, " is taken and kept"),
 		}
-		return withShortTitle("The backup is from another database than approved", view), &ops.Error{
+		return view.WithShortTitle("The backup is from another database than approved"), &ops.Error{
 			Message: answer.ShortName(p.Alias) + " was another server or database when this was approved.", Hint: "Request it again.",
 		}
 	}

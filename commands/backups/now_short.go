@@ -80,7 +80,7 @@ func (d databaseBackups) addFailedVerification(short *answer.View, v backup.Veri
 // notTakenView is the outcome of a backup that failed. The card adds the error. d may be empty if the store is unreadable.
 func (d databaseBackups) notTakenView(state string) answer.View {
 	view := answer.View{Title: "No backup was taken", Lead: answer.PlainText(state)}
-	view = withShortTitle(answer.ShortName(d.Target.Database)+" was not backed up", view)
+	view = view.WithShortTitle(answer.ShortName(d.Target.Database) + " was not backed up")
 	view.Short.Severity = ops.Critical
 
 	if newest := d.NewestVerified(); newest != nil && newest.IsVerified() {

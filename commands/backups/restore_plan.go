@@ -50,5 +50,5 @@ func (r RestorePlan) notRestoredView(leftovers []string) answer.View {
 	if len(leftovers) > 0 {
 		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)
 	}
-	return withShortTitle("Nothing was restored", answer.View{Title: "Nothing changed", Lead: append(text, answer.Span{Text: ending})})
+	return answer.View{Title: "Nothing changed", Lead: append(text, answer.Span{Text: ending})}.WithShortTitle("Nothing was restored")
 }

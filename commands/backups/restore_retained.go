@@ -143,10 +143,10 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		if err := u.tools.deleteCopy(ctx, plan.copyReference()); err != nil {
 			return answer.View{}, err
 		}
-		return withShortTitle(u.doneTitle(plan), answer.View{
+		return answer.View{
 			Title: "Deleted", Severity: ops.OK,
 			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.RetainedName)), {Text: " was deleted."}},
-		}), nil
+		}.WithShortTitle(u.doneTitle(plan)), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if errors.Is(err, liverows.ErrCommitUnconfirmed) {
@@ -159,7 +159,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		Title: "Restore undone", Severity: ops.OK,
 		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " now has the data from before the restore."}},
 	}
-	return addUndoRestoreSection(withShortTitle(u.doneTitle(plan), view), plan.Alias, result), nil
+	return addUndoRestoreSection(view.WithShortTitle(u.doneTitle(plan)), plan.Alias, result), nil
 }
 
 func (u undoRestoreOrDeleteRetained) doneTitle(plan RetainedDatabasePlan) string {
@@ -197,9 +197,9 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 	}):
 		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))), nil
 	}
-	return command.ChangeDone, withShortTitle(u.doneTitle(p), answer.View{
+	return command.ChangeDone, answer.View{
 		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is no longer kept."}},
-	}), nil
+	}.WithShortTitle(u.doneTitle(p)), nil
 }
 
 // planDeletionOfProviderCopy plans the release of a copy that a provider made before rewind live. It refuses if the provider would refuse.

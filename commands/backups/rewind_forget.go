@@ -77,9 +77,9 @@ func (t Tools) planCopyDeletion(ctx context.Context, p copyReference) (planned c
 	system := strings.ToLower(cmp.Or(planned.Plan.Service, "PostgreSQL"))
 	planned.DatabaseIdentity = approval.DatabaseIdentity{System: system, Database: p.CopyName}
 	title := "Delete a copy of " + answer.ShortName(p.Alias)
-	planned.View = withShortTitle(title, answer.View{
+	planned.View = answer.View{
 		Title: title, Lead: answer.Textf("%v is deleted. The live data does not change.", answer.LiteralName(p.CopyName)),
-	})
+	}.WithShortTitle(title)
 	return planned, nil
 }
 
@@ -112,7 +112,7 @@ func (t Tools) runCopyDeletion(ctx context.Context, _ approval.Request, p copyRe
 
 func (c copyReference) deletedView() answer.View {
 	view := answer.View{Title: "Deleted", Severity: ops.OK, Lead: answer.Textf("%v is deleted.", answer.LiteralName(c.CopyName))}
-	return withShortTitle("Deleted a copy of "+answer.ShortName(c.Alias), view)
+	return view.WithShortTitle("Deleted a copy of " + answer.ShortName(c.Alias))
 }
 
 // deleteCopy deletes a copy on the database's own server or at its provider.

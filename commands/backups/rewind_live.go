@@ -173,7 +173,7 @@ func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
 	}
 	view.AddSection(retained)
 
-	view = withShortTitle("Replaced "+answer.ShortName(r.Alias)+" with its earlier data", view)
+	view = view.WithShortTitle("Replaced " + answer.ShortName(r.Alias) + " with its earlier data")
 	if len(r.Databases) > 1 {
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%s restored %v.", r.Service, answer.LiteralNames(r.Databases)))
 	}
@@ -210,7 +210,7 @@ func (t Tools) determineOrphanedRewindOutcome(ctx context.Context, request appro
 	case !past.RetainsPresentState:
 		return command.ChangeUnclear, unknownOutcomeView(plan.Service + " does not say whether the restore has started. Check its console."), nil
 	}
-	return command.ChangeNotDone, withShortTitle("Nothing was restored", answer.View{
+	return command.ChangeNotDone, answer.View{
 		Title: "Nothing was restored", Lead: answer.PlainText(plan.Service + " has no copy of the previous data, so the restore never started."),
-	}), nil
+	}.WithShortTitle("Nothing was restored"), nil
 }

@@ -65,7 +65,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (comma
 			Alias: wanted.Target.Database, Service: past.Service, Place: past.Scope, Point: point,
 			CanPutBack: past.NoRestoreReason == "",
 		},
-		View: withShortTitle(copyPlanTitle(wanted.Target), view), DatabaseIdentity: providerIdentity(past),
+		View: view.WithShortTitle(copyPlanTitle(wanted.Target)), DatabaseIdentity: providerIdentity(past),
 	}, nil
 }
 

@@ -12,21 +12,14 @@ import (
 
 // This file has the sentences that the short answers of several commands share.
 
-// withShortTitle is for a view whose lead says everything. People see the lead and the notes below a title that is a sentence.
-func withShortTitle(title string, view answer.View) answer.View {
-	view.Short = answer.NewShort(view.Severity, title)
-	view.Short.Lead, view.Short.Notes = view.Lead, slices.Clone(view.Notes)
-	return view
-}
-
 func nothingChangedView(state answer.Text) answer.View {
 	const title = "Nothing changed"
-	return withShortTitle(title, answer.View{Title: title, Lead: state})
+	return answer.View{Title: title, Lead: state}.WithShortTitle(title)
 }
 
 func unknownOutcomeView(reason string) answer.View {
 	const title = "The outcome is unknown"
-	return withShortTitle(title, answer.View{Title: title, Lead: answer.PlainText(reason)})
+	return answer.View{Title: title, Lead: answer.PlainText(reason)}.WithShortTitle(title)
 }
 
 // addProblem adds a paragraph, and makes the title at least as severe. Without any text, it changes nothing.

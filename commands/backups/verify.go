@@ -86,7 +86,7 @@ func (t Tools) runVerification(ctx context.Context, r approval.Request, p Verify
 }
 
 func (v VerifyPlan) notVerifiedView(state answer.Text) answer.View {
-	return withShortTitle("The backup of "+answer.ShortName(v.Alias)+" was not verified", answer.View{Title: "Not verified", Lead: state})
+	return answer.View{Title: "Not verified", Lead: state}.WithShortTitle("The backup of " + answer.ShortName(v.Alias) + " was not verified")
 }
 
 // verifiedTitle calls no backup verified that dbbot could not decrypt.

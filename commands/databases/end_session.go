@@ -178,9 +178,7 @@ func (s sessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 	}
 
 	view := answer.View{Title: fmt.Sprintf(s.doneTitles[state], p.PID), Severity: ops.OK, Lead: answer.PlainText(s.doneTexts[state])}
-	view.Short = answer.NewShort(ops.OK, view.Title)
-	view.Short.Lead = view.Lead
-	return view, nil
+	return view.WithShortTitle(view.Title), nil
 }
 
 // inspectOrphaned checks the session. If the session is gone, the change counts as done, whoever ended the session.

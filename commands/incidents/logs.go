@@ -101,8 +101,7 @@ func (w wantedLogs) appLogView(ctx context.Context) (answer.View, error) {
 		view.Severity, view.Lead = ops.Unknown, answer.PlainText(ops.ErrorMessageWithHint(logErr, "Check dbbot's log."))
 		timeline := answer.LiteralSpan("/db " + command.FormatCall(command.TimelineInfo.Call(w.app.Name)))
 		view.Notes = append(view.Notes, answer.Textf("%v shows new errors from Sentry, if Sentry is set up.", timeline))
-		view.Short = answer.NewShort(ops.Unknown, "dbbot cannot read the log of "+answer.ShortName(w.app.Name))
-		view.Short.Lead, view.Short.Notes = view.Lead, view.Notes
+		view = view.WithShortTitle("dbbot cannot read the log of " + answer.ShortName(w.app.Name))
 	}
 	if failed != nil {
 		addFailedBuild(&view, *failed, output)

@@ -260,7 +260,8 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	if err != nil {
 		return answer.View{}, err
 	}
-	return withShortOutcome(t.liveDeploymentView(ctx, p)), nil
+	view := t.liveDeploymentView(ctx, p)
+	return view.WithShortTitle(view.Title), nil
 }
 
 // liveDeploymentView reads which deployment visitors get after a change, and whether new pushes go live.
@@ -375,7 +376,8 @@ func (t Tools) waitForOrphanedDeploymentChange(ctx context.Context, _ approval.R
 	}
 	switch {
 	case outcome == vercel.ChangeDone:
-		return command.ChangeDone, withShortOutcome(t.liveDeploymentView(ctx, p)), nil
+		view := t.liveDeploymentView(ctx, p)
+		return command.ChangeDone, view.WithShortTitle(view.Title), nil
 	case outcome == vercel.ChangeNotSeen && err == nil:
 		return command.ChangeNotDone, answer.View{Title: "Nothing was changed", Lead: answer.PlainText("Vercel has not received this change.")}, nil
 	case outcome == vercel.ChangeQueued:

@@ -29,10 +29,3 @@ func shortDeploymentPlanView(details answer.View, next, live vercel.Deployment) 
 	short.Notes = details.Notes
 	return short
 }
-
-// withShortOutcome is for an outcome whose title and lead are sentences about the new state.
-func withShortOutcome(outcome answer.View) answer.View {
-	outcome.Short = answer.NewShort(outcome.Severity, outcome.Title)
-	outcome.Short.Lead, outcome.Short.Notes = outcome.Lead, outcome.Notes
-	return outcome
-}

@@ -121,7 +121,7 @@ func readWaitSetting(ctx context.Context, app command.App) (isWaiting bool, _ an
 	production, readErr := app.Deployments.ReadProduction(ctx)
 	view := waitSettingView(waitForMigrationsPlan{App: app.Name, WaitsForMigrations: isWaiting})
 	if err := cmp.Or(err, readErr); err != nil || !isWaiting {
-		return false, withShortOutcome(view), err
+		return false, view.WithShortTitle(view.Title), err
 	}
 
 	isProven, proof := describeHoldProof(ctx, app)
@@ -132,7 +132,7 @@ func readWaitSetting(ctx context.Context, app command.App) (isWaiting bool, _ an
 			"Turn on the automatic assignment of production domains.")
 	}
 
-	view = withShortOutcome(view)
+	view = view.WithShortTitle(view.Title)
 	if !isProven {
 		view.Short.Title = "Builds of " + answer.ShortName(app.Name) + " are set to wait for their migrations"
 	}

@@ -65,10 +65,9 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.Slack, err = slack.New(slack.Config{
-		APIURL: cfg.Slack.API, BotToken: cfg.Slack.BotToken, AppToken: cfg.Slack.AppToken,
-		Team: cfg.Slack.Team, Sockets: cfg.Slack.Sockets, Log: log, Registry: a.Metrics,
-	})
+	slackConfig := cfg.Slack.ClientConfig()
+	slackConfig.Sockets, slackConfig.Log, slackConfig.Registry = cfg.Slack.Sockets, log, a.Metrics
+	a.Slack, err = slack.New(slackConfig)
 	if err != nil {
 		return nil, err
 	}

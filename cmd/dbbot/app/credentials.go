@@ -53,7 +53,7 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 		}
 	}
 
-	tokens := slack.Config{APIURL: cfg.Slack.API, BotToken: cfg.Slack.BotToken, AppToken: cfg.Slack.AppToken, Team: cfg.Slack.Team}
+	tokens := cfg.Slack.ClientConfig()
 	add(tokens, func(ctx context.Context) error { return trySlackTokens(ctx, tokens) })
 	addLogins("The state database", cfg.State.URL)
 	if cfg.Redis.URL != "" {

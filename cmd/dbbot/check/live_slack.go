@@ -26,11 +26,9 @@ type liveSlackTest struct {
 
 // newLiveSlackTest only reads. user is @name, a member id, an e-mail address, or empty for the first person in the groups.
 func newLiveSlackTest(ctx context.Context, checker *liveChecker, user string) (*liveSlackTest, error) {
-	settings := checker.config.Slack
-	client, err := slack.New(slack.Config{
-		APIURL: settings.API, BotToken: settings.BotToken, AppToken: settings.AppToken, Team: settings.Team,
-		Sockets: 1, DisableFallbacks: true,
-	})
+	settings := checker.config.Slack.ClientConfig()
+	settings.Sockets, settings.DisableFallbacks = 1, true
+	client, err := slack.New(settings)
 	if err != nil {
 		return nil, err
 	}

@@ -24,9 +24,7 @@ func (ic installationChecker) checkSlack(ctx context.Context, report checkReport
 	if ic.Slack.API != "" {
 		report.addNote("SLACK_API_URL is set, so dbbot uses "+ic.Slack.API+", not Slack", "")
 	}
-	client, err := slack.New(slack.Config{
-		APIURL: ic.Slack.API, BotToken: ic.Slack.BotToken, AppToken: ic.Slack.AppToken, Team: ic.Slack.Team,
-	})
+	client, err := slack.New(ic.Slack.ClientConfig())
 	if err != nil {
 		report.addError(err)
 		return

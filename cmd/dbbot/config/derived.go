@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
@@ -103,3 +104,8 @@ func (h HTTP) AgentURL() string {
 }
 
 const agentPath = "/mcp"
+
+// ClientConfig returns the settings that every client of Slack needs.
+func (s Slack) ClientConfig() slack.Config {
+	return slack.Config{APIURL: s.API, BotToken: s.BotToken, AppToken: s.AppToken, Team: s.Team}
+}

@@ -50,7 +50,7 @@ func (s *setupRun) choosePeopleAndChannel(ctx context.Context) error {
 	if s.cfg.Policy != nil && !hasFlags || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
 		return nil
 	}
-	client, err := s.newSlackClient()
+	client, err := slack.New(s.cfg.Slack.ClientConfig())
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,8 @@ Then, on the page of the new app:
 				break
 			}
 			// The client needs two tokens, and only uses the one that is tried.
-			cfg := slack.Config{APIURL: s.cfg.Slack.API, BotToken: answer, AppToken: "xapp-none", Team: s.cfg.Slack.Team}
+			cfg := s.cfg.Slack.ClientConfig()
+			cfg.BotToken, cfg.AppToken = answer, "xapp-none"
 			if token.name == "SLACK_APP_TOKEN" {
 				cfg.BotToken, cfg.AppToken = "xoxb-none", answer
 			}
@@ -97,14 +98,9 @@ func (s *setupRun) slackAppURL() string {
 	return "https://api.slack.com/apps?new_app=1&manifest_json=" + url.QueryEscape(string(manifestJSON))
 }
 
-func (s *setupRun) newSlackClient() (*slack.Client, error) {
-	settings := s.cfg.Slack
-	return slack.New(slack.Config{APIURL: settings.API, BotToken: settings.BotToken, AppToken: settings.AppToken, Team: settings.Team})
-}
-
 // askWhoOperates returns the member id of the person at the terminal, or "".
 func (s *setupRun) askWhoOperates(ctx context.Context) (string, error) {
-	client, err := s.newSlackClient()
+	client, err := slack.New(s.cfg.Slack.ClientConfig())
 	if err != nil {
 		return "", err
 	}
