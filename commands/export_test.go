@@ -1,7 +1,6 @@
 package commands
 
 var (
-	HelpParents   = helpParents
 	HelpStartView = Tools.helpStartView
 	IdentityView  = Tools{}.identityView
 )

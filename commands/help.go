@@ -40,32 +40,13 @@ func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wan
 	}
 
 	view := commandHelpView(commands[i], asker, t.Targets)
-	related := ops.Filter(commands, func(c command.CommandInfo) bool { return helpParents[c.Path] == wanted && t.isConfigured(c) })
+	related := ops.Filter(commands, func(c command.CommandInfo) bool { return c.HelpParent == wanted && t.isConfigured(c) })
 	if len(related) > 0 {
 		view.AddSection(answer.Section{
 			ID: "related_commands", Title: "Related commands", Lines: ops.Map(related, command.CommandInfo.SummaryLine),
 		})
 	}
 	return view
-}
-
-// helpParents maps a command to a more important one for a similar purpose. The short list of commands shows only the more
-// important one, whose own page names the others.
-var helpParents = map[string]string{
-	"migrate goto": "migrate up", "migrate defer": "migrate up",
-	"migrate force": "migrate resolve", "migrate baseline": "migrate resolve", "migrate accept": "migrate resolve",
-	"request": "requests", "audit approvals": "audit", "migrate history": "requests",
-
-	// There is one entry for getting data back.
-	"rewind look": "backup before", "rewind forget": "backup before", "rewind live": "backup before", "undo": "backup before",
-	"restore rows": "backup before", "restore into": "backup before", "restore over": "backup before",
-	"restore undo": "backup before", "restore release": "backup before",
-
-	"backup show": "backup list", "backup schedule": "backup list", "backup release": "backup keep", "backup delete": "backup keep",
-	"deploy wait": "deploy promote", "branches delete": "branches", "bloat": "vacuum", "tables": "sizes",
-	"cancel": "terminate", "settings": "check", "extensions": "check", "setup": "check",
-	"ping": "status", "cause": "status", "replication": "status", // only the server knows whether it has replicas
-	"whoami": "help", "agent list": "agent", "agent revoke": "agent", "series": "run", "columns grant": "query",
 }
 
 // commandsInChapter sorts the commands of a chapter by their first word, and then by risk.
@@ -82,7 +63,7 @@ func commandsInChapter(title string, commands []command.CommandInfo) []command.C
 // mainCommandsShort has the names of the commands that work with this configuration, without their related commands.
 func (t Tools) mainCommandsShort(commands []command.CommandInfo) *answer.View {
 	short := answer.NewShort(ops.NoSeverity, "The commands that you can use here")
-	main := ops.Filter(commands, func(c command.CommandInfo) bool { return helpParents[c.Path] == "" && t.isConfigured(c) })
+	main := ops.Filter(commands, func(c command.CommandInfo) bool { return c.HelpParent == "" && t.isConfigured(c) })
 
 	for _, title := range command.HelpChapters {
 		names := ops.Map(commandsInChapter(title, main), func(c command.CommandInfo) answer.Text {

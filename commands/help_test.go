@@ -74,7 +74,7 @@ func TestHelpListsEveryCommandWithItsSummary(t *testing.T) {
 		if !strings.Contains(list.FormatText(), about.Summary) {
 			t.Errorf("the details of help all lack the summary of %q, want it listed", about.Path)
 		}
-		if parent := commands.HelpParents[about.Path]; commands.HelpParents[parent] != "" {
+		if parent := about.HelpParent; command.FindInfo(parent).HelpParent != "" {
 			t.Errorf("%q belongs to %q, which is not in the short list, want a listed command", about.Path, parent)
 		}
 	}

@@ -45,9 +45,10 @@ var BackupBeforeInfo = declare(CommandInfo{
 
 var BackupDeleteInfo = declare(CommandInfo{
 	Path: "backup delete", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
-	Summary: "delete a backup, but never the latest verified one",
-	Example: "backup delete orders-20261123-030000-7f3a",
-	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+	HelpParent: BackupKeepInfo.Path,
+	Summary:    "delete a backup, but never the latest verified one",
+	Example:    "backup delete orders-20261123-030000-7f3a",
+	Args:       []Arg{backupIDArg, BackupDatabaseArg},
 })
 
 var BackupKeepInfo = declare(CommandInfo{
@@ -78,24 +79,27 @@ var BackupNowInfo = declare(CommandInfo{
 
 var BackupReleaseInfo = declare(CommandInfo{
 	Path: "backup release", Chapter: "Backups", Risk: ops.RiskDestroy, Needs: NeedsBackups,
-	Summary: "apply the retention rules to a kept backup again, which may delete it",
-	Example: "backup release orders-20261123-030000-7f3a",
-	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+	HelpParent: BackupKeepInfo.Path,
+	Summary:    "apply the retention rules to a kept backup again, which may delete it",
+	Example:    "backup release orders-20261123-030000-7f3a",
+	Args:       []Arg{backupIDArg, BackupDatabaseArg},
 })
 
 var BackupScheduleInfo = declare(CommandInfo{
 	Path: "backup schedule", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show schedule", Needs: NeedsBackups,
-	Summary: "the next backups, the last results, and which backups will be deleted",
-	Example: "backup schedule orders",
-	Aliases: []string{"next backup", "next backups"},
-	Args:    []Arg{BackupDatabasesArg},
+	HelpParent: BackupListInfo.Path,
+	Summary:    "the next backups, the last results, and which backups will be deleted",
+	Example:    "backup schedule orders",
+	Aliases:    []string{"next backup", "next backups"},
+	Args:       []Arg{BackupDatabasesArg},
 })
 
 var BackupShowInfo = declare(CommandInfo{
 	Path: "backup show", Chapter: "Backups", Risk: ops.RiskRead, ButtonText: "Show backup", Needs: NeedsBackups,
-	Summary: "one backup: contents, verification, and how long it is kept",
-	Example: "backup show latest orders",
-	Args:    []Arg{optionalBackupIDArg, BackupDatabaseArg},
+	HelpParent: BackupListInfo.Path,
+	Summary:    "one backup: contents, verification, and how long it is kept",
+	Example:    "backup show latest orders",
+	Args:       []Arg{optionalBackupIDArg, BackupDatabaseArg},
 })
 
 var BackupVerifyInfo = declare(CommandInfo{
@@ -107,9 +111,10 @@ var BackupVerifyInfo = declare(CommandInfo{
 
 var RestoreIntoInfo = declare(CommandInfo{
 	Path: "restore into", Chapter: "Restoring", Risk: ops.RiskOperate, ArgInsidePath: true, Needs: NeedsBackups,
-	Summary: "restore a backup into a new database",
-	Example: "restore latest into orders_before orders -- to look at what was there",
-	Aliases: []string{"recover"},
+	HelpParent: BackupBeforeInfo.Path,
+	Summary:    "restore a backup into a new database",
+	Example:    "restore latest into orders_before orders -- to look at what was there",
+	Aliases:    []string{"recover"},
 	Args: []Arg{
 		backupIDArg,
 		{Name: "name", Kind: WordArg, Hint: "the name of the new database"},
@@ -119,27 +124,31 @@ var RestoreIntoInfo = declare(CommandInfo{
 
 var RestoreOverInfo = declare(CommandInfo{
 	Path: "restore over", Chapter: "Restoring", Risk: ops.RiskDestroy, ArgInsidePath: true, Needs: NeedsBackups,
-	Summary: "replace the live database with a verified backup, and keep the previous one",
-	Example: "restore latest over orders -- the import went wrong",
-	Args:    []Arg{backupIDArg, {Name: "database", Kind: DatabaseArg, Hint: "the live database to replace"}},
+	HelpParent: BackupBeforeInfo.Path,
+	Summary:    "replace the live database with a verified backup, and keep the previous one",
+	Example:    "restore latest over orders -- the import went wrong",
+	Args:       []Arg{backupIDArg, {Name: "database", Kind: DatabaseArg, Hint: "the live database to replace"}},
 })
 
 var RestoreReleaseInfo = declare(CommandInfo{
 	Path: "restore release", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackupsOrProvider,
-	Summary: "delete for good the database that a restore replaced",
-	Example: "restore release orders",
-	Args:    previousDatabaseArgs,
+	HelpParent: BackupBeforeInfo.Path,
+	Summary:    "delete for good the database that a restore replaced",
+	Example:    "restore release orders",
+	Args:       previousDatabaseArgs,
 })
 
 var RestoreUndoInfo = declare(CommandInfo{
 	Path: "restore undo", Chapter: "Restoring", Risk: ops.RiskDestroy, Needs: NeedsBackups,
-	Summary: "undo a restore: make the previous database live again",
-	Example: "restore undo orders",
-	Args:    previousDatabaseArgs,
+	HelpParent: BackupBeforeInfo.Path,
+	Summary:    "undo a restore: make the previous database live again",
+	Example:    "restore undo orders",
+	Args:       previousDatabaseArgs,
 })
 
 var RewindForgetInfo = declare(CommandInfo{
 	Path: "rewind forget", Spelling: "restore forget", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "delete a temporary copy before its day is over",
 	ButtonText: "Delete copy",
 	Example:    "restore forget dbbot-look-42-20261220-140500 orders",
@@ -151,6 +160,7 @@ var RewindForgetInfo = declare(CommandInfo{
 
 var RewindLiveInfo = declare(CommandInfo{
 	Path: "rewind live", Spelling: "restore live", Chapter: "Back in time", Risk: ops.RiskDestroy, Needs: NeedsProvider,
+	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore earlier data at the provider, and keep the current data",
 	ButtonText: "Replace data",
 	Example:    "restore live 2026-12-20T14:05Z orders -- the import went wrong",
@@ -166,6 +176,7 @@ var RewindLiveInfo = declare(CommandInfo{
 
 var RewindLookInfo = declare(CommandInfo{
 	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
+	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore earlier data to a temporary copy, for one day",
 	ButtonText: "Restore to a copy",
 	Example:    "restore copy 2026-12-20T14:05Z orders",

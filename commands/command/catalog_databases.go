@@ -25,7 +25,7 @@ var ActivityInfo = declare(CommandInfo{
 })
 
 var BloatInfo = declare(CommandInfo{
-	Path: "bloat", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Path: "bloat", Chapter: "Size and upkeep", Risk: ops.RiskRead, HelpParent: VacuumInfo.Path,
 	Summary: "tables with much empty space, by estimate, and how to free it",
 	Example: "bloat orders",
 	Aliases: []string{"table bloat", "wasted space"},
@@ -33,7 +33,7 @@ var BloatInfo = declare(CommandInfo{
 })
 
 var CancelInfo = declare(CommandInfo{
-	Path: "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate,
+	Path: "cancel", Chapter: "Slow or stuck", Risk: ops.RiskOperate, HelpParent: TerminateInfo.Path,
 	Summary: "stop the query that a session runs",
 	Example: "cancel 4242 orders -- it holds up checkout",
 	Aliases: []string{"stop", "kill query", "stop query"},
@@ -89,7 +89,7 @@ var ExplainInfo = declare(CommandInfo{
 })
 
 var ExtensionsInfo = declare(CommandInfo{
-	Path: "extensions", Chapter: "Size and upkeep", Risk: ops.RiskRead,
+	Path: "extensions", Chapter: "Size and upkeep", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "the installed extensions, their versions, and which have an update",
 	Example: "extensions orders",
 	Aliases: []string{"extension", "plugins", "installed extensions"},
@@ -117,7 +117,7 @@ var LocksInfo = declare(CommandInfo{
 })
 
 var PingInfo = declare(CommandInfo{
-	Path: "ping", Chapter: "dbbot itself", Risk: ops.RiskRead, ButtonText: "Ping services",
+	Path: "ping", Chapter: "dbbot itself", Risk: ops.RiskRead, ButtonText: "Ping services", HelpParent: StatusInfo.Path,
 	Summary: "whether dbbot reaches all services it needs, and their versions",
 	Example: "ping",
 	Aliases: []string{"version"},
@@ -136,14 +136,15 @@ var RedisInfo = declare(CommandInfo{
 
 var ReplicationInfo = declare(CommandInfo{
 	Path: "replication", Chapter: "Size and upkeep", Risk: ops.RiskRead,
-	Summary: "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
-	Example: "replication orders",
-	Aliases: []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
-	Args:    []Arg{reportDatabaseArg},
+	HelpParent: StatusInfo.Path, // only the server knows whether it has replicas
+	Summary:    "replicas and how far behind they are, slots and the WAL they keep, subscriptions, archiving",
+	Example:    "replication orders",
+	Aliases:    []string{"replicas", "replica", "lag", "replica lag", "replica behind", "standby", "primary", "failover"},
+	Args:       []Arg{reportDatabaseArg},
 })
 
 var SettingsInfo = declare(CommandInfo{
-	Path: "settings", Chapter: "Before production", Risk: ops.RiskRead,
+	Path: "settings", Chapter: "Before production", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "unsafe settings, settings that need a restart, and those that differ from the default",
 	Example: "settings orders",
 	Aliases: []string{"setting", "config", "configuration", "parameters"},
@@ -151,7 +152,7 @@ var SettingsInfo = declare(CommandInfo{
 })
 
 var SetupInfo = declare(CommandInfo{
-	Path: "setup", Chapter: "Before production", Risk: ops.RiskRead,
+	Path: "setup", Chapter: "Before production", Risk: ops.RiskRead, HelpParent: CheckInfo.Path,
 	Summary: "the SQL that gives dbbot's roles their missing rights",
 	Example: "setup orders",
 	Aliases: []string{"grants", "roles", "privileges"},
@@ -195,8 +196,9 @@ var SlowInfo = declare(CommandInfo{
 
 var TablesInfo = declare(CommandInfo{
 	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "List tables",
-	Summary: "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
-	Example: "tables items orders",
+	HelpParent: SizesInfo.Path,
+	Summary:    "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
+	Example:    "tables items orders",
 	Aliases: []string{
 		"table", "columns", "describe", "describe table", "list tables", "all tables", "list all tables",
 		"how many rows", "row count", "number of rows", "\\d", "\\dt",

@@ -25,22 +25,25 @@ var DownToVersionArg = Arg{
 
 var MigrateAcceptInfo = declare(CommandInfo{
 	Path: "migrate accept", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
-	Summary: "accept differences between the files and the migration history",
-	Example: "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
+	HelpParent: MigrateResolveInfo.Path,
+	Summary:    "accept differences between the files and the migration history",
+	Example:    "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
 	Args: []Arg{RequiredDatabaseArg},
 })
 
 var MigrateBaselineInfo = declare(CommandInfo{
 	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
-	Summary: "mark migrations as applied on an existing database",
-	Example: "migrate baseline 3 orders", Needs: NeedsMigrations,
+	HelpParent: MigrateResolveInfo.Path,
+	Summary:    "mark migrations as applied on an existing database",
+	Example:    "migrate baseline 3 orders", Needs: NeedsMigrations,
 	Args: []Arg{VersionArg, RequiredDatabaseArg},
 })
 
 var MigrateDeferInfo = declare(CommandInfo{
 	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
-	Summary: "run migrations that only drop or rename after the next release",
-	Example: "migrate defer orders", Needs: NeedsMigrations,
+	HelpParent: MigrateUpInfo.Path,
+	Summary:    "run migrations that only drop or rename after the next release",
+	Example:    "migrate defer orders", Needs: NeedsMigrations,
 	Args: []Arg{RequiredDatabaseArg},
 })
 
@@ -58,22 +61,25 @@ var MigrateDownInfo = declare(CommandInfo{
 
 var MigrateForceInfo = declare(CommandInfo{
 	Path: "migrate force", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,
-	Summary: "set the recorded version without running SQL (golang-migrate)",
-	Example: "migrate force 4 orders -- 5 was undone by hand", Needs: NeedsMigrations,
+	HelpParent: MigrateResolveInfo.Path,
+	Summary:    "set the recorded version without running SQL (golang-migrate)",
+	Example:    "migrate force 4 orders -- 5 was undone by hand", Needs: NeedsMigrations,
 	Args: []Arg{VersionArg, RequiredDatabaseArg},
 })
 
 var MigrateGotoInfo = declare(CommandInfo{
 	Path: "migrate goto", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: RunsMigrations, Needs: NeedsMigrations,
-	Summary: "go up or down to a version",
-	Example: "migrate goto 3 orders",
-	Args:    []Arg{VersionArg, RequiredDatabaseArg},
+	HelpParent: MigrateUpInfo.Path,
+	Summary:    "go up or down to a version",
+	Example:    "migrate goto 3 orders",
+	Args:       []Arg{VersionArg, RequiredDatabaseArg},
 })
 
 var MigrateHistoryInfo = declare(CommandInfo{
 	Path: "migrate history", Chapter: "Migrations", Risk: ops.RiskRead, ButtonText: "Show migration history",
-	Summary: "which migrations were requested and approved, by whom, and how they ended",
-	Example: "migrate history orders", Needs: NeedsMigrations,
+	HelpParent: RequestsInfo.Path,
+	Summary:    "which migrations were requested and approved, by whom, and how they ended",
+	Example:    "migrate history orders", Needs: NeedsMigrations,
 	Aliases: []string{"migration history", "last migration", "recent migrations", "who ran migration", "who migrated"},
 	Args:    []Arg{RequiredDatabaseArg},
 })
@@ -119,8 +125,9 @@ var MigrateUpInfo = declare(CommandInfo{
 
 var RestoreRowsInfo = declare(CommandInfo{
 	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, HasLongPlan: true, Needs: NeedsBackupsOrProvider,
-	Summary: "restore missing rows from a copy",
-	Example: "restore rows orders_20261220_0300 orders",
+	HelpParent: BackupBeforeInfo.Path,
+	Summary:    "restore missing rows from a copy",
+	Example:    "restore rows orders_20261220_0300 orders",
 	Args: []Arg{
 		{Name: "copy", Kind: WordArg, Hint: "the copy that /db restore has made"},
 		{Name: "database", Kind: DatabaseArg, Hint: "the live one"},
@@ -158,7 +165,7 @@ var SeriesInfo = declare(CommandInfo{
 })
 
 var UndoInfo = declare(CommandInfo{
-	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true,
+	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true, HelpParent: BackupBeforeInfo.Path,
 	Summary: "revert what a request changed in rows",
 	Example: "undo 12 orders",
 	Args: []Arg{

@@ -3,7 +3,7 @@ package command
 import "github.com/dbbot/dbbot/ops"
 
 var CauseInfo = declare(CommandInfo{
-	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true, HelpParent: StatusInfo.Path,
 	Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough",
 	Example: `cause "deadlock detected" orders`,
 	Args: []Arg{
@@ -63,7 +63,7 @@ var StatusInfo = declare(CommandInfo{
 })
 
 var WhoamiInfo = declare(CommandInfo{
-	Path: "whoami", Chapter: "Who did what", Risk: ops.RiskRead,
+	Path: "whoami", Chapter: "Who did what", Risk: ops.RiskRead, HelpParent: HelpInfo.Path,
 	Summary: "your account, your groups, and what you can do on each database",
 	Example: "whoami",
 	Aliases: []string{"who am i", "permissions", "my rights"},

@@ -18,7 +18,8 @@ var QueryInfo = declare(CommandInfo{
 
 var GrantColumnsInfo = declare(CommandInfo{
 	Path: "columns grant", Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsQueries,
-	Summary: "let queries read new tables and columns, except the hidden ones",
-	Example: "columns grant orders",
-	Args:    []Arg{{Name: "database", Kind: DatabaseArg, Hint: "the database with the new columns"}},
+	HelpParent: QueryInfo.Path,
+	Summary:    "let queries read new tables and columns, except the hidden ones",
+	Example:    "columns grant orders",
+	Args:       []Arg{{Name: "database", Kind: DatabaseArg, Hint: "the database with the new columns"}},
 })

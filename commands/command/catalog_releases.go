@@ -12,9 +12,10 @@ var BranchesInfo = declare(CommandInfo{
 
 var BranchesDeleteInfo = declare(CommandInfo{
 	Path: "branches delete", Chapter: "Applications", Risk: ops.RiskDestroy, Needs: NeedsProvider,
-	Summary: "delete preview branches unused for a week",
-	Example: "branches delete orders",
-	Aliases: []string{"delete preview branches"},
+	HelpParent: BranchesInfo.Path,
+	Summary:    "delete preview branches unused for a week",
+	Example:    "branches delete orders",
+	Aliases:    []string{"delete preview branches"},
 	Args: []Arg{
 		{Name: "database", Kind: DatabaseArg, Hint: "the database at Neon"},
 		{Name: "branch", Kind: WordArg, Optional: true, Hint: "one branch (default: all unused branches)"},
@@ -52,8 +53,9 @@ var DeployRollbackInfo = declare(CommandInfo{
 
 var DeployWaitInfo = declare(CommandInfo{
 	Path: "deploy wait", Chapter: "Applications", Risk: ops.RiskChange, Effect: ChangesBuildChecks, ButtonText: "Make builds wait",
-	Summary: "let production builds wait for their migrations",
-	Example: "deploy wait web", Needs: NeedsApp,
+	HelpParent: DeployPromoteInfo.Path,
+	Summary:    "let production builds wait for their migrations",
+	Example:    "deploy wait web", Needs: NeedsApp,
 	Args: []Arg{{Name: "off", Kind: FlagArg, Hint: "let builds go live without waiting again"}, RequiredAppArg},
 })
 

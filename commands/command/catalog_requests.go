@@ -11,15 +11,17 @@ var AgentInfo = declare(CommandInfo{
 
 var AgentListInfo = declare(CommandInfo{
 	Path: "agent list", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true, Needs: NeedsAgents,
-	Summary: "the tokens of your coding agents, with a button to revoke each",
-	Example: "agent list",
+	HelpParent: AgentInfo.Path,
+	Summary:    "the tokens of your coding agents, with a button to revoke each",
+	Example:    "agent list",
 })
 
 var AgentRevokeInfo = declare(CommandInfo{
 	Path: "agent revoke", Chapter: "dbbot itself", Risk: ops.RiskRead, OnlyInSlack: true, Needs: NeedsAgents,
-	Summary: "makes the token of a coding agent invalid",
-	Example: "agent revoke k3f9ab",
-	Args:    []Arg{{Name: "id", Kind: WordArg, Hint: "the token's name in /db agent list"}},
+	HelpParent: AgentInfo.Path,
+	Summary:    "makes the token of a coding agent invalid",
+	Example:    "agent revoke k3f9ab",
+	Args:       []Arg{{Name: "id", Kind: WordArg, Hint: "the token's name in /db agent list"}},
 })
 
 var AuditInfo = declare(CommandInfo{
@@ -37,7 +39,7 @@ var AuditInfo = declare(CommandInfo{
 })
 
 var AuditApprovalsInfo = declare(CommandInfo{
-	Path: "audit approvals", Chapter: "Who did what", Risk: ops.RiskRead,
+	Path: "audit approvals", Chapter: "Who did what", Risk: ops.RiskRead, HelpParent: AuditInfo.Path,
 	Summary: "who approved what in the last month",
 	Example: "audit approvals",
 	Aliases: []string{"who approved", "who approved what", "who agreed"},
@@ -45,7 +47,7 @@ var AuditApprovalsInfo = declare(CommandInfo{
 })
 
 var RequestInfo = declare(CommandInfo{
-	Path: "request", Chapter: "Who did what", Risk: ops.RiskRead, Needs: NeedsRequests,
+	Path: "request", Chapter: "Who did what", Risk: ops.RiskRead, Needs: NeedsRequests, HelpParent: RequestsInfo.Path,
 	Summary: "one request: full plan, approvers and result",
 	Example: "request 42",
 	Args:    []Arg{{Name: "id", Kind: WordArg, Hint: "the number on its card"}},

@@ -19,6 +19,7 @@ type CommandInfo struct {
 	Path          string // the words after /db, for example "migrate up"
 	Spelling      string // replaces the path in messages; people can type both
 	Chapter       string // the chapter of /db help that lists the command: one of HelpChapters
+	HelpParent    string // the path of a more important command: the short list shows only that, and its page names this one
 	ArgInsidePath bool   // the first argument follows the path's first word: "restore <id> into <name>"
 	Args          []Arg
 	Risk          ops.Risk
@@ -35,6 +36,12 @@ type CommandInfo struct {
 
 // Name returns the command as messages write it.
 func (c CommandInfo) Name() string { return cmp.Or(c.Spelling, c.Path) }
+
+// FirstWord returns the word with which the path begins. Related commands share it.
+func (c CommandInfo) FirstWord() string {
+	word, _, _ := strings.Cut(c.Path, " ")
+	return word
+}
 
 // UsePath writes the command in a text with its path, on which scripts rely.
 func (c CommandInfo) UsePath(text string) string { return strings.Replace(text, c.Name(), c.Path, 1) }

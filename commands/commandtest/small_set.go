@@ -22,7 +22,7 @@ func EchoCommand(path string, args ...command.Arg) command.Command {
 	return command.QuestionCommand(command.Question[command.Values]{
 		CommandInfo: command.CommandInfo{
 			Path: path, Chapter: chapter, Args: args, Risk: ops.RiskRead, Summary: "says what it got", Example: path,
-			Needs: command.FindInfo(path).Needs,
+			Needs: command.FindInfo(path).Needs, HelpParent: command.FindInfo(path).HelpParent,
 		},
 		Parse: func(v command.Values) (command.Values, []ops.Target, error) { return v, v.Databases(), nil },
 		Answer: func(_ context.Context, _ command.Asker, v command.Values, targets []ops.Target) (answer.View, error) {

@@ -38,9 +38,9 @@ func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 
 	for _, f := range ops.Filter(judge(rest), func(f ops.Finding) bool { return f.Severity > ops.OK }) {
 		p := command.NewProblem(f)
-		p.Question = "activity"
+		p.Question = command.ActivityInfo.Path
 		if p.Topic == postgres.BlockedTopic || p.Topic == postgres.LocksTopic {
-			p.Question = "locks"
+			p.Question = command.LocksInfo.Path
 		}
 		problems = append(problems, p)
 	}
@@ -107,7 +107,7 @@ func filterSessions(status postgres.Status, keeps func(pid int) bool) postgres.S
 // describeCause says what a session does and whom it blocks. findings are those of the session and its waiters alone.
 func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops.Finding) command.Problem {
 	worst, session, waiters := worstFinding(findings), cause.Session, cause.CountWaiters()
-	p := command.Problem{Topic: worst.Topic, Severity: worst.Severity, Question: "activity"}
+	p := command.Problem{Topic: worst.Topic, Severity: worst.Severity, Question: command.ActivityInfo.Path}
 	if waiters == 0 && cause.Wait == nil {
 		p.Title = describeSessionKind(session) + " stays open"
 		if session.State == "active" && !session.IsBackup {
@@ -120,7 +120,7 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 		return p
 	}
 
-	p.Question, p.Buttons = "locks", endBlockerButtons(s.Asker, s.Target, []*postgres.LockTreeNode{cause})
+	p.Question, p.Buttons = command.LocksInfo.Path, endBlockerButtons(s.Asker, s.Target, []*postgres.LockTreeNode{cause})
 	isQueue := func(f ops.Finding) bool { return f.Topic == postgres.BlockedTopic && f.Fix != nil }
 	queueIndex, best := slices.IndexFunc(findings, isQueue), cause.BestSessionToEnd()
 	takeTurns := queueIndex >= 0 && !strings.HasPrefix(session.State, "idle")

@@ -109,7 +109,7 @@ func AddServerFiles(r *command.Report, files postgres.ServerFiles, t postgres.Th
 		lines := ops.Map(temporary.Sessions, describeTemporaryFiles)
 		problem := r.AddFinding(f, command.FindingFacts{ProblemLines: lines})
 		problem.Headline, problem.Advice = answer.Textf("Temporary files use %s of the disk now.", temporary.Bytes), firstRows(lines)
-		problem.Question = "activity"
+		problem.Question = command.ActivityInfo.Path
 	}
 
 	r.AddUnread(TemporaryFilesTopic, files.TemporaryFiles.Fault)

@@ -164,7 +164,7 @@ func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing b
 	}
 
 	return command.Problem{
-		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: "health",
+		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: command.HealthInfo.Path,
 		Title: answer.Capitalize(problem), Headline: answer.JoinTexts(" ", cause, since),
 		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker), TitleIsNeeded: true,
 	}, true

@@ -16,7 +16,7 @@ import (
 var ErrAmbiguousBackup = errors.New("the backup may be of several databases")
 
 func (c CommandSet) bindCall(call ops.CommandCall) (command.BoundCall, error) {
-	i := slices.IndexFunc(c.commands, func(command command.Command) bool { return command.Path == call.Path })
+	i := c.indexOf(call.Path)
 	if i < 0 {
 		return command.BoundCall{}, command.OtherVersionError(call)
 	}
@@ -148,15 +148,16 @@ func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg
 	return nil
 }
 
-// targetListQuestions maps commands to the question whose answer has a button for each thing that the command can be about.
-var targetListQuestions = []struct{ command, question string }{
-	{"terminate", "locks"},
-	{"cancel", "activity"},
-	{"restore", "backup list"},
-	{"backup", "backup list"},
-	{"explain", "slow"},
-	{"request", "requests"},
-	{"migrate", "migrate status"},
+// targetListQuestions maps the commands that share a first word to the question whose answer has a button for each
+// thing that they can be about.
+var targetListQuestions = []struct{ firstWord, question string }{
+	{command.TerminateInfo.FirstWord(), command.LocksInfo.Path},
+	{command.CancelInfo.FirstWord(), command.ActivityInfo.Path},
+	{command.RestoreIntoInfo.FirstWord(), command.BackupListInfo.Path},
+	{command.BackupShowInfo.FirstWord(), command.BackupListInfo.Path},
+	{command.ExplainInfo.FirstWord(), command.SlowInfo.Path},
+	{command.RequestInfo.FirstWord(), command.RequestsInfo.Path},
+	{command.MigrateUpInfo.FirstWord(), command.MigrateStatusInfo.Path},
 }
 
 // suggestListForMissingArg suggests the question that lists what a command can be about, for people who left that out. The question is about
@@ -166,12 +167,11 @@ func (c CommandSet) suggestListForMissingArg(path string, targets []ops.Target) 
 		targets = c.databases
 	}
 	for _, entry := range targetListQuestions {
-		takesTarget := path == entry.command || strings.HasPrefix(path, entry.command+" ")
-		if !takesTarget || c.indexOf(entry.question) < 0 {
+		if command.FindInfo(path).FirstWord() != entry.firstWord || c.indexOf(entry.question) < 0 {
 			continue
 		}
 		call := ops.CommandCall{Path: entry.question}
-		if entry.question != "requests" && len(targets) == 1 && targets[0].Database != "" {
+		if entry.question != command.RequestsInfo.Path && len(targets) == 1 && targets[0].Database != "" {
 			call = command.FindInfo(entry.question).Call(targets[0].Database)
 		}
 		return command.CallSuggestions(c.filterCompleteCalls([]ops.CommandCall{call})...)

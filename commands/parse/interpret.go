@@ -45,10 +45,10 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 		return bound, err
 	}
 	matches = slices.DeleteFunc(matches, func(m phraseMatch) bool {
-		if m.Path == "help" {
+		if m.Path == command.HelpInfo.Path {
 			return isCallForHelp(m.RemainingWords) || m.isPath && describesProblem(m.RemainingWords)
 		}
-		return m.Path == "run" && !mayHaveStatement(words) // "run the migration"
+		return m.Path == command.RunInfo.Path && !mayHaveStatement(words) // "run the migration"
 	})
 	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
 	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) { // "did my migration run?"
@@ -75,7 +75,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 		}
 	}
 	if (len(matches) == 0 || matches[0].typoCount > 0) && c.namesOnlyDatabases(words) {
-		return c.interpretWords(append([]Word{{Text: "status"}}, words...))
+		return c.interpretWords(append([]Word{{Text: command.StatusInfo.Path}}, words...))
 	}
 	if len(matches) == 0 {
 		return c.interpretUnmatched(words)
@@ -113,7 +113,7 @@ func (c CommandSet) isAboutSomethingElse(words []Word) bool {
 
 // interpretUnmatched handles words that match no phrase: the number of a request, or a complaint, which the status may explain.
 func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
-	status, unquoted := c.indexOf("status"), splitQuotedTexts(words)
+	status, unquoted := c.indexOf(command.StatusInfo.Path), splitQuotedTexts(words)
 	isShortCall := len(words) == 1 || c.namesOnlyDatabases(words[1:])
 	if path := c.findShortenedPath(words[0]); path != "" && path != words[0].Text && isShortCall {
 		return c.interpretWords(append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...))
@@ -121,7 +121,7 @@ func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) 
 	switch {
 	case len(unquoted) > len(words) && c.isQuestion(unquoted): // people quote error messages
 		return c.interpretWords(unquoted)
-	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf("request") >= 0:
+	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf(command.RequestInfo.Path) >= 0:
 		return c.bindCall(command.RequestInfo.Call(words[0].Text))
 	case status >= 0 && isComplaint(words) && !c.isAboutSomethingElse(words):
 		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
@@ -222,7 +222,7 @@ func (c CommandSet) guessArgs(r phraseMatch) ops.Args {
 func (c CommandSet) bindGuessedQuestion(m phraseMatch) (command.BoundCall, error) {
 	question := m.CommandInfo
 	if c.asksAboutPast(m) {
-		question = c.commands[c.indexOf("timeline")].CommandInfo
+		question = c.commands[c.indexOf(command.TimelineInfo.Path)].CommandInfo
 	}
 
 	bound, refusal := c.bindWords(question, m.RemainingWords)
@@ -311,7 +311,7 @@ func hasSuggestions(refused error) bool { return len(ops.ExplainError(refused, "
 
 // asksAboutPast reports whether a question about the current state names a time in the past. The timeline answers such a question.
 func (c CommandSet) asksAboutPast(r phraseMatch) bool {
-	if !slices.Contains(currentStateQuestions, r.Path) || c.indexOf("timeline") < 0 {
+	if !slices.Contains(currentStateQuestions, r.Path) || c.indexOf(command.TimelineInfo.Path) < 0 {
 		return false
 	}
 	isPast := false
@@ -338,7 +338,7 @@ func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ com
 		}
 		return ""
 	})
-	if asksToUndo(texts) && c.indexOf("requests") >= 0 {
+	if asksToUndo(texts) && c.indexOf(command.RequestsInfo.Path) >= 0 {
 		bound, err := c.bindCall(command.RequestsInfo.Call(command.MyRequests))
 		return withInterpretation(bound), true, err
 	}
@@ -348,7 +348,7 @@ func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ com
 	}
 	question := c.commands[c.indexOf(path)]
 	if c.asksAboutPast(phraseMatch{Command: question, RemainingWords: words}) {
-		question = c.commands[c.indexOf("timeline")]
+		question = c.commands[c.indexOf(command.TimelineInfo.Path)]
 	}
 	bound, err := c.bindWords(question.CommandInfo, c.recognizableArgs(question.CommandInfo, words))
 	return withInterpretation(bound), true, err
@@ -357,7 +357,7 @@ func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ com
 // isTypedCommand reports whether a line begins with the path of a command and continues with its arguments. A change needs only its path,
 // because dbbot explains what a change lacks.
 func (c CommandSet) isTypedCommand(m phraseMatch) bool {
-	if !m.isExact || m.startIndex > 0 || m.Path == "help" || m.Path == "restore rows" {
+	if !m.isExact || m.startIndex > 0 || m.Path == command.HelpInfo.Path || m.Path == command.RestoreRowsInfo.Path {
 		return false
 	}
 	_, err := c.bindWords(m.CommandInfo, m.RemainingWords)
@@ -365,4 +365,7 @@ func (c CommandSet) isTypedCommand(m phraseMatch) bool {
 }
 
 // currentStateQuestions are the commands that show the state of this moment.
-var currentStateQuestions = strings.Fields("status slow locks activity connections")
+var currentStateQuestions = []string{
+	command.StatusInfo.Path, command.SlowInfo.Path, command.LocksInfo.Path,
+	command.ActivityInfo.Path, command.ConnectionsInfo.Path,
+}

@@ -17,7 +17,7 @@ import (
 const maxLikelyCommands = 3
 
 // commonQuestions are offered if the words point to too few commands.
-var commonQuestions = []string{"status", "slow", "help"}
+var commonQuestions = []string{command.StatusInfo.Path, command.SlowInfo.Path, command.HelpInfo.Path}
 
 // unclearWordsError offers the most likely commands as buttons. It says nothing about arguments, because it is not known
 // that any word was meant as one.

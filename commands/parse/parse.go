@@ -86,7 +86,7 @@ func (c CommandSet) parseWords(line string) ([]Word, error) {
 	words, err := splitWords(line)
 	words = c.replaceSpelling(c.splitDatabaseLists(removeMentionAndChatMarks(words)))
 	if err == nil && len(words) == 0 {
-		words = []Word{{Text: "help"}}
+		words = []Word{{Text: command.HelpInfo.Path}}
 	}
 	return words, err
 }

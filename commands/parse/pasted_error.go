@@ -107,4 +107,4 @@ func (c CommandSet) countFreeWords(m phraseMatch) (count int) {
 }
 
 // errorFirstWords are commands with which errors begin, too: "connection refused", "check constraint".
-var errorFirstWords = []string{"connections", "check"}
+var errorFirstWords = []string{command.ConnectionsInfo.Path, command.CheckInfo.Path}

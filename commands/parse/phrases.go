@@ -1,5 +1,7 @@
 package parse
 
+import "github.com/dbbot/dbbot/commands/command"
+
 // commandPhrase has phrases that lead to the same command.
 type commandPhrase struct {
 	Path        string // the command that is meant, or that helps
@@ -10,7 +12,7 @@ type commandPhrase struct {
 // commandPhrases is what people say for a command besides its path and Aliases: problems, messages of PostgreSQL and its drivers,
 // and command lines of other tools. The words of a phrase match in any order, also with other words between them.
 var commandPhrases = []commandPhrase{
-	{Path: "status", Phrases: []string{
+	{Path: command.StatusInfo.Path, Phrases: []string{
 		"hang", "hung", "stuck", "dying", "dead", "crash", "fail", "outage", "unavailable", "unresponsive", "unhealthy",
 		"inaccessible", "frozen", "through roof", "complain", "offline", "broke", "performance", "degraded", "http-4xx",
 		"http-5xx", "sqlstate-xx", "sqlstate-25", "57p03", "too many requests", "bad request", "request timeout", "exceeded",
@@ -29,29 +31,29 @@ var commandPhrases = []commandPhrase{
 		"pool exhausted", "connection pool exhausted", "pool timeout", "fetching connection pool", "p2024", "queuepool",
 		"acquire connection pool",
 	}},
-	{Path: "locks", Phrases: []string{
+	{Path: command.LocksInfo.Path, Phrases: []string{
 		"something blocking", "what blocking", "could not obtain lock", "canceling lock timeout", "deadlock detected",
 		"write conflict", "accessexclusivelock", "acquire advisory lock", "sqlstate-40", "sqlstate-55", "p2034", "p2028",
 		"dead locks", "idle transaction", "transaction already closed", "lock not available", "updating tuple",
 		"tuple concurrently updated", "migration lock",
 	}},
-	{Path: "connections", Phrases: []string{
+	{Path: command.ConnectionsInfo.Path, Phrases: []string{
 		"out of connections", "too many connections", "remaining connection slots", "53300", "connection leak",
 		"max connections", "max clients",
 	}},
-	{Path: "slow", Phrases: []string{"slowest", "slower", "forever", "query takes", "query eating", "57014"}},
-	{Path: "sizes", Phrases: []string{
+	{Path: command.SlowInfo.Path, Phrases: []string{"slowest", "slower", "forever", "query takes", "query eating", "57014"}},
+	{Path: command.SizesInfo.Path, Phrases: []string{
 		"space left", "much space", "disk 95 full", "running out disk", "disk usage full", "could not extend file",
 		"disc", "53100",
 	}},
-	{Path: "diagnose", Phrases: []string{
+	{Path: command.DiagnoseInfo.Path, Phrases: []string{
 		"pg_isready", "can connect", "sqlstate-08", "sqlstate-28", "sqlstate-3d", "sqlstate-57", "prisma-p1", "econnrefused",
 		"getaddrinfo", "translate host name", "ssl", "ssl connection", "self-signed", "self signed certificate",
 		"database does not exist", "tenant user not found", "certificate expired", "endpoint disabled", "compute suspended", "project paused",
 		"database string invalid", "not queryable", "terminated unexpectedly", "server closed connection", "connection lost",
 		"lost connection", "neondberror", "connection terminated", "pg::unabletosend", "pg::connectionbad",
 	}},
-	{Path: "timeline", Phrases: []string{
+	{Path: command.TimelineInfo.Path, Phrases: []string{
 		"prisma-p2", "sqlstate-22", "sqlstate-23", "sqlstate-42", "sqlstate-0a", "violates", "deploy broke", "release broke",
 		"who broke", "constraint failed", "permission denied", "must owner",
 		// statements that fail since the schema changed
@@ -62,20 +64,20 @@ var commandPhrases = []commandPhrase{
 		"somebody change", "someone change", "change something",
 		"more than one row", "byte sequence", "determine data type",
 	}},
-	{Path: "logs", Phrases: []string{"build failed", "module not found", "query engine", "prisma generate", "command exited"}},
-	{Path: "replication", Phrases: []string{
+	{Path: command.LogsInfo.Path, Phrases: []string{"build failed", "module not found", "query engine", "prisma generate", "command exited"}},
+	{Path: command.ReplicationInfo.Path, Phrases: []string{
 		"conflict with recovery", "replication lag", "wal segment", "wal stream", "stale", "pg_wal", "wal growing",
 	}},
-	{Path: "help", Phrases: []string{"what can you do", "who are you", "what are you", "how does this work", "how do i use you", "what can i ask"}},
-	{Path: "watch", Phrases: []string{"on call", "oncall", "who to call", "pager"}},
-	{Path: "health", Phrases: []string{"health check", "healthcheck"}},
-	{Path: "whoami", Phrases: []string{"allowed to do", "am i allowed"}},
-	{Path: "activity", Phrases: []string{"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200"}},
-	{Path: "indexes", Phrases: []string{"index broken", "index corrupt", "index-stats", "unused-indexes"}},
-	{Path: "backup list", Phrases: []string{
+	{Path: command.HelpInfo.Path, Phrases: []string{"what can you do", "who are you", "what are you", "how does this work", "how do i use you", "what can i ask"}},
+	{Path: command.WatchInfo.Path, Phrases: []string{"on call", "oncall", "who to call", "pager"}},
+	{Path: command.HealthInfo.Path, Phrases: []string{"health check", "healthcheck"}},
+	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed"}},
+	{Path: command.ActivityInfo.Path, Phrases: []string{"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200"}},
+	{Path: command.IndexesInfo.Path, Phrases: []string{"index broken", "index corrupt", "index-stats", "unused-indexes"}},
+	{Path: command.BackupListInfo.Path, Phrases: []string{
 		"there backup", "backup good", "backup failed", "back up failed", "pg_restore", "supabase backups", "backup",
 	}},
-	{Path: "backup before", Phrases: []string{
+	{Path: command.BackupBeforeInfo.Path, Phrases: []string{
 		"restore", "undelete", "data back", "rows back", "bring back", "lost", "gone", "disappeared", "vanished",
 		"deleted mistake", "deleted accidentally", "accidentally deleted",
 		"deleted rows", "deleted data", "deleted table", "dropped table", "dropped mistake", "truncated", "droped table",
@@ -83,95 +85,95 @@ var commandPhrases = []commandPhrase{
 	}},
 
 	// An ambiguous phrase stands at several commands, and dbbot suggests each of them.
-	{Path: "restore into", Phrases: []string{"restore latest"}},
-	{Path: "restore over", Phrases: []string{"restore latest"}},
-	{Path: "backup now", Phrases: []string{
+	{Path: command.RestoreIntoInfo.Path, Phrases: []string{"restore latest"}},
+	{Path: command.RestoreOverInfo.Path, Phrases: []string{"restore latest"}},
+	{Path: command.BackupNowInfo.Path, Phrases: []string{
 		"backup", "pg_dump", "pg_dumpall", "supabase db dump", "backup before deploy", "backup before release",
 		"backup before migration", "backup before upgrade",
 	}},
-	{Path: "backup verify", Phrases: []string{"backup"}},
-	{Path: "migrate status", Phrases: []string{
+	{Path: command.BackupVerifyInfo.Path, Phrases: []string{"backup"}},
+	{Path: command.MigrateStatusInfo.Path, Phrases: []string{
 		"migrate", "migrate failed", "migrate deploy failed", "migration failed apply", "prisma-p3", "dirty",
 		"dirty database version", "drift detected", "migration modified applied", "schema not date", "prisma migrate diff",
 		"migrate -database version", "supabase migration list", "deploy stuck migrate", "deploy stuck prisma migrate",
 	}},
-	{Path: "migrate plan", Phrases: []string{"migrate", "--dry-run", "dry run", "migrate up --dry-run", "migrate up dry run"}},
-	{Path: "migrate up", Phrases: []string{
+	{Path: command.MigratePlanInfo.Path, Phrases: []string{"migrate", "--dry-run", "dry run", "migrate up --dry-run", "migrate up dry run"}},
+	{Path: command.MigrateUpInfo.Path, Phrases: []string{
 		"migrate", "prisma migrate deploy", "supabase db push", "supabase migration up", "migrate -database up",
 	}},
-	{Path: "migrate down", Phrases: []string{"migrate -database down"}},
-	{Path: "migrate goto", Phrases: []string{"migrate -database goto"}},
-	{Path: "migrate force", Phrases: []string{"migrate -database force"}},
-	{Path: "migrate resolve", Phrases: []string{"prisma migrate resolve", "supabase migration repair"}},
-	{Path: "deploy rollback", Phrases: []string{"rollback", "roll back", "revert", "vercel rollback", "previous version"}},
-	{Path: "deploy promote", Phrases: []string{"vercel promote"}},
-	{Path: "deploy list", Phrases: []string{
+	{Path: command.MigrateDownInfo.Path, Phrases: []string{"migrate -database down"}},
+	{Path: command.MigrateGotoInfo.Path, Phrases: []string{"migrate -database goto"}},
+	{Path: command.MigrateForceInfo.Path, Phrases: []string{"migrate -database force"}},
+	{Path: command.MigrateResolveInfo.Path, Phrases: []string{"prisma migrate resolve", "supabase migration repair"}},
+	{Path: command.DeployRollbackInfo.Path, Phrases: []string{"rollback", "roll back", "revert", "vercel rollback", "previous version"}},
+	{Path: command.DeployPromoteInfo.Path, Phrases: []string{"vercel promote"}},
+	{Path: command.DeployListInfo.Path, Phrases: []string{
 		"deploy", "what live", "version live", "commit live", "version deployed", "version production", "which commit", "what commit", "vercel ls",
 		"vercel list",
 	}},
-	{Path: "env", Phrases: []string{"vercel env", "datasource"}},
-	{Path: "tables", Phrases: []string{"prisma db pull"}},
-	{Path: "locks", Phrases: []string{"supabase inspect db blocking"}},
-	{Path: "activity", Phrases: []string{"long-running-queries"}},
-	{Path: "slow", Phrases: []string{"supabase inspect db outliers", "supabase inspect db calls"}},
-	{Path: "replication", Phrases: []string{"replication-slots"}},
-	{Path: "connections", Phrases: []string{"role-stats"}},
-	{Path: "sizes", Phrases: []string{"table-stats", "top tables"}},
-	{Path: "vacuum", Phrases: []string{"vacuum-stats"}},
+	{Path: command.EnvInfo.Path, Phrases: []string{"vercel env", "datasource"}},
+	{Path: command.TablesInfo.Path, Phrases: []string{"prisma db pull"}},
+	{Path: command.LocksInfo.Path, Phrases: []string{"supabase inspect db blocking"}},
+	{Path: command.ActivityInfo.Path, Phrases: []string{"long-running-queries"}},
+	{Path: command.SlowInfo.Path, Phrases: []string{"supabase inspect db outliers", "supabase inspect db calls"}},
+	{Path: command.ReplicationInfo.Path, Phrases: []string{"replication-slots"}},
+	{Path: command.ConnectionsInfo.Path, Phrases: []string{"role-stats"}},
+	{Path: command.SizesInfo.Path, Phrases: []string{"table-stats", "top tables"}},
+	{Path: command.VacuumInfo.Path, Phrases: []string{"vacuum-stats"}},
 
-	{Path: "backup before", Phrases: []string{"undo delete", "undo update", "undo truncate"}},
+	{Path: command.BackupBeforeInfo.Path, Phrases: []string{"undo delete", "undo update", "undo truncate"}},
 	// A request that changed rows has a button that undoes it.
-	{Path: "requests", Phrases: []string{"undo delete", "undo update", "undo truncate"}},
-	{Path: "requests", Explanation: "To cancel a request, press the button on its card.", Phrases: []string{
+	{Path: command.RequestsInfo.Path, Phrases: []string{"undo delete", "undo update", "undo truncate"}},
+	{Path: command.RequestsInfo.Path, Explanation: "To cancel a request, press the button on its card.", Phrases: []string{
 		"cancel backup", "stop backup", "cancel migration", "stop migration", "cancel restore", "stop restore", "cancel request",
 	}},
-	{Path: "requests", Explanation: "To approve or reject a request, press the button on its card.", Phrases: []string{
+	{Path: command.RequestsInfo.Path, Explanation: "To approve or reject a request, press the button on its card.", Phrases: []string{
 		"approve", "reject", "deny", "lgtm",
 	}},
-	{Path: "watch", Explanation: "To acknowledge or snooze an alarm, press the button below it.", Phrases: []string{
+	{Path: command.WatchInfo.Path, Explanation: "To acknowledge or snooze an alarm, press the button below it.", Phrases: []string{
 		"ack", "acknowledge", "snooze", "mute", "silence",
 	}},
 	{
-		Path:        "help",
+		Path:        command.HelpInfo.Path,
 		Explanation: "dbbot does not show or change URLs and passwords. Do that at your provider. You can request changes of data here.",
 		Phrases:     []string{"access", "credentials", "database_url", "password", "url"},
 	},
 	{
-		Path: "env",
+		Path: command.EnvInfo.Path,
 		Explanation: "A connection pooler shares sessions between clients, so prepared statements get lost. " +
 			"For Prisma, add ?pgbouncer=true at the end of DATABASE_URL.",
 		Phrases: []string{"prepared statement"},
 	},
 	{
-		Path:        "tables",
+		Path:        command.TablesInfo.Path,
 		Explanation: "dbbot does not write SQL for you. To count rows, type /db query and a SELECT.",
 		Phrases:     []string{"how many came", "how many today", "how many have", "how many signed up"},
 	},
 	{
-		Path:        "backup list",
+		Path:        command.BackupListInfo.Path,
 		Explanation: "dbbot does not export rows. It can restore a backup into a new database next to the live one.",
 		Phrases:     []string{"clone", "copy", "export", "csv"},
 	},
-	{Path: "migrate plan", Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{
+	{Path: command.MigratePlanInfo.Path, Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{
 		"reset", "seed", "wipe", "prisma migrate reset", "supabase db reset", "migrate -database drop",
 	}},
 	{
-		Path:        "check",
+		Path:        command.CheckInfo.Path,
 		Explanation: "dbbot cannot restart, resize or upgrade a server. Do that at its provider. The checklist shows what needs it.",
 		Phrases:     []string{"pause", "reboot", "resize", "restart", "scale", "upgrade"},
 	},
 	{
-		Path:        "migrate status",
+		Path:        command.MigrateStatusInfo.Path,
 		Explanation: "That command creates migrations on your own machine. After you deploy the file, apply it with /db migrate up.",
 		Phrases:     []string{"prisma migrate dev", "supabase migration new"},
 	},
 	{
-		Path:        "migrate status",
+		Path:        command.MigrateStatusInfo.Path,
 		Explanation: "That command changes tables without a migration. Create one with prisma migrate dev.",
 		Phrases:     []string{"prisma db push"},
 	},
 	{
-		Path:        "tables",
+		Path:        command.TablesInfo.Path,
 		Explanation: "To see how PostgreSQL would run a statement, use /db explain. To change data, use /db run.",
 		Phrases:     []string{"psql", "pgcli", "prisma db execute"},
 	},

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 )
 
 // problem describes sentences that report a problem, and the question that explains it. dbbot looks for problems before the names of
@@ -51,13 +52,16 @@ var (
 
 // problems are in the order in which dbbot looks for them.
 var problems = []problem{
-	{path: "status", needs: [][]string{businessFigures, fallingWords}, lacks: technicalWords},
-	{path: "backup before", needs: [][]string{lossWords, lossCauses}, lacks: notDataWords},
-	{path: "backup before", needs: [][]string{changeWords, mistakeWords}, lacks: notDataWords},
-	{path: "backup before", needs: [][]string{lossWords, storedData}, lacks: slices.Concat(notDataWords, notLossWords)},
-	{path: "backup before", needs: [][]string{emptyWords, {"table", "tables"}}, lacks: listingWords},
-	{path: "status", needs: [][]string{impossibleWords, customerActions}, lacks: technicalWords},
-	{path: "status", needs: [][]string{customers, troubleWords}, lacks: technicalWords},
+	{path: command.StatusInfo.Path, needs: [][]string{businessFigures, fallingWords}, lacks: technicalWords},
+	{path: command.BackupBeforeInfo.Path, needs: [][]string{lossWords, lossCauses}, lacks: notDataWords},
+	{path: command.BackupBeforeInfo.Path, needs: [][]string{changeWords, mistakeWords}, lacks: notDataWords},
+	{
+		path: command.BackupBeforeInfo.Path, needs: [][]string{lossWords, storedData},
+		lacks: slices.Concat(notDataWords, notLossWords),
+	},
+	{path: command.BackupBeforeInfo.Path, needs: [][]string{emptyWords, {"table", "tables"}}, lacks: listingWords},
+	{path: command.StatusInfo.Path, needs: [][]string{impossibleWords, customerActions}, lacks: technicalWords},
+	{path: command.StatusInfo.Path, needs: [][]string{customers, troubleWords}, lacks: technicalWords},
 }
 
 // undoFillerWords may surround "undo" in a line that names nothing to undo.

@@ -36,7 +36,7 @@ func cutVerb(line string) (verb, rest string) {
 var wordBeforeSQL = lazyregexp.New("^(?:[^\\s()`\"“”„]+|[\"“”„][^\\s()`\"“”„]*[\"“”„])")
 
 // maxWordsBeforeSQL allows "on orders", and "this query on orders" after explain.
-var maxWordsBeforeSQL = map[string]int{"run": 2, "query": 2, "explain": 4}
+var maxWordsBeforeSQL = map[string]int{command.RunInfo.Path: 2, command.QueryInfo.Path: 2, command.ExplainInfo.Path: 4}
 
 // findTypedStatement returns a typedSQL without SQL if the line is something else: "run the migrations".
 func (c CommandSet) findTypedStatement(line string) typedSQL {

@@ -256,7 +256,7 @@ func removeMentionAndChatMarks(words []Word) []Word {
 		switch {
 		case w.Quoted:
 		case w.Text == "?" || w.Text == "-h" && i == len(words)-1 || w.Text == "--help":
-			w.Text = "help"
+			w.Text = command.HelpInfo.Path
 		case strings.HasPrefix(w.Text, "-") && strings.Contains(w.Text, "="): // an option of another program
 			name, value, _ := strings.Cut(w.Text, "=")
 			cleaned, w.Text = append(cleaned, Word{Text: name}), value

@@ -22,7 +22,7 @@ type AskCommand struct {
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
-	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), "migrate ")
+	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), command.MigratePlanInfo.FirstWord()+" ")
 	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayPlan: isMigration, mayRehearse: true})
 	if err != nil {
 		return err
