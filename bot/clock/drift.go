@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -17,15 +16,9 @@ import (
 // ticksPerDriftCheck makes this check rarer than others, because it reads the whole catalogue.
 const ticksPerDriftCheck = 5
 
-// DriftChecks configures the search for schema changes outside of migrations.
-type DriftChecks struct {
-	Databases []ops.Target // all that have migrations
-	Check     func(context.Context, ops.Target) (migrations.DriftNotice, error)
-}
-
 // announceAllDrift checks only the databases that dbbot reads anyway, so that it wakes none.
 func (s *Scheduler) announceAllDrift(ctx context.Context, state StateDB, databases []Database) {
-	forEachConcurrently(s.Drift.Databases, func(target ops.Target) {
+	forEachConcurrently(s.DriftDatabases, func(target ops.Target) {
 		name := target.Database
 		isAwake := slices.ContainsFunc(databases, func(d Database) bool { return d.Name == name && !d.OnlyOnRequest })
 		interval := ticksPerDriftCheck * cmp.Or(s.CheckInterval, time.Minute)
@@ -43,7 +36,7 @@ func (s *Scheduler) announceAllDrift(ctx context.Context, state StateDB, databas
 
 // announceDrift posts one message when the schema begins to differ, and updates it until that ends.
 func (s *Scheduler) announceDrift(ctx context.Context, state StateDB, target ops.Target) error {
-	notice, err := s.Drift.Check(ctx, target)
+	notice, err := s.Migrations.CheckDrift(ctx, target)
 	if err != nil {
 		return err
 	}

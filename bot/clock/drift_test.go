@@ -31,10 +31,11 @@ func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
 	state := &lastEntryStore{fakeStateDB: n.fakeStateDB}
 	var summary string
 	var checkCount int
-	n.Drift = DriftChecks{Databases: []ops.Target{orders}, Check: func(context.Context, ops.Target) (migrations.DriftNotice, error) {
+	n.DriftDatabases = []ops.Target{orders}
+	n.CheckDrift = func(context.Context, ops.Target) (migrations.DriftNotice, error) {
 		checkCount++
 		return migrations.DriftNotice{Summary: summary, View: answer.View{Title: "Drift"}}, nil
-	}}
+	}
 
 	n.announceAllDrift(t.Context(), state, []Database{{Name: "orders", OnlyOnRequest: true}})
 	if checkCount != 0 {

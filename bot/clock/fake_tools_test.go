@@ -26,6 +26,7 @@ type toolFuncs struct {
 	FindSlowerStatements func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
 	ListExpiredCopies    func(context.Context, string, time.Time) ([]backups.ExpiredCopy, error)
+	CheckDrift           func(context.Context, ops.Target) (migrations.DriftNotice, error)
 	merges               mergeFuncs
 	rehearsals           rehearsalFuncs
 }
@@ -90,6 +91,10 @@ func (f fakeTools) RehearsedMergedMigrationsView(
 	ctx context.Context, m migrations.MergedMigrations, open approval.RequestID, isExpired bool,
 ) answer.View {
 	return f.funcs.merges.BuildView(ctx, m, open, isExpired)
+}
+
+func (f fakeTools) CheckDrift(ctx context.Context, target ops.Target) (migrations.DriftNotice, error) {
+	return f.funcs.CheckDrift(ctx, target)
 }
 
 func (f fakeTools) CanRehearseOnRows(r approval.Request) bool {

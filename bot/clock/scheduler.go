@@ -35,7 +35,7 @@ type Options struct {
 	Backups          []BackupSettings
 	Apps             []command.App // applications whose deployments may wait until somebody promotes them
 	MergedMigrations MergedMigrations
-	Drift            DriftChecks
+	DriftDatabases   []ops.Target // all that have migrations; dbbot looks for schema changes outside of those
 	RegularTasks     []RegularTask
 
 	Incidents  IncidentTools

@@ -38,10 +38,9 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 	if cfg.Redis.URL != "" {
 		o.RegularTasks = append(o.RegularTasks, clock.RegularTask{Task: clock.RedisTask, Run: a.coordinator.Ping})
 	}
-	o.Drift.Check = tools.Migrations.CheckDrift
 	for _, d := range cfg.Databases {
 		if d.Migrations != nil {
-			o.Drift.Databases = append(o.Drift.Databases, d.Target())
+			o.DriftDatabases = append(o.DriftDatabases, d.Target())
 		}
 		if d.Migrations != nil && d.Migrations.Git != nil {
 			o.MergedMigrations.Databases = append(o.MergedMigrations.Databases, d.Target())
