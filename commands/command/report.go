@@ -22,6 +22,8 @@ type Report struct {
 	IsNeutral bool      // the fact is neither good nor bad, so the report is not green without a problem
 	Problems  []Problem // they decide the severity
 
+	IsOptional bool // everything works without it, so its outage is only a warning
+
 	// These fields are for an answer about this report alone.
 	Short      answer.View      // its title if all is well (the default is the fact), and its parts and buttons
 	Footnote   string           // follows the name of the database in the small print of the short answer
@@ -84,6 +86,8 @@ func (r Report) unknownChecks() []Problem {
 func (r Report) Severity() ops.Severity {
 	worst := ops.OK
 	switch {
+	case r.Down != nil && r.IsOptional:
+		worst = ops.Warning
 	case r.Down != nil:
 		worst = postgres.DownSeverity(r.Down)
 	case r.IsNeutral:
@@ -116,6 +120,9 @@ func (r Report) withDownProblem() Report {
 	}
 
 	problem := DownProblem(r.shortName()+" is down", r.Down)
+	if r.IsOptional {
+		problem.Severity = ops.Warning
+	}
 	if !r.isDown() {
 		problem.Title = "dbbot cannot log in to " + r.shortName()
 		problem.Advice = append(problem.Advice, answer.PlainText("If you change dbbot's credentials, restart dbbot."))

@@ -46,9 +46,13 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 		const consequence = "no changes are possible until it answers"
 		probes = append(probes, pingProbe("state_database", "state database", t.StateDatabase, ops.Critical, consequence))
 	}
-	if t.RedisPinger != nil {
+	switch {
+	case t.hasOwnRedis():
 		const consequence = "meanwhile, each process has its own limits and duplicate checks"
 		probes = append(probes, pingProbe("redis", "Redis", t.RedisPinger, ops.Warning, consequence))
+	case t.RedisReader != nil:
+		const consequence = "the application may depend on it"
+		probes = append(probes, pingProbe("redis", "Redis", appRedisPinger{t.RedisReader}, ops.Critical, consequence))
 	}
 	return probes
 }

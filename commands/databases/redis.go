@@ -10,6 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/redis"
 )
 
+const withoutOwnRedis = "Meanwhile, each process has its own limits and duplicate checks."
+
 func RedisCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
 		CommandInfo: command.RedisInfo,
@@ -34,12 +36,12 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 		r.Lines = answer.NonEmptyLines("not configured: " + r.Fact)
 		return r
 	}
-	state := t.RedisReader.ReadReport(ctx)
-	r.At, r.Took, r.Down = state.ReadAt, state.Took, state.Down
+	state := t.readRedis(ctx)
+	r.At, r.Took, r.Down, r.IsOptional = state.ReadAt, state.Took, state.Down, t.hasOwnRedis()
 	if r.Down != nil {
-		if t.RedisPinger != nil {
+		if t.hasOwnRedis() {
 			down := *r.Down
-			down.Hint += " Meanwhile, each process has its own limits and duplicate checks."
+			down.Hint += " " + withoutOwnRedis
 			r.Down = &down
 		}
 		return r
@@ -64,6 +66,45 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 		r.Notes = []answer.Text{answer.Textf("A cluster of %d masters. Each topic shows the node with the worst result.", state.NodeCount)}
 	}
 	return r
+}
+
+// RedisChecklistFindings returns nothing if no Redis is configured.
+func (t Tools) RedisChecklistFindings(ctx context.Context) []ops.Finding {
+	if t.RedisReader == nil {
+		return nil
+	}
+	state := t.readRedis(ctx)
+	findings := state.ChecklistFindings()
+	if state.Down != nil && t.hasOwnRedis() {
+		findings[0].Severity, findings[0].Why = ops.Warning, withoutOwnRedis
+	}
+	return findings
+}
+
+// hasOwnRedis reports whether the Redis is dbbot's own, and not the application's.
+func (t Tools) hasOwnRedis() bool { return t.RedisPinger != nil }
+
+// readRedis makes the failures of dbbot's own Redis warnings, because everything works without it. That strangers can
+// use it stays critical.
+func (t Tools) readRedis(ctx context.Context) redis.Report {
+	state := t.RedisReader.ReadReport(ctx)
+	state.Findings = ops.Map(state.Findings, func(f ops.Finding) ops.Finding {
+		if t.hasOwnRedis() && f.Topic != redis.PasswordTopic && f.Topic != redis.ExposureTopic {
+			f.Severity = min(f.Severity, ops.Warning)
+		}
+		return f
+	})
+	return state
+}
+
+// appRedisPinger pings the application's Redis, to which dbbot has no connection but that of the reader.
+type appRedisPinger struct{ RedisReader }
+
+func (p appRedisPinger) Ping(ctx context.Context) error {
+	if down := p.ReadReport(ctx).Down; down != nil {
+		return down
+	}
+	return nil
 }
 
 func slowCommandTable(slow []redis.SlowCommand) answer.Table {

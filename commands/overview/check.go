@@ -23,7 +23,7 @@ func CheckCommand(t Tools) command.Command {
 		var redisFindings []ops.Finding
 		ops.RunParallel(
 			func() { reports = command.ReadReports(ctx, targets, t.runChecklist) },
-			func() { redisFindings = t.redisFindings(ctx) })
+			func() { redisFindings = t.Servers.RedisChecklistFindings(ctx) })
 		if len(reports) == 1 {
 			return checkQuestion.ViewOfOne("Checklist", addChecks(reports[0], redisFindings)), nil
 		}
@@ -69,14 +69,6 @@ func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Fi
 		return nil
 	}
 	return endpoint.Findings(t.Incidents.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints))
-}
-
-// redisFindings checks the Redis that all databases share: password, exposure, memory, eviction and persistence.
-func (t Tools) redisFindings(ctx context.Context) []ops.Finding {
-	if t.Servers.RedisReader == nil {
-		return nil
-	}
-	return t.Servers.RedisReader.ReadReport(ctx).ChecklistFindings()
 }
 
 // backupChecklistFindings says whether a usable backup exists, and whether a schedule will take more.

@@ -93,7 +93,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 		}
 		all["Redis: "+name] = Tools{RedisReader: startFakeRedis(t, info, listens)}
 	}
-	all["Redis is down"] = Tools{RedisPinger: FakeRedis{}, RedisReader: FakeRedisReport{Down: &ops.Error{Message: "Redis is not there."}}}
+	all["Redis is down"] = Tools{RedisReader: FakeRedisReport{Down: &ops.Error{Message: "Redis is not there."}}}
 	addBackupStates(all)
 	addMigrationStates(t, all)
 	addReleaseStates(t, all)

@@ -144,7 +144,7 @@ func (t Tools) reportDbbot(ctx context.Context, targets []ops.Target) command.Re
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	r.Fact += fmt.Sprintf(", %s of memory", ops.Bytes(m.Sys))
-	t.Servers.RedisPinger = nil // Redis has its own report
+	t.Servers.RedisPinger, t.Servers.RedisReader = nil, nil // Redis has its own report
 	for _, s := range databases.RunProbes(ctx, append(t.Servers.BuildConnectionProbes(nil), t.Servers.BuildTaskProbes(targets)...)) {
 		if s.Severity >= ops.Warning {
 			headline := command.Sentence(s.Title + ": " + s.Summary.String())

@@ -56,7 +56,7 @@ func (r Report) ChecklistFindings() (findings []ops.Finding) {
 		return []ops.Finding{{
 			Topic:    ops.Topic{ID: "redis", Title: "Redis"},
 			Severity: ops.Critical, Summary: strings.TrimSuffix(r.Down.Message, "."),
-			Why: "Meanwhile, each process has its own limits and duplicate checks.", Fix: r.Down.HintText(),
+			Why: "The application may depend on it.", Fix: r.Down.HintText(),
 		}}
 	}
 	for _, f := range r.Findings {
