@@ -57,14 +57,7 @@ var (
 // reportsTrouble reports whether a line says that something does not work, in a person's words or in those of an error that
 // dbbot does not know. A command, its other names ("slow queries") and a question ("is the site down?") report nothing.
 func (c CommandSet) reportsTrouble(words []Word) bool {
-	texts := ops.Map(splitQuotedTexts(words), func(w Word) string {
-		return strings.ReplaceAll(strings.Trim(strings.ToLower(w.Text), "?!.,:{}"), "'", "")
-	})
-	hasAny := func(list []string) bool {
-		return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })
-	}
-
-	matches := c.findMatches(words)
+	texts, matches := plainTexts(words), c.findMatches(words)
 	isCommand := slices.ContainsFunc(matches, func(m phraseMatch) bool {
 		return c.isTypedCommand(m) && (m.isPath || m.Path != command.StatusInfo.Path && !strings.Contains(m.text, "time"))
 	})
@@ -73,7 +66,35 @@ func (c CommandSet) reportsTrouble(words []Word) bool {
 	}
 
 	meansStatus := len(matches) == 0 || matches[0].Path == command.StatusInfo.Path && !matches[0].isPath
-	return hasAny(failureWords) || hasAny(troubleWords) || hasAny(impossibleWords) || meansStatus && !hasAny(healthWords)
+	return hasFailureWord(texts) || meansStatus && !containsAny(texts, healthWords) || complainsAboutFeature(words, matches)
+}
+
+// featureWords name things that dbbot cannot do, and says so. Applications have features of the same names.
+var featureWords = strings.Fields("access clone copy credentials csv export password pause reset upgrade url")
+
+// complainsAboutFeature reports whether the best match is one of featureWords in a sentence about a failure: "password reset
+// is broken". Such a sentence is about the application, and does not ask dbbot for a password.
+func complainsAboutFeature(words []Word, matches []phraseMatch) bool {
+	if len(matches) == 0 || !slices.Contains(featureWords, matches[0].text) {
+		return false
+	}
+	describesOutage := func(m phraseMatch) bool { return m.Path == command.StatusInfo.Path && !m.isPath && m.typoCount == 0 }
+	return hasFailureWord(plainTexts(words)) || slices.ContainsFunc(matches, describesOutage)
+}
+
+// plainTexts returns the words in lower case, without punctuation and apostrophes.
+func plainTexts(words []Word) []string {
+	return ops.Map(splitQuotedTexts(words), func(w Word) string {
+		return strings.ReplaceAll(strings.Trim(strings.ToLower(w.Text), "?!.,:{}"), "'", "")
+	})
+}
+
+func hasFailureWord(texts []string) bool {
+	return containsAny(texts, failureWords) || containsAny(texts, troubleWords) || containsAny(texts, impossibleWords)
+}
+
+func containsAny(texts, list []string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })
 }
 
 // asComplaint also marks the call, so that the complaint still counts when Refresh runs the call again.

@@ -343,6 +343,9 @@ func (c CommandSet) interpretProblem(words []Word, matches []phraseMatch) (_ com
 		return withInterpretation(bound), true, err
 	}
 	path := c.findProblem(texts)
+	if path == "" && complainsAboutFeature(words, matches) && c.indexOf(command.StatusInfo.Path) >= 0 {
+		path = command.StatusInfo.Path
+	}
 	if path == "" || slices.ContainsFunc(matches, c.isTypedCommand) {
 		return command.BoundCall{}, false, nil
 	}

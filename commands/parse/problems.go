@@ -83,8 +83,7 @@ func (c CommandSet) findProblem(texts []string) string {
 		isMissing := func(list []string) bool {
 			return !slices.ContainsFunc(texts, func(text string) bool { return c.isWordOrTypo(text, list) })
 		}
-		meansOther := slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(p.lacks, text) })
-		if !meansOther && !slices.ContainsFunc(p.needs, isMissing) && c.indexOf(p.path) >= 0 {
+		if !containsAny(texts, p.lacks) && !slices.ContainsFunc(p.needs, isMissing) && c.indexOf(p.path) >= 0 {
 			return p.path
 		}
 	}

@@ -353,3 +353,29 @@ func TestChangeParsesOnlyIfCommandNameAndDatabaseAreTyped(t *testing.T) {
 		}
 	})
 }
+
+// dbbot explains that it shows no passwords and exports no rows. A complaint about such a feature of the application is no such wish.
+func TestComplaintAboutPasswordsOrExportsGetsStatus(t *testing.T) {
+	t.Parallel()
+	const status = "status orders reporting"
+	expectCommands(t, map[string]string{
+		"users cannot reset their password, the page hangs": status,
+		"password reset is broken":                          status,
+		"password reset returns 500":                        status,
+		"the password page hangs":                           status,
+		"csv export times out":                              status,
+		"upgrade page is down":                              status,
+	})
+
+	c := AllCommands(Tools{Targets: ShopTargets})
+	for line, want := range map[string]string{
+		"what is the password":         "does not show or change URLs and passwords",
+		"give me access to production": "does not show or change URLs and passwords",
+		"restart the database":         "cannot restart",
+		"prisma migrate reset":         "no command that empties",
+	} {
+		if _, err := c.ParseLine(line); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", line, err, want)
+		}
+	}
+}
