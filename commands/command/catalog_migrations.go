@@ -154,8 +154,9 @@ var RunInfo = declare(CommandInfo{
 
 var SeriesInfo = declare(CommandInfo{
 	Path: approval.SeriesCommand, Chapter: "One statement", Risk: ops.RiskChange, Needs: NeedsAgents,
-	Summary: "let your coding agent change rows of some tables, with one approval for all statements",
-	Example: "series 200 30m carts users orders -- remove duplicate carts",
+	HelpParent: RunInfo.Path,
+	Summary:    "let your coding agent change rows of some tables, with one approval for all statements",
+	Example:    "series 200 30m carts users orders -- remove duplicate carts",
 	Args: []Arg{
 		{Name: "rows", Kind: NumberArg, Hint: "how many rows may change. A row that changes twice counts twice"},
 		{Name: "minutes", Kind: MinutesArg, Hint: "how long the series lasts, at most 4h"},
