@@ -61,12 +61,7 @@ func markRequesterIdentified(q approval.Request, v approval.Voter) approval.Vote
 }
 
 func findDecisionButton(button string) (decisionButton, bool) {
-	for _, d := range decisionButtons {
-		if strings.EqualFold(d.name, button) {
-			return d, true
-		}
-	}
-	return decisionButton{}, false
+	return ops.Find(decisionButtons, func(d decisionButton) bool { return strings.EqualFold(d.name, button) })
 }
 
 // errNeedsForm ends the transaction of a valid decision that needs a form first. Nothing is stored until the person sends the form.

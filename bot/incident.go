@@ -115,11 +115,7 @@ func (b *Bot) incidentGroups(i alarm.Incident) []string {
 }
 
 func (b *Bot) findTarget(database string) (target ops.Target, found bool) {
-	i := slices.IndexFunc(b.Databases, func(t ops.Target) bool { return t.Database == database })
-	if i < 0 {
-		return target, false
-	}
-	return b.Databases[i], true
+	return ops.Find(b.Databases, func(t ops.Target) bool { return t.Database == database })
 }
 
 // AlertMentions mentions the people to notify about a problem of some databases. It is for messages that do not go through the outbox.

@@ -51,7 +51,7 @@ func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wan
 
 // commandsInChapter sorts the commands of a chapter by their first word, and then by risk.
 func commandsInChapter(title string, commands []command.CommandInfo) []command.CommandInfo {
-	chapter := slices.DeleteFunc(slices.Clone(commands), func(a command.CommandInfo) bool { return a.Chapter != title })
+	chapter := ops.Filter(commands, func(c command.CommandInfo) bool { return c.Chapter == title })
 	slices.SortStableFunc(chapter, func(a, b command.CommandInfo) int {
 		firstWordA, _, _ := strings.Cut(a.Name(), " ")
 		firstWordB, _, _ := strings.Cut(b.Name(), " ")

@@ -91,11 +91,11 @@ func encodeWithinLimit(view answer.View) (document json.RawMessage, text string)
 		}
 	}
 	rows := sort.Search(longest, func(i int) bool {
-		_, _, fits := encodeView(truncateTables(view, i+1))
+		_, _, fits := encodeView(view.WithMaxTableRows(i + 1))
 		return !fits
 	})
 
-	document, text, fits := encodeView(truncateTables(view, max(rows, 1)))
+	document, text, fits := encodeView(view.WithMaxTableRows(max(rows, 1)))
 	if fits {
 		return document, text
 	}
@@ -116,16 +116,6 @@ func encodeView(view answer.View) (document json.RawMessage, text string, fits b
 		text = view.FirstAnswer().Title + "\n\n" + text
 	}
 	return compact.Bytes(), text, err == nil && max(compact.Len(), len(text)) <= maxAnswerBytes
-}
-
-func truncateTables(view answer.View, maxRows int) answer.View {
-	view.Parts = slices.Clone(view.Parts)
-	for i, part := range view.Parts {
-		if part.Table != nil && len(part.Table.Rows) > maxRows {
-			view.Parts[i].Table = part.Table.TruncateRows(maxRows, "")
-		}
-	}
-	return view
 }
 
 // listNextCommands returns the commands behind the buttons of an answer, each once.

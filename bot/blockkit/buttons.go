@@ -121,7 +121,7 @@ func FormView(f bot.Form) slack.ModalViewRequest {
 		Type: slack.VTModal, CallbackID: f.Name, PrivateMetadata: f.Metadata,
 		Title:  plainText(oneLineOrDefault(f.Title, "dbbot", maxModalLabel)),
 		Submit: plainText(oneLineOrDefault(f.SubmitLabel, "Send", maxModalLabel)),
-		Close:  plainText("Go back"),
+		Close:  plainText(answer.GoBack),
 		Blocks: slack.Blocks{BlockSet: blocks},
 	}
 }

@@ -36,11 +36,7 @@ func (s *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, s
 	}
 	requests, listErr := state.ListRequests(ctx, approval.Filter{States: approval.OpenStates(), Limit: 200})
 	forEachConcurrently(s.MergedMigrations.Databases, func(target ops.Target) {
-		var open approval.Request
-		i := slices.IndexFunc(requests, func(r approval.Request) bool { return r.Target == target && r.Command == command.MigrateUpInfo.Path })
-		if i >= 0 {
-			open = requests[i]
-		}
+		open, _ := ops.Find(requests, func(r approval.Request) bool { return r.Target == target && r.Command == command.MigrateUpInfo.Path })
 		hasOwnCard := open.State == approval.Approved || open.State == approval.Running
 		if s.ChannelOf(target.Database) == "" || hasOwnCard {
 			return

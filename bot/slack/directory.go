@@ -30,7 +30,7 @@ func (c *Client) FetchPerson(ctx context.Context, id ops.PersonID) (ops.Person, 
 	}
 	user, err := c.web.GetUserInfoContext(ctx, id.User)
 	err = checkResponse("users.info", err, err == nil && user.ID == id.User, "the answer is about somebody else")
-	if slices.Contains([]string{"user_not_found", "user_not_visible", "users_not_found"}, errorCode(err)) {
+	if slices.Contains([]string{"user_not_found", "user_not_visible", "users_not_found"}, RefusalCode(err)) {
 		return ops.Person{ID: id, AccountKind: ops.UnknownAccount}, nil
 	}
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *Client) FindPersonByEmail(ctx context.Context, email string) (ops.Perso
 	}
 	user, err := c.web.GetUserByEmailContext(ctx, email)
 	err = explainError("users.lookupByEmail", err)
-	if slices.Contains([]string{"users_not_found", "missing_scope"}, errorCode(err)) {
+	if slices.Contains([]string{"users_not_found", "missing_scope"}, RefusalCode(err)) {
 		return ops.PersonID{}, nil
 	}
 	if err != nil {
@@ -82,7 +82,7 @@ func displayName(u *slackgo.User) string {
 // newDirectoryError tells people what it means for them if Slack's directory does not answer. If Slack returned an error code, err says
 // that already.
 func newDirectoryError(err error) error {
-	if errorCode(err) != "" {
+	if RefusalCode(err) != "" {
 		return err
 	}
 	return &ops.Error{
@@ -93,7 +93,7 @@ func newDirectoryError(err error) error {
 // classifyLookupError is classifyError for the look-ups before a post, so that a message is given up only if Slack refuses.
 // A missing scope is such a refusal, because another destination may not need it.
 func classifyLookupError(err error) error {
-	if errorCode(err) == "missing_scope" {
+	if RefusalCode(err) == "missing_scope" {
 		return err
 	}
 	return classifyError(err)
@@ -128,7 +128,7 @@ func (c *Client) IsExternallyShared(ctx context.Context, channel string) (bool, 
 		return false, &slackError{code: "missing_scope", userError: &ops.Error{
 			Message: "dbbot cannot see who reads this group's direct messages.", Hint: "Ask in a channel.", Cause: err,
 		}}
-	case errorCode(err) == "":
+	case RefusalCode(err) == "":
 		err = &ops.Error{
 			Message: "Slack did not say who can read this channel.",
 			Hint:    "Try again in a moment. dbbot shares nothing without this check.", Cause: err,
@@ -167,7 +167,7 @@ type Channel struct {
 
 // IsNotFound reports whether Slack does not know the channel or the user group.
 func IsNotFound(err error) bool {
-	return slices.Contains([]string{"channel_not_found", "no_such_subteam", "subteam_not_found"}, errorCode(err))
+	return slices.Contains([]string{"channel_not_found", "no_such_subteam", "subteam_not_found"}, RefusalCode(err))
 }
 
 // FetchChannel reads a channel with conversations.info. If dbbot is no member of a private channel, Slack says that there is no such

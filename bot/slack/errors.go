@@ -139,8 +139,8 @@ func isFatal(err error) bool {
 	return ok && f.isFatal
 }
 
-// errorCode returns Slack's error code; "" if the error does not come from Slack.
-func errorCode(err error) string {
+// RefusalCode returns Slack's error code, such as "invalid_blocks"; "" if the error does not come from Slack.
+func RefusalCode(err error) string {
 	if f, ok := errors.AsType[*slackError](err); ok {
 		return strings.TrimSpace(f.code)
 	}

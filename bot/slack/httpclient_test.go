@@ -67,7 +67,7 @@ func TestSlackCallFailsImmediatelyIfRetryAfterExceedsDeadline(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	err := r.sendMessage(ctx, "C0ORDERS", "", message{text: "hello"})
-	if ctx.Err() != nil || errorCode(err) != "ratelimited" || !strings.Contains(asUserError(t, err).Hint, "25s") {
+	if ctx.Err() != nil || RefusalCode(err) != "ratelimited" || !strings.Contains(asUserError(t, err).Hint, "25s") {
 		t.Errorf("error = %v, want an immediate \"ratelimited\" with 25s in the hint", err)
 	}
 }
@@ -156,9 +156,9 @@ func TestResponseURLAnswerIsParsedIntoErrorCode(t *testing.T) {
 		{302, "", "", true},
 	} {
 		err := explainError("response_url", parseResponseURLAnswer(c.status, c.body))
-		if (err != nil) != c.fails || errorCode(err) != c.code {
+		if (err != nil) != c.fails || RefusalCode(err) != c.code {
 			t.Errorf("%d %q: %v with the code %q; want failure = %v, code %q",
-				c.status, c.body, err, errorCode(err), c.fails, c.code)
+				c.status, c.body, err, RefusalCode(err), c.fails, c.code)
 		}
 	}
 }

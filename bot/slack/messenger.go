@@ -279,7 +279,7 @@ func classifyError(err error) error {
 		return nil
 	}
 	limited, isLimited := errors.AsType[*slackgo.RateLimitedError](err)
-	code := errorCode(err)
+	code := RefusalCode(err)
 	switch {
 	case isLimited:
 		return wrapAs(&bot.RetryLaterError{Delay: limited.RetryAfter}, err)

@@ -119,7 +119,7 @@ func (c *Client) ShareInChannel(ctx context.Context, to bot.Location, post bot.P
 	m := newMessage(post)
 	if to.ResponseURL != "" {
 		err := c.sendToResponseURL(ctx, to.ResponseURL, m, slackgo.WebhookMessage{ResponseType: slackgo.ResponseTypeInChannel, ThreadTimestamp: to.Thread})
-		if err == nil || errorCode(err) == "" {
+		if err == nil || RefusalCode(err) == "" {
 			return explainUnconfirmed(err)
 		}
 	}
@@ -128,7 +128,7 @@ func (c *Client) ShareInChannel(ctx context.Context, to bot.Location, post bot.P
 
 // explainUnconfirmed is for errors without one of Slack's codes: Slack may have posted the message.
 func explainUnconfirmed(err error) error {
-	if err == nil || errorCode(err) != "" {
+	if err == nil || RefusalCode(err) != "" {
 		return err
 	}
 	return &ops.Error{
@@ -145,7 +145,7 @@ func (c *Client) ShowHomeTab(ctx context.Context, who ops.PersonID, post bot.Pos
 		return explainError("views.publish", err)
 	}
 	err := publish(post)
-	if errorCode(err) == "invalid_arguments" || slices.Contains(blockErrorCodes, errorCode(err)) {
+	if RefusalCode(err) == "invalid_arguments" || slices.Contains(blockErrorCodes, RefusalCode(err)) {
 		c.logRefusedBlocks("views.publish", err)
 		return publish(bot.Post{View: answer.View{Title: post.View.Title, Lead: answer.PlainText(post.View.FormatText())}})
 	}
@@ -202,7 +202,7 @@ var blockErrorCodes = []string{"invalid_blocks", "invalid_blocks_format", "msg_b
 // one rich text block, because Slack does not replace rich text by a plain message (block_mismatch).
 func (c *Client) sendWithTextFallback(method string, m message, send func(message) error) error {
 	err := send(m)
-	if m.blocks == nil || c.config.DisableFallbacks || !slices.Contains(blockErrorCodes, errorCode(err)) {
+	if m.blocks == nil || c.config.DisableFallbacks || !slices.Contains(blockErrorCodes, RefusalCode(err)) {
 		return err
 	}
 	c.logRefusedBlocks(method, err)

@@ -18,7 +18,7 @@ func TestIsExternallySharedDetectsSharedChannelsAndNeedsScopes(t *testing.T) {
 		}
 	}
 	if got, err := w.client.IsExternallyShared(t.Context(), "C0NOWHERE"); got ||
-		errorCode(err) != "channel_not_found" || asUserError(t, err).Hint == "" {
+		RefusalCode(err) != "channel_not_found" || asUserError(t, err).Hint == "" {
 		t.Errorf("unknown channel: %v, %v; want channel_not_found with a hint", got, err)
 	}
 	for scope, channel := range map[string]string{"channels:read": "C0ORDERS", "groups:read": "G0LEADS"} {

@@ -70,6 +70,3 @@ func (c *Client) validatePayload(ctx context.Context, argument string, payload a
 	}
 	return nil, checkResponse(method, err, result.OK, "the answer is not ok")
 }
-
-// RefusalCode returns Slack's code for an error of this package, such as "invalid_blocks"; "" if Slack gave none.
-func RefusalCode(err error) string { return errorCode(err) }

@@ -16,14 +16,19 @@ import (
 const maxMessageRows = 15
 
 func TruncateTables(v View) (short View, isTruncated bool) {
-	short = v
-	short.Parts = slices.Clone(v.Parts)
+	isTruncated = slices.ContainsFunc(v.Parts, func(p Part) bool { return p.Table != nil && len(p.Table.Rows) > maxMessageRows })
+	return v.WithMaxTableRows(maxMessageRows), isTruncated
+}
+
+// WithMaxTableRows keeps the first rows of each table.
+func (v View) WithMaxTableRows(maxRows int) View {
+	v.Parts = slices.Clone(v.Parts)
 	for i, part := range v.Parts {
-		if t := part.Table; t != nil && len(t.Rows) > maxMessageRows {
-			short.Parts[i].Table, isTruncated = t.TruncateRows(maxMessageRows, ""), true
+		if part.Table != nil && len(part.Table.Rows) > maxRows {
+			v.Parts[i].Table = part.Table.TruncateRows(maxRows, "")
 		}
 	}
-	return short, isTruncated
+	return v
 }
 
 // TruncateRows keeps the first rows. The title then says how many rows there are, followed by more.

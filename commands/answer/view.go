@@ -61,6 +61,15 @@ func (v *View) AddWithSeverity(sections ...*Section) {
 	v.AddSections(sections...)
 }
 
+// AddProblem adds a paragraph, and makes the view at least as severe. Without any text, it changes nothing.
+func (v *View) AddProblem(severity ops.Severity, lines ...Text) *Section {
+	paragraph := Paragraph(severity, lines...)
+	if len(paragraph.Summary) > 0 {
+		v.AddWithSeverity(paragraph)
+	}
+	return paragraph
+}
+
 // AddTable skips a table without rows.
 func (v *View) AddTable(t Table) {
 	if len(t.Rows) > 0 {

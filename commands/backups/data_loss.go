@@ -23,7 +23,7 @@ func DataLossWarning(since time.Time) string {
 
 func RestoreDataButton(call ops.CommandCall, warning string) answer.Button {
 	return answer.Button{Name: RestoreDataButtonName, Style: answer.Danger, Call: call, Confirm: &answer.Confirm{
-		Title: "Replace the live data?", Text: warning + " dbbot keeps a copy.", Yes: "Request", No: "Go back",
+		Title: "Replace the live data?", Text: warning + " dbbot keeps a copy.", Yes: "Request", No: answer.GoBack,
 	}}
 }
 

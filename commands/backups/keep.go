@@ -174,7 +174,7 @@ func backupIdentity(b backup.Backup) approval.DatabaseIdentity {
 }
 
 func (d databaseBackups) summaryParts(b backup.Backup) []answer.Part {
-	size := answer.FormatBytes(storedBytes(b.Manifest))
+	size := answer.FormatBytes(b.StoredBytes())
 	details := fmt.Sprintf(", %s ago; %s, %s", answer.FormatElapsed(d.ReadAt, b.Started), size, describeInventory(b.Contents))
 	return []answer.Part{
 		answer.SectionPart("Taken", answer.Text{answer.MomentSpan(b.Started), {Text: details}}).WithID("taken"),

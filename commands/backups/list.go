@@ -194,7 +194,7 @@ func (d databaseBackups) listSection(maxBackups int) *answer.Section {
 			section.Lines = append(section.Lines, answer.Textf("… and %s that are older", ops.FormatCount(len(d.Backups)-i, "backup")))
 			break
 		}
-		size := answer.FormatBytes(storedBytes(b.Manifest))
+		size := answer.FormatBytes(b.StoredBytes())
 		line := answer.Textf("%v, %v, %s · %v", LiteralBackupID(b.ID), answer.MomentSpan(b.Started), size, verificationText(b))
 		section.Lines = append(section.Lines, append(line, answer.Span{Text: " · kept: " + describeRetention(b, decisions[b.ID])}))
 	}
@@ -237,7 +237,7 @@ func (d databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 		buttons = append(buttons, answer.Button{
 			Name: "Restore into " + name, Call: command.RestoreIntoInfo.Call(string(b.ID), name, d.Target.Database),
 			Confirm: &answer.Confirm{
-				Title: "Restore to a new database?", Yes: "Restore", No: "Go back",
+				Title: "Restore to a new database?", Yes: "Restore", No: answer.GoBack,
 				Text: fmt.Sprintf("dbbot restores %s into the new database %s on the same server. %s does not change.", b.ID, name, d.Target.Database),
 			},
 		})

@@ -38,7 +38,7 @@ func (d databaseBackups) summarizeLatestVerified() databaseSummary {
 	}
 	if latest == nil {
 		short.Title = name + " has no verified backup"
-		addProblem(short, ops.Critical, answer.PlainText("If data is lost now, dbbot may be unable to restore it.")).Buttons = backUp
+		short.AddProblem(ops.Critical, answer.PlainText("If data is lost now, dbbot may be unable to restore it.")).Buttons = backUp
 		return summary
 	}
 
@@ -46,7 +46,7 @@ func (d databaseBackups) summarizeLatestVerified() databaseSummary {
 	short.Title = fmt.Sprintf("%s was backed up %s ago", name, age)
 	if !latest.IsVerified() {
 		kind, short.Title = "backup", "The backups of "+name+" are not verified"
-		addProblem(short, ops.Warning, answer.PlainText(passedVerificationText[latest.LastVerification.Method]))
+		short.AddProblem(ops.Warning, answer.PlainText(passedVerificationText[latest.LastVerification.Method]))
 	}
 
 	summary.fact = answer.Textf("Latest %s: %v", kind, d.describeBackupTime(*latest))
@@ -57,7 +57,7 @@ func (d databaseBackups) summarizeLatestVerified() databaseSummary {
 
 	if d.Rules.MaxAge > 0 && d.ReadAt.Sub(latest.Started) > d.Rules.MaxAge {
 		short.Title = fmt.Sprintf("The latest %s of %s is %s old", kind, name, age)
-		addProblem(short, ops.Warning, answer.Textf("The latest %s should be at most %s old.", kind, ops.Duration(d.Rules.MaxAge))).Buttons = backUp
+		short.AddProblem(ops.Warning, answer.Textf("The latest %s should be at most %s old.", kind, ops.Duration(d.Rules.MaxAge))).Buttons = backUp
 	}
 
 	addMissingData(short, *latest)
@@ -89,14 +89,14 @@ func (d databaseBackups) addNewestBackupProblems(short *answer.View) {
 
 func (d databaseBackups) addStoreProblems(short *answer.View) {
 	if d.SpaceWarning != "" {
-		addProblem(short, ops.Warning, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
+		short.AddProblem(ops.Warning, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
 	}
-	addProblem(short, ops.Warning, firstSentences(d.Faults, "problem")...)
+	short.AddProblem(ops.Warning, firstSentences(d.Faults, "problem")...)
 
 	switch c := d.ClusterBackup; {
 	case c == nil:
 	case c.Fault != "":
-		addProblem(short, ops.Unknown, d.clusterBackupLines()[0])
+		short.AddProblem(ops.Unknown, d.clusterBackupLines()[0])
 	default:
 		short.AddParagraph(ops.NoSeverity, d.clusterBackupLines()[0])
 	}

@@ -108,7 +108,7 @@ func (d databaseBackups) describeNewestDurationAndSize() string {
 	if n == nil {
 		return "The first backup will show how long it takes."
 	}
-	return fmt.Sprintf("The last backup took %s and has %s.", backupDuration(n.Manifest), answer.FormatBytes(storedBytes(n.Manifest)))
+	return fmt.Sprintf("The last backup took %s and has %s.", backupDuration(n.Manifest), answer.FormatBytes(n.StoredBytes()))
 }
 
 // deletedByNextBackup returns the ids of the backups that the retention rules will delete after the next successful backup. requester is
@@ -189,7 +189,7 @@ func (t Tools) tryReadBackups(ctx context.Context, database string) databaseBack
 // describeTakenBackup puts words between the id and the contents of a backup. They must not call a backup verified that was only
 // taken.
 func describeTakenBackup(b backup.Backup, words string) answer.Text {
-	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, answer.FormatBytes(storedBytes(b.Manifest)), describeInventory(b.Contents))
+	return answer.Textf("%v%s: %s, %s.", LiteralBackupID(b.ID), words, answer.FormatBytes(b.StoredBytes()), describeInventory(b.Contents))
 }
 
 // addVerificationResult adds the result of the verification to the view. verifyErr says why there is none. It returns an error if
@@ -278,7 +278,7 @@ func (t Tools) pruneBackups(ctx context.Context, database string, view *answer.V
 		view.AddSection(answer.Section{
 			ID: "not_deleted", Title: "Not deleted", Severity: ops.Warning, Summary: answer.PlainText(problems),
 		})
-		addProblem(view.Short, ops.Warning, answer.PlainText("Some expired backups were not deleted. "+problems))
+		view.Short.AddProblem(ops.Warning, answer.PlainText("Some expired backups were not deleted. "+problems))
 	}
 }
 

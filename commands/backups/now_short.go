@@ -20,7 +20,7 @@ func addPlannedVerification(short *answer.View, method backup.VerifyMethod) {
 	if method == backup.VerifyByChecksum {
 		severity = ops.Warning
 	}
-	addProblem(short, severity, answer.PlainText(plannedVerificationText[method]))
+	short.AddProblem(severity, answer.PlainText(plannedVerificationText[method]))
 }
 
 // takenBackupShort is the notice about a new backup. b has the result of its verification, if there is one.
@@ -40,7 +40,7 @@ func (d databaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 		d.addFailedVerification(short, *v)
 	default:
 		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
-		addProblem(short, ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
+		short.AddProblem(ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
 		addMissingData(short, b)
 		addDifferingObjects(short, v.IncompleteObjects)
 	}
@@ -63,7 +63,7 @@ func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 	}
 
 	short.Lead = answer.PlainText(passedVerificationText[v.Method])
-	addProblem(short, ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
+	short.AddProblem(ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
 	addDifferingObjects(short, v.IncompleteObjects)
 	return short
 }
@@ -72,7 +72,7 @@ func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 func (d databaseBackups) addFailedVerification(short *answer.View, v backup.Verification) {
 	short.Severity = ops.Critical
 	if len(v.Problems) > 1 {
-		addProblem(short, ops.Critical, firstSentences(v.Problems, "problem")...)
+		short.AddProblem(ops.Critical, firstSentences(v.Problems, "problem")...)
 	}
 	short.Buttons = []answer.Button{backUpNowButton(d.Target.Database), listBackupsButton(d.Target.Database)}
 }

@@ -73,7 +73,7 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	for _, c := range p.Past.Copies {
 		if c.IsTemporary() {
-			name := answer.LiteralSpan(answer.ShortName(c.Name))
+			name := answer.LiteralName(c.Name)
 			s.Lines = append(s.Lines, answer.Text{name, {Text: " · temporary copy, since "}, answer.MomentSpan(c.CreatedAt)})
 			continue
 		}

@@ -227,7 +227,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 
 // restoredView shows the result of a restore, missing rows first.
 func restoredView(alias string, result restore.Report) answer.View {
-	name := answer.LiteralSpan(answer.ShortName(result.Name))
+	name := answer.LiteralName(result.Name)
 	view := answer.View{
 		Title: "Restored", Severity: ops.OK,
 		Lead: answer.Text{name, {Text: " is restored. It matches the data at backup time."}},
@@ -275,7 +275,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		})
 		view := plan.notRestoredView(result.Leftovers)
 		view.Parts = problems
-		addProblem(view.Short, ops.Critical, firstSentences(result.Problems, "problem")...)
+		view.Short.AddProblem(ops.Critical, firstSentences(result.Problems, "problem")...)
 		return view, err
 	}
 	return addUndoRestoreSection(restoredView(plan.Alias, result), plan.Alias, result), nil
@@ -291,7 +291,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 		result := restore.Report{Name: run.Name, RetainedName: run.RetainedName}
 		outcome, view = command.ChangeDone, answer.View{
 			Title: "Restored", Severity: ops.OK,
-			Lead:  answer.Text{answer.LiteralSpan(answer.ShortName(plan.DatabaseName)), {Text: " has the data of the backup."}},
+			Lead:  answer.Text{answer.LiteralName(plan.DatabaseName), {Text: " has the data of the backup."}},
 			Short: restoredShort(plan.Alias, result),
 		}
 		if run.IncompleteCount > 0 {
@@ -314,17 +314,17 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 	undo, release := command.RestoreUndoInfo.Call(alias, result.RetainedName), command.RestoreReleaseInfo.Call(alias, result.RetainedName)
 	section := answer.Section{
 		ID: "kept", Title: "Kept",
-		Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralSpan(answer.ShortName(result.RetainedName))},
+		Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralName(result.RetainedName)},
 		Lines: []answer.Text{
 			{{Text: "To undo: "}, answer.LiteralSpan("/db " + command.FormatCall(undo))},
 			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
 		},
 		Buttons: []answer.Button{
 			{Name: "Undo restore", ID: "Undo", Call: undo, Confirm: &answer.Confirm{
-				Title: "Undo the restore?", Text: answer.ShortName(result.RetainedName) + " becomes live again.", Yes: "Request", No: "Go back",
+				Title: "Undo the restore?", Text: answer.ShortName(result.RetainedName) + " becomes live again.", Yes: "Request", No: answer.GoBack,
 			}},
 			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
-				Title: "Delete it for good?", Yes: "Request", No: "Go back",
+				Title: "Delete it for good?", Yes: "Request", No: answer.GoBack,
 				Text: answer.ShortName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
 			}},
 		},

@@ -43,9 +43,9 @@ func describeRestoreDifference(was, is RestorePlan) string {
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.
 func (r RestorePlan) notRestoredView(leftovers []string) answer.View {
-	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralSpan(answer.ShortName(r.DatabaseName))}, ". The partial restore is deleted."
+	text, ending := answer.Text{{Text: "dbbot did not create "}, answer.LiteralName(r.DatabaseName)}, ". The partial restore is deleted."
 	if r.ReplacesLive {
-		text, ending = answer.Text{answer.LiteralSpan(answer.ShortName(r.DatabaseName)), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
+		text, ending = answer.Text{answer.LiteralName(r.DatabaseName), {Text: " is unchanged"}}, ". dbbot deleted the partial restore."
 	}
 	if len(leftovers) > 0 {
 		ending = ". " + ops.Printable(strings.Join(leftovers, " "), answer.MaxSpanRunes)

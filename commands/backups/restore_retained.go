@@ -101,7 +101,7 @@ func unknownRetainedError(p RetainedDatabasePlan, location string, names []strin
 func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database restore.RetainedDatabase) answer.View {
 	view := answer.View{
 		Title: "Delete the previous database of " + answer.ShortName(p.Alias), Severity: ops.Warning,
-		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(database.Name)), {Text: " will be deleted. After that, the restore cannot be undone."}},
+		Lead: answer.Text{answer.LiteralName(database.Name), {Text: " will be deleted. After that, the restore cannot be undone."}},
 	}
 	if u.isUndo {
 		view.Title, view.Severity = "Undo the restore of "+answer.ShortName(p.Alias), ops.Critical
@@ -145,7 +145,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		}
 		return answer.View{
 			Title: "Deleted", Severity: ops.OK,
-			Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.RetainedName)), {Text: " was deleted."}},
+			Lead: answer.Text{answer.LiteralName(plan.RetainedName), {Text: " was deleted."}},
 		}.WithShortTitle(u.doneTitle(plan)), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
@@ -157,7 +157,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 	}
 	view := answer.View{
 		Title: "Restore undone", Severity: ops.OK,
-		Lead: answer.Text{answer.LiteralSpan(answer.ShortName(plan.Database)), {Text: " now has the data from before the restore."}},
+		Lead: answer.Text{answer.LiteralName(plan.Database), {Text: " now has the data from before the restore."}},
 	}
 	return addUndoRestoreSection(view.WithShortTitle(u.doneTitle(plan)), plan.Alias, result), nil
 }
@@ -198,7 +198,7 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))), nil
 	}
 	return command.ChangeDone, answer.View{
-		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralSpan(answer.ShortName(p.RetainedName)), {Text: " is no longer kept."}},
+		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralName(p.RetainedName), {Text: " is no longer kept."}},
 	}.WithShortTitle(u.doneTitle(p)), nil
 }
 
@@ -250,12 +250,12 @@ func providerCopySection(service, alias, copyName string) answer.Section {
 	release := command.RestoreReleaseInfo.Call(alias, copyName)
 	return answer.Section{
 		ID: "kept", Title: "Kept",
-		Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralSpan(answer.ShortName(copyName)), {Text: " at " + service}},
+		Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralName(copyName), {Text: " at " + service}},
 		Lines:   []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
 		Buttons: []answer.Button{
 			RestoreDataButton(command.RewindLiveInfo.Call(copyName, alias), "The previous data replaces the current data."),
 			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
-				Title: "Delete it for good?", Yes: "Request", No: "Go back",
+				Title: "Delete it for good?", Yes: "Request", No: answer.GoBack,
 				Text: answer.ShortName(copyName) + " is deleted. Nobody can restore it after that.",
 			}},
 		},

@@ -34,7 +34,7 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 		if len(loss.Sessions) > 0 {
 			lines = append(lines, answer.Textf("Ends %s.", answer.JoinNames(loss.Sessions)))
 		}
-		addProblem(short, ops.Critical, lines...)
+		short.AddProblem(ops.Critical, lines...)
 	}
 
 	if v := b.LastVerification; v != nil {
@@ -43,7 +43,7 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 	}
 	if len(preview.MissingRoles) > 0 {
 		roles := ops.Plural(len(preview.MissingRoles), "role", "roles")
-		addProblem(short, ops.Warning, answer.Textf("Creates the %s %v, without login.", roles, answer.LiteralNames(preview.MissingRoles)))
+		short.AddProblem(ops.Warning, answer.Textf("Creates the %s %v, without login.", roles, answer.LiteralNames(preview.MissingRoles)))
 	}
 
 	short.AddParagraph(ops.NoSeverity, effect)
@@ -64,7 +64,7 @@ func describeLostChanges(since time.Time) answer.Text {
 // addListedProblem adds nothing if the list is empty.
 func addListedProblem(short *answer.View, severity ops.Severity, heading string, list []answer.Text) {
 	if len(list) > 0 {
-		addProblem(short, severity, slices.Concat([]answer.Text{{answer.StrongSpan(heading)}}, list)...)
+		short.AddProblem(severity, slices.Concat([]answer.Text{{answer.StrongSpan(heading)}}, list)...)
 	}
 }
 
@@ -93,7 +93,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 
 // addRestoreGaps says what a restored database lacks, missing rows first.
 func addRestoreGaps(short *answer.View, result restore.Report) {
-	addProblem(short, ops.Critical, firstSentences(result.IncompleteTables, "table")...)
+	short.AddProblem(ops.Critical, firstSentences(result.IncompleteTables, "table")...)
 	addListedProblem(short, ops.Warning, "These objects differ from the backup:", describeObjects(result.IncompleteObjects))
 
 	if slices.ContainsFunc(result.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }) {

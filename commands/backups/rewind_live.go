@@ -71,7 +71,7 @@ const schemaCompareTimeout = 15 * time.Second
 // addSchemaDifferences shows what the rewind removes from the schema and what it brings back. The rewind is possible even if the
 // comparison fails.
 func (t Tools) addSchemaDifferences(ctx context.Context, view *answer.View, database string, to restorepoint.Point) {
-	provider, can := command.FindProviderFeature[schemaComparer](t.Databases[database])
+	provider, can := command.FindProviderFeature[schemaComparer](t.Databases[database].Provider)
 	if !can {
 		return
 	}
@@ -168,7 +168,7 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 func (r rewindPlan) rewoundView(retained answer.Section) answer.View {
 	view := answer.View{
 		Title: answer.ShortName(r.Alias) + " is restored", Severity: ops.OK,
-		Lead:  answer.Text{answer.LiteralSpan(answer.ShortName(r.Alias)), {Text: " has its data from "}, answer.MomentSpan(r.Point.At), {Text: " again."}},
+		Lead:  answer.Text{answer.LiteralName(r.Alias), {Text: " has its data from "}, answer.MomentSpan(r.Point.At), {Text: " again."}},
 		Parts: []answer.Part{answer.SectionPart("Restored", answer.LiteralNames(r.Databases)).WithID("restored")},
 	}
 	view.AddSection(retained)
@@ -190,7 +190,7 @@ func addRetainedData(short *answer.View, retained answer.Section) {
 func (t Tools) ResumableRewindProviders() map[string]restorepoint.ResumableService {
 	services := map[string]restorepoint.ResumableService{}
 	for name, database := range t.Databases {
-		if provider, isResumable := command.FindProviderFeature[restorepoint.ResumableService](database); isResumable {
+		if provider, isResumable := command.FindProviderFeature[restorepoint.ResumableService](database.Provider); isResumable {
 			services[name] = provider
 		}
 	}

@@ -97,7 +97,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 		{Text: "dbbot restores the backup from "},
 		answer.MomentSpan(b.Started),
 		{Text: " into the new database "},
-		answer.LiteralSpan(answer.ShortName(copyName)),
+		answer.LiteralName(copyName),
 		{Text: ". The live database does not change. " + deletedAfterDayText},
 	}
 	return command.PlannedChange[rewindPlan]{
@@ -178,11 +178,11 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	if t.Databases[p.Alias].HasQueryLogin {
 		access = "To read it: /db query SELECT … " + command.QuoteArg(p.Alias) + " " + command.CopyArg + "=" + copyName + "."
 	}
-	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralSpan(answer.ShortName(copyName)))
+	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralName(copyName))
 	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))
 	section := answer.Section{
 		ID: "copy", Title: "Copy",
-		Summary: answer.Text{answer.LiteralSpan(answer.ShortName(copyName)), {Text: ", until "}, until},
+		Summary: answer.Text{answer.LiteralName(copyName), {Text: ", until "}, until},
 		Lines:   append(describeChangedTables(difference), answer.NonEmptyLines(access)...),
 	}
 	if t.CanRunStatements {

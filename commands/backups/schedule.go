@@ -30,7 +30,7 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 	runs, err := t.listBackupRuns(ctx, k.Target)
 	summary := t.summarizeSchedule(k)
 	if err != nil {
-		addProblem(summary.short, ops.Unknown, answer.PlainText("The result of the last backup is unknown. "+answer.ErrorText(err)))
+		summary.short.AddProblem(ops.Unknown, answer.PlainText("The result of the last backup is unknown. "+answer.ErrorText(err)))
 	}
 	if len(runs) > 0 {
 		summary.addLastRun(runs[0])
@@ -58,10 +58,10 @@ func (t Tools) summarizeSchedule(k databaseBackups) databaseSummary {
 	case k.Rules.Schedule == "":
 		short.Lead = answer.Textf("dbbot takes backups only on request. To change that, set %v in dbbot.yml.", answer.LiteralSpan("backup.schedule"))
 	case t.Requests == nil:
-		addProblem(short, ops.Critical,
+		short.AddProblem(ops.Critical,
 			answer.Textf("The schedule is %v%s. %v shows what is missing.", schedule, NoSchedulerText, answer.LiteralSpan("dbbot check")))
 	case next.IsZero():
-		addProblem(short, ops.Critical, answer.Textf("The schedule %v has no next run. Correct it in dbbot.yml.", schedule))
+		short.AddProblem(ops.Critical, answer.Textf("The schedule %v has no next run. Correct it in dbbot.yml.", schedule))
 	default:
 		short.Severity, short.Title = ops.OK, "The next backup of "+name+" is in "+answer.FormatElapsed(next, k.ReadAt)
 		short.Lead = answer.Textf("The next backup starts %v. The schedule is %v, in %s.", answer.MomentSpan(next), schedule, k.Rules.TimeZone)
@@ -82,7 +82,7 @@ func (d databaseSummary) addLastRun(r approval.Request) {
 	}
 
 	d.short.Title = "The last backup of " + answer.ShortName(d.target.Database) + " did not succeed"
-	addProblem(d.short, ops.Critical, line).Buttons = []answer.Button{backUpNowButton(d.target.Database)}
+	d.short.AddProblem(ops.Critical, line).Buttons = []answer.Button{backUpNowButton(d.target.Database)}
 }
 
 func describeRunOutcome(r approval.Request) string {

@@ -22,15 +22,6 @@ func unknownOutcomeView(reason string) answer.View {
 	return answer.View{Title: title, Lead: answer.PlainText(reason)}.WithShortTitle(title)
 }
 
-// addProblem adds a paragraph, and makes the title at least as severe. Without any text, it changes nothing.
-func addProblem(short *answer.View, severity ops.Severity, lines ...answer.Text) *answer.Section {
-	paragraph := answer.Paragraph(severity, lines...)
-	if len(paragraph.Summary) > 0 {
-		short.AddWithSeverity(paragraph)
-	}
-	return paragraph
-}
-
 // maxShortListLines is how many tables, objects or faults a short answer names.
 const maxShortListLines = 3
 
@@ -51,7 +42,7 @@ func describeSizeAndRows(m backup.Manifest) string {
 		rows += table.Rows
 	}
 
-	size, tables := answer.FormatBytes(storedBytes(m)), ops.FormatCount(len(m.Contents.Tables), "table")
+	size, tables := answer.FormatBytes(m.StoredBytes()), ops.FormatCount(len(m.Contents.Tables), "table")
 	switch {
 	case len(m.Contents.Tables) == 0: // a list of backups has the contents of the newest one only
 		return size
@@ -107,7 +98,7 @@ func addDifferingObjects(short *answer.View, objects []backup.IncompleteObject) 
 
 	heading := answer.Textf("In a restore, %s:", backup.SummarizeIncompleteObjects(objects))
 	lines := slices.Concat([]answer.Text{heading}, describeObjects(objects), answer.NonEmptyLines(advice))
-	addProblem(short, severity, lines...)
+	short.AddProblem(severity, lines...)
 	short.AddCode("", answer.JoinNonEmpty("\n", causeFixes...))
 }
 
@@ -118,7 +109,7 @@ func describeObjects(objects []backup.IncompleteObject) []answer.Text {
 
 // addMissingData warns about rows that a backup lacks or that dbbot could not count.
 func addMissingData(short *answer.View, b backup.Backup) {
-	addProblem(short, ops.Warning, answer.PrintableLines(b.DescribeMissingData())...)
+	short.AddProblem(ops.Warning, answer.PrintableLines(b.DescribeMissingData())...)
 }
 
 func listBackupsButton(database string) answer.Button {
@@ -146,15 +137,6 @@ func addBackupEvidence(short *answer.View, b backup.Backup) {
 	}
 
 	evidence := answer.Textf("The backup is from %v: %s. %s", answer.MomentSpan(b.Started), describeSizeAndRows(b.Manifest), state)
-	addProblem(short, verificationSeverity(b), evidence)
+	short.AddProblem(verificationSeverity(b), evidence)
 	short.Notes = append(short.Notes, answer.Text{LiteralBackupID(b.ID)})
-}
-
-// formatTargetHeading returns "orders · production", with the name in bold.
-func formatTargetHeading(target ops.Target) answer.Text {
-	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
-	if target.Environment == "" {
-		return name
-	}
-	return answer.Textf("%v · %s", name, answer.ShortName(target.Environment))
 }

@@ -45,7 +45,7 @@ func ShowBackup(ctx context.Context, s service.StoreContents, rules command.Back
 // backupRequester names the person or program that requested a backup. It mentions a person only if the request confirms the name,
 // because anybody who can write to the store can change a manifest.
 func (t Tools) backupRequester(ctx context.Context, m backup.Manifest) answer.Text {
-	requester := answer.Text{answer.LiteralSpan(answer.ShortName(m.By))}
+	requester := answer.Text{answer.LiteralName(m.By)}
 	if slices.Contains([]string{"schedule", "migration", "terminal"}, m.By) {
 		requester = answer.PlainText("the " + m.By)
 	}
@@ -84,7 +84,7 @@ func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 	d.addVerificationSection(&view, b)
 	add("contents", "Contents", answer.PlainText(describeInventory(b.Contents)), missingDataAndRequirementLines(b)...)
 	add("stored", "Stored",
-		answer.Textf("%s in %s, %s", answer.FormatBytes(storedBytes(b.Manifest)), d.Rules.StoreLocation, describeEncryption(b.Recipients)),
+		answer.Textf("%s in %s, %s", answer.FormatBytes(b.StoredBytes()), d.Rules.StoreLocation, describeEncryption(b.Recipients)),
 		d.storageLines(b)...)
 	add("kept", "Kept", answer.PlainText(describeRetention(b, d.retentionDecisions()[b.ID])), leaseLines(b, d)...)
 	if table := largestTables(b.Contents.Tables); len(table.Rows) > 0 {
@@ -238,7 +238,7 @@ func largestTables(tables []backup.Table) answer.Table {
 		if t.CountError != "" {
 			rows = answer.PlainText("not counted")
 		}
-		name := answer.Text{answer.LiteralSpan(answer.ShortName(t.Schema + "." + t.Name))}
+		name := answer.Text{answer.LiteralName(t.Schema + "." + t.Name)}
 		table.Rows = append(table.Rows, []answer.Text{name, rows, answer.SizeText(ops.Bytes(t.Bytes))})
 	}
 	if n := len(sorted) - len(table.Rows); n > 0 {

@@ -108,16 +108,7 @@ func explainStoreTimeout(err error) error {
 }
 
 func LiteralBackupID(id backup.ID) answer.Span {
-	return answer.LiteralSpan(answer.ShortName(string(id)))
-}
-
-// storedBytes returns the size of a backup in the store, with the file of the server's roles.
-func storedBytes(m backup.Manifest) int64 {
-	total := m.Archive.Size
-	if m.Globals != nil {
-		total += m.Globals.Size
-	}
-	return total
+	return answer.LiteralName(string(id))
 }
 
 // backupDuration is in words, because manifests store times in whole seconds.
@@ -343,7 +334,7 @@ func summarizeFaults(faults []string) string {
 
 func (d databaseBackups) totalBytes() (bytes int64) {
 	for _, b := range d.Backups {
-		bytes += storedBytes(b.Manifest)
+		bytes += b.StoredBytes()
 	}
 	return bytes
 }

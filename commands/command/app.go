@@ -118,7 +118,7 @@ type issueReader interface {
 }
 
 func FindAppsOfDatabase(apps []App, target ops.Target) []App {
-	return slices.DeleteFunc(slices.Clone(apps), func(a App) bool { return a.Target != target })
+	return ops.Filter(apps, func(a App) bool { return a.Target == target })
 }
 
 func (a App) Title() string {

@@ -51,8 +51,7 @@ type BackupRules struct {
 
 // FindProviderFeature returns the provider as a T. ok is false if the database has no provider, or if the provider does not
 // implement T.
-func FindProviderFeature[T any](d Database) (service T, ok bool) {
-	provider := d.Provider
+func FindProviderFeature[T any](provider restorepoint.Service) (service T, ok bool) {
 	if wrapped, isWrapped := provider.(interface{ Unwrap() restorepoint.Service }); isWrapped {
 		provider = wrapped.Unwrap()
 	}

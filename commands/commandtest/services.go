@@ -67,5 +67,3 @@ var ConnectedChat = FakeChat{
 	OpenSockets: 2, WantedSockets: 2, Connections: 2, Since: Noon, GrantedScopes: []string{"chat:write", "commands"},
 	NeededScopes: []string{"chat:write", "commands"},
 }
-
-type FakeRedis struct{ FakePinger }

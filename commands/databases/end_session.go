@@ -323,7 +323,7 @@ func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Sessio
 		buttons = append(buttons, answer.Button{
 			Name: fmt.Sprintf("Cancel query %d", s.PID), Call: exactSessionCall(command.CancelInfo.Path, target, s, s.QueryStart),
 			Confirm: &answer.Confirm{
-				Title: fmt.Sprintf("Cancel the query of session %d?", s.PID), Yes: "Cancel query", No: "Go back",
+				Title: fmt.Sprintf("Cancel the query of session %d?", s.PID), Yes: "Cancel query", No: answer.GoBack,
 				Text: "The query stops with an error. The session stays.",
 			},
 		})
@@ -332,7 +332,7 @@ func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Sessio
 		buttons = append(buttons, answer.Button{
 			Name: fmt.Sprintf("Terminate %d", s.PID), Call: exactSessionCall(command.TerminateInfo.Path, target, s, s.TransactionStart), Style: answer.Danger,
 			Confirm: &answer.Confirm{
-				Title: fmt.Sprintf("Terminate session %d?", s.PID), Yes: "Terminate", No: "Go back",
+				Title: fmt.Sprintf("Terminate session %d?", s.PID), Yes: "Terminate", No: answer.GoBack,
 				Text: "Its open transaction is rolled back, and its client loses the connection.",
 			},
 		})

@@ -35,6 +35,6 @@ func TestRedisAnswerShowsFindingsOrOutage(t *testing.T) {
 	if output := AskAsText(t, AllCommands(tools), "redis"); strings.Contains(output, "limits") {
 		t.Errorf("got %s\nwant nothing about dbbot's limits for an application's Redis", output)
 	}
-	tools.RedisPinger = FakeRedis{}
+	tools.RedisPinger = FakePinger{}
 	ExpectGolden(t, "redis_down.golden", AskAsText(t, AllCommands(tools), "redis"))
 }

@@ -59,7 +59,7 @@ type appErrors struct {
 // changes nothing.
 func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, currentAlarms alarm.State) (f FollowUp, hasData bool) {
 	a := changeEffects{request: r, elapsed: currentAlarms.ReadAt.Sub(r.EndedAt)}
-	apps := slices.DeleteFunc(slices.Clone(t.Apps), func(app command.App) bool { return app.Issues == nil || !affectsApp(r, app) })
+	apps := ops.Filter(t.Apps, func(app command.App) bool { return app.Issues != nil && affectsApp(r, app) })
 	ops.RunParallel(
 		func() {
 			a.apps = ops.MapParallel(apps, func(app command.App) appErrors {

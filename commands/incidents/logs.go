@@ -152,7 +152,7 @@ func (t Tools) serverLogView(ctx context.Context, w wantedLogs) answer.View {
 	var providerLog []logsource.Line
 	var isTruncated bool
 	var providerErr error
-	provider, hasProvider := command.FindProviderFeature[logsource.Service](t.Databases[w.target.Database])
+	provider, hasProvider := command.FindProviderFeature[logsource.Service](t.Databases[w.target.Database].Provider)
 	ops.RunParallel(
 		func() {
 			header, serverLog = postgres.QueryFile[[]postgres.ServerLogLine](ctx, t.Reader, w.target.Database, "server_log")

@@ -103,7 +103,7 @@ func (t timelineData) groupEventsByLiveDeployment() []releases.LivePeriod {
 // log, the timeline omits them, and /db logs says why.
 func (t Tools) readServerErrors(ctx context.Context, target ops.Target, since time.Time) (lines []logsource.Line) {
 	header, serverLog := postgres.QueryFile[[]postgres.ServerLogLine](ctx, t.Reader, target.Database, "server_log")
-	provider, hasLog := command.FindProviderFeature[logsource.Service](t.Databases[target.Database])
+	provider, hasLog := command.FindProviderFeature[logsource.Service](t.Databases[target.Database].Provider)
 	if hasLog && (header.Down != nil || serverLog.Fault != nil) {
 		lines, _, _ = provider.FetchLog(ctx, since)
 		return slices.DeleteFunc(lines, func(l logsource.Line) bool {

@@ -48,7 +48,7 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 	}
 
 	isDependent := slices.Contains(dependentRules, rule)
-	_, knowsActivity := command.FindProviderFeature[neon.ActivityReader](d)
+	_, knowsActivity := command.FindProviderFeature[neon.ActivityReader](d.Provider)
 	wouldKeepAwake := d.SuspendsWhenIdle && (!knowsActivity || rule == alarm.Unreachable)
 	if wouldKeepAwake && (isDependent || slices.Contains(databaseQueryRules, rule)) {
 		return "", "the database suspends when idle, and checks would keep it awake. " +
@@ -164,7 +164,7 @@ var databaseQueryRules = []alarm.Condition{
 }
 
 func describeLimitRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
-	if _, hasQuotas := command.FindProviderFeature[quota.Reader](d); !hasQuotas {
+	if _, hasQuotas := command.FindProviderFeature[quota.Reader](d.Provider); !hasQuotas {
 		return "", "only with a provider at Neon or Supabase"
 	}
 	if rule == alarm.LimitReached {
@@ -182,7 +182,7 @@ func FindActivityReader(d command.Database) neon.ActivityReader {
 		return nil
 	}
 
-	reader, _ := command.FindProviderFeature[neon.ActivityReader](d)
+	reader, _ := command.FindProviderFeature[neon.ActivityReader](d.Provider)
 	return reader
 }
 

@@ -31,7 +31,7 @@ type Report struct {
 
 // ReadReport asks the provider. It does not connect to the database.
 func (t Tools) ReadReport(ctx context.Context, target ops.Target) (report Report) {
-	provider, hasQuotas := command.FindProviderFeature[quota.Reader](t.Databases[target.Database])
+	provider, hasQuotas := command.FindProviderFeature[quota.Reader](t.Databases[target.Database].Provider)
 	if !hasQuotas {
 		return report
 	}

@@ -258,7 +258,7 @@ func (r repairChoice) confirmedButton() answer.Button {
 	if r.runsSQL {
 		title, effect, yes = "Resume it?", "The plan shows what will run.", "Resume"
 	}
-	confirm := answer.Confirm{Title: title, Text: answer.Capitalize(r.assumedState) + ". " + effect, Yes: yes, No: "Go back"}
+	confirm := answer.Confirm{Title: title, Text: answer.Capitalize(r.assumedState) + ". " + effect, Yes: yes, No: answer.GoBack}
 	return answer.Button{Name: r.buttonName, Call: r.call, Confirm: &confirm}
 }
 

@@ -43,7 +43,7 @@ func PlanCommand(t Tools) command.Command {
 				migrateUp := command.MigrateUpInfo.Button(targets[0])
 				migrateUp.Confirm = &answer.Confirm{
 					Title: "Apply these migrations?", Text: "If approvals are needed, they are requested first. Otherwise this starts now.",
-					Yes: "Migrate up", No: "Go back",
+					Yes: "Migrate up", No: answer.GoBack,
 				}
 				view.Buttons = append([]answer.Button{migrateUp}, view.Buttons...)
 				view.Short.Buttons = []answer.Button{migrateUp}

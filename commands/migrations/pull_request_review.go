@@ -39,7 +39,7 @@ func (p pullRequestReview) buildView(ctx context.Context) (answer.View, error) {
 	case err != nil || view.Title == "":
 		return view, err
 	case !p.isTrusted:
-		addParagraph(&view, ops.Unknown, answer.PlainText("dbbot has read only the files, because they come from a fork or from a person who cannot push."))
+		view.AddProblem(ops.Unknown, answer.PlainText("dbbot has read only the files, because they come from a fork or from a person who cannot push."))
 		return view, nil
 	}
 
@@ -55,7 +55,7 @@ func (p pullRequestReview) buildView(ctx context.Context) (answer.View, error) {
 		p.addLimit(&view, ops.Unknown, "dbbot has no plan for the database.")
 	case isPrivate:
 		view = *preview.shortAnswerView(preview.planView(), command.UnrestrictedAsker)
-		addParagraph(&view, ops.Critical, folderProblems...)
+		view.AddProblem(ops.Critical, folderProblems...)
 		view.Notes = []answer.Text{p.describeCommand()}
 	default:
 		severity := preview.shortAnswerView(preview.planView(), command.UnrestrictedAsker).Severity
@@ -65,15 +65,8 @@ func (p pullRequestReview) buildView(ctx context.Context) (answer.View, error) {
 }
 
 func (p pullRequestReview) addLimit(view *answer.View, severity ops.Severity, sentence string) {
-	addParagraph(view, severity, answer.PlainText(sentence))
+	view.AddProblem(severity, answer.PlainText(sentence))
 	view.Notes = []answer.Text{p.describeCommand()}
-}
-
-// addParagraph also raises the severity of the view, unless there are no lines.
-func addParagraph(view *answer.View, severity ops.Severity, lines ...answer.Text) {
-	if len(lines) > 0 {
-		view.AddWithSeverity(answer.Paragraph(severity, lines...))
-	}
 }
 
 func (p pullRequestReview) describeCommand() answer.Text {
@@ -105,7 +98,7 @@ func (p pullRequestReview) checkFiles(ctx context.Context) (none answer.View, fo
 	view := answer.NewShort(ops.OK, "The migrations have changed")
 	view.Lead = answer.Textf("This concerns %v.", requests.DescribeTarget(p.target))
 	folderProblems = answer.NonEmptyLines(problems...)
-	addParagraph(view, ops.Critical, folderProblems...)
+	view.AddProblem(ops.Critical, folderProblems...)
 	if len(added) > 0 {
 		addLinterFindings(view, branch.Set, added)
 	}
@@ -132,7 +125,7 @@ func addLinterFindings(view *answer.View, branch migrate.MigrationSet, added []m
 		size += len(step.File().SQL)
 	}
 	if size > maxParsedBytes {
-		addParagraph(view, ops.Unknown, answer.Textf("The new files have more than %s, so the linter has not read them.", ops.Bytes(maxParsedBytes)))
+		view.AddProblem(ops.Unknown, answer.Textf("The new files have more than %s, so the linter has not read them.", ops.Bytes(maxParsedBytes)))
 		return
 	}
 
@@ -142,7 +135,7 @@ func addLinterFindings(view *answer.View, branch migrate.MigrationSet, added []m
 	plans := [][]lint.ParsedStep{apply.ToParsedSteps(steps)}
 	for _, f := range lint.CheckHistory(apply.ToParsedSteps(apply.ParseSteps(merged)), plans, schema.FolderFacts(branch.Tool == migrate.Supabase)) {
 		if f.Level != lint.Note && f.AllowReason == "" {
-			addParagraph(view, severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
+			view.AddProblem(severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
 		}
 	}
 }

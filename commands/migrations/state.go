@@ -246,9 +246,9 @@ func (m MigrationState) Facts() (f command.FindingFacts) {
 	position := answer.PlainText("no migration has been applied yet")
 	switch {
 	case m.Status.CurrentVersion != "" && !m.Set.Tool.Definition().UsesNames:
-		position = answer.Text{{Text: "at version "}, answer.LiteralSpan(answer.ShortName(m.Status.CurrentVersion))}
+		position = answer.Text{{Text: "at version "}, answer.LiteralName(m.Status.CurrentVersion)}
 	case m.Status.CurrentVersion != "":
-		position = answer.Text{{Text: "at "}, answer.LiteralSpan(answer.ShortName(m.Status.CurrentName()))}
+		position = answer.Text{{Text: "at "}, answer.LiteralName(m.Status.CurrentName())}
 	}
 	position = append(position, m.describeLastMigrationInFolder()...)
 	f = command.FindingFacts{OkSummary: position, ProblemLines: []answer.Text{position}}
@@ -270,7 +270,7 @@ func (m MigrationState) describeLastMigrationInFolder() answer.Text {
 	if !m.Set.Tool.Definition().UsesNames {
 		last, _, _ = strings.Cut(last, "_")
 	}
-	return answer.Text{{Text: ", latest in the folder: "}, answer.LiteralSpan(answer.ShortName(last))}
+	return answer.Text{{Text: ", latest in the folder: "}, answer.LiteralName(last)}
 }
 
 // accessTopic is the topic of PendingAccessFindings.

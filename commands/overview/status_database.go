@@ -68,7 +68,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 
 // criticalFindings selects the findings of a checklist that the status shows too.
 func criticalFindings(checks []ops.Finding) []ops.Finding {
-	return slices.DeleteFunc(slices.Clone(checks), func(f ops.Finding) bool { return f.Severity != ops.Critical })
+	return ops.Filter(checks, func(f ops.Finding) bool { return f.Severity == ops.Critical })
 }
 
 // BuildReport has a section for each finding, and one problem for each cause. What customers notice comes first. If the database is

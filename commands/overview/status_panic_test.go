@@ -29,7 +29,7 @@ func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
 			Tools{Reader: panickingReader{}}.Wire().Overview.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
 		},
 		"in dbbot's own state": func() {
-			Tools{Reader: FakeStatus{}, RedisPinger: FakeRedis{}, Self: panickingProcess{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+			Tools{Reader: FakeStatus{}, RedisPinger: FakePinger{}, Self: panickingProcess{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
 		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
 	} {

@@ -74,12 +74,10 @@ func (c CommandSet) findDatabaseBesideError(line string, leading phraseMatch, pa
 
 // findLeadingCommand returns the command with whose path a line begins. Its path is empty if there is none.
 func findLeadingCommand(matches []phraseMatch) phraseMatch {
-	for _, m := range matches {
-		if m.isPath && m.isExact && m.startIndex == 0 && !slices.Contains(errorFirstWords, m.text) {
-			return m
-		}
-	}
-	return phraseMatch{}
+	leading, _ := ops.Find(matches, func(m phraseMatch) bool {
+		return m.isPath && m.isExact && m.startIndex == 0 && !slices.Contains(errorFirstWords, m.text)
+	})
+	return leading
 }
 
 // takesErrorAsArgument reports whether the rest of the line belongs to the command, like a statement for run or a quoted error for cause.

@@ -19,7 +19,7 @@ type branchService interface {
 }
 
 func (t Tools) findBranchService(target ops.Target) (branchService, error) {
-	if service, ok := command.FindProviderFeature[branchService](t.Databases[target.Database]); ok {
+	if service, ok := command.FindProviderFeature[branchService](t.Databases[target.Database].Provider); ok {
 		return service, nil
 	}
 	return nil, &ops.Error{
@@ -100,7 +100,7 @@ func unusedBranchesShort(target ops.Target, b neon.BranchUsage) *answer.View {
 func deleteBranchesButton(target ops.Target, count int) answer.Button {
 	return answer.Button{Name: "Delete " + theseBranchesText(count), Call: command.BranchesDeleteInfo.Call(target.Database), Confirm: &answer.Confirm{
 		Title: "Delete these branches?", Text: "Deployments that use them stop working. If the policy requires approval, approvers are asked first.",
-		Yes: "Request", No: "Go back",
+		Yes: "Request", No: answer.GoBack,
 	}}
 }
 

@@ -140,7 +140,7 @@ func DeployListCommand(t Tools) command.Command {
 		},
 		Answer: func(ctx context.Context, asker command.Asker, apps []command.App, allowed []ops.Target) (answer.View, error) {
 			start := time.Now()
-			apps = slices.DeleteFunc(slices.Clone(apps), func(app command.App) bool { return !slices.Contains(allowed, app.Target) })
+			apps = ops.Filter(apps, func(app command.App) bool { return slices.Contains(allowed, app.Target) })
 			if len(apps) == 1 {
 				r, err := t.FetchDeploymentsMigrationsAndErrors(ctx, apps[0])
 				if err != nil {

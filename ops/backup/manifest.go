@@ -37,6 +37,14 @@ type Manifest struct {
 	Migration *MigrationState // nil where no migration tool is configured
 }
 
+// StoredBytes returns the size of a backup in the store, with the file of the server's roles.
+func (m Manifest) StoredBytes() int64 {
+	if m.Globals != nil {
+		return m.Archive.Size + m.Globals.Size
+	}
+	return m.Archive.Size
+}
+
 // Files returns the backup's files except the manifest.
 func (m Manifest) Files() []File {
 	if m.Globals == nil {

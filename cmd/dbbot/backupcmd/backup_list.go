@@ -71,20 +71,13 @@ func (b backupListCommand) Run(ctx context.Context, p *terminal.Process) error {
 func newBackupJSONLine(b backup.Backup) backupJSONLine {
 	line := backupJSONLine{
 		ID: b.ID, Database: b.Database, Environment: b.Environment, Started: b.Started,
-		Seconds: b.Finished.Sub(b.Started).Seconds(), Bytes: storedBytes(b),
+		Seconds: b.Finished.Sub(b.Started).Seconds(), Bytes: b.StoredBytes(),
 		By: b.By, Server: b.Server.Version, Encrypted: b.Archive.IsEncrypted, Good: b.PassedVerification(), Kept: b.KeepReason != nil,
 	}
 	if b.LastVerification != nil {
 		line.Verified, line.How = &b.LastVerification.At, b.LastVerification.Method
 	}
 	return line
-}
-
-func storedBytes(b backup.Backup) int64 {
-	if b.Globals != nil {
-		return b.Archive.Size + b.Globals.Size
-	}
-	return b.Archive.Size
 }
 
 type backupShowCommand struct {

@@ -135,7 +135,7 @@ func (bnc backupNowCommand) verifyAndReport(ctx context.Context, p *terminal.Pro
 		err = json.NewEncoder(p.Stdout).Encode(newBackupJSON(b))
 	} else {
 		fmt.Fprintf(p.Stdout, "%s was taken: %s, %s, in %s. It is in %s.\n", m.ID, ops.FormatCount(len(m.Contents.Tables), "table"),
-			ops.Bytes(storedBytes(b)), b.Duration().Round(100*time.Millisecond), d.store.Location())
+			ops.Bytes(b.StoredBytes()), b.Duration().Round(100*time.Millisecond), d.store.Location())
 		printVerification(p, m.ID, v)
 	}
 	return terminal.ExitFailureUnless(err, len(v.Problems) == 0)

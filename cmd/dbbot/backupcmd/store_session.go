@@ -114,14 +114,8 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 
 // selectDatabase returns the configured database that --database names, or the only one with backups.
 func (b backupStoreFlags) selectDatabase(cfg config.Config) (config.Database, error) {
-	var databases []config.Database
-	var names []string
-	for _, d := range cfg.Databases {
-		if d.Backup != nil {
-			databases = append(databases, d)
-			names = append(names, d.Name)
-		}
-	}
+	databases := ops.Filter(cfg.Databases, func(d config.Database) bool { return d.Backup != nil })
+	names := ops.Map(databases, func(d config.Database) string { return d.Name })
 	i := slices.Index(names, b.Database)
 	switch {
 	case b.Database == "" && len(databases) == 1:

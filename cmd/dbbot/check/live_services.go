@@ -125,7 +125,7 @@ func (lc *liveChecker) showMerger(ctx context.Context, repository *git.Repositor
 // findNeonDatabase returns the first database whose provider is Neon.
 func findNeonDatabase(cfg config.Config) (name string, _ neon.RowSource, isFound bool) {
 	for _, d := range cfg.Databases {
-		if branch, isNeon := command.FindProviderFeature[*neon.Branch](command.Database{Provider: cfg.Provider(d)}); isNeon {
+		if branch, isNeon := command.FindProviderFeature[*neon.Branch](cfg.Provider(d)); isNeon {
 			return d.Name, neon.RowSource{Branch: branch, LiveURL: cmp.Or(d.MigrateURL, d.URL)}, true
 		}
 	}

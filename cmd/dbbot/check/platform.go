@@ -55,7 +55,7 @@ func checkProvider(ctx context.Context, report checkReport, provider restorepoin
 	}
 	finding := history.Finding()
 	checkReport{report.title + " provider", report.findings}.addFinding(finding.Severity, finding.Summary, finding.Fix.Verbatim())
-	if source, ok := command.FindProviderFeature[logsource.Service](command.Database{Provider: provider}); ok {
+	if source, ok := command.FindProviderFeature[logsource.Service](provider); ok {
 		if _, _, err := source.FetchLog(ctx, time.Now().Add(-time.Hour)); err != nil {
 			report.addErrorAsWarning("log", err)
 		}

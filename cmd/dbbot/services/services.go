@@ -78,7 +78,7 @@ func BackupDatabase(d config.Database) service.Database {
 // BackupDatabaseAtProvider is BackupDatabase with the storage limit that /db status shows, so that no verification exceeds it.
 func BackupDatabaseAtProvider(cfg config.Config, d config.Database) service.Database {
 	s := BackupDatabase(d)
-	provider, hasQuotas := command.FindProviderFeature[quota.Reader](command.Database{Provider: cfg.Provider(d)})
+	provider, hasQuotas := command.FindProviderFeature[quota.Reader](cfg.Provider(d))
 	if !hasQuotas {
 		return s
 	}
@@ -125,7 +125,7 @@ func NewMigrations(
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
 		}
-		if provider, canRead := command.FindProviderFeature[copyPasswordReader](command.Database{Provider: cfg.Provider(d)}); canRead {
+		if provider, canRead := command.FindProviderFeature[copyPasswordReader](cfg.Provider(d)); canRead {
 			database.ReadCopyPassword = provider.ReadCopyPassword
 		}
 		if m := d.Migrations; m != nil {
@@ -156,7 +156,7 @@ func FindBranchSource(cfg config.Config, d config.Database) (source neon.RowSour
 		return source, false
 	}
 	source.LiveURL = cmp.Or(d.MigrateURL, d.URL)
-	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](command.Database{Provider: cfg.Provider(d)})
+	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](cfg.Provider(d))
 	return source, isNeon
 }
 

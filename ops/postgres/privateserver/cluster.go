@@ -108,20 +108,28 @@ func (c *Cluster) createFiles(ctx context.Context, template *Cluster) (err error
 
 // runInitdb creates the data in a temporary folder and renames that at the end, so the data are complete or absent.
 func (c *Cluster) runInitdb(ctx context.Context, options ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, initdbTimeout)
-	defer cancel()
 	unfinished := c.dataDir() + ".new"
 	if err := os.RemoveAll(unfinished); err != nil {
 		return err
 	}
 	options = append(options, "--pgdata="+unfinished, "--encoding=UTF8", "--no-locale")
-	initdb := exec.CommandContext(ctx, c.Binaries.Path("initdb"), options...)
-	initdb.Dir, initdb.Env = c.Dir, cleanEnvironment()
-	initdb.SysProcAttr = c.owner.processAttributes()
-	if out, err := initdb.CombinedOutput(); err != nil {
-		return &ops.Error{Message: "initdb could not make a PostgreSQL cluster.", Hint: lastLine(string(out)), Cause: err}
+	if err := c.runProgram(ctx, "initdb could not make a PostgreSQL cluster.", nil, c.Binaries.Path("initdb"), options...); err != nil {
+		return err
 	}
 	return os.Rename(unfinished, c.dataDir())
+}
+
+// runProgram runs a program that creates the data, as the owner of the cluster. failure is the message of its error.
+func (c *Cluster) runProgram(ctx context.Context, failure string, variables []string, program string, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, initdbTimeout)
+	defer cancel()
+
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env, cmd.SysProcAttr = c.Dir, append(cleanEnvironment(), variables...), c.owner.processAttributes()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return &ops.Error{Message: failure, Hint: lastLine(string(out)), Cause: err}
+	}
+	return nil
 }
 
 func (c *Cluster) startOnFreePort(ctx context.Context, settings map[string]string, log io.Writer) (err error) {

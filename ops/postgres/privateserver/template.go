@@ -7,11 +7,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-
-	"github.com/dbbot/dbbot/ops"
 )
 
 // ExistingTemplate returns a cluster that another process created, as a template for others. It is for tests.
@@ -19,15 +16,13 @@ func ExistingTemplate(b Binaries, dir, password string) *Cluster {
 	return &Cluster{Binaries: b, Dir: dir, password: password}
 }
 
+const copyFailed = "A PostgreSQL cluster could not be copied."
+
 // copyData copies the data of a cluster that never ran. This takes a tenth of initdb's time.
-func (c *Cluster) copyData(ctx context.Context, owner serverUser, template *Cluster) error {
+func (c *Cluster) copyData(ctx context.Context, template *Cluster) error {
 	c.password = template.password
-	ctx, cancel := context.WithTimeout(ctx, initdbTimeout)
-	defer cancel()
-	cp := exec.CommandContext(ctx, "cp", "-Rp", template.dataDir(), c.dataDir())
-	cp.Dir, cp.Env, cp.SysProcAttr = c.Dir, cleanEnvironment(), owner.processAttributes()
-	if out, err := cp.CombinedOutput(); err != nil {
-		return &ops.Error{Message: "A PostgreSQL cluster could not be copied.", Hint: lastLine(string(out)), Cause: err}
+	if err := c.runProgram(ctx, copyFailed, nil, "cp", "-Rp", template.dataDir(), c.dataDir()); err != nil {
+		return err
 	}
 	return assignNewSystemID(c.dataDir())
 }
@@ -39,15 +34,9 @@ func (c *Cluster) copyDataOfRunningServer(ctx context.Context, original *Cluster
 	if _, err := os.Stat(program); err != nil { // some folders have only the programs of the server
 		program = "pg_basebackup"
 	}
-	ctx, cancel := context.WithTimeout(ctx, initdbTimeout)
-	defer cancel()
-	backup := exec.CommandContext(ctx, program, "--pgdata="+c.dataDir(), "--checkpoint=fast", "--no-sync", "--no-manifest",
-		"--no-slot", "--host=127.0.0.1", "--port="+strconv.Itoa(original.Port), "--username=postgres")
-	backup.Dir, backup.Env, backup.SysProcAttr = c.Dir, append(cleanEnvironment(), "PGPASSWORD="+c.password), c.owner.processAttributes()
-	if out, err := backup.CombinedOutput(); err != nil {
-		return &ops.Error{Message: "A PostgreSQL cluster could not be copied.", Hint: lastLine(string(out)), Cause: err}
-	}
-	return nil
+	return c.runProgram(ctx, copyFailed, []string{"PGPASSWORD=" + c.password}, program,
+		"--pgdata="+c.dataDir(), "--checkpoint=fast", "--no-sync", "--no-manifest", "--no-slot",
+		"--host=127.0.0.1", "--port="+strconv.Itoa(original.Port), "--username=postgres")
 }
 
 // assignNewSystemID gives copied data a new system identifier, because dbbot distinguishes servers by it. The control file begins with the
