@@ -64,15 +64,21 @@ var commandPhrases = []commandPhrase{
 		"somebody change", "someone change", "change something",
 		"more than one row", "byte sequence", "determine data type",
 	}},
-	{Path: command.LogsInfo.Path, Phrases: []string{"build failed", "module not found", "query engine", "prisma generate", "command exited"}},
+	{Path: command.LogsInfo.Path, Phrases: []string{
+		"build failed", "module not found", "query engine", "prisma generate", "command exited",
+	}},
 	{Path: command.ReplicationInfo.Path, Phrases: []string{
 		"conflict with recovery", "replication lag", "wal segment", "wal stream", "stale", "pg_wal", "wal growing",
 	}},
-	{Path: command.HelpInfo.Path, Phrases: []string{"what can you do", "who are you", "what are you", "how does this work", "how do i use you", "what can i ask"}},
+	{Path: command.HelpInfo.Path, Phrases: []string{
+		"what can you do", "who are you", "what are you", "how does this work", "how do i use you", "what can i ask",
+	}},
 	{Path: command.WatchInfo.Path, Phrases: []string{"on call", "oncall", "who to call", "pager"}},
 	{Path: command.HealthInfo.Path, Phrases: []string{"health check", "healthcheck"}},
 	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed"}},
-	{Path: command.ActivityInfo.Path, Phrases: []string{"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200"}},
+	{Path: command.ActivityInfo.Path, Phrases: []string{
+		"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200",
+	}},
 	{Path: command.IndexesInfo.Path, Phrases: []string{"index broken", "index corrupt", "index-stats", "unused-indexes"}},
 	{Path: command.BackupListInfo.Path, Phrases: []string{
 		"there backup", "backup good", "backup failed", "back up failed", "pg_restore", "supabase backups", "backup",
@@ -97,7 +103,9 @@ var commandPhrases = []commandPhrase{
 		"dirty database version", "drift detected", "migration modified applied", "schema not date", "prisma migrate diff",
 		"migrate -database version", "supabase migration list", "deploy stuck migrate", "deploy stuck prisma migrate",
 	}},
-	{Path: command.MigratePlanInfo.Path, Phrases: []string{"migrate", "--dry-run", "dry run", "migrate up --dry-run", "migrate up dry run"}},
+	{Path: command.MigratePlanInfo.Path, Phrases: []string{
+		"migrate", "--dry-run", "dry run", "migrate up --dry-run", "migrate up dry run",
+	}},
 	{Path: command.MigrateUpInfo.Path, Phrases: []string{
 		"migrate", "prisma migrate deploy", "supabase db push", "supabase migration up", "migrate -database up",
 	}},
@@ -105,7 +113,9 @@ var commandPhrases = []commandPhrase{
 	{Path: command.MigrateGotoInfo.Path, Phrases: []string{"migrate -database goto"}},
 	{Path: command.MigrateForceInfo.Path, Phrases: []string{"migrate -database force"}},
 	{Path: command.MigrateResolveInfo.Path, Phrases: []string{"prisma migrate resolve", "supabase migration repair"}},
-	{Path: command.DeployRollbackInfo.Path, Phrases: []string{"rollback", "roll back", "revert", "vercel rollback", "previous version"}},
+	{Path: command.DeployRollbackInfo.Path, Phrases: []string{
+		"rollback", "roll back", "revert", "vercel rollback", "previous version",
+	}},
 	{Path: command.DeployPromoteInfo.Path, Phrases: []string{"vercel promote"}},
 	{Path: command.DeployListInfo.Path, Phrases: []string{
 		"deploy", "what live", "version live", "commit live", "version deployed", "version production", "which commit", "what commit", "vercel ls",

@@ -93,7 +93,7 @@ func (c *Cluster) createFiles(ctx context.Context, template *Cluster) (err error
 		return c.copyDataOfRunningServer(ctx, template)
 	}
 	if template != nil {
-		return c.copyData(ctx, c.owner, template)
+		return c.copyData(ctx, template)
 	}
 	passwordFile := filepath.Join(c.Dir, "password")
 	if err := os.WriteFile(passwordFile, []byte(c.password), 0o600); err != nil {
