@@ -54,7 +54,7 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 			summary = answer.PlainText("no backups are configured")
 		}
 
-		line := answer.Textf("%v: %v", command.TargetHeading(targets[i]), summary)
+		line := answer.Textf("%v: %v", formatTargetHeading(targets[i]), summary)
 		paragraph := short.AddParagraph(ops.NoSeverity, append([]answer.Text{line}, state.Lines...)...)
 		if len(state.Buttons) > 0 {
 			look := state.Buttons[0]

@@ -140,3 +140,12 @@ func addBackupEvidence(short *answer.View, b backup.Backup) {
 	short.AddProblem(verificationSeverity(b), evidence)
 	short.Notes = append(short.Notes, answer.Text{LiteralBackupID(b.ID)})
 }
+
+// formatTargetHeading returns "orders · production", with the name in bold.
+func formatTargetHeading(target ops.Target) answer.Text {
+	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
+	if target.Environment == "" {
+		return name
+	}
+	return answer.Textf("%v · %s", name, answer.ShortName(target.Environment))
+}

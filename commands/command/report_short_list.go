@@ -131,15 +131,8 @@ func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxI
 }
 
 // Heading names the report beside others.
-func (r Report) Heading() answer.Text { return heading(r.shortName(), r.Target) }
-
-// TargetHeading returns "orders · production", with the name in bold.
-func TargetHeading(target ops.Target) answer.Text {
-	return heading(answer.ShortName(target.Database), target)
-}
-
-func heading(name string, target ops.Target) answer.Text {
-	return answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(name)}, answer.Textf("%s", answer.ShortName(target.Environment)))
+func (r Report) Heading() answer.Text {
+	return answer.JoinTexts(" · ", answer.Text{answer.StrongSpan(r.shortName())}, answer.Textf("%s", answer.ShortName(r.Target.Environment)))
 }
 
 func hasSectionButton(view answer.View, name string) bool {

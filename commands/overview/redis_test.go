@@ -14,7 +14,7 @@ func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {
 	critical := func(topic ops.Topic) FakeRedisReport {
 		return FakeRedisReport{Findings: []ops.Finding{{Topic: topic, Severity: ops.Critical, Summary: "it is bad"}}}
 	}
-	all, reports := []string{"status", "status orders", "redis", "ping"}, []string{"status", "redis"}
+	all, reports := []string{"status", "status shop00", "redis", "ping"}, []string{"status", "redis"}
 
 	for name, tt := range map[string]struct {
 		ownRedis databases.Pinger
