@@ -1,20 +1,29 @@
 package overview_test
 
 import (
+	"context"
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
 )
+
+// pingedStatus has databases that also answer a ping.
+type pingedStatus struct{ FakeStatus }
+
+func (pingedStatus) Ping(context.Context, string) (postgres.PingResult, error) {
+	return postgres.PingResult{}, nil
+}
 
 func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {
 	down := &ops.Error{Message: "Redis does not answer."}
 	critical := func(topic ops.Topic) FakeRedisReport {
 		return FakeRedisReport{Findings: []ops.Finding{{Topic: topic, Severity: ops.Critical, Summary: "it is bad"}}}
 	}
-	all, reports := []string{"status", "status shop00", "redis", "ping"}, []string{"status", "redis"}
+	all, reports := []string{"status", "status orders", "redis", "ping"}, []string{"status", "redis"}
 
 	for name, tt := range map[string]struct {
 		ownRedis databases.Pinger
@@ -28,8 +37,10 @@ func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {
 		"the application's is full": {nil, critical(redis.MemoryTopic), reports, ops.Critical},
 		"dbbot's own is open":       {FakePinger{}, critical(redis.ExposureTopic), reports, ops.Critical},
 	} {
-		tools := newShopTools(2, keepHealthy)
-		tools.RedisPinger, tools.RedisReader = tt.ownRedis, tt.report
+		tools := Tools{
+			Targets: []ops.Target{Orders}, Reader: pingedStatus{FakeStatus{"orders": HealthyStatus(Orders)}},
+			RedisPinger: tt.ownRedis, RedisReader: tt.report,
+		}
 		for _, line := range tt.lines {
 			if view := Ask(t, tools, Ana, line); view.Severity != tt.want || view.FirstAnswer().Verdict() != tt.want {
 				t.Errorf("%s: %s = %s\nwant %s", name, line, view.FormatShortAndDetails(), tt.want)
