@@ -45,9 +45,7 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 
 // lastVerifiedPredecessors returns the last verified backups taken before b, newest first.
 func (b Backup) lastVerifiedPredecessors(others []Backup) []Backup {
-	predecessors := slices.DeleteFunc(slices.Clone(others), func(o Backup) bool {
-		return !o.PassedVerification() || !o.Started.Before(b.Started)
-	})
+	predecessors := ops.Filter(others, func(o Backup) bool { return o.PassedVerification() && o.Started.Before(b.Started) })
 	slices.SortFunc(predecessors, func(x, y Backup) int { return y.Started.Compare(x.Started) })
 	return predecessors[:min(len(predecessors), maxComparedBackups)]
 }
@@ -177,10 +175,7 @@ func medianRowCounts(before []Backup) map[string]int64 {
 
 // median returns the median of the measured values. For an even number of values, it is the lower of the middle two.
 func median[T any, N cmp.Ordered](items []T, measure func(T) N) N {
-	values := make([]N, len(items))
-	for i, item := range items {
-		values[i] = measure(item)
-	}
+	values := ops.Map(items, measure)
 	slices.Sort(values)
 	return values[(len(values)-1)/2]
 }

@@ -162,23 +162,15 @@ const excludedRowsPrefix = "Not in this backup: "
 
 // DescribeUncountedTables says which tables could not be counted, and why. It is empty if all were counted.
 func (i Inventory) DescribeUncountedTables() string {
-	var names []string
-	reason := ""
-	for _, t := range i.Tables {
-		if t.CountError == "" {
-			continue
-		}
-		names = append(names, t.Schema+"."+t.Name)
-		if reason == "" {
-			reason = t.CountError
-		}
-	}
-	if names == nil {
+	uncounted := ops.Filter(i.Tables, func(t Table) bool { return t.CountError != "" })
+	if uncounted == nil {
 		return ""
 	}
+
+	names := ops.Map(uncounted, func(t Table) string { return t.Schema + "." + t.Name })
 	return fmt.Sprintf("Counted %d of %s. dbbot could not count %s: %s.",
 		len(i.Tables)-len(names), ops.FormatCount(len(i.Tables), "table"), ops.JoinNames(names, len(names)),
-		strings.TrimSuffix(ops.RedactedExcerpt(reason), "."))
+		strings.TrimSuffix(ops.RedactedExcerpt(uncounted[0].CountError), "."))
 }
 
 // DescribeUncomparedValues names the tables and materialized views of which a restore can compare only the number of rows. It is empty if
@@ -200,10 +192,7 @@ func (i Inventory) DescribeUncomparedValues() string {
 // DescribeExcludedExtensionRows says which tables' rows pg_dump leaves out because they belong to an extension. It is empty if
 // there are none.
 func (i Inventory) DescribeExcludedExtensionRows() string {
-	var names []string
-	for _, t := range i.ExtensionTables {
-		names = append(names, t.NameWithRowCount())
-	}
+	names := ops.Map(i.ExtensionTables, Table.NameWithRowCount)
 	if names == nil {
 		return ""
 	}

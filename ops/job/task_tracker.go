@@ -2,6 +2,8 @@ package job
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -136,11 +138,8 @@ func (tt *taskTracker) waitUntilOnlyRepeatable(ctx context.Context) bool {
 func (tt *taskTracker) waitUntilNone(ctx context.Context, matches func(task) bool) bool {
 	for {
 		tt.mu.Lock()
-		isLeft := false
+		isLeft := slices.ContainsFunc(slices.Collect(maps.Keys(tt.tasks)), matches)
 		taskReleased := tt.taskReleased
-		for t := range tt.tasks {
-			isLeft = isLeft || matches(t)
-		}
 		tt.mu.Unlock()
 		if !isLeft {
 			return true

@@ -42,17 +42,10 @@ func (q *Queue) updateRequest(ctx context.Context, id approval.RequestID, decide
 		}
 		troubles.warnOnce("the state database did not store a step, retrying", err)
 		if !ops.Sleep(ctx, ops.Backoff(minRetryDelay, maxRetryDelay, retry)) {
-			return r, &unavailableError{ops.Redact(err.Error())}
+			// The cause is only text, because an *ops.Error of the store must not be taken for a refusal of the request.
+			return r, errors.New("the state database did not store the step in time: " + ops.Redact(err.Error()))
 		}
 	}
-}
-
-// unavailableError is returned if the state database did not store a transition in time. It wraps no error, because an
-// *ops.Error of the store must not be taken for a refusal of the request.
-type unavailableError struct{ lastError string }
-
-func (u *unavailableError) Error() string {
-	return "the state database did not store the step in time: " + u.lastError
 }
 
 // troubleLog logs repeated errors only once, until reset is called or the error changes.
@@ -71,20 +64,14 @@ func (t *troubleLog) warnOnce(message string, err error) {
 
 func (t *troubleLog) reset() { t.lastError = "" }
 
-// panicError replaces a panic. The log has the cause under the reference.
-type panicError struct{ reference string }
-
-func (p *panicError) Error() string {
-	return "dbbot had an internal error. The cause is in its log under " + p.reference + "."
-}
-
+// catchPanic turns a panic into an error for people. The log has the cause under a reference.
 func (q *Queue) catchPanic(action string, do func() error) (err error) {
 	defer func() {
 		if fault := recover(); fault != nil {
-			e := &panicError{ops.NewReference()}
-			q.Log.Error("panic", "in", action, "reference", e.reference,
+			reference := ops.NewReference()
+			q.Log.Error("panic", "in", action, "reference", reference,
 				"cause", ops.Redact(fmt.Sprint(fault)), "stack", ops.Redact(string(debug.Stack())))
-			err = e
+			err = errors.New("dbbot had an internal error. The cause is in its log under " + reference + ".")
 		}
 	}()
 	return do()

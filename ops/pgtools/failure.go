@@ -72,8 +72,6 @@ type stderrReader struct {
 	lastLines []string // others may read them after finished
 }
 
-func newStderrReader(onLine func(string)) *stderrReader { return &stderrReader{onLine: onLine} }
-
 // maskPassword makes addLine hide the password. It ignores passwords under four characters, which would match parts of words.
 func (s *stderrReader) maskPassword(password string) {
 	if len(password) >= 4 {

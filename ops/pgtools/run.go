@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -58,7 +59,7 @@ func Run(ctx context.Context, c Command) error {
 	}
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	p := &process{call: c, abort: abort, stderr: newStderrReader(c.OnStderrLine)}
+	p := &process{call: c, abort: abort, stderr: &stderrReader{onLine: c.OnStderrLine}}
 	defer p.releaseFiles()
 	if err := p.prepareCommand(); err != nil {
 		return err
@@ -233,7 +234,7 @@ var libpqVariables = []string{
 // buildEnvironment returns the variables for a program. Messages are in English.
 func buildEnvironment() []string {
 	variables := []string{"LC_ALL=C", "TZ=UTC"}
-	for _, name := range append(append([]string(nil), passedVariables...), libpqVariables...) {
+	for _, name := range slices.Concat(passedVariables, libpqVariables) {
 		if value, ok := os.LookupEnv(name); ok {
 			variables = append(variables, name+"="+value)
 		}

@@ -89,7 +89,7 @@ func TestClientProgramRunKeepsOnlyLastLinesOfStderr(t *testing.T) {
 }
 
 func TestClientProgramStderrMasksPasswordsAndRowValues(t *testing.T) {
-	r := newStderrReader(nil)
+	r := &stderrReader{}
 	r.maskPassword("s3same")
 	r.addLine("it was s3same all along\n")
 	r.addLine("CONTEXT:  COPY people, line 5, column born: \"Ana's secret\"\n")

@@ -109,11 +109,7 @@ func (s *Store) endRequestsOfToken(ctx context.Context, revoker ops.Person, toke
 	// With the key of the request, the audit entry would count as an action of the revoker's agent.
 	revocation := approval.ButtonPress{IdempotencyKey: "revoke/" + tokenID}
 	for _, id := range open {
-		find := func(ctx context.Context, t *transaction) (approval.Request, approval.ButtonPress, time.Time, error) {
-			r, now, err := t.lockRequest(ctx, id)
-			return r, revocation, now, err
-		}
-		_, err := s.findAndUpdateRequest(ctx, find, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		_, err := s.findAndUpdateRequest(ctx, findByID(id), revocation, func(r approval.Request, now time.Time) (approval.Transition, error) {
 			return r.EndWithToken(revoker, now)
 		})
 		if err != nil && !errors.Is(err, approval.ErrWrongState) {

@@ -3,12 +3,11 @@ package statedb
 import (
 	"context"
 	"errors"
-	"io"
-
-	"github.com/dbbot/dbbot/ops"
 
 	"github.com/jackc/pgx/v5"
-	"golang.org/x/sync/errgroup"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // movableTablesSQL lists the tables to copy, referenced tables first. It omits the tables of River, the former queue,
@@ -44,13 +43,11 @@ func (s *Store) Relocate(ctx context.Context, to *Store, check func() error) err
 }
 
 func checkNoWorkers(ctx context.Context, tx pgx.Tx) error {
-	var workerCount int
-	err := tx.QueryRow(ctx, `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND classid = $1 AND objsubid = 2
-		AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`, int64(ops.WorkerLockClass)).Scan(&workerCount)
-	if err != nil {
+	var hasWorkers bool
+	if err := tx.QueryRow(ctx, "SELECT EXISTS ("+livingWorkersSQL+")").Scan(&hasWorkers); err != nil {
 		return err
 	}
-	if workerCount > 0 {
+	if hasWorkers {
 		return &ops.Error{Message: "dbbot is running and writes to these tables.", Hint: "Stop all instances first. Nothing was changed."}
 	}
 	return nil
@@ -76,26 +73,13 @@ func copyTables(ctx context.Context, from, into pgx.Tx) error {
 		return err
 	}
 	for _, name := range tables {
-		if err := copyTable(ctx, from, into, name); err != nil {
+		table := pgx.Identifier{"dbbot", name}.Sanitize()
+		readSQL, writeSQL := "COPY "+table+" TO STDOUT (FORMAT binary)", "COPY "+table+" FROM STDIN (FORMAT binary)"
+		if err := connect.PipeCopy(ctx, from.Conn(), readSQL, into.Conn(), writeSQL); err != nil {
 			return err
 		}
 	}
 	return copySequences(ctx, from, into)
-}
-
-func copyTable(ctx context.Context, from, into pgx.Tx, name string) error {
-	table := pgx.Identifier{"dbbot", name}.Sanitize()
-	reader, writer := io.Pipe()
-	copying, ctx := errgroup.WithContext(ctx)
-	copying.Go(func() error {
-		_, err := from.Conn().PgConn().CopyTo(ctx, writer, "COPY "+table+" TO STDOUT (FORMAT binary)")
-		return errors.Join(err, writer.CloseWithError(err))
-	})
-	copying.Go(func() error {
-		_, err := into.Conn().PgConn().CopyFrom(ctx, reader, "COPY "+table+" FROM STDIN (FORMAT binary)")
-		return errors.Join(err, reader.CloseWithError(err))
-	})
-	return copying.Wait()
 }
 
 // copySequences makes the new tables continue the numbering, so that no number is used twice.

@@ -7,12 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -87,18 +88,12 @@ func queryOne[T any](ctx context.Context, s *Store, read pgx.RowToFunc[T], sql s
 }
 
 // queryMap runs a query whose rows have a key and a value.
-func queryMap[K comparable, V any](ctx context.Context, s *Store, sql string, args ...any) (map[K]V, error) {
-	type pair struct {
-		Key   K
-		Value V
-	}
-	rows, err := queryAll(ctx, s, pgx.RowToStructByPos[pair], sql, args...)
-
-	found := map[K]V{}
-	for _, row := range rows {
-		found[row.Key] = row.Value
-	}
-
+func queryMap[K comparable, V any](ctx context.Context, s *Store, sql string, args ...any) (found map[K]V, err error) {
+	err = s.retry(ctx, func(ctx context.Context, s *Store) (err error) {
+		rows, _ := s.poolFor(ctx).Query(ctx, sql, args...) // CollectMap has its error
+		found, err = connect.CollectMap[K, V](rows)
+		return err
+	})
 	return found, err
 }
 

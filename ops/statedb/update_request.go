@@ -25,10 +25,7 @@ const maxRaces = 5
 // UpdateRequest calls decide with the locked request, and stores the transition that decide returns together with its
 // votes, messages, work and audit entry.
 func (s *Store) UpdateRequest(ctx context.Context, id approval.RequestID, decide approval.TransitionFunc) (approval.Request, error) {
-	return s.findAndUpdateRequest(ctx, func(ctx context.Context, t *transaction) (approval.Request, approval.ButtonPress, time.Time, error) {
-		r, now, err := t.lockRequest(ctx, id)
-		return r, approval.ButtonPress{}, now, err
-	}, decide)
+	return s.findAndUpdateRequest(ctx, findByID(id), approval.ButtonPress{}, decide)
 }
 
 // HandleRequestButton does the same as UpdateRequest for the request of a pressed button. Each press counts once, even
@@ -36,23 +33,28 @@ func (s *Store) UpdateRequest(ctx context.Context, id approval.RequestID, decide
 func (s *Store) HandleRequestButton(
 	ctx context.Context, press approval.ButtonPress, decide approval.TransitionFunc,
 ) (approval.Request, error) {
-	return s.findAndUpdateRequest(ctx, func(ctx context.Context, t *transaction) (approval.Request, approval.ButtonPress, time.Time, error) {
-		r, now, err := t.recordPressAndLockRequest(ctx, press)
-		return r, press, now, err
-	}, decide)
+	find := func(ctx context.Context, t *transaction) (approval.Request, time.Time, error) {
+		return t.recordPressAndLockRequest(ctx, press)
+	}
+	return s.findAndUpdateRequest(ctx, find, press, decide)
 }
 
-// requestFinder finds and locks the request of a transaction. It also returns the pressed button, if any, and the
-// database's time.
-type requestFinder func(context.Context, *transaction) (approval.Request, approval.ButtonPress, time.Time, error)
+// requestFinder finds and locks the request of a transaction. It also returns the database's time.
+type requestFinder func(context.Context, *transaction) (approval.Request, time.Time, error)
+
+func findByID(id approval.RequestID) requestFinder {
+	return func(ctx context.Context, t *transaction) (approval.Request, time.Time, error) {
+		return t.lockRequest(ctx, id)
+	}
+}
 
 func (s *Store) findAndUpdateRequest(
-	ctx context.Context, find requestFinder, decide approval.TransitionFunc,
+	ctx context.Context, find requestFinder, press approval.ButtonPress, decide approval.TransitionFunc,
 ) (after approval.Request, err error) {
 	for range maxRaces {
 		var target approval.DatabaseIdentity
 		err = s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {
-			r, press, now, err := find(ctx, t)
+			r, now, err := find(ctx, t)
 			if err == nil {
 				target = r.DatabaseIdentity
 				after, err = t.applyAndCommitTransition(ctx, r, press, now, decide)

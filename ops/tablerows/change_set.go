@@ -35,9 +35,8 @@ type rowChange struct {
 }
 
 func (c *changeSet) changesOf(t *table) *tableChanges {
-	i := slices.IndexFunc(c.tables, func(changes *tableChanges) bool { return changes.table == t })
-	if i >= 0 {
-		return c.tables[i]
+	if changes, exists := ops.Find(c.tables, func(changes *tableChanges) bool { return changes.table == t }); exists {
+		return changes
 	}
 	c.tables = append(c.tables, &tableChanges{table: t, rows: map[string]*rowChange{}})
 	return c.tables[len(c.tables)-1]

@@ -231,11 +231,8 @@ func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, erro
 }
 
 func (c *comparison) findPair(oid int64) *tablePair {
-	i := slices.IndexFunc(c.pairs, func(p *tablePair) bool { return p.copied.OID == oid })
-	if i < 0 {
-		return nil
-	}
-	return c.pairs[i]
+	pair, _ := ops.Find(c.pairs, func(p *tablePair) bool { return p.copied.OID == oid })
+	return pair
 }
 
 func (t *tablePair) findSkipReason() string {

@@ -1,6 +1,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -287,8 +288,5 @@ func (s statementParts) readOwnKeys(ctx context.Context, c *catalog, t *table) (
 
 // relationAlias returns the name by which a statement refers to its table.
 func relationAlias(relation *pg.RangeVar) string {
-	if alias := relation.GetAlias(); alias != nil {
-		return alias.GetAliasname()
-	}
-	return relation.GetRelname()
+	return cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname())
 }

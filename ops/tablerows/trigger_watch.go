@@ -133,12 +133,6 @@ const transactionWritesSQL = `SELECT coalesce(pg_catalog.pg_partition_root(relid
 	GROUP BY 1`
 
 func countTransactionWrites(ctx context.Context, tx *pgx.Conn) (map[int64]int64, error) {
-	counts := map[int64]int64{}
 	found, _ := tx.Query(ctx, transactionWritesSQL, undoSchema)
-	var oid, writes int64
-	_, err := pgx.ForEachRow(found, []any{&oid, &writes}, func() error {
-		counts[oid] = writes
-		return nil
-	})
-	return counts, err
+	return connect.CollectMap[int64, int64](found)
 }

@@ -100,9 +100,6 @@ func (u UndoTable) saveCurrentRows(ctx context.Context, tx *pgx.Conn, t *table, 
 func (u UndoTable) saveRelatedRows(ctx context.Context, watch *triggerWatch, changes *changeSet) error {
 	for _, changed := range changes.tables {
 		watch.expectWrites(changed.table, changed.writes)
-		if len(changed.relatedKeys) == 0 {
-			continue
-		}
 		if err := u.saveCurrentRows(ctx, watch.catalog.conn, changed.table, changed.relatedKeys); err != nil {
 			return err
 		}

@@ -110,10 +110,10 @@ func (c *Catalogue) isNewestVerified(ctx context.Context, folder backupFolder, v
 func (c *Catalogue) deleteFilesExceptManifest(ctx context.Context, folder backupFolder, lastFile string) error {
 	files := slices.Sorted(maps.Keys(folder.objects))
 	files = slices.DeleteFunc(files, func(f string) bool { return f == backup.ManifestFile || f == lastFile })
-	for _, file := range append(files, lastFile) {
-		if file == "" {
-			continue
-		}
+	if lastFile != "" {
+		files = append(files, lastFile)
+	}
+	for _, file := range files {
 		if err := c.store.Delete(ctx, folder.id.FilePath(file)); err != nil {
 			return err
 		}

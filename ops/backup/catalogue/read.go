@@ -86,8 +86,7 @@ func (c *Catalogue) readFolder(ctx context.Context, folder backupFolder) (folder
 		backup:     backup.Backup{Manifest: *manifest, StoredAt: folder.objects[backup.ManifestFile].Modified},
 		isComplete: true,
 	}
-	err = c.readAddedFiles(ctx, folder, &contents)
-	if err != nil {
+	if err := c.readAddedFiles(ctx, folder, &contents); err != nil {
 		return folderContents{}, err
 	}
 	return contents, nil

@@ -167,14 +167,10 @@ func (b *backupRun) checkStoredSizes(ctx context.Context) error {
 	if err != nil {
 		return storeError{err}
 	}
-	sizes := map[string]int64{}
-	for _, object := range listed {
-		sizes[object.Name] = object.Size
-	}
 	for _, f := range b.manifest.Files() {
-		size, exists := sizes[b.id.FilePath(f.Name)]
-		if !exists || size != f.Size {
-			return storeError{fmt.Errorf("%s should have %d bytes, but has %d", f.Name, f.Size, size)}
+		stored, exists := ops.Find(listed, func(o backup.Object) bool { return o.Name == b.id.FilePath(f.Name) })
+		if !exists || stored.Size != f.Size {
+			return storeError{fmt.Errorf("%s should have %d bytes, but has %d", f.Name, f.Size, stored.Size)}
 		}
 	}
 	return nil

@@ -58,7 +58,8 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 		fault.Hint = ""
 		fault.Cause = errors.Join(context.Cause(ctx), err)
 	case isStoreError:
-		b.explainStoreFailure(fault, store)
+		fault.Message = "The store " + b.options.Store.Location() + " refused the backup of " + name + "."
+		return addStoreReason(fault, store.error)
 	case connect.SQLState(err) == pgerrcode.LockNotAvailable:
 		b.explainLockTimeout(fault)
 	case hasProgramFailed:
@@ -77,12 +78,13 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	return fault
 }
 
-func (b *backupRun) explainStoreFailure(fault *ops.Error, store storeError) {
-	fault.Message = "The store " + b.options.Store.Location() + " refused the backup of " + b.options.printableName() + "."
-	if reason, ok := errors.AsType[*ops.Error](store.error); ok {
+// addStoreReason completes a fault with the store's own explanation, if err has one.
+func addStoreReason(fault *ops.Error, err error) *ops.Error {
+	if reason, ok := errors.AsType[*ops.Error](err); ok {
 		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + reason.Message
 		fault.Hint = reason.Hint
 	}
+	return fault
 }
 
 func (b *backupRun) explainLockTimeout(fault *ops.Error) {
@@ -155,9 +157,9 @@ func (b *backupRun) hasWaitedForLocks() bool {
 func formatReason(err error) string {
 	serverError, isServerError := errors.AsType[*pgconn.PgError](err)
 	if !isServerError {
-		return strings.TrimSuffix(ops.RedactedExcerpt(ops.Redact(err.Error())), ".") + "."
+		return strings.TrimSuffix(ops.RedactedExcerpt(err.Error()), ".") + "."
 	}
-	return strings.TrimSuffix(ops.RedactedExcerpt(ops.Redact(serverError.Message)), ".") + " (" + serverError.Code + ")."
+	return strings.TrimSuffix(ops.RedactedExcerpt(serverError.Message), ".") + " (" + serverError.Code + ")."
 }
 
 const damagedDataHint = "The server's data may be damaged. Check its log, and keep the last good backup."

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,10 +55,9 @@ func (b *backupRun) removeStoredFiles() error {
 	defer b.mu.Unlock()
 	var remaining []string
 	var deleteErr error
-	for i := len(b.storedNames) - 1; i >= 0; i-- {
-		err := b.options.Store.Delete(ctx, b.storedNames[i])
-		if err != nil {
-			remaining = append(remaining, b.storedNames[i])
+	for _, name := range slices.Backward(b.storedNames) {
+		if err := b.options.Store.Delete(ctx, name); err != nil {
+			remaining = append(remaining, name)
 			deleteErr = errors.Join(deleteErr, err)
 		}
 	}

@@ -40,11 +40,7 @@ type Preview struct {
 type Faults []*ops.Error
 
 func (f Faults) Error() string {
-	messages := make([]string, len(f))
-	for i, fault := range f {
-		messages[i] = fault.Message
-	}
-	return strings.Join(messages, " ")
+	return strings.Join(ops.Map(f, (*ops.Error).Error), " ")
 }
 
 // Preflight checks whether a backup can be taken, and reports all faults at once: its error is an *ops.Error with the
@@ -194,17 +190,12 @@ func (p *preflightCheck) combineFaults(o Options) error {
 	if len(p.faults) == 0 {
 		return nil
 	}
-	combined := &ops.Error{Cause: p.faults}
-	var hints []string
-	for _, fault := range p.faults {
-		combined.Message += " " + fault.Message
-		if fault.Hint != "" {
-			hints = append(hints, fault.Hint)
-		}
+	hints := ops.Map(p.faults, func(fault *ops.Error) string { return fault.Hint })
+	return &ops.Error{
+		Message: "No backup of " + o.printableName() + " can be taken: " + p.faults.Error(),
+		Hint:    strings.Join(ops.Filter(hints, func(hint string) bool { return hint != "" }), " "),
+		Cause:   p.faults,
 	}
-	combined.Message = "No backup of " + o.printableName() + " can be taken:" + combined.Message
-	combined.Hint = strings.Join(hints, " ")
-	return combined
 }
 
 // close closes the connection, which releases the lock.
@@ -224,12 +215,7 @@ func testStore(ctx context.Context, o Options) error {
 	name := o.Database + "/" + probePrefix + ops.NewReference()
 	text := []byte("dbbot tests whether it can write here.\n")
 	explain := func(problem string, err error) error {
-		fault := &ops.Error{Message: "The store " + o.Store.Location() + " " + problem + ".", Cause: err}
-		if reason, ok := errors.AsType[*ops.Error](err); ok {
-			fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + reason.Message
-			fault.Hint = reason.Hint
-		}
-		return fault
+		return addStoreReason(&ops.Error{Message: "The store " + o.Store.Location() + " " + problem + ".", Cause: err}, err)
 	}
 	if _, err := o.Store.Put(ctx, name, bytes.NewReader(text), int64(len(text))); err != nil {
 		return explain("cannot be written", err)

@@ -132,10 +132,8 @@ func (c *comparison) compareExtensions(want, got backup.Inventory) {
 }
 
 func (c *comparison) compareObjectCountsAndDigests(want, got backup.Inventory) {
-	kinds := maps.Clone(want.ObjectCounts)
-	if kinds == nil {
-		kinds = map[string]int{}
-	}
+	kinds := map[string]int{}
+	maps.Copy(kinds, want.ObjectCounts)
 	maps.Copy(kinds, got.ObjectCounts)
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		wantCount, gotCount := want.ObjectCounts[kind], got.ObjectCounts[kind]

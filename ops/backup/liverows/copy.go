@@ -3,8 +3,6 @@ package liverows
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io"
 
 	"github.com/jackc/pgx/v5"
 
@@ -54,21 +52,6 @@ func copyRows(ctx context.Context, from, to *pgx.Conn, t table) error {
 		target += " (" + joinColumns(t, "") + ")"
 	}
 
-	reader, writer := io.Pipe()
-	var readErr, writeErr error
-	ops.RunParallel(func() {
-		_, readErr = from.PgConn().CopyTo(ctx, writer, "COPY (SELECT "+joinColumns(t, "")+" FROM "+t.ownRowsSQL()+") TO STDOUT")
-		writer.CloseWithError(readErr)
-	}, func() {
-		_, writeErr = to.PgConn().CopyFrom(ctx, reader, "COPY "+target+" FROM STDIN")
-		reader.Close()
-	})
-
-	if readErr != nil && !errors.Is(readErr, io.ErrClosedPipe) {
-		return readErr
-	}
-	if writeErr != nil {
-		return writeErr
-	}
-	return readErr
+	readSQL := "COPY (SELECT " + joinColumns(t, "") + " FROM " + t.ownRowsSQL() + ") TO STDOUT"
+	return connect.PipeCopy(ctx, from, readSQL, to, "COPY "+target+" FROM STDIN")
 }

@@ -2,7 +2,6 @@ package restore
 
 import (
 	"context"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -21,7 +20,7 @@ func (r *restoreRun) analyseTables(ctx context.Context) error {
 		return explainServerError(err)
 	}
 	for _, table := range tables {
-		sql := strings.TrimPrefix(setSearchPathSQL(r.applicationSearchPath)+"; ", "; ") + "ANALYZE " + table
+		sql := setSearchPathSQL(r.applicationSearchPath) + "ANALYZE " + table
 		r.runInIdleSession(ctx, func(conn *pgx.Conn) error {
 			_, err := conn.Exec(ctx, sql)
 			if err == nil || ctx.Err() != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -150,21 +151,18 @@ func removeTableParts(create *pg.CreateStmt, typeExists func(*pg.TypeName) bool)
 
 // createTextTable creates a table with the columns that its rows in the archive have, all as text. That always succeeds if the schema exists.
 func (r *restoreRun) createTextTable(ctx context.Context, script entryScript) (isCreated bool) {
-	i := slices.IndexFunc(r.archive.Entries, func(e *dumpfile.Entry) bool {
+	data, hasData := ops.Find(r.archive.Entries, func(e *dumpfile.Entry) bool {
 		return e.Kind == dumpfile.KindTableData && e.Schema == script.Schema && e.Name == script.Name
 	})
-	if i < 0 {
+	if !hasData {
 		return false
 	}
-	tree, err := pg.Parse(r.archive.Entries[i].CopySQL)
+	tree, err := pg.Parse(data.CopySQL)
 	if err != nil {
 		return false
 	}
 	copied := tree.GetStmts()[0].GetStmt().GetCopyStmt()
-	var columns []string
-	for _, column := range copied.GetAttlist() {
-		columns = append(columns, sqltree.QuoteIdentifier(column.GetString_().GetSval())+" text")
-	}
+	columns := ops.Map(sqltree.StringValues(copied.GetAttlist()), func(name string) string { return sqltree.QuoteIdentifier(name) + " text" })
 	createSQL := "CREATE TABLE " + sqltree.RangeVarSQL(copied.GetRelation()) + " (" + strings.Join(columns, ", ") + ");"
 	failure := r.execWithSearchPath(ctx, strings.TrimSpace(script.CreateSQL), "")
 	if r.execWithSearchPath(ctx, createSQL, "") != nil {

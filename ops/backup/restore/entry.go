@@ -85,17 +85,17 @@ func readApplicationSearchPath(ctx context.Context, conn *pgx.Conn, properties b
 // execWithSearchPath runs statements in one transaction. A path that is not empty is the application's search path, in which
 // functions of the backup may find names without a schema.
 func (r *restoreRun) execWithSearchPath(ctx context.Context, sql, path string) error {
-	_, err := r.mainSession.Exec(ctx, strings.TrimPrefix(setSearchPathSQL(path)+"; ", "; ")+sql)
+	_, err := r.mainSession.Exec(ctx, setSearchPathSQL(path)+sql)
 	return err
 }
 
-// setSearchPathSQL returns a statement that sets the search path until the transaction ends, after a semicolon. It is empty
+// setSearchPathSQL returns a statement that sets the search path until the transaction ends, with its semicolon. It is empty
 // for an empty path.
 func setSearchPathSQL(path string) string {
 	if path == "" {
 		return ""
 	}
-	return "; SET LOCAL search_path = " + path
+	return "SET LOCAL search_path = " + path + "; "
 }
 
 // retryEntries restores entries and repeats the failed ones until no more succeed, since one entry may need another.
@@ -275,13 +275,13 @@ func formatReason(failure error) string {
 	if object.SQLState != "" {
 		return object.Why + " (" + object.SQLState + ")"
 	}
-	return ops.Printable(ops.Redact(failure.Error()), maxMessageLength)
+	return ops.RedactedExcerpt(failure.Error())
 }
 
 func newIncompleteObject(name, state, repairSQL string, failure error) backup.IncompleteObject {
 	object := backup.IncompleteObject{Object: ops.Printable(name, maxMessageLength), State: state, RepairSQL: repairSQL}
 	if serverError, ok := errors.AsType[*pgconn.PgError](failure); ok {
-		object.Why = ops.Printable(ops.Redact(serverError.Message), maxMessageLength)
+		object.Why = ops.RedactedExcerpt(serverError.Message)
 		object.SQLState = serverError.Code
 	}
 	return object

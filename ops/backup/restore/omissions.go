@@ -20,8 +20,8 @@ type omissions struct {
 	// extensions has the extensions that the role may not create, according to the catalogue. The value says whether the
 	// extension is installed.
 	extensions        map[string]bool
-	missingRoles      map[string]bool // roles of the backup that do not exist on this server
-	foreignRoles      map[string]bool // roles that dbbot's role is not a member of
+	missingRoles      []string // roles of the backup that do not exist on this server
+	foreignRoles      []string // roles that dbbot's role is not a member of
 	isSuperuser       bool
 	isScratch         bool // nobody will use the database, so it needs no owners, privileges and tablespaces, which PostgreSQL could reject
 	omitsPublications bool // a publication has a foreign role as its owner, so all are omitted
@@ -71,21 +71,20 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	case "PUBLICATION", "PUBLICATION TABLE", "PUBLICATION TABLES IN SCHEMA":
 		return o.isScratch || o.omitsPublications
 	case "DEFAULT ACL":
-		return o.isScratch || !o.isSuperuser && o.foreignRoles[e.Owner] // only members may change a role's default privileges
+		return o.isScratch || o.hasForeignOwner(e) // only members may change a role's default privileges
 	case "POLICY", "USER MAPPING":
 		return o.isScratch && len(o.missingRoles) > 0
 	}
 	return false
 }
 
+func (o omissions) hasForeignOwner(e *dumpfile.Entry) bool {
+	return !o.isSuperuser && slices.Contains(o.foreignRoles, e.Owner)
+}
+
 // detectForeignPublications sets omitsPublications, for which the archive's table of contents is needed.
 func (o *omissions) detectForeignPublications(entries []*dumpfile.Entry) {
-	for _, e := range entries {
-		isForeign := !o.isSuperuser && o.foreignRoles[e.Owner]
-		if e.Kind == "PUBLICATION" && isForeign {
-			o.omitsPublications = true
-		}
-	}
+	o.omitsPublications = slices.ContainsFunc(entries, func(e *dumpfile.Entry) bool { return e.Kind == "PUBLICATION" && o.hasForeignOwner(e) })
 }
 
 // omissionNotes returns a sentence about each omission that people should know.
@@ -143,18 +142,18 @@ var inventoryKinds = map[string]string{"PUBLICATION": "publication", "POLICY": "
 // listCronJobs returns the jobs of pg_cron in the backup. No restore brings them back, because only one database of a
 // server can have pg_cron.
 func (a *archive) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
-	index := slices.IndexFunc(a.Entries, func(e *dumpfile.Entry) bool {
+	jobTable, hasJobs := ops.Find(a.Entries, func(e *dumpfile.Entry) bool {
 		return e.Kind == dumpfile.KindTableData && e.Schema == "cron" && e.Name == "job"
 	})
-	if index < 0 {
+	if !hasJobs {
 		return nil, nil
 	}
-	data, closeData, err := a.reopenData(ctx, a.Entries[index])
+	data, closeData, err := a.reopenData(ctx, jobTable)
 	if err != nil {
 		return nil, err
 	}
 	defer closeData()
-	columns := a.Entries[index].CopiedColumns()
+	columns := jobTable.CopiedColumns()
 	err = a.ReadRows(data, func(rows io.Reader) error {
 		lines := bufio.NewScanner(rows)
 		lines.Buffer(nil, maxCronJobBytes)
@@ -180,14 +179,10 @@ var copyUnescaper = strings.NewReplacer(`\\`, `\`, `\t`, "\t", `\n`, "\n", `\r`,
 
 func omittedCronJob(job map[string]string) backup.IncompleteObject {
 	name := cmp.Or(job["jobname"], "number "+job["jobid"])
-	active := "true"
-	if job["active"] == "f" {
-		active = "false"
-	}
 	return backup.IncompleteObject{
 		Object: "pg_cron job " + ops.PrintableName(name), State: "left out",
-		RepairSQL: fmt.Sprintf("SELECT cron.schedule_in_database(%s, %s, %s, %s, %s, %s);",
+		RepairSQL: fmt.Sprintf("SELECT cron.schedule_in_database(%s, %s, %s, %s, %s, %t);",
 			ops.QuoteLiteral(name), ops.QuoteLiteral(job["schedule"]), ops.QuoteLiteral(job["command"]),
-			ops.QuoteLiteral(job["database"]), ops.QuoteLiteral(job["username"]), active),
+			ops.QuoteLiteral(job["database"]), ops.QuoteLiteral(job["username"]), job["active"] != "f"),
 	}
 }

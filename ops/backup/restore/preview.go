@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -155,16 +154,15 @@ var monitoringExtensions = []string{
 // addExtensionNotes says which extensions may be missing after the restore. Managed services let roles create
 // extensions that PostgreSQL's catalogue reserves for superusers, so the result is not certain.
 func (p *Preview) addExtensionNotes() {
-	notInstalled := map[string]bool{}
-	restricted := map[string]bool{}
+	var notInstalled, restricted []string
 	for name, isInstalled := range p.omissions.extensions {
 		switch {
 		case singleDatabaseExtensions[name] != "":
 			p.addNote("The extension %s is not restored, %s.", ops.PrintableName(name), jobsOmittedReason)
 		case isInstalled:
-			restricted[name] = true
+			restricted = append(restricted, name)
 		default:
-			notInstalled[name] = true
+			notInstalled = append(notInstalled, name)
 		}
 	}
 	if len(notInstalled) > 0 {
@@ -196,10 +194,10 @@ const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolna
 // checkRoles checks that all roles of the backup exist or can be created, and that dbbot's role can give objects to
 // their owners.
 func (s *server) checkRoles(ctx context.Context, b backup.Backup, preview *Preview) error {
-	preview.MissingRoles = slices.Sorted(maps.Keys(preview.omissions.missingRoles))
+	preview.MissingRoles = slices.Compact(slices.Sorted(slices.Values(preview.omissions.missingRoles)))
 	if len(preview.MissingRoles) > 0 && !s.CanCreateRoles {
 		preview.addFault("These roles do not exist there, and %s cannot create them: %s. Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
-			ops.PrintableName(s.Role), joinNames(preview.omissions.missingRoles))
+			ops.PrintableName(s.Role), joinNames(preview.MissingRoles))
 	}
 	owners := b.Owners
 	if owners == nil {

@@ -64,11 +64,7 @@ func (s Source) verifyArchive(ctx context.Context, progress ops.Progress) (found
 		return splitDamage(err)
 	}
 	defer in.Close()
-	read := func() (dumpfile.Contents, error) { return dumpfile.ReadContents(in, nil) }
-	if f.Format == directoryFormat {
-		read = func() (dumpfile.Contents, error) { return readDirectoryArchive(in) }
-	}
-	contents, err := read()
+	contents, err := readArchiveContents(in)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -82,8 +78,12 @@ func (s Source) verifyArchive(ctx context.Context, progress ops.Progress) (found
 	return inventory.Compare(s.Backup.Contents, inventoryOfArchive(contents, s.Backup)), nil
 }
 
-// readDirectoryArchive reads the contents of an archive in the directory format, which is stored as a tar.
-func readDirectoryArchive(in *backupFileReader) (contents dumpfile.Contents, err error) {
+// readArchiveContents also reads an archive in the directory format, which is stored as a tar.
+func readArchiveContents(in *backupFileReader) (contents dumpfile.Contents, err error) {
+	if in.file.Format != directoryFormat {
+		return dumpfile.ReadContents(in, nil)
+	}
+
 	folder, err := workdir.Create(0)
 	if err != nil {
 		return contents, err

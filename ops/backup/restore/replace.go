@@ -225,14 +225,11 @@ const (
 // checkMayReplace returns an error if an object that protects data is incomplete, or if rows are missing and the last
 // verification did not report that. In the second case, the approvers could not know about the missing rows.
 func (r *Report) checkMayReplace(b backup.Backup) error {
-	unprotected := slices.DeleteFunc(slices.Clone(r.IncompleteObjects), func(o backup.IncompleteObject) bool { return !o.ProtectsData })
+	unprotected := ops.Filter(r.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.ProtectsData })
 	if len(unprotected) > 0 {
-		list := ""
-		for _, object := range truncateList(unprotected) {
-			list += " " + capitalize(object.String())
-		}
+		list := ops.Map(truncateList(unprotected), func(o backup.IncompleteObject) string { return capitalize(o.String()) })
 		return &ops.Error{
-			Message: "The live database was not replaced, because objects that protect data would be missing." + list,
+			Message: "The live database was not replaced, because objects that protect data would be missing. " + strings.Join(list, " "),
 			Hint:    "Use a role in restore_url that can create them, or restore into a new database and create them there.",
 		}
 	}

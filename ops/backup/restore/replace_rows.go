@@ -75,11 +75,8 @@ func (s *server) compareApplicationTables(saved, live backup.Inventory, exactlyC
 }
 
 func countSupabaseUsers(contents backup.Inventory) int64 {
-	i := slices.IndexFunc(contents.Tables, func(t backup.Table) bool { return t.Schema == "auth" && t.Name == "users" })
-	if i < 0 {
-		return 0
-	}
-	return contents.Tables[i].Rows
+	users, _ := ops.Find(contents.Tables, func(t backup.Table) bool { return t.Schema == "auth" && t.Name == "users" })
+	return users.Rows
 }
 
 // replaceLiveRows restores the backup into a scratch database, compares it, and copies the rows of the application's tables from there.

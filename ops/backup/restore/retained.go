@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -81,15 +79,15 @@ const markedDatabasesSQL = `SELECT datname::text, comment FROM pg_database, shob
 
 // readMarks returns the marks of all databases that have one, by name.
 func (s *server) readMarks(ctx context.Context) (map[string]databaseMark, error) {
-	rows, _ := s.conn.Query(ctx, markedDatabasesSQL) // ForEachRow has its error
+	rows, _ := s.conn.Query(ctx, markedDatabasesSQL) // CollectMap has its error
+	comments, err := connect.CollectMap[string, string](rows)
+
 	marks := map[string]databaseMark{}
-	var name, comment string
-	_, err := pgx.ForEachRow(rows, []any{&name, &comment}, func() error {
+	for name, comment := range comments {
 		if mark, isMarked := parseMark(comment); isMarked {
 			marks[name] = mark
 		}
-		return nil
-	})
+	}
 	return marks, explainServerError(err)
 }
 
@@ -99,9 +97,8 @@ func (s *server) findRetainedDatabase(ctx context.Context, name string) (Retaine
 	if err != nil {
 		return RetainedDatabase{}, err
 	}
-	i := slices.IndexFunc(databases, func(k RetainedDatabase) bool { return k.Name == name })
-	if i >= 0 {
-		return databases[i], nil
+	if found, exists := ops.Find(databases, func(k RetainedDatabase) bool { return k.Name == name }); exists {
+		return found, nil
 	}
 	return RetainedDatabase{}, &ops.Error{
 		Message: fmt.Sprintf("There is no previous database %s.", ops.PrintableName(name)),

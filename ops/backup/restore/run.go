@@ -77,18 +77,17 @@ func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r 
 	if err != nil {
 		return r, err
 	}
-	if server.replacesRowsOnly() {
+	switch {
+	case server.replacesRowsOnly():
 		err = server.replaceLiveRows(ctx, s, preview, &r, progress)
-		return r, err
-	}
-	if t.ReplacesLive {
+	case t.ReplacesLive:
 		err = server.replaceLiveDatabase(ctx, s, preview, &r, progress)
-		return r, err
+	default:
+		finish := func(d *scratchDatabase) error {
+			return d.renameToTargetAndOpen(ctx, originalComment(s.Backup.Comment), &r)
+		}
+		err = server.restoreIntoScratch(ctx, s, preview, s.Backup.DatabaseProperties, &r, progress, finish)
 	}
-	finish := func(d *scratchDatabase) error {
-		return d.renameToTargetAndOpen(ctx, originalComment(s.Backup.Comment), &r)
-	}
-	err = server.restoreIntoScratch(ctx, s, preview, s.Backup.DatabaseProperties, &r, progress, finish)
 	return r, err
 }
 

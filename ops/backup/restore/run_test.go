@@ -68,11 +68,11 @@ func TestRestoreOmitsArchiveEntriesByRightsAndForScratchDatabase(t *testing.T) {
 		"a superuser":                          {omissions{isSuperuser: true}, "3420 3290"},
 		"a superuser, scratch database":        {omissions{isSuperuser: true, isScratch: true}, "3420 3422 3280 3281 3290 3292"},
 		"an owner":                             {omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290"},
-		"no member of the publication's owner": {omissions{foreignRoles: map[string]bool{"admin": true}}, "3420 3422 3280 3281 3290"},
-		"no member of the tables' owner":       {omissions{foreignRoles: map[string]bool{"shop": true}}, "3420 3290 3292"},
+		"no member of the publication's owner": {omissions{foreignRoles: []string{"admin"}}, "3420 3422 3280 3281 3290"},
+		"no member of the tables' owner":       {omissions{foreignRoles: []string{"shop"}}, "3420 3290 3292"},
 		"an owner, scratch database":           {omissions{isScratch: true}, "3420 3422 3280 3281 3290 3292"},
-		"missing role, scratch database":       {omissions{isScratch: true, isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3421 3422 3270 3280 3281 3290 3292"},
-		"missing role, real restore":           {omissions{isSuperuser: true, missingRoles: map[string]bool{"reader": true}}, "3420 3290"},
+		"missing role, scratch database":       {omissions{isScratch: true, isSuperuser: true, missingRoles: []string{"reader"}}, "3420 3421 3422 3270 3280 3281 3290 3292"},
+		"missing role, real restore":           {omissions{isSuperuser: true, missingRoles: []string{"reader"}}, "3420 3290"},
 	} {
 		tt.out.detectForeignPublications(all)
 		if got := filterEntryIDs(all, tt.out.shouldOmit, true); got != tt.wantOmitted {

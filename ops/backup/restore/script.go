@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -77,15 +78,14 @@ func (r *restoreRun) expandLargeObjectGrants(e *dumpfile.Entry) string {
 	if !strings.HasPrefix(e.Name, "LARGE OBJECTS ") {
 		return e.CreateSQL
 	}
-	grants := ""
-	for _, metadata := range r.archive.Entries {
-		if len(e.Dependencies) == 0 || metadata.ID != e.Dependencies[0] {
-			continue
-		}
-		oids := strings.Fields(metadata.CreateSQL)
-		for _, oid := range oids {
-			grants += strings.ReplaceAll(e.CreateSQL, " ON LARGE OBJECT "+oids[0]+" ", " ON LARGE OBJECT "+oid+" ")
-		}
+	metadata, hasMetadata := ops.Find(r.archive.Entries, func(m *dumpfile.Entry) bool { return slices.Index(e.Dependencies, m.ID) == 0 })
+	if !hasMetadata {
+		return ""
+	}
+
+	grants, oids := "", strings.Fields(metadata.CreateSQL)
+	for _, oid := range oids {
+		grants += strings.ReplaceAll(e.CreateSQL, " ON LARGE OBJECT "+oids[0]+" ", " ON LARGE OBJECT "+oid+" ")
 	}
 	return grants
 }

@@ -3,12 +3,14 @@ package restore
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // sequenceBatchSize limits the number of locks that one statement takes.
@@ -79,16 +81,12 @@ func readIssuedNumbers(ctx context.Context, conn *pgx.Conn) (map[string]int64, e
 		queries := ops.Map(batch, func(s sequence) string {
 			return "SELECT " + ops.QuoteLiteral(s.Name) + "::text, last_value FROM " + s.Name + " WHERE is_called"
 		})
-		rows, _ := conn.Query(ctx, strings.Join(queries, " UNION ALL "), pgx.QueryExecModeExec) // ForEachRow has the error
-		var name string
-		var number int64
-		_, err := pgx.ForEachRow(rows, []any{&name, &number}, func() error {
-			issued[name] = number
-			return nil
-		})
+		rows, _ := conn.Query(ctx, strings.Join(queries, " UNION ALL "), pgx.QueryExecModeExec) // CollectMap has the error
+		numbers, err := connect.CollectMap[string, int64](rows)
 		if err != nil {
 			return nil, err
 		}
+		maps.Copy(issued, numbers)
 	}
 	return issued, nil
 }

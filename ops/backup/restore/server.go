@@ -175,7 +175,7 @@ func explainServerError(err error) error {
 	}
 	explained := &ops.Error{Message: "The restore server did not answer.", Hint: "Try again in a moment.", Cause: err}
 	if serverError, isServerError := errors.AsType[*pgconn.PgError](err); isServerError {
-		explained.Message = "The restore server reported an error: " + ops.Printable(ops.Redact(serverError.Message), maxMessageLength) + "."
+		explained.Message = "The restore server reported an error: " + ops.RedactedExcerpt(serverError.Message) + "."
 		explained.Hint = ""
 	}
 	return explained

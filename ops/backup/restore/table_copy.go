@@ -34,7 +34,7 @@ type tableCopy struct {
 // the server reports, and they need not be counted.
 func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
 	c := tableCopy{
-		table: copiedTableName(e.CopySQL), beginSQL: "BEGIN" + setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
+		table: copiedTableName(e.CopySQL), beginSQL: "BEGIN; " + setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}
 	// pg_dump may write COPY statements for the root of a partition, which must not be truncated.
 	isOwnTable := strings.ReplaceAll(c.table, `"`, "") == strings.ReplaceAll(e.Schema+"."+e.Name, `"`, "")
@@ -79,7 +79,7 @@ func (r *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKn
 
 func (t tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, err error) {
 	if t.freezesRows {
-		t.beginSQL += "; TRUNCATE ONLY " + t.table
+		t.beginSQL += "TRUNCATE ONLY " + t.table
 		t.copySQL += " WITH (FREEZE)"
 	}
 	var tag pgconn.CommandTag

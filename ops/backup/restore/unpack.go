@@ -2,6 +2,7 @@ package restore
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -91,10 +92,7 @@ func (t tempFolder) unpackFile(header *tar.Header, content io.Reader) error {
 		return err
 	}
 	_, err = io.Copy(f, content)
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	return err
+	return cmp.Or(err, f.Close())
 }
 
 // explainFullDisk explains the error of a full disk. It returns other errors unchanged.

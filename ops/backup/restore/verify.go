@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -129,38 +128,32 @@ const missingPartsSQL = `WITH wanted AS (SELECT w.name, v.superuser AND NOT v.tr
 // findOmissions finds the parts of a backup that dbbot's role cannot create on this server, according to the system
 // catalogue.
 func (s *server) findOmissions(ctx context.Context, b backup.Backup) (omissions, error) {
-	omitted := omissions{isSuperuser: s.IsSuperuser, extensions: map[string]bool{}, missingRoles: map[string]bool{}, foreignRoles: map[string]bool{}}
-	var names []string
-	for _, e := range b.Contents.Extensions {
-		names = append(names, e.Name)
-	}
-	var restricted, notInstalled, missingRoles, foreignRoles []string
+	omitted := omissions{isSuperuser: s.IsSuperuser, extensions: map[string]bool{}}
+	names := ops.Map(b.Contents.Extensions, func(e backup.Extension) string { return e.Name })
+	var restricted, notInstalled []string
 	err := s.conn.QueryRow(ctx, missingPartsSQL, names, b.Roles, s.IsSuperuser, s.requiredMembership()).
-		Scan(&restricted, &notInstalled, &missingRoles, &foreignRoles)
-	setAll := func(target map[string]bool, names []string, value bool) {
-		for _, name := range names {
-			target[name] = value
+		Scan(&restricted, &notInstalled, &omitted.missingRoles, &omitted.foreignRoles)
+
+	for _, name := range names {
+		if singleDatabaseExtensions[name] != "" || slices.Contains(restricted, name) {
+			omitted.extensions[name] = true
+		} else if slices.Contains(notInstalled, name) {
+			omitted.extensions[name] = false
 		}
 	}
-	setAll(omitted.foreignRoles, foreignRoles, true)
-	setAll(omitted.missingRoles, missingRoles, true)
-	setAll(omitted.extensions, restricted, true)
-	setAll(omitted.extensions, notInstalled, false)
-	setAll(omitted.extensions, slices.DeleteFunc(names, func(name string) bool { return singleDatabaseExtensions[name] == "" }), true)
 	return omitted, explainServerError(err)
 }
 
 // missingExtensions returns the extensions that are not installed and that data may need.
-func (o omissions) missingExtensions() map[string]bool {
-	missing := map[string]bool{}
+func (o omissions) missingExtensions() (missing []string) {
 	for name, isInstalled := range o.extensions {
 		if !isInstalled && !slices.Contains(monitoringExtensions, name) {
-			missing[name] = true
+			missing = append(missing, name)
 		}
 	}
 	return missing
 }
 
-func joinNames(names map[string]bool) string {
-	return strings.Join(ops.Map(slices.Sorted(maps.Keys(names)), ops.PrintableName), ", ")
+func joinNames(names []string) string {
+	return strings.Join(ops.Map(slices.Sorted(slices.Values(names)), ops.PrintableName), ", ")
 }

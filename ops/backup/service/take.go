@@ -31,12 +31,9 @@ func (s *Service) Preflight(ctx context.Context, database string) (dump.Preview,
 		return dump.Preview{}, err
 	}
 	preview, err := dump.Preflight(ctx, options)
-	backups, _, listError := s.List(ctx, database)
-	if listError == nil { // otherwise dump.Preflight has reported the same problem
-		warning := s.DescribeLowSpace(ctx, database, backups)
-		if warning != "" {
-			preview.Notes = append(preview.Notes, warning)
-		}
+	backups, _, _ := s.List(ctx, database) // dump.Preflight has reported the same error
+	if warning := s.DescribeLowSpace(ctx, database, backups); warning != "" {
+		preview.Notes = append(preview.Notes, warning)
 	}
 	return preview, markRetryableIfUnreachable(err)
 }
@@ -76,8 +73,7 @@ func (s *Service) keepLastBackupUntilLossEnds(ctx context.Context, database stri
 		if backups[0].DescribeLossesSince(b) != "" {
 			continue
 		}
-		err = o.StopKeeping(ctx, b.ID)
-		if err != nil {
+		if err := o.StopKeeping(ctx, b.ID); err != nil {
 			return err
 		}
 	}

@@ -136,13 +136,12 @@ func isRetryable(err error) bool {
 }
 
 func (g googleStore) sendWithRetries(ctx context.Context, r googleRequest) (response googleResponse, err error) {
-	for attempt := range maxAttempts {
+	for attempt := 0; ; attempt++ {
 		response, err = g.sendOnce(ctx, r)
 		if err == nil || !isRetryable(err) || !g.waitToRetry(ctx, attempt) {
 			return response, err
 		}
 	}
-	return response, err
 }
 
 // sendOnce sends a request without retries, and reads the whole response.

@@ -170,10 +170,9 @@ func (g *googleUpload) buildStatusRequest(total string) googleRequest {
 }
 
 func (g *googleUpload) buildChunkRequest(content []byte, total string) googleRequest {
-	r := googleRequest{method: http.MethodPut, url: g.sessionURL, header: map[string]string{}, body: content}
-	if len(content) == 0 {
-		r.header["Content-Range"] = "bytes */" + total
-	} else {
+	r := g.buildStatusRequest(total)
+	if len(content) > 0 {
+		r.body = content
 		r.header["Content-Range"] = fmt.Sprintf("bytes %d-%d/%s", g.confirmedBytes, g.confirmedBytes+int64(len(content))-1, total)
 	}
 	if total != "*" {

@@ -102,14 +102,16 @@ func parseCloudURL(storeURL *url.URL, knownParameters ...string) (c cloudStore, 
 	if storeURL.Host == "" {
 		return c, badURLError("This URL has no bucket.", storeURL.String())
 	}
+	c = cloudStore{location: storeURL.String(), retryDelay: time.Second}
 	folder := strings.Trim(storeURL.Path, "/")
 	if folder == "" {
-		return cloudStore{location: storeURL.String(), retryDelay: time.Second}, nil
+		return c, nil
 	}
 	if checkName(folder) != nil {
 		return c, badURLError("The folder in the store's URL may contain only letters, digits, - _ . and /.", storeURL.String())
 	}
-	return cloudStore{prefix: folder + "/", location: storeURL.String(), retryDelay: time.Second}, nil
+	c.prefix = folder + "/"
+	return c, nil
 }
 
 // Location returns the store's URL, which contains no secrets.

@@ -95,10 +95,7 @@ func (c *Conn) AcceptDifferences(ctx context.Context, migrations []migrate.Migra
 			c.toolTable.sql(), m.Name, sum, c.options.Request)
 	}
 	err = pgx.BeginFunc(ctx, c.conn, func(tx pgx.Tx) error { return tx.SendBatch(ctx, b).Close() })
-	if err != nil {
-		return c.historyChangeError(ctx, err)
-	}
-	return nil
+	return c.historyChangeError(ctx, err)
 }
 
 // changeHistory runs the statements that queueChanges adds, in one transaction. It creates the tool's table if that is
@@ -125,17 +122,17 @@ func (c *Conn) changeHistory(ctx context.Context, queueChanges func(*pgx.Batch, 
 	if err != nil && c.conn.IsClosed() {
 		return c.unclearError(err)
 	}
-	if err != nil {
-		return c.historyChangeError(ctx, err)
-	}
-	return nil
+	return c.historyChangeError(ctx, err)
 }
 
+// historyChangeError returns nil for nil.
 func (c *Conn) historyChangeError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
 		return c.stoppedError(ctx, "Nothing was changed.")
-	}
-	if isLockTimeout(err) {
+	case isLockTimeout(err):
 		return &ops.Error{Message: "Another session locks the migration history. Nothing was changed.", Hint: "See /db locks.", Cause: err}
 	}
 	return &ops.Error{Message: "The migration history could not be changed" + formatReason(err) + ". Nothing was changed.", Cause: err}

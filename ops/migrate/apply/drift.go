@@ -16,6 +16,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/ownership"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -54,7 +55,7 @@ func (c *Conn) readObjectSums(ctx context.Context, lockTimeout time.Duration) (s
 	}
 	// With this search path, PostgreSQL writes every name with its schema.
 	const settingsSQL = "SELECT pg_catalog.set_config('search_path', 'pg_catalog', true), pg_catalog.set_config('jit', 'off', true)"
-	err = c.queryReadOnlyWithSetting(ctx, settingsSQL, lockTimeout, scanInto(&sums), driftSQL, own)
+	err = c.queryReadOnlyWithSetting(ctx, settingsSQL, lockTimeout, &sums, driftSQL, own)
 	if err == nil && len(sums) > maxObjects {
 		err = errTooManyObjects
 	}
@@ -85,13 +86,10 @@ func (c *Conn) readBaseline(ctx context.Context, existing existingTables) (b bas
 		return b, err
 	}
 
-	var name, sum string
-	rows, _ := c.conn.Query(ctx, "SELECT name, sum FROM "+acceptedDifferencesTable.sql()+
+	rows, _ := c.conn.Query(ctx, "SELECT substr(name, length($3::text) + 1), sum FROM "+acceptedDifferencesTable.sql()+
 		" WHERE history = $1 AND at > $2 AND starts_with(name, $3)", c.toolTable.sql(), finishedAt, migrate.AcceptedObjectPrefix)
-	_, err = pgx.ForEachRow(rows, []any{&name, &sum}, func() error {
-		b.sums[strings.TrimPrefix(name, migrate.AcceptedObjectPrefix)] = sum
-		return nil
-	})
+	accepted, err := connect.CollectMap[string, string](rows)
+	maps.Copy(b.sums, accepted)
 	maps.DeleteFunc(b.sums, func(_, sum string) bool { return sum == "" })
 	return b, err
 }

@@ -30,7 +30,7 @@ var factsSQL string
 func (c *Conn) ReadFacts(ctx context.Context, relationNames []string) (facts schema.Facts, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, historyReadTimeout)
 	defer cancel()
-	if err := c.queryReadOnly(ctx, historyReadTimeout, scanInto(&facts), factsSQL, relationNames, false); err != nil {
+	if err := c.queryReadOnly(ctx, historyReadTimeout, &facts, factsSQL, relationNames, false); err != nil {
 		return facts, c.explainReadError(err)
 	}
 	facts.SearchPath, facts.Tool = c.searchPath, c.options.Tool
@@ -57,33 +57,23 @@ func (c *Conn) ReadPlanFacts(ctx context.Context, relationNames []string, steps 
 	return facts, err
 }
 
-func scanInto(value any) func(pgx.Rows) error {
-	return func(rows pgx.Rows) error { return rows.Scan(value) }
-}
-
-// queryReadOnly reads rows in a read-only transaction of its own, in one round trip, and waits for a lock at most
+// queryReadOnly reads one value in a read-only transaction of its own, in one round trip, and waits for a lock at most
 // lockTimeout. It disables the JIT compiler, which takes longer for a catalogue query than the query itself.
-func (c *Conn) queryReadOnly(
-	ctx context.Context, lockTimeout time.Duration, readRow func(pgx.Rows) error, sql string, args ...any,
-) error {
-	return c.queryReadOnlyWithSetting(ctx, "SET LOCAL jit = off", lockTimeout, readRow, sql, args...)
+func (c *Conn) queryReadOnly(ctx context.Context, lockTimeout time.Duration, result any, sql string, args ...any) error {
+	return c.queryReadOnlyWithSetting(ctx, "SET LOCAL jit = off", lockTimeout, result, sql, args...)
 }
 
 // queryReadOnlyWithSetting does the same with the given SQL instead of disabling the JIT compiler.
 func (c *Conn) queryReadOnlyWithSetting(
-	ctx context.Context, settingSQL string, lockTimeout time.Duration, readRow func(pgx.Rows) error, sql string, args ...any,
+	ctx context.Context, settingSQL string, lockTimeout time.Duration, result any, sql string, args ...any,
 ) error {
 	var batch pgx.Batch
 	batch.Queue("BEGIN READ ONLY")
 	batch.Queue(settingSQL)
 	batch.Queue(fmt.Sprintf("SET LOCAL lock_timeout = %d", lockTimeout.Milliseconds()))
 	batch.Queue(sql, args...).Query(func(rows pgx.Rows) error {
-		for rows.Next() {
-			if err := readRow(rows); err != nil {
-				return err
-			}
-		}
-		return rows.Err()
+		_, err := pgx.ForEachRow(rows, []any{result}, func() error { return nil }) // a query without rows is no error
+		return err
 	})
 	batch.Queue("ROLLBACK")
 	err := c.conn.SendBatch(ctx, &batch).Close()
@@ -102,20 +92,14 @@ const smallTableRowsSQL = `WITH free AS MATERIALIZED (
 	WHERE n.nspname || '.' || c.relname = ANY ($1) AND c.relkind = 'r' AND c.relpages <= 128 AND NOT row_security_active(c.oid)
 	AND has_table_privilege(c.oid, 'SELECT') AND has_schema_privilege(n.oid, 'USAGE')
 	AND NOT EXISTS (SELECT FROM pg_locks l WHERE l.relation = c.oid AND l.mode = 'AccessExclusiveLock'))
-	SELECT nspname || '.' || relname,
-		(xpath('/table/row/n/text()', query_to_xml(format('SELECT count(*) AS n FROM ONLY %I.%I', nspname, relname), false, false, '')))[1]::text::bigint
+	SELECT json_object_agg(nspname || '.' || relname,
+		(xpath('/table/row/n/text()', query_to_xml(format('SELECT count(*) AS n FROM ONLY %I.%I', nspname, relname), false, false, '')))[1]::text::bigint)
 	FROM free WHERE pg_relation_size(oid) <= 128 * 8192`
 
 // correctRowEstimates corrects the estimates of small tables. If the tables cannot be read, the estimates stay.
 func (c *Conn) correctRowEstimates(ctx context.Context, tables map[string]schema.Table) {
-	countsByTable := map[string]int64{}
-	err := c.queryReadOnly(ctx, explainLockTimeout, func(rows pgx.Rows) error {
-		var key string
-		var count int64
-		err := rows.Scan(&key, &count)
-		countsByTable[key] = count
-		return err
-	}, smallTableRowsSQL, slices.Collect(maps.Keys(tables)))
+	var countsByTable map[string]int64
+	err := c.queryReadOnly(ctx, explainLockTimeout, &countsByTable, smallTableRowsSQL, slices.Collect(maps.Keys(tables)))
 	if err != nil {
 		return
 	}
@@ -130,7 +114,8 @@ func (c *Conn) correctRowEstimates(ctx context.Context, tables map[string]schema
 }
 
 // tableUseSQL reads the counters from which ScansPerSecond and WritesPerSecond are computed.
-const tableUseSQL = `SELECT schemaname || '.' || relname, coalesce(seq_scan, 0) + coalesce(idx_scan, 0), n_tup_ins + n_tup_upd + n_tup_del
+const tableUseSQL = `SELECT json_object_agg(schemaname || '.' || relname,
+	ARRAY[coalesce(seq_scan, 0) + coalesce(idx_scan, 0), n_tup_ins + n_tup_upd + n_tup_del])
 	FROM pg_stat_user_tables WHERE schemaname || '.' || relname = ANY ($1)`
 
 // recentActivitySQL finds out whether any other client was active in this database lately. It counts sessions whose
@@ -153,17 +138,15 @@ func (c *Conn) measureRecentUse(ctx context.Context, tables map[string]schema.Ta
 		return
 	}
 	keys := slices.Collect(maps.Keys(tables))
-	var before, after map[string][2]float64
+	var before, after map[string][2]float64 // scans and writes, by table
 	seconds := useSampleDuration.Seconds()
 	if hasActivity {
-		var err error
-		before, err = c.readUseCounters(ctx, keys)
+		err := c.queryReadOnly(ctx, explainLockTimeout, &before, tableUseSQL, keys)
 		startedAt := time.Now()
 		if err != nil || !ops.Sleep(ctx, useSampleDuration) {
 			return
 		}
-		after, err = c.readUseCounters(ctx, keys)
-		if err != nil {
+		if err := c.queryReadOnly(ctx, explainLockTimeout, &after, tableUseSQL, keys); err != nil {
 			return
 		}
 		seconds = time.Since(startedAt).Seconds()
@@ -177,18 +160,6 @@ func (c *Conn) measureRecentUse(ctx context.Context, tables map[string]schema.Ta
 			tables[key] = t
 		}
 	}
-}
-
-func (c *Conn) readUseCounters(ctx context.Context, keys []string) (scansAndWritesByTable map[string][2]float64, _ error) {
-	countersByTable := map[string][2]float64{}
-	err := c.queryReadOnly(ctx, explainLockTimeout, func(rows pgx.Rows) error {
-		var key string
-		var counts [2]float64
-		err := rows.Scan(&key, &counts[0], &counts[1])
-		countersByTable[key] = counts
-		return err
-	}, tableUseSQL, keys)
-	return countersByTable, err
 }
 
 const (
@@ -270,7 +241,7 @@ func (c *Conn) CountRows(ctx context.Context, countQueries []string) (countsByQu
 		settingsSQL := fmt.Sprintf("SELECT set_config('statement_timeout', '%d', true), set_config('row_security', 'off', true)",
 			max(1, time.Until(countUntil).Milliseconds()))
 		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
-		err := c.queryReadOnlyWithSetting(ctx, settingsSQL, explainLockTimeout, scanInto(&n), markedSQL)
+		err := c.queryReadOnlyWithSetting(ctx, settingsSQL, explainLockTimeout, &n, markedSQL)
 		if connect.SQLState(err) == pgerrcode.QueryCanceled {
 			n, err = lint.CountTimedOut, nil
 		}
@@ -284,7 +255,7 @@ func (c *Conn) CountRows(ctx context.Context, countQueries []string) (countsByQu
 // estimateAffectedRows asks the planner about one statement. The extended protocol refuses a text with a second one.
 func (c *Conn) estimateAffectedRows(ctx context.Context, sql string) (int64, error) {
 	var plans []struct{ Plan planNode }
-	err := c.queryReadOnlyWithSetting(ctx, c.roleSearchPathSQL(), explainLockTimeout, scanInto(&plans), "EXPLAIN (FORMAT JSON) "+sql)
+	err := c.queryReadOnlyWithSetting(ctx, c.roleSearchPathSQL(), explainLockTimeout, &plans, "EXPLAIN (FORMAT JSON) "+sql)
 	if err != nil {
 		return 0, err
 	}

@@ -191,14 +191,12 @@ func querySessionActivity(ctx context.Context, conn *pgx.Conn, pid uint32) (acti
 	case phase == "":
 		return "", nil
 	case totalBlocks > 0:
-		phase += formatPercent(blocks, totalBlocks)
+		phase += fmt.Sprintf(", %d%%", 100*blocks/totalBlocks)
 	case totalTuples > 0:
-		phase += formatPercent(tuples, totalTuples)
+		phase += fmt.Sprintf(", %d%%", 100*tuples/totalTuples)
 	}
 	return phase, nil
 }
-
-func formatPercent(done, total int64) string { return fmt.Sprintf(", %d%%", 100*done/total) }
 
 // describeTransaction describes a session and when its transaction began. ConnectedAt must have the start of the
 // transaction.

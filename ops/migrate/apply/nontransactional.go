@@ -75,18 +75,11 @@ func waitsForSnapshots(p PreparedStep) bool {
 
 // recordStart records that the file has begun, and commits that before anything runs.
 func (r *run) recordStart(ctx context.Context, stepIndex int, p PreparedStep) error {
-	if err := r.exec(ctx, cleanSessionSQL+resetSettingsSQL+r.durableSettingsSQL()+"; BEGIN; "+r.createMissingTablesSQL(r.existing)); err != nil {
-		return err
-	}
-	b := &pgx.Batch{}
 	check := r.tool().StartCheck
 	if p.Step.Resume {
 		check = r.tool().UnfinishedRow
 	}
-	queueHistoryStatements(b, check(r.historyStep(p)))
-	r.queueStepRecord(b, stepIndex, p)
-	queueHistoryStatements(b, r.tool().VisibleStart(r.historyStep(p))...)
-	if err := r.conn.SendBatch(ctx, b).Close(); err != nil {
+	if err := r.beginAndRecordStart(ctx, stepIndex, p, check, r.tool().VisibleStart); err != nil {
 		return err
 	}
 	return r.exec(ctx, "COMMIT")

@@ -15,6 +15,7 @@ import (
 	pg_query "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -60,7 +61,7 @@ func isCommitUncertain(r *run, wasCommitSent bool, err error) bool {
 
 // tryTransaction runs the transaction once. wasCommitSent is true if COMMIT may have reached the server.
 func (r *run) tryTransaction(ctx context.Context, stepIndex int, p PreparedStep) (f Failure, wasCommitSent bool, err error) {
-	err = r.runWatched(ctx, func() error { return r.beginTransactionAndRecordStart(ctx, stepIndex, p) },
+	err = r.runWatched(ctx, func() error { return r.beginAndRecordStart(ctx, stepIndex, p, r.tool().StartCheck, r.tool().Start) },
 		func(activity string) { r.reportProgress(p, 0, "migration history: "+activity) })
 	if err != nil {
 		return Failure{InRecord: true}, false, err
@@ -96,16 +97,19 @@ func (r *run) runStatements(ctx context.Context, p PreparedStep, first, end int)
 	return 0, nil
 }
 
-// beginTransactionAndRecordStart begins the transaction and first writes dbbot's own row. A second run of the same request fails on
-// that row before it has done anything.
-func (r *run) beginTransactionAndRecordStart(ctx context.Context, stepIndex int, p PreparedStep) error {
+// beginAndRecordStart begins a transaction, checks the tool's history, and writes dbbot's own row and the tool's start of the step. A
+// second run of the same request fails on that row before it has done anything.
+func (r *run) beginAndRecordStart(
+	ctx context.Context, stepIndex int, p PreparedStep,
+	check func(migrate.HistoryStep) migrate.HistoryStatement, start func(migrate.HistoryStep) []migrate.HistoryStatement,
+) error {
 	if err := r.exec(ctx, cleanSessionSQL+resetSettingsSQL+r.durableSettingsSQL()+"; BEGIN; "+r.createMissingTablesSQL(r.existing)); err != nil {
 		return err
 	}
 	b := &pgx.Batch{}
-	queueHistoryStatements(b, r.tool().StartCheck(r.historyStep(p)))
+	queueHistoryStatements(b, check(r.historyStep(p)))
 	r.queueStepRecord(b, stepIndex, p)
-	queueHistoryStatements(b, r.tool().Start(r.historyStep(p))...)
+	queueHistoryStatements(b, start(r.historyStep(p))...)
 	return r.conn.SendBatch(ctx, b).Close()
 }
 
@@ -250,23 +254,22 @@ const (
 func (r *run) retryWhileLocked(ctx context.Context, p PreparedStep, statementIndex int, do func() (isUndone bool, err error)) error {
 	defer r.reportBlockerChange(nil)
 	startedAt := time.Now()
-	maxDelay := minRetryDelay
-	for nextAttempt := 2; ; nextAttempt++ {
+	for retry := 0; ; retry++ {
 		isUndone, err := do()
 		isLockConflict := isLockTimeout(err) || connect.SQLState(err) == pgerrcode.DeadlockDetected
 		if err == nil || !isUndone || !isLockConflict || ctx.Err() != nil {
 			return err
 		}
+		maxDelay := ops.Backoff(minRetryDelay, maxRetryDelay, retry)
 		delay := maxDelay/2 + rand.N(maxDelay/2)
 		if time.Since(startedAt)+delay+r.lockTimeout > r.lockRetryTimeout {
 			return err
 		}
 		r.reportProgress(p, statementIndex, fmt.Sprintf(
-			"no lock within %s, rolled back to let others continue: %s. Attempt %d is next", r.lockTimeout, r.describeBlocker(), nextAttempt))
+			"no lock within %s, rolled back to let others continue: %s. Attempt %d is next", r.lockTimeout, r.describeBlocker(), retry+2))
 		if !ops.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
-		maxDelay = min(2*maxDelay, maxRetryDelay)
 	}
 }
 

@@ -3,7 +3,6 @@ package neon
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -42,15 +41,14 @@ func (b *Branch) ReadActivity(ctx context.Context) (Activity, error) {
 	}
 
 	computes = ops.Filter(computes, func(c compute) bool { return c.BranchID == live.ID })
-	i := slices.IndexFunc(computes, func(c compute) bool { return string(c.Host) == b.host })
-	if i < 0 {
-		i = slices.IndexFunc(computes, func(c compute) bool { return c.Type == "read_write" })
+	c, exists := ops.Find(computes, func(c compute) bool { return string(c.Host) == b.host })
+	if !exists {
+		c, exists = ops.Find(computes, func(c compute) bool { return c.Type == "read_write" })
 	}
-	if i < 0 {
+	if !exists {
 		return Activity{}, &ops.Error{Message: "The branch has no compute at Neon.", Hint: "Add one in Neon's console."}
 	}
 
-	c := computes[i]
 	return Activity{
 		Host: string(c.Host), IsActive: c.State == "active", IsSuspended: c.State == "idle", LastActiveAt: c.LastActiveAt.Time,
 		SuspendTimeout: cmp.Or(time.Duration(c.SuspendSeconds)*time.Second, defaultSuspendTimeout),

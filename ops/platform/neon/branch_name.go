@@ -2,7 +2,6 @@ package neon
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -19,14 +18,13 @@ func (b *Branch) FindBranchName(ctx context.Context, id string) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		if i := slices.IndexFunc(computes, func(c compute) bool { return string(c.Host) == b.host }); i >= 0 {
-			id = string(computes[i].BranchID)
-		}
+		own, _ := ops.Find(computes, func(c compute) bool { return string(c.Host) == b.host })
+		id = string(own.BranchID)
 	}
 
-	i := slices.IndexFunc(branches, func(br branch) bool { return string(br.ID) == id })
-	if i < 0 {
+	found, exists := ops.Find(branches, func(br branch) bool { return string(br.ID) == id })
+	if !exists {
 		return "", &ops.Error{Message: "No branch of this project has the database.", Hint: "Check the project's id."}
 	}
-	return string(branches[i].Name), nil
+	return string(found.Name), nil
 }

@@ -234,14 +234,11 @@ func (p projectState) buildHistory(now time.Time) restorepoint.History {
 			})
 		}
 	}
-	hosts := map[rest.LenientText]string{}
-	for _, c := range slices.Backward(p.computes) { // so that the first compute of a branch remains
-		hosts[c.BranchID] = string(c.Host)
-	}
 	for _, br := range p.branches {
 		if restorepoint.IsCopyName(string(br.Name)) {
+			own, _ := ops.Find(p.computes, func(c compute) bool { return c.BranchID == br.ID })
 			history.Copies = append(history.Copies, restorepoint.Copy{
-				Name: string(br.Name), CreatedAt: br.CreatedAt.Time, NoDeleteReason: p.explainWhyNotDeletable(br), Host: hosts[br.ID],
+				Name: string(br.Name), CreatedAt: br.CreatedAt.Time, NoDeleteReason: p.explainWhyNotDeletable(br), Host: string(own.Host),
 			})
 		}
 	}
@@ -295,11 +292,8 @@ func (p projectState) explainWhyNotDeletable(br branch) string {
 		if id == br.ID {
 			return "the live branch is based on it. Neon stores the data that they share only once."
 		}
-		i := slices.IndexFunc(p.branches, func(other branch) bool { return other.ID == id })
-		if i < 0 {
-			break
-		}
-		id = p.branches[i].ParentID
+		parent, _ := ops.Find(p.branches, func(other branch) bool { return other.ID == id })
+		id = parent.ParentID
 	}
 	var names []string
 	for _, other := range p.branches {

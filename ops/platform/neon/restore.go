@@ -127,11 +127,9 @@ func (b *Branch) restoreSnapshotInPlace(
 		return err
 	}
 	c.isDone = func(s projectState) bool {
-		i := branchIndex(s.branches, newName)
-		if i >= 0 {
-			newBranch = s.branches[i]
-		}
-		return i >= 0
+		var exists bool
+		newBranch, exists = ops.Find(s.branches, func(br branch) bool { return string(br.Name) == newName })
+		return exists
 	}
 	if err := b.runChange(ctx, report, c); err != nil {
 		return err

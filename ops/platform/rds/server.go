@@ -120,7 +120,7 @@ func (s server) isBroken() bool {
 
 // listInstances reads all instances in the region, because Amazon cannot filter by dbbot's tags.
 func (s *Server) listInstances(ctx context.Context) (instances []server, _ error) {
-	err := s.readAllPages(ctx, newActionForm("DescribeDBInstances"), func(ctx context.Context, form url.Values) (string, error) {
+	err := readAllPages(newActionForm("DescribeDBInstances"), func(form url.Values) (string, error) {
 		var answer struct {
 			Marker    string   `xml:"DescribeDBInstancesResult>Marker"`
 			Instances []server `xml:"DescribeDBInstancesResult>DBInstances>DBInstance"`
@@ -134,7 +134,7 @@ func (s *Server) listInstances(ctx context.Context) (instances []server, _ error
 
 // listClusters reads all clusters in the region and adds their members from instances.
 func (s *Server) listClusters(ctx context.Context, instances []server) (clusters []server, _ error) {
-	err := s.readAllPages(ctx, newActionForm("DescribeDBClusters"), func(ctx context.Context, form url.Values) (string, error) {
+	err := readAllPages(newActionForm("DescribeDBClusters"), func(form url.Values) (string, error) {
 		var answer struct {
 			Marker   string `xml:"DescribeDBClustersResult>Marker"`
 			Clusters []struct {
@@ -228,7 +228,7 @@ func (s *Server) listSnapshots(ctx context.Context, srv server) (snapshots []sna
 	if srv.IsCluster {
 		form = newActionForm("DescribeDBClusterSnapshots", "DBClusterIdentifier", srv.ID)
 	}
-	err := s.readAllPages(ctx, form, func(ctx context.Context, form url.Values) (string, error) {
+	err := readAllPages(form, func(form url.Values) (string, error) {
 		var answer struct {
 			Marker   string     `xml:"DescribeDBSnapshotsResult>Marker"`
 			Further  string     `xml:"DescribeDBClusterSnapshotsResult>Marker"`
@@ -287,12 +287,10 @@ func (s *Server) sendChange(ctx context.Context, form url.Values) error {
 }
 
 // readAllPages calls readPage for each page of a list. readPage returns the marker of the next page, or an empty string.
-func (s *Server) readAllPages(
-	ctx context.Context, form url.Values, readPage func(context.Context, url.Values) (marker string, err error),
-) error {
+func readAllPages(form url.Values, readPage func(url.Values) (marker string, err error)) error {
 	form.Set("MaxRecords", "100")
 	for range maxPages {
-		marker, err := readPage(ctx, form)
+		marker, err := readPage(form)
 		if err != nil || marker == "" {
 			return err
 		}

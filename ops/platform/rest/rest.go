@@ -219,11 +219,7 @@ func (s *Service) sendOnce(ctx context.Context, c apiCall) error {
 	case len(answer) > maxAnswerBytes:
 		return fmt.Errorf("%w: it has more than %d bytes", errUnreadable, maxAnswerBytes)
 	}
-	decode := json.Unmarshal
-	if isXML(response) {
-		decode = xml.Unmarshal
-	}
-	if err := decode(answer, c.into); err != nil {
+	if err := decodeAnswer(response, answer, c.into); err != nil {
 		return fmt.Errorf("%w: %T at %s", errUnreadable, err, c.path) // err itself may quote the answer
 	}
 	if c.etag != nil {
@@ -232,8 +228,11 @@ func (s *Service) sendOnce(ctx context.Context, c apiCall) error {
 	return nil
 }
 
-func isXML(response *http.Response) bool {
-	return strings.Contains(response.Header.Get("Content-Type"), "xml")
+func decodeAnswer(response *http.Response, answer []byte, result any) error {
+	if strings.Contains(response.Header.Get("Content-Type"), "xml") {
+		return xml.Unmarshal(answer, result)
+	}
+	return json.Unmarshal(answer, result)
 }
 
 // maxQuotedLength limits quotes from a service's error, in characters.
@@ -271,12 +270,8 @@ func parseRefusal(response *http.Response, answer []byte) *Refusal {
 	}
 	var outer errorText
 	var inner struct{ Error, Err errorText }
-	decode := json.Unmarshal
-	if isXML(response) {
-		decode = xml.Unmarshal
-	}
-	_ = decode(answer, &outer) // a proxy may answer with HTML; then the status has to be enough
-	_ = decode(answer, &inner)
+	_ = decodeAnswer(response, answer, &outer) // a proxy may answer with HTML; then the status has to be enough
+	_ = decodeAnswer(response, answer, &inner)
 	r := &Refusal{Status: response.StatusCode}
 	r.Code = PrintableFirstLine(string(cmp.Or(inner.Error.Code, inner.Err.Code, outer.Code)), maxQuotedLength)
 	r.Message = PrintableFirstLine(string(cmp.Or(inner.Error.Message, inner.Err.Message, outer.Message, outer.Detail)), maxQuotedLength)
