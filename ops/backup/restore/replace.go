@@ -200,7 +200,8 @@ func (s *server) describeLiveSessionsByRole(ctx context.Context) (sessions []str
 // findFreeDatabaseName never truncates.
 func (s *server) findFreeDatabaseName(ctx context.Context, wanted string) (string, error) {
 	if excess := len(wanted) - maxBaseName; excess > 0 {
-		wanted = wanted[:len(wanted)-dateSuffixLength-excess] + wanted[len(wanted)-dateSuffixLength:]
+		dateStart := len(wanted) - dateSuffixLength
+		wanted = strings.ToValidUTF8(wanted[:dateStart-excess], "") + wanted[dateStart:] // without half a character
 	}
 	for n := 1; ; n++ {
 		name := wanted

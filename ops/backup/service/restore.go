@@ -6,8 +6,9 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -17,8 +18,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/roles"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 type Destination struct {
@@ -109,7 +108,8 @@ func (s *Service) leaseBackup(ctx context.Context, database string, id backup.ID
 		return leased, err
 	}
 	leased.release, err = o.AcquireReadLease(ctx, id, reader)
-	if errors.Is(err, backup.ErrMissing) || errors.Is(err, catalogue.ErrBeingDeleted) || ctx.Err() != nil {
+	isCancelled := err != nil && ctx.Err() != nil
+	if isCancelled || errors.Is(err, backup.ErrMissing) || errors.Is(err, catalogue.ErrBeingDeleted) {
 		return leased, err
 	}
 	if err != nil {
@@ -197,7 +197,7 @@ func (s *Service) ListInspectionCopies(ctx context.Context, database string) ([]
 		return nil, err
 	}
 	copies, err := restore.ListRestoredCopies(ctx, s.restoreTarget(database, Origin{}).URL)
-	copies = slices.DeleteFunc(copies, func(c restore.RetainedDatabase) bool { return !strings.HasPrefix(string(c.BackupID), database+"-") })
+	copies = slices.DeleteFunc(copies, func(c restore.RetainedDatabase) bool { return c.BackupID.Database() != database })
 	return copies, markRetryableIfUnreachable(err)
 }
 

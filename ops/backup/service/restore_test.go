@@ -1,0 +1,104 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/catalogue"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// takeBackup returns a service for the database, and the id of its first backup.
+func takeBackup(t *testing.T, d Database) (*Service, backup.ID) {
+	t.Helper()
+	s := New(nil, d)
+	t.Cleanup(func() { _ = s.Close() })
+
+	manifest, err := s.TakeBackup(t.Context(), d.Name, Origin{}, ignoreProgress)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, manifest.ID
+}
+
+func TestInspectionCopyDoesNotBelongToDatabaseWithShorterName(t *testing.T) {
+	t.Parallel()
+	production := newShopDatabase(t)
+	production.Name = "billing"
+	staging := production
+	staging.Name = "billing-staging"
+	s, id := takeBackup(t, staging)
+
+	copied := Destination{Name: "billing_staging_copy", DropAt: time.Now().Add(time.Hour)}
+	if _, err := s.Restore(t.Context(), staging.Name, id, copied, Origin{}, ignoreProgress); err != nil {
+		t.Fatal(err)
+	}
+
+	both := New(nil, production, staging)
+	defer both.Close()
+	for database, want := range map[string]int{production.Name: 0, staging.Name: 1} {
+		if copies, err := both.ListInspectionCopies(t.Context(), database); err != nil || len(copies) != want {
+			t.Errorf("copies of %s = %+v, %v; want %d", database, copies, err, want)
+		}
+	}
+	if err := s.DropRetainedDatabase(t.Context(), staging.Name, copied.Name); err != nil {
+		t.Error(err)
+	}
+}
+
+// cancellingStore cancels after it has listed a lease, which is the last step of acquiring it.
+type cancellingStore struct {
+	backup.Store
+	cancel context.CancelFunc
+}
+
+func (c cancellingStore) List(ctx context.Context, prefix string) ([]backup.Object, error) {
+	objects, err := c.Store.List(ctx, prefix)
+	if _, hasLease := ops.Find(objects, func(o backup.Object) bool { return strings.Contains(o.Name, "/hold-") }); hasLease {
+		c.cancel()
+	}
+	return objects, err
+}
+
+func TestVerificationThatIsCancelledRightAfterItsLeaseEndsAndReleasesIt(t *testing.T) {
+	t.Parallel()
+	d := newShopDatabase(t)
+	s, id := takeBackup(t, d)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	store := cancellingStore{s.stores[d.StoreURL].store, cancel}
+	s.stores[d.StoreURL] = storeCatalogue{store, catalogue.New(store)}
+
+	_, err := s.VerifyAndRecord(ctx, d.Name, id, backup.VerifyByChecksum, Origin{}, ignoreProgress)
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("error = %v, want the cancellation", err)
+	}
+	if b, err := s.Get(t.Context(), d.Name, id); err != nil || len(b.Leases) > 0 || b.LastVerification != nil {
+		t.Errorf("leases = %v, verification = %v, error = %v; want none", b.Leases, b.LastVerification, err)
+	}
+}
+
+func TestLongNameOfReplacedDatabaseIsCutBetweenCharacters(t *testing.T) {
+	t.Parallel()
+	d := newShopDatabase(t)
+	s, id := takeBackup(t, d)
+
+	live := "x" + strings.Repeat("ü", 30)
+	clustertest.Exec(t, d.LiveURL.Reveal(), "CREATE DATABASE "+connect.QuoteIdent(live))
+	defer clustertest.Exec(t, d.LiveURL.Reveal(), "DROP DATABASE "+connect.QuoteIdent(live)+" WITH (FORCE)")
+
+	preview, err := s.PreviewRestore(t.Context(), d.Name, id, Destination{Name: live, ReplacesLive: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := preview.ReplacedDatabase.RetainedName, "x"+strings.Repeat("ü", 21)+"_before_"; !strings.HasPrefix(got, want) {
+		t.Errorf("name = %q, want it to begin with %q", got, want)
+	}
+}
