@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,9 +66,5 @@ var invisibleCharacterNames = map[rune]string{
 
 // describeInvisibleCharacter returns, for example, "a non-breaking space (U+00A0)".
 func describeInvisibleCharacter(r rune) string {
-	name, isKnown := invisibleCharacterNames[r]
-	if !isKnown {
-		name = "an invisible character"
-	}
-	return fmt.Sprintf("%s (%U)", name, r)
+	return fmt.Sprintf("%s (%U)", cmp.Or(invisibleCharacterNames[r], "an invisible character"), r)
 }

@@ -18,10 +18,7 @@ func commandTag(n *pg_query.Node) string {
 	}
 
 	kind := strings.TrimSuffix(strings.TrimPrefix(fmt.Sprintf("%T", n.GetNode()), "*pg_query.Node_"), "Stmt")
-	if t, irregular := irregularTags[kind]; irregular {
-		return t
-	}
-	return strings.ToUpper(strings.TrimSpace(capitalLetter.ReplaceAllString(kind, " $0")))
+	return cmp.Or(irregularTags[kind], strings.ToUpper(strings.TrimSpace(capitalLetter.ReplaceAllString(kind, " $0"))))
 }
 
 var capitalLetter = lazyregexp.New(`[A-Z]`)
@@ -87,10 +84,7 @@ var irregularObjects = map[string]string{
 
 func objectTypeName(t pg_query.ObjectType) string {
 	name := strings.ReplaceAll(strings.TrimPrefix(t.String(), "OBJECT_"), "_", " ")
-	if known, irregular := irregularObjects[name]; irregular {
-		return known
-	}
-	return name
+	return cmp.Or(irregularObjects[name], name)
 }
 
 // tagByKind returns the tag of a statement type that has several tags, or "".
