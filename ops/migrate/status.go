@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -57,17 +58,11 @@ func (s Status) BranchConflicts() (sentences []string) {
 
 // CurrentName returns CurrentVersion, or the name of its migration if people know the tool's migrations by their names.
 func (s Status) CurrentName() string {
-	if s.currentName != "" {
-		return s.currentName
-	}
+	var current Migration
 	if s.Tool.Definition().UsesNames {
-		for _, m := range s.Applied {
-			if s.RecordedVersion(m) == s.CurrentVersion {
-				return m.Name
-			}
-		}
+		current, _ = ops.Find(s.Applied, func(m Migration) bool { return s.RecordedVersion(m) == s.CurrentVersion })
 	}
-	return s.CurrentVersion
+	return cmp.Or(s.currentName, current.Name, s.CurrentVersion)
 }
 
 func (m MigrationSet) CompareWith(h History) Status {
@@ -125,24 +120,16 @@ func (s *Status) compareEachMigration(rows map[string]HistoryRow, newestAppliedV
 
 // findMigration finds a migration by its name or by its version. For golang-migrate, leading zeros of the version do not matter.
 func (s Status) findMigration(nameOrVersion string) (Migration, bool) {
-	for _, m := range s.set.Migrations {
-		if m.Name == nameOrVersion {
-			return m, true
-		}
+	if m, found := ops.Find(s.set.Migrations, func(m Migration) bool { return m.Name == nameOrVersion }); found {
+		return m, true
 	}
 	version, err := strconv.ParseUint(nameOrVersion, 10, 64)
-	isVersion := err == nil
-	definition := s.Tool.Definition()
-	for _, m := range s.set.Migrations {
-		isMatch := isVersion && m.Version == version
-		if !definition.StoresOnlyVersion {
-			isMatch = definition.RecordedVersion(m) == nameOrVersion
+	return ops.Find(s.set.Migrations, func(m Migration) bool {
+		if s.Tool.Definition().StoresOnlyVersion {
+			return err == nil && m.Version == version
 		}
-		if isMatch {
-			return m, true
-		}
-	}
-	return Migration{}, false
+		return s.RecordedVersion(m) == nameOrVersion
+	})
 }
 
 // reportAndUseMisplacedHistory reports if the migration history is not where the tool looks. If the tool's table is missing or empty,

@@ -39,7 +39,6 @@ type Reader struct {
 
 	databases map[string]*database
 	client    *ask.Client
-	log       *slog.Logger
 }
 
 // database is a Database with its connections and what dbbot remembers between reads.
@@ -58,7 +57,7 @@ type database struct {
 
 // NewReader prepares a reader without I/O. The error for an invalid URL is an *ops.Error that does not contain the URL.
 func NewReader(databases []Database, log *slog.Logger) (*Reader, error) {
-	r := &Reader{databases: map[string]*database{}, client: ask.NewClient(log), log: log}
+	r := &Reader{databases: map[string]*database{}, client: ask.NewClient(log)}
 	for _, d := range databases {
 		opened, err := newDatabase(r.client, d)
 		if err != nil {

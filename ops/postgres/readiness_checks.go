@@ -150,9 +150,9 @@ func (s SafetySettings) checkTimeouts() ops.Finding {
 	return okFinding("set for all roles here")
 }
 
-// suggestedTimeouts are reasonable first values. They are dbbot's own choice.
 var timeoutSubjects = map[string]string{"statement_timeout": "statements", "idle_in_transaction_session_timeout": "idle transactions"}
 
+// suggestedTimeouts are reasonable first values. They are dbbot's own choice.
 var suggestedTimeouts = map[string]string{"statement_timeout": "60s", "idle_in_transaction_session_timeout": "60s"}
 
 // maxUnpooledConnections is the number of sessions from which a server needs a pooler, because the sessions themselves use up

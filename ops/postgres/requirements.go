@@ -67,13 +67,6 @@ func maySelect(systemTable string) ask.Condition {
 	return requirePrivilege("has_table_privilege('"+systemTable+"', 'SELECT')", "table "+systemTable)
 }
 
-// SaveSearchPathSQL stores the schemas of the search path in the setting dbbot.path. SafeSearchPathSQL then lets a query
-// read them with only PostgreSQL's own names in sight.
-const (
-	SaveSearchPathSQL = "SELECT pg_catalog.set_config('dbbot.path', pg_catalog.current_schemas(true)::pg_catalog.text, true)"
-	SafeSearchPathSQL = "SET LOCAL search_path TO pg_catalog, pg_temp"
-)
-
 // statStatementsConditions returns the conditions for a query of pg_stat_statements. After pg_upgrade, the extension can
 // be older than the server, and lack a view or a column.
 func statStatementsConditions(querySQL string) []ask.Condition {

@@ -33,7 +33,7 @@ type Settings struct {
 }
 
 type Setting struct {
-	Name               string `json:"name"` // unit of Value and Default, such as "8kB"
+	Name               string `json:"name"`
 	Unit               string `json:"unit"` // of Value and Default: "8kB"
 	Value              string `json:"value"`
 	Default            string `json:"default"`
@@ -83,12 +83,8 @@ func (r *Reader) Settings(ctx context.Context, name string) (s SettingsReport) {
 
 // findSetting returns a setting, or the zero value if it was not read.
 func (s Settings) findSetting(name string) Setting {
-	for _, setting := range s.Settings {
-		if setting.Name == name {
-			return setting
-		}
-	}
-	return Setting{}
+	setting, _ := ops.Find(s.Settings, func(setting Setting) bool { return setting.Name == name })
+	return setting
 }
 
 // Findings judges unsafe settings, and changes that have not taken effect yet.

@@ -54,13 +54,10 @@ func (s Statement) withoutHiddenColumns(tables []Table) (string, error) {
 }
 
 func (s Statement) findTable(tables []Table, reference *pg.RangeVar) (_ Table, found bool) {
-	for _, table := range tables {
+	return ops.Find(tables, func(table Table) bool {
 		isInSchema := reference.GetSchemaname() == table.Schema || reference.GetSchemaname() == "" && table.IsInPath
-		if isInSchema && reference.GetRelname() == table.Name {
-			return table, true
-		}
-	}
-	return Table{}, false
+		return isInSchema && reference.GetRelname() == table.Name
+	})
 }
 
 // selectVisibleColumns returns (SELECT id, name FROM public.users) AS users.

@@ -1,6 +1,7 @@
 package vercel
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -172,13 +173,9 @@ func (p *Project) ListVariables(ctx context.Context) (Variables, error) {
 	}
 	found := Variables{HiddenCount: own.HiddenProductionEnvCount, LacksShared: err != nil}
 	for _, v := range slices.Concat(own.Envs, shared.Data) {
-		changedAt := v.UpdatedAt.Time
-		if changedAt.IsZero() {
-			changedAt = v.CreatedAt.Time
-		}
 		found.All = append(found.All, Variable{
 			Name: rest.PrintableFirstLine(string(v.Key), maxNameLength), Environments: v.Target,
-			Branch: rest.PrintableFirstLine(string(v.GitBranch), maxNameLength), ChangedAt: changedAt,
+			Branch: rest.PrintableFirstLine(string(v.GitBranch), maxNameLength), ChangedAt: cmp.Or(v.UpdatedAt, v.CreatedAt).Time,
 		})
 	}
 	return found, nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -34,21 +36,9 @@ func NewClient(log *slog.Logger) *Client {
 
 // databaseServer is what the databases of one server share.
 type databaseServer struct {
-	readSlots     chan struct{} // one element for each running read
+	readSlots     *semaphore.Weighted // each running read holds one
 	databaseCount int
 }
-
-// awaitReadSlot returns false if ctx ended first. Otherwise the caller must call releaseReadSlot afterwards.
-func (d *databaseServer) awaitReadSlot(ctx context.Context) bool {
-	select {
-	case d.readSlots <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (d *databaseServer) releaseReadSlot() { <-d.readSlots }
 
 type Database struct {
 	Reader *Conn // the connection that is kept
@@ -84,7 +74,7 @@ func (c *Client) AddDatabase(reader, owner ConnConfig) (*Database, error) {
 	}
 	server := conn.ServerAddress()
 	if c.servers[server] == nil {
-		c.servers[server] = &databaseServer{readSlots: make(chan struct{}, maxReadsPerServer)}
+		c.servers[server] = &databaseServer{readSlots: semaphore.NewWeighted(maxReadsPerServer)}
 	}
 	d.server = c.servers[server]
 	d.index = d.server.databaseCount

@@ -172,10 +172,10 @@ func (d *Database) splitByPermission(queries []Query) (permitted, denied []Query
 
 func (d *Database) runQueries(ctx context.Context, r *Read, role Role, queries []Query) {
 	defer d.recoverPanic(r.setDown)
-	if !d.server.awaitReadSlot(ctx) {
+	if d.server.readSlots.Acquire(ctx, 1) != nil {
 		return // the outcome says already that dbbot had no time for this database
 	}
-	defer d.server.releaseReadSlot()
+	defer d.server.readSlots.Release(1)
 	r.updateUnlessAbandoned(func() { r.down, r.connectStart = d.Reader.noAnswerError(stageQueued), time.Now() })
 	conn, release, err := d.acquire(ctx, role)
 	if err != nil {
@@ -230,10 +230,10 @@ func (d *Database) storeReadError(r *Read, unanswered []Query, err error) {
 func (d *Database) runDeniedAsOwner(ctx context.Context, r *Read, queries []Query) {
 	setFault := func(fault *ops.Error) { r.updateUnlessAbandoned(func() { storeFault(queries, fault) }) }
 	defer d.recoverPanic(setFault)
-	if len(queries) == 0 || !d.server.awaitReadSlot(ctx) {
+	if len(queries) == 0 || d.server.readSlots.Acquire(ctx, 1) != nil {
 		return
 	}
-	defer d.server.releaseReadSlot()
+	defer d.server.readSlots.Release(1)
 	if d.Owner.acquire(ctx) != nil {
 		return
 	}

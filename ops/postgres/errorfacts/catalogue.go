@@ -116,14 +116,10 @@ func (c Catalogue) FindConstraint(e errorcause.Error) (_ Table, _ Constraint, fo
 
 // FindColumn returns the column of this name, or else one that differs only in letter case and underscores.
 func (t Table) FindColumn(name string) (_ Column, found bool) {
-	i := slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == name })
-	if i < 0 {
-		i = slices.IndexFunc(t.Columns, func(c Column) bool { return isSimilarName(c.Name, name) })
+	if column, found := ops.Find(t.Columns, func(c Column) bool { return c.Name == name }); found {
+		return column, true
 	}
-	if i < 0 {
-		return Column{}, false
-	}
-	return t.Columns[i], true
+	return ops.Find(t.Columns, func(c Column) bool { return isSimilarName(c.Name, name) })
 }
 
 // Accepts reports whether a call with these named arguments fits the function.

@@ -3,6 +3,7 @@
 package errorfacts
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -116,9 +117,4 @@ func (r Reader) readRows(ctx context.Context, database, file string, args ...str
 }
 
 // Fault says why the facts are missing. It is nil if they were read.
-func (r Report) Fault() *ops.Error {
-	if r.Down != nil {
-		return r.Down
-	}
-	return r.Catalogue.Fault
-}
+func (r Report) Fault() *ops.Error { return cmp.Or(r.Down, r.Catalogue.Fault) }

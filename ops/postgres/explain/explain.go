@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sideeffects"
 )
 
 // Explainer plans statements over the connections of a Reader.
@@ -223,7 +224,7 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 	var planContext postgres.Reading[PlanContext]
 	contextQuery := postgres.QueryInto("reach", &planContext).
 		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes)).
-		WithPreludes(p.searchPathSQL, postgres.SaveSearchPathSQL, postgres.SafeSearchPathSQL)
+		WithPreludes(p.searchPathSQL, sideeffects.SaveSearchPathSQL, "SET LOCAL search_path TO pg_catalog, pg_temp")
 	header := reader.RunQueriesAs(ctx, r.Target.Database, role, contextQuery)
 	r.Took += header.Took
 	r.Fault = cmp.Or(header.Down, planContext.Fault)

@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -22,10 +23,6 @@ func (e *Explainer) ExplainObserved(ctx context.Context, databaseName string, qu
 
 // MissingIndex returns the index that the most important remark recommends, or the zero value.
 func (r Report) MissingIndex() postgres.IndexAdvice {
-	for _, remark := range r.Remarks() {
-		if remark.Index.SQL != "" {
-			return remark.Index
-		}
-	}
-	return postgres.IndexAdvice{}
+	remark, _ := ops.Find(r.Remarks(), func(remark PlanRemark) bool { return remark.Index.SQL != "" })
+	return remark.Index
 }

@@ -228,12 +228,8 @@ func (p PlanContext) tableOf(node *PlanNode) PlanTable {
 	if node.Table == "" || node.NodeType == "ModifyTable" {
 		return PlanTable{}
 	}
-	for _, t := range p.Tables {
-		if t.Name == node.Table && t.Schema == node.Schema {
-			return t
-		}
-	}
-	return PlanTable{}
+	table, _ := ops.Find(p.Tables, func(t PlanTable) bool { return t.Name == node.Table && t.Schema == node.Schema })
+	return table
 }
 
 // remarkOnNestedLoop returns a remark if the inner side of a nested loop runs for many rows.

@@ -187,7 +187,8 @@ func (p plannableStatement) replaceConstants() (plannableStatement, *ops.Error) 
 		return p, &ops.Error{Message: "dbbot could not remove its values.", Cause: err}
 	}
 	lastParameter, keptConstants := int32(p.parameterCount), map[*pg_query.Node]bool{}
-	visitNodes(tree.ProtoReflect(), func(n *pg_query.Node) {
+	markTypeModifiers(tree, keptConstants)
+	sqltree.Walk(tree.GetStmts()[0].GetStmt(), func(n *pg_query.Node) {
 		markColumnNumbers(n.GetSelectStmt(), keptConstants)
 		markJSONKeys(n.GetAExpr(), keptConstants)
 		typeName, isConstant := constantType(n)
@@ -210,6 +211,16 @@ func (p plannableStatement) replaceConstants() (plannableStatement, *ops.Error) 
 	general, fault := parsePlannable(sql)
 	general.searchPathSQL = p.searchPathSQL
 	return general, fault
+}
+
+// markTypeModifiers finds the numbers in type names, which are lengths and no values.
+func markTypeModifiers(tree *pg_query.ParseResult, modifiers map[*pg_query.Node]bool) {
+	sqltree.WalkMessages(tree.ProtoReflect(), func(m protoreflect.Message) {
+		typeName, _ := m.Interface().(*pg_query.TypeName)
+		for _, n := range typeName.GetTypmods() {
+			modifiers[n] = true
+		}
+	})
 }
 
 // markColumnNumbers finds the numbers that refer to a column and are no values, as in ORDER BY 1.
@@ -272,26 +283,4 @@ func constantType(n *pg_query.Node) (typeName string, isConstant bool) {
 	isEmptyRow := n.GetRowExpr() != nil && len(n.GetRowExpr().GetArgs()) == 0
 	isXMLOrJSON := n.GetXmlExpr() != nil || n.GetJsonObjectConstructor() != nil || n.GetJsonArrayConstructor() != nil
 	return "", isEmptyArray || isEmptyRow || isXMLOrJSON
-}
-
-// visitNodes visits a parse tree, parents first. It skips type names, whose numbers are lengths and no values.
-func visitNodes(m protoreflect.Message, visit func(*pg_query.Node)) {
-	switch n := m.Interface().(type) {
-	case *pg_query.TypeName:
-		return
-	case *pg_query.Node:
-		visit(n)
-	}
-	m.Range(func(d protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case d.Message() == nil:
-		case d.IsList():
-			for i := range v.List().Len() {
-				visitNodes(v.List().Get(i).Message(), visit)
-			}
-		default:
-			visitNodes(v.Message(), visit)
-		}
-		return true
-	})
 }
