@@ -3,8 +3,6 @@ package query
 import (
 	"slices"
 	"strings"
-
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // Pattern names columns to hide. Each part is a name in any letter case, or * for all.
@@ -32,32 +30,4 @@ func (p Pattern) String() string {
 func (p Pattern) matches(table relationName, column string) bool {
 	matchesName := func(pattern, name string) bool { return pattern == "*" || strings.EqualFold(pattern, name) }
 	return matchesName(p.Schema, table.Schema) && matchesName(p.Table, table.Name) && matchesName(p.Column, column)
-}
-
-var (
-	wordBoundary = lazyregexp.New(`([a-z0-9])([A-Z])|([A-Z])([A-Z][a-z])`)
-
-	// secretName matches names in snake_case.
-	secretName = lazyregexp.New(`passw(or)?d|passphrase|secret(s|_|$)|apikey|credential|` +
-		`(^|_)(pass|pwd|pin|salt|otp|totp|jwt|(access|refresh|auth|session)?tokens?)(_|$)|` +
-		`(^|_)(api|access|private|signing|encryption|license|ssh|auth|webhook|master|hashed|service_role)_keys?(_|$)|` +
-		`(^|_)(recovery|backup|reset|verification|auth)_codes?(_|$)|(^|_)key_hash$`)
-	// descriptiveName matches columns that only describe a secret: token_type, api_key_id.
-	descriptiveName = lazyregexp.New(`_(id|type|name|prefix|scope|status|algorithm|by)$`)
-	// contentName matches columns that hold the content of their table, such as api_keys.key.
-	contentName = lazyregexp.New(`^(key|value|hash|code|digest)$`)
-)
-
-// looksSecret reports whether a column with text is named like a password, token or key.
-func looksSecret(table, column string) bool {
-	column = toSnakeCase(column)
-	if contentName.MatchString(column) {
-		return secretName.MatchString(toSnakeCase(table))
-	}
-	return secretName.MatchString(column) && !descriptiveName.MatchString(column)
-}
-
-func toSnakeCase(name string) string {
-	name = wordBoundary.ReplaceAllString(name, "$1${3}_$2$4")
-	return strings.ToLower(strings.NewReplacer("-", "_", " ", "_").Replace(name))
 }

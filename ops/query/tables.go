@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/ownership"
+	"github.com/dbbot/dbbot/ops/secrets"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -130,7 +131,7 @@ func (d Database) markHiddenColumns(table Table) {
 	hasHiddenText := slices.ContainsFunc(table.Columns, func(c TableColumn) bool { return c.CanHoldSecret && isListed(d.Hide, c) })
 
 	for i, c := range table.Columns {
-		isGuessed := c.CanHoldSecret && looksSecret(table.Name, c.Name) || c.IsSearchColumn && c.Sources == nil && hasHiddenText
+		isGuessed := c.CanHoldSecret && secrets.IsNameOfSecretColumn(table.Name, c.Name) || c.IsSearchColumn && c.Sources == nil && hasHiddenText
 		table.Columns[i].IsHidden = isListed(d.Hide, c) || isGuessed && !isListed(d.Show, c)
 	}
 

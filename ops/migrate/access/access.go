@@ -64,6 +64,8 @@ type rule struct {
 
 var rules = []rule{
 	{"changed-access", ops.Warning, (*review).checkChangedAccess, ""},
+	{"changed-access", ops.Warning, (*review).checkOpenPolicies, ""},
+	{"changed-access", ops.Warning, (*review).checkPrivateColumns, ""},
 	{"policy-changed", ops.Warning, (*review).checkChangedPolicies, "A wider condition shows rows of other users. A narrower one hides rows without an error."},
 	{"no-row-security", ops.Warning, (*review).checkExposedRows, ""},
 	{"grants", ops.Warning, (*review).checkGrants, newAccessText},
@@ -71,7 +73,9 @@ var rules = []rule{
 }
 
 // RuleNames are the names by which a file can allow a finding.
-func RuleNames() []string { return ops.Map(rules, func(r rule) string { return r.name }) }
+func RuleNames() []string {
+	return slices.Compact(ops.Map(rules, func(r rule) string { return r.name }))
+}
 
 type review struct {
 	Plan
@@ -144,7 +148,11 @@ func (r *review) pairObjects(keys []string) (pairs []changedObject) {
 // listRoles returns the owner and the roles that have privileges on an object before or after the plan, without superusers.
 // PUBLIC is the empty role.
 func (r *review) listRoles(o changedObject) []string {
-	roles := ops.Map(slices.Concat(o.Before.Grants, o.After.Grants), func(g schema.Grant) string { return g.Role })
+	isOnColumns := func(g schema.Grant) bool { return slices.Contains(schema.RowPrivileges, g.Right) }
+	columnGrants := ops.Filter(slices.Concat(o.Before.ImplicitGrants, o.After.ImplicitGrants), isOnColumns)
+	grants := slices.Concat(o.Before.Grants, o.After.Grants, columnGrants)
+
+	roles := ops.Map(grants, func(g schema.Grant) string { return g.Role })
 	roles = append(roles, ops.Filter([]string{o.Before.Owner, o.After.Owner}, func(owner string) bool { return owner != "" })...)
 	roles = ops.Filter(roles, func(role string) bool { return !slices.Contains(r.after.Superusers, role) })
 	return slices.Compact(slices.Sorted(slices.Values(roles)))

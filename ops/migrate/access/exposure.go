@@ -8,7 +8,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -114,6 +113,7 @@ func (r *review) findExposedSource(o changedObject, sources []string) (source st
 		roles = ops.Filter(r.listRoles(o), func(role string) bool {
 			level := r.after.RowAccess(o.Key, o.After, role, "SELECT").Level
 			isExempt := role == o.After.Owner || slices.Contains(r.after.BypassRLSRoles, role)
+			isExempt = isExempt || slices.Contains(publicRoles, role) && !isSameForAllCallers(r.after, o.Key, o.After, role, "SELECT")
 			return !isExempt && level > r.after.RowAccess(source, access, role, "SELECT").Level
 		})
 		if len(roles) > 0 {
@@ -122,79 +122,3 @@ func (r *review) findExposedSource(o changedObject, sources []string) (source st
 	}
 	return "", nil
 }
-
-// findExposedFunction finds a function that reads or writes with the rights of its owner, if everyone can call it or if it had
-// its caller's rights before. Functions that ask who calls them, and those of triggers, are fine.
-func (r *review) findExposedFunction(o changedObject) Finding {
-	function, old := o.After.Function, o.Before.Function
-	isRedefined := function != old || o.IsRecreated
-	if !isRedefined || o.After.IsTriggerFunction || strings.HasSuffix(function.ResultType, "trigger") || !usesRowsForAnyCaller(function) {
-		return Finding{}
-	}
-
-	roles := ops.Filter(r.listRoles(o), func(role string) bool {
-		mayCall := r.after.CanUseSchemaOf(o.Key, role) && slices.Contains(o.After.Grants, schema.Grant{Role: role, Right: "EXECUTE"})
-		return mayCall && (role == "" || role != o.After.Owner)
-	})
-	publicCallers, gainsOwnersRights := ops.Filter(roles, isPublicRole), !o.IsNew && !old.RunsAsOwner
-	if len(roles) == 0 || len(publicCallers) == 0 && !gainsOwnersRights {
-		return Finding{}
-	}
-
-	severity, grantees := ops.OK, "PUBLIC"
-	if r.State.ExposesNewTables {
-		severity, grantees = ops.Warning, "PUBLIC, anon, authenticated"
-	}
-	if gainsOwnersRights {
-		severity = ops.Warning
-	}
-
-	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!function.WritesRows() || old.WritesRows())
-	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
-	returnsOneDecimal := !function.ReturnsSet && slices.Contains([]string{"numeric", "float4", "float8"}, function.ResultType)
-	isHarmlessRead := !function.WritesRows() && (r.returnsOneKey(function) || returnsOneDecimal && r.isGrantedToAnon(o.Key))
-	if wasAsOpen || isHarmlessRead || functionHasGuard.MatchString(function.Body) {
-		severity = ops.OK
-	}
-
-	f := Finding{
-		Severity: severity,
-		Why:      "It runs with its owner's rights, so row security does not apply.",
-		SaferSQL: "REVOKE EXECUTE ON " + safersql.Object(o.Key) + " FROM " + grantees + ";",
-	}
-	if len(publicCallers) == 0 {
-		f.SaferSQL = "ALTER " + safersql.Object(o.Key) + " SECURITY INVOKER;"
-		return f.withMessage("%s can now call %s with its owner's rights.", formatRoleList(roles), schema.DisplayObject(o.Key))
-	}
-	return f.withMessage("%s can call %s.", formatRoleList(publicCallers[:1]), schema.DisplayObject(o.Key))
-}
-
-// returnsOneKey reports whether the result is one flag, integer, id or enum value. Policies look up a user's role or team like this.
-func (r *review) returnsOneKey(f schema.Function) bool {
-	_, isOwnType := r.after.Find("type public." + f.ResultType)
-	_, isDomain := r.State.Domains["public."+f.ResultType]
-	return !f.ReturnsSet && (isOwnType && !isDomain || slices.Contains([]string{"bool", "int2", "int4", "int8", "uuid"}, f.ResultType))
-}
-
-// isGrantedToAnon reports whether a file publishes this function by name. It ignores GRANT ALL, which dumps write for every function.
-func (r *review) isGrantedToAnon(key string) bool {
-	return slices.ContainsFunc(r.Statements, func(s Statement) bool {
-		g := s.Node.GetGrantStmt()
-		namesFunction := slices.ContainsFunc(g.GetObjects(), func(o *pg.Node) bool { return r.State.KeyOfObject(g.GetObjtype(), o) == key })
-		return namesFunction && g.GetIsGrant() && len(g.GetPrivileges()) > 0 && slices.Contains(r.State.RoleNames(g.GetGrantees()), "anon")
-	})
-}
-
-// usesRowsForAnyCaller returns true if the body is unknown.
-func usesRowsForAnyCaller(f schema.Function) bool {
-	return f.RunsAsOwner && (f.Body == "" || functionUsesRows.MatchString(f.Body)) && !functionChecksCaller.MatchString(f.Body)
-}
-
-var (
-	functionUsesRows = lazyregexp.New(`(?i)\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
-	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
-	functionHasGuard = lazyregexp.New(`(?i)\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
-	// functionChecksCaller matches the ways in which a function finds out who calls it.
-	functionChecksCaller = lazyregexp.New(`(?i)auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|` +
-		`\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
-)

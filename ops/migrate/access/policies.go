@@ -59,6 +59,10 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 	case hasSameRule(*change.Before, *change.After):
 		return f.withMessage("The policy %s of %s now applies to %s.", name, table, formatRoleList(roles))
 	}
+
+	if containsOnly(roles, func(role string) bool { return r.keepsAskingForCaller(o, change, role) }) {
+		f.Severity = ops.OK
+	}
 	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
 }
 
@@ -77,13 +81,32 @@ func (r *review) getsNoFurtherRows(o changedObject, change policyChange, role st
 	})
 }
 
+// keepsAskingForCaller is only true for Supabase's public roles. Such a change is like a further policy, which is a note too.
+func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role string) bool {
+	old, now := *change.Before, *change.After
+	if old.Restrictive || now.Restrictive || !slices.Contains(publicRoles, role) {
+		return false
+	}
+
+	_, table := schema.SplitKey(o.Key)
+	return containsOnly(schema.RowPrivileges, func(privilege string) bool {
+		oldConditions, conditions := old.ParseConditions(role, privilege), now.ParseConditions(role, privilege)
+		for i, condition := range conditions {
+			if r.after.IsBoundBy(now, role, privilege) && !staysTiedToCaller(oldConditions[i], condition, table) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 // keepsConditions reports whether the new condition is the old one, or adds to it with AND.
 func keepsConditions(old, now string) bool {
 	split := func(condition string) []string {
 		return ops.Map(sqltree.Conjuncts(sqltree.ParseExpression(SimplifyCondition(condition))), sqltree.ExpressionSQL)
 	}
 	oldParts, newParts := split(old), split(now)
-	return old == now || len(oldParts) > 0 && !slices.ContainsFunc(oldParts, func(part string) bool { return !slices.Contains(newParts, part) })
+	return old == now || len(oldParts) > 0 && isSubset(oldParts, newParts)
 }
 
 // requiresLogin reports whether a permissive policy asks Supabase who has signed in, and has no alternative to that.

@@ -63,8 +63,7 @@ func isSame(p, other schema.Policy) bool {
 }
 
 func coversRolesOf(p, other schema.Policy) bool {
-	isFurtherRole := func(role string) bool { return !slices.Contains(p.Roles, role) }
-	return slices.Contains(p.Roles, "") || !slices.ContainsFunc(other.Roles, isFurtherRole)
+	return slices.Contains(p.Roles, "") || isSubset(other.Roles, p.Roles)
 }
 
 // hasSameRule compares the text of conditions that PostgreSQL has written, and only the terms of others.

@@ -72,7 +72,7 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	kind.level, kind.isNewTable = after.Level, isNewTable
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.hasRowSecurity = o.After.HasRowSecurity
-	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause)
+	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause) || privilege == "INSERT" && r.isForm(o, role)
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
 }
 
@@ -104,10 +104,12 @@ func (r *review) newChangeKind(cause Statement) accessChangeKind {
 func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause Statement) bool {
 	writesPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
 	before, isRead := r.before.RowAccess(o.Key, o.Before, role, privilege), privilege == "SELECT"
+	columns, _ := r.listColumns(o.Key)
+	endsLeak := isRead && len(listPrivateColumns(o.Key, columns)) > 0 && isSameForAllCallers(r.before, o.Key, o.Before, role, privilege)
 
 	switch {
 	case r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows:
-		return slices.Contains(publicRoles, role) && (writesPolicy || before.Level == schema.AllRows)
+		return slices.Contains(publicRoles, role) && (writesPolicy || endsLeak || before.Level == schema.AllRows)
 	case role != "anon":
 		return false
 	case before.Level == schema.SomeRows && writesPolicy: // such a policy rarely showed rows without a login
@@ -115,7 +117,7 @@ func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause S
 	case slices.Contains(r.LiveUses, Use{role, o.Key, !isRead}):
 		return false
 	case isRead:
-		return (writesPolicy || cause.Tag == "REVOKE") && r.after.RowAccess(o.Key, o.After, "authenticated", privilege).Level != schema.NoRows
+		return (writesPolicy || endsLeak || cause.Tag == "REVOKE") && r.after.RowAccess(o.Key, o.After, "authenticated", privilege).Level != schema.NoRows
 	}
 	return writesPolicy || cause.Tag == "REVOKE" || cause.Tag == "DROP POLICY"
 }

@@ -127,3 +127,24 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 		}
 	}
 }
+
+func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = "CREATE TABLE notes (id int CONSTRAINT positive CHECK (id > 0)); GRANT SELECT ON notes TO web"
+	const unknown = "A DO block builds its SQL when it runs (EXECUTE)."
+
+	for sql, want := range map[string]string{
+		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":    "",
+		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":       "",
+		"format('REVOKE ALL ON %I FROM web', t)":                  "web can no longer read any rows of notes.",
+		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":        unknown,
+		"format('DELETE FROM %I', t)":                             unknown,
+		"format('COMMENT ON TABLE %I IS NULL; TRUNCATE %1$I', t)": unknown,
+	} {
+		block := "DO $$ DECLARE t text := 'notes'; BEGIN EXECUTE " + sql + "; END $$"
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, block)); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -81,11 +80,6 @@ func parseView(viewSQL string) parsedView {
 
 	query.GetSelectStmt().TargetList, query.GetSelectStmt().SortClause = nil, nil
 	view.filter = strings.TrimSuffix(strings.TrimPrefix(sqltree.Deparse(query), "SELECT "), ";")
-	sqltree.Walk(query, func(n *pg.Node) {
-		isUserName := n.GetSqlvalueFunction().GetOp() >= pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE
-		name := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
-		isOwnFunction := name != "" && name != "now" && !schema.IsStableFunction(name)
-		view.mayDependOnUser = view.mayDependOnUser || isUserName || isOwnFunction || name == "current_setting"
-	})
+	sqltree.Walk(query, func(n *pg.Node) { view.mayDependOnUser = view.mayDependOnUser || access.MayAskForCaller(n) })
 	return view
 }

@@ -257,7 +257,7 @@ func checkTypeChangeToSerial(s *judgedStatement, table string, c *pg.AlterTableC
 
 // checkNarrowSequenceOfBigint finds serial columns that become bigint while their sequence keeps its old end.
 func checkNarrowSequenceOfBigint(s *judgedStatement, table string, c *pg.AlterTableCmd) {
-	old, _ := s.schema.FindColumn(table, c.GetName())
+	old, _ := s.schema.FindTable(table).Column(c.GetName())
 	if old.NarrowSequence == "" || !schema.IsBigint(c.GetDef().GetColumnDef().GetTypeName()) {
 		return
 	}

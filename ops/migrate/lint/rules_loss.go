@@ -83,7 +83,7 @@ func (j *judgedStatement) countValues(table, column string) (count int64, isExac
 // findPossibleNewName returns a column of the same type that the file adds and does not fill. Prisma and Drizzle write a rename
 // like this. If the file adds or drops several columns, the names must be similar.
 func (j *judgedStatement) findPossibleNewName(table, name string) string {
-	dropped, _ := j.schema.FindColumn(table, name)
+	dropped, _ := j.schema.FindTable(table).Column(name)
 	statements := j.file.Script.Statements
 	var candidates []string
 	changeCount := 0
@@ -381,7 +381,7 @@ func checkChangeDefault(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	if c.GetDef() == nil {
 		change = "is dropped"
 	}
-	column, known := s.schema.FindColumn(table, c.GetName())
+	column, known := s.schema.FindTable(table).Column(c.GetName())
 	isRequired := c.GetDef() == nil && column.NotNull // the rule required-column reports it
 	if s.schema.ExistedBeforePlan(table) && (!known || column.HasDefault) && !isRequired {
 		s.addRelevantFinding(Finding{Table: table}.withMessage("The default of %s in %s %s.", truncateName(c.GetName()), schema.DisplayName(table), change))
@@ -389,7 +389,7 @@ func checkChangeDefault(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 }
 
 func checkDropNotNull(s *judgedStatement, table string, c *pg.AlterTableCmd) {
-	column, known := s.schema.FindColumn(table, c.GetName())
+	column, known := s.schema.FindTable(table).Column(c.GetName())
 	if s.schema.ExistedBeforePlan(table) && (!known || column.NotNull) {
 		s.addRelevantFinding(Finding{Table: table, Message: truncateName(c.GetName()) + " of " + schema.DisplayName(table) + " may be NULL."})
 	}

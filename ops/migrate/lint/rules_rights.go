@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/secrets"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -233,7 +234,7 @@ func checkSecretInFile(s *judgedStatement) {
 			Message:  "The file contains a password.",
 			SaferSQL: "-- remove it, and set it with \\password in psql",
 		})
-	case s.HasSecret():
+	case script.Statement{Text: secrets.RemovePublicKeys(s.Text)}.HasSecret():
 		s.addRelevantFinding(Finding{
 			Message:  "The file contains a secret, such as a key, a token or a password.",
 			SaferSQL: "-- remove it, create a new one where it was used, and store that outside of the repository",

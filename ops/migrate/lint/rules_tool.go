@@ -58,8 +58,16 @@ func checkServerWideChange(s *judgedStatement) {
 	}
 }
 
-// staticExecute matches the word EXECUTE in triggers and privileges.
-var staticExecute = lazyregexp.New(`(?i)\bexecute\s+(?:function|procedure|on)\s`)
+var (
+	// staticExecute matches the word EXECUTE in triggers and privileges.
+	staticExecute  = lazyregexp.New(`(?i)\bexecute\s+(?:function|procedure|on)\s`)
+	dynamicExecute = lazyregexp.New(`(?i)execute`)
+	// comparedExecute matches EXECUTE of a statement whose whole effect shows in the catalogues of a rehearsal.
+	comparedExecute = lazyregexp.New(`(?i)\bexecute\s+(?:format\s*\(\s*)?(?:'|\$\w*\$)\s*(?:grant|revoke|comment|` +
+		`(?:create|alter|drop)\s+(?:or\s+replace\s+)?(?:policy|trigger|function|publication)|` +
+		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b`)
+	rowChange = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update\s+\S+\s+set|insert\s+into|merge|call|perform)\s`)
+)
 
 func checkUnknownCode(s *judgedStatement) {
 	if s.MovesPartitionRows {
@@ -73,8 +81,11 @@ func checkUnknownCode(s *judgedStatement) {
 		body := script.FindOption(do.GetArgs(), "as").GetArg().GetString_().GetSval()
 		if s.OnlyEvaluates || s.OnlyRepeats && s.locksOnlySmallTables() { // like SELECT f()
 			f.Level, f.SaferSQL = Note, ""
-		} else if !s.OnlyRepeats && strings.Contains(strings.ToLower(staticExecute.ReplaceAllString(body, "")), "execute") {
+		} else if body = staticExecute.ReplaceAllString(body, ""); !s.OnlyRepeats && dynamicExecute.MatchString(body) {
 			f.Level, f.Message = Severe, "A DO block builds its SQL when it runs (EXECUTE)."
+			if s.wasCompared() && !rowChange.MatchString(body) && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, "")) {
+				f.Level, f.Why, f.SaferSQL = Note, "It changes no rows, and dbbot has compared the schema before and after the rehearsal.", ""
+			}
 		}
 		s.addRelevantFinding(f)
 	}

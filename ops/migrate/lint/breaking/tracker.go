@@ -123,7 +123,7 @@ func (tr *Tracker) findTable(key string) *trackedObject {
 func (tr *Tracker) findColumn(t *trackedObject, name string) *trackedObject {
 	count := len(t.columns)
 	object := t.columns.findOrAdd(name)
-	known, exists := tr.schema.FindColumn(t.currentName, name)
+	known, exists := tr.schema.FindTable(t.currentName).Column(name)
 	if len(t.columns) > count && exists {
 		object.isRequired, object.hasDefault = known.NotNull, known.HasDefault
 		if known.AddedByPlan {

@@ -343,11 +343,18 @@ func (s *State) ParseGrants(g *pg.GrantStmt) (grants []Grant) {
 
 func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 	grants := s.ParseGrants(g)
+	isOnTable := func(p *pg.Node) bool { return len(p.GetAccessPriv().GetCols()) == 0 }
+	isOnlyOnColumns := len(g.GetPrivileges()) > 0 && !slices.ContainsFunc(g.GetPrivileges(), isOnTable)
 	change := func(key string) {
 		s.updateAccess(key, func(a *Access) {
-			a.Grants = cloneWithout(a.Grants, func(existing Grant) bool { return slices.Contains(grants, existing) })
-			if g.GetIsGrant() {
-				a.Grants = append(a.Grants, grants...)
+			isNamed := func(existing Grant) bool { return slices.Contains(grants, existing) }
+			switch {
+			case !g.GetIsGrant():
+				a.Grants, a.ImplicitGrants = cloneWithout(a.Grants, isNamed), cloneWithout(a.ImplicitGrants, isNamed)
+			case isOnlyOnColumns:
+				a.ImplicitGrants = slices.Concat(a.ImplicitGrants, grants)
+			default:
+				a.Grants = append(cloneWithout(a.Grants, isNamed), grants...)
 			}
 		})
 	}

@@ -67,6 +67,9 @@ func (s *State) assumeChangedRelations(n *pg.Node) {
 			continue
 		}
 		schema, _ := SplitKey(key)
+		if s.ExposesNewTables && schema == "storage" { // Supabase grants its roles the same rights there
+			schema = "public"
+		}
 		a := Access{FormerKey: key, Owner: s.Role, Grants: s.defaultGrants("", schema), StoresRows: true}
 		a.HasRowSecurity = !sqltree.HasAlterCommand(n, pg.AlterTableType_AT_EnableRowSecurity)
 		if len(a.Grants) == 0 && !s.ExposesNewTables {
@@ -102,13 +105,8 @@ func changesAccess(c *pg.AlterTableCmd) bool {
 	return false
 }
 
-// FindColumn returns a column of the database or, without a database, of a table that a migration has created.
-func (s *State) FindColumn(table, name string) (c Column, found bool) {
-	if s.folder != nil {
-		return s.folder.Tables[table].Column(name)
-	}
-	return s.Tables[table].Column(name)
-}
+// FindTable returns a table of the database or, without a database, one that a migration has created. It is zero if there is none.
+func (s *State) FindTable(key string) Table { return cmp.Or(s.folder, s).Tables[key] }
 
 // trackFolderTables keeps the tables of the migrations apart from Tables, whose absence means that other tables may exist.
 func (s *State) trackFolderTables(statement script.Statement, index int) {

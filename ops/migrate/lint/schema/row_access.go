@@ -1,11 +1,13 @@
 package schema
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -74,20 +76,30 @@ func (f Facts) accessByPolicies(a Access, role, privilege string) RowAccess {
 	return access
 }
 
-// Level returns for which rows the policy's conditions are true for a role. PostgreSQL uses USING for new rows, too, if there is no WITH CHECK.
-func (p Policy) Level(role, privilege string) AccessLevel {
+// ParseConditions returns what must be true if a role uses one of RowPrivileges. PostgreSQL uses USING for new rows, too, if there is
+// no WITH CHECK.
+func (p Policy) ParseConditions(role, privilege string) []*pg.Node {
 	conditions := []string{p.Using}
-	if privilege == "INSERT" && p.Check != "" {
-		conditions = []string{p.Check}
-	} else if privilege == "UPDATE" {
-		conditions = append(conditions, p.Check)
+	switch privilege {
+	case "INSERT":
+		conditions = []string{cmp.Or(p.Check, p.Using)}
+	case "UPDATE":
+		conditions = append(conditions, cmp.Or(p.Check, p.Using))
 	}
-	level := AllRows
-	for _, condition := range conditions {
+
+	return ops.Map(conditions, func(condition string) *pg.Node {
 		parsed := sqltree.ParseExpression(condition)
 		if role == "anon" || role == "authenticated" {
 			resolveSupabaseCaller(parsed, role)
 		}
+		return parsed
+	})
+}
+
+// Level returns for which rows the policy's conditions are true for a role.
+func (p Policy) Level(role, privilege string) AccessLevel {
+	level := AllRows
+	for _, parsed := range p.ParseConditions(role, privilege) {
 		value, isConstant := sqltree.ConstantCondition(parsed)
 		switch {
 		case !isConstant:
@@ -106,9 +118,9 @@ func resolveSupabaseCaller(condition *pg.Node, role string) {
 		value := false
 		comparison, test := n.GetAExpr(), n.GetNullTest()
 		switch {
-		case comparison != nil && sqltree.UnqualifiedName(comparison.GetName()) == "=" && calledFunction(comparison.GetLexpr()) == "auth.role":
+		case comparison != nil && sqltree.UnqualifiedName(comparison.GetName()) == "=" && CalledFunction(comparison.GetLexpr()) == "auth.role":
 			value = sqltree.StringConstant(sqltree.WithoutCast(comparison.GetRexpr())) == role
-		case test != nil && calledFunction(test.GetArg()) == "auth.uid":
+		case test != nil && CalledFunction(test.GetArg()) == "auth.uid":
 			value = (test.GetNulltesttype() == pg.NullTestType_IS_NOT_NULL) == (role == "authenticated")
 		default:
 			return
@@ -117,8 +129,8 @@ func resolveSupabaseCaller(condition *pg.Node, role string) {
 	})
 }
 
-// calledFunction returns the name of the function if an expression only calls it, also as (SELECT f()).
-func calledFunction(n *pg.Node) string {
+// CalledFunction returns the name of the function if an expression only calls it, also as (SELECT f()).
+func CalledFunction(n *pg.Node) string {
 	n = sqltree.WithoutCast(n)
 	if targets := n.GetSubLink().GetSubselect().GetSelectStmt().GetTargetList(); len(targets) == 1 {
 		n = sqltree.WithoutCast(targets[0].GetResTarget().GetVal())

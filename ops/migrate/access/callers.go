@@ -1,0 +1,115 @@
+package access
+
+import (
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// isSameForAllCallers reports whether a role gets some rows of a table whoever has signed in.
+func isSameForAllCallers(c schema.Catalogue, key string, a schema.Access, role, privilege string) bool {
+	if level := c.RowAccess(key, a, role, privilege).Level; level != schema.SomeRows {
+		return level == schema.AllRows
+	}
+
+	isOpen := false
+	for _, p := range a.Policies {
+		switch {
+		case !c.IsBoundBy(p, role, privilege):
+		case !p.Restrictive:
+			isOpen = isOpen || ignoresCaller(p, role, privilege)
+		case !ignoresCaller(p, role, privilege):
+			return false
+		}
+	}
+	return isOpen
+}
+
+// ignoresCaller reports whether a policy allows some rows to all callers with the role.
+func ignoresCaller(p schema.Policy, role, privilege string) bool {
+	return containsOnly(p.ParseConditions(role, privilege), allowsAnyCaller)
+}
+
+// allowsAnyCaller reports whether a condition, or one of its alternatives, can be true without regard to the caller.
+func allowsAnyCaller(condition *pg.Node) bool {
+	if value, isConstant := sqltree.ConstantCondition(condition); isConstant {
+		return value
+	}
+
+	switch parts := condition.GetBoolExpr(); parts.GetBoolop() {
+	case pg.BoolExprType_AND_EXPR:
+		return containsOnly(parts.GetArgs(), allowsAnyCaller)
+	case pg.BoolExprType_OR_EXPR:
+		return slices.ContainsFunc(parts.GetArgs(), allowsAnyCaller)
+	}
+	return !mayDependOnCaller(condition)
+}
+
+func containsOnly[T any](items []T, isWanted func(T) bool) bool {
+	return !slices.ContainsFunc(items, func(item T) bool { return !isWanted(item) })
+}
+
+// pathFunctions are those with which Supabase splits the name of a file.
+var pathFunctions = []string{"foldername", "filename", "extension"}
+
+// mayDependOnCaller also returns true for a subquery, because row security applies to its tables.
+func mayDependOnCaller(expression *pg.Node) (mayDepend bool) {
+	sqltree.Walk(expression, func(n *pg.Node) { mayDepend = mayDepend || n.GetSubLink() != nil || MayAskForCaller(n) })
+	return mayDepend
+}
+
+// MayAskForCaller reports whether a node is the name of the user, or calls a function that may depend on the user.
+func MayAskForCaller(n *pg.Node) bool {
+	name := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
+	isKnown := schema.IsStableFunction(name) && name != "current_setting" || slices.Contains(pathFunctions, name)
+	return name != "" && !isKnown || n.GetSqlvalueFunction().GetOp() >= pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE
+}
+
+// staysTiedToCaller reports whether a new condition asks who calls, about the same columns as the old one. If the old one
+// allowed only the caller's own rows, the new one must do so too.
+func staysTiedToCaller(old, now *pg.Node, table string) bool {
+	keepsColumns := isSubset(listTiedColumns(old, table), listTiedColumns(now, table))
+	return !allowsAnyCaller(now) && keepsColumns && isSubset(listOwnerColumns(old), listOwnerColumns(now))
+}
+
+func isSubset(some, all []string) bool {
+	return containsOnly(some, func(item string) bool { return slices.Contains(all, item) })
+}
+
+// listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller.
+func listTiedColumns(condition *pg.Node, table string) (columns []string) {
+	if parts := condition.GetBoolExpr(); parts != nil {
+		return slices.Concat(ops.Map(parts.GetArgs(), func(part *pg.Node) []string { return listTiedColumns(part, table) })...)
+	}
+	if !mayDependOnCaller(condition) {
+		return nil
+	}
+
+	isInSubquery := map[*pg.Node]bool{}
+	sqltree.Walk(condition, func(n *pg.Node) {
+		sqltree.Walk(n.GetSubLink().GetSubselect(), func(inner *pg.Node) { isInSubquery[inner] = true })
+
+		name := sqltree.StringValues(n.GetColumnRef().GetFields())
+		if len(name) == 1 && !isInSubquery[n] || len(name) > 1 && name[len(name)-2] == table {
+			columns = append(columns, name[len(name)-1])
+		}
+	})
+	return columns
+}
+
+// listOwnerColumns returns the columns that must have the id of the caller at Supabase.
+func listOwnerColumns(condition *pg.Node) (columns []string) {
+	for _, part := range sqltree.Conjuncts(condition) {
+		comparison := part.GetAExpr()
+		sides := []*pg.Node{comparison.GetLexpr(), comparison.GetRexpr()}
+		isCallersID := func(n *pg.Node) bool { return schema.CalledFunction(n) == "auth.uid" }
+		if sqltree.UnqualifiedName(comparison.GetName()) == "=" && slices.ContainsFunc(sides, isCallersID) {
+			columns = append(columns, sqltree.ReferencedColumns(part)...)
+		}
+	}
+	return columns
+}

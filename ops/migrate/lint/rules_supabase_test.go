@@ -1,0 +1,175 @@
+package lint
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+// createProtected returns a new table with row security and policies.
+func createProtected(table, columns string, policies ...string) string {
+	sql := "CREATE TABLE " + table + " (" + columns + "); ALTER TABLE " + table + " ENABLE ROW LEVEL SECURITY;"
+	for i, policy := range policies {
+		sql += "CREATE POLICY p" + string(rune('a'+i)) + " ON " + table + " " + policy + ";"
+	}
+	return sql
+}
+
+// expectWarnings compares the messages of all warnings.
+func expectWarnings(t *testing.T, history string, wantBySQL map[string]string) {
+	t.Helper()
+	for sql, want := range wantBySQL {
+		var messages []string
+		for _, f := range CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true)) {
+			if f.Level != Note {
+				messages = append(messages, f.Message)
+			}
+		}
+		if got := strings.Join(messages, " "); got != want {
+			t.Errorf("%s\ngot  %q\nwant %q", sql, got, want)
+		}
+	}
+}
+
+func TestPolicyThatLetsAllCallersChangeSameRowsIsWarning(t *testing.T) {
+	history := createProtected("files", "bucket text, name text, owner uuid", "USING (owner = auth.uid())")
+	const policy = "CREATE POLICY p ON files "
+	const warning = "authenticated can change or delete rows of other users in files. The policy p does not ask who calls."
+
+	expectWarnings(t, history, map[string]string{
+		policy + "FOR DELETE TO authenticated USING (bucket = 'images')":                         warning,
+		policy + "FOR UPDATE USING (bucket = 'images' AND auth.role() = 'authenticated')":        warning,
+		policy + "FOR DELETE USING ((storage.foldername(name))[1] = 'a' AND auth.uid() NOTNULL)": warning,
+		policy + "FOR DELETE TO authenticated USING (owner = auth.uid() OR owner IS NULL)":       warning,
+		"CREATE POLICY p ON storage.objects FOR DELETE TO authenticated USING (bucket_id = 'a')": strings.Replace(warning, "files", "storage.objects", 1),
+		policy + "USING (bucket = 'images')":                                                     "anon and " + warning,
+
+		policy + "FOR SELECT USING (bucket = 'images')":                                                 "",
+		policy + "FOR INSERT TO authenticated WITH CHECK (bucket = 'images')":                           "",
+		policy + "FOR DELETE USING (bucket = 'a' AND (storage.foldername(name))[1] = auth.uid()::text)": "",
+		policy + "FOR DELETE USING (bucket = 'images' AND is_admin())":                                  "",
+		policy + "FOR DELETE USING (bucket IN (SELECT name FROM teams))":                                "",
+		policy + "FOR UPDATE USING (owner IS NULL) WITH CHECK (owner = auth.uid())":                     "",
+		policy + "USING (bucket = 'images' AND auth.role() = 'service_role')":                           "",
+		policy + "TO service_role USING (bucket = 'images')":                                            "",
+	})
+}
+
+func TestPrivateColumnsThatAllCallersCanReadAreWarning(t *testing.T) {
+	const forAll, forAnon = "FOR SELECT USING (true)", "FOR SELECT TO anon USING (is_active)"
+	history := createProtected("users", "id uuid, name text", forAll) +
+		createProtected("invitations", "email text, token uuid, is_active bool", "USING (is_admin())")
+
+	expectWarnings(t, history, map[string]string{
+		createProtected("hooks", "secret text, is_active bool", forAnon):   "anon can read columns of hooks that look private: secret.",
+		createProtected("profiles", `id uuid, "phoneNumber" text`, forAll): "anon and authenticated can read columns of profiles that look private: phoneNumber.",
+		"CREATE POLICY p ON invitations " + forAnon:                        "anon can read columns of invitations that look private: email, token.",
+		"ALTER TABLE users ADD email varchar(200)":                         "anon and authenticated can read columns of users that look private: email.",
+
+		createProtected("stores", "email text, phone text", forAll):                   "",
+		createProtected("plans", "max_tokens int, token_type text", forAll):           "",
+		createProtected("profiles", "id uuid, email text", "USING (id = auth.uid())"): "",
+		createProtected("profiles", "id uuid, email text", forAll) +
+			"REVOKE ALL ON profiles FROM anon, authenticated; GRANT SELECT (id) ON profiles TO anon": "",
+		"ALTER TABLE users ADD shows_email bool, ADD bio text": "",
+		"ALTER TABLE invitations ADD phone text":               "",
+	})
+
+	expectWarnings(t, history+"CREATE POLICY p ON invitations "+forAnon, map[string]string{"DROP POLICY p ON invitations": ""})
+}
+
+func TestOpenInsertIsNoWarningForFormThatVisitorsCannotRead(t *testing.T) {
+	const insert, own = "FOR INSERT TO anon WITH CHECK (true)", "FOR SELECT TO authenticated USING (auth.uid() = recipient)"
+	const warning = "anon can now insert rows with any values into t."
+
+	expectWarnings(t, "", map[string]string{
+		createProtected("t", "email text NOT NULL", insert):     "",
+		createProtected("t", "recipient uuid", insert, own):     "",
+		createProtected("t", "path text, user_id uuid", insert): "",
+
+		createProtected("t", "recipient uuid NOT NULL", insert, own):                 warning,
+		createProtected("t", "user_id uuid NOT NULL", insert):                        warning,
+		createProtected("t", "price int", insert, "FOR SELECT TO anon USING (true)"): "anon can now read and write all rows of t.",
+	})
+}
+
+func TestNewConditionIsWarningIfRowsAreLessTiedToCaller(t *testing.T) {
+	const member = "team IN (SELECT m.team FROM members m WHERE m.id = auth.uid())"
+	history := createProtected("docs", "team int, author uuid, is_shared bool",
+		"FOR SELECT TO authenticated USING ("+member+")", "FOR DELETE TO authenticated USING (author = auth.uid())",
+		"FOR INSERT TO authenticated WITH CHECK (my_role() = 'admin')")
+	warning := func(policy string) string {
+		return "authenticated can use other rows of docs, because the policy " + policy + " has a new condition."
+	}
+
+	expectWarnings(t, history, map[string]string{
+		"ALTER POLICY pa ON docs USING (is_member(team))":                                 "",
+		"ALTER POLICY pa ON docs USING (" + member + " OR is_admin())":                    "",
+		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM teams WHERE id = docs.team))": "",
+		"ALTER POLICY pc ON docs WITH CHECK (my_role() IN ('admin', 'editor'))":           "",
+
+		"ALTER POLICY pa ON docs USING (is_admin())":                                  warning("pa"),
+		"ALTER POLICY pa ON docs USING (is_member(team) OR is_shared)":                warning("pa"),
+		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM members WHERE team > 0))": warning("pa"),
+		"ALTER POLICY pb ON docs USING (author = auth.uid() OR is_member(team))":      warning("pb"),
+	})
+}
+
+func TestCopyIsNoWarningIfItsPolicyAsksWhoCalls(t *testing.T) {
+	const copyRows = "INSERT INTO t SELECT email FROM profiles"
+	expectWarnings(t, accessHistory, map[string]string{
+		createProtected("t", "a text", "FOR SELECT USING (is_staff())") + copyRows:     "",
+		createProtected("t", "a text", "FOR SELECT TO anon USING (a > '')") + copyRows: "anon can read the copied rows of profiles in t.",
+	})
+}
+
+func TestFunctionOfOwnerIsNoWarningIfItOnlyCountsVisits(t *testing.T) {
+	create := func(body string) string {
+		return "CREATE FUNCTION f(n int) RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "'"
+	}
+	const warning = "Every role can call the function f(int4)."
+
+	expectWarnings(t, accessHistory, map[string]string{
+		create("UPDATE public.posts SET views = views + 1 WHERE id = n"):                         "",
+		create("UPDATE public.ads SET click_count = coalesce(click_count, 0) + 1 WHERE id = n;"): "",
+
+		create("UPDATE public.users SET credits = credits + 1 WHERE id = n"):                        warning,
+		create("UPDATE public.posts SET views = views + 1, title = NULL WHERE id = n"):              warning,
+		create("UPDATE public.posts SET views = views + 1 WHERE id = n; DELETE FROM public.cities"): warning,
+	})
+}
+
+func TestPublicKeyOfSupabaseIsNoSecret(t *testing.T) {
+	send := func(key string) string {
+		return `SELECT net.http_post('https://example.com', headers := '{"Authorization": "Bearer ` + key + `"}')`
+	}
+	token := func(claims string) string {
+		return "eyJhbGciOiJub25lIn0." + base64.RawURLEncoding.EncodeToString([]byte(claims)) + ".signature"
+	}
+	anon := token(`{"iss":"supabase","role":"anon"}`)
+	const warning = "The file contains a secret, such as a key, a token or a password."
+
+	expectWarnings(t, "", map[string]string{
+		send(anon): "",
+		send("sb_publishable_0123456789abcdefghij"): "",
+
+		send(token(`{"iss":"supabase","role":"service_role"}`)): warning,
+		send(token(`{"iss":"other","role":"anon"}`)):            warning,
+		send("sb_secret_0123456789abcdefghij"):                  warning,
+		send(anon) + ", 'postgres://app:swordfish@db/shop'":     warning,
+	})
+}
+
+func TestFileCanAllowPrivateColumnAtStatementThatExposesIt(t *testing.T) {
+	const allow, later = "-- dbbot:allow changed-access the list is public\n", "; GRANT USAGE ON SCHEMA public TO service_role"
+	history := createProtected("users", "id uuid", "FOR SELECT USING (true)") + createProtected("leads", "email text, is_listed bool")
+
+	for _, sql := range []string{"ALTER TABLE users ADD email text", "CREATE POLICY p ON leads FOR SELECT USING (is_listed)"} {
+		findings := CheckHistory([]ParsedStep{parseStep(history)}, [][]ParsedStep{{parseStep(allow + sql + later)}}, schema.FolderFacts(true))
+		if WorstUnallowedLevel(findings) == Warning || len(findingsOfRule("allow", findings)) > 0 {
+			t.Errorf("%s: got %s, want only allowed warnings", sql, formatFindings(findings))
+		}
+	}
+}
