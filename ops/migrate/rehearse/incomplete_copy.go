@@ -8,10 +8,15 @@ import (
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // A result that may come from a difference between the copy and the real database says nothing about the migration. The
@@ -68,6 +73,8 @@ func (f *Failure) findCauseInCopy(conditions failureConditions) string {
 	missingName := slices.IndexFunc(conditions.missing.names, f.mentions)
 
 	switch {
+	case len(conditions.missing.neededTables) > 0:
+		return "The copy has no rows, and the file needs those of " + ops.PrintableName(conditions.missing.neededTables[0]) + "."
 	case isUndefined && missingName >= 0:
 		return "The copy lacks " + ops.PrintableName(conditions.missing.names[missingName]) + ", which the real database has."
 	case isUndefined && conditions.earlierFileRefused:
@@ -78,6 +85,42 @@ func (f *Failure) findCauseInCopy(conditions failureConditions) string {
 		return "The database is too large to copy all tables, and a trigger or function may need the others."
 	}
 	return ""
+}
+
+// lastQuotedName matches the table at the end of the detail: Key (role)=(7) is not present in table "roles".
+var lastQuotedName = lazyregexp.New(`"([^"]+)"\.$`)
+
+// listNeededTables returns the table to which a violated foreign key refers, or those from which the first statement may have
+// selected a NULL.
+func listNeededTables(failure *pgconn.PgError, statements []script.Statement) (names []string) {
+	if found := lastQuotedName.FindStringSubmatch(failure.Detail); found != nil && failure.Code == pgerrcode.ForeignKeyViolation {
+		return found[1:]
+	}
+
+	if len(statements) > 0 && failure.Code == pgerrcode.NotNullViolation {
+		sqltree.Walk(statements[0].Node, func(n *pg.Node) { // a target is no node of its own
+			if source := n.GetRangeVar(); source != nil {
+				names = append(names, source.GetRelname())
+			}
+		})
+	}
+	return names
+}
+
+// filledTablesSQL lists the tables with the names in $1 that may have rows.
+const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY ($1)
+	AND CASE relkind WHEN 'r' THEN pg_relation_size(oid) > 0 WHEN 'p' THEN true END ORDER BY 1`
+
+// findNeededTables records the tables whose rows a failed statement missed in an empty copy.
+func (r *rehearsalRun) findNeededTables(ctx context.Context) {
+	trace := r.rehearsal.copyTrace()
+	if trace.Failure == nil || trace.HasRows || len(trace.Failure.neededTables) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	r.missing.neededTables, _ = readStrings(ctx, r.real.Conn, filledTablesSQL, trace.Failure.neededTables) // without them, the failure counts
 }
 
 // mentions reports whether PostgreSQL's message has the name in quotation marks, after a schema, or as a function.

@@ -169,6 +169,7 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 		}
 	}
 
+	r.findNeededTables(ctx)
 	r.rehearsal.updateTrace(func(t *Trace) {
 		t.Took = time.Since(r.startedAt)
 		if err != nil {

@@ -84,6 +84,8 @@ type missingObjects struct {
 	names       []string // of objects of any kind
 	roles       []string // those that have privileges or policies
 	emptyTables []string // their rows were not copied; for example "public.orders"
+
+	neededTables []string // only the real ones have rows, and a failed statement needed these; without their schema
 }
 
 func (m *missingObjects) addObject(description string) {

@@ -336,6 +336,8 @@ type Failure struct {
 
 	columnName     string // of the column that PostgreSQL names; may be empty
 	insideFunction bool   // it failed in a function or a DO block
+
+	neededTables []string // names of the tables in which the statement may have missed a row
 }
 
 // StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.

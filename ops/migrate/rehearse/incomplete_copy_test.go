@@ -1,0 +1,30 @@
+package rehearse
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+func TestFileThatNeedsExistingRowsIsNotTriedInEmptyCopy(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	o := sameServerOptions(t, newShopDatabase(t))
+	const notTried = "The copy has no rows, and the file needs those of customers."
+
+	for sql, want := range map[string]string{
+		"INSERT INTO orders (id, customer) VALUES (501, 1)":                                                   notTried,
+		"CREATE TABLE t (a int REFERENCES customers DEFERRABLE INITIALLY DEFERRED); INSERT INTO t VALUES (1)": notTried,
+		"CREATE TABLE t (a int NOT NULL); INSERT INTO t VALUES ((SELECT min(id) FROM customers))":             notTried,
+
+		"INSERT INTO customers VALUES (999, NULL)":                                                    "",
+		"CREATE TABLE t (id int PRIMARY KEY, parent int REFERENCES t); INSERT INTO t VALUES (1, 2)":   "",
+		"CREATE TABLE t (a int NOT NULL); CREATE TABLE u (a int); INSERT INTO t SELECT max(a) FROM u": "",
+	} {
+		got := rehearseFiles(t, o, sql)
+		if !strings.HasPrefix(got.StopReason, want) || (got.Failure != nil) != (want == "") {
+			t.Errorf("%s: got %q and the failure %+v, want the reason %q, or a failure without one", sql, got.StopReason, got.Failure, want)
+		}
+	}
+}
