@@ -40,7 +40,7 @@ type Options struct {
 // Cluster is a PostgreSQL server with one superuser and a directory.
 type Cluster struct {
 	Binaries     Binaries
-	Dir          string // contains the data, the socket and the lock
+	Dir          string // contains the data, the lock, and the socket of a persistent server
 	Port         int
 	password     string
 	owner        serverUser
@@ -148,11 +148,15 @@ func (c *Cluster) startOnFreePort(ctx context.Context, settings map[string]strin
 // serverCommand returns the command line of postgres itself, because pg_ctl would detach the server from this process.
 func (c *Cluster) serverCommand(settings map[string]string) []string {
 	allSettings := map[string]string{
-		"listen_addresses": "127.0.0.1", "port": strconv.Itoa(c.Port), "unix_socket_directories": c.Dir,
+		"listen_addresses": "127.0.0.1", "port": strconv.Itoa(c.Port),
+		"unix_socket_directories": "", // the path of a socket is limited to about 100 bytes, which TMPDIR can exceed
 		// a crash also removes the directory, so nothing has to reach the disk
 		"fsync": "off", "synchronous_commit": "off", "full_page_writes": "off",
 		"lc_messages": "C", "logging_collector": "off", "log_destination": "stderr",
 		"log_min_messages": "log", // a higher level would hide the line that says that the server is ready
+	}
+	if c.isPersistent {
+		allSettings["unix_socket_directories"] = c.Dir
 	}
 	maps.Copy(allSettings, settings)
 	args := []string{c.Binaries.Path("postgres"), "-D", c.dataDir()}

@@ -68,6 +68,20 @@ func TestPrivateServerStartsWithGivenSettings(t *testing.T) {
 	}
 }
 
+func TestPrivateServerStartsInFolderWithLongPath(t *testing.T) {
+	testkit.SkipIfShort(t)
+	dir, err := os.MkdirTemp("", strings.Repeat("long-", 25))
+	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil { // the server may run as another user
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	t.Setenv("TMPDIR", dir)
+
+	if c := startTestCluster(t, Options{}); !strings.HasPrefix(c.Dir, dir) {
+		t.Errorf("folder = %s, want one in %s", c.Dir, dir)
+	}
+}
+
 func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -94,6 +108,7 @@ func TestTemplateCopiesHaveDifferentSystemIdentifiers(t *testing.T) {
 }
 
 func TestCopyOfRunningServerHasItsData(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	original := startTestCluster(t, Options{})
 	conn, err := pgx.Connect(t.Context(), original.URL("postgres"))
@@ -184,6 +199,7 @@ func TestRemoveOrphanedServersCleansUpAfterKilledProcess(t *testing.T) {
 }
 
 func TestRemoveOrphanedServersSparesRunningCluster(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := startTestCluster(t, Options{})
 	if _, err := RemoveOrphanedServers(); err != nil {
 		t.Fatal(err)
