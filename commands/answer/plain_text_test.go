@@ -3,21 +3,53 @@ package answer_test
 import (
 	"strings"
 	"testing"
+	"time"
 	"unicode"
 
 	"pgregory.net/rapid"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestAnswerWithAllPartKindsMatchesGoldenText(t *testing.T) {
+const textOfAllPartKinds = `orders: warning
+
+Two sessions wait.
+
+Connections: OK, 12 of 100 used
+
+Locks: warning
+  pid 4711 since 2026-11-22 11:30:05 UTC
+
+Asked by: @U0ANA in #C0ORDERS
+
+Largest tables
+  Table        Size
+  order      1.2 GB
+  customer    80 MB
+  short row
+
+  select column, column, column, column, column, column, column, column, column, column, column, column, 1
+    Calls: 17
+    Mean: 2 ms
+  select 1
+    Mean: 1 ms
+
+It runs
+  select 1
+      from t;
+
+Read in 12 ms.
+At 2026-11-22 11:30:05 UTC
+`
+
+func TestAnswerWithAllPartKindsIsFormattedAsText(t *testing.T) {
+	noon := time.Date(2026, 11, 22, 12, 30, 5, 0, time.FixedZone("CET", 3600))
 	view := answer.View{
 		Title: "orders", Severity: ops.Warning, Lead: answer.PlainText("Two sessions wait."),
 		Parts: []answer.Part{
 			{Section: &answer.Section{Title: "Connections", Severity: ops.OK, Summary: answer.PlainText("12 of 100 used")}},
-			{Section: &answer.Section{Title: "Locks", Severity: ops.Warning, Lines: []answer.Text{{{Text: "pid "}, {Kind: answer.Literal, Text: "4711"}, {Text: " since "}, {Kind: answer.Moment, When: Noon}}}}},
+			{Section: &answer.Section{Title: "Locks", Severity: ops.Warning, Lines: []answer.Text{{{Text: "pid "}, {Kind: answer.Literal, Text: "4711"}, {Text: " since "}, {Kind: answer.Moment, When: noon}}}}},
 			{Section: &answer.Section{Title: "Asked by", Summary: answer.Text{{Kind: answer.Mention, Text: "U0ANA"}, {Text: " in "}, {Kind: answer.Channel, Text: "C0ORDERS"}}}},
 			{Table: &answer.Table{
 				Title: "Largest tables", Columns: []answer.Column{{Name: "Table"}, {Name: "Size", AlignRight: true}},
@@ -29,9 +61,11 @@ func TestAnswerWithAllPartKindsMatchesGoldenText(t *testing.T) {
 			}},
 			{Code: &answer.Code{Title: "It runs", Text: "select 1\n\tfrom t;\r\n"}},
 		},
-		Notes: []answer.Text{answer.PlainText("Read in 12 ms."), {{Text: "At "}, {Kind: answer.Moment, When: Noon}}},
+		Notes: []answer.Text{answer.PlainText("Read in 12 ms."), {{Text: "At "}, {Kind: answer.Moment, When: noon}}},
 	}
-	ExpectGolden(t, "view.golden", view.FormatText()+"\n")
+	if got := view.FormatText() + "\n"; got != textOfAllPartKinds {
+		t.Errorf("got\n%s\nwant\n%s", got, textOfAllPartKinds)
+	}
 }
 
 func TestFormatTextOmitsEmptyParts(t *testing.T) {

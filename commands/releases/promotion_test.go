@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // finishBuilds builds each commit of the branch after the first.
@@ -53,6 +54,7 @@ func TestNothingIsPromotedBehindRollingRelease(t *testing.T) {
 }
 
 func TestBuildThatWaitedBeforeRollbackIsReportedAndNeedsPerson(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, end := NewReleaseFixtureWith(t, vercel.Config{IsStaged: true})
 	defer end()

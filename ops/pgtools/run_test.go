@@ -18,6 +18,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -170,6 +171,7 @@ func (b *brokenStream) Read(p []byte) (int, error) {
 
 // Run returns the error of a broken pipe and ends the program, which must not take half of its input for everything.
 func TestBrokenStdinOrStdoutEndsProgramWithError(t *testing.T) {
+	testkit.SkipIfShort(t)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	out := shellCommand("while :; do echo more; done")
 	out.Stdout = &brokenStream{after: 100000}

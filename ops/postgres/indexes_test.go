@@ -53,6 +53,7 @@ var healthyIndexesSQL = []string{
 }
 
 func TestHealthyIndexesGetNoAdvice(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), healthyIndexesSQL...)

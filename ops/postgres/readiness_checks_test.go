@@ -191,6 +191,7 @@ func TestChecklistWarnsAboutTimeoutsOfOwningReader(t *testing.T) {
 
 // By its name, the server could be on another machine.
 func TestChecklistJudgesConnectionBySSLMode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	secure, authority := pgtest.StartTLSServer(t, 365*24*time.Hour, "db.example.com")
 	plain := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	for name, test := range map[string]struct {

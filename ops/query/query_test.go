@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -133,6 +134,7 @@ func TestSlowSafetyCheckIsNotBlamedOnTheStatement(t *testing.T) {
 }
 
 func TestSlowQueryEndsAtTimeLimitEvenIfFunctionCatchesIt(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newShop(t,
 		`CREATE FUNCTION never_end() RETURNS bool STABLE LANGUAGE plpgsql AS $$ BEGIN

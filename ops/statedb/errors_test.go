@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -92,6 +93,7 @@ func TestUnresolvableCommitReturnsErrCommitUnclear(t *testing.T) {
 
 // Whatever is slow, both a yes and a no are reliable. Nothing is stored after the answer.
 func TestRequestUpdateResultMatchesStoredStateUnderLatency(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s, proxy, direct := openProxiedStore(t)
 	yes, no := 0, 0
 	for _, delay := range []int{0, 5, 20, 40, 60, 80, 120, 200, 400} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // A transition is refused if the stored request has another version, state or fence number in the meantime.
@@ -91,6 +92,7 @@ func TestConcurrentIdenticalRequestsCreateOne(t *testing.T) {
 // Again and again, one request begins to wait for another at the moment when the other one ends. No waiting request is
 // forgotten.
 func TestWaitingRequestIsQueuedWhenBlockerEndsConcurrently(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s, peer := openStore(t, databaseURL, func(o *Options) { o.QueueWork = queueInPublicTable }), openStore(t, databaseURL, func(o *Options) { o.QueueWork = queueInPublicTable })

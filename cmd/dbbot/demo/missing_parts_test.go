@@ -47,7 +47,7 @@ func TestDemoWithoutPostgreSQLExplainsInstallation(t *testing.T) {
 	}
 	for _, words := range []string{
 		"dbbot: PostgreSQL's server programs (initdb, postgres) are not installed, or not in a usual place.\n",
-		"Install them with: " + privateserver.InstallCommand(),
+		"Install them with: " + strings.ReplaceAll(privateserver.InstallCommand(), "sudo ", ""), // the child is root in its namespace
 	} {
 		if !strings.Contains(errs.String(), words) {
 			t.Errorf("want %q in:\n%s", words, &errs)

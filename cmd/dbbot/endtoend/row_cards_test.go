@@ -152,6 +152,7 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 
 // Version 1901fb58 stored plans without the tables that triggers change and without related tables.
 func TestApprovalOfOlderVersionCountsUnlessMoreTablesChange(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	runner := newRowRunner(t)
 	clustertest.Exec(t, runner.url, "DELETE FROM customers WHERE id = 5")

@@ -12,6 +12,7 @@ import (
 const passwordsSQL = `SELECT string_agg(rolname || rolpassword, ' ' ORDER BY rolname) FROM pg_authid WHERE rolname IN ('app', 'dbbot')`
 
 func TestInitKeepsPasswordsOfExistingRoles(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
 	clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE app CREATEDB CREATEROLE", "CREATE ROLE dbbot LOGIN PASSWORD 'of another program'",
@@ -32,6 +33,7 @@ func TestInitKeepsPasswordsOfExistingRoles(t *testing.T) {
 }
 
 func TestInitKeepsRolesIfServerRefusesGrant(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartNeon(t)
 	clustertest.Exec(t, server.SuperuserURL(), "CREATE SCHEMA private", "CREATE SEQUENCE private.numbers")
@@ -61,6 +63,7 @@ func TestInitReusesRolesThatBranchHasInherited(t *testing.T) {
 }
 
 func TestInitAndSetupLeaveOutRolesThatOwnerCannotGrant(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartSupabase(t)
 	clustertest.Exec(t, server.SuperuserURL(), "CREATE ROLE dashboard_user", "CREATE SCHEMA dashboard AUTHORIZATION dashboard_user",

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -58,6 +59,7 @@ func TestInventoryCompareDetectsAnyChangedValue(t *testing.T) {
 
 // The hash must notice another value, NULL, and values that have changed their row or column.
 func TestTableHashDetectsSwappedAndNullValuesOfEachType(t *testing.T) {
+	testkit.SkipIfShort(t)
 	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
 	for kind, v := range map[string][2]string{
 		"int2": {"0", "1"}, "int4": {"0", "-1"}, "int8": {"0", "5000000000"}, "bool": {"f", "t"}, "float4": {"0", "NaN"}, "float8": {"0", "1e-300"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -21,6 +22,7 @@ const settingsDependentSQL = `CREATE FUNCTION salted(text) RETURNS text LANGUAGE
 
 // Settings that affect rows are applied before the first row. Objects that reject changes are created last.
 func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	db := databaseName(t, url)

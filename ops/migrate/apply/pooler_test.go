@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -30,6 +31,7 @@ func TestMigrationConnectionRefusesTransactionAndStatementPoolers(t *testing.T) 
 // The proxies of managed services report an invented pid and drop the session settings of the URL. Migrations run
 // through them as they do directly.
 func TestMigrationsRunThroughManagedProxyInConfiguredSchema(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for parameter, tool := range map[string]migrate.Tool{"schema=app": migrate.Prisma, "search_path=app": migrate.GolangMigrate} {
 		direct := clustertest.NewDatabase(t)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -87,6 +88,7 @@ func writeFolderWithDown(t *testing.T, down string) migrate.Folder {
 // choose either state. If nothing of the down migration remains, or if it succeeds, the row has the original time of
 // the migration.
 func TestNontransactionalPrismaDownMigrationRecordsItsOutcome(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const applied = "SELECT finished_at::text FROM _prisma_migrations ORDER BY started_at LIMIT 1"
 	for name, test := range map[string]struct{ sql, rows string }{
@@ -211,6 +213,7 @@ func TestPrismaBaselineMarksMigrationsUpToTargetAsApplied(t *testing.T) {
 
 // Prisma works in public or in the schema of its URL, while golang-migrate follows the search path.
 func TestMigrationTargetSchemaFollowsToolDefaultAndURLParameters(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, test := range []struct {
 		more   string // added to the URL

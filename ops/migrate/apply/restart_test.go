@@ -92,6 +92,7 @@ func TestServerRestartDuringMigrationReportsTrueOutcome(t *testing.T) {
 
 // After a failover the address may lead to a replica. Nothing can run there, and the error says so.
 func TestFailoverToReplicaStopsMigrationAndIsNamedInError(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	url, f := createDatabase(t, server, "orders"), writeFolder(t, migrate.GolangMigrate, fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a ();"})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -87,6 +88,7 @@ func TestSelfTerminatingStatementReportsWhichChangesRemain(t *testing.T) {
 }
 
 func TestMissingPrivilegesAreNamedInMigrationErrors(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	clustertest.Exec(t, url, "CREATE ROLE weak LOGIN PASSWORD 'swordfish'", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")

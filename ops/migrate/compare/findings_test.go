@@ -5,9 +5,11 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	create := func(arguments string) string {
@@ -58,6 +60,7 @@ func TestDataThatNoStatementNamesIsReportedAsLost(t *testing.T) {
 func hideSQL(sql string) string { return "DO $$ BEGIN EXECUTE concat($sql$" + sql + "$sql$); END $$;" }
 
 func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const schemaSQL = `CREATE TABLE notes (id int, author text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE TABLE cities ();
@@ -104,6 +107,7 @@ func TestClosingTableToAnonWarnsOnlyIfLiveStatementWritesToIt(t *testing.T) {
 }
 
 func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const schemaSQL = `CREATE TABLE notes (id int, author text, email text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
@@ -129,6 +133,7 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 }
 
 func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const schemaSQL = "CREATE TABLE notes (id int CONSTRAINT positive CHECK (id > 0)); GRANT SELECT ON notes TO web"

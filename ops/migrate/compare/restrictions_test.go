@@ -3,6 +3,8 @@ package compare
 import (
 	"fmt"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const postsSQL = `CREATE TYPE role AS ENUM ('owner', 'member');
@@ -16,6 +18,7 @@ func workloadOf(text string) Application {
 }
 
 func TestInsertsThatLeaveOutNewlyRequiredColumnFail(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const (
@@ -50,6 +53,7 @@ func TestInsertsThatLeaveOutNewlyRequiredColumnFail(t *testing.T) {
 }
 
 func TestChangesThatDependOnValuesAreListed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	application := workloadOf(`INSERT INTO "Post" (title, summary, role, n) VALUES ($1, $2, $3, $4)`)

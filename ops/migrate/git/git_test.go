@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // testRepository is a repository to which people push.
@@ -138,6 +139,7 @@ func TestUnreachableRepositoryFallsBackToCacheWithItsAge(t *testing.T) {
 }
 
 func TestRevisionResolvesBranchesCommitsPullRequestsAndURLs(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newTestRepository(t)
 	first := r.commit("Orders", "db/1_orders.up.sql")
 	main := r.commit("Notes", "db/2_notes.up.sql")

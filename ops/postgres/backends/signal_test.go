@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -247,6 +248,7 @@ func TestEndedQueryCompletesCancelSignalButNotTerminateSignal(t *testing.T) {
 
 // Whatever a session is doing, it has ended when SignalSession reports that.
 func TestSessionIsGoneWhenTerminateReturns(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 	for range 20 {

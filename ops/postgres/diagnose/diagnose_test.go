@@ -143,6 +143,7 @@ func TestDiagnoseNamesTheStepThatHangs(t *testing.T) {
 }
 
 func TestDiagnoseVerifiesCertificateAccordingToSSLMode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	const year = 365 * 24 * time.Hour
 	good, authority := pgtest.StartTLSServer(t, year)
 	foreign, its := pgtest.StartTLSServer(t, year, "db.example.com")

@@ -77,6 +77,7 @@ func TestDiagnoseWarnsThatReplicaIsReadOnly(t *testing.T) {
 }
 
 func TestDiagnoseWarnsIfFewConnectionsAreFree(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		super := pgtest.CreateShop(t, c)
 		url := pgtest.CreateRole(t, super, "crowd")

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // logFunc receives each line of a log.
@@ -21,6 +23,7 @@ func (l logFunc) Write(p []byte) (int, error) {
 }
 
 func TestKilledPersistentServerIsStartedAgainWithItsData(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	dir := filepath.Join(createAccessibleDir(t), "postgres")

@@ -26,7 +26,8 @@ func NewProxy(tb testing.TB, databaseURL string) Proxy {
 	tb.Helper()
 	u := parseURL(tb, databaseURL)
 	api := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(prometheus.NewRegistry()), zerolog.Nop())
-	p := toxiproxy.NewProxy(api, "postgres", "127.0.0.1:0", u.Host)
+	// A proxy can restart, and an outgoing connection could then take a port that the system has chosen.
+	p := toxiproxy.NewProxy(api, "postgres", fmt.Sprint("127.0.0.1:", FreePort(tb)), u.Host)
 	testkit.FailOnError(tb, p.Start())
 	tb.Cleanup(p.Stop)
 	proxy := Proxy{Proxy: p, tb: tb}
