@@ -156,6 +156,10 @@ var (
 
 // listPrivateColumns judges by names, because PostgreSQL does not know what a column means.
 func listPrivateColumns(key string, columns []schema.Column) (names []string) {
+	if key == "storage.objects" { // its column path_tokens has the folders of a file
+		return nil
+	}
+
 	_, table := schema.SplitKey(key)
 	for _, c := range columns {
 		isContact := contactColumn.MatchString(c.Name) && peopleTable.MatchString(table)

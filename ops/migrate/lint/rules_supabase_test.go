@@ -73,8 +73,9 @@ func TestPrivateColumnsThatAllCallersCanReadAreWarning(t *testing.T) {
 		createProtected("profiles", "id uuid, email text", "USING (id = auth.uid())"): "",
 		createProtected("profiles", "id uuid, email text", forAll) +
 			"REVOKE ALL ON profiles FROM anon, authenticated; GRANT SELECT (id) ON profiles TO anon": "",
-		"ALTER TABLE users ADD shows_email bool, ADD bio text": "",
-		"ALTER TABLE invitations ADD phone text":               "",
+		"ALTER TABLE users ADD shows_email bool, ADD bio text":                                                       "",
+		createProtected("storage.objects", "path_tokens text[]", forAll) + "GRANT SELECT ON storage.objects TO anon": "",
+		"ALTER TABLE invitations ADD phone text":                                                                     "",
 	})
 
 	expectWarnings(t, history+"CREATE POLICY p ON invitations "+forAnon, map[string]string{"DROP POLICY p ON invitations": ""})
