@@ -20,14 +20,17 @@ type Plan struct {
 	Statements    []Statement   // in the order in which State got them; not empty
 	State         *schema.State // after all of them
 	Before, After schema.Facts  // of a rehearsal; zero without one
-	LiveUses      []Use         // of tables whose policies change; empty without a rehearsal
+	Traffic
 }
 
-// Use says that a recorded statement of a role reads a table, or writes to it.
-type Use struct {
-	Role, Table string
-	Writes      bool
+// Traffic is what the recorded statements of the application show. It is zero without a rehearsal.
+type Traffic struct {
+	LiveUses    []Use    // of tables whose access changes
+	ActiveRoles []string // all roles that have sent a statement; empty if some statements are unknown
 }
+
+// Use says that a recorded statement of a role needs a privilege on a table.
+type Use struct{ Role, Table, Privilege string }
 
 // Statement is a statement of a file or of a DO block.
 type Statement struct {

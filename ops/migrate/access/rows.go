@@ -101,23 +101,30 @@ func (r *review) newChangeKind(cause Statement) accessChangeKind {
 
 // isIntendedLoss reports whether a file closes rows to Supabase's public roles on purpose. Signed-in users are the application, so
 // they must keep some rows. So must anon if a live statement needs them, or if nobody who signs in can read them either.
+// An application that connects directly uses neither role.
 func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause Statement) bool {
 	writesPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
 	before, isRead := r.before.RowAccess(o.Key, o.Before, role, privilege), privilege == "SELECT"
 	columns, _ := r.listColumns(o.Key)
 	endsLeak := isRead && len(listPrivateColumns(o.Key, columns)) > 0 && isSameForAllCallers(r.before, o.Key, o.Before, role, privilege)
+	isUsed := slices.Contains(r.LiveUses, Use{role, o.Key, privilege})
+	usersCanRead := r.after.RowAccess(o.Key, o.After, "authenticated", "SELECT").Level != schema.NoRows
 
 	switch {
-	case r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows:
-		return slices.Contains(publicRoles, role) && (writesPolicy || endsLeak || before.Level == schema.AllRows)
-	case role != "anon":
+	case !slices.Contains(publicRoles, role):
 		return false
+	case len(r.ActiveRoles) > 0 && !slices.ContainsFunc(r.ActiveRoles, isPublicRole):
+		return true
+	case r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.SomeRows:
+		return writesPolicy || endsLeak || before.Level == schema.AllRows
+	case role == "authenticated": // the first policies of a table say what users may do
+		return !o.Before.HasRowSecurity && writesPolicy && usersCanRead && !isUsed
 	case before.Level == schema.SomeRows && writesPolicy: // such a policy rarely showed rows without a login
 		return true
-	case slices.Contains(r.LiveUses, Use{role, o.Key, !isRead}):
+	case isUsed:
 		return false
 	case isRead:
-		return (writesPolicy || endsLeak || cause.Tag == "REVOKE") && r.after.RowAccess(o.Key, o.After, "authenticated", privilege).Level != schema.NoRows
+		return (writesPolicy || endsLeak || cause.Tag == "REVOKE") && usersCanRead
 	}
 	return writesPolicy || cause.Tag == "REVOKE" || cause.Tag == "DROP POLICY"
 }
@@ -144,7 +151,10 @@ func mergeAccessChanges(changes []accessChange, keyOf func(accessChange) string)
 }
 
 func (change accessChange) formatVerbs() string {
+	writes := ops.Filter(schema.RowPrivileges[1:], func(privilege string) bool { return slices.Contains(change.privileges, privilege) })
 	switch {
+	case change.level == schema.NoRows && len(writes) == len(change.privileges) && len(writes) < 3: // the roles may keep the others
+		return strings.ToLower(strings.Join(writes, " or "))
 	case change.level == schema.AllRows && slices.Equal(change.privileges, []string{"INSERT"}):
 		return "insert"
 	case !slices.Contains(change.privileges, "SELECT"):

@@ -63,11 +63,12 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 
 	report := Report{AccessFailures: findAccessFailures(s, after), UntriedRoles: after.untriedRoles}
 	report.Before, report.After = s.access, after.access
+	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
 	for _, pair := range pairTables(s.tables, after.tables) {
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
-		if key := string(pair.before.Key); !reflect.DeepEqual(s.access.Tables[key].Policies, after.access.Tables[key].Policies) {
+		if key := string(pair.before.Key); !reflect.DeepEqual(s.access.Tables[key].Access, after.access.Tables[key].Access) {
 			report.LiveUses = append(report.LiveUses, listLiveUses(s.application.Workload, pair.before.Key)...)
 		}
 		if pair.before.StoresRows {

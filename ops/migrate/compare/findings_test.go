@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
@@ -96,12 +97,42 @@ func TestClosingTableToAnonWarnsOnlyIfLiveStatementWritesToIt(t *testing.T) {
 		GRANT INSERT ON leads TO anon; CREATE POLICY adds ON leads FOR INSERT WITH CHECK (true)`
 
 	for statement, want := range map[string]string{
-		"INSERT INTO leads (email) VALUES ($1)": "anon can no longer write any rows of leads.",
+		"INSERT INTO leads (email) VALUES ($1)": "anon can no longer insert any rows of leads.",
 		"SELECT $1::int":                        "",
 	} {
 		application := Application{Workload: Workload{Total: 1, Statements: []RecordedStatement{{Role: "anon", Text: statement}}}}
 		if got := formatMessages(lintMigrationOf(t, owner, application, schemaSQL, "DROP POLICY adds ON leads")); got != want {
 			t.Errorf("%s: got %q, want %q", statement, got, want)
+		}
+	}
+}
+
+func TestLiveStatementsDecideWhetherRowSecurityBreaksApplication(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := startServer(t)
+	clustertest.Exec(t, url, "CREATE ROLE authenticated")
+	owner := connectAs(t, url, "app")
+	const schemaSQL = "CREATE TABLE notes (id int); GRANT SELECT, INSERT, UPDATE, DELETE ON notes TO authenticated"
+	const enable = "ALTER TABLE notes ENABLE ROW LEVEL SECURITY;"
+	const allowReads = enable + "CREATE POLICY reads ON notes FOR SELECT USING (true)"
+	const closed = "authenticated can no longer read or write any rows of notes."
+
+	for _, tt := range []struct {
+		role, statement string
+		hiddenCount     int
+		migration, want string
+	}{
+		{"app", "SELECT id FROM notes", 0, enable, ""},
+		{"app", "SELECT id FROM notes", 1, enable, closed},
+		{"authenticated", "SELECT id FROM notes", 0, enable, closed},
+		{"authenticated", "SELECT id FROM notes", 0, allowReads, ""},
+		{"authenticated", "DELETE FROM notes WHERE id = $1", 0, allowReads, "authenticated can no longer delete any rows of notes."},
+		{"authenticated", "WITH changed AS (UPDATE notes SET id = $1) SELECT 1", 0, allowReads, "authenticated can no longer update any rows of notes."},
+	} {
+		workload := Workload{Total: 1, HiddenCount: tt.hiddenCount, Statements: []RecordedStatement{{Role: tt.role, Text: tt.statement}}}
+		if got := formatMessages(lintMigrationOf(t, owner, Application{Workload: workload}, schemaSQL, tt.migration)); got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
 		}
 	}
 }

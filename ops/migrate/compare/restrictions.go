@@ -36,8 +36,23 @@ const (
 type tableUse struct {
 	statement int // index in the workload
 	text      string
-	writes    bool
+	deletes   bool
+	updates   bool
 	inserts   []*pg.InsertStmt
+}
+
+func (u tableUse) writes() bool { return u.updates || len(u.inserts) > 0 }
+
+func (u tableUse) privilege() string {
+	switch {
+	case len(u.inserts) > 0:
+		return "INSERT"
+	case u.updates:
+		return "UPDATE"
+	case u.deletes:
+		return "DELETE"
+	}
+	return "SELECT"
 }
 
 // compareAcceptedValues adds to the report which values the table refuses after the migration. It stores an error in the
@@ -66,7 +81,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 	for _, r := range restrictions {
 		r.IsUsed = slices.ContainsFunc(uses, func(use tableUse) bool {
 			namesColumn := strings.Contains(use.text, strings.ToLower(r.Name))
-			return r.Kind == NewConstraint && use.writes || r.Kind != NewConstraint && namesColumn && (use.writes || r.Kind != NewNotNull)
+			return r.Kind == NewConstraint && use.writes() || r.Kind != NewConstraint && namesColumn && (use.writes() || r.Kind != NewNotNull)
 		})
 		if r.IsUsed || len(workload.Statements) == 0 {
 			report.Restrictions = append(report.Restrictions, r)
@@ -153,8 +168,8 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 				if isTable(n.GetInsertStmt().GetRelation()) {
 					use.inserts = append(use.inserts, n.GetInsertStmt())
 				}
-				isChanged := isTable(n.GetUpdateStmt().GetRelation()) || isTable(n.GetMergeStmt().GetRelation())
-				use.writes = use.writes || isChanged || len(use.inserts) > 0
+				use.updates = use.updates || isTable(n.GetUpdateStmt().GetRelation()) || isTable(n.GetMergeStmt().GetRelation())
+				use.deletes = use.deletes || isTable(n.GetDeleteStmt().GetRelation())
 			})
 		}
 		uses = append(uses, use)
@@ -164,7 +179,7 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 
 func listLiveUses(workload Workload, table TableKey) []access.Use {
 	return ops.Map(findTableUses(workload, table), func(use tableUse) access.Use {
-		return access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Writes: use.writes}
+		return access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Privilege: use.privilege()}
 	})
 }
 

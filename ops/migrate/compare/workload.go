@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -30,6 +31,16 @@ type Workload struct {
 	HiddenCount  int                 // further statements, whose texts dbbot's role may not read
 	SearchPaths  map[string]string   // of the roles that have their own
 	UnreadReason string              // a sentence if pg_stat_statements could not be read
+}
+
+// listActiveRoles returns nothing if some statements are unknown.
+func (w Workload) listActiveRoles() []string {
+	if w.HiddenCount > 0 || w.Total > len(w.Statements) {
+		return nil
+	}
+
+	roles := ops.Map(w.Statements, func(s RecordedStatement) string { return s.Role })
+	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
 // RecordedStatement is a statement as one role has sent it.

@@ -29,7 +29,7 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		}
 	}
 
-	plan := access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After, LiveUses: comparison.LiveUses}
+	plan := access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After, Traffic: comparison.Traffic}
 	for _, f := range access.Check(plan) {
 		add(Finding{
 			Rule: f.Rule, Level: levelsBySeverity[f.Severity], Table: f.Table, Message: f.Message, Why: f.Why, SaferSQL: f.SaferSQL,

@@ -18,7 +18,7 @@ type Rehearsal struct {
 // Comparison is the difference between the catalogues of a rehearsal before and after a plan.
 type Comparison struct {
 	Before, After schema.Facts // who can access what; zero if the copy lacks roles
-	LiveUses      []access.Use
+	access.Traffic
 
 	// Findings are about dropped values, broken calls, enums, sequences and views. They have no position yet.
 	Findings      []Finding
