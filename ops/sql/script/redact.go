@@ -15,7 +15,7 @@ const secretNamePattern = `(?:passw(?:or)?d|pwd|passphrase|secret|token|(?:api|a
 var secretName = lazyregexp.New(`(?i)` + secretNamePattern + `"?$`)
 
 // secretNameParts are in all secret names. To search for them is much faster than the pattern.
-var secretNameParts = strings.Fields("pass pwd secret token apikey api_key accesskey access_key privatekey private_key credential")
+var secretNameParts = strings.Fields("pass pwd secret token apikey api_key accesskey access_key privatekey private_key credential -key")
 
 func mayContainSecretName(text string) bool {
 	lower := strings.ToLower(text)
@@ -40,7 +40,7 @@ func redactCode(sql string, nesting int) string {
 	isWrittenSecret := findWrittenSecrets(sql)
 
 	var b strings.Builder
-	previous, followsSecretName := "", false
+	previous, previousString, followsSecretName := "", "", false
 	for offset := 0; offset < len(sql); {
 		kind, length := ops.NextSQLToken(sql[offset:])
 		token, rest := sql[offset:offset+length], sql[offset+length:]
@@ -50,12 +50,14 @@ func redactCode(sql string, nesting int) string {
 			b.WriteString(redactComment(token))
 		case kind == ops.SQLString:
 			mask := ""
+			isValueOfPair := previous == "," && nameOfPair.MatchString(previousString) && randomValue.MatchString(token)
 			if followsSecretName && !beginsConcatenation(rest) {
 				mask = "***"
-			} else if isWrittenSecret(offset) || nesting >= maxStringNesting {
+			} else if isValueOfPair || isWrittenSecret(offset) || nesting >= maxStringNesting {
 				mask = "'***'"
 			}
 			b.WriteString(redactString(token, previous, mask, nesting))
+			previousString = token
 		case kind == ops.SQLQuotedName && nesting > 0: // a string in languages such as JavaScript
 			b.WriteString(redactKnownForms(token))
 		default:
@@ -64,6 +66,9 @@ func redactCode(sql string, nesting int) string {
 
 		if kind != ops.SQLBlank && kind != ops.SQLString {
 			previous = strings.ToLower(token)
+			if token != "," {
+				previousString = ""
+			}
 			isSecretName := mayContainSecretName(token) && secretName.MatchString(token)
 			followsSecretName = isSecretName || followsSecretName && slices.Contains(tokensBeforeValue, previous)
 		}
@@ -71,6 +76,12 @@ func redactCode(sql string, nesting int) string {
 	}
 	return b.String()
 }
+
+// These match a name and its value as two arguments: jsonb_build_object('x-cron-key', '7c1e…').
+var (
+	nameOfPair  = lazyregexp.New(`(?i)^'[\w.-]*(?:` + secretNamePattern + `|-key)'$`)
+	randomValue = lazyregexp.New(`^'[\w+/=-]{8,}\d[\w+/=-]{8,}'$`)
+)
 
 // tokensBeforeValue may stand between a name and its value: token = 'x', key => 'x', secret text := 'x', PASSWORD U&'x'.
 var tokensBeforeValue = []string{"=", ":", "<", ">", "!", "to", "constant", "text", "varchar", "u", "&"}

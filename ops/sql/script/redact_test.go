@@ -20,6 +20,9 @@ func TestRedactHidesSecretsAndKeepsOtherSQL(t *testing.T) {
 		"CREATE USER MAPPING FOR a SERVER s OPTIONS (user 'b', password 'hunter2')",
 		"CREATE SUBSCRIPTION s CONNECTION 'host=h user=u password=hunter2 dbname=d' PUBLICATION p",
 		"SELECT dblink_connect('postgres://u:hunter2@h/d')",
+		"SELECT jsonb_build_object('Content-Type', 'text/plain', 'x-cron-key', '7c1e94b0hunter25fa83d62e0')",
+		"SELECT cron.schedule('a', '* * * * *', $$ SELECT f(json_build_object('apikey', '7c1e94b0hunter25fa83d62e0')) $$)",
+		"SELECT set_config('app.webhook_secret', '7c1e94b0hunter25fa83d62e0', false)",
 		"CREATE ROLE a PASSWORD 'hunter2", // no end
 		"INSERT INTO users (name, password_hash) VALUES ('ana', 'hunter2'), ('ben', crypt('hunter2', gen_salt('bf'))), ('lee', 'hunter2'::text), ('mia', 'x' || E'hunter2')",
 		"CREATE TABLE a (b text); INSERT INTO clients (api_key) VALUES ($$hunter2$$); SELECT 1",
@@ -53,6 +56,8 @@ func TestRedactHidesSecretsAndKeepsOtherSQL(t *testing.T) {
 		"COMMENT ON COLUMN users.password IS 'a hash'",
 		"CREATE ROLE a PASSWORD NULL",
 		"SELECT 'x', 1",
+		"CREATE TYPE kind AS ENUM ('access_token', 'refresh_token_of_the_provider', 'password', 'oauth2_code')",
+		"SELECT jsonb_build_object('token', id, '7c1e94b05fa83d62e0b7419ac', 1)",
 		"UPDATE invites SET link = link || '?token=' || code WHERE id > 0;\nUPDATE orders SET total = 0 WHERE id < 1000;",
 		"UPDATE files SET url = url || '&signature=' || sign(url);\nDROP TABLE orders;",
 		"CREATE FUNCTION f() RETURNS text LANGUAGE sql AS $$ SELECT password $$;\nDROP TABLE orders;",
