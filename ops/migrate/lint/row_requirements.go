@@ -323,8 +323,13 @@ func (j *judgedStatement) convertValidateToAdd() *pg.Node {
 		if c.GetSubtype() != pg.AlterTableType_AT_ValidateConstraint || !found || con.Valid {
 			continue
 		}
-		tree, err := pg.Parse(safersql.AlterTable(table, "ADD %s", strings.TrimSuffix(con.Definition, " NOT VALID")))
-		if err == nil {
+
+		sql := safersql.AlterTable(table, "ADD %s", con.Definition)
+		if con.Clause != nil {
+			clause := &pg.Node{Node: &pg.Node_Constraint{Constraint: con.Clause}}
+			sql = safersql.AlterCommand(table, &pg.AlterTableCmd{Subtype: pg.AlterTableType_AT_AddConstraint, Def: clause})
+		}
+		if tree, err := pg.Parse(strings.TrimSuffix(strings.TrimSuffix(sql, ";"), " NOT VALID")); err == nil {
 			return tree.GetStmts()[0].GetStmt()
 		}
 	}

@@ -28,8 +28,15 @@ func TestRowCountQueriesSkipUncertainRowsAndUserFunctions(t *testing.T) {
 			"WHERE (total > 0) AND (lower(note)) IS NOT NULL GROUP BY (lower(note)) HAVING count(*) > 1",
 		"ALTER TABLE small ADD FOREIGN KEY (customer) REFERENCES customers": "coalesce(sum(count), 0)::bigint FROM (SELECT customer, count(*) FROM public.small o " +
 			"WHERE o.customer IS NOT NULL AND NOT EXISTS (SELECT FROM public.customers r WHERE r.id = o.customer) GROUP BY customer",
-		"ALTER TABLE big VALIDATE CONSTRAINT total_there":                     "count(*) FROM (SELECT * FROM public.big WHERE NOT (total IS NOT NULL)",
-		"ALTER TABLE small ADD x int; ALTER TABLE small ALTER x SET NOT NULL": "count(*) FROM (SELECT * FROM (SELECT *, CAST(NULL AS int) AS x FROM public.small) small WHERE x IS NULL",
+		"ALTER TABLE small ADD CONSTRAINT k FOREIGN KEY (customer) REFERENCES customers ON DELETE CASCADE NOT VALID; " +
+			"ALTER TABLE small VALIDATE CONSTRAINT k": "coalesce(sum(count), 0)::bigint FROM (SELECT customer, count(*) FROM public.small o " +
+			"WHERE o.customer IS NOT NULL AND NOT EXISTS (SELECT FROM public.customers r WHERE r.id = o.customer) GROUP BY customer",
+		"CREATE TABLE t (id int PRIMARY KEY); ALTER TABLE small ADD CONSTRAINT k FOREIGN KEY (total) REFERENCES t (id) NOT VALID" +
+			"---ALTER TABLE small VALIDATE CONSTRAINT k": "coalesce(sum(count), 0)::bigint FROM (SELECT total, count(*) " +
+			"FROM public.small o WHERE o.total IS NOT NULL GROUP BY total",
+		"ALTER TABLE small ADD FOREIGN KEY (customer) REFERENCES customers NOT VALID": "",
+		"ALTER TABLE big VALIDATE CONSTRAINT total_there":                             "count(*) FROM (SELECT * FROM public.big WHERE NOT (total IS NOT NULL)",
+		"ALTER TABLE small ADD x int; ALTER TABLE small ALTER x SET NOT NULL":         "count(*) FROM (SELECT * FROM (SELECT *, CAST(NULL AS int) AS x FROM public.small) small WHERE x IS NULL",
 		"ALTER TABLE small ADD x text DEFAULT '' UNIQUE": "coalesce(sum(count), 0)::bigint FROM (SELECT x, count(*) FROM (SELECT *, CAST('' AS text) AS x FROM public.small) small " +
 			"WHERE x IS NOT NULL GROUP BY x HAVING count(*) > 1",
 		"CREATE TABLE t (id int PRIMARY KEY); ALTER TABLE small ADD x int DEFAULT 1 REFERENCES t": "coalesce(sum(count), 0)::bigint FROM (SELECT x, count(*) " +

@@ -169,6 +169,7 @@ func (f Facts) trackAddedConstraint(key string, t *Table, c *pg.Constraint) {
 	case ForeignKey:
 		added.Columns = sqltree.StringValues(c.GetFkAttrs())
 		added.ReferencedTable = f.KeyOfRelation(c.GetPktable())
+		added.Clause = c
 	case PrimaryKey, UniqueConstraint:
 		if c.GetIndexname() == "" {
 			t.Indexes = append(t.Indexes, Index{

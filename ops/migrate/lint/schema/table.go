@@ -87,8 +87,9 @@ type Constraint struct {
 	Name            string
 	Kind            ConstraintKind
 	Columns         []string
-	ReferencedTable string `json:"Table"` // key of the table to which a foreign key refers
-	Definition      string // as pg_get_constraintdef writes it
+	ReferencedTable string         `json:"Table"` // key of the table to which a foreign key refers
+	Definition      string         // as pg_get_constraintdef writes it; empty for a key that the plan adds
+	Clause          *pg.Constraint `json:"-"` // only of a foreign key that the plan adds
 	Valid           bool
 	Deferrable      bool
 	Deferred        bool // checked at the end of the transaction by default
