@@ -125,6 +125,9 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 			judged.addOtherCommandsToSaferSQL()
 			findings = append(findings, removeRepeatedSaferSQLLines(judged.findings)...)
 		}
+		if judged.wasTried() && !judged.wasCompared() { // the rehearsal has stopped, and predictions about later statements need this one
+			judged.recordCatalogueChanges()
+		}
 		judged.changes.TrackStatement(index, executed.Node)
 		judged.trackTransaction()
 		judged.recordRowChanges()

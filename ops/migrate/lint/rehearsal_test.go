@@ -1,6 +1,9 @@
 package lint
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestPredictionsDoNotRunForWhatRehearsalHasShown(t *testing.T) {
 	tried := Rehearsal{TriedCount: 1}
@@ -36,6 +39,24 @@ func TestRealDatabaseIsNotAskedWhatRehearsalShows(t *testing.T) {
 		queries := ListFactQueries([]ParsedStep{step}, sampleFacts())
 		if (len(queries.ToAnalyze) > 0) != wantsQueries || (len(queries.RowCounts) > 0) != wantsQueries {
 			t.Errorf("%d statements tried: got %q, want queries: %t", triedCount, queries, wantsQueries)
+		}
+	}
+}
+
+func TestPredictionsAfterStoppedRehearsalConsiderItsStatements(t *testing.T) {
+	const trigger = "CREATE TRIGGER t AFTER UPDATE ON small EXECUTE FUNCTION touch()"
+	for _, sql := range []string{
+		"DROP TRIGGER IF EXISTS t ON small; " + trigger,
+		"DROP TRIGGER t ON small; " + trigger,
+		"DROP POLICY p ON small; CREATE POLICY p ON small USING (total > 0)",
+		"CREATE POLICY p ON small USING (total > 0); DROP POLICY p ON small",
+	} {
+		step := parseStep(sql)
+		step.Rehearsal.TriedCount = 1
+		for _, query := range ListFactQueries([]ParsedStep{step}, sampleFacts()).RowCounts {
+			if strings.Contains(query, "pg_trigger") || strings.Contains(query, "pg_policy") {
+				t.Errorf("%s: dbbot asks %s, although the first statement decides that", sql, query)
+			}
 		}
 	}
 }

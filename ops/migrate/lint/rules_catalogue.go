@@ -40,10 +40,7 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 		return f
 	}
 	for _, r := range j.catalogueRequirements() {
-		known := j.plan.knownObjects
-		if r.isTablePart {
-			known = j.plan.knownTableParts
-		}
+		known := j.plan.selectKnownObjects(r)
 		exists, isKnown := known[r.query]
 		mayBeChanged := r.name != "" && j.schema.MayHaveCreated(r.name) || r.isTablePart && j.plan.hasRemovedParts
 		if !isKnown && mayBeChanged {
@@ -64,6 +61,20 @@ func (j *judgedStatement) findCatalogueConflict() (f Finding) {
 		known[r.query] = r.use != dropsObject
 	}
 	return f
+}
+
+// recordCatalogueChanges is for a statement that PostgreSQL has accepted in a rehearsal.
+func (j *judgedStatement) recordCatalogueChanges() {
+	for _, r := range j.catalogueRequirements() {
+		j.plan.selectKnownObjects(r)[r.query] = r.use != dropsObject
+	}
+}
+
+func (p *planCheck) selectKnownObjects(r catalogueRequirement) map[string]bool {
+	if r.isTablePart {
+		return p.knownTableParts
+	}
+	return p.knownObjects
 }
 
 // objectsWithParts are the kinds of objects that take other objects with them, even without CASCADE.
