@@ -44,7 +44,7 @@ var commandPackages = []string{
 }
 
 // purePackages contact no other system. All packages under ops may import them.
-var purePackages = []string{"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/alarm", "ops/sql/sqltree", "ops/markdown"}
+var purePackages = []string{"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/alarm", "ops/sql/sqltree", "ops/markdown", "ops/secrets"}
 
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{

@@ -1,5 +1,5 @@
-// Package secrets checks the secrets of applications: whether they are set, long enough and not publicly known. Its
-// findings never contain a value or anything that helps to guess one. Read secrets.go first.
+// Package secrets checks the secrets of applications: whether they are set, long enough and not publicly known. It also
+// knows the names of secret columns, and keys that are public. Its findings never contain a value or anything that helps to guess one. Read secrets.go first.
 package secrets
 
 import (

@@ -83,7 +83,8 @@ func RuleNames() []string {
 type review struct {
 	Plan
 	before, after schema.Catalogue
-	changed       []changedObject // sorted by key
+	changed       []changedObject     // sorted by key
+	addedColumns  map[string][]column // by table
 	isSimulated   bool
 	rule          rule // the one that runs now
 	findings      []Finding
@@ -108,7 +109,7 @@ func Check(plan Plan) []Finding {
 		keys = r.after.ListKeys("")
 	}
 
-	r.changed = r.findChangedObjects(keys)
+	r.changed, r.addedColumns = r.findChangedObjects(keys), r.findAddedColumns()
 	for _, r.rule = range rules {
 		r.rule.check(r)
 	}

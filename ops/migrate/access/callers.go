@@ -31,41 +31,50 @@ func isSameForAllCallers(c schema.Catalogue, key string, a schema.Access, role, 
 
 // ignoresCaller reports whether a policy allows some rows to all callers with the role.
 func ignoresCaller(p schema.Policy, role, privilege string) bool {
-	return containsOnly(p.ParseConditions(role, privilege), allowsAnyCaller)
+	return containsOnly(p.ParseConditions(role, privilege), func(condition *pg.Node) bool {
+		return canHoldWithout(condition, mayDependOnCaller)
+	})
 }
 
-// allowsAnyCaller reports whether a condition, or one of its alternatives, can be true without regard to the caller.
-func allowsAnyCaller(condition *pg.Node) bool {
+// canHoldWithout reports whether a condition, or one of its alternatives, can be true without a part of some kind.
+func canHoldWithout(condition *pg.Node, isOfKind func(*pg.Node) bool) bool {
 	if value, isConstant := sqltree.ConstantCondition(condition); isConstant {
 		return value
 	}
 
+	canHold := func(part *pg.Node) bool { return canHoldWithout(part, isOfKind) }
 	switch parts := condition.GetBoolExpr(); parts.GetBoolop() {
 	case pg.BoolExprType_AND_EXPR:
-		return containsOnly(parts.GetArgs(), allowsAnyCaller)
+		return containsOnly(parts.GetArgs(), canHold)
 	case pg.BoolExprType_OR_EXPR:
-		return slices.ContainsFunc(parts.GetArgs(), allowsAnyCaller)
+		return slices.ContainsFunc(parts.GetArgs(), canHold)
 	}
-	return !mayDependOnCaller(condition)
+	return countNodes(condition, isOfKind) == 0
+}
+
+func countNodes(expression *pg.Node, isOfKind func(*pg.Node) bool) (count int) {
+	sqltree.Walk(expression, func(n *pg.Node) {
+		if isOfKind(n) {
+			count++
+		}
+	})
+	return count
 }
 
 func containsOnly[T any](items []T, isWanted func(T) bool) bool {
 	return !slices.ContainsFunc(items, func(item T) bool { return !isWanted(item) })
 }
 
-// pathFunctions are those with which Supabase splits the name of a file.
-var pathFunctions = []string{"foldername", "filename", "extension"}
+// neutralFunctions are not stable, or belong to Supabase's storage. None depends on the caller.
+var neutralFunctions = []string{"clock_timestamp", "random", "string_to_array", "foldername", "filename", "extension"}
 
 // mayDependOnCaller also returns true for a subquery, because row security applies to its tables.
-func mayDependOnCaller(expression *pg.Node) (mayDepend bool) {
-	sqltree.Walk(expression, func(n *pg.Node) { mayDepend = mayDepend || n.GetSubLink() != nil || MayAskForCaller(n) })
-	return mayDepend
-}
+func mayDependOnCaller(n *pg.Node) bool { return n.GetSubLink() != nil || MayAskForCaller(n) }
 
 // MayAskForCaller reports whether a node is the name of the user, or calls a function that may depend on the user.
 func MayAskForCaller(n *pg.Node) bool {
 	name := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
-	isKnown := schema.IsStableFunction(name) && name != "current_setting" || slices.Contains(pathFunctions, name)
+	isKnown := schema.IsStableFunction(name) && name != "current_setting" || slices.Contains(neutralFunctions, name)
 	return name != "" && !isKnown || n.GetSqlvalueFunction().GetOp() >= pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE
 }
 
@@ -73,7 +82,12 @@ func MayAskForCaller(n *pg.Node) bool {
 // allowed only the caller's own rows, the new one must do so too.
 func staysTiedToCaller(old, now *pg.Node, table string) bool {
 	keepsColumns := isSubset(listTiedColumns(old, table), listTiedColumns(now, table))
-	return !allowsAnyCaller(now) && keepsColumns && isSubset(listOwnerColumns(old), listOwnerColumns(now))
+	keepsOwner := isSubset(listOwnerColumns(old), listOwnerColumns(now))
+	return keepsColumns && keepsOwner && !canHoldWithout(now, MayAskForCaller) && countNodes(now, isNegation) <= countNodes(old, isNegation)
+}
+
+func isNegation(n *pg.Node) bool {
+	return n.GetBoolExpr().GetBoolop() == pg.BoolExprType_NOT_EXPR || sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "<>"
 }
 
 func isSubset(some, all []string) bool {
@@ -85,7 +99,7 @@ func listTiedColumns(condition *pg.Node, table string) (columns []string) {
 	if parts := condition.GetBoolExpr(); parts != nil {
 		return slices.Concat(ops.Map(parts.GetArgs(), func(part *pg.Node) []string { return listTiedColumns(part, table) })...)
 	}
-	if !mayDependOnCaller(condition) {
+	if countNodes(condition, mayDependOnCaller) == 0 {
 		return nil
 	}
 

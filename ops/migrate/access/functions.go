@@ -98,7 +98,8 @@ func usesRowsForAnyCaller(f schema.Function) bool {
 var (
 	functionUsesRows = lazyregexp.New(`(?i)\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
 	// incrementOfCounter matches a statement such as UPDATE posts SET views = views + 1 WHERE id = $1.
-	incrementOfCounter = lazyregexp.New(`(?i)\bupdate\s+[\w."]+\s+set\s+\w*(?:view|click|visit|download|play)\w*\s*=[\w\s(),.]+\+\s*1\s+where\s[^;]*`)
+	incrementOfCounter = lazyregexp.New(`(?i)\bupdate\s+[\w."]+\s+set\s+` +
+		`(?:\w+_)?(?:view|click|visit|download|play)s?(?:_count)?\s*=[\w\s(),.]+\+\s*1\s+where\s[^;)]*`)
 	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
 	functionHasGuard = lazyregexp.New(`(?i)\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
 	// functionChecksCaller matches the ways in which a function finds out who calls it.

@@ -1,15 +1,11 @@
 package access
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
-	"github.com/dbbot/dbbot/ops/secrets"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -58,11 +54,7 @@ func (r *review) opensSomeRows(o changedObject, policy schema.Policy, role, priv
 
 // checkPrivateColumns finds secrets and contact data that all callers of Supabase's API can read after the plan, and could not before.
 func (r *review) checkPrivateColumns() {
-	keys := ops.Map(r.changed, func(o changedObject) string { return o.Key })
-	for _, s := range r.Statements {
-		keys = append(keys, r.State.KeyOfRelation(s.Node.GetAlterTableStmt().GetRelation())) // it may add a column
-	}
-
+	keys := slices.AppendSeq(ops.Map(r.changed, func(o changedObject) string { return o.Key }), maps.Keys(r.addedColumns))
 	for _, o := range r.pairObjects(slices.Compact(slices.Sorted(slices.Values(keys)))) {
 		var roles, columns []string
 		for _, role := range r.listAPIRoles() {
@@ -83,103 +75,56 @@ func (r *review) checkPrivateColumns() {
 }
 
 // findCauseOfExposedColumn returns the statement that opens the rows, or else the one that adds the column to open rows.
-func (r *review) findCauseOfExposedColumn(o changedObject, role, column string) Statement {
-	wasClosed := func(a schema.Access) bool { return !isSameForAllCallers(r.after, o.Key, a, role, "SELECT") }
-	addsColumn := func(s Statement) bool {
-		return slices.ContainsFunc(r.listDefinedColumns(s, o.Key), func(c schema.Column) bool { return c.Name == column })
-	}
-
-	if adding, isAdded := ops.Find(r.Statements, addsColumn); isAdded && !wasClosed(o.Before) {
-		return adding
+func (r *review) findCauseOfExposedColumn(o changedObject, role, name string) Statement {
+	wasClosed := func(a schema.Access) bool { return !showsWholeRowsToAllCallers(r.after, o.Key, a, role) }
+	if added, isAdded := ops.Find(r.addedColumns[o.Key], func(c column) bool { return c.name == name }); isAdded && !wasClosed(o.Before) {
+		return added.definition
 	}
 	return r.findCause(o.Key, func(c schema.AccessChange) bool { return wasClosed(c.Before) })
 }
 
 // listNewlyExposedColumns returns nothing for a table about which checkChangedAccess or checkChangedPolicies warns.
 func (r *review) listNewlyExposedColumns(o changedObject, role string) []string {
-	hasAllRows := func(privilege string) bool {
-		return r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.AllRows
-	}
-	hasAllColumns := r.after.HasGrant(role, "SELECT", schema.Access{Grants: o.After.Grants})
-	if !o.After.HasRowSecurity || !hasAllColumns || !isSameForAllCallers(r.after, o.Key, o.After, role, "SELECT") {
+	if !o.After.HasRowSecurity || !showsWholeRowsToAllCallers(r.after, o.Key, o.After, role) {
 		return nil
 	}
+	if !o.IsNew && showsWholeRowsToAllCallers(r.before, o.Key, o.Before, role) {
+		return listPrivateColumns(o.Key, r.addedColumns[o.Key])
+	}
 
+	gainsAllRows := func(privilege string) bool {
+		hadAllRows := !o.IsNew && r.before.RowAccess(o.Key, o.Before, role, privilege).Level == schema.AllRows
+		return !hadAllRows && r.after.RowAccess(o.Key, o.After, role, privilege).Level == schema.AllRows
+	}
 	widensPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool {
 		return c.Before != nil && c.After != nil && c.changesExistingRule() && ignoresCaller(*c.After, role, "SELECT")
 	})
-
-	old, added := r.listColumns(o.Key)
-	switch {
-	case !o.IsNew && isSameForAllCallers(r.before, o.Key, o.Before, role, "SELECT"):
-		return listPrivateColumns(o.Key, added)
-	case widensPolicy, hasAllRows("SELECT") && (!o.IsNew || hasAllRows("UPDATE")):
+	if widensPolicy || gainsAllRows("SELECT") && (!o.IsNew || gainsAllRows("UPDATE")) {
 		return nil
 	}
-	return listPrivateColumns(o.Key, slices.Concat(old, added))
+	return listPrivateColumns(o.Key, slices.Concat(r.listOldColumns(o.Key), r.addedColumns[o.Key]))
 }
 
-// listColumns returns the columns that a table had before the plan, and those that the statements of the plan define.
-func (r *review) listColumns(key string) (old, added []schema.Column) {
-	old = ops.Filter(r.State.FindTable(key).Columns, func(c schema.Column) bool { return !c.AddedByPlan })
-	for _, s := range r.Statements {
-		added = append(added, r.listDefinedColumns(s, key)...)
-	}
-
-	isOld := func(c schema.Column) bool {
-		return slices.ContainsFunc(old, func(o schema.Column) bool { return o.Name == c.Name })
-	}
-	return old, slices.DeleteFunc(added, isOld)
+// showsWholeRowsToAllCallers is false if the role may only read some columns.
+func showsWholeRowsToAllCallers(c schema.Catalogue, key string, a schema.Access, role string) bool {
+	return c.HasGrant(role, "SELECT", schema.Access{Grants: a.Grants}) && isSameForAllCallers(c, key, a, role, "SELECT")
 }
 
-func (r *review) listDefinedColumns(s Statement, key string) (columns []schema.Column) {
-	table := cmp.Or(s.Node.GetCreateStmt().GetRelation(), s.Node.GetAlterTableStmt().GetRelation())
-	if table == nil || r.State.KeyOfRelation(table) != key {
-		return nil
-	}
-
-	sqltree.Walk(s.Node, func(n *pg.Node) {
-		if d := n.GetColumnDef(); d.GetColname() != "" {
-			typeName := sqltree.UnqualifiedTypeName(d.GetTypeName())
-			columns = append(columns, schema.Column{Name: d.GetColname(), Type: typeName, NotNull: sqltree.IsNotNullColumn(d)})
-		}
-	})
-	return columns
-}
-
-var (
-	textType = lazyregexp.New(`text|char|uuid|bytea|json`)
-	// contactColumn is private in a table of people. A shop publishes its own address.
-	contactColumn = lazyregexp.New(`(?i)(?:^|_|contact)(?:e_?mail|phone|mobile|whatsapp)(?:_?(?:address|number))?$`)
-	peopleTable   = lazyregexp.New(`(?i)(?:profile|user|customer|client|member|contact|subscriber|lead|invite|invitation|waitlist)s?$`)
-)
-
-// listPrivateColumns judges by names, because PostgreSQL does not know what a column means.
-func listPrivateColumns(key string, columns []schema.Column) (names []string) {
-	if key == "storage.objects" { // its column path_tokens has the folders of a file
-		return nil
-	}
-
-	_, table := schema.SplitKey(key)
-	for _, c := range columns {
-		isContact := contactColumn.MatchString(c.Name) && peopleTable.MatchString(table)
-		if textType.MatchString(c.Type) && (isContact || secrets.IsNameOfSecretColumn(table, c.Name)) {
-			names = append(names, c.Name)
-		}
-	}
-	return names
-}
-
-// isForm reports whether a new table only collects what visitors send: they cannot read it, and its rows need no user.
+// isForm reports whether a new table only collects what visitors send: they cannot read it, and its rows neither need a user
+// nor give a role.
 func (r *review) isForm(o changedObject, role string) bool {
-	_, columns := r.listColumns(o.Key)
+	columns := r.addedColumns[o.Key]
+	if !o.IsNew || len(columns) == 0 {
+		return false
+	}
+
 	var owners []string
 	for _, p := range o.After.Policies {
 		owners = append(owners, listOwnerColumns(sqltree.ParseExpression(p.Using))...)
 	}
 
-	needsUser := slices.ContainsFunc(columns, func(c schema.Column) bool {
-		return c.NotNull && (slices.Contains(owners, c.Name) || c.Name == "user_id")
+	needsUser := slices.ContainsFunc(columns, func(c column) bool {
+		return c.name == "role" || c.isRequired && (slices.Contains(owners, c.name) || c.name == "user_id")
 	})
-	return o.IsNew && len(columns) > 0 && !needsUser && !isSameForAllCallers(r.after, o.Key, o.After, role, "SELECT")
+	return !needsUser && !isSameForAllCallers(r.after, o.Key, o.After, role, "SELECT")
 }

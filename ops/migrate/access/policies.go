@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	pg "github.com/pganalyze/pg_query_go/v6"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -46,6 +48,9 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		return f.withMessage("The policy %s of %s changes.", name, table)
 	case change.Before == nil:
 		f.Why = hiddenRowsText
+		if policy.Command != "ALL" && policy.Command != "SELECT" && isSubset(roles, publicRoles) { // it protects rows, and hides none
+			f.Severity = ops.OK
+		}
 		return f.withMessage("%s can only use the rows of %s that the new restrictive policy %s allows.", formatRoleList(roles), table, name)
 	case change.After == nil:
 		return f.withMessage("%s can use more rows of %s, because the restrictive policy %s is dropped.", formatRoleList(roles), table, name)
@@ -84,7 +89,8 @@ func (r *review) getsNoFurtherRows(o changedObject, change policyChange, role st
 // keepsAskingForCaller is only true for Supabase's public roles. Such a change is like a further policy, which is a note too.
 func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role string) bool {
 	old, now := *change.Before, *change.After
-	if old.Restrictive || now.Restrictive || !slices.Contains(publicRoles, role) {
+	gainsCommands := old.Command != now.Command && old.Command != "ALL"
+	if old.Restrictive || now.Restrictive || gainsCommands || !slices.Contains(publicRoles, role) {
 		return false
 	}
 
@@ -100,13 +106,24 @@ func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role
 	})
 }
 
-// keepsConditions reports whether the new condition is the old one, or adds to it with AND.
+// keepsConditions reports whether the new condition is the old one, adds to it with AND, or has fewer of its alternatives.
 func keepsConditions(old, now string) bool {
-	split := func(condition string) []string {
-		return ops.Map(sqltree.Conjuncts(sqltree.ParseExpression(SimplifyCondition(condition))), sqltree.ExpressionSQL)
+	oldTree, newTree := sqltree.ParseExpression(SimplifyCondition(old)), sqltree.ParseExpression(SimplifyCondition(now))
+	if oldTree == nil || newTree == nil {
+		return old == now
 	}
-	oldParts, newParts := split(old), split(now)
-	return old == now || len(oldParts) > 0 && isSubset(oldParts, newParts)
+
+	areAmong := func(some, all []*pg.Node) bool {
+		return isSubset(ops.Map(some, sqltree.ExpressionSQL), ops.Map(all, sqltree.ExpressionSQL))
+	}
+	return areAmong(sqltree.Conjuncts(oldTree), sqltree.Conjuncts(newTree)) || areAmong(listAlternatives(newTree), listAlternatives(oldTree))
+}
+
+func listAlternatives(condition *pg.Node) []*pg.Node {
+	if condition.GetBoolExpr().GetBoolop() == pg.BoolExprType_OR_EXPR {
+		return condition.GetBoolExpr().GetArgs()
+	}
+	return []*pg.Node{condition}
 }
 
 // requiresLogin reports whether a permissive policy asks Supabase who has signed in, and has no alternative to that.

@@ -105,8 +105,8 @@ func (r *review) newChangeKind(cause Statement) accessChangeKind {
 func (r *review) isIntendedLoss(o changedObject, role, privilege string, cause Statement) bool {
 	writesPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool { return c.After != nil })
 	before, isRead := r.before.RowAccess(o.Key, o.Before, role, privilege), privilege == "SELECT"
-	columns, _ := r.listColumns(o.Key)
-	endsLeak := isRead && len(listPrivateColumns(o.Key, columns)) > 0 && isSameForAllCallers(r.before, o.Key, o.Before, role, privilege)
+	hasPrivateColumns := len(listPrivateColumns(o.Key, r.listOldColumns(o.Key))) > 0
+	endsLeak := isRead && hasPrivateColumns && isSameForAllCallers(r.before, o.Key, o.Before, role, privilege)
 	isUsed := slices.Contains(r.LiveUses, Use{role, o.Key, privilege})
 	usersCanRead := r.after.RowAccess(o.Key, o.After, "authenticated", "SELECT").Level != schema.NoRows
 

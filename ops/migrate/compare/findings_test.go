@@ -128,6 +128,10 @@ func TestLiveStatementsDecideWhetherRowSecurityBreaksApplication(t *testing.T) {
 		{"authenticated", "SELECT id FROM notes", 0, enable, closed},
 		{"authenticated", "SELECT id FROM notes", 0, allowReads, ""},
 		{"authenticated", "DELETE FROM notes WHERE id = $1", 0, allowReads, "authenticated can no longer delete any rows of notes."},
+		{
+			"authenticated", "INSERT INTO notes VALUES ($1) ON CONFLICT (id) DO UPDATE SET id = $2", 0, allowReads,
+			"authenticated can no longer insert or update any rows of notes.",
+		},
 		{"authenticated", "WITH changed AS (UPDATE notes SET id = $1) SELECT 1", 0, allowReads, "authenticated can no longer update any rows of notes."},
 	} {
 		workload := Workload{Total: 1, HiddenCount: tt.hiddenCount, Statements: []RecordedStatement{{Role: tt.role, Text: tt.statement}}}
@@ -171,12 +175,15 @@ func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
 	const unknown = "A DO block builds its SQL when it runs (EXECUTE)."
 
 	for sql, want := range map[string]string{
-		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":    "",
-		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":       "",
-		"format('REVOKE ALL ON %I FROM web', t)":                  "web can no longer read any rows of notes.",
-		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":        unknown,
-		"format('DELETE FROM %I', t)":                             unknown,
-		"format('COMMENT ON TABLE %I IS NULL; TRUNCATE %1$I', t)": unknown,
+		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":                "",
+		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":                   "",
+		"format('REVOKE ALL ON %I FROM web', t)":                              "web can no longer read any rows of notes.",
+		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":                    unknown,
+		"format('GRANT ALL ON FUNCTION %I TO anon', 'pg_backend_pid')":        unknown,
+		"format('GRANT SELECT ON %I TO web; UPDATE %1$I n SET id = 1', t)":    unknown,
+		"format('COMMENT ON TABLE %I IS %L', t, (SELECT max(id) FROM notes))": unknown,
+		"format('DELETE FROM %I', t)":                                         unknown,
+		"format('COMMENT ON TABLE %I IS NULL; TRUNCATE %1$I', t)":             unknown,
 	} {
 		block := "DO $$ DECLARE t text := 'notes'; BEGIN EXECUTE " + sql + "; END $$"
 		if got := formatMessages(lintMigration(t, owner, schemaSQL, block)); got != want {

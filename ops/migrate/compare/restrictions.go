@@ -43,16 +43,16 @@ type tableUse struct {
 
 func (u tableUse) writes() bool { return u.updates || len(u.inserts) > 0 }
 
-func (u tableUse) privilege() string {
-	switch {
-	case len(u.inserts) > 0:
-		return "INSERT"
-	case u.updates:
-		return "UPDATE"
-	case u.deletes:
-		return "DELETE"
+func (u tableUse) needs(privilege string) bool {
+	switch privilege {
+	case "INSERT":
+		return len(u.inserts) > 0
+	case "UPDATE":
+		return u.updates
+	case "DELETE":
+		return u.deletes
 	}
-	return "SELECT"
+	return u.updates || len(u.inserts) == 0 || len(u.inserts[0].GetReturningList()) > 0
 }
 
 // compareAcceptedValues adds to the report which values the table refuses after the migration. It stores an error in the
@@ -167,6 +167,7 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 			sqltree.Walk(parsed.GetStmt(), func(n *pg.Node) {
 				if isTable(n.GetInsertStmt().GetRelation()) {
 					use.inserts = append(use.inserts, n.GetInsertStmt())
+					use.updates = use.updates || n.GetInsertStmt().GetOnConflictClause().GetAction() == pg.OnConflictAction_ONCONFLICT_UPDATE
 				}
 				use.updates = use.updates || isTable(n.GetUpdateStmt().GetRelation()) || isTable(n.GetMergeStmt().GetRelation())
 				use.deletes = use.deletes || isTable(n.GetDeleteStmt().GetRelation())
@@ -177,10 +178,13 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 	return uses
 }
 
-func listLiveUses(workload Workload, table TableKey) []access.Use {
-	return ops.Map(findTableUses(workload, table), func(use tableUse) access.Use {
-		return access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Privilege: use.privilege()}
-	})
+func listLiveUses(workload Workload, table TableKey) (uses []access.Use) {
+	for _, use := range findTableUses(workload, table) {
+		for _, privilege := range ops.Filter(schema.RowPrivileges, use.needs) {
+			uses = append(uses, access.Use{Role: workload.Statements[use.statement].Role, Table: string(table), Privilege: privilege})
+		}
+	}
+	return uses
 }
 
 // checkInsertsFill reports whether there are INSERTs, and all of them give the column a value. The others get an error.

@@ -60,22 +60,30 @@ func TestPolicyThatLetsAllCallersChangeSameRowsIsWarning(t *testing.T) {
 func TestPrivateColumnsThatAllCallersCanReadAreWarning(t *testing.T) {
 	const forAll, forAnon = "FOR SELECT USING (true)", "FOR SELECT TO anon USING (is_active)"
 	history := createProtected("users", "id uuid, name text", forAll) +
-		createProtected("invitations", "email text, token uuid, is_active bool", "USING (is_admin())")
+		createProtected("invitations", "email text, token uuid, is_active bool", "USING (is_admin())") +
+		createProtected("contact_requests", "email text, is_active bool") +
+		createProtected("members", "id uuid, phone text", forAll) + "REVOKE ALL ON members FROM anon; GRANT SELECT (id) ON members TO anon;"
 
 	expectWarnings(t, history, map[string]string{
 		createProtected("hooks", "secret text, is_active bool", forAnon):   "anon can read columns of hooks that look private: secret.",
 		createProtected("profiles", `id uuid, "phoneNumber" text`, forAll): "anon and authenticated can read columns of profiles that look private: phoneNumber.",
 		"CREATE POLICY p ON invitations " + forAnon:                        "anon can read columns of invitations that look private: email, token.",
+		"CREATE POLICY p ON contact_requests " + forAnon:                   "anon can read columns of contact_requests that look private: email.",
+		"GRANT SELECT ON members TO anon":                                  "anon can read columns of members that look private: phone.",
+		"GRANT ALL ON ALL TABLES IN SCHEMA public TO anon":                 "anon can read columns of members that look private: phone.",
 		"ALTER TABLE users ADD email varchar(200)":                         "anon and authenticated can read columns of users that look private: email.",
 
 		createProtected("stores", "email text, phone text", forAll):                   "",
 		createProtected("plans", "max_tokens int, token_type text", forAll):           "",
 		createProtected("profiles", "id uuid, email text", "USING (id = auth.uid())"): "",
 		createProtected("profiles", "id uuid, email text", forAll) +
-			"REVOKE ALL ON profiles FROM anon, authenticated; GRANT SELECT (id) ON profiles TO anon": "",
-		"ALTER TABLE users ADD shows_email bool, ADD bio text":                                                       "",
-		createProtected("storage.objects", "path_tokens text[]", forAll) + "GRANT SELECT ON storage.objects TO anon": "",
-		"ALTER TABLE invitations ADD phone text":                                                                     "",
+			"REVOKE ALL ON profiles FROM anon, authenticated; GRANT SELECT (id), INSERT ON profiles TO anon": "",
+		"ALTER TABLE users ADD shows_email bool, ADD bio text":                                                              "",
+		createProtected("storage.objects", "path_tokens text[]", forAll) + "GRANT SELECT ON storage.objects TO anon":        "",
+		createProtected("coins", "token_symbol text, pin_code text", forAll):                                                "",
+		createProtected("profiles", "id uuid, email text", forAll) + "ALTER TABLE profiles DROP email":                      "",
+		"DROP POLICY IF EXISTS p ON storage.objects; CREATE POLICY p ON storage.objects FOR SELECT USING (bucket_id = 'a')": "",
+		"ALTER TABLE invitations ADD phone text":                                                                            "",
 	})
 
 	expectWarnings(t, history+"CREATE POLICY p ON invitations "+forAnon, map[string]string{"DROP POLICY p ON invitations": ""})
@@ -90,9 +98,11 @@ func TestOpenInsertIsNoWarningForFormThatVisitorsCannotRead(t *testing.T) {
 		createProtected("t", "recipient uuid", insert, own):     "",
 		createProtected("t", "path text, user_id uuid", insert): "",
 
-		createProtected("t", "recipient uuid NOT NULL", insert, own):                 warning,
-		createProtected("t", "user_id uuid NOT NULL", insert):                        warning,
-		createProtected("t", "price int", insert, "FOR SELECT TO anon USING (true)"): "anon can now read and write all rows of t.",
+		createProtected("t", "recipient uuid NOT NULL", insert, own):                        warning,
+		createProtected("t", "user_id uuid, team int, PRIMARY KEY (user_id, team)", insert): warning,
+		createProtected("t", "user_id uuid, role text", insert):                             warning,
+		createProtected("t", "user_id uuid NOT NULL", insert):                               warning,
+		createProtected("t", "price int", insert, "FOR SELECT TO anon USING (true)"):        "anon can now read and write all rows of t.",
 	})
 }
 
@@ -106,15 +116,41 @@ func TestNewConditionIsWarningIfRowsAreLessTiedToCaller(t *testing.T) {
 	}
 
 	expectWarnings(t, history, map[string]string{
-		"ALTER POLICY pa ON docs USING (is_member(team))":                                 "",
-		"ALTER POLICY pa ON docs USING (" + member + " OR is_admin())":                    "",
-		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM teams WHERE id = docs.team))": "",
-		"ALTER POLICY pc ON docs WITH CHECK (my_role() IN ('admin', 'editor'))":           "",
+		"ALTER POLICY pa ON docs USING (is_member(team))":                                                       "",
+		"ALTER POLICY pa ON docs USING (" + member + " OR is_admin())":                                          "",
+		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM teams WHERE id = docs.team AND boss = auth.uid()))": "",
+		"ALTER POLICY pc ON docs WITH CHECK (my_role() IN ('admin', 'editor'))":                                 "",
 
-		"ALTER POLICY pa ON docs USING (is_admin())":                                  warning("pa"),
-		"ALTER POLICY pa ON docs USING (is_member(team) OR is_shared)":                warning("pa"),
-		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM members WHERE team > 0))": warning("pa"),
-		"ALTER POLICY pb ON docs USING (author = auth.uid() OR is_member(team))":      warning("pb"),
+		"ALTER POLICY pa ON docs USING (team IN (SELECT m.team FROM members m))":                    warning("pa"),
+		"ALTER POLICY pa ON docs USING (NOT is_member(team))":                                       warning("pa"),
+		"ALTER POLICY pc ON docs WITH CHECK (my_role() <> 'guest')":                                 warning("pc"),
+		"DROP POLICY pa ON docs; CREATE POLICY pa ON docs TO authenticated USING (is_member(team))": warning("pa"),
+		"ALTER POLICY pa ON docs USING (is_admin())":                                                warning("pa"),
+		"ALTER POLICY pa ON docs USING (is_member(team) OR is_shared)":                              warning("pa"),
+		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM members WHERE team > 0))":               warning("pa"),
+		"ALTER POLICY pb ON docs USING (author = auth.uid() OR is_member(team))":                    warning("pb"),
+	})
+}
+
+func TestNarrowerPolicyOfPublicRolesIsNoWarningUnlessItRestrictsReads(t *testing.T) {
+	history := createProtected("docs", "team int, author uuid, is_locked bool", "TO authenticated USING (author = auth.uid() OR is_member(team))")
+	const restrict = "CREATE POLICY r ON docs AS RESTRICTIVE FOR "
+
+	expectWarnings(t, history, map[string]string{
+		"ALTER POLICY pa ON docs USING (author = auth.uid())": "",
+		"ALTER POLICY pa ON docs USING (is_member(team))":     "",
+		restrict + "UPDATE USING (NOT is_locked)":             "",
+		restrict + "INSERT WITH CHECK (NOT is_locked)":        "",
+
+		restrict + "SELECT USING (NOT is_locked)": "authenticated can only use the rows of docs that the new restrictive policy r allows.",
+	})
+}
+
+func TestDroppedPolicyIsNoWarningIfAnotherHasSameCondition(t *testing.T) {
+	history := createProtected("docs", "a bool, b bool", "FOR SELECT TO anon USING (a)", "FOR SELECT USING (a)", "FOR SELECT TO anon USING (b)")
+	expectWarnings(t, history, map[string]string{
+		"DROP POLICY pa ON docs": "",
+		"DROP POLICY pc ON docs": "anon can only read the rows of docs that a policy allows.",
 	})
 }
 
@@ -136,9 +172,11 @@ func TestFunctionOfOwnerIsNoWarningIfItOnlyCountsVisits(t *testing.T) {
 		create("UPDATE public.posts SET views = views + 1 WHERE id = n"):                         "",
 		create("UPDATE public.ads SET click_count = coalesce(click_count, 0) + 1 WHERE id = n;"): "",
 
-		create("UPDATE public.users SET credits = credits + 1 WHERE id = n"):                        warning,
-		create("UPDATE public.posts SET views = views + 1, title = NULL WHERE id = n"):              warning,
-		create("UPDATE public.posts SET views = views + 1 WHERE id = n; DELETE FROM public.cities"): warning,
+		create("UPDATE public.users SET player_credits = player_credits + 1 WHERE id = n"):                    warning,
+		create("WITH x AS (UPDATE public.posts SET views = views + 1 WHERE id = n) DELETE FROM public.posts"): warning,
+		create("UPDATE public.users SET credits = credits + 1 WHERE id = n"):                                  warning,
+		create("UPDATE public.posts SET views = views + 1, title = NULL WHERE id = n"):                        warning,
+		create("UPDATE public.posts SET views = views + 1 WHERE id = n; DELETE FROM public.cities"):           warning,
 	})
 }
 

@@ -63,10 +63,14 @@ var (
 	staticExecute  = lazyregexp.New(`(?i)\bexecute\s+(?:function|procedure|on)\s`)
 	dynamicExecute = lazyregexp.New(`(?i)execute`)
 	// comparedExecute matches EXECUTE of a statement whose whole effect shows in the catalogues of a rehearsal.
-	comparedExecute = lazyregexp.New(`(?i)\bexecute\s+(?:format\s*\(\s*)?(?:'|\$\w*\$)\s*(?:grant|revoke|comment|` +
+	comparedExecute = lazyregexp.New(`(?i)\bexecute\s+(?:format\s*\(\s*)?(?:'|\$\w*\$)\s*(?:comment|` +
+		`(?:grant|revoke)\s+(?:select|insert|update|delete|all\s+on\s+(?:table|public|%\w))|` +
 		`(?:create|alter|drop)\s+(?:or\s+replace\s+)?(?:policy|trigger|function|publication)|` +
 		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b`)
-	rowChange = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update\s+\S+\s+set|insert\s+into|merge|call|perform)\s`)
+	rowChange = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update(?:\s+\S+){1,4}\s+set|insert\s+into|merge|call|perform)\s`)
+	// tableSource matches the source of a query, and catalogueSource one that has the same rows in an empty copy.
+	tableSource     = lazyregexp.New(`(?i)\b(?:from|join)\s+[\w"]+`)
+	catalogueSource = lazyregexp.New(`(?i)\s(?:pg_\w+|information_schema|unnest)$`)
 )
 
 func checkUnknownCode(s *judgedStatement) {
@@ -83,7 +87,7 @@ func checkUnknownCode(s *judgedStatement) {
 			f.Level, f.SaferSQL = Note, ""
 		} else if body = staticExecute.ReplaceAllString(body, ""); !s.OnlyRepeats && dynamicExecute.MatchString(body) {
 			f.Level, f.Message = Severe, "A DO block builds its SQL when it runs (EXECUTE)."
-			if s.wasCompared() && !rowChange.MatchString(body) && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, "")) {
+			if s.rehearsalShowsEffectOf(body) {
 				f.Level, f.Why, f.SaferSQL = Note, "It changes no rows, and dbbot has compared the schema before and after the rehearsal.", ""
 			}
 		}
@@ -93,6 +97,22 @@ func checkUnknownCode(s *judgedStatement) {
 		name := strings.Join(sqltree.StringValues(call.GetFunccall().GetFuncname()), ".")
 		s.addRelevantFinding(Finding{Message: "The procedure " + truncateName(name) + " is called."})
 	}
+}
+
+// rehearsalShowsEffectOf reports whether a DO block changes only what the catalogues show, and does the same without rows.
+func (j *judgedStatement) rehearsalShowsEffectOf(body string) bool {
+	if !j.wasCompared() || j.file.Rehearsal.Comparison.After.Tables == nil || rowChange.MatchString(body) {
+		return false
+	}
+
+	code := sqltree.ReplaceTokens(body, func(kind ops.SQLTokenKind, token string) string {
+		if kind == ops.SQLString || kind == ops.SQLBlank {
+			return " "
+		}
+		return token
+	})
+	readsRows := slices.ContainsFunc(tableSource.FindAllString(code, -1), func(source string) bool { return !catalogueSource.MatchString(source) })
+	return !readsRows && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, ""))
 }
 
 // locksOnlySmallTables reports whether the statements of a DO block are known to change only small and quiet tables.

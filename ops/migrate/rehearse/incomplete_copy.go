@@ -107,9 +107,9 @@ func listNeededTables(failure *pgconn.PgError, statements []script.Statement) (n
 	return names
 }
 
-// filledTablesSQL lists the tables with the names in $1 that may have rows.
-const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY ($1)
-	AND CASE relkind WHEN 'r' THEN pg_relation_size(oid) > 0 WHEN 'p' THEN true END ORDER BY 1`
+// filledTablesSQL lists the names in $1 whose tables may have rows, in every schema.
+const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY ($1) AND relkind IN ('r', 'p')
+	GROUP BY 1 HAVING bool_and(relkind = 'p' OR pg_relation_size(oid) > 0) ORDER BY 1`
 
 // findNeededTables records the tables whose rows a failed statement missed in an empty copy.
 func (r *rehearsalRun) findNeededTables(ctx context.Context) {
@@ -118,9 +118,15 @@ func (r *rehearsalRun) findNeededTables(ctx context.Context) {
 		return
 	}
 
+	names := ops.Filter(trace.Failure.neededTables, func(name string) bool { return !createsTable(r.steps, name) })
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	r.missing.neededTables, _ = readStrings(ctx, r.real.Conn, filledTablesSQL, trace.Failure.neededTables) // without them, the failure counts
+	r.missing.neededTables, _ = readStrings(ctx, r.real.Conn, filledTablesSQL, names) // without them, the failure counts
+}
+
+func createsTable(steps []lint.ParsedStep, name string) bool {
+	creates := func(s script.Statement) bool { return sqltree.CreatedRelation(s.Node).GetRelname() == name }
+	return slices.ContainsFunc(steps, func(step lint.ParsedStep) bool { return slices.ContainsFunc(step.Script.Statements, creates) })
 }
 
 // mentions reports whether PostgreSQL's message has the name in quotation marks, after a schema, or as a function.

@@ -18,6 +18,7 @@ func TestFileThatNeedsExistingRowsIsNotTriedInEmptyCopy(t *testing.T) {
 		"CREATE TABLE t (a int REFERENCES customers DEFERRABLE INITIALLY DEFERRED); INSERT INTO t VALUES (1)": notTried,
 		"CREATE TABLE t (a int NOT NULL); INSERT INTO t VALUES ((SELECT min(id) FROM customers))":             notTried,
 
+		"CREATE SCHEMA s; CREATE TABLE s.customers (id int PRIMARY KEY, a int REFERENCES s.customers); INSERT INTO s.customers VALUES (1, 2)": "",
 		"INSERT INTO customers VALUES (999, NULL)":                                                    "",
 		"CREATE TABLE t (id int PRIMARY KEY, parent int REFERENCES t); INSERT INTO t VALUES (1, 2)":   "",
 		"CREATE TABLE t (a int NOT NULL); CREATE TABLE u (a int); INSERT INTO t SELECT max(a) FROM u": "",

@@ -343,19 +343,22 @@ func (s *State) ParseGrants(g *pg.GrantStmt) (grants []Grant) {
 
 func (s *State) trackGrantOrRevoke(g *pg.GrantStmt) {
 	grants := s.ParseGrants(g)
-	isOnTable := func(p *pg.Node) bool { return len(p.GetAccessPriv().GetCols()) == 0 }
-	isOnlyOnColumns := len(g.GetPrivileges()) > 0 && !slices.ContainsFunc(g.GetPrivileges(), isOnTable)
+	isNamed := func(existing Grant) bool { return slices.Contains(grants, existing) }
+	isOnColumns := func(grant Grant) bool {
+		return slices.ContainsFunc(g.GetPrivileges(), func(p *pg.Node) bool {
+			return strings.EqualFold(p.GetAccessPriv().GetPrivName(), grant.Right) && len(p.GetAccessPriv().GetCols()) > 0
+		})
+	}
 	change := func(key string) {
 		s.updateAccess(key, func(a *Access) {
-			isNamed := func(existing Grant) bool { return slices.Contains(grants, existing) }
-			switch {
-			case !g.GetIsGrant():
+			if !g.GetIsGrant() {
 				a.Grants, a.ImplicitGrants = cloneWithout(a.Grants, isNamed), cloneWithout(a.ImplicitGrants, isNamed)
-			case isOnlyOnColumns:
-				a.ImplicitGrants = slices.Concat(a.ImplicitGrants, grants)
-			default:
-				a.Grants = append(cloneWithout(a.Grants, isNamed), grants...)
+				return
 			}
+
+			onTable := cloneWithout(grants, isOnColumns)
+			a.Grants = append(cloneWithout(a.Grants, func(existing Grant) bool { return slices.Contains(onTable, existing) }), onTable...)
+			a.ImplicitGrants = slices.Concat(a.ImplicitGrants, ops.Filter(grants, isOnColumns))
 		})
 	}
 	for _, o := range g.GetObjects() {

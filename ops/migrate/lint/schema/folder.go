@@ -67,7 +67,8 @@ func (s *State) assumeChangedRelations(n *pg.Node) {
 			continue
 		}
 		schema, _ := SplitKey(key)
-		if s.ExposesNewTables && schema == "storage" { // Supabase grants its roles the same rights there
+		isStorage := s.ExposesNewTables && schema == "storage"
+		if isStorage { // Supabase grants its roles the same rights there
 			schema = "public"
 		}
 		a := Access{FormerKey: key, Owner: s.Role, Grants: s.defaultGrants("", schema), StoresRows: true}
@@ -75,7 +76,7 @@ func (s *State) assumeChangedRelations(n *pg.Node) {
 		if len(a.Grants) == 0 && !s.ExposesNewTables {
 			a.Grants = otherRoleGrants
 		}
-		if n.GetDropStmt() != nil {
+		if n.GetDropStmt() != nil && !isStorage { // Supabase creates no policy there
 			names := sqltree.NameParts(n.GetDropStmt().GetObjects()[0])
 			a.Policies = []Policy{{Name: names[len(names)-1], Command: "ALL", Roles: []string{""}, Using: UnknownCondition}}
 		}

@@ -14,7 +14,7 @@ import (
 // RowAccess is which rows of a table a role can read or write.
 type RowAccess struct {
 	Level       AccessLevel
-	PolicyCount int // of the permissive policies that select these rows; 0 for other levels than SomeRows
+	PolicyCount int // of the different permissive policies that select these rows; 0 for other levels than SomeRows
 }
 
 type AccessLevel int
@@ -52,7 +52,7 @@ func (f Facts) accessByPolicies(a Access, role, privilege string) RowAccess {
 	if !a.HasRowSecurity || isExemptOwner || isExempt {
 		return RowAccess{Level: AllRows}
 	}
-	access, isRestricted := RowAccess{}, false
+	access, isRestricted, conditions := RowAccess{}, false, map[[2]string]bool{}
 	for _, p := range a.Policies {
 		if !f.IsBoundBy(p, role, privilege) {
 			continue
@@ -64,14 +64,14 @@ func (f Facts) accessByPolicies(a Access, role, privilege string) RowAccess {
 		}
 		access.Level = max(access.Level, level)
 		if level != NoRows {
-			access.PolicyCount++
+			conditions[[2]string{p.Using, p.Check}] = true
 		}
 	}
 	if isRestricted {
 		access.Level = min(access.Level, SomeRows)
 	}
-	if access.Level != SomeRows {
-		access.PolicyCount = 0
+	if access.Level == SomeRows {
+		access.PolicyCount = len(conditions)
 	}
 	return access
 }
