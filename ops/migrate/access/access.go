@@ -110,6 +110,10 @@ func Check(plan Plan) []Finding {
 	}
 
 	r.changed, r.addedColumns = r.findChangedObjects(keys), r.findAddedColumns()
+	if !r.isSimulated { // the simulation keeps the old names in both catalogues
+		r.renameColumnsInOldPolicies()
+	}
+
 	for _, r.rule = range rules {
 		r.rule.check(r)
 	}

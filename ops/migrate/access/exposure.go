@@ -24,7 +24,8 @@ func (r *review) checkExposedRows() {
 			cause = r.findDefinition(o.Key)
 			f = r.findExposedView(o, cause)
 		case o.After.StoresRows:
-			f, cause = r.findOpenTable(o), r.findDefinition(o.Key)
+			cause = r.findDefinition(o.Key)
+			f = r.findOpenTable(o, cause)
 		default:
 			f, cause = r.findExposedFunction(o), r.findDefinition(o.Key)
 		}
@@ -32,7 +33,11 @@ func (r *review) checkExposedRows() {
 	}
 }
 
-func (r *review) findOpenTable(o changedObject) Finding {
+func isMaterializedView(definition Statement) bool {
+	return definition.Node.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW
+}
+
+func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	if !r.State.ExposesNewTables || o.After.HasRowSecurity || o.After.FormerKey != "" {
 		return Finding{}
 	}
@@ -46,7 +51,12 @@ func (r *review) findOpenTable(o changedObject) Finding {
 
 	f := Finding{Table: o.Key, Why: publicKeyWarning(roles)}
 	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"
-	return f.withMessage("%s can read all rows of the new table %s. It has no row security.", formatRoleList(roles), schema.DisplayName(o.Key))
+
+	verbs := "read"
+	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) && !isMaterializedView(definition) {
+		verbs = "read and write"
+	}
+	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))
 }
 
 // findExposedView ignores a view that showed the same tables before. A rehearsal compares the filters of such a view. Without
@@ -94,7 +104,7 @@ func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
 	})
 	f := Finding{Table: o.Key, Severity: ops.Critical, Why: cmp.Or(publicKeyWarning(roles), "Row security does not protect them there.")}
 	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
-	if cause.Node.GetCreateTableAsStmt().GetObjtype() == pg.ObjectType_OBJECT_MATVIEW {
+	if isMaterializedView(cause) {
 		f.SaferSQL = "REVOKE ALL ON " + safersql.Relation(o.Key) + " FROM PUBLIC, anon, authenticated;"
 	}
 	const format = "%s can read the copied rows of %s in %s."

@@ -99,7 +99,7 @@ func (r *review) listNewlyExposedColumns(o changedObject, role string) []string 
 	widensPolicy := slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool {
 		return c.Before != nil && c.After != nil && c.changesExistingRule() && ignoresCaller(*c.After, role, "SELECT")
 	})
-	if widensPolicy || gainsAllRows("SELECT") && (!o.IsNew || gainsAllRows("UPDATE")) {
+	if widensPolicy || gainsAllRows("SELECT") && (!o.IsNew || gainsAllRows("UPDATE") || gainsAllRows("DELETE")) {
 		return nil
 	}
 	return listPrivateColumns(o.Key, slices.Concat(r.listOldColumns(o.Key), r.addedColumns[o.Key]))

@@ -50,6 +50,30 @@ func comparePolicies(before, after []schema.Policy) (changes []policyChange) {
 	return append(changes, ops.Map(after, func(p schema.Policy) policyChange { return policyChange{After: &p} })...)
 }
 
+// renameColumnsInOldPolicies gives the old conditions the new names of columns, so that a rename alone is no change.
+func (r *review) renameColumnsInOldPolicies() {
+	for _, s := range r.Statements {
+		rename := s.Node.GetRenameStmt()
+		if rename.GetRenameType() != pg.ObjectType_OBJECT_COLUMN {
+			continue
+		}
+
+		replace := func(_ ops.SQLTokenKind, token string) string {
+			if token == sqltree.QuoteIdentifier(rename.GetSubname()) {
+				return sqltree.QuoteIdentifier(rename.GetNewname())
+			}
+			return token
+		}
+		key := r.State.KeyOfRelation(rename.GetRelation())
+		if i := slices.IndexFunc(r.changed, func(o changedObject) bool { return o.Key == key }); i >= 0 {
+			r.changed[i].Before.Policies = ops.Map(r.changed[i].Before.Policies, func(p schema.Policy) schema.Policy {
+				p.Using, p.Check = sqltree.ReplaceTokens(p.Using, replace), sqltree.ReplaceTokens(p.Check, replace)
+				return p
+			})
+		}
+	}
+}
+
 // changesExistingRule reports whether roles get other rows through a rule that they already had, or a restriction begins or ends.
 func (change policyChange) changesExistingRule() bool {
 	if change.Before == nil || change.After == nil {

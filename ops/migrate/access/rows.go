@@ -25,14 +25,14 @@ type accessChange struct {
 }
 
 type accessChangeKind struct {
-	isLoss         bool
-	level          schema.AccessLevel // after the plan
-	isNewTable     bool
-	hasRowSecurity bool
-	isExpected     bool // the change is only worth a note
-	step           int
-	tag            string // of the cause
-	allowedAt      int    // the line of a cause with an allow comment, which must silence no other change
+	isLoss          bool
+	level           schema.AccessLevel // after the plan
+	isNewTable      bool
+	lacksOnlyPolicy bool // the roles have the privileges, and the table has row security
+	isExpected      bool // the change is only worth a note
+	step            int
+	tag             string // of the cause
+	allowedAt       int    // the line of a cause with an allow comment, which must silence no other change
 }
 
 // checkChangedAccess reports who can read or write other rows after the plan than before. It has one finding for all roles and
@@ -71,7 +71,7 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	kind := r.newChangeKind(cause)
 	kind.level, kind.isNewTable = after.Level, isNewTable
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
-	kind.hasRowSecurity = o.After.HasRowSecurity
+	kind.lacksOnlyPolicy = after.Level == schema.NoRows && o.After.HasRowSecurity && r.after.HasRight(role, privilege, o.After)
 	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause) || privilege == "INSERT" && r.isForm(o, role)
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
 }
@@ -157,6 +157,8 @@ func (change accessChange) formatVerbs() string {
 		return strings.ToLower(strings.Join(writes, " or "))
 	case change.level == schema.AllRows && slices.Equal(change.privileges, []string{"INSERT"}):
 		return "insert"
+	case change.level == schema.AllRows && slices.Equal(writes, []string{"INSERT"}):
+		return "read and insert"
 	case !slices.Contains(change.privileges, "SELECT"):
 		return "write"
 	case len(change.privileges) == 1:
@@ -187,8 +189,11 @@ func (change accessChange) describe() Finding {
 		if isSideEffect && !arePublic && roles != schema.OtherRoles {
 			f.Severity = ops.Critical
 		}
-		if change.hasRowSecurity && change.tag != "REVOKE" {
+		if change.lacksOnlyPolicy {
 			f.Why = "No policy allows it. Queries find no rows, and report no error."
+			if !slices.Contains(change.privileges, "SELECT") {
+				f.Why = "No policy allows it. Code that tries it fails, or changes nothing."
+			}
 			f.SaferSQL = "-- in the same file: CREATE POLICY … ON " + safersql.Relation(change.objects[0]) + " for these roles"
 		}
 	case change.isLoss:
@@ -199,8 +204,11 @@ func (change accessChange) describe() Finding {
 		}
 	case change.level == schema.AllRows:
 		f = f.withMessage("%s can now %s all rows of %s.", roles, verbs, tables)
-		if verbs == "insert" {
+		switch verbs {
+		case "insert":
 			f = f.withMessage("%s can now insert rows with any values into %s.", roles, tables)
+		case "read and insert":
+			f = f.withMessage("%s can now read all rows of %s, and insert rows with any values.", roles, tables)
 		}
 		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
 		isNewPublicList := verbs == "read" && change.isNewTable

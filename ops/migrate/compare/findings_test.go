@@ -191,3 +191,20 @@ func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestRenamedColumnInPolicyIsNoNewCondition(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = `CREATE TABLE notes (author text, editor text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY own ON notes TO web USING (author = current_user); GRANT SELECT ON notes TO web`
+	const rename = `ALTER TABLE notes RENAME author TO "authorId"; ALTER POLICY own ON notes `
+
+	for sql, want := range map[string]string{
+		rename + `USING ("authorId" = current_user)`: "",
+		rename + "USING (editor = current_user)":     "web can use other rows of notes, because the policy own has a new condition.",
+	} {
+		if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}

@@ -24,6 +24,8 @@ func TestWarningsFollowResultOfWholeFile(t *testing.T) {
 		"DROP POLICY own ON notes; ALTER TABLE notes DROP tone; DROP TABLE notes":                                         "drop-table",
 		"DROP TABLE notes CASCADE; DROP FUNCTION touch() CASCADE; DROP TYPE tone":                                         "drop-table",
 		"DROP TRIGGER touch ON notes; DROP FUNCTION touch":                                                                "",
+		"DROP TRIGGER touch ON notes CASCADE":                                                                             "",
+		"DROP POLICY own ON notes CASCADE; CREATE POLICY own ON notes TO authenticated USING (id = 1)":                    "",
 		"DROP FUNCTION touch CASCADE":                                                                                     "cascade",
 		"DROP FUNCTION total(); CREATE FUNCTION total(n int DEFAULT 1) RETURNS int RETURN n":                              "",
 		"DROP FUNCTION total(); CREATE FUNCTION total(n int) RETURNS int RETURN n":                                        "function-dropped",

@@ -33,7 +33,7 @@ func TestLintReportsEffectiveAccessChanges(t *testing.T) {
 		{"a view of its owner", "CREATE VIEW emails AS SELECT email FROM profiles", "warning anon and authenticated can read rows of profiles through the view emails."},
 		{"a function of its owner", "CREATE FUNCTION emails() RETURNS SETOF text LANGUAGE sql SECURITY DEFINER SET search_path = '' AS 'SELECT email FROM public.profiles'", "warning Every role can call the function emails()."},
 		{"a grant on a new schema", "GRANT USAGE ON SCHEMA private TO anon", "warning anon can now use the schema private."},
-		{"a new table", "CREATE TABLE visits (ip text)", "warning anon and authenticated can read all rows of the new table visits. It has no row security."},
+		{"a new table", "CREATE TABLE visits (ip text)", "warning anon and authenticated can read and write all rows of the new table visits. It has no row security."},
 		{"row security without a policy", "ALTER TABLE cities ENABLE ROW LEVEL SECURITY", "warning anon and authenticated can no longer read or write any rows of cities."},
 		{"a policy that asks only for the role", "CREATE POLICY x ON profiles FOR UPDATE USING (auth.role() = 'authenticated')", "warning authenticated can now write all rows of profiles."},
 		{"a policy that checks no new row", "CREATE POLICY x ON profiles FOR INSERT TO anon WITH CHECK (true)", "warning anon can now insert rows with any values into profiles."},

@@ -49,6 +49,9 @@ func checkCascade(s *judgedStatement) {
 // and for the function of triggers that the file has removed.
 func (j *judgedStatement) mayCascadeFurther(object *pg.Node) bool {
 	kind := j.Node.GetDropStmt().GetRemoveType()
+	if kind == pg.ObjectType_OBJECT_POLICY || kind == pg.ObjectType_OBJECT_TRIGGER { // nothing can depend on these
+		return false
+	}
 	if kind == pg.ObjectType_OBJECT_TABLE {
 		table := j.schema.KeyOfNode(object)
 		_, name := schema.SplitKey(table)

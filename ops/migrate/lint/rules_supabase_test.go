@@ -102,7 +102,7 @@ func TestOpenInsertIsNoWarningForFormThatVisitorsCannotRead(t *testing.T) {
 		createProtected("t", "user_id uuid, team int, PRIMARY KEY (user_id, team)", insert): warning,
 		createProtected("t", "user_id uuid, role text", insert):                             warning,
 		createProtected("t", "user_id uuid NOT NULL", insert):                               warning,
-		createProtected("t", "price int", insert, "FOR SELECT TO anon USING (true)"):        "anon can now read and write all rows of t.",
+		createProtected("t", "price int", insert, "FOR SELECT TO anon USING (true)"):        "anon can now read all rows of t, and insert rows with any values.",
 	})
 }
 

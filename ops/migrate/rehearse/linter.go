@@ -44,7 +44,7 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 	for _, step := range steps {
 		for _, statement := range step.Script.Statements {
 			for _, s := range statement.ExecutedStatements() {
-				if s.Node.GetDropStmt() != nil || s.Node.GetAlterTableStmt() != nil {
+				if s.Node.GetDropStmt() != nil || s.Node.GetAlterTableStmt() != nil || s.Node.GetRenameStmt() != nil {
 					statements = append(statements, sqltree.Deparse(s.Node))
 				}
 			}

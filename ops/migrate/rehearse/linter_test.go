@@ -32,6 +32,13 @@ func TestAlterTableDoesNotNameViewOfSameName(t *testing.T) {
 	}
 }
 
+func TestRenamedColumnIsNoUnnamedDrop(t *testing.T) {
+	changes := []Change{{Removed, "column", "users.clerk_id"}, {Added, "column", "users.auth_id"}}
+	if got := listUnnamedDrops(changes, parseSteps(`ALTER TABLE "users" RENAME COLUMN "clerk_id" TO "auth_id"`)); len(got) > 0 {
+		t.Errorf("got %q, want nothing", got)
+	}
+}
+
 func TestDropsThatNoStatementNamesAreListed(t *testing.T) {
 	changes := []Change{{Removed, "function", "touch()"}, {Removed, "trigger", `"Note".touch`}, {Added, "table", "gifts"}}
 	for sql, want := range map[string]string{
