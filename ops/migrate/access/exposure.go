@@ -50,13 +50,32 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	}
 
 	f := Finding{Table: o.Key, Why: publicKeyWarning(roles)}
-	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"
+	if isMaterializedView(definition) {
+		if containsOnly(roles, func(role string) bool { return r.canReadAll(role, r.State.AccessTo(o.Key).CopiedFrom) }) {
+			f.Severity = ops.OK
+		}
+		f.SaferSQL = revokeFromPublicRoles(o.Key)
+		return f.withMessage("%s can read all rows of the new materialized view %s.", formatRoleList(roles), schema.DisplayName(o.Key))
+	}
 
+	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- and create its policies"
 	verbs := "read"
-	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) && !isMaterializedView(definition) {
+	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) {
 		verbs = "read and write"
 	}
 	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))
+}
+
+// canReadAll reports whether a role can read all rows of the relations, among which may be the one that a statement creates.
+func (r *review) canReadAll(role string, keys []string) bool {
+	return len(keys) > 1 && containsOnly(keys, func(key string) bool {
+		a, _ := r.after.Find(key)
+		return r.after.RowAccess(key, a, role, "SELECT").Level == schema.AllRows
+	})
+}
+
+func revokeFromPublicRoles(key string) string {
+	return "REVOKE ALL ON " + safersql.Relation(key) + " FROM PUBLIC, anon, authenticated;"
 }
 
 // findExposedView ignores a view that showed the same tables before. A rehearsal compares the filters of such a view. Without
@@ -105,7 +124,7 @@ func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
 	f := Finding{Table: o.Key, Severity: ops.Critical, Why: cmp.Or(publicKeyWarning(roles), "Row security does not protect them there.")}
 	f.SaferSQL = safersql.AlterTable(o.Key, "ENABLE ROW LEVEL SECURITY") + " -- in the same file"
 	if isMaterializedView(cause) {
-		f.SaferSQL = "REVOKE ALL ON " + safersql.Relation(o.Key) + " FROM PUBLIC, anon, authenticated;"
+		f.SaferSQL = revokeFromPublicRoles(o.Key)
 	}
 	const format = "%s can read the copied rows of %s in %s."
 	return f.withMessage(format, formatRoleList(roles), schema.DisplayName(source), schema.DisplayName(o.Key)), cause

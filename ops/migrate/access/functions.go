@@ -64,7 +64,7 @@ func (r *review) isHarmlessForAnyCaller(key string, f schema.Function) bool {
 
 	f.Body = incrementOfCounter.ReplaceAllString(f.Body, "")
 	switch {
-	case f.WritesRows():
+	case f.WritesRows(), f.ResultType == "uuid" && strings.Contains(f.Body, "auth.users"): // it finds a user by an address
 		return false
 	case slices.Contains([]string{"numeric", "float4", "float8"}, f.ResultType):
 		return r.isGrantedToAnon(key)

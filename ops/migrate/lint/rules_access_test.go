@@ -164,6 +164,7 @@ func TestFunctionOfOwnerIsNoWarningIfItOnlyReadsOneKeyOrNumber(t *testing.T) {
 		create("uuid[]", "SELECT array_agg(id) FROM public.profiles") + publish:       "no-row-security",
 		"CREATE TYPE card AS (email text);" + create("card", readsEmail) + publish:    "no-row-security",
 		"CREATE DOMAIN mail AS text;" + create("mail", readsEmail) + publish:          "no-row-security",
+		create("uuid", "SELECT id FROM auth.users WHERE email = current_query()"):     "no-row-security",
 		create("SETOF uuid", readsID):                                                 "no-row-security",
 		create("text", readsEmail):                                                    "no-row-security",
 		create("text", readsEmail) + "GRANT ALL ON FUNCTION f() TO anon":              "no-row-security",

@@ -6,6 +6,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
+	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -22,6 +23,13 @@ func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
 	return slices.DeleteFunc(findings, func(f Finding) bool {
 		isDrop := j.file.Script.Statements[max(0, f.Statement)].Node.GetCreateEnumStmt() == nil // Prisma's way to remove values begins with a new enum
 		return slices.Contains(compatibilityRules, f.Rule) && !changedBy[f.Statement] && isDrop
+	})
+}
+
+func (j *judgedStatement) createsRelationLater(key string) bool {
+	return slices.ContainsFunc(j.file.Script.Statements[j.index:], func(later script.Statement) bool {
+		created := sqltree.CreatedRelation(later.Node)
+		return created != nil && j.schema.KeyOfNewRelation(created) == key
 	})
 }
 

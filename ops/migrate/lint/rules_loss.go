@@ -124,6 +124,9 @@ func checkDropTable(s *judgedStatement) {
 		case pg.ObjectType_OBJECT_TABLE:
 		case pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE: // the rows come from elsewhere
 			f.Level, f.LosesData, f.Why = Warning, false, usersFailText
+			if s.createsRelationLater(key) {
+				f.Level, f.Why = Note, "The file creates it again."
+			}
 		default:
 			return
 		}

@@ -154,6 +154,23 @@ func TestDroppedPolicyIsNoWarningIfAnotherHasSameCondition(t *testing.T) {
 	})
 }
 
+func TestMaterializedViewIsWarningOnlyIfItShowsMoreOrIsGone(t *testing.T) {
+	const create = "CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM "
+	expectWarnings(t, accessHistory, map[string]string{
+		create + "cities":        "",
+		create + "private.keys":  "anon and authenticated can read all rows of the new materialized view totals.",
+		create + "secret_rows()": "anon and authenticated can read all rows of the new materialized view totals.",
+	})
+
+	const drop = "DROP MATERIALIZED VIEW totals;"
+	expectWarnings(t, accessHistory+create+"cities", map[string]string{
+		"CREATE MATERIALIZED VIEW IF NOT EXISTS totals AS TABLE profiles": "",
+		drop + create + "towns":                     "",
+		drop + "CREATE VIEW totals AS TABLE cities": "",
+		drop: "totals is dropped.",
+	})
+}
+
 func TestCopyIsNoWarningIfItsPolicyAsksWhoCalls(t *testing.T) {
 	const copyRows = "INSERT INTO t SELECT email FROM profiles"
 	expectWarnings(t, accessHistory, map[string]string{

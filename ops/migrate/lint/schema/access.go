@@ -159,6 +159,8 @@ func (s *State) trackCopiedRows(n *pg.Node) {
 		target = n.GetInsertStmt().GetRelation()
 	case n.GetCreateTableAsStmt() == nil && n.GetSelectStmt().GetIntoClause() == nil:
 		return
+	case n.GetCreateTableAsStmt().GetIfNotExists() && !s.IsCreated(s.KeyOfRelation(target)): // it exists, and gets no rows
+		return
 	}
 	s.updateAccess(s.KeyOfRelation(target), func(a *Access) { a.CopiedFrom = slices.Concat(a.CopiedFrom, s.listNamedRelations(n)) })
 }
