@@ -100,8 +100,8 @@ func (t Tools) readRedis(ctx context.Context) redis.Report {
 // appRedisPinger pings the application's Redis, to which dbbot has no connection but that of the reader.
 type appRedisPinger struct{ RedisReader }
 
-func (p appRedisPinger) Ping(ctx context.Context) error {
-	if down := p.ReadReport(ctx).Down; down != nil {
+func (pinger appRedisPinger) Ping(ctx context.Context) error {
+	if down := pinger.ReadReport(ctx).Down; down != nil {
 		return down
 	}
 	return nil

@@ -41,18 +41,18 @@ type tableUse struct {
 	inserts   []*pg.InsertStmt
 }
 
-func (u tableUse) writes() bool { return u.updates || len(u.inserts) > 0 }
+func (use tableUse) writes() bool { return use.updates || len(use.inserts) > 0 }
 
-func (u tableUse) needs(privilege string) bool {
+func (use tableUse) needs(privilege string) bool {
 	switch privilege {
 	case "INSERT":
-		return len(u.inserts) > 0
+		return len(use.inserts) > 0
 	case "UPDATE":
-		return u.updates
+		return use.updates
 	case "DELETE":
-		return u.deletes
+		return use.deletes
 	}
-	return u.updates || len(u.inserts) == 0 || len(u.inserts[0].GetReturningList()) > 0
+	return use.updates || len(use.inserts) == 0 || len(use.inserts[0].GetReturningList()) > 0
 }
 
 // compareAcceptedValues adds to the report which values the table refuses after the migration. It stores an error in the
