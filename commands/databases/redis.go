@@ -3,6 +3,7 @@ package databases
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -39,11 +40,9 @@ func (t Tools) ReportRedis(ctx context.Context) command.Report {
 	state := t.readRedis(ctx)
 	r.At, r.Took, r.Down, r.IsOptional = state.ReadAt, state.Took, state.Down, t.hasOwnRedis()
 	if r.Down != nil {
-		if t.hasOwnRedis() {
-			down := *r.Down
-			down.Hint += " " + withoutOwnRedis
-			r.Down = &down
-		}
+		down := *r.Down
+		down.Hint = strings.TrimSpace(down.Hint + " " + t.describeRedisOutage())
+		r.Down = &down
 		return r
 	}
 
@@ -79,6 +78,13 @@ func (t Tools) RedisChecklistFindings(ctx context.Context) []ops.Finding {
 		findings[0].Severity, findings[0].Why = ops.Warning, withoutOwnRedis
 	}
 	return findings
+}
+
+func (t Tools) describeRedisOutage() string {
+	if t.hasOwnRedis() {
+		return withoutOwnRedis
+	}
+	return "The application may depend on it."
 }
 
 // hasOwnRedis reports whether the Redis is dbbot's own, and not the application's.
