@@ -96,8 +96,8 @@ func TestKilledBackupIsInvisibleAndCleanedUpAtEachStep(t *testing.T) {
 // With several sessions, a temporary folder remains, too. This test does not run in parallel, because other tests would
 // see the folder.
 func TestCleanupRemovesTempFolderOfKilledParallelBackup(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
 	w := newFixture(t, shopTemplate.NewDatabase(t))
+	t.Setenv("TMPDIR", t.TempDir()) // after the start of the shared server, whose files must outlive this test
 	if leftovers := w.killAndCleanUp(t, childTask{Step: "backup dumping", Parallel: 2}, false); !strings.Contains(strings.Join(leftovers, "\n"), "temporary folder") {
 		t.Errorf("removed = %q, want the temporary folder", leftovers)
 	}
