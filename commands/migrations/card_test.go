@@ -179,3 +179,18 @@ func TestCardRepeatsOnlyPrismaWarningsThatLinterHasNotChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
+	function := func(name string) string {
+		return "CREATE FUNCTION " + name + " RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN DELETE FROM orders; END';"
+	}
+	for sql, want := range map[string]string{
+		function("a()"):                   "The function a runs with its owner's rights, but sets no search_path.",
+		function("a()") + function("b()"): "These functions run with their owner's rights, but set no search_path: a, b.",
+	} {
+		card := requests.CardView(planRequest(t, newCardFixture(t, sql), "migrate up orders"), requests.CardFacts{}).FormatText()
+		if !strings.Contains(card, want) || strings.Count(card, "search_path") != 1 {
+			t.Errorf("got\n%s\nwant only %q", card, want)
+		}
+	}
+}

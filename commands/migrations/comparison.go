@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -60,6 +61,7 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 	trace := m.rehearsal
 	reason := cmp.Or(m.distrustReason, trace.StopReason, trace.UncomparedReason)
 	changesPolicies := slices.ContainsFunc(m.findings, withEffect(access.ChangedPolicy))
+	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
 	switch {
 	case trace.IsRunning:
 		plan := "/db migrate plan " + command.QuoteArg(m.Target.Database)
@@ -69,6 +71,8 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 		reason = "The rehearsal is still running. For its result, type " + plan + " in a moment."
 	case m.hasStartedRehearsal && trace.RefusalReason != "":
 		reason = trace.RefusalReason
+	case reason == "" && skipped >= 0:
+		reason = answer.ShortName(m.steps[skipped].Step.Migration.Name) + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
 	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
 	}

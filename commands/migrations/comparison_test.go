@@ -130,6 +130,7 @@ func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
 		"Not tried: The copy lacks web.":             {Server: "the same server", StopReason: "The copy lacks web."},
 		"Not tried: pg_dump is too old.":             {RefusalReason: "pg_dump is too old."},
 		"Not tried: The rehearsal is still running.": {IsRunning: true},
+		"was not rehearsed. It changes a role.":      {Server: "the same server", Steps: []rehearse.Step{{RefusalReason: "It changes a role."}}},
 	} {
 		s := newComparedFixture(t, "SELECT 1;", compare.Report{})
 		s.Tools.Rehearsals = FakeRehearser{Trace: trace}

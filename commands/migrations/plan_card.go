@@ -81,7 +81,10 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section 
 func (m migrationPreview) dataLossParagraph() *answer.Section {
 	severity, headline := ops.Warning, "Data may be lost."
 	if m.severity() == ops.Critical {
-		severity, headline = ops.Critical, "Data will be lost."
+		severity = ops.Critical
+	}
+	if lint.WorstUnallowedLevel(m.dataLossFindings()) == lint.Severe {
+		headline = "Data will be lost."
 	}
 
 	losses := ops.Map(m.dataLossFindings(), m.describeLoss)
@@ -108,7 +111,7 @@ func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
 // riskParagraphs gives each of the first findings about access a paragraph. The other findings of the level share one.
 func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer.Section) {
 	var lines []answer.Text
-	for _, f := range m.listRisks(level) {
+	for _, f := range mergeSimilarFindings(m.listRisks(level)) {
 		line := answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + m.describeMeasuredDuration(f))
 		switch {
 		case f.Holder != nil, f.Rule == "lock-held": // see describeLockHolders and blockedTablesParagraph
@@ -119,6 +122,26 @@ func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer
 		}
 	}
 	return append(paragraphs, answer.Paragraph(severityOfFinding(lint.Finding{Level: level}), lines...))
+}
+
+// mergeSimilarFindings writes one finding for all that differ only in their object.
+func mergeSimilarFindings(findings []lint.Finding) (merged []lint.Finding) {
+	namesByOpening := map[string][]string{}
+	for _, f := range findings {
+		opening := f.Plural.Opening
+		if opening == "" || namesByOpening[opening] == nil {
+			merged = append(merged, f)
+		}
+		namesByOpening[opening] = append(namesByOpening[opening], f.Plural.Name)
+	}
+
+	for i, f := range merged {
+		names := slices.Compact(slices.Clone(namesByOpening[f.Plural.Opening])) // overloads have the same name
+		if f.Plural.Opening != "" && len(names) > 1 {
+			merged[i].Message, merged[i].Why = f.Plural.Opening+" "+ops.JoinNames(names, len(names))+".", f.Plural.Why
+		}
+	}
+	return merged
 }
 
 func (m migrationPreview) describeLockHolders() []answer.Text {

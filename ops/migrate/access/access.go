@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -47,6 +48,14 @@ type Finding struct {
 	Table, Message, Why, SaferSQL string
 	Effect                        Effect
 	Before, After                 string
+	Plural                        Plural
+}
+
+// Plural words a finding for a card that has the same finding about several objects.
+type Plural struct {
+	Opening string // of a sentence that ends with the names; empty if the finding is always shown alone
+	Name    string // of this object
+	Why     string
 }
 
 // Effect is a kind of finding that has its own section in a plan.
@@ -86,7 +95,9 @@ type review struct {
 	changed       []changedObject     // sorted by key
 	addedColumns  map[string][]column // by table
 	isSimulated   bool
-	rule          rule // the one that runs now
+	bodies        func() functionBodies  // after the plan
+	callerChecks  func() map[string]bool // see findCallerChecks
+	rule          rule                   // the one that runs now
 	findings      []Finding
 }
 
@@ -109,6 +120,8 @@ func Check(plan Plan) []Finding {
 		keys = r.after.ListKeys("")
 	}
 
+	r.bodies = sync.OnceValue(func() functionBodies { return listFunctionBodies(r.after) })
+	r.callerChecks = sync.OnceValue(func() map[string]bool { return r.bodies().findCallerChecks() })
 	r.changed, r.addedColumns = r.findChangedObjects(keys), r.findAddedColumns()
 	if !r.isSimulated { // the simulation keeps the old names in both catalogues
 		r.renameColumnsInOldPolicies()

@@ -86,6 +86,12 @@ func staysTiedToCaller(old, now *pg.Node, table string) bool {
 	return keepsColumns && keepsOwner && !canHoldWithout(now, MayAskForCaller) && countNodes(now, isNegation) <= countNodes(old, isNegation)
 }
 
+// FilterStaysTiedToCaller is staysTiedToCaller for the conditions of a view that only Supabase's roles can read.
+func FilterStaysTiedToCaller(old, now *pg.Node, table string, readers []string) bool {
+	areOfSupabase := isSubset(readers, append(slices.Clone(publicRoles), "service_role"))
+	return areOfSupabase && old != nil && now != nil && !canHoldWithout(old, MayAskForCaller) && staysTiedToCaller(old, now, table)
+}
+
 func isNegation(n *pg.Node) bool {
 	return n.GetBoolExpr().GetBoolop() == pg.BoolExprType_NOT_EXPR || sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "<>"
 }

@@ -63,6 +63,8 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 	if containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) }) {
 		verbs = "read and write"
 	}
+	opening := formatRoleList(roles) + " can " + verbs + " all rows of the new tables"
+	f.Plural = Plural{opening, schema.DisplayName(o.Key), strings.TrimSpace("They have no row security. " + f.Why)}
 	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))
 }
 
@@ -94,9 +96,15 @@ func (r *review) findExposedView(o changedObject, definition Statement) Finding 
 	}
 
 	f := Finding{Table: o.Key, Why: "The view reads with its owner's rights, so row security does not apply."}
-	if showsOnlyCounts(definition.Node.GetViewStmt().GetQuery().GetSelectStmt()) {
+	opening := formatRoleList(roles) + " can read protected rows through the views"
+	f.Plural = Plural{opening, schema.DisplayName(o.Key), "They read with their owner's rights, so row security does not apply."}
+	switch query := definition.Node.GetViewStmt().GetQuery().GetSelectStmt(); {
+	case showsOnlyCounts(query):
 		f.Severity, f.Why = ops.OK, "The view only counts them."
+	case !wasInvoker && isSubset(roles, publicRoles) && r.selectsRowsOfCaller(query):
+		f.Severity, f.Why = ops.OK, "Its filter asks who calls, and applies instead of row security."
 	}
+
 	f.SaferSQL = "ALTER VIEW " + safersql.Relation(o.Key) + " SET (security_invoker = true);"
 	if r.State.Version != 0 && r.State.Version < 15 {
 		f.SaferSQL = "REVOKE SELECT ON " + safersql.Relation(o.Key) + " FROM anon, authenticated;"

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // findExposedFunction finds a function that reads or writes with the rights of its owner, if everyone can call it or if it had
@@ -38,9 +40,9 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 		severity = ops.Warning
 	}
 
-	wasAsOpen := usesRowsForAnyCaller(old) && !functionHasGuard.MatchString(old.Body) && (!function.WritesRows() || old.WritesRows())
+	wasAsOpen := usesRowsForAnyCaller(old) && !r.hasGuard(o.Key, old) && (!function.WritesRows() || old.WritesRows())
 	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
-	if wasAsOpen || r.isHarmlessForAnyCaller(o.Key, function) || functionHasGuard.MatchString(function.Body) {
+	if wasAsOpen || r.hasGuard(o.Key, function) || r.isHarmlessForAnyCaller(o.Key, function) || r.readsOnlyOpenTables(o, roles) {
 		severity = ops.OK
 	}
 
@@ -53,7 +55,18 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 		f.SaferSQL = "ALTER " + safersql.Object(o.Key) + " SECURITY INVOKER;"
 		return f.withMessage("%s can now call %s with its owner's rights.", formatRoleList(roles), schema.DisplayObject(o.Key))
 	}
-	return f.withMessage("%s can call %s.", formatRoleList(publicCallers[:1]), schema.DisplayObject(o.Key))
+
+	role := formatRoleList(publicCallers[:1])
+	_, name, _ := schema.SplitObjectKey(o.Key)
+	f.Plural = Plural{
+		Opening: role + " can call the functions", Name: schema.DisplayName(name),
+		Why: "They run with their owner's rights, so row security does not apply.",
+	}
+	return f.withMessage("%s can call %s.", role, schema.DisplayObject(o.Key))
+}
+
+func (r *review) hasGuard(key string, f schema.Function) bool {
+	return functionHasGuard.MatchString(f.Body) || r.callsCallerCheck(key, f.Body)
 }
 
 // isHarmlessForAnyCaller reports whether a function returns at most one key or number, and writes at most a counter of visits.
@@ -74,6 +87,39 @@ func (r *review) isHarmlessForAnyCaller(key string, f schema.Function) bool {
 	return r.returnsOneKey(f)
 }
 
+// readsOnlyOpenTables reports whether a function of the plan only reads what its callers can read themselves.
+func (r *review) readsOnlyOpenTables(o changedObject, callers []string) bool {
+	definition := r.findDefinition(o.Key)
+	if definition.Node.GetCreateFunctionStmt() == nil || o.After.Function.WritesRows() {
+		return false
+	}
+
+	var tables, subqueries, functions []string
+	queries, isComplete := definition.ParseFunctionBody()
+	for _, query := range queries {
+		sqltree.Walk(query, func(n *pg.Node) {
+			subqueries = append(subqueries, n.GetCommonTableExpr().GetCtename())
+			functions = append(functions, sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname()))
+			if relation := n.GetRangeVar(); relation != nil {
+				tables = append(tables, r.State.KeyOfRelation(relation))
+			}
+		})
+	}
+
+	isOpen := func(key string) bool {
+		table, exists := r.after.Find(key)
+		if _, name := schema.SplitKey(key); !exists {
+			return slices.Contains(subqueries, name) && strings.HasPrefix(key, "public.")
+		}
+		return table.StoresRows && containsOnly(callers, func(role string) bool {
+			role = cmp.Or(role, "anon")
+			return r.after.RowAccess(key, table, role, "SELECT").Level == schema.AllRows && showsWholeRowsToAllCallers(r.after, key, table, role)
+		})
+	}
+	callsOwnFunction := slices.ContainsFunc(functions, func(name string) bool { return r.bodies()[name] != nil })
+	return isComplete && len(tables) > 0 && !callsOwnFunction && containsOnly(tables, isOpen)
+}
+
 // returnsOneKey reports whether the result is one flag, integer, id or enum value. Policies look up a user's role or team like this.
 func (r *review) returnsOneKey(f schema.Function) bool {
 	_, isOwnType := r.after.Find("type public." + f.ResultType)
@@ -92,7 +138,8 @@ func (r *review) isGrantedToAnon(key string) bool {
 
 // usesRowsForAnyCaller returns true if the body is unknown.
 func usesRowsForAnyCaller(f schema.Function) bool {
-	return f.RunsAsOwner && (f.Body == "" || functionUsesRows.MatchString(f.Body)) && !functionChecksCaller.MatchString(f.Body)
+	code := sqltree.RemoveComments(f.Body)
+	return f.RunsAsOwner && (code == "" || functionUsesRows.MatchString(code)) && !asksWhoCalls.MatchString(code)
 }
 
 var (
@@ -102,7 +149,4 @@ var (
 		`(?:\w+_)?(?:view|click|visit|download|play)s?(?:_count)?\s*=[\w\s(),.]+\+\s*1\s+where\s[^;)]*`)
 	// functionHasGuard matches a function that fails unless another function agrees, which usually checks the caller.
 	functionHasGuard = lazyregexp.New(`(?i)\bif\s+not[\s(]+\w+\.\w+\s*\([^;]*\bthen\s+raise\s`)
-	// functionChecksCaller matches the ways in which a function finds out who calls it.
-	functionChecksCaller = lazyregexp.New(`(?i)auth\.(?:uid|jwt|role|email)\s*\(|request\.jwt|` +
-		`\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
 )

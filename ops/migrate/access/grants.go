@@ -30,6 +30,7 @@ func (r *review) checkGrants() {
 		r.addFinding(r.findPublicDefaultGrant(s.Node.GetAlterDefaultPrivilegesStmt().GetAction()), s)
 	}
 
+	changes = append(changes, r.findUnnamedRevokes()...)
 	for _, c := range mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles) }) {
 		r.addFinding(c.describeGrant(), c.cause)
 	}
@@ -88,15 +89,41 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	kind := r.newChangeKind(s)
 	after, _ := r.after.Find(key)
 	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
-		closesToPublic := word != "schema" && slices.Equal(changed, []string{"anon"})
-		closesOwnersRights := after.Function.RunsAsOwner && !slices.ContainsFunc(changed, func(role string) bool { return !isPublicRole(role) })
-		kind.isExpected = closesToPublic || closesOwnersRights || after.IsTriggerFunction
+		kind.isExpected = word != "schema" && isExpectedRevoke(after, changed)
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
 		isHarmless := isNewFunction || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
 		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}
+}
+
+// isExpectedRevoke reports whether the roles should never have had the privilege, or do not need it.
+func isExpectedRevoke(object schema.Access, roles []string) bool {
+	closesOwnersRights := object.Function.RunsAsOwner && containsOnly(roles, isPublicRole)
+	return slices.Equal(roles, []string{"anon"}) || closesOwnersRights || object.IsTriggerFunction
+}
+
+// findUnnamedRevokes returns who can no longer call a function because of SQL that a DO block builds. Only a rehearsal shows that.
+func (r *review) findUnnamedRevokes() (changes []accessChange) {
+	block, hasBlock := ops.Find(r.Statements, func(s Statement) bool { return schema.RunsUnknownCode(s.Statement) })
+	if !hasBlock || r.isSimulated {
+		return nil
+	}
+
+	for _, o := range r.changed {
+		if !strings.HasPrefix(o.Key, "function ") || o.IsNew || o.IsRecreated || len(r.State.AccessChanges(o.Key)) > 0 {
+			continue
+		}
+
+		roles := ops.Filter(r.listRoles(o), func(role string) bool { return role != "" && r.changesGrant(o.Key, role, false) })
+		if len(roles) > 0 {
+			kind := r.newChangeKind(block)
+			kind.isLoss, kind.isExpected = true, isExpectedRevoke(o.After, roles)
+			changes = append(changes, accessChange{accessChangeKind: kind, cause: block, roles: roles, objects: []string{schema.DisplayObject(o.Key)}})
+		}
+	}
+	return changes
 }
 
 func (change accessChange) describeGrant() Finding {
@@ -145,6 +172,7 @@ func (r *review) checkMissingGrants() {
 		name := schema.DisplayObject(o.Key)
 
 		commonGrants, others := r.findCommonGrants(o)
+		commonGrants = ops.Filter(commonGrants, func(g schema.Grant) bool { return !isRoleOfSupabaseService(g.Role) })
 		if roles, sql := r.findMissingGrants(o, commonGrants); roles != "" {
 			f := Finding{Severity: ops.Warning, Why: "Code that connects with this role cannot use it.", SaferSQL: sql}
 			add(f, "%s has no rights on %s, but on all %s.", roles, name, others)
@@ -174,6 +202,9 @@ func (r *review) checkMissingGrants() {
 		}
 	}
 }
+
+// isRoleOfSupabaseService is true for a role such as supabase_auth_admin, which needs only the objects of its hooks.
+func isRoleOfSupabaseService(role string) bool { return strings.HasPrefix(role, "supabase_") }
 
 // findCommonGrants returns the grants that a new table, function or schema should have, and which objects all have them.
 func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others string) {

@@ -178,9 +178,9 @@ SELECT json_build_object(
       'Grants', (SELECT json_agg(json_build_object('Role', coalesce(r.rolname, ''), 'Right', a.privilege_type)) FROM aclexplode(acl) a LEFT JOIN pg_roles r ON r.oid = a.grantee),
       'Dependents', (SELECT json_agg(json_build_object('What', what, 'On', place) ORDER BY what) FROM dependents d WHERE kind <> 'schema' AND (d.class, d.oid) = (objects.class, objects.oid)),
       'IsTriggerFunction', class = 'pg_proc'::regclass AND NOT called,
-      'Function', (SELECT json_build_object('RunsAsOwner', true, 'Body', coalesce(pg_get_function_sqlbody(p.oid), prosrc),
+      'Function', (SELECT json_build_object('RunsAsOwner', prosecdef, 'Body', coalesce(pg_get_function_sqlbody(p.oid), prosrc),
           'ResultType', (SELECT typname FROM pg_type t WHERE t.oid = prorettype), 'ReturnsSet', proretset, 'SetsSearchPath', EXISTS (SELECT FROM unnest(proconfig) c WHERE c LIKE 'search\_path=%'))
-        FROM pg_proc p WHERE class = 'pg_proc'::regclass AND p.oid = objects.oid AND prosecdef),
+        FROM pg_proc p WHERE class = 'pg_proc'::regclass AND p.oid = objects.oid AND (prosecdef OR $2 AND called)),
       'Besides', json_build_array(json_build_object('Role', pg_get_userbyid(nspowner), 'Right', 'DROP'))))
     FROM objects WHERE $1::text[] IS NULL OR kind NOT LIKE 'function %' OR name = ANY ($1)),
   'UTC', current_setting('TimeZone') IN ('UTC', 'Etc/UTC', 'GMT', 'Etc/GMT', 'Zulu', 'Universal', 'Etc/Universal', 'Etc/Zulu'),

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
@@ -52,6 +53,7 @@ func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
 				Message: "Calls of " + ops.PrintableName(c.function) + " that work now fail after the migration.",
 				Why:     "PostgreSQL says: " + strings.TrimSuffix(err.Message, ".") + ".",
+				Plural:  access.Plural{Opening: "After the migration, calls of these functions fail:", Name: c.function},
 			})
 		}
 	}

@@ -16,6 +16,9 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 	create := func(arguments string) string {
 		return "CREATE FUNCTION price(" + arguments + ") RETURNS int LANGUAGE sql AS 'SELECT 1';"
 	}
+	caller := func(value string) string {
+		return "CREATE OR REPLACE FUNCTION total() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN " + value + "; END';"
+	}
 	const drop = "DROP FUNCTION price;"
 
 	for _, tt := range []struct {
@@ -27,6 +30,10 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 		{create("net int"), drop + create("net int, tax int = 20"), false},
 		{create("net int"), drop + create("net bigint"), false},
 		{create("net int"), create("net int, tax int = 20"), true}, // the call is ambiguous
+		{create("") + caller("price()"), drop + caller("1"), false},
+		{create("") + caller("price()"), drop, true},
+		{create("") + caller("1 /* price() */"), drop + caller("1"), true},
+		{create("") + "CREATE TABLE t (); CREATE POLICY p ON t USING (price() = 1)", "ALTER POLICY p ON t USING (false);" + drop, false},
 		{create("net int"), drop + create("amount int"), true},
 		{create("net int, tax int = 20"), drop + create("net int, tax int"), true},
 		{create("OUT total int, net int"), drop + create("net int"), false},
@@ -48,6 +55,7 @@ func TestDataThatNoStatementNamesIsReportedAsLost(t *testing.T) {
 		"ALTER TABLE a DROP x": "The column x of a is dropped.",
 		"ALTER TABLE a DROP x;" + hideSQL("ALTER TABLE a DROP y, ADD y int"): "The column x of a is dropped.; a.y was dropped in the rehearsal.",
 		hideSQL("DROP TABLE b; CREATE TABLE b ()"):                           "b was dropped in the rehearsal.",
+		"ALTER TABLE a RENAME TO c; ALTER TABLE c DROP x":                    "The column x of c is dropped.",
 		"ALTER TABLE a RENAME y TO z; ALTER TABLE b RENAME TO c":             "",
 	} {
 		findings := lintMigration(t, owner, "CREATE TABLE a (x int, y int); CREATE TABLE b ()", sql)
@@ -148,13 +156,17 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 	const schemaSQL = `CREATE TABLE notes (id int, author text, email text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
 		CREATE VIEW mine AS SELECT id FROM notes WHERE author = current_user; CREATE VIEW everything AS SELECT id FROM notes;
 		CREATE VIEW masked AS SELECT id, CASE WHEN author = current_user THEN email END AS email FROM notes;
-		CREATE VIEW safe AS SELECT 1 AS id; GRANT SELECT ON mine, everything, masked, safe TO web`
+		CREATE VIEW safe AS SELECT 1 AS id; GRANT SELECT ON mine, everything, masked, safe TO web;
+		CREATE TABLE cities (id int, name text); ALTER TABLE cities ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON cities USING (true);
+		CREATE VIEW towns AS SELECT id FROM cities; GRANT SELECT ON cities, towns TO anon`
 	const replaceMine = "CREATE OR REPLACE VIEW mine AS SELECT id, email FROM notes WHERE "
 
 	for sql, want := range map[string]string{
 		replaceMine + "(author = CURRENT_USER)":                                                                         "",
 		replaceMine + "author = current_user OR id > 5":                                                                 "mine bypasses row security for web, and has another filter.",
 		"CREATE OR REPLACE VIEW everything AS SELECT id, email FROM notes":                                              "everything bypasses row security for web, and now also shows email.",
+		"CREATE OR REPLACE VIEW everything AS SELECT notes.id FROM notes, generate_series(1, 2)":                        "everything bypasses row security for web, and has another filter.",
+		"CREATE OR REPLACE VIEW towns AS SELECT id, name FROM cities WHERE id > 1":                                      "",
 		"GRANT SELECT ON mine TO anon":                                                                                  "anon can now read all rows of mine.",
 		"CREATE OR REPLACE VIEW masked AS SELECT id, email FROM notes":                                                  "masked bypasses row security for web, and shows other values in email.",
 		"CREATE OR REPLACE VIEW safe AS SELECT id FROM notes":                                                           "web can read rows of notes through the view safe.",
@@ -167,17 +179,41 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 	}
 }
 
+func TestViewThatKeepsAskingWhoCallsIsNoWarningAtSupabase(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const view = "CREATE OR REPLACE VIEW mine AS SELECT id FROM notes WHERE "
+	const schemaSQL = "CREATE TABLE notes (id int, author text, editor text); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;" +
+		view + "author = current_user; GRANT SELECT ON mine TO anon"
+	const warning = "mine bypasses row security for anon, and has another filter."
+
+	for condition, want := range map[string]string{
+		"author = current_user AND id > 5":               "",
+		"author = current_user OR editor = current_user": "",
+		"author = current_user OR id > 5":                warning,
+		"editor = current_user":                          warning,
+		"author <> current_user":                         warning,
+	} {
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, view+condition)); got != want {
+			t.Errorf("%s: got %q, want %q", condition, got, want)
+		}
+	}
+}
+
 func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
-	const schemaSQL = "CREATE TABLE notes (id int CONSTRAINT positive CHECK (id > 0)); GRANT SELECT ON notes TO web"
+	const schemaSQL = "CREATE TABLE notes (id int CONSTRAINT positive CHECK (id > 0)); GRANT SELECT ON notes TO web;" +
+		"CREATE FUNCTION notes() RETURNS int LANGUAGE sql AS 'SELECT 1'; GRANT ALL ON FUNCTION notes TO web, anon"
 	const unknown = "A DO block builds its SQL when it runs (EXECUTE)."
 
 	for sql, want := range map[string]string{
 		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":                "",
 		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":                   "",
 		"format('REVOKE ALL ON %I FROM web', t)":                              "web can no longer read any rows of notes.",
+		"format('REVOKE ALL ON FUNCTION %I FROM PUBLIC, anon', t)":            "",
+		"format('REVOKE EXECUTE ON FUNCTION %I FROM PUBLIC, web', t)":         "web can no longer use the function notes().",
 		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":                    unknown,
 		"format('GRANT ALL ON FUNCTION %I TO anon', 'pg_backend_pid')":        unknown,
 		"format('GRANT SELECT ON %I TO web; UPDATE %1$I n SET id = 1', t)":    unknown,

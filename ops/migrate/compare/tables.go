@@ -22,7 +22,7 @@ type table struct {
 	Columns             []column
 	Constraints         []constraint // except for unique keys
 	ViewSQL             string
-	BypassesRowSecurity bool // a view reads a table with row security with its owner's rights
+	BypassesRowSecurity bool // a view reads a table with hidden rows with its owner's rights
 	Keys                []uniqueKey
 	Sequences           []columnSequence
 }

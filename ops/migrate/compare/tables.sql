@@ -35,6 +35,10 @@ SELECT json_build_object(
     FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
       JOIN pg_class source ON source.oid = d.refobjid
     WHERE r.ev_class = c.oid AND c.relkind = 'v' AND source.relrowsecurity
+      AND NOT EXISTS (SELECT FROM pg_policy p JOIN pg_roles anon ON rolname = 'anon' -- everybody may read the whole table anyway
+        WHERE polrelid = source.oid AND polcmd IN ('r', '*') AND polroles && ARRAY[0, anon.oid] AND pg_get_expr(polqual, polrelid) = 'true'
+          AND has_table_privilege(anon.oid, source.oid, 'SELECT')
+          AND NOT EXISTS (SELECT FROM pg_policy other WHERE other.polrelid = source.oid AND NOT other.polpermissive))
       AND NOT EXISTS (SELECT FROM pg_options_to_table(c.reloptions) WHERE option_name = 'security_invoker' AND option_value ~* '^(t|on|y|1)')),
   'Keys', (SELECT json_agg(json_build_object('OID', indexrelid::bigint, 'Name', x.relname, 'IsDeferrable', NOT indimmediate,
       'Parts', ARRAY(SELECT pg_get_indexdef(indexrelid, n, true) FROM generate_series(1, indnkeyatts) n),

@@ -32,12 +32,16 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 	old, now := parseView(t.before.ViewSQL), parseView(t.after.ViewSQL)
 	if old.filter != now.filter {
 		add("has another filter", old.filter, now.filter)
+		if access.FilterStaysTiedToCaller(old.condition, now.condition, old.onlyTable, roles) { // as for a policy
+			findings[0].Level = lint.Note
+		}
 	}
 
 	var newColumns []string
 	for _, c := range t.after.Columns {
 		oldSQL, existed := old.columns[c.Name]
-		if existed && oldSQL != now.columns[c.Name] { // the old expression may have hidden values
+		isSame := old.removeQualifier(oldSQL) == old.removeQualifier(now.columns[c.Name])
+		if existed && !isSame { // the old expression may have hidden values
 			add("shows other values in "+ops.PrintableName(c.Name), oldSQL, now.columns[c.Name])
 		}
 		if !now.mayDependOnUser && !slices.ContainsFunc(t.before.Columns, func(old column) bool { return old.Name == c.Name }) {
@@ -62,7 +66,17 @@ func (s *Snapshot) listReaders(table TableKey) (roles []string) {
 type parsedView struct {
 	columns         map[string]string // their SQL by name; those of a UNION are a part of its filter
 	filter          string            // the query without its columns and its order
+	condition       *pg.Node          // of its WHERE clause; may be nil
+	onlyTable       string            // the name or alias of its table; empty if it has several
 	mayDependOnUser bool
+}
+
+// removeQualifier removes the view's only table from the names of columns. PostgreSQL adds it when a second table is joined.
+func (v parsedView) removeQualifier(sql string) string {
+	if v.onlyTable == "" {
+		return sql
+	}
+	return strings.ReplaceAll(sql, sqltree.QuoteIdentifier(v.onlyTable)+".", "")
 }
 
 func parseView(viewSQL string) parsedView {
@@ -76,6 +90,11 @@ func parseView(viewSQL string) parsedView {
 		target := node.GetResTarget()
 		name := cmp.Or(target.GetName(), sqltree.UnqualifiedName(target.GetVal().GetColumnRef().GetFields()))
 		view.columns[name] = sqltree.ExpressionSQL(target.GetVal())
+	}
+
+	view.condition = query.GetSelectStmt().GetWhereClause()
+	if from := query.GetSelectStmt().GetFromClause(); len(from) == 1 {
+		view.onlyTable = cmp.Or(from[0].GetRangeVar().GetAlias().GetAliasname(), from[0].GetRangeVar().GetRelname())
 	}
 
 	query.GetSelectStmt().TargetList, query.GetSelectStmt().SortClause = nil, nil

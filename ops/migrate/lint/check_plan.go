@@ -24,7 +24,10 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 
 	comparison, known := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{}), slices.Concat(findingsByStep...)
 	for _, f := range comparison.Findings {
-		if !isKnownLoss(f, known) {
+		if f.Rule == "function-dropped" && access.IsUnusedHelper(f.Name, comparison.Before, comparison.After) {
+			f.Level, f.Why = Note, "The policies and functions that called it no longer do."
+		}
+		if !comparison.isKnownLoss(f, known) {
 			add(f, p.findStatementAbout(f))
 		}
 	}
@@ -33,16 +36,18 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 	for _, f := range access.Check(plan) {
 		add(Finding{
 			Rule: f.Rule, Level: levelsBySeverity[f.Severity], Table: f.Table, Message: f.Message, Why: f.Why, SaferSQL: f.SaferSQL,
-			Effect: f.Effect, Before: f.Before, After: f.After,
+			Effect: f.Effect, Before: f.Before, After: f.After, Plural: f.Plural,
 		}, f.Cause)
 	}
 }
 
 // isKnownLoss reports whether the finding of a statement has the same table or column, or everything in a schema.
-func isKnownLoss(lost Finding, findings []Finding) bool {
+func (c *Comparison) isKnownLoss(lost Finding, findings []Finding) bool {
 	return lost.LosesData && slices.ContainsFunc(findings, func(known Finding) bool {
 		isUnnamedLoss := known.LosesData && known.Table == "" && lost.Name == ""
-		return isUnnamedLoss || known.Rule == lost.Rule && known.Table == lost.Table && known.Name == lost.Name
+		renamed, exists := c.After.Tables[known.Table]
+		isSameTable := known.Table == lost.Table || exists && renamed.OID == c.Before.Tables[lost.Table].OID
+		return isUnnamedLoss || known.Rule == lost.Rule && isSameTable && known.Name == lost.Name
 	})
 }
 

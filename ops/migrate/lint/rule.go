@@ -56,6 +56,7 @@ type Finding struct {
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
 	Effect           access.Effect  // empty for most findings
 	Before, After    string         // the rule of a policy or a part of a view, as SQL; may be empty
+	Plural           access.Plural
 
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	alreadyExists bool              // the statement creates something that exists

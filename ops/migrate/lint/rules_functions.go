@@ -7,6 +7,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -39,6 +40,10 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 	}
 
 	name := truncateName(strings.Join(sqltree.StringValues(created.GetFuncname()), "."))
+	f.Plural = access.Plural{
+		Opening: "These functions run with their owner's rights, but set no search_path:", Name: name,
+		Why: "Their callers can choose the tables that they use.",
+	}
 	s.addRelevantFinding(f.withMessage("The function %s runs with its owner's rights, but sets no search_path.", name))
 }
 

@@ -115,3 +115,65 @@ var functionExamples = []ruleExample{
 		},
 	},
 }
+
+func TestFunctionThatLeavesCheckOfCallerToAnotherOneIsNoWarning(t *testing.T) {
+	function := func(name, options, body string) string {
+		return "CREATE OR REPLACE FUNCTION " + name + " RETURNS text LANGUAGE plpgsql " + options + " AS $$ BEGIN " + body + "; END $$;"
+	}
+	definer := func(body string) string {
+		return function("purge()", "SECURITY DEFINER SET search_path = ''", body+"; DELETE FROM public.cities")
+	}
+	history := accessHistory +
+		function("player_id()", "", "RETURN auth.uid()") +
+		function("require_admin()", "", "IF public.player_id() <> '1' THEN RAISE EXCEPTION 'no'; END IF") +
+		function("log_call()", "", "INSERT INTO public.cities VALUES (auth.uid())") +
+		function("purge(int)", "", "RETURN auth.uid()") +
+		function("ping()", "", "RETURN pong()") + function("pong()", "", "RETURN ping()")
+	const warns = "no-row-security"
+
+	for body, want := range map[string]string{
+		"PERFORM public.player_id()":             "",
+		"PERFORM REQUIRE_ADMIN ()":               "",
+		`PERFORM "public"."require_admin"()`:     "",
+		"PERFORM public.log_call()":              warns,
+		"PERFORM public.ping()":                  warns,
+		"PERFORM public.purge(1)":                warns,
+		"PERFORM public.unknown()":               warns,
+		"NULL /* require_admin() comes later */": warns,
+		"-- it does not check auth.uid()\n NULL": warns,
+	} {
+		if got := listWarnedRules(history, definer(body)); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", body, got, want)
+		}
+	}
+
+	if got := listWarnedRules(history+definer("PERFORM require_admin()"), definer("NULL")); got != warns {
+		t.Errorf("the check is removed: got the warnings %q, want %q", got, warns)
+	}
+}
+
+func TestFunctionThatReadsOnlyOpenTablesIsNoWarning(t *testing.T) {
+	history := createProtected("games", "id int, score int", "FOR SELECT USING (true)") +
+		createProtected("rooms", "id int", "FOR SELECT TO authenticated USING (true)") +
+		createProtected("bets", "id int, owner uuid", "USING (owner = auth.uid())") +
+		"CREATE FUNCTION bet_of(int) RETURNS int LANGUAGE sql AS 'SELECT id FROM public.bets';"
+	function := func(body string) string {
+		return "CREATE FUNCTION f() RETURNS SETOF int LANGUAGE sql SECURITY DEFINER SET search_path = public AS '" + body + "';"
+	}
+	const warns = "no-row-security"
+
+	for sql, want := range map[string]string{
+		function("SELECT max(score) FROM games"):                                        "",
+		function("WITH best AS (SELECT score FROM public.games) TABLE best"):            "",
+		function("SELECT id FROM rooms") + "REVOKE ALL ON FUNCTION f FROM PUBLIC, anon": "",
+		function("SELECT id FROM rooms"):                                                warns,
+		function("SELECT id FROM games WHERE id IN (SELECT id FROM bets)"):              warns,
+		function("SELECT bet_of(id) FROM games"):                                        warns,
+		function("SELECT g.id FROM games g, auth.users"):                                warns,
+		function("UPDATE games SET score = 0 RETURNING id"):                             warns,
+	} {
+		if got := listWarnedRules(history, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}

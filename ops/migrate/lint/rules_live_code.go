@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -68,6 +69,10 @@ func checkRequiredColumns(s *judgedStatement) {
 		}
 		f := Finding{Table: change.Table, Name: change.Name, Statement: change.Statement}
 		f.SaferSQL = "-- give it a default, or require it only after a release that fills it"
+		f.Plural = access.Plural{
+			Opening: "These columns are NOT NULL and have no default after the migration:", Name: change.Object,
+			Why: "INSERTs of live code that leave them out then fail.",
+		}
 		s.addRelevantFinding(f.withMessage("%s is NOT NULL and has no default after the migration.", change.Object))
 	}
 }

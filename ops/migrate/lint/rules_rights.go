@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -176,7 +177,7 @@ func checkNeedsSuperuser(s *judgedStatement) {
 	case *pg.Node_CreateExtensionStmt:
 		e := n.CreateExtensionStmt
 		exists := e.GetIfNotExists() && slices.Contains(s.schema.Extensions, e.GetExtname())
-		needsSuperuser = !exists && !slices.Contains(trustedExtensions, e.GetExtname())
+		needsSuperuser = !exists && !slices.Contains(trustedExtensions, e.GetExtname()) && !s.isExtensionAllowed(e.GetExtname())
 	case *pg.Node_CreateFunctionStmt:
 		language := script.FindOption(n.CreateFunctionStmt.GetOptions(), "language").GetArg().GetString_().GetSval()
 		needsSuperuser = language == "c" || language == "internal"
@@ -186,6 +187,15 @@ func checkNeedsSuperuser(s *judgedStatement) {
 	if needsSuperuser && !s.schema.Superuser && s.schema.Tables != nil {
 		s.addRelevantFinding(Finding{Message: s.Tag + " needs a superuser."})
 	}
+}
+
+// isExtensionAllowed asks the server whether its provider lets ordinary roles create an extension. Neon marks such extensions as
+// trusted, and Supabase lists them in a setting.
+func (j *judgedStatement) isExtensionAllowed(name string) bool {
+	isAllowed, _ := j.readOrQueueExistence("SELECT FROM pg_catalog.pg_available_extension_versions WHERE name = " + ops.QuoteLiteral(name) +
+		" AND (trusted OR NOT superuser OR name = ANY (pg_catalog.regexp_split_to_array(" +
+		"pg_catalog.current_setting('supautils.privileged_extensions', true), '[, ]+')))")
+	return isAllowed
 }
 
 func checkTriggersOff(s *judgedStatement) {

@@ -229,3 +229,34 @@ func TestFileCanAllowPrivateColumnAtStatementThatExposesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestViewWhoseFilterAsksWhoCallsIsNoWarning(t *testing.T) {
+	history := createProtected("notes", "id int, team int, owner uuid", "USING (owner = auth.uid())") +
+		createProtected("members", "team int, person uuid") +
+		"CREATE FUNCTION my_teams() RETURNS int[] LANGUAGE sql AS 'SELECT array_agg(team) FROM members WHERE person = auth.uid()';"
+	const view = "CREATE VIEW v AS SELECT id FROM notes "
+	const warning = "anon and authenticated can read rows of notes through the view v."
+
+	expectWarnings(t, history, map[string]string{
+		view + "WHERE owner = (SELECT auth.uid()) AND NOT id = 1":        "",
+		view + "WHERE team = ANY (my_teams()) OR owner = auth.uid()":     "",
+		view + "JOIN (VALUES (1)) t (n) ON owner = auth.uid() AND n = 1": "",
+
+		view + "WHERE owner = auth.uid() OR team = 1":                    warning,
+		view + "WHERE auth.uid() IS NOT NULL":                            warning,
+		view + "WHERE auth.role() = 'authenticated'":                     warning,
+		view + "WHERE NOT owner = auth.uid()":                            warning,
+		view + "WHERE is_recent(id)":                                     warning,
+		view + "LEFT JOIN (VALUES (1)) t (n) ON owner = auth.uid()":      warning,
+		view + "WHERE owner = auth.uid() UNION ALL SELECT id FROM notes": warning,
+	})
+}
+
+func TestNewTableNeedsNoGrantForSupabaseService(t *testing.T) {
+	for role, want := range map[string]int{"supabase_auth_admin": 0, "web": 1} {
+		facts := schema.Facts{Role: "postgres", CommonGrants: map[string][]schema.Grant{"public": {{Role: role, Right: "SELECT"}}}}
+		if got := findingsOfRule("grants-missing", checkFiles(facts, "CREATE TABLE t ()")); len(got) != want {
+			t.Errorf("%s: got\n%swant %d findings", role, formatFindings(got), want)
+		}
+	}
+}

@@ -65,6 +65,7 @@ var (
 	// comparedExecute matches EXECUTE of a statement whose whole effect shows in the catalogues of a rehearsal.
 	comparedExecute = lazyregexp.New(`(?i)\bexecute\s+(?:format\s*\(\s*)?(?:'|\$\w*\$)\s*(?:comment|` +
 		`(?:grant|revoke)\s+(?:select|insert|update|delete|all\s+on\s+(?:table|public|%\w))|` +
+		`revoke\s+(?:all\s+(?:privileges\s+)?on\s+)?function|` + // staticExecute has removed "EXECUTE ON"
 		`(?:create|alter|drop)\s+(?:or\s+replace\s+)?(?:policy|trigger|function|publication)|` +
 		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b`)
 	rowChange = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update(?:\s+\S+){1,4}\s+set|insert\s+into|merge|call|perform)\s`)

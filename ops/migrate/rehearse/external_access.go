@@ -3,6 +3,7 @@ package rehearse
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -10,6 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Changes outside of a database are permanent, wherever the file runs: changes to roles and other databases of the
@@ -36,7 +39,7 @@ var externalCall = lazyregexp.New(`(?i)\b` + externalCallNames)
 var externalStatement = lazyregexp.New(`(?is)\b(?:(?:to|from)\s+program\b|alter\s+system\b|` +
 	`(?:create|alter|drop)\s+(?:role|user|group|database|tablespace|subscription|server)\b|` +
 	`(?:reassign|drop)\s+owned\b|on\s+(?:database|tablespace|parameter|foreign)\b|import\s+foreign\b|` +
-	`copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b|checkpoint\b)`)
+	`copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b|checkpoint\s*[;'$])`)
 
 // externalBodyPattern matches function bodies that the scratch database must not have, in PostgreSQL's notation.
 const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)`
@@ -55,16 +58,30 @@ func externalAccessReason(p lint.ParsedStep) string {
 		statement := s.Tag
 		switch {
 		case reachesBeyondDatabase(s.Node):
+		case s.Node.GetCommentStmt() != nil:
+			continue
 		case externalCall.MatchString(s.Text):
 			statement += " with " + summarizeMatch(externalCall.FindString(s.Text))
-		case runsUnparsedSQL(s.Node) && externalStatement.MatchString(s.Text):
-			statement += " with " + summarizeMatch(externalStatement.FindString(s.Text))
+		case runsUnparsedSQL(s.Node) && externalStatement.MatchString(removeCommentsFromBody(s)):
+			statement += " with " + summarizeMatch(externalStatement.FindString(removeCommentsFromBody(s)))
 		default:
 			continue
 		}
 		return fmt.Sprintf("Line %d, %s, acts outside the database.", s.Line, statement)
 	}
 	return ""
+}
+
+// removeCommentsFromBody returns the code of a function or a DO block in SQL or PL/pgSQL, without comments such as "create user
+// profile". It returns the whole text of other statements.
+func removeCommentsFromBody(s script.Statement) string {
+	options := slices.Concat(s.Node.GetCreateFunctionStmt().GetOptions(), s.Node.GetDoStmt().GetArgs())
+	language := cmp.Or(script.FindOption(options, "language").GetArg().GetString_().GetSval(), "plpgsql")
+	body := strings.Join(sqltree.NameParts(script.FindOption(options, "as").GetArg()), " ")
+	if body == "" || language != "sql" && language != "plpgsql" {
+		return s.Text
+	}
+	return sqltree.RemoveComments(body) + ";"
 }
 
 func summarizeMatch(match string) string {

@@ -50,6 +50,12 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		"COMMENT ON TABLE t IS 'to program the database'":                                                   "",
 		"CREATE FUNCTION hello_world() RETURNS int LANGUAGE sql AS 'SELECT 1'; SELECT hello_world()":        "",
 		"CREATE EXTENSION pg_trgm; DO $$ BEGIN ALTER TABLE t ADD y int; END $$; ALTER TYPE m ADD VALUE 'x'": "",
+		"COMMENT ON TABLE t IS 'filled by pg_cron. See cron.job'":                                           "",
+		"DO $$ BEGIN -- create user profile\n NULL; END $$":                                                 "",
+		"DO $$ DECLARE checkpoint int; BEGIN SELECT checkpoint FROM t; END $$":                              "",
+		"DO $$ BEGIN CHECKPOINT; END $$":                                                                    "DO with checkpoint",
+		"DO $$ BEGIN PERFORM '--'; CREATE /* a */ ROLE x; END $$":                                           "DO with create role",
+		"DO LANGUAGE plv8 $$ n--; plv8.execute('CREATE ROLE x') $$":                                         "DO with create role",
 		"COPY t TO STDOUT":                         "",
 		"ALTER TABLE t ADD x int VIRTUAL NONSENSE": "",
 	} {

@@ -58,7 +58,8 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 		if slices.Contains([]string{"column", "constraint", "index", "sequence"}, c.Kind) {
 			commands += "|alter table"
 		}
-		naming := regexp.MustCompile(`(?is)^(?:` + commands + `)\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`)
+		name = `\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`
+		naming := regexp.MustCompile(`(?is)^(?:` + commands + `)` + name + `|^alter ` + c.Kind + name + `.* rename to `)
 		if !slices.ContainsFunc(statements, naming.MatchString) {
 			names = append(names, c.Kind+" "+c.Name)
 		}

@@ -39,6 +39,13 @@ func TestRenamedColumnIsNoUnnamedDrop(t *testing.T) {
 	}
 }
 
+func TestRenamedTableIsNoUnnamedDrop(t *testing.T) {
+	changes := []Change{{Removed, "table", `"Tag"`}, {Added, "table", "labels"}}
+	if got := listUnnamedDrops(changes, parseSteps(`ALTER TABLE "Tag" RENAME TO labels`)); len(got) > 0 {
+		t.Errorf("got %q, want nothing", got)
+	}
+}
+
 func TestDropsThatNoStatementNamesAreListed(t *testing.T) {
 	changes := []Change{{Removed, "function", "touch()"}, {Removed, "trigger", `"Note".touch`}, {Added, "table", "gifts"}}
 	for sql, want := range map[string]string{

@@ -44,3 +44,13 @@ func ReplaceTokens(sql string, replace func(kind ops.SQLTokenKind, token string)
 	}
 	return replaced.String()
 }
+
+// RemoveComments replaces each comment and each run of white space with a space. It does not look into strings.
+func RemoveComments(sql string) string {
+	return ReplaceTokens(sql, func(kind ops.SQLTokenKind, token string) string {
+		if kind == ops.SQLBlank {
+			return " "
+		}
+		return token
+	})
+}

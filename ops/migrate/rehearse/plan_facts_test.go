@@ -1,0 +1,56 @@
+package rehearse
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// lintWithFacts returns the messages of the chosen findings about a file, with the facts of a real database.
+func lintWithFacts(t *testing.T, url, sql string, isWanted func(lint.Finding) bool) string {
+	t.Helper()
+	plan := parseSteps(sql)
+	findings := ops.Filter(lint.Check(plan, readPlanFacts(t, withApplicationName(url), plan)), isWanted)
+	return strings.Join(ops.Map(findings, func(f lint.Finding) string { return f.Message }), " ")
+}
+
+func TestDeleteSaysHowManyRowsMeetItsCondition(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE tags AS SELECT n AS id, n % 97 AS code FROM generate_series(1, 100) n", "ANALYZE",
+		"CREATE FUNCTION is_old(int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN false; END'")
+	const estimate = "It deletes about "
+
+	for sql, want := range map[string]string{
+		"DELETE FROM tags a USING tags b WHERE a.code = b.code AND a.id > b.id":         "Deletes 3 rows of tags.",
+		"DELETE FROM tags WHERE id NOT IN (SELECT min(id) FROM tags GROUP BY code)":     "Deletes 3 rows of tags.",
+		"DELETE FROM tags WHERE id = 7":                                                 "Deletes 1 row of tags.",
+		"DELETE FROM tags WHERE code IS NULL":                                           "",
+		"UPDATE tags SET code = NULL WHERE id = 1; DELETE FROM tags WHERE code IS NULL": estimate,
+		"ALTER TABLE tags ADD x int; DELETE FROM tags WHERE x IS NULL AND id < 9":       estimate,
+		"WITH tags AS (SELECT 1 AS id) DELETE FROM tags WHERE id IN (TABLE tags)":       estimate,
+		"DELETE FROM tags WHERE is_old(id)":                                             "tags",
+	} {
+		got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.LosesData })
+		if !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got the losses %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestExtensionThatProviderAllowsNeedsNoSuperuser(t *testing.T) {
+	t.Parallel()
+	adminURL := clustertest.NewDatabase(t)
+	role, url := clustertest.NewRole(t, adminURL, "owner", "")
+	clustertest.Exec(t, adminURL, "ALTER ROLE "+role+" SET supautils.privileged_extensions = 'vector, pg_prewarm'")
+
+	for extension, want := range map[string]string{"pg_prewarm": "", "pageinspect": "CREATE EXTENSION needs a superuser."} {
+		got := lintWithFacts(t, url, "CREATE EXTENSION "+extension, func(f lint.Finding) bool { return f.Rule == "needs-superuser" })
+		if got != want {
+			t.Errorf("%s: got %q, want %q", extension, got, want)
+		}
+	}
+}
