@@ -42,7 +42,8 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 
 	wasAsOpen := usesRowsForAnyCaller(old) && !r.hasGuard(o.Key, old) && (!function.WritesRows() || old.WritesRows())
 	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
-	if wasAsOpen || r.hasGuard(o.Key, function) || r.isHarmlessForAnyCaller(o.Key, function) || r.readsOnlyOpenTables(o, roles) {
+	isHarmless := r.isHarmlessForAnyCaller(o.Key, function) || r.receivesForm(o.Key, function) || r.readsOnlyOpenTables(o, roles)
+	if wasAsOpen || isHarmless || r.hasGuard(o.Key, function) {
 		severity = ops.OK
 	}
 
@@ -85,6 +86,13 @@ func (r *review) isHarmlessForAnyCaller(key string, f schema.Function) bool {
 		return !functionUsesRows.MatchString(f.Body)
 	}
 	return r.returnsOneKey(f)
+}
+
+// receivesForm reports whether a file publishes a function that only inserts what visitors send, and takes no id of a user.
+func (r *review) receivesForm(key string, f schema.Function) bool {
+	_, _, arguments := schema.SplitObjectKey(key)
+	code := sqltree.RemoveComments(f.Body)
+	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedToAnon(key)
 }
 
 // readsOnlyOpenTables reports whether a function of the plan only reads what its callers can read themselves.
@@ -144,6 +152,7 @@ func usesRowsForAnyCaller(f schema.Function) bool {
 
 var (
 	functionUsesRows = lazyregexp.New(`(?i)\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
+	usesOldRows      = lazyregexp.New(`(?i)\b(?:from|update|perform|execute|merge|truncate|call)\b`)
 	// incrementOfCounter matches a statement such as UPDATE posts SET views = views + 1 WHERE id = $1.
 	incrementOfCounter = lazyregexp.New(`(?i)\bupdate\s+[\w."]+\s+set\s+` +
 		`(?:\w+_)?(?:view|click|visit|download|play)s?(?:_count)?\s*=[\w\s(),.]+\+\s*1\s+where\s[^;)]*`)

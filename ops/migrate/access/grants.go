@@ -92,7 +92,8 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 		kind.isExpected = word != "schema" && isExpectedRevoke(after, changed)
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
-		isHarmless := isNewFunction || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
+		hasCallersRights := after.Function.Body != "" && !after.Function.RunsAsOwner
+		isHarmless := isNewFunction || hasCallersRights || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
 		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}

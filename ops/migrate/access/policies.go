@@ -65,7 +65,9 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		return f.withMessage("The policy %s of %s now applies to %s.", name, table, formatRoleList(roles))
 	}
 
-	if containsOnly(roles, func(role string) bool { return r.keepsAskingForCaller(o, change, role) }) {
+	if containsOnly(roles, func(role string) bool {
+		return r.keepsAskingForCaller(o, change, role) || changesCheckOfForm(change, role)
+	}) {
 		f.Severity = ops.OK
 	}
 	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
@@ -104,6 +106,18 @@ func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role
 		}
 		return true
 	})
+}
+
+// changesCheckOfForm reports whether all visitors could insert rows before, and the policy still checks the same columns.
+func changesCheckOfForm(change policyChange, role string) bool {
+	old, now := *change.Before, *change.After
+	if old.Command != "INSERT" || now.Command != "INSERT" || old.Restrictive || !slices.Contains(publicRoles, role) {
+		return false
+	}
+
+	oldColumns := sqltree.ReferencedColumns(sqltree.ParseExpression(old.Check))
+	keepsColumns := isSubset(oldColumns, sqltree.ReferencedColumns(sqltree.ParseExpression(now.Check)))
+	return coversRolesOf(old, now) && ignoresCaller(old, role, "INSERT") && keepsColumns && !slices.Contains(oldColumns, "role")
 }
 
 // keepsConditions reports whether the new condition is the old one, adds to it with AND, or has fewer of its alternatives.

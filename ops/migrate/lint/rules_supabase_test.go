@@ -260,3 +260,36 @@ func TestNewTableNeedsNoGrantForSupabaseService(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesOfPublicFormAreNoWarning(t *testing.T) {
+	history := createProtected("leads", "status text, role text, owner uuid", "FOR INSERT WITH CHECK (status = 'draft')") +
+		createProtected("people", "role text", "FOR INSERT WITH CHECK (role = 'user')")
+	function := func(arguments, body string) string {
+		return "CREATE FUNCTION f(" + arguments + ") RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "';"
+	}
+	const insert, publish = "INSERT INTO public.leads VALUES (1)", "GRANT EXECUTE ON FUNCTION f TO anon"
+
+	for sql, want := range map[string]string{
+		"ALTER POLICY pa ON leads WITH CHECK (status IN ('draft', 'sent'))":           "",
+		"ALTER POLICY pa ON leads WITH CHECK (owner IS NULL)":                         "policy-changed",
+		"ALTER POLICY pa ON people WITH CHECK (role IN ('user', 'admin'))":            "policy-changed",
+		function("text", insert) + publish:                                            "",
+		function("text", insert):                                                      "no-row-security",
+		function("uuid", insert) + publish:                                            "no-row-security",
+		function("", insert+" ON CONFLICT (status) DO UPDATE SET role = 1") + publish: "no-row-security",
+	} {
+		if got := listWarnedRules(history, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestGrantOfFunctionWithCallersRightsIsNoWarning(t *testing.T) {
+	for options, want := range map[string]string{"": "", "SECURITY DEFINER": "grants"} {
+		history := "CREATE FUNCTION f() RETURNS text LANGUAGE sql " + options + " AS 'SELECT name FROM public.users';" +
+			"REVOKE ALL ON FUNCTION f FROM PUBLIC, anon"
+		if got := listWarnedRules(history, "GRANT EXECUTE ON FUNCTION f TO anon"); got != want {
+			t.Errorf("%q: got the warnings %q, want %q", options, got, want)
+		}
+	}
+}

@@ -90,22 +90,32 @@ func (f *Failure) findCauseInCopy(conditions failureConditions) string {
 // lastQuotedName matches the table at the end of the detail: Key (role)=(7) is not present in table "roles".
 var lastQuotedName = lazyregexp.New(`"([^"]+)"\.$`)
 
-// listNeededTables returns the table to which a violated foreign key refers, or those from which the first statement may have
-// selected a NULL.
+// listNeededTables returns the table to which a violated foreign key refers, or those in which the first statement may have
+// missed a row: it has selected a NULL, or its code has raised an error.
 func listNeededTables(failure *pgconn.PgError, statements []script.Statement) (names []string) {
 	if found := lastQuotedName.FindStringSubmatch(failure.Detail); found != nil && failure.Code == pgerrcode.ForeignKeyViolation {
 		return found[1:]
 	}
 
-	if len(statements) > 0 && failure.Code == pgerrcode.NotNullViolation {
-		sqltree.Walk(statements[0].Node, func(n *pg.Node) { // a target is no node of its own
-			if source := n.GetRangeVar(); source != nil {
-				names = append(names, source.GetRelname())
-			}
-		})
+	if len(statements) == 0 || failure.Code != pgerrcode.NotNullViolation && !pgerrcode.IsPLpgSQLError(failure.Code) {
+		return nil
+	}
+
+	sqltree.Walk(statements[0].Node, func(n *pg.Node) { // a target is no node of its own
+		if source := n.GetRangeVar(); source != nil {
+			names = append(names, source.GetRelname())
+		}
+	})
+	if statements[0].Node.GetDoStmt() != nil {
+		for _, source := range readTable.FindAllStringSubmatch(removeCommentsFromBody(statements[0]), -1) {
+			names = append(names, source[1]+strings.ToLower(source[2]))
+		}
 	}
 	return names
 }
+
+// readTable matches a table that a query of a DO block reads or updates, with or without quotation marks.
+var readTable = lazyregexp.New(`(?i)\b(?:from|join|update)\s+(?:(?:"[^"]+"|\w+)\.)?(?:"([^"]+)"|(\w+))`)
 
 // filledTablesSQL lists the names in $1 whose tables may have rows, in every schema.
 const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY ($1) AND relkind IN ('r', 'p')

@@ -39,6 +39,10 @@ func checkRehearsalOnBranch(t *testing.T, branch *privateserver.Cluster) {
 	if got.HasRows || len(got.Missing) != 1 || got.Missing[0] != "the rows of rehearsal_url, because its database is in use or belongs to another role" {
 		t.Errorf("in use: %+v, want no rows, and the reason", got)
 	}
+	if got.Failure != nil || !strings.HasPrefix(got.StopReason, "The copy has no rows, and the file needs those of orders.") {
+		t.Errorf("without rows: %+v, want the file not tried", got)
+	}
+	got = rehearseFiles(t, o, "DO $$ BEGIN RAISE 'rows'; END $$")
 	if got.Failure == nil || got.Failure.Certain || got.Failure.Doubt != "The scratch database has no rows, and the statement may need some." {
 		t.Errorf("without rows: %+v, want an uncertain failure", got.Failure)
 	}
