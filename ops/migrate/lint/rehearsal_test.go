@@ -3,6 +3,8 @@ package lint
 import (
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 )
 
 func TestPredictionsDoNotRunForWhatRehearsalHasShown(t *testing.T) {
@@ -57,6 +59,32 @@ func TestPredictionsAfterStoppedRehearsalConsiderItsStatements(t *testing.T) {
 			if strings.Contains(query, "pg_trigger") || strings.Contains(query, "pg_policy") {
 				t.Errorf("%s: dbbot asks %s, although the first statement decides that", sql, query)
 			}
+		}
+	}
+}
+
+func TestBlockThatEditsTextOfFunctionIsNoteAfterRehearsal(t *testing.T) {
+	const edit = "d := pg_get_functiondef('f'::regproc); EXECUTE replace(d, 'DELETE FROM a ', 'DELETE FROM b ');"
+	locked := &StatementTrace{Locks: []locking.Lock{{Relation: "public.big", Mode: locking.RowExclusive}}}
+
+	for _, tt := range []struct {
+		body  string
+		trace *StatementTrace
+		want  Level
+	}{
+		{edit, &StatementTrace{}, Note},
+		{edit, nil, Severe},
+		{edit, locked, Severe},
+		{edit + "EXECUTE 'GRANT ALL ON FUNCTION f TO ' || 'anon';", &StatementTrace{}, Severe},
+		{"SELECT text INTO d FROM scripts;" + edit, &StatementTrace{}, Severe},
+		{"EXECUTE d;", &StatementTrace{}, Severe},
+	} {
+		step := parseStep("DO $$ DECLARE d text; BEGIN " + tt.body + " END $$")
+		step.Traces = []*StatementTrace{tt.trace}
+		step.Rehearsal = Rehearsal{TriedCount: 1, Comparison: &Comparison{After: sampleFacts()}}
+
+		if got := WorstUnallowedLevel(findingsOfRule("unseen-code", Check([]ParsedStep{step}, sampleFacts()))); got != tt.want {
+			t.Errorf("%s with the trace %v: got %q, want %q", tt.body, tt.trace, got, tt.want)
 		}
 	}
 }

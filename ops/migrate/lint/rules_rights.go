@@ -53,7 +53,7 @@ type objectRight struct{ key, right string }
 // requiredObjectRights returns the rights that a statement needs besides its rights on relations.
 func (j *judgedStatement) requiredObjectRights() (rights []objectRight) {
 	created, mayReplace := j.schema.CreatedObject(j.Node)
-	if mayReplace {
+	if mayReplace && j.Node.GetCreateSchemaStmt() == nil { // IF NOT EXISTS leaves the schema of another role alone
 		rights = append(rights, objectRight{created, ""})
 	}
 	if r := sqltree.CreatedRelation(j.Node); r != nil && r.GetRelpersistence() != "t" {

@@ -293,3 +293,13 @@ func TestGrantOfFunctionWithCallersRightsIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestSchemaThatExistsAlreadyNeedsNoOwnership(t *testing.T) {
+	facts := sampleFacts()
+	facts.Role, facts.Objects = "postgres", map[string]schema.Access{"schema auth": {Owner: "supabase_admin"}}
+	for sql, want := range map[string]int{"CREATE SCHEMA IF NOT EXISTS auth": 0, "DROP SCHEMA auth": 1} {
+		if got := findingsOfRule("lacks-right", checkFiles(facts, sql)); len(got) != want {
+			t.Errorf("%s: got\n%swant %d findings", sql, formatFindings(got), want)
+		}
+	}
+}

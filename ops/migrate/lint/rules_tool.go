@@ -68,7 +68,8 @@ var (
 		`revoke\s+(?:all\s+(?:privileges\s+)?on\s+)?function|` + // staticExecute has removed "EXECUTE ON"
 		`(?:create|alter|drop)\s+(?:or\s+replace\s+)?(?:policy|trigger|function|publication)|` +
 		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b`)
-	rowChange = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update(?:\s+\S+){1,4}\s+set|insert\s+into|merge|call|perform)\s`)
+	executeOfText = lazyregexp.New(`(?i)\bexecute\s+(?:format|concat|e?'|\$)`)
+	rowChange     = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update(?:\s+\S+){1,4}\s+set|insert\s+into|merge|call|perform)\s`)
 	// tableSource matches the source of a query, and catalogueSource one that has the same rows in an empty copy.
 	tableSource     = lazyregexp.New(`(?i)\b(?:from|join)\s+[\w"]+`)
 	catalogueSource = lazyregexp.New(`(?i)\s(?:pg_\w+|information_schema|unnest)$`)
@@ -102,7 +103,7 @@ func checkUnknownCode(s *judgedStatement) {
 
 // rehearsalShowsEffectOf reports whether a DO block changes only what the catalogues show, and does the same without rows.
 func (j *judgedStatement) rehearsalShowsEffectOf(body string) bool {
-	if !j.wasCompared() || j.file.Rehearsal.Comparison.After.Tables == nil || rowChange.MatchString(body) {
+	if !j.wasCompared() || j.file.Rehearsal.Comparison.After.Tables == nil {
 		return false
 	}
 
@@ -113,7 +114,16 @@ func (j *judgedStatement) rehearsalShowsEffectOf(body string) bool {
 		return token
 	})
 	readsRows := slices.ContainsFunc(tableSource.FindAllString(code, -1), func(source string) bool { return !catalogueSource.MatchString(source) })
-	return !readsRows && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, ""))
+	isCompared := !rowChange.MatchString(body) && !dynamicExecute.MatchString(comparedExecute.ReplaceAllString(body, ""))
+	return !readsRows && (isCompared || j.onlyEditsFunctions(body, code))
+}
+
+// onlyEditsFunctions reports whether a DO block runs the changed text of a function, and locked no table in the rehearsal. code is its
+// body without strings.
+func (j *judgedStatement) onlyEditsFunctions(body, code string) bool {
+	isTraced := j.index < len(j.file.Traces) && j.file.Traces[j.index] != nil
+	runsOtherText := executeOfText.MatchString(body) || rowChange.MatchString(code)
+	return isTraced && len(j.file.Traces[j.index].Locks) == 0 && strings.Contains(code, "pg_get_functiondef") && !runsOtherText
 }
 
 // locksOnlySmallTables reports whether the statements of a DO block are known to change only small and quiet tables.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/secrets"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -44,11 +45,16 @@ const defaultParallelTests = "4"
 func WantsAllTests() bool { return os.Getenv("DBBOT_TEST_ALL") != "" }
 
 // Run is for a package's TestMain: os.Exit(clustertest.Run(m)). It stops the servers that the tests share. The tests in onRequest take
-// long, and shorter tests find the same faults. So they run only if DBBOT_TEST_ALL is set or -run is given.
+// long, and shorter tests find the same faults. So they run only if DBBOT_TEST_ALL is set or -run is given. For
+// a subtest, -run must name a subtest.
 func Run(m *testing.M, onRequest ...string) int {
 	setFlagDefault("test.parallel", defaultParallelTests)
 	flag.Parse()
-	if !WantsAllTests() && len(onRequest) > 0 && flag.Lookup("test.run").Value.String() == "" {
+	if chosen := flag.Lookup("test.run").Value.String(); chosen != "" {
+		isLeftOut := func(name string) bool { return strings.Contains(name, "/") && !strings.Contains(chosen, "/") }
+		onRequest = ops.Filter(onRequest, isLeftOut)
+	}
+	if !WantsAllTests() && len(onRequest) > 0 {
 		setFlagDefault("test.skip", "^"+strings.Join(onRequest, "$|^")+"$")
 	}
 	code := m.Run()
