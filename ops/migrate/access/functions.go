@@ -81,7 +81,7 @@ func (r *review) isHarmlessForAnyCaller(key string, f schema.Function) bool {
 	case f.WritesRows(), f.ResultType == "uuid" && strings.Contains(f.Body, "auth.users"): // it finds a user by an address
 		return false
 	case slices.Contains([]string{"numeric", "float4", "float8"}, f.ResultType):
-		return r.isGrantedToAnon(key)
+		return r.isGrantedTo("anon", key)
 	case f.ResultType == "void":
 		return !functionUsesRows.MatchString(f.Body)
 	}
@@ -92,7 +92,7 @@ func (r *review) isHarmlessForAnyCaller(key string, f schema.Function) bool {
 func (r *review) receivesForm(key string, f schema.Function) bool {
 	_, _, arguments := schema.SplitObjectKey(key)
 	code := sqltree.RemoveComments(f.Body)
-	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedToAnon(key)
+	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedTo("anon", key)
 }
 
 // readsOnlyOpenTables reports whether a function of the plan only reads what its callers can read themselves.
@@ -135,12 +135,12 @@ func (r *review) returnsOneKey(f schema.Function) bool {
 	return isOwnType && !isDomain || slices.Contains([]string{"bool", "int2", "int4", "int8", "uuid"}, f.ResultType)
 }
 
-// isGrantedToAnon reports whether a file publishes this function by name. It ignores GRANT ALL, which dumps write for every function.
-func (r *review) isGrantedToAnon(key string) bool {
+// isGrantedTo reports whether a file grants this function to a role by name. It ignores GRANT ALL, which dumps write for every function.
+func (r *review) isGrantedTo(role, key string) bool {
 	return slices.ContainsFunc(r.Statements, func(s Statement) bool {
 		g := s.Node.GetGrantStmt()
 		namesFunction := slices.ContainsFunc(g.GetObjects(), func(o *pg.Node) bool { return r.State.KeyOfObject(g.GetObjtype(), o) == key })
-		return namesFunction && g.GetIsGrant() && len(g.GetPrivileges()) > 0 && slices.Contains(r.State.RoleNames(g.GetGrantees()), "anon")
+		return namesFunction && g.GetIsGrant() && len(g.GetPrivileges()) > 0 && slices.Contains(r.State.RoleNames(g.GetGrantees()), role)
 	})
 }
 

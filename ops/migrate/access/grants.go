@@ -67,10 +67,11 @@ func (r *review) findChangedMembership(g *pg.GrantRoleStmt, role string) Finding
 func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	g := s.Node.GetGrantStmt()
 	key, word := r.State.KeyOfObject(g.GetObjtype(), object), objectTypeWord(g.GetObjtype())
-	keys, name := []string{key}, schema.DisplayObject(key)
+	objectKind, qualifiedName, arguments := schema.SplitObjectKey(key)
+	keys, name := []string{key}, schema.DisplayName(qualifiedName+arguments)
 	if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
 		place := strings.Join(sqltree.NameParts(object), ".")
-		keys, name = []string{""}, word+"s of "+ops.PrintableName(place)
+		objectKind, keys, name = "", []string{""}, word+"s of "+ops.PrintableName(place)
 		if word == "function" && !r.isSimulated { // the simulation knows only some functions
 			keys = r.after.ListKeys("function " + place + ".")
 		}
@@ -87,9 +88,10 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	}
 
 	kind := r.newChangeKind(s)
+	kind.objectKind = objectKind
 	after, _ := r.after.Find(key)
 	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
-		kind.isExpected = word != "schema" && isExpectedRevoke(after, changed)
+		kind.isExpected = word != "schema" && r.isExpectedRevoke(key, after, changed)
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
 		hasCallersRights := after.Function.Body != "" && !after.Function.RunsAsOwner
@@ -100,9 +102,9 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 }
 
 // isExpectedRevoke reports whether the roles should never have had the privilege, or do not need it.
-func isExpectedRevoke(object schema.Access, roles []string) bool {
-	closesOwnersRights := object.Function.RunsAsOwner && containsOnly(roles, isPublicRole)
-	return slices.Equal(roles, []string{"anon"}) || closesOwnersRights || object.IsTriggerFunction
+func (r *review) isExpectedRevoke(key string, object schema.Access, roles []string) bool {
+	isForServer := object.Function.RunsAsOwner || r.isGrantedTo("service_role", key)
+	return slices.Equal(roles, []string{"anon"}) || isForServer && containsOnly(roles, isPublicRole) || object.IsTriggerFunction
 }
 
 // findUnnamedRevokes returns who can no longer call a function because of SQL that a DO block builds. Only a rehearsal shows that.
@@ -113,15 +115,17 @@ func (r *review) findUnnamedRevokes() (changes []accessChange) {
 	}
 
 	for _, o := range r.changed {
-		if !strings.HasPrefix(o.Key, "function ") || o.IsNew || o.IsRecreated || len(r.State.AccessChanges(o.Key)) > 0 {
+		objectKind, name, arguments := schema.SplitObjectKey(o.Key)
+		if objectKind != "function" || o.IsNew || o.IsRecreated || len(r.State.AccessChanges(o.Key)) > 0 {
 			continue
 		}
 
 		roles := ops.Filter(r.listRoles(o), func(role string) bool { return role != "" && r.changesGrant(o.Key, role, false) })
 		if len(roles) > 0 {
 			kind := r.newChangeKind(block)
-			kind.isLoss, kind.isExpected = true, isExpectedRevoke(o.After, roles)
-			changes = append(changes, accessChange{accessChangeKind: kind, cause: block, roles: roles, objects: []string{schema.DisplayObject(o.Key)}})
+			kind.objectKind, kind.isLoss, kind.isExpected = objectKind, true, r.isExpectedRevoke(o.Key, o.After, roles)
+			objects := []string{schema.DisplayName(name + arguments)}
+			changes = append(changes, accessChange{accessChangeKind: kind, cause: block, roles: roles, objects: objects})
 		}
 	}
 	return changes
@@ -135,7 +139,12 @@ func (change accessChange) describeGrant() Finding {
 	if change.isExpected {
 		f.Severity = ops.OK
 	}
-	return f.withMessage("%s can %s use %s.", formatRoleList(change.roles), verb, ops.JoinNames(change.objects, len(change.objects)))
+
+	objects := ops.JoinNames(change.objects, len(change.objects))
+	if kind := change.objectKind; kind != "" {
+		objects = "the " + ops.Plural(len(change.objects), kind, kind+"s") + " " + objects
+	}
+	return f.withMessage("%s can %s use %s.", formatRoleList(change.roles), verb, objects)
 }
 
 // changesGrant reports whether a role gains or loses the right to use an object. It returns true if the object is unknown.

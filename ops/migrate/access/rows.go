@@ -28,8 +28,9 @@ type accessChangeKind struct {
 	isLoss          bool
 	level           schema.AccessLevel // after the plan
 	isNewTable      bool
-	lacksOnlyPolicy bool // the roles have the privileges, and the table has row security
-	isExpected      bool // the change is only worth a note
+	lacksOnlyPolicy bool   // the roles have the privileges, and the table has row security
+	isExpected      bool   // the change is only worth a note
+	objectKind      string // of a grant, for example "function"; empty if the names of the objects say it
 	step            int
 	tag             string // of the cause
 	allowedAt       int    // the line of a cause with an allow comment, which must silence no other change

@@ -209,17 +209,22 @@ func TestDynamicSQLIsNoWarningIfCataloguesShowItsWholeEffect(t *testing.T) {
 	const unknown = "A DO block builds its SQL when it runs (EXECUTE)."
 
 	for sql, want := range map[string]string{
-		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":                "",
-		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":                   "",
-		"format('REVOKE ALL ON %I FROM web', t)":                              "web can no longer read any rows of notes.",
-		"format('REVOKE ALL ON FUNCTION %I FROM PUBLIC, anon', t)":            "",
-		"format('REVOKE EXECUTE ON FUNCTION %I FROM PUBLIC, web', t)":         "web can no longer use the function notes().",
-		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":                    unknown,
-		"format('GRANT ALL ON FUNCTION %I TO anon', 'pg_backend_pid')":        unknown,
-		"format('GRANT SELECT ON %I TO web; UPDATE %1$I n SET id = 1', t)":    unknown,
-		"format('COMMENT ON TABLE %I IS %L', t, (SELECT max(id) FROM notes))": unknown,
-		"format('DELETE FROM %I', t)":                                         unknown,
-		"format('COMMENT ON TABLE %I IS NULL; TRUNCATE %1$I', t)":             unknown,
+		"format('ALTER TABLE %I DROP CONSTRAINT positive', t)":                                                                  "",
+		"'CREATE POLICY own ON ' || t || ' USING (id = 1)'":                                                                     "",
+		"format('REVOKE ALL ON %I FROM web', t)":                                                                                "web can no longer read any rows of notes.",
+		"format('REVOKE ALL ON FUNCTION %I FROM PUBLIC, anon', t)":                                                              "",
+		"format('REVOKE EXECUTE ON FUNCTION %I FROM PUBLIC, web', t)":                                                           "web can no longer use the function notes().",
+		"format('ALTER TABLE %I ALTER id TYPE bigint', t)":                                                                      unknown,
+		"format('GRANT ALL ON FUNCTION %I TO anon', 'pg_backend_pid')":                                                          unknown,
+		"format('GRANT SELECT ON %I TO web; UPDATE %1$I n SET id = 1', t)":                                                      unknown,
+		"format('COMMENT ON TABLE %I IS %L', t, (SELECT max(id) FROM notes))":                                                   unknown,
+		"format('ALTER TABLE %I ADD COLUMN IF NOT EXISTS seen timestamptz', t)":                                                 "",
+		"format('ALTER TABLE %I ADD COLUMN n int UNIQUE', t)":                                                                   unknown,
+		"format('ALTER TABLE %I ADD COLUMN n serial', t)":                                                                       unknown,
+		"format('COMMENT ON TABLE %I IS NULL', t); IF EXISTS (SELECT FROM notes) THEN RAISE 'delete from notes first'; END IF":  "",
+		"format('COMMENT ON TABLE %I IS NULL', t); IF EXISTS (SELECT FROM notes) THEN EXECUTE 'DROP POLICY p ON ' || t; END IF": unknown,
+		"format('DELETE FROM %I', t)":                                                                                           unknown,
+		"format('COMMENT ON TABLE %I IS NULL; TRUNCATE %1$I', t)":                                                               unknown,
 	} {
 		block := "DO $$ DECLARE t text := 'notes'; BEGIN EXECUTE " + sql + "; END $$"
 		if got := formatMessages(lintMigration(t, owner, schemaSQL, block)); got != want {

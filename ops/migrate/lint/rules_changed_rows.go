@@ -159,7 +159,7 @@ func checkDeletedRows(s *judgedStatement) {
 func (j *judgedStatement) countDeletedRows() (rows int64, isCounted bool) {
 	n := j.schema.AddSchemasToNames(j.Node)
 	isAdded := func(column string) bool { return slices.Contains(j.plan.addedColumns, column) }
-	if j.Text == "" || n.GetDeleteStmt().GetWithClause() != nil || slices.ContainsFunc(sqltree.ReferencedColumns(n), isAdded) {
+	if n.GetDeleteStmt().GetWithClause() != nil || slices.ContainsFunc(sqltree.ReferencedColumns(n), isAdded) {
 		return 0, false
 	}
 

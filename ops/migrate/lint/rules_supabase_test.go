@@ -303,3 +303,14 @@ func TestSchemaThatExistsAlreadyNeedsNoOwnership(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionsThatFileReservesForServerAreNoWarning(t *testing.T) {
+	const history = "CREATE FUNCTION a() RETURNS int LANGUAGE sql AS 'SELECT 1'; CREATE FUNCTION b(int) RETURNS int LANGUAGE sql AS 'SELECT 1'"
+	const revoke = "REVOKE EXECUTE ON FUNCTION a, b FROM PUBLIC, anon, authenticated;"
+
+	expectWarnings(t, history, map[string]string{
+		revoke: "anon and authenticated can no longer use the functions a(), b(int4).",
+		revoke + "GRANT EXECUTE ON FUNCTION a TO service_role":    "anon and authenticated can no longer use the function b(int4).",
+		revoke + "GRANT EXECUTE ON FUNCTION a, b TO service_role": "",
+	})
+}

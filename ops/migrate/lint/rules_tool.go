@@ -67,7 +67,11 @@ var (
 		`(?:grant|revoke)\s+(?:select|insert|update|delete|all\s+on\s+(?:table|public|%\w))|` +
 		`revoke\s+(?:all\s+(?:privileges\s+)?on\s+)?function|` + // staticExecute has removed "EXECUTE ON"
 		`(?:create|alter|drop)\s+(?:or\s+replace\s+)?(?:policy|trigger|function|publication)|` +
-		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b`)
+		`alter\s+table\s[^;,]+\s(?:drop\s+constraint|(?:enable|force)\s+row\s+level))\b|` +
+		`\bexecute\s+format\s*\(\s*'alter\s+table\s[^;,']+\sadd\s+column\s+(?:if\s+not\s+exists\s+)?\w+\s+` +
+		`(?:text|uuid|jsonb|bool|boolean|int|integer|bigint|numeric|date|timestamptz)\s*'`)
+	// guardOfBlock matches a check that only stops the block.
+	guardOfBlock  = lazyregexp.New(`(?i)\bif\s+(?:not\s+)?exists\s*\([^;]*\)\s*then\s+raise\s[^;]*;\s*end\s+if`)
 	executeOfText = lazyregexp.New(`(?i)\bexecute\s+(?:format|concat|e?'|\$)`)
 	rowChange     = lazyregexp.New(`(?i)\b(?:delete\s+from|truncate|update(?:\s+\S+){1,4}\s+set|insert\s+into|merge|call|perform)\s`)
 	// tableSource matches the source of a query, and catalogueSource one that has the same rows in an empty copy.
@@ -107,6 +111,7 @@ func (j *judgedStatement) rehearsalShowsEffectOf(body string) bool {
 		return false
 	}
 
+	body = guardOfBlock.ReplaceAllString(body, "")
 	code := sqltree.ReplaceTokens(body, func(kind ops.SQLTokenKind, token string) string {
 		if kind == ops.SQLString || kind == ops.SQLBlank {
 			return " "
