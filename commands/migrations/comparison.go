@@ -71,7 +71,7 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 		reason = "The rehearsal is still running. For its result, type " + plan + " in a moment."
 	case m.hasStartedRehearsal && trace.RefusalReason != "":
 		reason = trace.RefusalReason
-	case reason == "" && skipped >= 0:
+	case reason == "" && skipped >= 0 && skipped < len(m.steps):
 		reason = answer.ShortName(m.steps[skipped].Step.Migration.Name) + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
 	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."

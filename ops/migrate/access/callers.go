@@ -92,8 +92,12 @@ func FilterStaysTiedToCaller(old, now *pg.Node, table string, readers []string) 
 	return areOfSupabase && old != nil && now != nil && !canHoldWithout(old, MayAskForCaller) && staysTiedToCaller(old, now, table)
 }
 
+// isNegation ignores a part such as NOT is_locked, which says nothing about the caller.
 func isNegation(n *pg.Node) bool {
-	return n.GetBoolExpr().GetBoolop() == pg.BoolExprType_NOT_EXPR || sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "<>"
+	if parts := n.GetBoolExpr(); parts.GetBoolop() == pg.BoolExprType_NOT_EXPR {
+		return countNodes(n, mayDependOnCaller) > 0
+	}
+	return sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "<>"
 }
 
 func isSubset(some, all []string) bool {

@@ -63,23 +63,33 @@ func (r *review) findChangedMembership(g *pg.GrantRoleStmt, role string) Finding
 	return f.withMessage("%s can now use the privileges of %s.", formatRoleList(changed), ops.PrintableName(role))
 }
 
-// compareGrant returns the change of a GRANT or REVOKE, unless the catalogues show that it changes nothing.
-func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
+// compareGrant returns the changes of a GRANT or REVOKE, unless the catalogues show that it changes nothing.
+func (r *review) compareGrant(s Statement, object *pg.Node) (changes []accessChange) {
 	g := s.Node.GetGrantStmt()
 	key, word := r.State.KeyOfObject(g.GetObjtype(), object), objectTypeWord(g.GetObjtype())
-	objectKind, qualifiedName, arguments := schema.SplitObjectKey(key)
-	keys, name := []string{key}, schema.DisplayName(qualifiedName+arguments)
+	place := strings.Join(sqltree.NameParts(object), ".")
+
+	keys := []string{key}
 	if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
-		place := strings.Join(sqltree.NameParts(object), ".")
-		objectKind, keys, name = "", []string{""}, word+"s of "+ops.PrintableName(place)
-		if word == "function" && !r.isSimulated { // the simulation knows only some functions
-			keys = r.after.ListKeys("function " + place + ".")
+		if word != "function" || r.isSimulated { // the simulation knows only some functions
+			return r.compareGrantOn(s, "", "", word+"s of "+ops.PrintableName(place))
 		}
+		keys = r.after.ListKeys("function " + place + ".")
 	}
 
-	changed := ops.Filter(r.State.RoleNames(g.GetGrantees()), func(role string) bool {
-		return slices.ContainsFunc(keys, func(key string) bool { return r.changesGrant(key, role, g.GetIsGrant()) })
-	})
+	for _, key := range keys {
+		objectKind, name, arguments := schema.SplitObjectKey(key)
+		changes = append(changes, r.compareGrantOn(s, key, objectKind, schema.DisplayName(name+arguments))...)
+	}
+	return changes
+}
+
+// compareGrantOn returns at most one change. The key is empty if the objects are unknown.
+func (r *review) compareGrantOn(s Statement, key, objectKind, name string) []accessChange {
+	g := s.Node.GetGrantStmt()
+	word := objectTypeWord(g.GetObjtype())
+
+	changed := ops.Filter(r.State.RoleNames(g.GetGrantees()), func(role string) bool { return r.changesGrant(key, role, g.GetIsGrant()) })
 	if !g.GetIsGrant() { // a migration often revokes from PUBLIC before it grants to some roles
 		changed = ops.Filter(changed, func(role string) bool { return role != "" })
 	}
@@ -95,7 +105,7 @@ func (r *review) compareGrant(s Statement, object *pg.Node) []accessChange {
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
 		hasCallersRights := after.Function.Body != "" && !after.Function.RunsAsOwner
-		isHarmless := isNewFunction || hasCallersRights || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
+		isHarmless := isNewFunction || hasCallersRights || after.IsTriggerFunction || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
 		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}

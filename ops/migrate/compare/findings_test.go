@@ -19,6 +19,9 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 	caller := func(value string) string {
 		return "CREATE OR REPLACE FUNCTION total() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN " + value + "; END';"
 	}
+	table := func(columns, values string) string {
+		return "CREATE FUNCTION price() RETURNS TABLE (" + columns + ") LANGUAGE sql AS 'SELECT " + values + "';"
+	}
 	const drop = "DROP FUNCTION price;"
 
 	for _, tt := range []struct {
@@ -37,6 +40,8 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 		{create("net int"), drop + create("amount int"), true},
 		{create("net int, tax int = 20"), drop + create("net int, tax int"), true},
 		{create("OUT total int, net int"), drop + create("net int"), false},
+		{table("a int, b int", "1, 2"), drop + table("a int, c int", "1, 2"), true},
+		{table("a int, b int", "1, 2"), drop + table("c int, b int, a int", "1, 2, 3"), false},
 		{create("VARIADIC nets int[]"), drop, true},
 		{create("net anyelement"), drop + create("net anyelement"), false},
 		{"CREATE PROCEDURE price(int) LANGUAGE sql AS 'SELECT 1'", "DROP PROCEDURE price", true},
@@ -94,6 +99,20 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 			if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
 				t.Errorf("%s: got %q, want %q", sql, got, want)
 			}
+		}
+	}
+}
+
+func TestGrantOfAllFunctionsNamesThoseThatItOpens(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const grant = "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO anon"
+
+	for options, want := range map[string]string{"": "", "SECURITY DEFINER": "anon can now use the function secret()."} {
+		schemaSQL := "CREATE FUNCTION secret() RETURNS text LANGUAGE sql " + options + " AS 'SELECT current_user';" +
+			"CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'; REVOKE ALL ON FUNCTION secret, one FROM PUBLIC"
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, grant)); got != want {
+			t.Errorf("%q: got %q, want %q", options, got, want)
 		}
 	}
 }

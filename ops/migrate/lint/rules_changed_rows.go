@@ -136,7 +136,7 @@ func checkDeletedRows(s *judgedStatement) {
 		return
 	}
 	f := Finding{Table: key, LosesData: true, Message: "Rows of " + schema.DisplayName(key) + " are deleted."}
-	rows, isCounted := s.countDeletedRows()
+	rows, isCounted := s.countDeletedRows(key)
 	estimate, isEstimated := s.schema.EstimatedRows[rowEstimateQuery(s.Statement, s.plan.addedColumns)]
 	switch {
 	case isCounted && rows == 0:
@@ -155,16 +155,26 @@ func checkDeletedRows(s *judgedStatement) {
 	s.addRelevantFinding(f)
 }
 
-// countDeletedRows counts the rows that meet the condition of a DELETE, unless the plan changes what the condition reads.
-func (j *judgedStatement) countDeletedRows() (rows int64, isCounted bool) {
+// countDeletedRows counts the rows that meet the condition of a DELETE, also after a backfill of its table.
+func (j *judgedStatement) countDeletedRows(key string) (rows int64, isCounted bool) {
 	n := j.schema.AddSchemasToNames(j.Node)
-	isAdded := func(column string) bool { return slices.Contains(j.plan.addedColumns, column) }
-	if n.GetDeleteStmt().GetWithClause() != nil || slices.ContainsFunc(sqltree.ReferencedColumns(n), isAdded) {
+	relation := n.GetDeleteStmt().GetRelation()
+	where, otherTables := sqltree.SearchCondition(n)
+	source, condition := fromAndWhereSQL(relation, nil), matchSQL(otherTables, where)
+
+	if changedRows := j.rowsAfterPlanSQL(key); changedRows != "" {
+		otherSources := schema.NamesInStatements(append(sqltree.Conjuncts(where), otherTables...)...)
+		if slices.ContainsFunc(otherSources, func(s schema.RelationName) bool { return s.Name == relation.GetRelname() }) { // with its old rows
+			return 0, false
+		}
+		source = "(" + changedRows + ") " + sqltree.QuoteIdentifier(cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname()))
+	}
+
+	query := "SELECT 1 FROM " + source + " WHERE " + condition
+	if n.GetDeleteStmt().GetWithClause() != nil || strings.Contains(query, "count(*)") { // countRows would add up such counts
 		return 0, false
 	}
 
-	where, otherTables := sqltree.SearchCondition(n)
-	query := "SELECT 1 FROM " + fromAndWhereSQL(n.GetDeleteStmt().GetRelation(), nil) + " WHERE " + matchSQL(otherTables, where)
-	rows, isCounted = j.countRows(RowRequirement{OffendingRowsSQL: query, isOptional: true})
-	return rows, isCounted && rows != CountTimedOut && rows < maxCountedRows && !strings.Contains(query, "count(*)")
+	rows, isCounted = j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
+	return rows, isCounted && rows != CountTimedOut && rows < maxCountedRows
 }

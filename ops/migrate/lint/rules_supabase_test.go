@@ -314,3 +314,15 @@ func TestFunctionsThatFileReservesForServerAreNoWarning(t *testing.T) {
 		revoke + "GRANT EXECUTE ON FUNCTION a, b TO service_role": "",
 	})
 }
+
+func TestNegationInPolicyIsWarningOnlyIfItConcernsCaller(t *testing.T) {
+	history := createProtected("posts", "owner uuid, team int, is_locked bool", "USING (owner = auth.uid() AND is_member(team))")
+	for condition, want := range map[string]string{
+		"(is_member(team) OR is_admin()) AND NOT is_locked": "",
+		"NOT is_member(team)":                               "policy-changed",
+	} {
+		if got := listWarnedRules(history, "ALTER POLICY pa ON posts USING (owner = auth.uid() AND "+condition+")"); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}

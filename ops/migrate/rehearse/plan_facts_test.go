@@ -25,15 +25,20 @@ func TestDeleteSaysHowManyRowsMeetItsCondition(t *testing.T) {
 	const estimate = "It deletes about "
 
 	for sql, want := range map[string]string{
-		"DELETE FROM tags a USING tags b WHERE a.code = b.code AND a.id > b.id":               "Deletes 3 rows of tags.",
-		"DELETE FROM tags WHERE id NOT IN (SELECT min(id) FROM tags GROUP BY code)":           "Deletes 3 rows of tags.",
-		"DELETE FROM tags WHERE id = 7":                                                       "Deletes 1 row of tags.",
-		"WITH gone AS (DELETE FROM tags WHERE id < 3 RETURNING id) SELECT count(*) FROM gone": "Deletes 2 rows of tags.",
-		"DELETE FROM tags WHERE code IS NULL":                                                 "",
-		"UPDATE tags SET code = NULL WHERE id = 1; DELETE FROM tags WHERE code IS NULL":       estimate,
-		"ALTER TABLE tags ADD x int; DELETE FROM tags WHERE x IS NULL AND id < 9":             estimate,
-		"WITH tags AS (SELECT 1 AS id) DELETE FROM tags WHERE id IN (TABLE tags)":             estimate,
-		"DELETE FROM tags WHERE is_old(id)":                                                   "tags",
+		"DELETE FROM tags a USING tags b WHERE a.code = b.code AND a.id > b.id":                                            "Deletes 3 rows of tags.",
+		"DELETE FROM tags WHERE id NOT IN (SELECT min(id) FROM tags GROUP BY code)":                                        "Deletes 3 rows of tags.",
+		"DELETE FROM tags WHERE id = 7":                                                                                    "Deletes 1 row of tags.",
+		"WITH gone AS (DELETE FROM tags WHERE id < 3 RETURNING id) SELECT count(*) FROM gone":                              "Deletes 2 rows of tags.",
+		"DELETE FROM tags WHERE code IS NULL":                                                                              "",
+		"UPDATE tags SET code = NULL WHERE id = 1; DELETE FROM tags WHERE code IS NULL":                                    "Deletes 1 row of tags.",
+		"ALTER TABLE tags ADD x int; DELETE FROM tags WHERE x IS NULL AND id < 9":                                          "Deletes 8 rows of tags.",
+		"ALTER TABLE tags ADD x int; UPDATE tags SET x = code; DELETE FROM tags t WHERE t.x IS NULL":                       "",
+		"UPDATE tags SET code = 1 WHERE id < 9; DELETE FROM tags WHERE id NOT IN (SELECT min(id) FROM tags GROUP BY code)": estimate,
+		"INSERT INTO tags VALUES (0); DELETE FROM tags WHERE code IS NULL":                                                 estimate,
+		"ALTER TABLE tags RENAME code TO old; ALTER TABLE tags ADD code int; DELETE FROM tags WHERE code IS NULL":          "tags",
+		"ALTER TABLE tags DROP code, ADD code int; DELETE FROM tags WHERE code IS NULL AND id < 9":                         "rows of tags",
+		"WITH tags AS (SELECT 1 AS id) DELETE FROM tags WHERE id IN (TABLE tags)":                                          estimate,
+		"DELETE FROM tags WHERE is_old(id)":                                                                                "tags",
 	} {
 		got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.LosesData })
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
