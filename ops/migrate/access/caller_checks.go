@@ -111,12 +111,8 @@ func (r *review) identifiesCaller(n *pg.Node) bool {
 	return sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "=" && countNodes(n, isCallersID) > 0
 }
 
-// IsUnusedHelper reports whether policies or other functions called a function before some migrations, and none does after them.
-func IsUnusedHelper(name string, before, after schema.Facts) bool {
-	return isCalledInDatabase(name, before) && !isCalledInDatabase(name, after)
-}
-
-func isCalledInDatabase(name string, f schema.Facts) bool {
+// IsCalledInDatabase reports whether a policy or another function calls a function.
+func IsCalledInDatabase(name string, f schema.Facts) bool {
 	callsIt := func(code string) bool {
 		return strings.Contains(strings.ToLower(code), strings.ToLower(name)) &&
 			slices.Contains(listCalledNames(sqltree.RemoveComments(code)), name)

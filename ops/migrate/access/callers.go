@@ -83,7 +83,10 @@ func MayAskForCaller(n *pg.Node) bool {
 func staysTiedToCaller(old, now *pg.Node, table string) bool {
 	keepsColumns := isSubset(listTiedColumns(old, table), listTiedColumns(now, table))
 	keepsOwner := isSubset(listOwnerColumns(old), listOwnerColumns(now))
-	return keepsColumns && keepsOwner && !canHoldWithout(now, MayAskForCaller) && countNodes(now, isNegation) <= countNodes(old, isNegation)
+	opensRows := slices.ContainsFunc(listAlternatives(now), func(alternative *pg.Node) bool {
+		return canHoldWithout(alternative, MayAskForCaller) && (old == nil || !narrowsAlternatives(old, alternative))
+	})
+	return keepsColumns && keepsOwner && !opensRows && countNodes(now, isNegation) <= countNodes(old, isNegation)
 }
 
 // FilterStaysTiedToCaller is staysTiedToCaller for the conditions of a view that only Supabase's roles can read.

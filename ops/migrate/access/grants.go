@@ -105,7 +105,8 @@ func (r *review) compareGrantOn(s Statement, key, objectKind, name string) []acc
 	} else {
 		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
 		hasCallersRights := after.Function.Body != "" && !after.Function.RunsAsOwner
-		isHarmless := isNewFunction || hasCallersRights || after.IsTriggerFunction || after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
+		isCondition := after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
+		isHarmless := isNewFunction || hasCallersRights || isCondition || after.IsTriggerFunction
 		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}

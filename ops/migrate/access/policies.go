@@ -120,17 +120,26 @@ func changesCheckOfForm(change policyChange, role string) bool {
 	return coversRolesOf(old, now) && ignoresCaller(old, role, "INSERT") && keepsColumns && !slices.Contains(oldColumns, "role")
 }
 
-// keepsConditions reports whether the new condition is the old one, adds to it with AND, or has fewer of its alternatives.
+// keepsConditions reports whether the new condition is the old one, adds to its parts with AND, or has fewer of its alternatives.
 func keepsConditions(old, now string) bool {
 	oldTree, newTree := sqltree.ParseExpression(SimplifyCondition(old)), sqltree.ParseExpression(SimplifyCondition(now))
 	if oldTree == nil || newTree == nil {
 		return old == now
 	}
 
-	areAmong := func(some, all []*pg.Node) bool {
-		return isSubset(ops.Map(some, sqltree.ExpressionSQL), ops.Map(all, sqltree.ExpressionSQL))
-	}
-	return areAmong(sqltree.Conjuncts(oldTree), sqltree.Conjuncts(newTree)) || areAmong(listAlternatives(newTree), listAlternatives(oldTree))
+	return narrowsAlternatives(oldTree, newTree) || containsOnly(sqltree.Conjuncts(oldTree), func(required *pg.Node) bool {
+		return slices.ContainsFunc(sqltree.Conjuncts(newTree), func(part *pg.Node) bool { return narrowsAlternatives(required, part) })
+	})
+}
+
+// narrowsAlternatives reports whether each new alternative has all parts of an old one.
+func narrowsAlternatives(old, now *pg.Node) bool {
+	listParts := func(n *pg.Node) []string { return ops.Map(sqltree.Conjuncts(n), sqltree.ExpressionSQL) }
+	oldAlternatives := ops.Map(listAlternatives(old), listParts)
+
+	return containsOnly(ops.Map(listAlternatives(now), listParts), func(parts []string) bool {
+		return slices.ContainsFunc(oldAlternatives, func(oldParts []string) bool { return isSubset(oldParts, parts) })
+	})
 }
 
 func listAlternatives(condition *pg.Node) []*pg.Node {

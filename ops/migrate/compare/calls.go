@@ -19,15 +19,16 @@ var callsSQL string
 
 // call is a statement with which code may call a function.
 type call struct {
-	function string // without its schema
-	sql      string
-	outcome  outcome
+	function     string // without its schema
+	sql          string
+	isPositional bool // the same call with the names of the arguments is in the list too
+	outcome      outcome
 }
 
 func listCalls(ctx context.Context, conn *pgx.Conn) ([]call, error) {
 	rows, _ := conn.Query(ctx, callsSQL) // CollectRows has the error
 	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (c call, err error) {
-		err = row.Scan(&c.function, &c.sql)
+		err = row.Scan(&c.function, &c.sql, &c.isPositional)
 		return c, err
 	})
 }
@@ -42,13 +43,8 @@ func (s *Snapshot) callAttempts() (attempts []attempt) {
 // findBrokenFunctions finds those of which a call worked before the migration, and fails after it. It expects the same calls in both lists.
 func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 	for i, c := range after {
-		oldErr, err := before[i].outcome.err, c.outcome.err
-		if err == nil || oldErr != nil && oldErr.Code == err.Code {
-			continue
-		}
-
-		isFault := pgerrcode.IsSyntaxErrororAccessRuleViolation(err.Code) || err.Code == pgerrcode.InvalidSchemaName
-		if isFault && !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
+		err := c.outcome.err
+		if c.failsSince(before[i]) && !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
 			broken = append(broken, lint.Finding{
 				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
 				Message: "Calls of " + ops.PrintableName(c.function) + " that work now fail after the migration.",
@@ -58,4 +54,22 @@ func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 		}
 	}
 	return broken
+}
+
+// listBrokenNamedCalls returns the functions that also fail for callers who name the arguments.
+func listBrokenNamedCalls(before, after []call) (functions []string) {
+	for i, c := range after {
+		if !c.isPositional && c.failsSince(before[i]) {
+			functions = append(functions, c.function)
+		}
+	}
+	return functions
+}
+
+func (c call) failsSince(before call) bool {
+	oldErr, err := before.outcome.err, c.outcome.err
+	if err == nil || oldErr != nil && oldErr.Code == err.Code {
+		return false
+	}
+	return pgerrcode.IsSyntaxErrororAccessRuleViolation(err.Code) || err.Code == pgerrcode.InvalidSchemaName
 }

@@ -9,7 +9,8 @@ WITH functions AS MATERIALIZED (
 SELECT DISTINCT proname::text,
   CASE WHEN prokind = 'f' AND provariadic = 0 AND NOT coalesce(has_pseudo_type, false)
     THEN format('SELECT %s%s(%s)', outputs.columns || ' FROM ', name, arguments)
-    ELSE format('SELECT %L::pg_catalog.regprocedure', format('%s(%s)', name, types)) END
+    ELSE format('SELECT %L::pg_catalog.regprocedure', format('%s(%s)', name, types)) END,
+  coalesce(NOT uses_names AND given > 0 AND '' <> ALL (names) AND prokind = 'f' AND provariadic = 0 AND NOT has_pseudo_type, false)
 FROM functions f, unnest(ARRAY[pronargs, pronargs - pronargdefaults]) given, unnest(ARRAY[false, true]) uses_names,
   LATERAL (SELECT array_agg(a.name ORDER BY a.n) AS names FROM unnest(proargnames, proargmodes) WITH ORDINALITY a (name, mode, n)
     WHERE coalesce(a.mode, 'i') IN ('i', 'b', 'v')) inputs,

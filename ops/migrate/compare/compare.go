@@ -65,6 +65,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.Before, report.After = s.access, after.access
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
+	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
 	for _, pair := range pairTables(s.tables, after.tables) {
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))

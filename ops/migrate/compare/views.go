@@ -72,11 +72,11 @@ type parsedView struct {
 }
 
 // removeQualifier removes the view's only table from the names of columns. PostgreSQL adds it when a second table is joined.
-func (v parsedView) removeQualifier(sql string) string {
-	if v.onlyTable == "" {
+func (view parsedView) removeQualifier(sql string) string {
+	if view.onlyTable == "" {
 		return sql
 	}
-	return strings.ReplaceAll(sql, sqltree.QuoteIdentifier(v.onlyTable)+".", "")
+	return strings.ReplaceAll(sql, sqltree.QuoteIdentifier(view.onlyTable)+".", "")
 }
 
 func parseView(viewSQL string) parsedView {

@@ -24,8 +24,8 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 
 	comparison, known := cmp.Or(steps[0].Rehearsal.Comparison, &Comparison{}), slices.Concat(findingsByStep...)
 	for _, f := range comparison.Findings {
-		if f.Rule == "function-dropped" && access.IsUnusedHelper(f.Name, comparison.Before, comparison.After) {
-			f.Level, f.Why = Note, "The policies and functions that called it no longer do."
+		if why := p.explainHarmlessCalls(f, comparison); why != "" {
+			f.Level, f.Why = Note, why
 		}
 		if !comparison.isKnownLoss(f, known) {
 			add(f, p.findStatementAbout(f))
@@ -39,6 +39,20 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 			Effect: f.Effect, Before: f.Before, After: f.After, Plural: f.Plural,
 		}, f.Cause)
 	}
+}
+
+// explainHarmlessCalls returns a sentence if probably nobody makes the calls of a function that now fail. The live statements
+// are checked separately.
+func (p *planCheck) explainHarmlessCalls(f Finding, c *Comparison) string {
+	switch {
+	case f.Rule != "function-dropped" || c.After.Objects == nil || access.IsCalledInDatabase(f.Name, c.After):
+		return ""
+	case access.IsCalledInDatabase(f.Name, c.Before):
+		return "The policies and functions that called it no longer do."
+	case p.schema.ExposesNewTables && !slices.Contains(c.BrokenNamedCalls, f.Name):
+		return "Only calls by position fail, and Supabase's API names the arguments."
+	}
+	return ""
 }
 
 // isKnownLoss reports whether the finding of a statement has the same table or column, or everything in a schema.

@@ -24,6 +24,8 @@ type Comparison struct {
 	Findings      []Finding
 	FilledColumns []string // as "public.orders.note": a default, a trigger or all recorded INSERTs give them a value
 	UnnamedDrops  []string // objects that are gone although no statement names them, for example "policy orders.own"
+
+	BrokenNamedCalls []string // those of the broken functions that also fail for callers who name the arguments
 }
 
 // StillWorks reports whether a required column gets a value in each INSERT. Without a table, it reports whether all old calls of a

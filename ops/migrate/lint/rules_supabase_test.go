@@ -326,3 +326,18 @@ func TestNegationInPolicyIsWarningOnlyIfItConcernsCaller(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyThatKeepsItsOpenAlternativeIsJudgedByOthers(t *testing.T) {
+	history := createProtected("scripts", "owner uuid, team int, is_shared bool", "FOR SELECT USING (is_shared OR owner = auth.uid())")
+	for condition, want := range map[string]string{
+		"is_shared OR owner = auth.uid() AND team = my_team()": "",
+		"is_shared AND team > 0 OR owner = my_id()":            "",
+		"is_shared OR owner = auth.uid() OR team = 1":          "policy-changed",
+		"NOT is_shared OR owner = auth.uid()":                  "policy-changed",
+		"is_shared OR owner IS NOT NULL":                       "policy-changed",
+	} {
+		if got := listWarnedRules(history, "ALTER POLICY pa ON scripts USING ("+condition+")"); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}
