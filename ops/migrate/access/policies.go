@@ -100,7 +100,8 @@ func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role
 	return containsOnly(schema.RowPrivileges, func(privilege string) bool {
 		oldConditions, conditions := old.ParseConditions(role, privilege), now.ParseConditions(role, privilege)
 		for i, condition := range conditions {
-			if r.after.IsBoundBy(now, role, privilege) && !staysTiedToCaller(oldConditions[i], condition, table) {
+			opensToNewRole := !r.before.IsBoundBy(old, role, privilege) && canHoldWithout(condition, MayAskForCaller)
+			if r.after.IsBoundBy(now, role, privilege) && (opensToNewRole || !staysTiedToCaller(oldConditions[i], condition, table)) {
 				return false
 			}
 		}

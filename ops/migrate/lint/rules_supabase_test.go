@@ -341,3 +341,10 @@ func TestPolicyThatKeepsItsOpenAlternativeIsJudgedByOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOpenAlternativeOfPolicyIsWarningForNewRole(t *testing.T) {
+	history := createProtected("scripts", "owner uuid, is_shared bool", "FOR SELECT TO authenticated USING (is_shared OR owner = auth.uid())")
+	expectWarnings(t, history, map[string]string{
+		"ALTER POLICY pa ON scripts TO anon, authenticated USING (is_shared)": "anon can use other rows of scripts, because the policy pa has a new condition.",
+	})
+}
