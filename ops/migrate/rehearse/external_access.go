@@ -85,7 +85,7 @@ func removeCommentsFromBody(s script.Statement) string {
 }
 
 func summarizeMatch(match string) string {
-	return ops.Printable(strings.ToLower(strings.TrimRight(strings.Join(strings.Fields(match), " "), "'( ")), maxCommandRunes)
+	return ops.Printable(strings.ToLower(strings.TrimRight(strings.Join(strings.Fields(match), " "), "'( .;$")), maxCommandRunes)
 }
 
 // runsUnparsedSQL reports whether a statement runs, or defines, SQL that the parser does not see.

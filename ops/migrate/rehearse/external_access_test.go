@@ -39,6 +39,7 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		"INSERT INTO t SELECT pg_read_file('/etc/passwd')":               "INSERT with pg_read_file, acts",
 		"SELECT pg_terminate_backend(pid) FROM pg_stat_activity":         "acts",
 		"SELECT net.http_post('http://x')":                               "acts",
+		"SELECT cron.schedule(1, 2)":                                     "SELECT with cron, acts",
 		"DO $$ BEGIN EXECUTE 'ALTER ROLE ' || 'x' || ' LOGIN'; END $$":   "DO with alter role, acts",
 		"DO $$ BEGIN EXECUTE format('GRANT CONNECT ON DATABASE %I TO x', current_database()); END $$": "DO with on database, acts",
 		"CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS 'BEGIN COPY t TO PROGRAM ''sh''; END'":  "CREATE FUNCTION with to program, acts",
