@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -55,7 +56,8 @@ func (fs *fakeServer) runWorkload(minutes int, w workload) {
 	vary := func(x float64) float64 { return x * (0.67 + 0.66*fs.random.Float64()) }
 	fs.reading.At = fs.reading.At.Add(time.Duration(minutes) * time.Minute)
 	fs.reading.CountedSeconds += float64(60 * minutes)
-	for id, usual := range fs.usual {
+	for _, id := range slices.Sorted(maps.Keys(fs.usual)) { // in order, so that a seed always gives the same values
+		usual := fs.usual[id]
 		calls := vary(factorOrOne(w.calls)*float64(usual.Calls)*float64(minutes)) + float64(w.extraCalls[id])*float64(minutes)
 		f, isChanged := w.changed[id]
 		if !isChanged {
