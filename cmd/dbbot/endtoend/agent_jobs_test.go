@@ -3,6 +3,7 @@ package endtoend
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,7 +17,10 @@ import (
 )
 
 // jobAgent is Ana's coding agent. It has only a token, and Lee approves what it requests.
-type jobAgent struct{ seriesAgent }
+type jobAgent struct {
+	seriesAgent
+	superuserURL string
+}
 
 func newJobAgent(t *testing.T) *jobAgent {
 	t.Helper()
@@ -32,7 +36,13 @@ func newJobAgent(t *testing.T) *jobAgent {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &jobAgent{seriesAgent{conversation: c, session: session}}
+
+	superuser, err := url.Parse(addresses.Superuser.Reveal())
+	if err != nil {
+		t.Fatal(err)
+	}
+	superuser.Path = "/orders"
+	return &jobAgent{seriesAgent{conversation: c, session: session}, superuser.String()}
 }
 
 func (j *jobAgent) expectText(tool string, arguments map[string]any, wanted ...string) string {
@@ -153,6 +163,8 @@ func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) 
 
 	// Find out why a page is slow, and add an index.
 	const slowSQL = "SELECT * FROM orders WHERE placed_at > now()"
+	// On a busy machine, the demo's long report has ended by now, and would outweigh all other statements.
+	clustertest.Exec(t, j.superuserURL, "SELECT pg_stat_statements_reset()")
 	j.repeatInShop("50", slowSQL)
 	j.read("slow orders", "FROM orders WHERE placed_at")
 	j.expectText("read", map[string]any{"command": "explain", "sql": slowSQL, "database": "orders"}, "Seq Scan", "placed_at")
