@@ -107,7 +107,6 @@ func (r *review) identifiesCaller(n *pg.Node) bool {
 		return r.callerChecks()[name]
 	}
 
-	isCallersID := func(n *pg.Node) bool { return schema.CalledFunction(n) == "auth.uid" }
 	return sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "=" && countNodes(n, isCallersID) > 0
 }
 

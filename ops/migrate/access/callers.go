@@ -36,6 +36,39 @@ func ignoresCaller(p schema.Policy, role, privilege string) bool {
 	})
 }
 
+// NeedsLogin reports whether each policy that gives rows of a table to Supabase's anon asks for the id of a user.
+func NeedsLogin(f schema.Facts, table, privilege string) bool {
+	a := f.Tables[table].Access
+	return a.HasRowSecurity && !slices.ContainsFunc(a.Policies, func(p schema.Policy) bool {
+		return !p.Restrictive && f.IsBoundBy(p, "anon", privilege) && !requiresLogin(p)
+	})
+}
+
+// requiresLogin reports whether no alternative of a permissive policy can be true without the id of a user.
+func requiresLogin(p schema.Policy) bool {
+	allowsAnon := func(condition *pg.Node) bool {
+		return canHoldWithout(condition, isCallersID) || countNodes(condition, mayAcceptNull) > 0
+	}
+	return !p.Restrictive && !slices.ContainsFunc([]string{p.Using, p.Check}, func(condition string) bool {
+		return condition != "" && allowsAnon(sqltree.ParseExpression(condition))
+	})
+}
+
+func isCallersID(n *pg.Node) bool { return schema.CalledFunction(n) == "auth.uid" }
+
+// mayAcceptNull finds the parts of a condition that can be true although the caller has no id.
+func mayAcceptNull(n *pg.Node) bool {
+	isOfKind := n.GetBoolExpr().GetBoolop() == pg.BoolExprType_NOT_EXPR || n.GetCaseExpr() != nil || n.GetCoalesceExpr() != nil ||
+		n.GetNullTest().GetNulltesttype() == pg.NullTestType_IS_NULL || n.GetBooleanTest() != nil ||
+		slices.Contains([]pg.A_Expr_Kind{pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT}, n.GetAExpr().GetKind())
+	if isOfKind {
+		return countNodes(n, isCallersID) > 0
+	}
+
+	where := n.GetSelectStmt().GetWhereClause() // an alternative in a subquery
+	return countNodes(where, isCallersID) > 0 && canHoldWithout(where, isCallersID)
+}
+
 // canHoldWithout reports whether a condition, or one of its alternatives, can be true without a part of some kind.
 func canHoldWithout(condition *pg.Node, isOfKind func(*pg.Node) bool) bool {
 	if value, isConstant := sqltree.ConstantCondition(condition); isConstant {
@@ -78,21 +111,36 @@ func MayAskForCaller(n *pg.Node) bool {
 	return name != "" && !isKnown || n.GetSqlvalueFunction().GetOp() >= pg.SQLValueFunctionOp_SVFOP_CURRENT_ROLE
 }
 
-// staysTiedToCaller reports whether a new condition asks who calls, about the same columns as the old one. If the old one
-// allowed only the caller's own rows, the new one must do so too.
-func staysTiedToCaller(old, now *pg.Node, table string) bool {
-	keepsColumns := isSubset(listTiedColumns(old, table), listTiedColumns(now, table))
-	keepsOwner := isSubset(listOwnerColumns(old), listOwnerColumns(now))
+// describeWeakening says in which way a new condition is less tied to the caller than the old one, or returns "". A column
+// that the plan adds may take the place of the old ones. If the old condition allowed only the caller's own rows, the new one must
+// do so too.
+func describeWeakening(old, now *pg.Node, table string, addedColumns []column) string {
 	opensRows := slices.ContainsFunc(listAlternatives(now), func(alternative *pg.Node) bool {
 		return canHoldWithout(alternative, MayAskForCaller) && (old == nil || !narrowsAlternatives(old, alternative))
 	})
-	return keepsColumns && keepsOwner && !opensRows && countNodes(now, isNegation) <= countNodes(old, isNegation)
+	lostOwners := listMissing(listOwnerColumns(old), listOwnerColumns(now))
+	tiedColumns := listTiedColumns(now, table)
+	lostColumns := listMissing(listTiedColumns(old, table), tiedColumns)
+	checksAddedColumn := slices.ContainsFunc(addedColumns, func(c column) bool { return slices.Contains(tiedColumns, c.name) })
+
+	switch {
+	case opensRows:
+		return "allows rows without asking who calls"
+	case countNodes(now, isNegation) > countNodes(old, isNegation):
+		return "now selects rows by a negation"
+	case len(lostOwners) > 0:
+		return "no longer limits " + ops.JoinNames(lostOwners, len(lostOwners)) + " to the caller"
+	case len(lostColumns) > 0 && !checksAddedColumn:
+		return "no longer checks " + ops.JoinNames(lostColumns, len(lostColumns))
+	}
+	return ""
 }
 
-// FilterStaysTiedToCaller is staysTiedToCaller for the conditions of a view that only Supabase's roles can read.
+// FilterStaysTiedToCaller judges the conditions of a view that only Supabase's roles can read like those of a policy.
 func FilterStaysTiedToCaller(old, now *pg.Node, table string, readers []string) bool {
 	areOfSupabase := isSubset(readers, append(slices.Clone(publicRoles), "service_role"))
-	return areOfSupabase && old != nil && now != nil && !canHoldWithout(old, MayAskForCaller) && staysTiedToCaller(old, now, table)
+	askedForCaller := old != nil && !canHoldWithout(old, MayAskForCaller)
+	return areOfSupabase && askedForCaller && now != nil && describeWeakening(old, now, table, nil) == ""
 }
 
 // isNegation ignores a part such as NOT is_locked, which says nothing about the caller.
@@ -103,8 +151,11 @@ func isNegation(n *pg.Node) bool {
 	return sqltree.UnqualifiedName(n.GetAExpr().GetName()) == "<>"
 }
 
-func isSubset(some, all []string) bool {
-	return containsOnly(some, func(item string) bool { return slices.Contains(all, item) })
+func isSubset(some, all []string) bool { return len(listMissing(some, all)) == 0 }
+
+func listMissing(wanted, present []string) []string {
+	missing := ops.Filter(wanted, func(item string) bool { return !slices.Contains(present, item) })
+	return slices.Compact(slices.Sorted(slices.Values(missing)))
 }
 
 // listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller.
@@ -133,7 +184,6 @@ func listOwnerColumns(condition *pg.Node) (columns []string) {
 	for _, part := range sqltree.Conjuncts(condition) {
 		comparison := part.GetAExpr()
 		sides := []*pg.Node{comparison.GetLexpr(), comparison.GetRexpr()}
-		isCallersID := func(n *pg.Node) bool { return schema.CalledFunction(n) == "auth.uid" }
 		if sqltree.UnqualifiedName(comparison.GetName()) == "=" && slices.ContainsFunc(sides, isCallersID) {
 			columns = append(columns, sqltree.ReferencedColumns(part)...)
 		}

@@ -68,6 +68,27 @@ func changeColumns(columns []column, s Statement) []column {
 	return columns
 }
 
+// checkHiddenColumns finds roles that could read a whole table, and can read only some of its columns after the plan.
+func (r *review) checkHiddenColumns() {
+	for _, o := range r.changed {
+		roles := ops.Filter(r.listRoles(o), func(role string) bool {
+			losesTable := canReadAllColumns(r.before, o.Before, role) && !canReadAllColumns(r.after, o.After, role)
+			return losesTable && r.after.RowAccess(o.Key, o.After, role, "SELECT").Level != schema.NoRows
+		})
+		if len(roles) == 0 {
+			continue
+		}
+
+		f := Finding{Table: o.Key, SaferSQL: "-- first release code that names the columns that it reads"}
+		cause := r.findCause(o.Key, func(c schema.AccessChange) bool { return canReadAllColumns(r.before, c.Before, roles[0]) })
+		r.addFinding(f.withMessage("%s can only read some columns of %s.", formatRoleList(roles), schema.DisplayName(o.Key)), cause)
+	}
+}
+
+func canReadAllColumns(c schema.Catalogue, a schema.Access, role string) bool {
+	return c.HasGrant(role, "SELECT", schema.Access{Grants: a.Grants})
+}
+
 var (
 	textType = lazyregexp.New(`text|char|uuid|bytea|json`)
 	// contactColumn is private in a table of people. A shop publishes its own address.

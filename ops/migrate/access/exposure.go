@@ -121,7 +121,8 @@ func showsOnlyCounts(query *pg.SelectStmt) bool {
 // findExposedCopy finds a table that gets the rows of a protected one. Only the statements show where rows come from. The
 // policies of an existing table say which of its rows people should see.
 func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
-	source, roles := r.findExposedSource(o, r.State.AccessTo(o.Key).CopiedFrom)
+	hasOldRows := func(key string) bool { return !r.State.IsCreated(key) || len(r.State.AccessTo(key).CopiedFrom) > 0 }
+	source, roles := r.findExposedSource(o, ops.Filter(r.State.AccessTo(o.Key).CopiedFrom, hasOldRows))
 	if source == "" || o.Before.HasRowSecurity && o.After.HasRowSecurity {
 		return Finding{}, Statement{}
 	}

@@ -107,7 +107,7 @@ func (r *review) listNewlyExposedColumns(o changedObject, role string) []string 
 
 // showsWholeRowsToAllCallers is false if the role may only read some columns.
 func showsWholeRowsToAllCallers(c schema.Catalogue, key string, a schema.Access, role string) bool {
-	return c.HasGrant(role, "SELECT", schema.Access{Grants: a.Grants}) && isSameForAllCallers(c, key, a, role, "SELECT")
+	return canReadAllColumns(c, a, role) && isSameForAllCallers(c, key, a, role, "SELECT")
 }
 
 // isForm reports whether a new table only collects what visitors send: they cannot read it, and its rows neither need a user

@@ -8,7 +8,6 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -34,6 +33,13 @@ func (r *review) checkChangedPolicies() {
 			}
 		}
 	}
+}
+
+// showsChangedPolicy reports whether checkChangedPolicies warns about a policy that binds a role.
+func (r *review) showsChangedPolicy(o changedObject, role, privilege string) bool {
+	return slices.ContainsFunc(comparePolicies(o.Before.Policies, o.After.Policies), func(c policyChange) bool {
+		return c.After != nil && r.after.IsBoundBy(*c.After, role, privilege) && r.describePolicyChange(o, c).Severity != ops.OK
+	})
 }
 
 func (r *review) describePolicyChange(o changedObject, change policyChange) Finding {
@@ -62,16 +68,20 @@ func (r *review) describePolicyChange(o changedObject, change policyChange) Find
 		f.Severity = ops.OK
 		return f.withMessage("The policy %s of %s changes, and allows no further rows.", name, table)
 	case hasSameRule(*change.Before, *change.After):
+		if containsOnly(roles, func(role string) bool { return role == "anon" && r.describeRisk(o, change, role) == "" }) {
+			f.Severity = ops.OK // the condition asks who calls, and anon is nobody
+		}
 		return f.withMessage("The policy %s of %s now applies to %s.", name, table, formatRoleList(roles))
 	}
 
-	if containsOnly(roles, func(role string) bool {
-		return r.keepsAskingForCaller(o, change, role) || changesCheckOfForm(change, role)
-	}) {
-		f.Severity = ops.OK
+	reason := cmp.Or(ops.Map(roles, func(role string) string { return r.describeRisk(o, change, role) })...)
+	if reason == "" {
+		f.Severity, reason = ops.OK, newConditionText
 	}
-	return f.withMessage("%s can use other rows of %s, because the policy %s has a new condition.", formatRoleList(roles), table, name)
+	return f.withMessage("%s can use other rows of %s, because the policy %s %s.", formatRoleList(roles), table, name, reason)
 }
+
+const newConditionText = "has a new condition"
 
 // getsNoFurtherRows is only true for Supabase's public roles. Other roles are the application's own, for which fewer rows are a risk too.
 func (r *review) getsNoFurtherRows(o changedObject, change policyChange, role string) bool {
@@ -88,31 +98,42 @@ func (r *review) getsNoFurtherRows(o changedObject, change policyChange, role st
 	})
 }
 
-// keepsAskingForCaller is only true for Supabase's public roles. Such a change is like a further policy, which is a note too.
-func (r *review) keepsAskingForCaller(o changedObject, change policyChange, role string) bool {
+// describeRisk says why a changed condition is worth a warning. It returns "" if the condition keeps asking which of Supabase's
+// public callers it is. Such a change is like a further policy, which is a note too.
+func (r *review) describeRisk(o changedObject, change policyChange, role string) string {
 	old, now := *change.Before, *change.After
-	gainsCommands := old.Command != now.Command && old.Command != "ALL"
-	if old.Restrictive || now.Restrictive || gainsCommands || !slices.Contains(publicRoles, role) {
-		return false
+	switch {
+	case old.Restrictive || now.Restrictive || !slices.Contains(publicRoles, role):
+		return newConditionText
+	case old.Command != now.Command && old.Command != "ALL":
+		return "now applies to other commands"
+	case changesCheckOfForm(change, role):
+		return ""
 	}
 
 	_, table := schema.SplitKey(o.Key)
-	return containsOnly(schema.RowPrivileges, func(privilege string) bool {
-		oldConditions, conditions := old.ParseConditions(role, privilege), now.ParseConditions(role, privilege)
-		for i, condition := range conditions {
-			opensToNewRole := !r.before.IsBoundBy(old, role, privilege) && canHoldWithout(condition, MayAskForCaller)
-			if r.after.IsBoundBy(now, role, privilege) && (opensToNewRole || !staysTiedToCaller(oldConditions[i], condition, table)) {
-				return false
+	for _, privilege := range schema.RowPrivileges {
+		if !r.after.IsBoundBy(now, role, privilege) {
+			continue
+		}
+
+		oldConditions := old.ParseConditions(role, privilege)
+		for i, condition := range now.ParseConditions(role, privilege) {
+			if !r.before.IsBoundBy(old, role, privilege) && canHoldWithout(condition, MayAskForCaller) {
+				return "allows rows without asking who calls"
+			}
+			if weakening := describeWeakening(oldConditions[i], condition, table, r.addedColumns[o.Key]); weakening != "" {
+				return weakening
 			}
 		}
-		return true
-	})
+	}
+	return ""
 }
 
 // changesCheckOfForm reports whether all visitors could insert rows before, and the policy still checks the same columns.
 func changesCheckOfForm(change policyChange, role string) bool {
 	old, now := *change.Before, *change.After
-	if old.Command != "INSERT" || now.Command != "INSERT" || old.Restrictive || !slices.Contains(publicRoles, role) {
+	if old.Command != "INSERT" || now.Command != "INSERT" {
 		return false
 	}
 
@@ -149,15 +170,6 @@ func listAlternatives(condition *pg.Node) []*pg.Node {
 	}
 	return []*pg.Node{condition}
 }
-
-// requiresLogin reports whether a permissive policy asks Supabase who has signed in, and has no alternative to that.
-func requiresLogin(p schema.Policy) bool {
-	return !p.Restrictive && !slices.ContainsFunc([]string{p.Using, p.Check}, func(condition string) bool {
-		return condition != "" && (!strings.Contains(condition, "auth.uid()") || alternative.MatchString(condition))
-	})
-}
-
-var alternative = lazyregexp.New(`(?i)\b(?:or|not|null|case|coalesce|distinct)\b`)
 
 // listRolesWithSomeRows returns the roles of a policy whose rows a condition selects after the plan. The rule changed-access
 // reports roles that get all rows or none. If no role of the policy has a privilege, the result has them all.

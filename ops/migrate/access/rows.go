@@ -74,6 +74,9 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	kind.isLoss = after.Level < before.Level || after.Level == before.Level && after.PolicyCount < before.PolicyCount
 	kind.lacksOnlyPolicy = after.Level == schema.NoRows && o.After.HasRowSecurity && r.after.HasRight(role, privilege, o.After)
 	kind.isExpected = kind.isLoss && r.isIntendedLoss(o, role, privilege, cause) || privilege == "INSERT" && r.isForm(o, role)
+	if before.Level == schema.AllRows && after.Level == schema.SomeRows && r.showsChangedPolicy(o, role, privilege) {
+		kind.isExpected = true
+	}
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
 }
 

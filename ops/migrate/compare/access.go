@@ -8,6 +8,8 @@ import (
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/migrate/access"
 )
 
 //go:embed probes.sql
@@ -102,7 +104,9 @@ func findAccessFailures(before, after *Snapshot) []AccessFailure {
 
 		// Default privileges give a new table to roles that are not meant to use it, such as anon.
 		isMeantForOthers := !existed && fault.Code == pgerrcode.InsufficientPrivilege && after.worksForOtherRole(p)
-		if !isMeantForOthers {
+		hadNoRows := fault.Code == pgerrcode.InsufficientPrivilege && p.role == "anon" &&
+			access.NeedsLogin(before.access, string(p.table), p.command)
+		if !isMeantForOthers && !hadNoRows {
 			failures = append(failures, AccessFailure{p.table, []string{p.role}, []string{p.command}, *fault, needsRows})
 		}
 	}

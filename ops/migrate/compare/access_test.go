@@ -92,6 +92,34 @@ func TestRolesThatCanNoLongerUseTablesAreReported(t *testing.T) {
 	}
 }
 
+func TestAnonFailsOnlyOnTablesOfWhichItCouldUseRows(t *testing.T) {
+	t.Parallel()
+	conn := connectAs(t, startServer(t), "app")
+	const schemaSQL = `CREATE SCHEMA auth; CREATE FUNCTION auth.uid() RETURNS text LANGUAGE plpgsql STABLE AS 'BEGIN RETURN NULL; END';
+		CREATE FUNCTION is_admin(text) RETURNS bool LANGUAGE plpgsql STABLE AS 'BEGIN RETURN false; END';
+		CREATE TABLE teams (boss text, is_open bool); GRANT SELECT ON teams TO anon;
+		CREATE TABLE posts (author text, is_public bool); GRANT SELECT ON posts TO anon; ALTER TABLE posts ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY admins ON posts USING (is_admin(auth.uid())); CREATE POLICY others ON posts USING `
+	const failure = "[anon] [SELECT] posts 42501"
+
+	for condition, want := range map[string]string{
+		"author = auth.uid()": "",
+		"author = (SELECT auth.uid()) OR is_admin(auth.uid())": "",
+		"auth.uid() IS NOT NULL AND NOT is_public":             "",
+
+		"is_public":                          failure,
+		"is_public OR author = auth.uid()":   failure,
+		"auth.uid() IS NULL":                 failure,
+		"author IS DISTINCT FROM auth.uid()": failure,
+		"EXISTS (SELECT FROM teams WHERE boss = auth.uid() OR is_open)": failure,
+	} {
+		report := compareMigration(t, conn, Application{}, schemaSQL+"("+condition+")", "REVOKE ALL ON FUNCTION is_admin FROM PUBLIC")
+		if got := formatAccess(report); got != want {
+			t.Errorf("%s: got %q, want %q", condition, got, want)
+		}
+	}
+}
+
 func TestRecursionThroughFunctionIsFoundOnRows(t *testing.T) {
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")

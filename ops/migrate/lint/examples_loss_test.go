@@ -101,6 +101,11 @@ var lossExamples = []ruleExample{
 		},
 	},
 	{
+		rule:     "bucket-access",
+		reported: []string{"UPDATE storage.buckets SET public = false WHERE id = 'logos'"},
+		accepted: []string{"UPDATE storage.buckets SET name = 'Logos' WHERE id = 'logos'"},
+	},
+	{
 		rule: "delete-rows",
 		reported: []string{
 			"DELETE FROM big WHERE id = 1",

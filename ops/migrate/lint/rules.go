@@ -64,6 +64,7 @@ var rules = []rule{
 		"It locks and rewrites every row. The table can double in size."),
 	newStatementRule("delete-rows", Note, checkWithQueriesToo(checkDeletedRows),
 		"The rows are lost. dbbot does not know how many."),
+	newStatementRule("bucket-access", Warning, checkBucketAccess, "The public URLs of its files stop working."),
 
 	newStatementRule("type-loses-precision", Warning, checkAlterCommands(checkLostPrecision, pg.AlterTableType_AT_AlterColumnType),
 		"PostgreSQL reports no error, and only a backup has the old values."),

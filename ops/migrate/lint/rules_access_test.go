@@ -78,11 +78,11 @@ func TestLintReportsEffectiveAccessChanges(t *testing.T) {
 		{
 			"a wider condition under the old name", `DROP POLICY "own profile" ON profiles;
 			CREATE POLICY "own profile" ON profiles FOR SELECT TO authenticated USING (auth.uid() = id OR email IS NULL)`,
-			"warning authenticated can use other rows of profiles, because the policy own profile has a new condition.",
+			"warning authenticated can use other rows of profiles, because the policy own profile allows rows without asking who calls.",
 		},
 		{
 			"another column in the condition", `ALTER POLICY "own profile" ON profiles USING (auth.uid()::text = email)`,
-			"warning authenticated can use other rows of profiles, because the policy own profile has a new condition.",
+			"warning authenticated can use other rows of profiles, because the policy own profile no longer limits id to the caller.",
 		},
 		{
 			"a restrictive policy", "CREATE POLICY mfa ON profiles AS RESTRICTIVE USING (auth.jwt() ->> 'aal' = 'aal2')",

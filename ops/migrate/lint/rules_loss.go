@@ -162,7 +162,10 @@ func checkDropSchemaOrDatabase(s *judgedStatement) {
 func checkTruncate(s *judgedStatement) {
 	addLoss := func(key, format string) {
 		f := Finding{Table: key}.withMessage(format, schema.DisplayName(key), sizeInBrackets(s.schema.Facts, key))
-		s.addRelevantFinding(s.markDataLoss(f))
+		if f = s.markDataLoss(f); !f.LosesData {
+			f.Why = "It is empty now. Rows that arrive before the run are lost."
+		}
+		s.addRelevantFinding(f)
 	}
 
 	n := s.Node.GetTruncateStmt()

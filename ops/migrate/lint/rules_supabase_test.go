@@ -111,9 +111,11 @@ func TestNewConditionIsWarningIfRowsAreLessTiedToCaller(t *testing.T) {
 	history := createProtected("docs", "team int, author uuid, is_shared bool",
 		"FOR SELECT TO authenticated USING ("+member+")", "FOR DELETE TO authenticated USING (author = auth.uid())",
 		"FOR INSERT TO authenticated WITH CHECK (my_role() = 'admin')")
-	warning := func(policy string) string {
-		return "authenticated can use other rows of docs, because the policy " + policy + " has a new condition."
+	warning := func(reason string) string {
+		return "authenticated can use other rows of docs, because the policy " + reason + "."
 	}
+	const opens, negates = "allows rows without asking who calls", "now selects rows by a negation"
+	const addOrg = "ALTER TABLE docs ADD org int; "
 
 	expectWarnings(t, history, map[string]string{
 		"ALTER POLICY pa ON docs USING (is_member(team))":                                                       "",
@@ -121,14 +123,19 @@ func TestNewConditionIsWarningIfRowsAreLessTiedToCaller(t *testing.T) {
 		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM teams WHERE id = docs.team AND boss = auth.uid()))": "",
 		"ALTER POLICY pc ON docs WITH CHECK (my_role() IN ('admin', 'editor'))":                                 "",
 
-		"ALTER POLICY pa ON docs USING (team IN (SELECT m.team FROM members m))":                    warning("pa"),
-		"ALTER POLICY pa ON docs USING (NOT is_member(team))":                                       warning("pa"),
-		"ALTER POLICY pc ON docs WITH CHECK (my_role() <> 'guest')":                                 warning("pc"),
-		"DROP POLICY pa ON docs; CREATE POLICY pa ON docs TO authenticated USING (is_member(team))": warning("pa"),
-		"ALTER POLICY pa ON docs USING (is_admin())":                                                warning("pa"),
-		"ALTER POLICY pa ON docs USING (is_member(team) OR is_shared)":                              warning("pa"),
-		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM members WHERE team > 0))":               warning("pa"),
-		"ALTER POLICY pb ON docs USING (author = auth.uid() OR is_member(team))":                    warning("pb"),
+		"ALTER POLICY pa ON docs USING (team IN (SELECT m.team FROM members m))":                    warning("pa " + opens),
+		"ALTER POLICY pa ON docs USING (NOT is_member(team))":                                       warning("pa " + negates),
+		"ALTER POLICY pc ON docs WITH CHECK (my_role() <> 'guest')":                                 warning("pc " + negates),
+		"DROP POLICY pa ON docs; CREATE POLICY pa ON docs TO authenticated USING (is_member(team))": warning("pa now applies to other commands"),
+		"ALTER POLICY pa ON docs USING (is_admin())":                                                warning("pa no longer checks team"),
+		"ALTER POLICY pa ON docs USING (is_member(team) OR is_shared)":                              warning("pa " + opens),
+		"ALTER POLICY pa ON docs USING (EXISTS (SELECT FROM members WHERE team > 0))":               warning("pa " + opens),
+		"ALTER POLICY pb ON docs USING (author = auth.uid() OR is_member(team))":                    warning("pb no longer limits author to the caller"),
+
+		addOrg + "ALTER POLICY pa ON docs USING (is_member(org))":         "",
+		addOrg + "ALTER POLICY pa ON docs USING (is_admin() AND org > 0)": warning("pa no longer checks team"),
+		addOrg + "ALTER POLICY pb ON docs USING (is_member(org))":         warning("pb no longer limits author to the caller"),
+		"ALTER POLICY pa ON docs USING (is_friend(author))":               warning("pa no longer checks team"),
 	})
 }
 
@@ -345,6 +352,6 @@ func TestPolicyThatKeepsItsOpenAlternativeIsJudgedByOthers(t *testing.T) {
 func TestOpenAlternativeOfPolicyIsWarningForNewRole(t *testing.T) {
 	history := createProtected("scripts", "owner uuid, is_shared bool", "FOR SELECT TO authenticated USING (is_shared OR owner = auth.uid())")
 	expectWarnings(t, history, map[string]string{
-		"ALTER POLICY pa ON scripts TO anon, authenticated USING (is_shared)": "anon can use other rows of scripts, because the policy pa has a new condition.",
+		"ALTER POLICY pa ON scripts TO anon, authenticated USING (is_shared)": "anon can use other rows of scripts, because the policy pa allows rows without asking who calls.",
 	})
 }

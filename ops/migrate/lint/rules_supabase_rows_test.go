@@ -1,0 +1,62 @@
+package lint
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+)
+
+func TestTableOfWhichOnlySomeColumnsStayReadableIsWarning(t *testing.T) {
+	history := createProtected("tiers", "id int, price_key text", "FOR SELECT TO authenticated USING (id > 0)")
+	const revoke, grant = "REVOKE SELECT ON tiers FROM anon, authenticated;", "GRANT SELECT (id) ON tiers TO anon, authenticated;"
+
+	expectWarnings(t, history, map[string]string{
+		revoke + grant: "authenticated can only read some columns of tiers.",
+		revoke + grant + "GRANT SELECT ON tiers TO authenticated": "",
+		"REVOKE SELECT (price_key) ON tiers FROM authenticated":   "", // the privilege on the table stays
+		grant: "",
+	})
+	expectWarnings(t, history+revoke+grant, map[string]string{revoke + grant: ""})
+}
+
+func TestCopyOfRowsThatFileInsertsItselfIsNoWarning(t *testing.T) {
+	tables := createProtected("plans", "name text") + createProtected("features", "name text", "FOR SELECT TO anon USING (true)")
+	const copyRows = "INSERT INTO features SELECT name FROM plans"
+
+	expectWarnings(t, accessHistory, map[string]string{
+		tables + "INSERT INTO plans VALUES ('free');" + copyRows:            "",
+		tables + "INSERT INTO plans SELECT email FROM profiles;" + copyRows: "anon can read the copied rows of plans in features.",
+	})
+}
+
+func TestPolicyThatAsksWhoCallsMayApplyToAnon(t *testing.T) {
+	history := createProtected("docs", "team int, is_shared bool",
+		"FOR DELETE TO authenticated USING (is_member(team))", "FOR SELECT TO authenticated USING (is_shared)")
+
+	expectWarnings(t, history, map[string]string{
+		"ALTER POLICY pa ON docs TO anon, authenticated": "",
+		"ALTER POLICY pb ON docs TO anon, authenticated": "The policy pb of docs now applies to anon.",
+	})
+}
+
+func TestBucketThatBecomesPublicOrPrivateIsWarning(t *testing.T) {
+	const update = "UPDATE storage.buckets SET "
+	expectWarnings(t, "", map[string]string{
+		update + "public = true WHERE id = 'invoices'":                   "A bucket becomes public.",
+		update + "file_size_limit = 1, public = false WHERE id = 'logo'": "A bucket becomes private.",
+		update + "file_size_limit = 1 WHERE id = 'logo'":                 "",
+		"UPDATE posts SET public = true WHERE id = 1":                    "",
+	})
+}
+
+func TestBucketThatIsPublicAlreadyIsNoWarning(t *testing.T) {
+	const sql = "UPDATE storage.buckets b SET public = true WHERE b.id = 'logo'"
+	const count = "SELECT count(*) FROM (SELECT 1 FROM storage.buckets b WHERE (b.id = 'logo') AND public IS DISTINCT FROM true LIMIT 1000) r"
+
+	for changed, want := range map[int64]int{0: 0, 1: 1} {
+		facts := schema.Facts{Tables: map[string]schema.Table{bucketsTable: {Rows: 3}}, CountedRows: map[string]int64{count: changed}}
+		if got := findingsOfRule("bucket-access", checkFiles(facts, sql)); len(got) != want {
+			t.Errorf("%d buckets change: got\n%swant %d findings", changed, formatFindings(got), want)
+		}
+	}
+}
