@@ -39,7 +39,18 @@ var externalCall = lazyregexp.New(`(?i)\b` + externalCallNames)
 var externalStatement = lazyregexp.New(`(?is)\b(?:(?:to|from)\s+program\b|alter\s+system\b|` +
 	`(?:create|alter|drop)\s+(?:role|user|group|database|tablespace|subscription|server)\b|` +
 	`(?:reassign|drop)\s+owned\b|on\s+(?:database|tablespace|parameter|foreign)\b|import\s+foreign\b|` +
-	`copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b|checkpoint\s*[;'$])`)
+	`copy\s.*?(?:to|from)\s+'|prepare\s+transaction\b)`)
+
+// checkpointStatement does not match the name of a column or a key of JSON.
+var checkpointStatement = lazyregexp.New(`(?i)(?:^|[;$]|\b(?:begin|then|else|loop|execute)\b)[\s']*checkpoint\s*[;'$]`)
+
+// findExternalStatement returns the first words of such a statement, or "".
+func findExternalStatement(code string) string {
+	if checkpointStatement.MatchString(code) {
+		return "checkpoint"
+	}
+	return externalStatement.FindString(code)
+}
 
 // externalBodyPattern matches function bodies that the scratch database must not have, in PostgreSQL's notation.
 const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)`
@@ -48,24 +59,25 @@ const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|al
 func externalAccessReason(p lint.ParsedStep) string {
 	if len(p.Script.Statements) == 0 {
 		text := string(p.Step.File().SQL)
-		found := cmp.Or(externalCall.FindString(text), externalStatement.FindString(text))
+		found := cmp.Or(externalCall.FindString(text), findExternalStatement(text))
 		if found == "" {
 			return ""
 		}
 		return "dbbot could not analyse the file, which may act outside the database: " + summarizeMatch(found) + "."
 	}
 	for _, s := range p.Script.Statements {
+		found := externalCall.FindString(s.Text)
+		if found == "" && runsUnparsedSQL(s.Node) {
+			found = findExternalStatement(removeCommentsFromBody(s))
+		}
+
 		statement := s.Tag
 		switch {
 		case reachesBeyondDatabase(s.Node):
-		case s.Node.GetCommentStmt() != nil:
+		case s.Node.GetCommentStmt() != nil || found == "":
 			continue
-		case externalCall.MatchString(s.Text):
-			statement += " with " + summarizeMatch(externalCall.FindString(s.Text))
-		case runsUnparsedSQL(s.Node) && externalStatement.MatchString(removeCommentsFromBody(s)):
-			statement += " with " + summarizeMatch(externalStatement.FindString(removeCommentsFromBody(s)))
 		default:
-			continue
+			statement += " with " + summarizeMatch(found)
 		}
 		return fmt.Sprintf("Line %d, %s, acts outside the database.", s.Line, statement)
 	}
