@@ -99,6 +99,10 @@ func (p phrase) containsWords(other string) bool {
 }
 
 func (p phrase) matchWords(words []Word, stems []string, isTypo []bool) (r phraseMatch, ok bool) {
+	if slices.ContainsFunc(p.stems, func(stem string) bool { return stem != "" && !slices.Contains(stems, stem) }) {
+		return phraseMatch{}, false // most phrases end here, before any allocation
+	}
+
 	remaining := slices.Clone(p.stems)
 	r = phraseMatch{phrase: p, isExact: true, startIndex: len(words)}
 	names := strings.Fields(p.text)
