@@ -71,18 +71,23 @@ func mayAcceptNull(n *pg.Node) bool {
 
 // canHoldWithout reports whether a condition, or one of its alternatives, can be true without a part of some kind.
 func canHoldWithout(condition *pg.Node, isOfKind func(*pg.Node) bool) bool {
+	return canHoldBy(condition, func(part *pg.Node) bool { return countNodes(part, isOfKind) == 0 })
+}
+
+// canHoldBy reports whether some of the parts that AND and OR combine are enough to make a condition true.
+func canHoldBy(condition *pg.Node, isChosen func(*pg.Node) bool) bool {
 	if value, isConstant := sqltree.ConstantCondition(condition); isConstant {
 		return value
 	}
 
-	canHold := func(part *pg.Node) bool { return canHoldWithout(part, isOfKind) }
+	canHold := func(part *pg.Node) bool { return canHoldBy(part, isChosen) }
 	switch parts := condition.GetBoolExpr(); parts.GetBoolop() {
 	case pg.BoolExprType_AND_EXPR:
 		return containsOnly(parts.GetArgs(), canHold)
 	case pg.BoolExprType_OR_EXPR:
 		return slices.ContainsFunc(parts.GetArgs(), canHold)
 	}
-	return countNodes(condition, isOfKind) == 0
+	return isChosen(condition)
 }
 
 func countNodes(expression *pg.Node, isOfKind func(*pg.Node) bool) (count int) {
@@ -120,13 +125,16 @@ func describeWeakening(old, now *pg.Node, table string, addedColumns []column) s
 	})
 	lostOwners := listMissing(listOwnerColumns(old), listOwnerColumns(now))
 	tiedColumns := listTiedColumns(now, table)
-	lostColumns := listMissing(listTiedColumns(old, table), tiedColumns)
+	lostColumns := listMissing(listTiedColumns(old, table), slices.Concat(tiedColumns, listColumnsOfDroppedAlternatives(old, now, table)))
+	needsNoPositiveCheck := canHoldBy(now, func(part *pg.Node) bool {
+		return countNodes(part, isNegation) > 0 || countNodes(part, MayAskForCaller) == 0
+	})
 	checksAddedColumn := slices.ContainsFunc(addedColumns, func(c column) bool { return slices.Contains(tiedColumns, c.name) })
 
 	switch {
 	case opensRows:
 		return "allows rows without asking who calls"
-	case countNodes(now, isNegation) > countNodes(old, isNegation):
+	case needsNoPositiveCheck && countNodes(now, isNegation) > countNodes(old, isNegation):
 		return "now selects rows by a negation"
 	case len(lostOwners) > 0:
 		return "no longer limits " + ops.JoinNames(lostOwners, len(lostOwners)) + " to the caller"
@@ -134,6 +142,24 @@ func describeWeakening(old, now *pg.Node, table string, addedColumns []column) s
 		return "no longer checks " + ops.JoinNames(lostColumns, len(lostColumns))
 	}
 	return ""
+}
+
+// listColumnsOfDroppedAlternatives returns the columns of those alternatives of which nothing is left, so that they allow no rows
+// any more. It returns nothing if a new alternative without such columns may replace them.
+func listColumnsOfDroppedAlternatives(old, now *pg.Node, table string) (columns []string) {
+	isNewAndUntied := func(n *pg.Node) bool { return len(listTiedColumns(n, table)) == 0 && !narrowsAlternatives(old, n) }
+	oldColumns, newColumns := listTiedColumns(old, table), listTiedColumns(now, table)
+	if len(listAlternatives(old)) < 2 || slices.ContainsFunc(listAlternatives(now), isNewAndUntied) || !isSubset(newColumns, oldColumns) {
+		return nil
+	}
+
+	for _, alternative := range listAlternatives(old) {
+		tied := listTiedColumns(alternative, table)
+		if !slices.ContainsFunc(tied, func(name string) bool { return slices.Contains(newColumns, name) }) {
+			columns = append(columns, tied...)
+		}
+	}
+	return columns
 }
 
 // FilterStaysTiedToCaller judges the conditions of a view that only Supabase's roles can read like those of a policy.
@@ -158,8 +184,11 @@ func listMissing(wanted, present []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(missing)))
 }
 
-// listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller.
+// listTiedColumns returns the columns of the table in those parts of a condition that may depend on the caller, and are not negated.
 func listTiedColumns(condition *pg.Node, table string) (columns []string) {
+	if condition.GetBoolExpr().GetBoolop() == pg.BoolExprType_NOT_EXPR {
+		return nil
+	}
 	if parts := condition.GetBoolExpr(); parts != nil {
 		return slices.Concat(ops.Map(parts.GetArgs(), func(part *pg.Node) []string { return listTiedColumns(part, table) })...)
 	}

@@ -135,6 +135,7 @@ func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
 	if isMaterializedView(cause) {
 		f.SaferSQL = revokeFromPublicRoles(o.Key)
 	}
+	f.Plural = Plural{formatRoleList(roles) + " can read copies of protected rows in", schema.DisplayName(o.Key), f.Why}
 	const format = "%s can read the copied rows of %s in %s."
 	return f.withMessage(format, formatRoleList(roles), schema.DisplayName(source), schema.DisplayName(o.Key)), cause
 }

@@ -43,7 +43,7 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	wasAsOpen := usesRowsForAnyCaller(old) && !r.hasGuard(o.Key, old) && (!function.WritesRows() || old.WritesRows())
 	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
 	isHarmless := r.isHarmlessForAnyCaller(o.Key, function) || r.receivesForm(o.Key, function) || r.readsOnlyOpenTables(o, roles)
-	if wasAsOpen || isHarmless || r.hasGuard(o.Key, function) {
+	if wasAsOpen || isHarmless || r.isPublishedWithToken(o.Key) || r.hasGuard(o.Key, function) {
 		severity = ops.OK
 	}
 
@@ -93,6 +93,14 @@ func (r *review) receivesForm(key string, f schema.Function) bool {
 	_, _, arguments := schema.SplitObjectKey(key)
 	code := sqltree.RemoveComments(f.Body)
 	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedTo("anon", key)
+}
+
+// isPublishedWithToken reports whether a file grants a function to anon whose only argument is a token, as in the link of an e-mail.
+func (r *review) isPublishedWithToken(key string) bool {
+	parameters := ops.Filter(r.findDefinition(key).Node.GetCreateFunctionStmt().GetParameters(), func(p *pg.Node) bool {
+		return p.GetFunctionParameter().GetMode() != pg.FunctionParameterMode_FUNC_PARAM_TABLE
+	})
+	return len(parameters) == 1 && strings.HasSuffix(parameters[0].GetFunctionParameter().GetName(), "token") && r.isGrantedTo("anon", key)
 }
 
 // readsOnlyOpenTables reports whether a function of the plan only reads what its callers can read themselves.

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
@@ -38,6 +39,13 @@ func (c *Comparison) StillWorks(table, name string) bool {
 		return !slices.ContainsFunc(c.Findings, func(f Finding) bool { return f.Rule == "function-dropped" && f.Name == name })
 	}
 	return slices.Contains(c.FilledColumns, table+"."+name)
+}
+
+// reportsCallsOf reports whether an object of UnnamedDrops is a function whose failing calls have their own finding.
+func (c *Comparison) reportsCallsOf(object string) bool {
+	return slices.ContainsFunc(c.BrokenNamedCalls, func(name string) bool {
+		return strings.HasPrefix(object, "function "+name+"(") && !access.IsCalledInDatabase(name, c.Before)
+	})
 }
 
 func (j *judgedStatement) wasTried() bool { return j.index < j.file.Rehearsal.TriedCount }

@@ -337,7 +337,9 @@ func (j *judgedStatement) convertValidateToAdd() *pg.Node {
 }
 
 // harmlessFunctions change nothing, although their results differ or need all rows.
-var harmlessFunctions = []string{"count", "max", "min", "gen_random_uuid", "random", "clock_timestamp", "pg_sequence_last_value"}
+var harmlessFunctions = []string{
+	"count", "max", "min", "row_number", "rank", "gen_random_uuid", "random", "clock_timestamp", "pg_sequence_last_value",
+}
 
 // canCountRowsBeforePlan reports whether dbbot may run the query before the plan: its tables are as they were before the plan, and the
 // query runs only PostgreSQL's own code.
@@ -349,9 +351,11 @@ func (j *judgedStatement) canCountRowsBeforePlan(r RowRequirement) bool {
 	canRun := true
 	customColumns := []string{} // columns whose type may run other code
 	query := tree.GetStmts()[0].GetStmt()
+	var withQueries []string
+	sqltree.Walk(query, func(n *pg.Node) { withQueries = append(withQueries, n.GetCommonTableExpr().GetCtename()) })
 	sqltree.Walk(query, func(n *pg.Node) {
 		relation := n.GetRangeVar()
-		if relation == nil {
+		if relation == nil || relation.GetSchemaname() == "" && slices.Contains(withQueries, relation.GetRelname()) {
 			return
 		}
 		key := schema.RelationKey(relation.GetSchemaname(), relation.GetRelname())

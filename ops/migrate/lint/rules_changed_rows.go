@@ -162,8 +162,13 @@ func (j *judgedStatement) countDeletedRows(key string) (rows int64, isCounted bo
 	where, otherTables := sqltree.SearchCondition(n)
 	source, condition := fromAndWhereSQL(relation, nil), matchSQL(otherTables, where)
 
+	with := n.GetDeleteStmt().GetWithClause()
+	if with.GetRecursive() || slices.ContainsFunc(with.GetCtes(), j.writesOrHidesTable) {
+		return 0, false
+	}
+
 	if changedRows := j.rowsAfterPlanSQL(key); changedRows != "" {
-		otherSources := schema.NamesInStatements(append(sqltree.Conjuncts(where), otherTables...)...)
+		otherSources := schema.NamesInStatements(slices.Concat(sqltree.Conjuncts(where), otherTables, with.GetCtes())...)
 		if slices.ContainsFunc(otherSources, func(s schema.RelationName) bool { return s.Name == relation.GetRelname() }) { // with its old rows
 			return 0, false
 		}
@@ -171,10 +176,25 @@ func (j *judgedStatement) countDeletedRows(key string) (rows int64, isCounted bo
 	}
 
 	query := "SELECT 1 FROM " + source + " WHERE " + condition
-	if n.GetDeleteStmt().GetWithClause() != nil || strings.Contains(query, "count(*)") { // countRows would add up such counts
+	if with != nil {
+		query = "WITH " + strings.Join(ops.Map(with.GetCtes(), withQuerySQL), ", ") + " " + query
+	}
+	if strings.Contains(query, "count(*)") { // countRows would add up such counts
 		return 0, false
 	}
 
 	rows, isCounted = j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
 	return rows, isCounted && rows != CountTimedOut && rows < maxCountedRows
+}
+
+func (j *judgedStatement) writesOrHidesTable(withQuery *pg.Node) bool {
+	query := withQuery.GetCommonTableExpr()
+	key := j.schema.KeyOfRelation(&pg.RangeVar{Relname: query.GetCtename()})
+	isPlainSelect := query.GetCtequery().GetSelectStmt() != nil && len(query.GetAliascolnames()) == 0
+	return !isPlainSelect || !j.schema.IsNewRelation(key)
+}
+
+func withQuerySQL(withQuery *pg.Node) string {
+	query := withQuery.GetCommonTableExpr()
+	return sqltree.QuoteIdentifier(query.GetCtename()) + " AS (" + strings.TrimSuffix(sqltree.Deparse(query.GetCtequery()), ";") + ")"
 }

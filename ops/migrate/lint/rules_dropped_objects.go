@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -16,10 +17,11 @@ const withoutCascadeAdvice = "-- remove CASCADE: PostgreSQL then names the depen
 func checkCascade(s *judgedStatement) {
 	why := ""
 	if comparison := s.file.Rehearsal.Comparison; comparison != nil {
-		if len(comparison.UnnamedDrops) == 0 {
+		drops := ops.Filter(comparison.UnnamedDrops, func(object string) bool { return !comparison.reportsCallsOf(object) })
+		if len(drops) == 0 {
 			return
 		}
-		why = "The rehearsal also dropped or changed: " + truncateText(strings.Join(comparison.UnnamedDrops, ", ")) + "."
+		why = "The rehearsal also dropped or changed: " + truncateText(strings.Join(drops, ", ")) + "."
 	}
 
 	const cascade = pg.DropBehavior_DROP_CASCADE

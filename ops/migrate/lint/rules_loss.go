@@ -95,7 +95,7 @@ func (j *judgedStatement) findPossibleNewName(table, name string) string {
 			if isAdded || c.GetSubtype() == pg.AlterTableType_AT_DropColumn {
 				changeCount++
 			}
-			if isAdded && added.GetColname() != name && j.schema.TypeKey(added.GetTypeName()) == dropped.ResolveTypeKey() {
+			if isAdded && added.GetColname() != name && j.schema.HasType(dropped, added.GetTypeName()) {
 				candidates = append(candidates, added.GetColname())
 			}
 		}

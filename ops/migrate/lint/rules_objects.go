@@ -129,7 +129,7 @@ func checkSkippedTable(s *judgedStatement) {
 		case d == nil:
 		case !hasColumn:
 			differences = append(differences, "it has no column "+truncateName(d.GetColname()))
-		case column.ResolveTypeKey() != s.schema.TypeKey(d.GetTypeName()) && !sqltree.IsSerial(d.GetTypeName()):
+		case !s.schema.HasType(column, d.GetTypeName()) && !sqltree.IsSerial(d.GetTypeName()):
 			differences = append(differences, truncateName(d.GetColname())+" has the type "+column.Type)
 		}
 	}

@@ -60,3 +60,40 @@ func TestBucketThatIsPublicAlreadyIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyThatOnlyLosesAlternativeOrExcludesCallersIsNoWarning(t *testing.T) {
+	const owners = "owner = auth.uid() AND is_member(team)"
+	history := createProtected("docs", "owner uuid, team int, shop int", "TO authenticated USING ("+owners+" OR is_clerk(shop))")
+
+	for condition, want := range map[string]string{
+		"owner = auth.uid() AND (is_member(team) OR is_boss(team))": "",
+		owners + " OR is_clerk(shop) AND NOT is_banned(shop)":       "",
+
+		owners + " OR is_any_clerk()":          "policy-changed",
+		owners + " OR NOT is_banned(shop)":     "policy-changed",
+		"owner = auth.uid() OR is_clerk(shop)": "policy-changed",
+	} {
+		if got := listWarnedRules(history, "ALTER POLICY pa ON docs USING ("+condition+")"); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}
+
+func TestFunctionThatFilePublishesForTokenIsNoWarning(t *testing.T) {
+	function := func(arguments string) string {
+		return "CREATE FUNCTION f(" + arguments + ") RETURNS TABLE (email text) LANGUAGE sql SECURITY DEFINER SET search_path = '' " +
+			"AS 'SELECT email FROM public.profiles WHERE link = $1';"
+	}
+	const publish = "GRANT EXECUTE ON FUNCTION f TO anon"
+
+	for sql, want := range map[string]string{
+		function("p_token text") + publish:         "",
+		function("p_token text"):                   "no-row-security",
+		function("email text") + publish:           "no-row-security",
+		function("token text, who uuid") + publish: "no-row-security",
+	} {
+		if got := listWarnedRules(accessHistory, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}

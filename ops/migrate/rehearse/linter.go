@@ -60,9 +60,16 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 		}
 		name = `\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`
 		naming := regexp.MustCompile(`(?is)^(?:` + commands + `)` + name + `|^alter ` + c.Kind + name + `.* rename to `)
-		if !slices.ContainsFunc(statements, naming.MatchString) {
+		if !slices.ContainsFunc(statements, naming.MatchString) && !isColumnOfDroppedView(c, statements) {
 			names = append(names, c.Kind+" "+c.Name)
 		}
 	}
 	return names
+}
+
+// isColumnOfDroppedView is true if a statement drops a view, and a new one with its name lacks the column.
+func isColumnOfDroppedView(c Change, statements []string) bool {
+	relation := strings.ToValidUTF8(c.Name[:max(0, strings.LastIndexByte(c.Name, '.'))], "")
+	dropping := regexp.MustCompile(`(?is)^drop (?:materialized )?view\b.*[ .]` + regexp.QuoteMeta(relation) + `(?:[ ,;]|$)`)
+	return c.Kind == "column" && slices.ContainsFunc(statements, dropping.MatchString)
 }

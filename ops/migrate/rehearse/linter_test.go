@@ -58,3 +58,16 @@ func TestDropsThatNoStatementNamesAreListed(t *testing.T) {
 		}
 	}
 }
+
+func TestColumnOfRecreatedViewIsNoUnnamedDrop(t *testing.T) {
+	changes := []Change{{Removed, "column", "totals.day"}}
+	for sql, want := range map[string]string{
+		"DROP MATERIALIZED VIEW IF EXISTS public.totals CASCADE": "",
+		"DROP VIEW totals_by_day CASCADE":                        "column totals.day",
+		"DROP TYPE totals CASCADE":                               "column totals.day",
+	} {
+		if got := strings.Join(listUnnamedDrops(changes, parseSteps(sql)), "; "); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}

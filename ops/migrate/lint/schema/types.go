@@ -113,6 +113,16 @@ func (f Facts) isKnownType(key string) bool {
 	return false
 }
 
+// HasType reports whether a column has the type that a statement names, with any length.
+func (f Facts) HasType(c Column, t *pg.TypeName) bool {
+	if len(t.GetArrayBounds()) == 0 {
+		return c.ResolveTypeKey() == f.TypeKey(t) && !strings.HasSuffix(c.Type, "[]")
+	}
+
+	_, name := SplitKey(c.ResolveTypeKey()) // the catalogue calls the array of text _text
+	return strings.HasSuffix(c.Type, "[]") && strings.TrimPrefix(name, "_") == sqltree.UnqualifiedName(t.GetNames())
+}
+
 // ResolveTypeKey returns TypeKey or, if that is empty, the key of PostgreSQL's own type with this name.
 func (c Column) ResolveTypeKey() string {
 	if c.TypeKey != "" {
