@@ -118,12 +118,14 @@ func MayAskForCaller(n *pg.Node) bool {
 
 // describeWeakening says in which way a new condition is less tied to the caller than the old one, or returns "". A column
 // that the plan adds may take the place of the old ones. If the old condition allowed only the caller's own rows, the new one must
-// do so too.
+// still ask for the owner, or for a role such as that of an administrator.
 func describeWeakening(old, now *pg.Node, table string, addedColumns []column) string {
 	opensRows := slices.ContainsFunc(listAlternatives(now), func(alternative *pg.Node) bool {
 		return canHoldWithout(alternative, MayAskForCaller) && (old == nil || !narrowsAlternatives(old, alternative))
 	})
-	lostOwners := listMissing(listOwnerColumns(old), listOwnerColumns(now))
+	lostOwners := ops.Filter(listMissing(listOwnerColumns(old), listOwnerColumns(now)), func(owner string) bool {
+		return !requiresOwnerOrRole(now, table, owner)
+	})
 	tiedColumns := listTiedColumns(now, table)
 	lostColumns := listMissing(listTiedColumns(old, table), slices.Concat(tiedColumns, listColumnsOfDroppedAlternatives(old, now, table)))
 	needsNoPositiveCheck := canHoldBy(now, func(part *pg.Node) bool {
@@ -143,6 +145,19 @@ func describeWeakening(old, now *pg.Node, table string, addedColumns []column) s
 	}
 	return ""
 }
+
+// requiresOwnerOrRole reports whether each alternative of a condition checks the caller against the owner's column, or checks
+// only the caller, as is_admin() does.
+func requiresOwnerOrRole(condition *pg.Node, table, owner string) bool {
+	return slices.Contains(listTiedColumns(condition, table), owner) && !canHoldBy(condition, func(part *pg.Node) bool {
+		columns := listTiedColumns(part, table)
+		checksOnlyCaller := len(columns) == 0 && countNodes(part, MayAskForCaller) > 0
+		isOwnCheck := slices.Contains(columns, owner) && countNodes(part, isSubquery) == 0
+		return !checksOnlyCaller && !isOwnCheck
+	})
+}
+
+func isSubquery(n *pg.Node) bool { return len(n.GetSelectStmt().GetFromClause()) > 0 }
 
 // listColumnsOfDroppedAlternatives returns the columns of those alternatives of which nothing is left, so that they allow no rows
 // any more. It returns nothing if a new alternative without such columns may replace them.

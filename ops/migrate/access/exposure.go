@@ -101,6 +101,8 @@ func (r *review) findExposedView(o changedObject, definition Statement) Finding 
 	switch query := definition.Node.GetViewStmt().GetQuery().GetSelectStmt(); {
 	case showsOnlyCounts(query):
 		f.Severity, f.Why = ops.OK, "The view only counts them."
+	case o.IsNew && r.State.ExposesNewTables && !slices.ContainsFunc(roles, isPublicRole):
+		f.Severity, f.Why = ops.OK, "No caller of Supabase's API has these roles."
 	case !wasInvoker && isSubset(roles, publicRoles) && r.selectsRowsOfCaller(query):
 		f.Severity, f.Why = ops.OK, "Its filter asks who calls, and applies instead of row security."
 	}

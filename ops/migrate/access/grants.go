@@ -69,6 +69,13 @@ func (r *review) compareGrant(s Statement, object *pg.Node) (changes []accessCha
 	key, word := r.State.KeyOfObject(g.GetObjtype(), object), objectTypeWord(g.GetObjtype())
 	place := strings.Join(sqltree.NameParts(object), ".")
 
+	if sequence := object.GetRangeVar(); sequence != nil {
+		if key = r.State.KeyOfRelation(sequence); r.State.IsNewRelation(key) || r.State.IsCreated(key) { // no live code uses it
+			return nil
+		}
+		return r.compareGrantOn(s, "", word, schema.DisplayName(key))
+	}
+
 	keys := []string{key}
 	if key == "" || g.GetTargtype() != pg.GrantTargetType_ACL_TARGET_OBJECT {
 		if word != "function" || r.isSimulated { // the simulation knows only some functions
@@ -103,19 +110,33 @@ func (r *review) compareGrantOn(s Statement, key, objectKind, name string) []acc
 	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
 		kind.isExpected = word != "schema" && r.isExpectedRevoke(key, after, changed)
 	} else {
-		isNewFunction := word == "function" && r.State.IsCreated(key) // no-row-security checks what it exposes
-		hasCallersRights := after.Function.Body != "" && !after.Function.RunsAsOwner
-		isCondition := after.Function.RunsAsOwner && after.Function.IsConditionOfPolicy()
-		isHarmless := isNewFunction || hasCallersRights || isCondition || after.IsTriggerFunction
-		kind.isExpected = isHarmless || !slices.ContainsFunc(changed, isPublicRole) || slices.Contains([]string{"type", "domain", "sequence"}, word)
+		kind.isExpected = r.isHarmlessGrant(key, after, changed) || slices.Contains([]string{"type", "domain", "sequence"}, word)
 	}
 	return []accessChange{{accessChangeKind: kind, cause: s, roles: changed, objects: []string{name}}}
+}
+
+// isHarmlessGrant reports whether the use of a function or a schema gives the roles nothing that other rules do not check.
+func (r *review) isHarmlessGrant(key string, object schema.Access, roles []string) bool {
+	roles = ops.Filter(roles, isPublicRole)
+	if name, isSchema := strings.CutPrefix(key, "schema "); isSchema && !r.isSimulated { // changed-access reports its tables
+		return containsOnly(r.after.ListKeys("function "+name+"."), func(key string) bool {
+			function, _ := r.after.Find(key)
+			callers := ops.Filter(roles, func(role string) bool { return r.after.HasGrant(role, "EXECUTE", function) })
+			return !usesRowsForAnyCaller(function.Function) || r.isHarmlessGrant(key, function, callers)
+		})
+	}
+
+	isNewFunction := strings.HasPrefix(key, "function ") && r.State.IsCreated(key) // no-row-security checks what it exposes
+	hasCallersRights := object.Function.Body != "" && !object.Function.RunsAsOwner
+	isCondition := object.Function.RunsAsOwner && object.Function.IsConditionOfPolicy()
+	return len(roles) == 0 || isNewFunction || hasCallersRights || isCondition || object.IsTriggerFunction
 }
 
 // isExpectedRevoke reports whether the roles should never have had the privilege, or do not need it.
 func (r *review) isExpectedRevoke(key string, object schema.Access, roles []string) bool {
 	isForServer := object.Function.RunsAsOwner || r.isGrantedTo("service_role", key)
-	return slices.Equal(roles, []string{"anon"}) || isForServer && containsOnly(roles, isPublicRole) || object.IsTriggerFunction
+	isForUsers := isSubset(roles, []string{"anon", "service_role"}) && r.isGrantedTo("authenticated", key)
+	return slices.Equal(roles, []string{"anon"}) || isForUsers || isForServer && containsOnly(roles, isPublicRole) || object.IsTriggerFunction
 }
 
 // findUnnamedRevokes returns who can no longer call a function because of SQL that a DO block builds. Only a rehearsal shows that.

@@ -120,6 +120,22 @@ func TestGrantOfAllFunctionsNamesThoseThatItOpens(t *testing.T) {
 	}
 }
 
+func TestGrantOfSchemaIsWarningOnlyIfItOpensFunctionOfOwner(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const function = "CREATE SCHEMA private; CREATE FUNCTION private.secret() RETURNS text LANGUAGE sql AS 'SELECT current_user' "
+
+	for rest, want := range map[string]string{
+		"": "",
+		"SECURITY DEFINER; REVOKE ALL ON FUNCTION private.secret FROM PUBLIC": "",
+		"SECURITY DEFINER": "anon can now use the schema private.",
+	} {
+		if got := formatMessages(lintMigration(t, owner, function+rest, "GRANT USAGE ON SCHEMA private TO anon")); got != want {
+			t.Errorf("%q: got %q, want %q", rest, got, want)
+		}
+	}
+}
+
 func TestClosingTableToAnonWarnsOnlyIfLiveStatementWritesToIt(t *testing.T) {
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")

@@ -36,9 +36,13 @@ type catalogueRequirement struct {
 // findCatalogueConflict finds a policy, trigger, role, enum value or type that exists already or is missing. The facts do not
 // have these objects, so dbbot counts them together with the conflicting rows.
 func (j *judgedStatement) findCatalogueConflict() (f Finding) {
-	if j.IsConditional || j.HandledErrors != "" {
+	if j.IsConditional || j.HandledErrors != "" { // afterwards, the object is as the statement wants it
+		for _, r := range ops.Filter(j.catalogueRequirements(), func(r catalogueRequirement) bool { return r.use != needsObject }) {
+			j.plan.selectKnownObjects(r)[r.query] = r.use == createsObject
+		}
 		return f
 	}
+
 	for _, r := range j.catalogueRequirements() {
 		known := j.plan.selectKnownObjects(r)
 		exists, isKnown := known[r.query]

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -119,10 +120,37 @@ func (j *judgedStatement) overwritesValues(key string, u *pg.UpdateStmt) bool {
 			onlyFills[sqltree.UnqualifiedName(test.GetArg().GetColumnRef().GetFields())] = true
 		}
 	}
-	return slices.ContainsFunc(targetColumns(u.GetTargetList()), func(name string) bool {
+	oldColumns := ops.Filter(targetColumns(u.GetTargetList()), func(name string) bool {
 		column, _ := j.schema.Tables[key].Column(name)
 		return !column.AddedByPlan && !onlyFills[name]
 	})
+	return len(oldColumns) > 0 && !j.keepsAllValues(key, oldColumns)
+}
+
+// keepsAllValues reports whether a count has shown that an UPDATE changes no value of these columns except NULL.
+func (j *judgedStatement) keepsAllValues(key string, columns []string) bool {
+	u := j.schema.AddSchemasToNames(j.Node).GetUpdateStmt()
+	if len(u.GetFromClause()) > 0 || u.GetWithClause() != nil || j.schema.HaveRowsChanged(key) || j.rowsAfterPlanSQL(key) != "" {
+		return false
+	}
+
+	var changes []string
+	for _, node := range u.GetTargetList() {
+		target, value := node.GetResTarget(), node.GetResTarget().GetVal()
+		if !slices.Contains(columns, target.GetName()) {
+			continue
+		}
+		if !slices.Contains(sqltree.ReferencedColumns(value), target.GetName()) || value.GetMultiAssignRef() != nil {
+			return false // only a value that is made from the old one is likely to stay the same
+		}
+
+		column := sqltree.QuoteIdentifier(target.GetName())
+		changes = append(changes, fmt.Sprintf("%s IS NOT NULL AND %[1]s::text IS DISTINCT FROM (%s)::text", column, sqltree.ExpressionSQL(value)))
+	}
+
+	query := "SELECT 1 FROM " + fromAndWhereSQL(u.GetRelation(), nil) + " WHERE " + strings.Join(changes, " OR ")
+	rows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
+	return isCounted && rows == 0
 }
 
 func checkDeletedRows(s *judgedStatement) {

@@ -97,3 +97,39 @@ func TestFunctionThatFilePublishesForTokenIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestPolicyOfOwnerMayAlsoAllowRoleButNoFurtherUsers(t *testing.T) {
+	history := createProtected("docs", "owner uuid, team int", "TO authenticated USING (owner = auth.uid())")
+	for condition, want := range map[string]string{
+		"owner = auth.uid() OR is_admin() AND owner IS NULL": "",
+		"is_me(owner)": "",
+
+		"is_admin()": "policy-changed",
+		"(owner = auth.uid() OR is_member(team)) AND team > 0":            "policy-changed",
+		"owner IN (SELECT friend FROM friends WHERE person = auth.uid())": "policy-changed",
+	} {
+		if got := listWarnedRules(history, "ALTER POLICY pa ON docs USING ("+condition+")"); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}
+
+func TestRevokeIsNoWarningIfNoLiveCodeNeedsPrivilege(t *testing.T) {
+	const history = "CREATE TABLE old (id int); CREATE SEQUENCE numbers; CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'"
+	const revoke = "REVOKE ALL ON FUNCTION f FROM PUBLIC, anon, authenticated, service_role;"
+
+	expectWarnings(t, history, map[string]string{
+		"CREATE SEQUENCE ids; REVOKE ALL ON SEQUENCE ids FROM anon, authenticated": "",
+		revoke + "GRANT EXECUTE ON FUNCTION f TO authenticated":                    "",
+		"REVOKE ALL ON SEQUENCE numbers FROM anon, authenticated":                  "anon and authenticated can no longer use the sequence numbers.",
+	})
+}
+
+func TestViewForOwnRoleAtSupabaseIsNoWarning(t *testing.T) {
+	const view = "CREATE ROLE analyst; CREATE VIEW mails AS SELECT email FROM profiles; GRANT SELECT ON mails TO analyst;"
+	for sql, want := range map[string]string{view: "no-row-security", view + "REVOKE ALL ON mails FROM anon, authenticated": ""} {
+		if got := listWarnedRules(accessHistory, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}

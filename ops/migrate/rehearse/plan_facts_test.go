@@ -53,6 +53,46 @@ func TestDeleteSaysHowManyRowsMeetItsCondition(t *testing.T) {
 	}
 }
 
+func TestUpdateOfAllRowsLosesDataOnlyIfValuesChange(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE notes (title text, body text)", "INSERT INTO notes VALUES ('a', ' b'), (NULL, 'c')", "ANALYZE")
+
+	for sql, losesData := range map[string]bool{
+		"UPDATE notes SET title = title":                            false,
+		"UPDATE notes n SET title = coalesce(trim(n.title), 'new')": false,
+
+		"UPDATE notes SET title = trim(title), body = trim(body)":                              true,
+		"UPDATE notes SET title = nullif(title, 'a')":                                          true,
+		"UPDATE notes SET title = body":                                                        true,
+		"UPDATE notes SET title = ' x' WHERE body = 'c'; UPDATE notes SET title = trim(title)": true,
+	} {
+		if got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.LosesData }); (got != "") != losesData {
+			t.Errorf("%s: got the losses %q, want a loss: %t", sql, got, losesData)
+		}
+	}
+}
+
+func TestObjectThatBlockCreatesOrDropsIfNecessaryCausesNoPredictedError(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE notes (id int)", "CREATE POLICY own ON notes USING (true)")
+	block := func(sql string) string {
+		return "DO $$ BEGIN IF NOT EXISTS (SELECT FROM pg_roles WHERE false) THEN " + sql + "; END IF; END $$;"
+	}
+	const grant, policy = "GRANT SELECT ON notes TO analyst", "CREATE POLICY own ON notes USING (true)"
+
+	for sql, want := range map[string]string{
+		block("CREATE ROLE analyst") + grant:       "",
+		block("DROP POLICY own ON notes") + policy: "",
+		block("CREATE ROLE other") + grant:         "The role analyst does not exist.",
+	} {
+		if got := lintWithFacts(t, url, sql, lint.Finding.PredictsRefusal); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
 func TestSkippedTableDiffersOnlyIfTypesOfArraysDiffer(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)

@@ -144,7 +144,7 @@ var (
 	quotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `[\\"']{0,2}\s*[=:]\s*|\bpassword\s+)` +
 		`(?:\\?'[^'%$.<][^']*'?|\\?"[^"%$.<][^"]*"?)`)
 	// unquotedSecret matches a parameter of a connection string or URL, but no placeholder or pattern.
-	unquotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `=)[^\s%$'"\[({<\\]\S*`)
+	unquotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `=)[^\s%$'"\[(){<|\\]\S*`)
 	// secretWithContext matches secrets that the text around them shows: in a URL, a header or a PEM block.
 	secretWithContext = lazyregexp.New(`(?i)://[^\s:@/]*:[^@/%$][^@]*@|hooks\.slack[^/\s]*/\S|\bbearer\s+[\w.~+/-]{16}|` +
 		`\bauthorization:\s*basic\s+[\w+/]{8}|PRIVATE KEY-----`)

@@ -90,6 +90,7 @@ func TestRedactHidesStringConstantsOfSecretNames(t *testing.T) {
 
 func TestStatementsWithoutSecretConstantsStayUnchanged(t *testing.T) {
 	for _, sql := range []string{
+		"ALTER TABLE events ADD CHECK (value !~* '(bearer|token=|authorization)' AND url !~ '(a|secret=)')",
 		"DELETE FROM comments WHERE ticket_id = 42 OR ticket_id = 'ckx1'",
 		`UPDATE users SET reset_token = NULL, tokens_used = 0, "inputTokens" = 0, api_key = ''`,
 		"UPDATE users SET token_type = 'bearer', password_changed_at = '2026-01-01', has_password = 'true'",
