@@ -194,3 +194,15 @@ func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestCardSaysOnceThatRenamesBreakLiveCode(t *testing.T) {
+	for sql, want := range map[string]string{
+		"ALTER TABLE orders RENAME a TO b; ALTER TABLE orders RENAME c TO d": "These columns are renamed: orders.a, orders.c.",
+		"ALTER TABLE a RENAME TO c; ALTER TABLE b RENAME TO d":               "These tables are renamed: a, b.",
+	} {
+		card := requests.CardView(planRequest(t, newCardFixture(t, sql), "migrate up orders"), requests.CardFacts{}).FormatText()
+		if !strings.Contains(card, want) || strings.Count(card, "Live code fails") != 1 {
+			t.Errorf("got\n%s\nwant only %q", card, want)
+		}
+	}
+}

@@ -47,7 +47,7 @@ func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 		if c.failsSince(before[i]) && !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
 			broken = append(broken, lint.Finding{
 				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
-				Message: "Calls of " + ops.PrintableName(c.function) + " that work now fail after the migration.",
+				Message: "Calls of " + ops.PrintableName(c.function) + " fail after the migration.",
 				Why:     "PostgreSQL says: " + strings.TrimSuffix(err.Message, ".") + ".",
 				Plural:  access.Plural{Opening: "After the migration, calls of these functions fail:", Name: c.function},
 			})

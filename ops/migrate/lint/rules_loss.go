@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/lint/safersql"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -197,6 +198,8 @@ func checkRenameColumn(s *judgedStatement) {
 	}
 	f.SaferSQL = safersql.JoinLines(f.SaferSQL,
 		"-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
+	oldName := schema.DisplayName(key) + "." + truncateName(r.GetSubname())
+	f.Plural = access.Plural{Opening: "These columns are renamed:", Name: oldName, Why: s.rule.why}
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), schema.DisplayName(key), truncateName(r.GetNewname())))
 }
 
@@ -230,6 +233,7 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 	f := Finding{Table: key, Message: "A " + kind + " is renamed to " + truncateName(r.GetNewname()) + "."}
 	if key != "" {
 		f.Message = "The " + kind + " " + schema.DisplayName(key) + " becomes " + truncateName(r.GetNewname()) + "."
+		f.Plural = access.Plural{Opening: "These " + kind + "s are renamed:", Name: schema.DisplayName(key), Why: s.rule.why}
 	}
 	switch r.GetRenameType() {
 	case pg.ObjectType_OBJECT_TYPE:
