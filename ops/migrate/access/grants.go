@@ -70,7 +70,7 @@ func (r *review) compareGrant(s Statement, object *pg.Node) (changes []accessCha
 	place := strings.Join(sqltree.NameParts(object), ".")
 
 	if sequence := object.GetRangeVar(); sequence != nil {
-		if key = r.State.KeyOfRelation(sequence); r.State.IsNewRelation(key) || r.State.IsCreated(key) { // no live code uses it
+		if key = r.State.KeyOfRelation(sequence); r.isNewSequence(key) { // no live code uses it
 			return nil
 		}
 		return r.compareGrantOn(s, "", word, schema.DisplayName(key))
@@ -89,6 +89,20 @@ func (r *review) compareGrant(s Statement, object *pg.Node) (changes []accessCha
 		changes = append(changes, r.compareGrantOn(s, key, objectKind, schema.DisplayName(name+arguments))...)
 	}
 	return changes
+}
+
+// isNewSequence also knows the sequence of an added column, by the name that PostgreSQL gives it.
+func (r *review) isNewSequence(key string) bool {
+	for table, columns := range r.addedColumns {
+		if slices.ContainsFunc(columns, func(c column) bool { return key == table+"_"+c.name+"_seq" }) {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(r.Statements, func(s Statement) bool {
+		created := s.Node.GetCreateSeqStmt()
+		return created != nil && !created.GetIfNotExists() && r.State.KeyOfRelation(created.GetSequence()) == key
+	})
 }
 
 // compareGrantOn returns at most one change. The key is empty if the objects are unknown.

@@ -93,6 +93,22 @@ func TestObjectThatBlockCreatesOrDropsIfNecessaryCausesNoPredictedError(t *testi
 	}
 }
 
+func TestRevokeOfSequenceIsWarningOnlyIfSequenceExisted(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	role, _ := clustertest.NewRole(t, url, "web", "")
+	clustertest.Exec(t, url, "CREATE SEQUENCE numbers", "GRANT USAGE ON numbers TO "+role)
+
+	for sql, want := range map[string]string{
+		"REVOKE ALL ON SEQUENCE numbers FROM ":                              role + " can no longer use the sequence numbers.",
+		"CREATE TABLE t (id serial); REVOKE ALL ON SEQUENCE t_id_seq FROM ": "",
+	} {
+		if got := lintWithFacts(t, url, sql+role, lint.Finding.ChangesAccess); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
 func TestSkippedTableDiffersOnlyIfTypesOfArraysDiffer(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
