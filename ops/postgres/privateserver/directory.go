@@ -60,14 +60,20 @@ func createLockedDirectory(owner serverUser) (dir string, lock *os.File, err err
 	if err != nil {
 		return "", nil, err
 	}
-	if lock, err = lockDirectory(dir); err == nil {
-		err = owner.chown(dir)
+
+	// The file gets its name when it is locked. Otherwise RemoveOrphanedServers could lock it first.
+	file := filepath.Join(dir, lockFileName)
+	if lock, err = createAndLockFile(file + ".new"); err == nil {
+		err = errors.Join(os.Rename(file+".new", file), owner.chown(dir))
 	}
 	return dir, lock, err
 }
 
 func lockDirectory(dir string) (*os.File, error) {
-	file := filepath.Join(dir, lockFileName)
+	return createAndLockFile(filepath.Join(dir, lockFileName))
+}
+
+func createAndLockFile(file string) (*os.File, error) {
 	f, err := os.OpenFile(file, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
