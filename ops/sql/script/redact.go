@@ -144,7 +144,8 @@ var (
 	quotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `[\\"']{0,2}\s*[=:]\s*|\bpassword\s+)` +
 		`(?:\\?'[^'%$.<][^']*'?|\\?"[^"%$.<][^"]*"?)`)
 	// unquotedSecret matches a parameter of a connection string or URL, but no placeholder or pattern.
-	unquotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `=)[^\s%$'"\[(){<|\\]\S*`)
+	unquotedSecret = lazyregexp.New(`(?i)(` + secretNamePattern + `=)` +
+		`(?:[^\s%$'"\[(){<|\\]\S*|[|)]\S*[^\s)](?P<end>\s|$))`) // the rest of a pattern, such as |b), ends with a bracket
 	// secretWithContext matches secrets that the text around them shows: in a URL, a header or a PEM block.
 	secretWithContext = lazyregexp.New(`(?i)://[^\s:@/]*:[^@/%$][^@]*@|hooks\.slack[^/\s]*/\S|\bbearer\s+[\w.~+/-]{16}|` +
 		`\bauthorization:\s*basic\s+[\w+/]{8}|PRIVATE KEY-----`)
@@ -158,7 +159,7 @@ func redactText(text string) string {
 	if !mayContainSecretName(text) {
 		return text
 	}
-	return unquotedSecret.ReplaceAllString(quotedSecret.ReplaceAllString(text, "$1***"), "$1***")
+	return unquotedSecret.ReplaceAllString(quotedSecret.ReplaceAllString(text, "$1***"), "$1***$end")
 }
 
 func redactComment(blank string) string {

@@ -119,3 +119,14 @@ func FuzzRedactEndsForAnyText(f *testing.F) {
 		}
 	})
 }
+
+func TestRedactHidesSecretThatBeginsLikeRestOfPattern(t *testing.T) {
+	for sql, want := range map[string]string{
+		"SELECT 'host=db password=|x9k user=app'": "SELECT 'host=db password=*** user=app'",
+		"SELECT 'host=db password=)x9k'":          "SELECT 'host=db password=***'",
+	} {
+		if got := Redact(sql); got != want {
+			t.Errorf("Redact(%q) = %q, want %q", sql, got, want)
+		}
+	}
+}
