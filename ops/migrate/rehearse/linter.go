@@ -69,7 +69,11 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 
 // isColumnOfDroppedView is true if a statement drops a view, and a new one with its name lacks the column.
 func isColumnOfDroppedView(c Change, statements []string) bool {
+	if c.Kind != "column" {
+		return false
+	}
+
 	relation := strings.ToValidUTF8(c.Name[:max(0, strings.LastIndexByte(c.Name, '.'))], "")
 	dropping := regexp.MustCompile(`(?is)^drop (?:materialized )?view\b.*[ .]` + regexp.QuoteMeta(relation) + `(?:[ ,;]|$)`)
-	return c.Kind == "column" && slices.ContainsFunc(statements, dropping.MatchString)
+	return slices.ContainsFunc(statements, dropping.MatchString)
 }
