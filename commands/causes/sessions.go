@@ -43,7 +43,13 @@ func describeState(s postgres.Session) answer.Text {
 func (i inquiry) judgeBlockers() evidence {
 	sessions := i.judgeSessions("active")
 	_, isBlocked := i.findBlocker()
-	if i.Plan.Plan == nil || isBlocked {
+	if !i.Plan.GivenAsSQL || isBlocked {
+		return sessions
+	}
+
+	if fault := i.Plan.Fault; fault != nil {
+		sessions.text = answer.Textf("%v The statement was not planned. %v", sessions.text, command.Sentence(fault.Message))
+		sessions.fix = answer.Textf("Type %v and the whole statement.", answer.LiteralSpan("/db explain"))
 		return sessions
 	}
 

@@ -17,8 +17,9 @@ func TestTimeoutExplainsItsStatementWithoutValues(t *testing.T) {
 		timeout + "\nSTATEMENT: SELECT id FROM ticks WHERE code = 'secret'":                   "CREATE INDEX CONCURRENTLY ON public.ticks (code);",
 		"Failed query: select id from ticks order by id limit $1\nparams: secret\n" + timeout: "CREATE INDEX CONCURRENTLY ON public.ticks (id);",
 		timeout + "\nSTATEMENT: SELECT count(*) FROM ticks":                                   "dbbot found no index that would help this statement.",
-		timeout + "\nSTATEMENT: SELECT id FROM ticks WHERE code = 'secret' AND (":             "Paste the error with its statement",
-		timeout: "count only calls that have ended",
+		timeout + "\nSTATEMENT: SELECT id FROM ticks WHERE code = 'secret' AND (":             "The statement was not planned. PostgreSQL's parser rejects it",
+		timeout + "\nSTATEMENT: SELECT id FROM tocks WHERE code = 'secret'":                   "The statement was not planned.",
+		timeout: "count only calls that have ended, so they may lack it. Paste the error with its statement",
 	} {
 		expectFirstAnswer(t, text, team.paste(t, text, Orders, Reporting), want)
 	}
