@@ -35,7 +35,7 @@ type Report struct {
 	UntriedRoles   []string // the session could not act as these roles
 	LostKeys       []LostKey
 	Statements     StatementReport
-	Restrictions   []Restriction // without recorded statements, all of them; otherwise those that the statements may meet
+	Restrictions   []Restriction // if no recorded statement can be planned, all of them; otherwise those that the statements may meet
 }
 
 // Snapshot is the state of a scratch database at one moment.
@@ -66,6 +66,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
 	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
+	hasStatements := slices.ContainsFunc(s.statements, func(o outcome) bool { return o.wasTried && o.err == nil })
 	for _, pair := range pairTables(s.tables, after.tables) {
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
@@ -74,7 +75,13 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		}
 		if pair.before.StoresRows {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
+		} else if !hasStatements { // otherwise these show whether the application reads the columns
+			report.Findings = append(report.Findings, pair.findLostViewColumns()...)
 		}
+	}
+
+	if hasStatements {
+		report.Restrictions = ops.Filter(report.Restrictions, func(r Restriction) bool { return r.IsUsed })
 	}
 	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements)
 	return report, nil

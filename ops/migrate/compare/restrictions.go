@@ -83,9 +83,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 			namesColumn := strings.Contains(use.text, strings.ToLower(r.Name))
 			return r.Kind == NewConstraint && use.writes() || r.Kind != NewConstraint && namesColumn && (use.writes() || r.Kind != NewNotNull)
 		})
-		if r.IsUsed || len(workload.Statements) == 0 {
-			report.Restrictions = append(report.Restrictions, r)
-		}
+		report.Restrictions = append(report.Restrictions, r)
 	}
 }
 

@@ -96,3 +96,22 @@ func TestColumnWhoseDefaultBecomesTriggerStillWorks(t *testing.T) {
 		t.Errorf("filled columns = %v, want state but not slug", report.FilledColumns)
 	}
 }
+
+func TestStatementsThatCannotBePlannedHideNoChange(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = "CREATE TABLE notes (id int, tags text[]); CREATE VIEW report AS SELECT 1 AS id, 2 AS total, 3 AS share"
+	const migration = "ALTER TABLE notes ALTER tags TYPE jsonb USING to_jsonb(tags); DROP VIEW report; CREATE VIEW report AS SELECT 1 AS id"
+	const both = "notes.tags" + "The view report no longer has total, share."
+
+	for statement, want := range map[string]string{
+		"SELECT id FROM missing": both,
+		"SELECT tags FROM notes": "notes.tags",
+		"SELECT id FROM report":  "",
+	} {
+		report := compareMigration(t, owner, workloadOf(statement), schemaSQL, migration)
+		if got := formatAll(report.Restrictions, Restriction.String) + formatMessages(report.Findings); got != want {
+			t.Errorf("%s: got %q, want %q", statement, got, want)
+		}
+	}
+}

@@ -54,6 +54,22 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 	return findings
 }
 
+// findLostViewColumns finds the columns that a view lacks after it was dropped and created again. No statement names them.
+func (t tablePair) findLostViewColumns() []lint.Finding {
+	isLost := func(c column) bool { return t.findColumnAfter(c.Number).Name == "" }
+	names := ops.Map(ops.Filter(t.before.Columns, isLost), func(c column) string { return c.Name })
+	if len(names) == 0 {
+		return nil
+	}
+
+	return []lint.Finding{{
+		Rule: "drop-column", Level: lint.Warning, Table: string(t.after.Key),
+		Message: fmt.Sprintf("The view %s no longer has %s.", t.after.Key, ops.JoinNames(names, len(names))),
+		Why:     "Queries that read such a column fail.",
+		Plural:  access.Plural{Opening: "These views lose columns:", Name: t.after.Key.String(), Why: "Queries that read them fail."},
+	}}
+}
+
 func (s *Snapshot) listReaders(table TableKey) (roles []string) {
 	for _, p := range s.probes {
 		if p.table == table && p.command == "SELECT" && p.role != s.application.OwnerRole {
