@@ -31,6 +31,7 @@ var (
 	// asksWhoCalls matches the ways in which code finds out who runs it.
 	asksWhoCalls = lazyregexp.New(`(?i)auth"?\."?(?:uid|jwt|role|email)"?\s*\(|request\.jwt|` +
 		`\b(?:session_user|current_setting|has_\w+_privilege|pg_has_role)\b`)
+	word         = lazyregexp.New(`\w+`)
 	functionCall = lazyregexp.New(`(\w+)"?\s*\(`)
 	changesRows  = lazyregexp.New(`(?i)\b(?:insert\s+into|delete\s+from|update(?:\s+\S+){1,3}\s+set)\s`)
 	raisesError  = lazyregexp.New(`(?i)\braise\s+(?:exception|sqlstate|using|')`)
@@ -79,6 +80,18 @@ func (r *review) callsCallerCheck(key, body string) bool {
 	return slices.ContainsFunc(listCalledNames(sqltree.RemoveComments(body)), func(name string) bool {
 		return r.callerChecks()[name] && !strings.Contains(key, "."+name+"(")
 	})
+}
+
+// listWordsOfRowLookups returns the words of the functions that get a column from a condition, and read its table themselves.
+func (bodies functionBodies) listWordsOfRowLookups(condition *pg.Node, table string) (words []string) {
+	sqltree.Walk(condition, func(n *pg.Node) {
+		for _, body := range bodies[sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())] {
+			if own := word.FindAllString(body, -1); slices.Contains(own, table) && len(sqltree.ReferencedColumns(n)) > 0 {
+				words = append(words, own...)
+			}
+		}
+	})
+	return words
 }
 
 // selectsRowsOfCaller reports whether each part of a query has a condition that depends on who calls, like that of a policy.

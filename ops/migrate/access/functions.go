@@ -43,7 +43,7 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	wasAsOpen := usesRowsForAnyCaller(old) && !r.hasGuard(o.Key, old) && (!function.WritesRows() || old.WritesRows())
 	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
 	isHarmless := r.isHarmlessForAnyCaller(o.Key, function) || r.receivesForm(o.Key, function) || r.readsOnlyOpenTables(o, roles)
-	if wasAsOpen || isHarmless || r.isPublishedWithToken(o.Key) || r.hasGuard(o.Key, function) {
+	if wasAsOpen || isHarmless || r.isPublishedWithKey(o.Key) || r.hasGuard(o.Key, function) {
 		severity = ops.OK
 	}
 
@@ -67,7 +67,13 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 }
 
 func (r *review) hasGuard(key string, f schema.Function) bool {
-	return functionHasGuard.MatchString(f.Body) || r.callsCallerCheck(key, f.Body)
+	return functionHasGuard.MatchString(f.Body) || r.callsCallerCheck(key, f.Body) || r.wrapsFunctionThatAsksWhoCalls(f.Body)
+}
+
+// wrapsFunctionThatAsksWhoCalls reports whether a body does nothing but call such a function, usually one of a private schema.
+func (r *review) wrapsFunctionThatAsksWhoCalls(body string) bool {
+	match := onlyCall.FindStringSubmatch(sqltree.RemoveComments(body))
+	return match != nil && slices.ContainsFunc(r.bodies()[match[1]], asksWhoCalls.MatchString)
 }
 
 // isHarmlessForAnyCaller reports whether a function returns at most one key or number, and writes at most a counter of visits.
@@ -95,12 +101,40 @@ func (r *review) receivesForm(key string, f schema.Function) bool {
 	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedTo("anon", key)
 }
 
-// isPublishedWithToken reports whether a file grants a function to anon whose only argument is a token, as in the link of an e-mail.
-func (r *review) isPublishedWithToken(key string) bool {
-	parameters := ops.Filter(r.findDefinition(key).Node.GetCreateFunctionStmt().GetParameters(), func(p *pg.Node) bool {
-		return p.GetFunctionParameter().GetMode() != pg.FunctionParameterMode_FUNC_PARAM_TABLE
+// isPublishedWithKey reports whether a file grants a function to anon whose callers must know a random value: a token, as in
+// the link of an e-mail, or the id of a row that they cannot list. The id of a user or a team is no such value.
+func (r *review) isPublishedWithKey(key string) bool {
+	hasKey := false
+	for _, node := range r.findDefinition(key).Node.GetCreateFunctionStmt().GetParameters() {
+		p := node.GetFunctionParameter()
+		switch {
+		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
+		case strings.HasSuffix(p.GetName(), "token"), isUUID(p) && r.isIDOfUnlistedRow(p.GetName()):
+			hasKey = true
+		case isUUID(p):
+			return false
+		}
+	}
+	return hasKey && r.isGrantedTo("anon", key)
+}
+
+func isUUID(p *pg.FunctionParameter) bool {
+	return sqltree.UnqualifiedName(p.GetArgType().GetNames()) == "uuid"
+}
+
+// isIDOfUnlistedRow judges a parameter by its name. For p_lead_id, there must be a table such as leads.
+func (r *review) isIDOfUnlistedRow(parameter string) bool {
+	match := idParameter.FindStringSubmatch(parameter)
+	if match == nil || namesPeople.MatchString(parameter) {
+		return false
+	}
+
+	return slices.ContainsFunc([]string{match[1], match[1] + "s"}, func(name string) bool {
+		key := schema.RelationKey("public", name)
+		table, exists := r.after.Find(key)
+		canList := func(role string) bool { return isSameForAllCallers(r.after, key, table, role, "SELECT") }
+		return exists && !slices.ContainsFunc(publicRoles, canList)
 	})
-	return len(parameters) == 1 && strings.HasSuffix(parameters[0].GetFunctionParameter().GetName(), "token") && r.isGrantedTo("anon", key)
 }
 
 // readsOnlyOpenTables reports whether a function of the plan only reads what its callers can read themselves.
@@ -161,6 +195,10 @@ func usesRowsForAnyCaller(f schema.Function) bool {
 var (
 	functionUsesRows = lazyregexp.New(`(?i)\b(?:select|insert|update|delete|perform|execute|merge|truncate)\b`)
 	usesOldRows      = lazyregexp.New(`(?i)\b(?:from|update|perform|execute|merge|truncate|call)\b`)
+	idParameter      = lazyregexp.New(`^(?:\w?_)?(\w+)_id$`)
+	namesPeople      = lazyregexp.New(`user|profile|owner|account|member|customer|client|org|team|tenant|workspace|company|project|group`)
+	// onlyCall matches a body such as SELECT private.cancel($1).
+	onlyCall = lazyregexp.New(`(?i)^\s*(?:begin\s+)?(?:select|perform|return)\s+(?:\*\s+from\s+)?(?:\w+\.)?(\w+)\s*\([^();]*\)[\s;]*(?:end[\s;]*)?$`)
 	// incrementOfCounter matches a statement such as UPDATE posts SET views = views + 1 WHERE id = $1.
 	incrementOfCounter = lazyregexp.New(`(?i)\bupdate\s+[\w."]+\s+set\s+` +
 		`(?:\w+_)?(?:view|click|visit|download|play)s?(?:_count)?\s*=[\w\s(),.]+\+\s*1\s+where\s[^;)]*`)

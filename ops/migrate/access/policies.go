@@ -122,7 +122,9 @@ func (r *review) describeRisk(o changedObject, change policyChange, role string)
 			if !r.before.IsBoundBy(old, role, privilege) && canHoldWithout(condition, MayAskForCaller) {
 				return "allows rows without asking who calls"
 			}
-			if weakening := describeWeakening(oldConditions[i], condition, table, r.addedColumns[o.Key]); weakening != "" {
+
+			indirectColumns := r.bodies().listWordsOfRowLookups(condition, table)
+			if weakening := describeWeakening(oldConditions[i], condition, table, r.addedColumns[o.Key], indirectColumns); weakening != "" {
 				return weakening
 			}
 		}

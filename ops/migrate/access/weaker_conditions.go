@@ -11,8 +11,8 @@ import (
 
 // describeWeakening says in which way a new condition is less tied to the caller than the old one, or returns "". A column
 // that the plan adds may take the place of the old ones. If the old condition allowed only the caller's own rows, the new one must
-// still ask for the owner, or for a role such as that of an administrator.
-func describeWeakening(old, now *pg.Node, table string, addedColumns []column) string {
+// still ask for the owner, or for a role such as that of an administrator. Functions of the new condition check indirectColumns.
+func describeWeakening(old, now *pg.Node, table string, addedColumns []column, indirectColumns []string) string {
 	opensRows := slices.ContainsFunc(listAlternatives(now), func(alternative *pg.Node) bool {
 		return canHoldWithout(alternative, MayAskForCaller) && (old == nil || !narrowsAlternatives(old, alternative))
 	})
@@ -20,7 +20,8 @@ func describeWeakening(old, now *pg.Node, table string, addedColumns []column) s
 		return !requiresOwnerOrRole(now, table, owner)
 	})
 	tiedColumns := listTiedColumns(now, table)
-	lostColumns := listMissing(listTiedColumns(old, table), slices.Concat(tiedColumns, listColumnsOfDroppedAlternatives(old, now, table)))
+	keptColumns := slices.Concat(tiedColumns, indirectColumns, listColumnsOfDroppedAlternatives(old, now, table))
+	lostColumns := listMissing(listTiedColumns(old, table), keptColumns)
 	needsNoPositiveCheck := canHoldBy(now, func(part *pg.Node) bool {
 		return countNodes(part, isNegation) > 0 || countNodes(part, MayAskForCaller) == 0
 	})
@@ -74,7 +75,7 @@ func listColumnsOfDroppedAlternatives(old, now *pg.Node, table string) (columns 
 func FilterStaysTiedToCaller(old, now *pg.Node, table string, readers []string) bool {
 	areOfSupabase := isSubset(readers, append(slices.Clone(publicRoles), "service_role"))
 	askedForCaller := old != nil && !canHoldWithout(old, MayAskForCaller)
-	return areOfSupabase && askedForCaller && now != nil && describeWeakening(old, now, table, nil) == ""
+	return areOfSupabase && askedForCaller && now != nil && describeWeakening(old, now, table, nil, nil) == ""
 }
 
 // isNegation ignores a part such as NOT is_locked, which says nothing about the caller.

@@ -133,3 +133,65 @@ func TestViewForOwnRoleAtSupabaseIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionThatFilePublishesForUnlistedRowIsNoWarning(t *testing.T) {
+	history := createProtected("leads", "id uuid, note text", "FOR SELECT USING (is_admin())") +
+		createProtected("posts", "id uuid, note text", "FOR SELECT USING (note <> '')") +
+		createProtected("teams", "id uuid", "FOR SELECT USING (is_admin())")
+	function := func(arguments string) string {
+		return "CREATE FUNCTION f(" + arguments + ") RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = '' " +
+			"AS 'UPDATE public.leads SET note = NULL WHERE id = $1';"
+	}
+	const publish = "GRANT EXECUTE ON FUNCTION f TO anon"
+
+	for sql, want := range map[string]string{
+		function("p_lead_id uuid, note text") + publish:  "",
+		function("_lead_id uuid") + publish:              "",
+		function("_lead_id uuid"):                        "no-row-security",
+		function("lead_id bigint") + publish:             "no-row-security",
+		function("post_id uuid") + publish:               "no-row-security",
+		function("team_id uuid") + publish:               "no-row-security",
+		function("ticket_id uuid") + publish:             "no-row-security",
+		function("lead_id uuid, user_id uuid") + publish: "no-row-security",
+	} {
+		if got := listWarnedRules(history, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestWrapperIsJudgedLikeFunctionThatItCalls(t *testing.T) {
+	const options = " RETURNS void SECURITY DEFINER SET search_path = '' "
+	history := "CREATE SCHEMA private;" +
+		"CREATE FUNCTION private.leave()" + options + "LANGUAGE sql AS 'DELETE FROM public.profiles WHERE id = auth.uid()';" +
+		"CREATE FUNCTION private.clear()" + options + "LANGUAGE sql AS 'DELETE FROM public.profiles';"
+
+	for body, want := range map[string]string{
+		"sql AS 'SELECT private.leave();'":                          "",
+		"plpgsql AS 'BEGIN PERFORM private.leave(); END;'":          "",
+		"sql AS 'SELECT private.leave(); SELECT private.clear()'":   "no-row-security",
+		"sql AS 'SELECT private.leave(); DELETE FROM public.teams'": "no-row-security",
+	} {
+		if got := listWarnedRules(history, "CREATE FUNCTION f()"+options+"LANGUAGE "+body); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", body, got, want)
+		}
+	}
+}
+
+func TestCheckThatMovesIntoFunctionIsStillCheck(t *testing.T) {
+	function := func(name, query string) string {
+		return "CREATE FUNCTION " + name + "(row_id int) RETURNS bool LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + query + "';"
+	}
+	history := createProtected("pairs", "id int, a uuid, b uuid", "TO authenticated USING (auth.uid() = a OR auth.uid() = b)") +
+		function("is_partner", "SELECT auth.uid() IN (a, b) FROM public.pairs WHERE id = row_id") +
+		function("is_guest", "SELECT auth.uid() IN (a, b) FROM public.visits WHERE id = row_id") +
+		function("is_signed_in", "SELECT auth.uid() IS NOT NULL FROM public.pairs WHERE id = row_id")
+	const warning = "authenticated can use other rows of pairs, because the policy pa no longer checks a, b."
+
+	expectWarnings(t, history, map[string]string{
+		"ALTER POLICY pa ON pairs USING (is_partner(id))":   "",
+		"ALTER POLICY pa ON pairs USING (is_partner(1))":    warning,
+		"ALTER POLICY pa ON pairs USING (is_guest(id))":     warning,
+		"ALTER POLICY pa ON pairs USING (is_signed_in(id))": warning,
+	})
+}
