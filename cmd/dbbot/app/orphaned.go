@@ -21,6 +21,8 @@ const (
 
 // deleteOrphanedBranches regularly deletes the branches of rehearsals at Neon, until ctx ends.
 func (a *App) deleteOrphanedBranches(ctx context.Context) {
+	a.State.WaitForFirstOpenAttempt(ctx) // the result of the task is stored there
+
 	for ; ctx.Err() == nil; ops.Sleep(ctx, branchCheckInterval) {
 		for _, d := range a.config.Databases {
 			if branches, isNeon := services.FindBranchSource(a.config, d); isNeon {
@@ -32,6 +34,8 @@ func (a *App) deleteOrphanedBranches(ctx context.Context) {
 
 // removeOrphanedBackupParts returns when it has succeeded once for each database, or when ctx ends.
 func (a *App) removeOrphanedBackupParts(ctx context.Context) {
+	a.State.WaitForFirstOpenAttempt(ctx) // the result of the task is stored there
+
 	pending := ops.Filter(a.config.Databases, func(d config.Database) bool { return d.Backup != nil })
 	for ; ctx.Err() == nil; ops.Sleep(ctx, backupCleanupRetryDelay) {
 		pending = ops.Filter(pending, func(d config.Database) bool {
