@@ -6,11 +6,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -28,7 +28,10 @@ func StartManagedProxy(tb testing.TB, databaseURL string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.FailOnError(tb, err)
 	ctx, closeConnections := context.WithCancel(context.Background())
-	d := &managedProxy{ctx: ctx, serverAddress: u.Host, certificate: certificate(), serverPIDs: map[uint32]uint32{}}
+	d := &managedProxy{ctx: ctx, serverAddress: u.Host, serverPIDs: map[uint32]uint32{}}
+	d.tlsConfig = &tls.Config{ // these algorithms are the fastest, and tests open thousands of connections
+		Certificates: []tls.Certificate{NewCertificate(tb, 24*time.Hour)}, CurvePreferences: []tls.CurveID{tls.X25519},
+	}
 	d.goroutines.Go(func() { d.acceptClients(listener) })
 	tb.Cleanup(func() {
 		_ = listener.Close()
@@ -44,7 +47,7 @@ func StartManagedProxy(tb testing.TB, databaseURL string) string {
 type managedProxy struct {
 	ctx           context.Context // ends with the test
 	serverAddress string
-	certificate   tls.Certificate
+	tlsConfig     *tls.Config
 	goroutines    sync.WaitGroup
 
 	mu         sync.Mutex
@@ -78,7 +81,7 @@ func (m *managedProxy) handleClient(client net.Conn) error {
 			_, err = client.Write([]byte("N"))
 		case *pgproto3.SSLRequest:
 			_, err = client.Write([]byte("S"))
-			client, isEncrypted = tls.Server(client, &tls.Config{Certificates: []tls.Certificate{m.certificate}}), true
+			client, isEncrypted = tls.Server(client, m.tlsConfig), true
 		case *pgproto3.CancelRequest:
 			m.mu.Lock()
 			request.ProcessID = m.serverPIDs[request.ProcessID]
@@ -157,11 +160,4 @@ func forwardedParameters(parameters map[string]string) map[string]string {
 		}
 	}
 	return forwarded
-}
-
-// certificate returns a certificate for 127.0.0.1 that no authority has signed.
-func certificate() tls.Certificate {
-	server := httptest.NewTLSServer(nil)
-	defer server.Close()
-	return server.TLS.Certificates[0]
 }

@@ -2,14 +2,9 @@ package pgtest
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"io"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -87,21 +82,12 @@ func StartFakeServer(t *testing.T, wantText string) string {
 // StartTLSServer starts a server with a certificate for 127.0.0.1 or for another name, and returns the file of the authority.
 func StartTLSServer(t *testing.T, ends time.Duration, names ...string) (databaseURL, authority string) {
 	t.Helper()
-	key := Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	form := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "shop"},
-		NotBefore: time.Now().Add(-100 * 24 * time.Hour), NotAfter: time.Now().Add(ends),
-		DNSNames: names, IsCA: true, BasicConstraintsValid: true,
-	}
-	if len(names) == 0 {
-		form.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
-	}
-	der := Must(x509.CreateCertificate(rand.Reader, form, form, &key.PublicKey, key))
+	certificate := clustertest.NewCertificate(t, ends, names...)
 	dir := clustertest.CreateServerDir(t)
 	authority = filepath.Join(dir, "cert.pem")
 	for file, block := range map[string]*pem.Block{
-		authority:                     {Type: "CERTIFICATE", Bytes: der},
-		filepath.Join(dir, "key.pem"): {Type: "PRIVATE KEY", Bytes: Must(x509.MarshalPKCS8PrivateKey(key))},
+		authority:                     {Type: "CERTIFICATE", Bytes: certificate.Certificate[0]},
+		filepath.Join(dir, "key.pem"): {Type: "PRIVATE KEY", Bytes: Must(x509.MarshalPKCS8PrivateKey(certificate.PrivateKey))},
 	} {
 		testkit.FailOnError(t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
 	}
