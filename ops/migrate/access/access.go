@@ -78,6 +78,7 @@ var rules = []rule{
 	{"changed-access", ops.Warning, (*review).checkChangedAccess, ""},
 	{"changed-access", ops.Warning, (*review).checkOpenPolicies, ""},
 	{"changed-access", ops.Warning, (*review).checkPrivateColumns, ""},
+	{"changed-access", ops.Warning, (*review).checkRoleColumns, "So everyone who signs up can become an administrator."},
 	{"changed-access", ops.Warning, (*review).checkHiddenColumns, "Queries that read all columns, or one of the others, fail."},
 	{"policy-changed", ops.Warning, (*review).checkChangedPolicies, "A wider condition shows rows of other users. A narrower one hides rows without an error."},
 	{"no-row-security", ops.Warning, (*review).checkExposedRows, ""},

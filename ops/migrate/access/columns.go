@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -43,6 +44,12 @@ func (r *review) findAddedColumns() map[string][]column {
 		added[key] = slices.DeleteFunc(columns, func(c column) bool { return slices.Contains(old, c.name) })
 	}
 	return added
+}
+
+// listChangedAndExtendedObjects also returns the tables that only get new columns.
+func (r *review) listChangedAndExtendedObjects() []changedObject {
+	keys := slices.AppendSeq(ops.Map(r.changed, func(o changedObject) string { return o.Key }), maps.Keys(r.addedColumns))
+	return r.pairObjects(slices.Compact(slices.Sorted(slices.Values(keys))))
 }
 
 // changeColumns applies a CREATE TABLE or an ALTER TABLE.

@@ -95,9 +95,15 @@ func (r *review) findExposedView(o changedObject, definition Statement) Finding 
 		return Finding{}
 	}
 
-	f := Finding{Table: o.Key, Why: "The view reads with its owner's rights, so row security does not apply."}
-	opening := formatRoleList(roles) + " can read protected rows through the views"
-	f.Plural = Plural{opening, schema.DisplayName(o.Key), "They read with their owner's rights, so row security does not apply."}
+	verbs := "read"
+	canWrite := o.After.IsUpdatableView && containsOnly(roles, func(role string) bool { return r.after.HasGrant(role, "UPDATE", o.After) })
+	if canWrite {
+		verbs = "read and change"
+	}
+
+	f := Finding{Table: o.Key, Why: "The view runs with its owner's rights, so row security does not apply."}
+	opening := formatRoleList(roles) + " can " + verbs + " protected rows through the views"
+	f.Plural = Plural{opening, schema.DisplayName(o.Key), "They run with their owner's rights, so row security does not apply."}
 	switch query := definition.Node.GetViewStmt().GetQuery().GetSelectStmt(); {
 	case showsOnlyCounts(query):
 		f.Severity, f.Why = ops.OK, "The view only counts them."
@@ -105,13 +111,17 @@ func (r *review) findExposedView(o changedObject, definition Statement) Finding 
 		f.Severity, f.Why = ops.OK, "No caller of Supabase's API has these roles."
 	case !wasInvoker && isSubset(roles, publicRoles) && r.selectsRowsOfCaller(query):
 		f.Severity, f.Why = ops.OK, "Its filter asks who calls, and applies instead of row security."
+	case wasInvoker && definition.Tag != "ALTER VIEW":
+		f.Severity, f.Why = ops.Critical, "It is recreated without security_invoker, so row security no longer applies."
+		f.Plural = Plural{}
 	}
 
 	f.SaferSQL = "ALTER VIEW " + safersql.Relation(o.Key) + " SET (security_invoker = true);"
 	if r.State.Version != 0 && r.State.Version < 15 {
 		f.SaferSQL = "REVOKE SELECT ON " + safersql.Relation(o.Key) + " FROM anon, authenticated;"
 	}
-	return f.withMessage("%s can read rows of %s through the view %s.", formatRoleList(roles), schema.DisplayName(source), schema.DisplayName(o.Key))
+	const format = "%s can %s rows of %s through the view %s."
+	return f.withMessage(format, formatRoleList(roles), verbs, schema.DisplayName(source), schema.DisplayName(o.Key))
 }
 
 func showsOnlyCounts(query *pg.SelectStmt) bool {

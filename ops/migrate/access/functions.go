@@ -109,7 +109,7 @@ func (r *review) isPublishedWithKey(key string) bool {
 		p := node.GetFunctionParameter()
 		switch {
 		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
-		case strings.HasSuffix(p.GetName(), "token"), isUUID(p) && r.isIDOfUnlistedRow(p.GetName()):
+		case strings.Contains(p.GetName(), "token") && isTextOrUUID(p), isUUID(p) && r.isIDOfUnlistedRow(p.GetName()):
 			hasKey = true
 		case isUUID(p):
 			return false
@@ -120,6 +120,10 @@ func (r *review) isPublishedWithKey(key string) bool {
 
 func isUUID(p *pg.FunctionParameter) bool {
 	return sqltree.UnqualifiedName(p.GetArgType().GetNames()) == "uuid"
+}
+
+func isTextOrUUID(p *pg.FunctionParameter) bool {
+	return textType.MatchString(sqltree.UnqualifiedName(p.GetArgType().GetNames()))
 }
 
 // isIDOfUnlistedRow judges a parameter by its name. For p_lead_id, there must be a table such as leads.

@@ -236,7 +236,10 @@ func (r *review) checkMissingGrants() {
 
 		const why = "Its readers may then see hidden rows."
 		for _, option := range o.Before.Options {
-			if !slices.Contains(o.After.Options, option) && r.findDefinition(o.Key).Tag != "ALTER VIEW" {
+			isReported := option == "security_invoker" && slices.ContainsFunc(r.findings, func(f Finding) bool {
+				return f.Rule == "no-row-security" && f.Table == o.Key && f.Severity == ops.Critical
+			})
+			if !slices.Contains(o.After.Options, option) && r.findDefinition(o.Key).Tag != "ALTER VIEW" && !isReported {
 				sql := "ALTER VIEW " + safersql.Relation(o.Key) + " SET (" + option + " = true);"
 				add(Finding{Why: why, SaferSQL: sql}, "%s is recreated without %s.", name, ops.PrintableName(option))
 			}

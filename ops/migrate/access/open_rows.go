@@ -2,7 +2,6 @@ package access
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
@@ -57,8 +56,7 @@ func (r *review) opensSomeRows(o changedObject, policy schema.Policy, role, priv
 
 // checkPrivateColumns finds secrets and contact data that all callers of Supabase's API can read after the plan, and could not before.
 func (r *review) checkPrivateColumns() {
-	keys := slices.AppendSeq(ops.Map(r.changed, func(o changedObject) string { return o.Key }), maps.Keys(r.addedColumns))
-	for _, o := range r.pairObjects(slices.Compact(slices.Sorted(slices.Values(keys)))) {
+	for _, o := range r.listChangedAndExtendedObjects() {
 		var roles, columns []string
 		for _, role := range r.listAPIRoles() {
 			if exposed := r.listNewlyExposedColumns(o, role); len(exposed) > 0 {

@@ -107,6 +107,7 @@ WITH RECURSIVE ours AS MATERIALIZED (
     'Options', (SELECT json_agg(split_part(x, '=', 1)) FROM unnest(own.reloptions) x WHERE o.relkind = 'v' AND split_part(x, '=', 2) ~* '^(t|on|y|1)'),
     'Dependents', (SELECT json_agg(json_build_object('Column', coalesce(attname, ''), 'What', what, 'On', place) ORDER BY what)
       FROM dependents d LEFT JOIN pg_attribute a ON a.attrelid = o.oid AND a.attnum = d.number AND d.number > 0 WHERE (d.class, d.oid) = ('pg_class'::regclass, o.oid)),
+    'IsUpdatableView', CASE WHEN $2 AND o.relkind = 'v' THEN pg_relation_is_updatable(o.oid, false) > 0 END, -- it takes locks
     'Secured', own.relrowsecurity,
     'Forced', own.relforcerowsecurity,
     'Columns', (SELECT json_agg(json_build_object('Name', attname, 'Type', format_type(atttypid, atttypmod), 'NotNull', attnotnull, 'Default', atthasdef, 'Of', y.key,
@@ -180,7 +181,7 @@ SELECT json_build_object(
       'IsTriggerFunction', class = 'pg_proc'::regclass AND NOT called,
       'Function', (SELECT json_build_object('RunsAsOwner', prosecdef, 'Body', coalesce(pg_get_function_sqlbody(p.oid), prosrc),
           'ResultType', (SELECT typname FROM pg_type t WHERE t.oid = prorettype), 'ReturnsSet', proretset, 'SetsSearchPath', EXISTS (SELECT FROM unnest(proconfig) c WHERE c LIKE 'search\_path=%'))
-        FROM pg_proc p WHERE class = 'pg_proc'::regclass AND p.oid = objects.oid AND (prosecdef OR $2 AND called)),
+        FROM pg_proc p WHERE class = 'pg_proc'::regclass AND p.oid = objects.oid AND (prosecdef OR $2)),
       'Besides', json_build_array(json_build_object('Role', pg_get_userbyid(nspowner), 'Right', 'DROP'))))
     FROM objects WHERE $1::text[] IS NULL OR kind NOT LIKE 'function %' OR name = ANY ($1)),
   'UTC', current_setting('TimeZone') IN ('UTC', 'Etc/UTC', 'GMT', 'Etc/GMT', 'Zulu', 'Universal', 'Etc/Universal', 'Etc/Zulu'),

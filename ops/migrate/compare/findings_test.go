@@ -287,3 +287,21 @@ func TestRenamedColumnInPolicyIsNoNewCondition(t *testing.T) {
 		}
 	}
 }
+
+func TestViewThroughWhichRolesCanWriteSaysSo(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = `CREATE TABLE notes (id int); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
+		CREATE VIEW safe WITH (security_invoker) AS SELECT id FROM notes; GRANT SELECT ON safe TO anon`
+
+	for sql, want := range map[string]string{
+		"CREATE VIEW v AS SELECT id FROM notes; GRANT ALL ON v TO anon":          "anon can read and change rows of notes through the view v.",
+		"CREATE VIEW v AS SELECT id FROM notes; GRANT SELECT ON v TO anon":       "anon can read rows of notes through the view v.",
+		"CREATE VIEW v AS SELECT DISTINCT id FROM notes; GRANT ALL ON v TO anon": "anon can read rows of notes through the view v.",
+		"CREATE OR REPLACE VIEW safe AS SELECT id FROM notes":                    "anon can read rows of notes through the view safe.",
+	} {
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, sql)); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}

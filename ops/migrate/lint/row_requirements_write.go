@@ -32,6 +32,7 @@ func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
 	_, otherTables := sqltree.SearchCondition(n)
 	switch {
 	case len(j.plan.countQueries) >= maxCountQueries:
+	case n.GetInsertStmt() != nil && j.mayInsertVariable():
 	case n.GetInsertStmt() != nil:
 		return append(j.uniqueKeyRequirementsForInsert(n.GetInsertStmt()), j.referenceRequirementsForInsert()...)
 	case n.GetUpdateStmt() != nil && len(otherTables) > 0:
@@ -43,6 +44,20 @@ func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
 		return j.referenceRequirementsForDelete(n.GetDeleteStmt())
 	}
 	return nil
+}
+
+// mayInsertVariable reports whether an INSERT of a DO block names something although it reads no table. A query of existing rows
+// would take such a variable for a column.
+func (j *judgedStatement) mayInsertVariable() bool {
+	if j.file.Script.Statements[j.index].Node.GetDoStmt() == nil {
+		return false
+	}
+
+	rows, _ := j.insertedRows()
+	if query := j.Node.GetInsertStmt().GetSelectStmt().GetSelectStmt(); len(query.GetFromClause()) == 0 {
+		rows = append(rows, query.GetTargetList()...)
+	}
+	return slices.ContainsFunc(rows, func(row *pg.Node) bool { return len(sqltree.ReferencedColumns(row)) > 0 })
 }
 
 func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requirements []RowRequirement) {

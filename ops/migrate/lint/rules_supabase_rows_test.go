@@ -88,6 +88,8 @@ func TestFunctionThatFilePublishesForTokenIsNoWarning(t *testing.T) {
 
 	for sql, want := range map[string]string{
 		function("p_token text") + publish:         "",
+		function("token_param text") + publish:     "",
+		function("tokens int") + publish:           "no-row-security",
 		function("p_token text"):                   "no-row-security",
 		function("email text") + publish:           "no-row-security",
 		function("token text, who uuid") + publish: "no-row-security",

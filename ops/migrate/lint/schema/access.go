@@ -30,11 +30,12 @@ type Access struct {
 	IsTriggerFunction bool        // only triggers can call the function
 	Function          Function    // zero for other objects
 
-	StoresRows  bool
-	IsPartition bool
-	Sources     []string // keys of the relations that a view reads
-	ViewSQL     string   // only if the plan defines the view
-	CopiedFrom  []string // keys of the relations from which the plan copies rows
+	StoresRows      bool
+	IsPartition     bool
+	IsUpdatableView bool     // only known after a rehearsal
+	Sources         []string // keys of the relations that a view reads
+	ViewSQL         string   // only if the plan defines the view
+	CopiedFrom      []string // keys of the relations from which the plan copies rows
 }
 
 // replaceRole gives the ownership and the grants of a role to another one.

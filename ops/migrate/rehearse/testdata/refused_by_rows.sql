@@ -18,6 +18,14 @@ INSERT INTO links VALUES (1, 1, 'a', 'a'), (2, 2, 'a', 'b'), (3, 77, NULL, NULL)
 INSERT INTO accounts (email) SELECT 'A' || n / 2 FROM generate_series(1, 20) n;
 INSERT INTO notes (body) VALUES ('x');
 
+-- file: variable_named_like_key
+DO $$ DECLARE id int := 70; BEGIN INSERT INTO documents VALUES (id, 1); END $$;
+-- file: variable_named_like_key_in_select
+DO $$ DECLARE id int := 71; BEGIN INSERT INTO documents (id, owner_id) SELECT id, 1; END $$;
+-- file: variable_named_like_key_in_second_row
+DO $$ DECLARE id int := 72; BEGIN INSERT INTO documents VALUES (73, 1), (id + 0, 1); DELETE FROM documents d WHERE d.id >= 70; END $$;
+-- file: existing_key_in_block, refused
+DO $$ BEGIN INSERT INTO documents VALUES (1, 1); END $$;
 -- file: backfill_leaves_a_row, refused
 ALTER TABLE links ADD COLUMN owner_id int;
 UPDATE links l SET owner_id = d.owner_id FROM documents d WHERE d.id = l.document_id;
