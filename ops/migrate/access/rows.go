@@ -214,7 +214,7 @@ func (change accessChange) describe() Finding {
 		case "read and insert":
 			f = f.withMessage("%s can now read all rows of %s, and insert rows with any values.", roles, tables)
 		}
-		f.SaferSQL = "-- unless they should: keep row security on, with a policy that selects their own rows"
+		f.SaferSQL = "-- if users should only have their own rows, select these with a policy"
 		isNewPublicList := verbs == "read" && change.isNewTable
 		if isSideEffect {
 			f.Severity = ops.Critical
