@@ -76,17 +76,21 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section 
 	return ops.Filter(paragraphs, func(s *answer.Section) bool { return len(s.Summary) > 0 })
 }
 
-// dataLossParagraph is red only if the plan is critical, because only then approvers must type the database's name. An
-// UPDATE that fills many rows is a warning.
-func (m migrationPreview) dataLossParagraph() *answer.Section {
-	severity, headline := ops.Warning, "Data may be lost."
+// judgeDataLoss is critical only if the plan is, because only then approvers must type the database's name. An UPDATE that
+// fills many rows is a warning.
+func (m migrationPreview) judgeDataLoss() (severity ops.Severity, headline string) {
+	severity, headline = ops.Warning, "Data may be lost."
 	if m.severity() == ops.Critical {
 		severity = ops.Critical
 	}
 	if lint.WorstUnallowedLevel(m.dataLossFindings()) == lint.Severe {
 		headline = "Data will be lost."
 	}
+	return severity, headline
+}
 
+func (m migrationPreview) dataLossParagraph() *answer.Section {
+	severity, headline := m.judgeDataLoss()
 	losses := ops.Map(m.dataLossFindings(), m.describeLoss)
 	losses = losses[:min(len(losses), maxShownLosses)]
 	if len(losses) > 0 {

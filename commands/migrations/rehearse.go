@@ -99,7 +99,9 @@ func (m *migrationPreview) listUnknownLockedTables() (names []string) {
 // describeFailureRisk returns the beginning of the title. Only PostgreSQL's answers are certain: a rehearsal, and counted rows.
 func (m migrationPreview) describeFailureRisk() string {
 	failure := m.rehearsal.Failure
-	hasConflictingRows := func(f lint.Finding) bool { return f.PredictsRefusal() && f.Rule == "rows-in-the-way" }
+	hasConflictingRows := func(f lint.Finding) bool {
+		return f.PredictsRefusal() && (f.Rule == "rows-in-the-way" || f.IsConfirmed)
+	}
 	switch {
 	case failure != nil && failure.Certain, slices.ContainsFunc(m.findings, hasConflictingRows):
 		return "Will fail: "

@@ -94,7 +94,8 @@ func (m migrationPreview) title() string {
 func (m migrationPreview) summarizeRisks() string {
 	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
 	if len(m.dataLossFindings()) > 0 {
-		sentences = append(sentences, "Data will be lost.")
+		_, headline := m.judgeDataLoss()
+		sentences = append(sentences, headline)
 	}
 
 	sentences = append(sentences, m.summarizeLinterWarnings(), m.rehearsalLead())
@@ -128,8 +129,9 @@ func (m migrationPreview) dataLossSection() *answer.Section {
 		return nil
 	}
 
+	severity, _ := m.judgeDataLoss()
 	section := &answer.Section{
-		ID: "data_loss", Title: "Data loss", Severity: ops.Critical,
+		ID: "data_loss", Title: "Data loss", Severity: severity,
 		Summary: answer.PlainText(ops.FormatCount(len(losses), "statement")),
 	}
 

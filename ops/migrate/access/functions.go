@@ -43,7 +43,7 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 	wasAsOpen := usesRowsForAnyCaller(old) && !r.hasGuard(o.Key, old) && (!function.WritesRows() || old.WritesRows())
 	wasAsOpen = wasAsOpen && old.ResultType == function.ResultType && old.ReturnsSet == function.ReturnsSet
 	isHarmless := r.isHarmlessForAnyCaller(o.Key, function) || r.receivesForm(o.Key, function) || r.readsOnlyOpenTables(o, roles)
-	if wasAsOpen || isHarmless || r.isPublishedWithKey(o.Key) || r.hasGuard(o.Key, function) {
+	if wasAsOpen || isHarmless || r.isPublishedWithKey(o) || r.hasGuard(o.Key, function) {
 		severity = ops.OK
 	}
 
@@ -101,11 +101,11 @@ func (r *review) receivesForm(key string, f schema.Function) bool {
 	return f.WritesRows() && !usesOldRows.MatchString(code) && !strings.Contains(arguments, "uuid") && r.isGrantedTo("anon", key)
 }
 
-// isPublishedWithKey reports whether a file grants a function to anon whose callers must know a random value: a token, as in
+// isPublishedWithKey reports whether anon is meant to call a function whose callers must know a random value: a token, as in
 // the link of an e-mail, or the id of a row that they cannot list. The id of a user or a team is no such value.
-func (r *review) isPublishedWithKey(key string) bool {
+func (r *review) isPublishedWithKey(o changedObject) bool {
 	hasKey := false
-	for _, node := range r.findDefinition(key).Node.GetCreateFunctionStmt().GetParameters() {
+	for _, node := range r.findDefinition(o.Key).Node.GetCreateFunctionStmt().GetParameters() {
 		p := node.GetFunctionParameter()
 		switch {
 		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
@@ -115,7 +115,9 @@ func (r *review) isPublishedWithKey(key string) bool {
 			return false
 		}
 	}
-	return hasKey && r.isGrantedTo("anon", key)
+
+	wasPublished := o.Before.Function.RunsAsOwner && slices.Contains(o.Before.Grants, schema.Grant{Role: "anon", Right: "EXECUTE"})
+	return hasKey && (wasPublished || r.isGrantedTo("anon", o.Key))
 }
 
 func isUUID(p *pg.FunctionParameter) bool {

@@ -114,13 +114,15 @@ func (r *review) compareGrantOn(s Statement, key, objectKind, name string) []acc
 	if !g.GetIsGrant() { // a migration often revokes from PUBLIC before it grants to some roles
 		changed = ops.Filter(changed, func(role string) bool { return role != "" })
 	}
-	if len(changed) == 0 {
+
+	after, exists := r.after.Find(key)
+	wasSkipped := s.IsConditional && !g.GetIsGrant() && !r.isSimulated && key != "" && !exists // the IF of its block asks for the object
+	if len(changed) == 0 || wasSkipped {
 		return nil
 	}
 
 	kind := r.newChangeKind(s)
 	kind.objectKind = objectKind
-	after, _ := r.after.Find(key)
 	if kind.isLoss = !g.GetIsGrant(); kind.isLoss {
 		kind.isExpected = word != "schema" && r.isExpectedRevoke(key, after, changed)
 	} else {
@@ -273,6 +275,7 @@ func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others str
 	case !o.IsNew:
 	case o.After.StoresRows && !o.After.IsPartition:
 		return r.State.CommonGrants[schemaName], "other tables"
+	case kind == "function" && r.State.ExposesNewTables && r.isGrantedTo("service_role", o.Key): // the file says who may call it
 	case kind == "function" && !o.After.IsTriggerFunction:
 		return r.State.CommonGrants["function "+schemaName], "other functions"
 	case kind == "schema":

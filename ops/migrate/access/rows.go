@@ -214,7 +214,7 @@ func (change accessChange) describe() Finding {
 		case "read and insert":
 			f = f.withMessage("%s can now read all rows of %s, and insert rows with any values.", roles, tables)
 		}
-		f.SaferSQL = "-- if users should only have their own rows, select these with a policy"
+		f.SaferSQL = "-- unless all rows are meant to be open, limit the policy to each user's own rows"
 		isNewPublicList := verbs == "read" && change.isNewTable
 		if isSideEffect {
 			f.Severity = ops.Critical

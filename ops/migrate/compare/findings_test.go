@@ -305,3 +305,17 @@ func TestViewThroughWhichRolesCanWriteSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestRevokeThatBlockSkipsIsNoWarning(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	const schemaSQL = "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1'; GRANT ALL ON FUNCTION f TO web"
+
+	for name, want := range map[string]string{"f": "web can no longer use the function f().", "missing": ""} {
+		sql := "DO $$ BEGIN IF to_regprocedure('" + name + "()') IS NOT NULL THEN " +
+			"REVOKE ALL ON FUNCTION " + name + "() FROM PUBLIC, web; END IF; END $$"
+		if got := formatMessages(lintMigration(t, owner, schemaSQL, sql)); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

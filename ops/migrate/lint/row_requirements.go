@@ -280,6 +280,17 @@ func (j *judgedStatement) countRows(r RowRequirement) (rows int64, isCounted boo
 	return rows, isCounted
 }
 
+// hasUnchangedRows reports whether PostgreSQL has found a row in a table whose rows no earlier statement changes.
+func (j *judgedStatement) hasUnchangedRows(key string) bool {
+	if changes := j.plan.rowChanges[key]; len(changes.statements) > 0 || changes.isUnknown || !j.areOldRowsKnown(key) {
+		return false
+	}
+
+	firstRow := "SELECT FROM (SELECT FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " LIMIT 1) t"
+	rows, _ := j.countRows(RowRequirement{OffendingRowsSQL: firstRow, Table: key, isOptional: true})
+	return rows > 0
+}
+
 // reportOffendingRowsOrQueueCount adds a finding if the facts have a count of offending rows. Otherwise it adds the query for this count, if
 // dbbot may run it.
 func (j *judgedStatement) reportOffendingRowsOrQueueCount(r RowRequirement) {

@@ -51,6 +51,7 @@ type Finding struct {
 	Why              string         // the consequence, as a sentence
 	SaferSQL         string         // what to write instead; empty if there is no better way
 	LosesData        bool           // rows or values are lost
+	IsConfirmed      bool           // PostgreSQL has found rows that make the statement fail
 	Holder           *schema.Holder // the session for which the run would have to wait; nil if there is none
 	OffendingRowsSQL string         // the query that finds the rows that cause the finding; empty if no rows do
 	AllowReason      string         // why the file allows the finding, which then has no effect; empty if not allowed
@@ -68,7 +69,7 @@ var refusalRules = []string{"lacks-right", "does-not-fit", "rows-in-the-way", "e
 // PredictsRefusal reports whether PostgreSQL will refuse the statement on the real database. A rehearsal may have succeeded
 // nevertheless, since it has neither the rows nor the rights of the real database.
 func (f Finding) PredictsRefusal() bool {
-	return f.AllowReason == "" && f.Level == Severe && slices.Contains(refusalRules, f.Rule)
+	return f.AllowReason == "" && f.Level == Severe && (f.IsConfirmed || slices.Contains(refusalRules, f.Rule))
 }
 
 // ChangesAccess reports whether the finding warns that roles can access more or fewer rows after the statement.

@@ -156,7 +156,7 @@ func (j *judgedStatement) keepsAllValues(key string, columns []string) bool {
 func checkDeletedRows(s *judgedStatement) {
 	key := s.schema.KeyOfRelation(s.Node.GetDeleteStmt().GetRelation())
 	t, known := s.schema.Tables[key]
-	if key == "" || changesEveryRow(s.Node) || !s.schema.ExistedBeforePlan(key) {
+	if key == "" || changesEveryRow(s.Node) || !s.schema.ExistedBeforePlan(key) || s.matchesEveryRow(key) {
 		return
 	}
 	isEmpty := known && s.schema.TableWithPartitions(key).RowCount() == 0

@@ -228,6 +228,10 @@ func checkNotNullWithoutDefault(s *judgedStatement, table string, c *pg.AlterTab
 	if s.schema.TableWithPartitions(table).RowCount() > 0 && s.schema.ExistedBeforePlan(table) {
 		f.Level = Severe
 	}
+
+	if !c.GetMissingOk() && !s.IsConditional && s.hasUnchangedRows(table) {
+		f.Level, f.IsConfirmed, f.Why = Severe, true, "The table has rows, so PostgreSQL refuses it."
+	}
 	s.addRelevantFinding(f.withMessage("The new column %s of %s is NOT NULL and has no default.", truncateName(d.GetColname()), schema.DisplayName(table)))
 }
 

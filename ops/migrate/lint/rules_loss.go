@@ -45,6 +45,7 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	tableName, name := schema.DisplayName(table), truncateName(c.GetName())
 	f := s.markDataLoss(Finding{Table: table, Name: c.GetName()}.withMessage("The column %s of %s is dropped.", name, tableName))
 	switch count, isExact := s.countValues(table, c.GetName()); {
+	case count > 0 && !f.LosesData && s.schema.HaveRowsChanged(table): // an earlier statement has emptied the table
 	case isExact && count == 0:
 		f.Level, f.LosesData, f.Why = Warning, false, "It has no values now. "+usersFailText
 	case isExact:

@@ -34,6 +34,7 @@ func TestDroppedColumnSaysHowManyValuesAreLost(t *testing.T) {
 		{"ALTER TABLE big DROP note", 2_400_000, "Deletes the values of big.note in about 2.4 million rows.", true},
 		{"ALTER TABLE big DROP note", 0, "The column note of big is dropped.", true}, // an estimate proves nothing
 		{"ALTER TABLE small RENAME note TO old; ALTER TABLE small RENAME total TO note; ALTER TABLE small DROP note", 0, "is dropped.", true},
+		{"TRUNCATE small; ALTER TABLE small DROP note", 99, "The column note of small is dropped.", false},
 		{"SELECT move_values(); ALTER TABLE small DROP note", 0, "is dropped.", true},
 	} {
 		findings := findingsOfRule("drop-column", checkFiles(factsWithCount(tt.count, tt.sql), tt.sql))
@@ -107,6 +108,30 @@ func TestEmptyTableWithoutStatisticsDoesNotLoseEveryRow(t *testing.T) {
 
 		if got := findingsOfRule("change-without-where", checkFiles(facts, "DELETE FROM fresh WHERE id = 7")); len(got) != want {
 			t.Errorf("%d rows: got %+v, want %d findings", rows, got, want)
+		}
+		if got := findingsOfRule("delete-rows", checkFiles(facts, "DELETE FROM fresh WHERE id = 7")); len(got)+want > 1 {
+			t.Errorf("%d rows: got %+v, want the loss only once", rows, got)
+		}
+	}
+}
+
+func TestRequiredColumnWithoutDefaultFailsIfPostgreSQLFindsRow(t *testing.T) {
+	const add = "ALTER TABLE small ADD slug text NOT NULL"
+	for _, tt := range []struct {
+		sql   string
+		count int64
+		fails bool
+	}{
+		{add, 1, true},
+		{add, 0, false},
+		{add, CountTimedOut, false},
+		{"DELETE FROM small WHERE total < 9; " + add, 1, false},
+		{"TRUNCATE small; " + add, 1, false},
+		{"ALTER TABLE small ADD IF NOT EXISTS note text NOT NULL", 1, false},
+	} {
+		findings := findingsOfRule("not-null-without-default", checkFiles(factsWithCount(tt.count, tt.sql), tt.sql))
+		if got := len(findings) > 0 && findings[0].PredictsRefusal(); got != tt.fails {
+			t.Errorf("%s with %d rows: predicts a refusal = %t, want %t", tt.sql, tt.count, got, tt.fails)
 		}
 	}
 }

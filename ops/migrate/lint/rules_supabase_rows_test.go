@@ -197,3 +197,16 @@ func TestCheckThatMovesIntoFunctionIsStillCheck(t *testing.T) {
 		"ALTER POLICY pa ON pairs USING (is_signed_in(id))": warning,
 	})
 }
+
+func TestNewBodyOfPublishedFunctionWithTokenIsNoWarning(t *testing.T) {
+	function := func(name, body string) string {
+		return "CREATE OR REPLACE FUNCTION f(" + name + " text) RETURNS text LANGUAGE sql SECURITY DEFINER SET search_path = '' AS '" + body + "';"
+	}
+	const read, write = "SELECT name FROM public.guests WHERE link = $1", "UPDATE public.guests SET seen = true WHERE link = $1 RETURNING name"
+
+	for name, want := range map[string]string{"token": "", "email": "no-row-security"} {
+		if got := listWarnedRules(function(name, read), function(name, write)); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", name, got, want)
+		}
+	}
+}

@@ -66,7 +66,7 @@ func externalAccessReason(p lint.ParsedStep) string {
 		return "dbbot could not analyse the file, which may act outside the database: " + summarizeMatch(found) + "."
 	}
 	for _, s := range p.Script.Statements {
-		found := externalCall.FindString(s.Text)
+		found := externalCall.FindString(sqltree.RemoveComments(s.Text))
 		if found == "" && runsUnparsedSQL(s.Node) {
 			found = findExternalStatement(removeCommentsFromBody(s))
 		}

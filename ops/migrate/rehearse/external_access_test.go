@@ -51,6 +51,7 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		"COMMENT ON TABLE t IS 'to program the database'":                                                   "",
 		"CREATE FUNCTION hello_world() RETURNS int LANGUAGE sql AS 'SELECT 1'; SELECT hello_world()":        "",
 		"CREATE EXTENSION pg_trgm; DO $$ BEGIN ALTER TABLE t ADD y int; END $$; ALTER TYPE m ADD VALUE 'x'": "",
+		"SELECT 1;\n-- for the cron.\nCREATE INDEX ON t (a) /* cron.job */":                                 "",
 		"COMMENT ON TABLE t IS 'filled by pg_cron. See cron.job'":                                           "",
 		"DO $$ BEGIN -- create user profile\n NULL; END $$":                                                 "",
 		"DO $$ DECLARE checkpoint int; BEGIN SELECT checkpoint FROM t; END $$":                              "",

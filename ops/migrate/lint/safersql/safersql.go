@@ -259,7 +259,7 @@ func AddColumn(f schema.Facts, key string, c *pg.AlterTableCmd) string {
 	if sqltree.IsNotNullColumn(d) && !sqltree.HasAutomaticValue(d) {
 		isNotNull := func(n *pg.Node) bool { return n.GetConstraint().GetContype() == pg.ConstrType_CONSTR_NOTNULL }
 		d.Constraints = slices.DeleteFunc(d.Constraints, isNotNull)
-		nextSteps = append(nextSteps, "-- when every row has a value: SET NOT NULL, as set-not-null-scans says")
+		nextSteps = append(nextSteps, "-- when every row has a value: SET NOT NULL, in a later migration")
 	}
 	add := AlterCommand(key, &pg.AlterTableCmd{
 		Subtype:   pg.AlterTableType_AT_AddColumn,
