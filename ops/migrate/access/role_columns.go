@@ -21,8 +21,12 @@ var (
 
 // checkRoleColumns finds a column such as profiles.role that the users of Supabase's API can newly change in their own row.
 func (r *review) checkRoleColumns() {
+	if !r.State.ExposesNewTables {
+		return
+	}
+
 	for _, o := range r.listChangedAndExtendedObjects() {
-		if !r.State.ExposesNewTables || !userTable.MatchString(o.Key) {
+		if !userTable.MatchString(o.Key) {
 			continue
 		}
 

@@ -8,8 +8,7 @@ import (
 
 // findAnalysisError finds a statement that PostgreSQL refuses when it analyzes its names and types.
 func (j *judgedStatement) findAnalysisError() Finding {
-	isInDoBlock := j.file.Script.Statements[j.index].Node.GetDoStmt() != nil // its variables are no columns
-	if isInDoBlock || len(j.Text) > maxInsertBytes || j.HasSecret() || !j.schema.ResolvesNamesAsBeforePlan(j.Node) {
+	if j.isInDoBlock() || len(j.Text) > maxInsertBytes || j.HasSecret() || !j.schema.ResolvesNamesAsBeforePlan(j.Node) {
 		return Finding{}
 	}
 	for _, query := range j.queriesWithSameNames() {
@@ -121,4 +120,9 @@ func (j *judgedStatement) referenceQuery(foreignKey *pg.Constraint, typeName str
 	}
 	table, column := sqltree.RangeVarSQL(foreignKey.GetPktable()), sqltree.QuoteIdentifier(columns[0])
 	return []string{"SELECT FROM " + table + " WHERE " + column + " = CAST(NULL AS " + typeName + ")"}
+}
+
+// isInDoBlock reports whether the names in the statement may be variables, which a query would take for columns.
+func (j *judgedStatement) isInDoBlock() bool {
+	return j.file.Script.Statements[j.index].Node.GetDoStmt() != nil
 }

@@ -49,7 +49,7 @@ func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
 // mayInsertVariable reports whether an INSERT of a DO block names something although it reads no table. A query of existing rows
 // would take such a variable for a column.
 func (j *judgedStatement) mayInsertVariable() bool {
-	if j.file.Script.Statements[j.index].Node.GetDoStmt() == nil {
+	if !j.isInDoBlock() {
 		return false
 	}
 
