@@ -206,3 +206,27 @@ func TestCardSaysOnceThatRenamesBreakLiveCode(t *testing.T) {
 		}
 	}
 }
+
+func TestCardSaysOnceThatEmptyTablesAreDropped(t *testing.T) {
+	s := newCardFixture(t, "DROP TABLE drafts; DROP TABLE notes")
+	for _, name := range []string{"public.drafts", "public.notes"} {
+		s.Facts.Tables[name] = schema.Table{Kind: s.Facts.Tables["public.orders"].Kind}
+	}
+
+	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{}).FormatText()
+	if want := "These empty tables are dropped: drafts, notes."; !strings.Contains(card, want) || strings.Count(card, "still uses") != 1 {
+		t.Errorf("got\n%s\nwant only %q", card, want)
+	}
+}
+
+func TestCardCountsWarningsThatItLeavesOut(t *testing.T) {
+	var sql strings.Builder
+	for i := range 203 {
+		fmt.Fprintf(&sql, "DROP FUNCTION f%d();", i)
+	}
+
+	card := requests.CardView(planRequest(t, newCardFixture(t, sql.String()), "migrate up orders"), requests.CardFacts{}).FormatText()
+	if want := "more, in the details"; !strings.Contains(card, want) {
+		t.Errorf("got\n%s\nwant %q", card, want)
+	}
+}

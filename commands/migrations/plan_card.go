@@ -21,6 +21,9 @@ var sectionsWithOwnShortForm = []string{"data_loss", "risks", "backup", "restore
 // neutralEvidenceSections appear on the card even without a severity, because they say what is not proven.
 var neutralEvidenceSections = []string{"earlier_statements", "unchecked_values", "other_databases"}
 
+// moreInDetails ends a list that is too long for the card.
+const moreInDetails = "and %d more, in the details"
+
 // shortPlanView says what the migrations change, then their harm, their SQL and the evidence. asker decides which
 // buttons end the sessions for which the run would wait.
 func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker) *answer.View {
@@ -92,7 +95,7 @@ func (m migrationPreview) judgeDataLoss() (severity ops.Severity, headline strin
 func (m migrationPreview) dataLossParagraph() *answer.Section {
 	severity, headline := m.judgeDataLoss()
 	losses := ops.Map(m.dataLossFindings(), m.describeLoss)
-	losses = losses[:min(len(losses), maxShownLosses)]
+	losses = answer.TruncateLines(maxShownLosses, losses, moreInDetails)
 	if len(losses) > 0 {
 		losses[0] = answer.Textf("%v %v", answer.StrongSpan(headline), losses[0])
 	}
@@ -115,37 +118,19 @@ func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
 // riskParagraphs gives each of the first findings about access a paragraph. The other findings of the level share one.
 func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer.Section) {
 	var lines []answer.Text
-	for _, f := range mergeSimilarFindings(m.listRisks(level)) {
+	for _, f := range m.listRisks(level) {
 		line := answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why) + m.describeMeasuredDuration(f))
 		switch {
 		case f.Holder != nil, f.Rule == "lock-held": // see describeLockHolders and blockedTablesParagraph
 		case f.ChangesAccess() && len(paragraphs) < maxShownRisks:
 			paragraphs = append(paragraphs, answer.Paragraph(severityOfFinding(f), line))
-		case len(lines) < maxShownLosses:
+		default:
 			lines = append(lines, line)
 		}
 	}
+
+	lines = answer.TruncateLines(maxShownLosses, lines, moreInDetails)
 	return append(paragraphs, answer.Paragraph(severityOfFinding(lint.Finding{Level: level}), lines...))
-}
-
-// mergeSimilarFindings writes one finding for all that differ only in their object.
-func mergeSimilarFindings(findings []lint.Finding) (merged []lint.Finding) {
-	namesByOpening := map[string][]string{}
-	for _, f := range findings {
-		opening := f.Plural.Opening
-		if opening == "" || namesByOpening[opening] == nil {
-			merged = append(merged, f)
-		}
-		namesByOpening[opening] = append(namesByOpening[opening], f.Plural.Name)
-	}
-
-	for i, f := range merged {
-		names := slices.Compact(slices.Clone(namesByOpening[f.Plural.Opening])) // overloads have the same name
-		if f.Plural.Opening != "" && len(names) > 1 {
-			merged[i].Message, merged[i].Why = f.Plural.Opening+" "+ops.JoinNames(names, len(names))+".", f.Plural.Why
-		}
-	}
-	return merged
 }
 
 func (m migrationPreview) describeLockHolders() []answer.Text {

@@ -153,11 +153,30 @@ const maxShownRisks = 5
 // listRisks returns the different findings of a level that have no section of their own.
 func (m migrationPreview) listRisks(level lint.Level) []lint.Finding {
 	isListed := map[string]bool{}
-	return ops.Filter(m.findingsOfLevel(level), func(f lint.Finding) bool {
+	return mergeSimilarFindings(ops.Filter(m.findingsOfLevel(level), func(f lint.Finding) bool {
 		isNew := !f.LosesData && !hasEffectSection(f) && !isListed[f.Message]
 		isListed[f.Message] = isListed[f.Message] || isNew
 		return isNew
-	})
+	}))
+}
+
+// mergeSimilarFindings writes one finding for all that differ only in their objects. The section of their file still has each.
+func mergeSimilarFindings(findings []lint.Finding) (merged []lint.Finding) {
+	positions := map[string]int{}
+	for _, f := range findings {
+		position, hasSimilar := positions[f.Plural.Opening]
+		if !hasSimilar || f.Plural.Opening == "" {
+			positions[f.Plural.Opening], merged = len(merged), append(merged, f)
+			continue
+		}
+
+		first := &merged[position]
+		newNames := ops.Filter(f.Plural.Names, func(name string) bool { return !slices.Contains(first.Plural.Names, name) })
+		names := slices.Concat(first.Plural.Names, newNames)
+		first.Plural.Names = names
+		first.Message, first.Why = f.Plural.Opening+" "+ops.JoinNames(names, len(names))+".", f.Plural.Why
+	}
+	return merged
 }
 
 // riskSection lists the linter's warnings of all files, the severe ones first. It is nil if there are none.

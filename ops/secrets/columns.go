@@ -33,3 +33,18 @@ func toSnakeCase(name string) string {
 	name = wordBoundary.ReplaceAllString(name, "$1${3}_$2$4")
 	return strings.ToLower(strings.NewReplacer("-", "_", " ", "_").Replace(name))
 }
+
+var (
+	// hashName leaves out passwords, which people choose, so that their hashes can be reversed by guessing.
+	hashName = lazyregexp.New(`(?i)\b\w*(?:secret|token|key)_?(?:hash|digest)\b`)
+	hashCall = lazyregexp.New(`(?i)\b(?:digest|crypt|hmac|md5|sha\d+|\w*hash\w*)\s*\(`)
+)
+
+// RenameHashColumns gives a neutral name to the columns that hold the hash of a random secret, so that their values count as no
+// secrets. It changes nothing in a statement that may compute the hash from the secret itself.
+func RenameHashColumns(sql string) string {
+	if hashCall.MatchString(sql) {
+		return sql
+	}
+	return hashName.ReplaceAllString(sql, "checksum")
+}

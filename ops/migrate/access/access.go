@@ -54,8 +54,12 @@ type Finding struct {
 // Plural words a finding for a card that has the same finding about several objects.
 type Plural struct {
 	Opening string // of a sentence that ends with the names; empty if the finding is always shown alone
-	Name    string // of this object
 	Why     string
+	Names   []string // of this finding's objects
+}
+
+func NewPlural(opening, why string, names ...string) Plural {
+	return Plural{Opening: opening, Why: why, Names: names}
 }
 
 // Effect is a kind of finding that has its own section in a plan.

@@ -87,7 +87,7 @@ func (r *review) checkHiddenColumns() {
 		}
 
 		f := Finding{Table: o.Key, SaferSQL: "-- first release code that names the columns that it reads"}
-		f.Plural = Plural{formatRoleList(roles) + " can only read some columns of the tables", schema.DisplayName(o.Key), r.rule.why}
+		f.Plural = NewPlural(formatRoleList(roles)+" can only read some columns of the tables", r.rule.why, schema.DisplayName(o.Key))
 		cause := r.findCause(o.Key, func(c schema.AccessChange) bool { return canReadAllColumns(r.before, c.Before, roles[0]) })
 		r.addFinding(f.withMessage("%s can only read some columns of %s.", formatRoleList(roles), schema.DisplayName(o.Key)), cause)
 	}

@@ -64,7 +64,7 @@ func (r *review) findOpenTable(o changedObject, definition Statement) Finding {
 		verbs = "read and write"
 	}
 	opening := formatRoleList(roles) + " can " + verbs + " all rows of the new tables"
-	f.Plural = Plural{opening, schema.DisplayName(o.Key), strings.TrimSpace("They have no row security. " + f.Why)}
+	f.Plural = NewPlural(opening, strings.TrimSpace("They have no row security. "+f.Why), schema.DisplayName(o.Key))
 	return f.withMessage("%s can %s all rows of the new table %s. It has no row security.", formatRoleList(roles), verbs, schema.DisplayName(o.Key))
 }
 
@@ -103,7 +103,7 @@ func (r *review) findExposedView(o changedObject, definition Statement) Finding 
 
 	f := Finding{Table: o.Key, Why: "The view runs with its owner's rights, so row security does not apply."}
 	opening := formatRoleList(roles) + " can " + verbs + " protected rows through the views"
-	f.Plural = Plural{opening, schema.DisplayName(o.Key), "They run with their owner's rights, so row security does not apply."}
+	f.Plural = NewPlural(opening, ownersRightsText, schema.DisplayName(o.Key))
 	switch query := definition.Node.GetViewStmt().GetQuery().GetSelectStmt(); {
 	case showsOnlyCounts(query):
 		f.Severity, f.Why = ops.OK, "The view only counts them."
@@ -147,7 +147,7 @@ func (r *review) findExposedCopy(o changedObject) (Finding, Statement) {
 	if isMaterializedView(cause) {
 		f.SaferSQL = revokeFromPublicRoles(o.Key)
 	}
-	f.Plural = Plural{formatRoleList(roles) + " can read copies of protected rows in", schema.DisplayName(o.Key), f.Why}
+	f.Plural = NewPlural(formatRoleList(roles)+" can read copies of protected rows in", f.Why, schema.DisplayName(o.Key))
 	const format = "%s can read the copied rows of %s in %s."
 	return f.withMessage(format, formatRoleList(roles), schema.DisplayName(source), schema.DisplayName(o.Key)), cause
 }

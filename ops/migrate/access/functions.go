@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,7 +26,7 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 
 	roles := ops.Filter(r.listRoles(o), func(role string) bool {
 		mayCall := r.after.CanUseSchemaOf(o.Key, role) && slices.Contains(o.After.Grants, schema.Grant{Role: role, Right: "EXECUTE"})
-		return mayCall && (role == "" || role != o.After.Owner)
+		return mayCall && (role == "" || role != o.After.Owner) && !r.isServiceRole(role)
 	})
 	publicCallers, gainsOwnersRights := ops.Filter(roles, isPublicRole), !o.IsNew && !old.RunsAsOwner
 	if len(roles) == 0 || len(publicCallers) == 0 && !gainsOwnersRights {
@@ -59,12 +60,24 @@ func (r *review) findExposedFunction(o changedObject) Finding {
 
 	role := formatRoleList(publicCallers[:1])
 	_, name, _ := schema.SplitObjectKey(o.Key)
-	f.Plural = Plural{
-		Opening: role + " can call the functions", Name: schema.DisplayName(name),
-		Why: "They run with their owner's rights, so row security does not apply.",
-	}
+	f.Plural = NewPlural(role+" can call the functions", ownersRightsText, schema.DisplayName(name))
 	return f.withMessage("%s can call %s.", role, schema.DisplayObject(o.Key))
 }
+
+// isServiceRole is true for the role of Supabase's secret key, which may use all rows anyway.
+func (r *review) isServiceRole(role string) bool {
+	return r.State.ExposesNewTables && role == "service_role"
+}
+
+// isOutsideAPI is true for a function that only other functions and policies call, as Supabase publishes only the schema public.
+func (r *review) isOutsideAPI(key string) bool {
+	kind, name, _ := schema.SplitObjectKey(key)
+	schemaName, _ := schema.SplitKey(name)
+	return r.State.ExposesNewTables && kind == "function" && slices.Contains(privateSchemas, schemaName)
+}
+
+// privateSchemas are the usual names of schemas that teams keep out of Supabase's API.
+var privateSchemas = []string{"private", "internal", "app_private"}
 
 func (r *review) hasGuard(key string, f schema.Function) bool {
 	return functionHasGuard.MatchString(f.Body) || r.callsCallerCheck(key, f.Body) || r.wrapsFunctionThatAsksWhoCalls(f.Body)
@@ -104,20 +117,25 @@ func (r *review) receivesForm(key string, f schema.Function) bool {
 // isPublishedWithKey reports whether anon is meant to call a function whose callers must know a random value: a token, as in
 // the link of an e-mail, or the id of a row that they cannot list. The id of a user or a team is no such value.
 func (r *review) isPublishedWithKey(o changedObject) bool {
-	hasKey := false
+	hasToken, hasKey, hasListedID := false, false, false
 	for _, node := range r.findDefinition(o.Key).Node.GetCreateFunctionStmt().GetParameters() {
 		p := node.GetFunctionParameter()
 		switch {
 		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
-		case strings.Contains(p.GetName(), "token") && isTextOrUUID(p), isUUID(p) && r.isIDOfUnlistedRow(p.GetName()):
-			hasKey = true
-		case isUUID(p):
+		case strings.Contains(p.GetName(), "token") && isTextOrUUID(p):
+			hasToken = true
+		case !isUUID(p):
+		case namesPeople.MatchString(p.GetName()), !idParameter.MatchString(p.GetName()):
 			return false
+		case r.isIDOfUnlistedRow(p.GetName()):
+			hasKey = true
+		default:
+			hasListedID = true
 		}
 	}
 
 	wasPublished := o.Before.Function.RunsAsOwner && slices.Contains(o.Before.Grants, schema.Grant{Role: "anon", Right: "EXECUTE"})
-	return hasKey && (wasPublished || r.isGrantedTo("anon", o.Key))
+	return (hasToken || hasKey && !hasListedID) && (wasPublished || r.isGrantedTo("anon", o.Key))
 }
 
 func isUUID(p *pg.FunctionParameter) bool {
@@ -128,18 +146,14 @@ func isTextOrUUID(p *pg.FunctionParameter) bool {
 	return textType.MatchString(sqltree.UnqualifiedName(p.GetArgType().GetNames()))
 }
 
-// isIDOfUnlistedRow judges a parameter by its name. For p_lead_id, there must be a table such as leads.
+// isIDOfUnlistedRow judges a parameter by its name. For p_lead_id, there must be a table such as leads or sales_leads.
 func (r *review) isIDOfUnlistedRow(parameter string) bool {
-	match := idParameter.FindStringSubmatch(parameter)
-	if match == nil || namesPeople.MatchString(parameter) {
-		return false
-	}
+	tableName := regexp.MustCompile(`[._]` + idParameter.FindStringSubmatch(parameter)[1] + `s?$`)
+	keys := ops.Filter(r.after.ListKeys("public."), tableName.MatchString)
 
-	return slices.ContainsFunc([]string{match[1], match[1] + "s"}, func(name string) bool {
-		key := schema.RelationKey("public", name)
-		table, exists := r.after.Find(key)
-		canList := func(role string) bool { return isSameForAllCallers(r.after, key, table, role, "SELECT") }
-		return exists && !slices.ContainsFunc(publicRoles, canList)
+	return len(keys) > 0 && !slices.ContainsFunc(keys, func(key string) bool {
+		table, _ := r.after.Find(key)
+		return slices.ContainsFunc(publicRoles, func(role string) bool { return isSameForAllCallers(r.after, key, table, role, "SELECT") })
 	})
 }
 

@@ -152,7 +152,8 @@ func (r *review) isHarmlessGrant(key string, object schema.Access, roles []strin
 func (r *review) isExpectedRevoke(key string, object schema.Access, roles []string) bool {
 	isForServer := object.Function.RunsAsOwner || r.isGrantedTo("service_role", key)
 	isForUsers := isSubset(roles, []string{"anon", "service_role"}) && r.isGrantedTo("authenticated", key)
-	return slices.Equal(roles, []string{"anon"}) || isForUsers || isForServer && containsOnly(roles, isPublicRole) || object.IsTriggerFunction
+	isNeverCalled := object.IsTriggerFunction || r.isOutsideAPI(key) && isSubset(roles, []string{"anon", "service_role"})
+	return slices.Equal(roles, []string{"anon"}) || isForUsers || isForServer && containsOnly(roles, isPublicRole) || isNeverCalled
 }
 
 // findUnnamedRevokes returns who can no longer call a function because of SQL that a DO block builds. Only a rehearsal shows that.
@@ -276,7 +277,7 @@ func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others str
 	case o.After.StoresRows && !o.After.IsPartition:
 		return r.State.CommonGrants[schemaName], "other tables"
 	case kind == "function" && r.State.ExposesNewTables && r.isGrantedTo("service_role", o.Key): // the file says who may call it
-	case kind == "function" && !o.After.IsTriggerFunction:
+	case kind == "function" && !o.After.IsTriggerFunction && !r.isOutsideAPI(o.Key):
 		return r.State.CommonGrants["function "+schemaName], "other functions"
 	case kind == "schema":
 		return r.State.CommonGrants["schema "], "tables of the other schemas"

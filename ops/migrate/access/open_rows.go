@@ -28,7 +28,7 @@ func (r *review) checkOpenPolicies() {
 			f := Finding{Table: o.Key, Why: publicKeyWarning(roles), SaferSQL: "-- compare a column with auth.uid() in the policy"}
 			danger := fmt.Sprintf("%s can change or delete rows of other users in %s.", formatRoleList(roles), schema.DisplayName(o.Key))
 			name := ops.PrintableName(policy.Name)
-			f.Plural = Plural{danger + " These policies do not ask who calls:", name, f.Why}
+			f.Plural = NewPlural(danger+" These policies do not ask who calls:", f.Why, name)
 			cause := r.findCause(o.Key, func(c schema.AccessChange) bool { return hasPolicy(c.After, policy) && !hasPolicy(c.Before, policy) })
 			r.addFinding(f.withMessage("%s The policy %s does not ask who calls.", danger, name), cause)
 		}

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,9 +13,10 @@ import (
 )
 
 const (
-	newAccessText  = "Code and people with these roles get access that they did not have."
-	lostAccessText = "Code that connects with these roles fails."
-	hiddenRowsText = "Queries do not find the other rows, and report no error."
+	newAccessText    = "Code and people with these roles get access that they did not have."
+	lostAccessText   = "Code that connects with these roles fails."
+	ownersRightsText = "They run with their owner's rights, so row security does not apply."
+	hiddenRowsText   = "Queries do not find the other rows, and report no error."
 )
 
 // accessChange is the same change for several privileges, roles and objects.
@@ -51,12 +53,41 @@ func (r *review) checkChangedAccess() {
 		}
 	}
 
+	allLosses := summarizeLosses(changes)
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.roles) })
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.formatVerbs()) })
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles, c.formatVerbs()) })
 	for _, c := range changes {
-		r.addFinding(c.describe(), c.cause)
+		f := c.describe()
+		if c.closesRowsToAPI() {
+			f.Plural = allLosses
+		}
+		r.addFinding(f, c.cause)
 	}
+}
+
+// closesRowsToAPI is false for a change that the file allows or that is only a note.
+func (change accessChange) closesRowsToAPI() bool {
+	return change.level == schema.NoRows && isSubset(change.roles, publicRoles) && !change.isExpected && change.allowedAt == 0
+}
+
+// summarizeLosses names all tables that Supabase's public roles can no longer use, each with its lost privileges.
+func summarizeLosses(changes []accessChange) Plural {
+	var roles, tables []string
+	lossByTable := map[string]accessChange{}
+	for _, c := range ops.Filter(changes, accessChange.closesRowsToAPI) {
+		roles = append(roles, c.roles...)
+		c.privileges = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.privileges, lossByTable[c.objects[0]].privileges))))
+		lossByTable[c.objects[0]] = c
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(lossByTable)) {
+		tables = append(tables, schema.DisplayName(key)+" ("+lossByTable[key].formatVerbs()+")")
+	}
+
+	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
+	opening := formatRoleList(roles) + ops.Plural(len(roles), " loses", " lose") + " access to"
+	return NewPlural(opening, "Code that still needs it fails, or finds no rows.", tables...)
 }
 
 // compareRowAccess returns at most one change. Other rules check new relations, unless a policy opens one to everybody.

@@ -49,7 +49,7 @@ func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
 				Message: "Calls of " + ops.PrintableName(c.function) + " fail after the migration.",
 				Why:     "PostgreSQL says: " + strings.TrimSuffix(err.Message, ".") + ".",
-				Plural:  access.Plural{Opening: "After the migration, calls of these functions fail:", Name: c.function},
+				Plural:  access.NewPlural("After the migration, calls of these functions fail:", "", c.function),
 			})
 		}
 	}

@@ -66,7 +66,7 @@ func (t tablePair) findLostViewColumns() []lint.Finding {
 		Rule: "drop-column", Level: lint.Warning, Table: string(t.after.Key),
 		Message: fmt.Sprintf("The view %s no longer has %s.", t.after.Key, ops.JoinNames(names, len(names))),
 		Why:     "Queries that read such a column fail.",
-		Plural:  access.Plural{Opening: "These views lose columns:", Name: t.after.Key.String(), Why: "Queries that read them fail."},
+		Plural:  access.NewPlural("These views lose columns:", "Queries that read them fail.", t.after.Key.String()),
 	}}
 }
 

@@ -40,10 +40,8 @@ func checkSecurityDefinerSearchPath(s *judgedStatement) {
 	}
 
 	name := truncateName(strings.Join(sqltree.StringValues(created.GetFuncname()), "."))
-	f.Plural = access.Plural{
-		Opening: "These functions run with their owner's rights, but set no search_path:", Name: name,
-		Why: "Their callers can choose the tables that they use.",
-	}
+	f.Plural = access.NewPlural("These functions run with their owner's rights, but set no search_path:",
+		"Their callers can choose the tables that they use.", name)
 	s.addRelevantFinding(f.withMessage("The function %s runs with its owner's rights, but sets no search_path.", name))
 }
 

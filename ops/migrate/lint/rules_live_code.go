@@ -69,10 +69,8 @@ func checkRequiredColumns(s *judgedStatement) {
 		}
 		f := Finding{Table: change.Table, Name: change.Name, Statement: change.Statement}
 		f.SaferSQL = "-- give it a default, or require it only after a release that fills it"
-		f.Plural = access.Plural{
-			Opening: "These columns are NOT NULL and have no default after the migration:", Name: change.Object,
-			Why: "INSERTs of live code that leave them out then fail.",
-		}
+		f.Plural = access.NewPlural("These columns are NOT NULL and have no default after the migration:",
+			"INSERTs of live code that leave them out then fail.", change.Object)
 		s.addRelevantFinding(f.withMessage("%s is NOT NULL and has no default after the migration.", change.Object))
 	}
 }

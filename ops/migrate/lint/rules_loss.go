@@ -15,7 +15,10 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-const usersFailText = "Code that still uses it fails."
+const (
+	usersFailText      = "Code that still uses it fails."
+	usersOfAllFailText = "Code that still uses them fails."
+)
 
 // markDataLoss marks a finding about lost rows or values. An empty table loses nothing, so its finding is only a warning.
 func (j *judgedStatement) markDataLoss(f Finding) Finding {
@@ -54,6 +57,9 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 		f = f.withMessage("Deletes the values of %s.%s in about %s.", tableName, name, schema.FormatRows(count))
 	}
 
+	if !f.LosesData {
+		f.Plural = access.NewPlural("These empty columns are dropped:", usersOfAllFailText, tableName+"."+name)
+	}
 	if newName := s.findPossibleNewName(table, c.GetName()); newName != "" && f.LosesData {
 		f.SaferSQL = safersql.AlterTable(table, "RENAME COLUMN %s TO %s", sqltree.QuoteIdentifier(c.GetName()), sqltree.QuoteIdentifier(newName))
 		f.Why = "This may be a rename to " + truncateName(newName) + ". A rename keeps the values."
@@ -122,6 +128,9 @@ func checkDropTable(s *judgedStatement) {
 		f := s.markDataLoss(Finding{Table: key, Message: message})
 		switch n.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TABLE:
+			if !f.LosesData {
+				f.Plural = access.NewPlural("These empty tables are dropped:", usersOfAllFailText, schema.DisplayName(key))
+			}
 		case pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_FOREIGN_TABLE: // the rows come from elsewhere
 			f.Level, f.LosesData, f.Why = Warning, false, usersFailText
 			if s.createsRelationLater(key) {
@@ -200,7 +209,7 @@ func checkRenameColumn(s *judgedStatement) {
 	f.SaferSQL = safersql.JoinLines(f.SaferSQL,
 		"-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
 	oldName := schema.DisplayName(key) + "." + truncateName(r.GetSubname())
-	f.Plural = access.Plural{Opening: "These columns are renamed:", Name: oldName, Why: s.rule.why}
+	f.Plural = access.NewPlural("These columns are renamed:", s.rule.why, oldName)
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), schema.DisplayName(key), truncateName(r.GetNewname())))
 }
 
@@ -234,7 +243,7 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 	f := Finding{Table: key, Message: "A " + kind + " is renamed to " + truncateName(r.GetNewname()) + "."}
 	if key != "" {
 		f.Message = "The " + kind + " " + schema.DisplayName(key) + " becomes " + truncateName(r.GetNewname()) + "."
-		f.Plural = access.Plural{Opening: "These " + kind + "s are renamed:", Name: schema.DisplayName(key), Why: s.rule.why}
+		f.Plural = access.NewPlural("These "+kind+"s are renamed:", s.rule.why, schema.DisplayName(key))
 	}
 	switch r.GetRenameType() {
 	case pg.ObjectType_OBJECT_TYPE:

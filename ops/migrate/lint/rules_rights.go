@@ -244,7 +244,7 @@ func checkSecretInFile(s *judgedStatement) {
 			Message:  "The file contains a password.",
 			SaferSQL: "-- remove it, and set it with \\password in psql",
 		})
-	case script.Statement{Text: secrets.RemovePublicKeys(s.Text)}.HasSecret():
+	case script.Statement{Text: secrets.RenameHashColumns(secrets.RemovePublicKeys(s.Text))}.HasSecret():
 		s.addRelevantFinding(Finding{
 			Message:  "The file contains a secret, such as a key, a token or a password.",
 			SaferSQL: "-- remove it, create a new one where it was used, and store that outside of the repository",

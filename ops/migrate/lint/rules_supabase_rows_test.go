@@ -87,12 +87,14 @@ func TestFunctionThatFilePublishesForTokenIsNoWarning(t *testing.T) {
 	const publish = "GRANT EXECUTE ON FUNCTION f TO anon"
 
 	for sql, want := range map[string]string{
-		function("p_token text") + publish:         "",
-		function("token_param text") + publish:     "",
-		function("tokens int") + publish:           "no-row-security",
-		function("p_token text"):                   "no-row-security",
-		function("email text") + publish:           "no-row-security",
-		function("token text, who uuid") + publish: "no-row-security",
+		function("p_token text") + publish:               "",
+		function("token_param text") + publish:           "",
+		function("token text, p_game_id uuid") + publish: "",
+		function("token text, p_user_id uuid") + publish: "no-row-security",
+		function("tokens int") + publish:                 "no-row-security",
+		function("p_token text"):                         "no-row-security",
+		function("email text") + publish:                 "no-row-security",
+		function("token text, who uuid") + publish:       "no-row-security",
 	} {
 		if got := listWarnedRules(accessHistory, sql); got != want {
 			t.Errorf("%s: got the warnings %q, want %q", sql, got, want)
@@ -139,7 +141,8 @@ func TestViewForOwnRoleAtSupabaseIsNoWarning(t *testing.T) {
 func TestFunctionThatFilePublishesForUnlistedRowIsNoWarning(t *testing.T) {
 	history := createProtected("leads", "id uuid, note text", "FOR SELECT USING (is_admin())") +
 		createProtected("posts", "id uuid, note text", "FOR SELECT USING (note <> '')") +
-		createProtected("teams", "id uuid", "FOR SELECT USING (is_admin())")
+		createProtected("teams", "id uuid", "FOR SELECT USING (is_admin())") +
+		createProtected("shop_invites", "id uuid", "FOR SELECT USING (is_admin())")
 	function := func(arguments string) string {
 		return "CREATE FUNCTION f(" + arguments + ") RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = '' " +
 			"AS 'UPDATE public.leads SET note = NULL WHERE id = $1';"
@@ -148,6 +151,7 @@ func TestFunctionThatFilePublishesForUnlistedRowIsNoWarning(t *testing.T) {
 
 	for sql, want := range map[string]string{
 		function("p_lead_id uuid, note text") + publish:  "",
+		function("invite_id uuid") + publish:             "",
 		function("_lead_id uuid") + publish:              "",
 		function("_lead_id uuid"):                        "no-row-security",
 		function("lead_id bigint") + publish:             "no-row-security",

@@ -355,3 +355,18 @@ func TestOpenAlternativeOfPolicyIsWarningForNewRole(t *testing.T) {
 		"ALTER POLICY pa ON scripts TO anon, authenticated USING (is_shared)": "anon can use other rows of scripts, because the policy pa allows rows without asking who calls.",
 	})
 }
+
+func TestLostAccessToSeveralTablesHasOneSummary(t *testing.T) {
+	const sql = "REVOKE SELECT ON cities FROM anon, authenticated; REVOKE INSERT, UPDATE, DELETE ON towns FROM authenticated"
+	findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true))
+	if len(findings) != 2 {
+		t.Fatalf("got %+v, want a finding for each table", findings)
+	}
+
+	for _, f := range findings {
+		got := f.Plural.Opening + " " + strings.Join(f.Plural.Names, ", ")
+		if want := "anon and authenticated lose access to cities (read), towns (write)"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -22,6 +22,9 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 		}
 
 		step.Rehearsal = lint.Rehearsal{TriedCount: t.countTriedStatements(i), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights}
+		if f := t.Failure; f != nil && f.Certain && f.Step == i { // further errors of the file would mostly follow from this one
+			step.Rehearsal.TriedCount = len(step.Script.Statements)
+		}
 		if t.Comparison != nil {
 			step.Rehearsal.Comparison = &t.Comparison.Comparison
 		}
@@ -60,11 +63,19 @@ func listUnnamedDrops(changes []Change, steps []lint.ParsedStep) (names []string
 		}
 		name = `\b.*\b` + regexp.QuoteMeta(strings.ToValidUTF8(name, "")) + `\b`
 		naming := regexp.MustCompile(`(?is)^(?:` + commands + `)` + name + `|^alter ` + c.Kind + name + `.* rename to `)
-		if !slices.ContainsFunc(statements, naming.MatchString) && !isColumnOfDroppedView(c, statements) {
+		if !slices.ContainsFunc(statements, naming.MatchString) && !isColumnOfDroppedView(c, statements) && !isNamedAfterDroppedColumn(c, changes) {
 			names = append(names, c.Kind+" "+c.Name)
 		}
 	}
 	return names
+}
+
+// isNamedAfterDroppedColumn is true for an index or a constraint such as users_phone_key. It goes with its column, even without CASCADE.
+func isNamedAfterDroppedColumn(c Change, changes []Change) bool {
+	simplify := strings.NewReplacer(`"`, "", ".", "_").Replace
+	return (c.Kind == "constraint" || c.Kind == "index") && slices.ContainsFunc(changes, func(other Change) bool {
+		return other.Kind == "column" && other.Action == Removed && strings.Contains(simplify(c.Name), simplify(other.Name)+"_")
+	})
 }
 
 // isColumnOfDroppedView is true if a statement drops a view, and a new one with its name lacks the column.

@@ -13,6 +13,7 @@ func TestOnlyStatementsThatServerHasSeenCountAsTried(t *testing.T) {
 		"no rehearsal":          {Trace{}, 0},
 		"both passed":           {Trace{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
 		"the first failed":      {Trace{Steps: []Step{{}}, Failure: &Failure{}}, 1},
+		"it is certain to fail": {Trace{Steps: []Step{{}}, Failure: &Failure{Certain: true}}, 2},
 		"the second still runs": {Trace{Steps: []Step{{Statements: make([]Statement, 1)}}, IsRunning: true}, 1},
 		"the file was skipped":  {Trace{Steps: []Step{{RefusalReason: "No.", Statements: make([]Statement, 1)}}}, 0},
 	} {
@@ -69,5 +70,19 @@ func TestColumnOfRecreatedViewIsNoUnnamedDrop(t *testing.T) {
 		if got := strings.Join(listUnnamedDrops(changes, parseSteps(sql)), "; "); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
+	}
+}
+
+func TestKeyOfDroppedColumnIsNoUnnamedDrop(t *testing.T) {
+	changes := []Change{
+		{Removed, "column", `"User".phone`},
+		{Removed, "constraint", `"User"."User_phone_key"`},
+		{Removed, "index", `"User_phone_idx"`},
+		{Removed, "index", `"User_lower_idx"`},
+		{Removed, "index", "shops_phone_idx"},
+	}
+	got := listUnnamedDrops(changes, parseSteps(`ALTER TABLE "User" DROP phone; DROP FUNCTION fold CASCADE`))
+	if want := `index "User_lower_idx"; index shops_phone_idx`; strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
