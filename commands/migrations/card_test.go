@@ -219,14 +219,14 @@ func TestCardSaysOnceThatEmptyTablesAreDropped(t *testing.T) {
 	}
 }
 
-func TestCardCountsWarningsThatItLeavesOut(t *testing.T) {
+func TestShortPlanCountsWarningsThatItLeavesOut(t *testing.T) {
 	var sql strings.Builder
 	for i := range 203 {
 		fmt.Fprintf(&sql, "DROP FUNCTION f%d();", i)
 	}
 
-	card := requests.CardView(planRequest(t, newCardFixture(t, sql.String()), "migrate up orders"), requests.CardFacts{}).FormatText()
-	if want := "more, in the details"; !strings.Contains(card, want) {
-		t.Errorf("got\n%s\nwant %q", card, want)
+	plan := newCardFixture(t, sql.String()).Plan(t, "migrate up orders").View.Short.FormatText()
+	if want := "and 3 more, in the details"; !strings.Contains(plan, want) {
+		t.Errorf("got\n%s\nwant %q", plan, want)
 	}
 }
