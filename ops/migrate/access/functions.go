@@ -120,15 +120,16 @@ func (r *review) isPublishedWithKey(o changedObject) bool {
 	hasToken, hasKey, hasListedID := false, false, false
 	for _, node := range r.findDefinition(o.Key).Node.GetCreateFunctionStmt().GetParameters() {
 		p := node.GetFunctionParameter()
+		isRequired := !isOptionalFilter(p.GetName(), o.After.Function.Body)
 		switch {
 		case p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_TABLE, p.GetMode() == pg.FunctionParameterMode_FUNC_PARAM_OUT:
 		case strings.Contains(p.GetName(), "token") && isTextOrUUID(p):
-			hasToken = true
+			hasToken = hasToken || isRequired
 		case !isUUID(p):
 		case namesPeople.MatchString(p.GetName()), !idParameter.MatchString(p.GetName()):
 			return false
 		case r.isIDOfUnlistedRow(p.GetName()):
-			hasKey = true
+			hasKey = hasKey || isRequired
 		default:
 			hasListedID = true
 		}
@@ -136,6 +137,13 @@ func (r *review) isPublishedWithKey(o changedObject) bool {
 
 	wasPublished := o.Before.Function.RunsAsOwner && slices.Contains(o.Before.Grants, schema.Grant{Role: "anon", Right: "EXECUTE"})
 	return (hasToken || hasKey && !hasListedID) && (wasPublished || r.isGrantedTo("anon", o.Key))
+}
+
+// isOptionalFilter reports whether a query of the function matches all rows if the parameter is NULL.
+func isOptionalFilter(parameter, body string) bool {
+	forms := []string{`\b(?:where|and)[\s(]+NAME\s+is\s+null\s+or\b`, `=\s*NAME\s+or\s+NAME\s+is\s+null`, `=\s*coalesce\(\s*NAME\s*,\s*\w`}
+	pattern := strings.ReplaceAll(strings.Join(forms, "|"), "NAME", regexp.QuoteMeta(parameter))
+	return regexp.MustCompile("(?i)" + strings.ToValidUTF8(pattern, "")).MatchString(body)
 }
 
 func isUUID(p *pg.FunctionParameter) bool {

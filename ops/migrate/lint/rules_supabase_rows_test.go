@@ -214,3 +214,20 @@ func TestNewBodyOfPublishedFunctionWithTokenIsNoWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionWithOptionalTokenIsWarning(t *testing.T) {
+	for condition, want := range map[string]string{
+		"p_token IS NULL OR link = p_token":                     "no-row-security",
+		"email <> '' AND (p_token is null or link = p_token)":   "no-row-security",
+		"link = p_token OR p_token IS NULL":                     "no-row-security",
+		"link = coalesce(p_token, link)":                        "no-row-security",
+		"link = coalesce(p_token, '')":                          "",
+		"link = p_token AND (p_name IS NULL OR email = p_name)": "",
+	} {
+		sql := "CREATE FUNCTION f(p_token text, p_name text) RETURNS TABLE (email text) LANGUAGE sql SECURITY DEFINER " +
+			"SET search_path = '' AS $$SELECT email FROM public.profiles WHERE " + condition + "$$; GRANT EXECUTE ON FUNCTION f TO anon"
+		if got := listWarnedRules(accessHistory, sql); got != want {
+			t.Errorf("%s: got the warnings %q, want %q", condition, got, want)
+		}
+	}
+}
