@@ -340,6 +340,9 @@ func (tr *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 			t.columns[i].currentName = d.GetColname()
 			return
 		}
+		if _, exists := tr.schema.FindTable(t.currentName).Column(d.GetColname()); exists && cmd.GetMissingOk() {
+			return // IF NOT EXISTS adds nothing
+		}
 		t.columns = append(t.columns, &trackedObject{
 			currentName: d.GetColname(),
 			change:      Change{Migration: tr.migration, Statement: tr.statement},
