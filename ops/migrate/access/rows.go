@@ -3,7 +3,6 @@ package access
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -53,14 +52,13 @@ func (r *review) checkChangedAccess() {
 		}
 	}
 
-	allLosses := summarizeLosses(changes)
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.roles) })
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.objects, c.formatVerbs()) })
 	changes = mergeAccessChanges(changes, func(c accessChange) string { return fmt.Sprint(c.roles, c.formatVerbs()) })
 	for _, c := range changes {
 		f := c.describe()
 		if c.closesRowsToAPI() {
-			f.Plural = allLosses
+			f.Plural = c.describeLossBriefly()
 		}
 		r.addFinding(f, c.cause)
 	}
@@ -71,22 +69,10 @@ func (change accessChange) closesRowsToAPI() bool {
 	return change.level == schema.NoRows && isSubset(change.roles, publicRoles) && !change.isExpected && change.allowedAt == 0
 }
 
-// summarizeLosses names all tables that Supabase's public roles can no longer use, each with its lost privileges.
-func summarizeLosses(changes []accessChange) Plural {
-	var roles, tables []string
-	lossByTable := map[string]accessChange{}
-	for _, c := range ops.Filter(changes, accessChange.closesRowsToAPI) {
-		roles = append(roles, c.roles...)
-		c.privileges = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.privileges, lossByTable[c.objects[0]].privileges))))
-		lossByTable[c.objects[0]] = c
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(lossByTable)) {
-		tables = append(tables, schema.DisplayName(key)+" ("+lossByTable[key].formatVerbs()+")")
-	}
-
-	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
-	opening := formatRoleList(roles) + ops.Plural(len(roles), " loses", " lose") + " access to"
+// describeLossBriefly lets a card list all tables that the same roles can no longer use in one sentence.
+func (change accessChange) describeLossBriefly() Plural {
+	opening := formatRoleList(change.roles) + ops.Plural(len(change.roles), " loses", " lose") + " access to"
+	tables := ops.Map(change.objects, func(key string) string { return schema.DisplayName(key) + " (" + change.formatVerbs() + ")" })
 	return NewPlural(opening, "Code that still needs it fails, or finds no rows.", tables...)
 }
 

@@ -2,9 +2,11 @@ package lint
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 )
 
@@ -356,17 +358,23 @@ func TestOpenAlternativeOfPolicyIsWarningForNewRole(t *testing.T) {
 	})
 }
 
-func TestLostAccessToSeveralTablesHasOneSummary(t *testing.T) {
-	const sql = "REVOKE SELECT ON cities FROM anon, authenticated; REVOKE INSERT, UPDATE, DELETE ON towns FROM authenticated"
-	findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true))
-	if len(findings) != 2 {
-		t.Fatalf("got %+v, want a finding for each table", findings)
-	}
-
-	for _, f := range findings {
-		got := f.Plural.Opening + " " + strings.Join(f.Plural.Names, ", ")
-		if want := "anon and authenticated lose access to cities (read), towns (write)"; got != want {
-			t.Errorf("got %q, want %q", got, want)
+func TestSummaryOfLostAccessNamesOnlyRolesThatLoseIt(t *testing.T) {
+	for sql, want := range map[string][]string{
+		"REVOKE SELECT ON cities FROM anon, authenticated; REVOKE INSERT, UPDATE, DELETE ON towns FROM authenticated": {
+			"anon and authenticated lose access to cities (read)", "authenticated loses access to towns (write)",
+		},
+		"REVOKE SELECT ON cities FROM anon, authenticated; REVOKE DELETE ON cities FROM authenticated": {
+			"anon loses access to cities (read)", "authenticated loses access to cities (read or write)",
+		},
+		"REVOKE SELECT ON cities, towns FROM authenticated": {"authenticated loses access to cities (read), towns (read)"},
+		"REVOKE SELECT ON cities FROM authenticated; REVOKE DELETE ON towns FROM authenticated": {
+			"authenticated loses access to cities (read)", "authenticated loses access to towns (delete)",
+		},
+	} {
+		findings := CheckHistory([]ParsedStep{parseStep(accessHistory)}, [][]ParsedStep{{parseStep(sql)}}, schema.FolderFacts(true))
+		got := ops.Map(findings, func(f Finding) string { return f.Plural.Opening + " " + strings.Join(f.Plural.Names, ", ") })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
 }
