@@ -21,9 +21,8 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 			}
 		}
 
-		step.Rehearsal = lint.Rehearsal{TriedCount: t.countTriedStatements(i), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights}
-		if f := t.Failure; f != nil && f.Certain && f.Step == i { // further errors of the file would mostly follow from this one
-			step.Rehearsal.TriedCount = len(step.Script.Statements)
+		step.Rehearsal = lint.Rehearsal{
+			TriedCount: t.countTriedStatements(i, len(step.Traces)), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights,
 		}
 		if t.Comparison != nil {
 			step.Rehearsal.Comparison = &t.Comparison.Comparison
@@ -31,11 +30,14 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 	}
 }
 
-func (t *Trace) countTriedStatements(step int) int {
+func (t *Trace) countTriedStatements(step, statementCount int) int {
+	hasFailed := t.Failure != nil && t.Failure.Step == step
 	switch {
+	case hasFailed && t.Failure.Certain: // further errors of the file would mostly follow from this one
+		return statementCount
 	case step >= len(t.Steps) || t.Steps[step].RefusalReason != "":
 		return 0
-	case t.Failure != nil && t.Failure.Step == step:
+	case hasFailed:
 		return len(t.Steps[step].Statements) + 1
 	}
 	return len(t.Steps[step].Statements)
