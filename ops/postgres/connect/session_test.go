@@ -87,9 +87,10 @@ func TestPoolerDetectionIsSeparateForEachHostName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := proxy.Update(&toxiproxy.Proxy{Listen: proxy.Listen, Upstream: pooled.Host, Enabled: true}); err != nil {
-		t.Fatal(err)
-	}
+	// The proxy listens again. A program that another test is starting holds the old socket for a moment.
+	clustertest.WaitUntil(t, "the proxy leads to the pooler", func() bool {
+		return proxy.Update(&toxiproxy.Proxy{Listen: proxy.Listen, Upstream: pooled.Host, Enabled: true}) == nil
+	})
 	_, port, _ := strings.Cut(proxy.Listen, ":")
 	pooled.Host = "localhost:" + port
 	if _, err := openAndReadSettings(t, Options{URL: ops.Secret(pooled.String()), DedicatedSession: true}); !errors.Is(err,
