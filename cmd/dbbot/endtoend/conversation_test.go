@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -121,7 +122,8 @@ type conversation struct {
 	line    string
 	people  map[string]*listener
 
-	sessions map[string]*transaction
+	sessions  map[string]*transaction
+	stateConn *pgx.Conn // pollState opens it
 }
 
 type stepKind struct {
@@ -244,11 +246,13 @@ func (c *conversation) clickButton(name, button string, home bool) {
 	if home {
 		find = c.person(name).findHomeButton
 	}
-	press := find(button)
-	for until := time.Now().Add(programtest.WaitTimeout); press == nil && time.Now().Before(until); press = find(button) {
-		time.Sleep(10 * time.Millisecond) // a card gets its button Approve only after the file with its plan is posted
+
+	var press map[string]any
+	hasButton := func() bool { // a card gets its button Approve only after the file with its plan is posted
+		press = find(button)
+		return press != nil
 	}
-	if press == nil {
+	if !clustertest.Poll(programtest.WaitTimeout, hasButton) {
 		c.t.Fatalf("%s\n%s sees no such button", c.line, name)
 	}
 	press["as"], press["state"] = userID(name), map[string]any{}

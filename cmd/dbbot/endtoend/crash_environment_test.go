@@ -16,7 +16,6 @@ import (
 
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -122,12 +121,11 @@ func (i *instance) stop() {
 // usual time limits.
 func (c *crashEnvironment) waitUntil(what string, is func() bool) {
 	c.t.Helper()
-	for begun := time.Now(); !is(); {
-		last := time.Unix(0, c.killed.Load())
-		if c.t.Context().Err() != nil || time.Since(begun) > recoveryTimeout && time.Since(last) > recoveryTimeout {
+	for timeout := recoveryTimeout; !clustertest.Poll(timeout, is); {
+		timeout = recoveryTimeout - time.Since(time.Unix(0, c.killed.Load()))
+		if timeout <= 0 {
 			c.t.Fatalf("%s: not within %v; the instances' log ends with:\n%s", what, recoveryTimeout, lastLines(c.log.String(), 60))
 		}
-		ops.Sleep(c.t.Context(), 5*time.Millisecond)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -171,13 +170,7 @@ func (c *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words st
 		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
 		_, _ = c.space.Slash(ctx, "U0ANA", ordersChannel, "/db "+words) // the state database shows the result
-		for range 200 {
-			if found() {
-				return true
-			}
-			ops.Sleep(t.Context(), 10*time.Millisecond)
-		}
-		return false
+		return clustertest.Poll(2*time.Second, found)
 	})
 	return id
 }

@@ -6,11 +6,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
@@ -55,12 +53,8 @@ func (ts *terminateScenario) request(t *testing.T) {
 		if err != nil || answer.Outcome != workspace.Acked || len(answer.Response) > 2 {
 			return false // Slack or dbbot said that the command did not arrive, so she types it again
 		}
-		for deadline := time.Now().Add(recoveryTimeout / 6); time.Now().Before(deadline); ops.Sleep(t.Context(), 10*time.Millisecond) {
-			if ts.findRequest(t) {
-				return true
-			}
-		}
-		return false // dbbot acked the command and lost it; the invariants check that a direct message tells her
+		// dbbot may have acked the command and lost it. The invariants check that a direct message tells her.
+		return clustertest.Poll(recoveryTimeout/6, func() bool { return ts.findRequest(t) })
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -58,18 +59,7 @@ func expectShopProblems(t *testing.T, s demo.Addresses) {
 // waitForSQLCondition repeats a query until it returns true.
 func waitForSQLCondition(t *testing.T, conn *pgx.Conn, what, sql string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), programtest.WaitTimeout)
-	defer cancel()
-	for {
-		var condition bool
-		if err := conn.QueryRow(ctx, sql).Scan(&condition); err != nil {
-			t.Fatalf("%s: %v", what, err)
-		}
-		if condition {
-			return
-		}
-		ops.Sleep(ctx, 20*time.Millisecond)
-	}
+	clustertest.WaitUntil(t, what, func() bool { return programtest.QueryValue[bool](t, conn, sql) })
 }
 
 func expectReaderCannotWrite(t *testing.T, s demo.Addresses) {

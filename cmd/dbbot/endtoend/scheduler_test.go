@@ -170,18 +170,16 @@ func beginMinute(ctx context.Context, state *pgx.Conn) (bool, error) {
 // pollState repeats a query of the state database until done returns true.
 func (c *conversation) pollState(what string, do func(*pgx.Conn) error, done func() bool) {
 	c.t.Helper()
-	conn, err := pgx.Connect(c.t.Context(), c.world.state)
-	if err != nil {
-		c.t.Fatal(err)
+	if c.stateConn == nil || c.stateConn.Ping(c.t.Context()) != nil { // a test may have restarted the server
+		c.stateConn = clustertest.Connect(c.t, c.world.state)
 	}
-	defer conn.Close(c.t.Context())
-	for until := time.Now().Add(programtest.WaitTimeout); ; {
-		if err = do(conn); err == nil && done() {
-			return
-		}
-		if time.Now().After(until) {
-			c.t.Fatalf("%s\ntimeout while waiting for %s: %v\n%s", c.line, what, err, c.world.log)
-		}
-		time.Sleep(10 * time.Millisecond) // waits for another process
+
+	var err error
+	isDone := func() bool {
+		err = do(c.stateConn)
+		return err == nil && done()
+	}
+	if !clustertest.Poll(programtest.WaitTimeout, isDone) {
+		c.t.Fatalf("%s\ntimeout while waiting for %s: %v\n%s", c.line, what, err, c.world.log)
 	}
 }

@@ -4,7 +4,6 @@ package programtest
 
 import (
 	"bytes"
-	"context"
 	"encoding/pem"
 	"io"
 	"net/http"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -87,15 +85,17 @@ func trustTestServers(dir string) error {
 // WaitForLog waits until the log matches the pattern, and returns the last group.
 func WaitForLog(t *testing.T, log *LockedBuffer, pattern string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
-	defer cancel()
-	for shape := regexp.MustCompile(pattern); ctx.Err() == nil; ops.Sleep(ctx, 10*time.Millisecond) {
-		if found := shape.FindStringSubmatch(log.String()); found != nil {
-			return found[len(found)-1]
-		}
+	var found []string
+	shape := regexp.MustCompile(pattern)
+	isLogged := func() bool {
+		found = shape.FindStringSubmatch(log.String())
+		return found != nil
 	}
-	t.Fatalf("%s is not in\n%s", pattern, log)
-	return ""
+
+	if !clustertest.Poll(WaitTimeout, isLogged) {
+		t.Fatalf("%s is not in\n%s", pattern, log)
+	}
+	return found[len(found)-1]
 }
 
 func FetchPage(t *testing.T, url string) (int, string) {

@@ -24,7 +24,7 @@ func TestRehearsalReturnsPartialTraceAtDeadlineAndCachesResult(t *testing.T) {
 	// Locks are separate for each database, so the files poll for one that they can see.
 	files := parseSteps("ALTER TABLE orders ADD a int", "DO $$ BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 77) LOOP PERFORM pg_sleep(0.01); END LOOP; END $$; ALTER TABLE orders ADD b int")
 	var early Trace
-	waitUntil(t, "the first file", func() bool {
+	clustertest.WaitUntil(t, "the first file", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), answerMargin+50*time.Millisecond)
 		defer cancel()
 		early = r.Rehearse(ctx, o, files)
@@ -64,7 +64,7 @@ func TestCloseStopsRehearsalsAndDropsScratchDatabases(t *testing.T) {
 	o, r := sameServerOptions(t, url), New(discardLogger())
 	done := make(chan Trace, 1)
 	go func() { done <- r.Rehearse(context.Background(), o, parseSteps("SELECT pg_sleep(600)")) }()
-	waitUntil(t, "the statement", func() bool {
+	clustertest.WaitUntil(t, "the statement", func() bool {
 		return clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE '%pg_sleep(600)' AND datname LIKE 'dbbot_scratch_%'") == "1"
 	})
 	r.Close()

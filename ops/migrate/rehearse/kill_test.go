@@ -32,7 +32,7 @@ func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {
 		t.Fatal(err)
 	}
 	sleeping := "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE '%pg_sleep(600)' AND datname LIKE 'dbbot_scratch_%'"
-	waitUntil(t, "the child's statement", func() bool { return clustertest.QueryText(t, url, sleeping) == "1" })
+	clustertest.WaitUntil(t, "the child's statement", func() bool { return clustertest.QueryText(t, url, sleeping) == "1" })
 	r := newTestRehearser(t)
 	if left, err := r.FindAndDropOrphanedDatabases(t.Context(), o); err != nil || len(left) > 0 {
 		t.Errorf("while the child runs: got %v, %v, want no orphaned database", left, err)
@@ -48,7 +48,7 @@ func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {
 
 	// The server notices within a second that the client of the statement is gone. Until then the database is in use.
 	named := ""
-	waitUntil(t, "the removal", func() bool {
+	clustertest.WaitUntil(t, "the removal", func() bool {
 		left, err := r.FindAndDropOrphanedDatabases(t.Context(), o)
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func TestDropOfLockedScratchDatabaseIsRetried(t *testing.T) {
 	removed := make(chan error, 1)
 	pid := creator.PgConn().PID()
 	go func() { removed <- scratch.dropWithRetries(t.Context()) }()
-	waitUntil(t, "the refusal of DROP DATABASE", func() bool {
+	clustertest.WaitUntil(t, "the refusal of DROP DATABASE", func() bool {
 		return clustertest.QueryText(t, url, fmt.Sprintf("SELECT (state = 'idle' AND query LIKE 'DROP %%')::text FROM pg_stat_activity WHERE pid = %d", pid)) == "true"
 	})
 	if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {

@@ -113,12 +113,13 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 		as = clustertest.URLForRole(t, url, h.role, "k")
 	}
 	conn, owner, migrator := connectUnprepared(t, as), clustertest.Connect(t, withApplicationName(url)), clustertest.Connect(t, withApplicationName(as))
+	planner := openForPlans(t, as)
 	rehearser := New(discardLogger())
 	defer rehearser.Close()
 	for _, text := range h.files {
 		name, sql, _ := strings.Cut(text, "\n")
 		step := parseSteps(sql)
-		facts := readPlanFacts(t, as, step)
+		facts := readPlanFacts(t, planner, step)
 		var rehearsedFailure *Failure
 		if rehearse {
 			trace := rehearser.Rehearse(context.Background(), sameServerOptions(t, url), step)
@@ -240,13 +241,16 @@ func queryMap(t *testing.T, c *pgx.Conn, sql string) map[string]string {
 	return all
 }
 
-func readPlanFacts(t *testing.T, url string, step []lint.ParsedStep) schema.Facts {
+func openForPlans(t *testing.T, url string) *apply.Conn {
 	t.Helper()
 	c, err := apply.Open(t.Context(), apply.Options{Alias: "orders", URL: ops.Secret(url), Tool: migrate.GolangMigrate})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	testkit.FailOnError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func readPlanFacts(t *testing.T, c *apply.Conn, step []lint.ParsedStep) schema.Facts {
+	t.Helper()
 	names := []string{}
 	for _, n := range lint.MentionedNames(step) {
 		names = append(names, n.Name)

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -88,22 +87,6 @@ func listScratchDatabases(tb testing.TB, url string) []string {
 	}
 	_ = conn.Close(context.Background())
 	return names
-}
-
-// waitUntil waits until another process has done something.
-func waitUntil(tb testing.TB, what string, condition func() bool) {
-	tb.Helper()
-	ctx, cancel := context.WithTimeout(tb.Context(), 3*time.Minute)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !condition() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			tb.Fatal("timed out waiting for " + what)
-		}
-	}
 }
 
 func formatLocks(all []locking.Lock) string {

@@ -13,7 +13,7 @@ import (
 func lintWithFacts(t *testing.T, url, sql string, isWanted func(lint.Finding) bool) string {
 	t.Helper()
 	plan := parseSteps(sql)
-	findings := ops.Filter(lint.Check(plan, readPlanFacts(t, withApplicationName(url), plan)), isWanted)
+	findings := ops.Filter(lint.Check(plan, readPlanFacts(t, openForPlans(t, withApplicationName(url)), plan)), isWanted)
 	return strings.Join(ops.Map(findings, func(f lint.Finding) string { return f.Message }), " ")
 }
 

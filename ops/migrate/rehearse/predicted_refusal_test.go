@@ -25,12 +25,12 @@ func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 			if h.role != "" {
 				url = clustertest.URLForRole(t, url, h.role, "k")
 			}
-			conn := clustertest.Connect(t, url)
+			conn, planner := clustertest.Connect(t, url), openForPlans(t, withApplicationName(url))
 			for _, text := range h.files {
 				name, sql, _ := strings.Cut(text, "\n")
 				plan := parseSteps(sql)
 				predicted := ""
-				for _, f := range lint.Check(plan, readPlanFacts(t, withApplicationName(url), plan)) {
+				for _, f := range lint.Check(plan, readPlanFacts(t, planner, plan)) {
 					if f.PredictsRefusal() || f.Level != lint.Note && slices.Contains(failureRules, f.Rule) {
 						predicted = f.Message
 					}

@@ -17,6 +17,7 @@ func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 		"CREATE TABLE plans (code text, region text, price int, PRIMARY KEY (code, region))", "INSERT INTO plans VALUES ('free', 'eu', 0), ('pro', 'eu', 5)",
 		"INSERT INTO users SELECT ('00000000-0000-0000-0000-' || lpad(i::text, 12, '0'))::uuid, 'u' || i || '@x.org', 20 + i FROM generate_series(1, 50) i",
 		"INSERT INTO carts (owner) SELECT id FROM users LIMIT 10", "ALTER TABLE users ADD CONSTRAINT kind_there CHECK (kind IS NOT NULL) NOT VALID", "ANALYZE")
+	planner := openForPlans(t, url)
 	for sql, want := range map[string]string{
 		"INSERT INTO plans (code, region, price) VALUES ('pro', 'eu', 7), ('team', 'eu', 20)":                      "severe 1 row of plans conflicts: the INSERT has the same code, region.",
 		"INSERT INTO plans VALUES ('pro', 'eu', 7), ('free', 'eu', 20)":                                            "severe 2 rows of plans conflict: the INSERT has the same code, region.",
@@ -39,7 +40,7 @@ func TestLintCountsRowsThatWritesWouldMakeInvalid(t *testing.T) {
 		"UPDATE users SET password = 'hunter2', kind = 'b' WHERE age = 21":                                         "severe 1 row of users conflicts: users_password_check refuses their new values.",
 	} {
 		step, reported := parseSteps(sql), ""
-		for _, f := range lint.Check(step, readPlanFacts(t, url, step)) {
+		for _, f := range lint.Check(step, readPlanFacts(t, planner, step)) {
 			if f.Rule == "rows-in-the-way" || f.Rule == "numbers-begin-anew" {
 				reported += string(f.Level) + " " + f.Message
 			}

@@ -303,17 +303,25 @@ func URLForRole(tb testing.TB, databaseURL, role, password string) string {
 	return u.String()
 }
 
-// WaitUntil waits until isTrue returns true, and fails the test after three minutes. Between two calls it pauses, so that the awaited work
-// gets the processor. The pauses grow during a long wait.
+// WaitUntil waits until isTrue returns true, and fails the test after three minutes.
 func WaitUntil(tb testing.TB, condition string, isTrue func() bool) {
 	tb.Helper()
+	if !Poll(3*time.Minute, isTrue) {
+		tb.Fatalf("timed out waiting until %s", condition)
+	}
+}
+
+// Poll reports whether isTrue returns true within the timeout. Between two calls it pauses, so that the awaited work gets the
+// processor. The pauses grow during a long wait.
+func Poll(timeout time.Duration, isTrue func() bool) bool {
 	for startedAt := time.Now(); !isTrue(); {
 		waited := time.Since(startedAt)
-		if waited > 3*time.Minute {
-			tb.Fatalf("timed out waiting until %s", condition)
+		if waited > timeout {
+			return false
 		}
 		time.Sleep(min(10*time.Millisecond+waited/20, 100*time.Millisecond))
 	}
+	return true
 }
 
 func parseURL(tb testing.TB, databaseURL string) *url.URL {
