@@ -29,7 +29,7 @@ func explainQueryError(q Query, server Server, err error) *ops.Error {
 	case code == pgerrcode.LockNotAvailable:
 		fault.Message = fmt.Sprintf("another session locks a system table. dbbot stopped waiting after %s", ops.Duration(ask.LockTimeout))
 	case code == pgerrcode.QueryCanceled:
-		fault.Message = fmt.Sprintf("took longer than %s", ops.Duration(ask.StatementTimeout))
+		fault.Message = fmt.Sprintf("took longer than %s", ops.Duration(max(q.timeout, ask.StatementTimeout)))
 	case code == pgerrcode.SerializationFailure: // in a read-only transaction, this happens only on a replica
 		fault.Message, fault.Hint = "cancelled, because the replica had to replay a change of the same data", "Refresh to try again."
 	default:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
@@ -188,8 +189,28 @@ type DutyAccount struct {
 // CheckSetup finds out what is missing for the duties, in one round trip. It changes nothing.
 func (r *Reader) CheckSetup(ctx context.Context, name string, duties []Duty) (s SetupReport) {
 	dutiesJSON, _ := json.Marshal(duties) // strings cannot fail
-	s.ReportHeader = r.RunQueries(ctx, name, QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON)))
+	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON))
+	if d, isKnown := r.databases[name]; isKnown {
+		query = query.withTimeout(d.AnswerTimeout / 2) // the other half is for connecting
+	}
+
+	s.ReportHeader = r.RunQueries(ctx, name, query)
 	return s
+}
+
+// ExplainFault returns why the rights are unknown, as a whole sentence. It returns nil if they were read.
+func (s SetupReport) ExplainFault() *ops.Error {
+	fault := s.Missing.Fault
+	if s.Down != nil || fault == nil {
+		return s.Down
+	}
+
+	hint := fault.HintText()
+	if s.Incomplete || connect.SQLState(fault.Cause) == pgerrcode.QueryCanceled {
+		hint = ops.Words("Try again. If the server is slow, set DBBOT_MIN_TIMEOUT=10s, or more.")
+	}
+	message := ops.Textf("dbbot could not read the rights in %s: %v.", ops.PrintableName(s.Target.Database), fault.MessageText())
+	return ops.NewError(message, hint, fault.Cause)
 }
 
 // Statements returns the missing statements that a superuser may run, or the administration role if there is one.

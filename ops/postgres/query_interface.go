@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/history"
@@ -13,6 +15,7 @@ import (
 type Query struct {
 	fileName           string                     // file name in sql/, without the extension
 	preludes           []string                   // statements to run before it
+	timeout            time.Duration              // 0 means ask.StatementTimeout
 	args               [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
 	generateStatements func(version int) []string // returns the statements if they are not in a file
 	sentFor            ask.Server                 // the server that has answered it
@@ -54,6 +57,16 @@ func (q Query) WithListArgs(lists ...[]string) Query {
 func (q Query) WithPreludes(preludes ...string) Query {
 	q.preludes = preludes
 	return q
+}
+
+// withTimeout gives a query more time than ask.StatementTimeout. It is for a read that has no other query to leave time for.
+func (q Query) withTimeout(timeout time.Duration) Query {
+	if timeout <= ask.StatementTimeout {
+		return q
+	}
+
+	q.timeout = timeout
+	return q.WithPreludes(fmt.Sprintf("SET LOCAL statement_timeout = %d", timeout.Milliseconds()))
 }
 
 // BindQueries prepares queries to run directly on one connection. server names the role that a refusal is about.

@@ -206,13 +206,15 @@ func checkRightsAfterSetup(t *testing.T, super *pgx.Conn, url string) {
 	}
 }
 
-// dropDutyRoles drops the roles of a test, with everything that they own.
+// dropDutyRoles drops the roles of a test, with everything that they own. A test that has failed may not have
+// created all of them.
 func dropDutyRoles(url string, duties []Duty) {
 	ctx := context.Background()
 	conn := pgtest.Must(pgx.Connect(ctx, url))
 	pgtest.Must(conn.Exec(ctx, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO postgres', current_database()); END $$"))
 	for _, d := range duties {
-		if name := (pgx.Identifier{d.Role}).Sanitize(); d.Role != "postgres" && d.Name != "cancel" {
+		found := pgtest.Must(conn.Exec(ctx, "SELECT FROM pg_roles WHERE rolname = $1 AND NOT rolsuper", d.Role))
+		if name := (pgx.Identifier{d.Role}).Sanitize(); found.RowsAffected() == 1 {
 			pgtest.Must(conn.Exec(ctx, "DROP OWNED BY "+name+" CASCADE"))
 			pgtest.Must(conn.Exec(ctx, "DROP ROLE "+name))
 		}

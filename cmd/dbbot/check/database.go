@@ -155,8 +155,14 @@ func (ic installationChecker) checkMissingRights(ctx context.Context, report che
 		return
 	}
 	defer reader.Close()
-	// Missing is empty if the server does not answer, which checkConnection reports.
-	missing := reader.CheckSetup(ctx, d.Name, ic.Duties(d)).Missing.Value
+
+	setup := reader.CheckSetup(ctx, d.Name, ic.Duties(d))
+	if fault := setup.ExplainFault(); fault != nil && setup.Down == nil { // checkConnection reports a server that is down
+		report.addError(fault).Severity = ops.Warning
+		return
+	}
+
+	missing := setup.Missing.Value
 	for _, account := range missing.Accounts {
 		lacksRights := slices.ContainsFunc(missing.Steps, func(step postgres.SetupStep) bool { return step.Duty == account.Duty })
 		work := map[string]string{"migrate": " migrations", "restore": " restoring"}[account.Duty]

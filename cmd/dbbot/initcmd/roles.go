@@ -45,7 +45,7 @@ func (s *setupRun) findMissingRights(ctx context.Context, d databaseSetup, roles
 			postgres.Duty{Name: "backup", Role: roles["backup"].name}, postgres.Duty{Name: "restore", Role: roles["restore"].name})
 	}
 	setup := reader.CheckSetup(ctx, d.Name, duties)
-	if fault := cmp.Or(setup.Down, setup.Missing.Fault); fault != nil {
+	if fault := setup.ExplainFault(); fault != nil {
 		return postgres.MissingSetup{}, fault
 	}
 	return setup.Missing.Value, nil

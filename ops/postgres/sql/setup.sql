@@ -7,7 +7,8 @@
 -- maker: the roles that will create tables and sequences. The owner of the database gets all rights on what another migrating
 -- role creates. It would not help if that role became the owner at login: it could not see those of its own sessions that a
 -- crash has left behind.
--- other: all other objects with an owner, except those of extensions.
+-- other: all other objects with an owner, except those of extensions. To name the built-in functions would take three
+-- quarters of the query's time.
 -- admin: the owner of the database, if it is not a superuser and may create roles. This is the administration role of a
 -- provider. No other role can get all its rights, so it does whatever the configured role may not do yet. "super" marks the
 -- statements that it may not run itself. A session of a superuser needs no such role: there, the owner is the application's.
@@ -34,6 +35,7 @@ relation AS MATERIALIZED (
 other AS MATERIALIZED (
   SELECT what, o.owner, o.oid, name FROM (
     SELECT 'pg_proc'::regclass, oid, pronamespace, proowner, 'function', oid::regprocedure::text FROM pg_proc
+    WHERE oid >= 16384
     UNION ALL SELECT 'pg_type'::regclass, oid, typnamespace, typowner, 'type', oid::regtype::text FROM pg_type WHERE typtype IN ('e', 'd', 'r') OR typtype = 'b' AND typelem = 0
     UNION ALL SELECT 'pg_namespace'::regclass, oid, oid, nspowner, 'schema', quote_ident(nspname) FROM pg_namespace WHERE nspname <> 'public'
   ) o (class, oid, space, owner, what, name) JOIN schema s ON s.oid = o.space
