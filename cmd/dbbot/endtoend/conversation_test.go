@@ -252,7 +252,7 @@ func (c *conversation) clickButton(name, button string, home bool) {
 		press = find(button)
 		return press != nil
 	}
-	if !clustertest.Poll(programtest.WaitTimeout, hasButton) {
+	if !clustertest.Poll(c.t.Context(), programtest.WaitTimeout, hasButton) {
 		c.t.Fatalf("%s\n%s sees no such button", c.line, name)
 	}
 	press["as"], press["state"] = userID(name), map[string]any{}

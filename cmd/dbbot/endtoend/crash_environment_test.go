@@ -121,9 +121,9 @@ func (i *instance) stop() {
 // usual time limits.
 func (c *crashEnvironment) waitUntil(what string, is func() bool) {
 	c.t.Helper()
-	for timeout := recoveryTimeout; !clustertest.Poll(timeout, is); {
+	for timeout := recoveryTimeout; !clustertest.Poll(c.t.Context(), timeout, is); {
 		timeout = recoveryTimeout - time.Since(time.Unix(0, c.killed.Load()))
-		if timeout <= 0 {
+		if timeout <= 0 || c.t.Context().Err() != nil {
 			c.t.Fatalf("%s: not within %v; the instances' log ends with:\n%s", what, recoveryTimeout, lastLines(c.log.String(), 60))
 		}
 	}

@@ -170,7 +170,7 @@ func (c *crashEnvironment) requestChange(t *testing.T, state *pgx.Conn, words st
 		ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 		defer cancel()
 		_, _ = c.space.Slash(ctx, "U0ANA", ordersChannel, "/db "+words) // the state database shows the result
-		return clustertest.Poll(2*time.Second, found)
+		return clustertest.Poll(t.Context(), 2*time.Second, found)
 	})
 	return id
 }

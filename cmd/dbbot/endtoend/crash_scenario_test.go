@@ -54,7 +54,7 @@ func (ts *terminateScenario) request(t *testing.T) {
 			return false // Slack or dbbot said that the command did not arrive, so she types it again
 		}
 		// dbbot may have acked the command and lost it. The invariants check that a direct message tells her.
-		return clustertest.Poll(recoveryTimeout/6, func() bool { return ts.findRequest(t) })
+		return clustertest.Poll(t.Context(), recoveryTimeout/6, func() bool { return ts.findRequest(t) })
 	})
 }
 

@@ -1,10 +1,8 @@
 package endtoend
 
 import (
-	"context"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
@@ -85,16 +83,14 @@ func expectReadableLog(t *testing.T, s demo.Addresses) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), programtest.WaitTimeout)
-	defer cancel()
-	for {
-		_, lines := postgres.QueryFile[[]postgres.ServerLogLine](ctx, reader, "orders", "server_log")
-		if len(lines.Value) > 0 {
-			return
-		}
-		if !ops.Sleep(ctx, 200*time.Millisecond) {
-			t.Fatalf("the log has no lines: %v", lines.Fault)
-		}
+
+	var lines postgres.Reading[[]postgres.ServerLogLine]
+	hasLines := func() bool {
+		_, lines = postgres.QueryFile[[]postgres.ServerLogLine](t.Context(), reader, "orders", "server_log")
+		return len(lines.Value) > 0
+	}
+	if !clustertest.Poll(t.Context(), programtest.WaitTimeout, hasLines) {
+		t.Fatalf("the log has no lines: %v", lines.Fault)
 	}
 }
 

@@ -156,6 +156,7 @@ func (l *listener) handleEvent(event, data string) {
 	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
 	case strings.Contains(h.text(), "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
+	case strings.Contains(h.text(), "The complete answer follows."): // on a busy machine, a partial answer comes first
 	case event == "notice", event == "home", event == "view", (event == "message" || event == "changed") && h.Message.User == l.world.bot:
 		l.storeEvent(h)
 	}

@@ -179,7 +179,7 @@ func (c *conversation) pollState(what string, do func(*pgx.Conn) error, done fun
 		err = do(c.stateConn)
 		return err == nil && done()
 	}
-	if !clustertest.Poll(programtest.WaitTimeout, isDone) {
+	if !clustertest.Poll(c.t.Context(), programtest.WaitTimeout, isDone) {
 		c.t.Fatalf("%s\ntimeout while waiting for %s: %v\n%s", c.line, what, err, c.world.log)
 	}
 }

@@ -141,7 +141,7 @@ func (o *outageWorld) blockSession() {
 	o.t.Cleanup(waiting.Wait)
 
 	const isLongEnoughSQL = "SELECT EXISTS (SELECT FROM pg_locks WHERE pid = %d AND waitstart < clock_timestamp() - interval '1 s')"
-	o.waitUntil("the session has waited for blocked_bad", fmt.Sprintf(isLongEnoughSQL, waiter.PgConn().PID()))
+	waitForSQLCondition(o.t, o.stateConn, "the session has waited for blocked_bad", fmt.Sprintf(isLongEnoughSQL, waiter.PgConn().PID()))
 }
 
 const maxTickAttempts = 3
@@ -160,19 +160,13 @@ func (o *outageWorld) runCheck() {
 	o.app.Scheduler.RaiseAlarmsOrPostStateDBOutage(o.t.Context(), nil)
 
 	const hasTriedSQL = "SELECT coalesce(max(attempts) > 0, true) FROM dbbot.messages WHERE sent < wanted AND NOT lost"
-	o.waitUntil("dbbot has tried to send its messages", hasTriedSQL)
+	waitForSQLCondition(o.t, o.stateConn, "dbbot has tried to send its messages", hasTriedSQL)
 }
 
 func (o *outageWorld) waitUntilIdle() {
-	o.waitUntil("no request runs and all messages are sent", `SELECT
+	waitForSQLCondition(o.t, o.stateConn, "no request runs and all messages are sent", `SELECT
 		NOT EXISTS (SELECT FROM dbbot.requests WHERE state IN ('approved', 'running'))
 		AND NOT EXISTS (SELECT FROM dbbot.messages WHERE sent < wanted AND NOT lost)`)
-}
-
-// waitUntil repeats a query in the state database until it returns true.
-func (o *outageWorld) waitUntil(condition, sql string) {
-	o.t.Helper()
-	clustertest.WaitUntil(o.t, condition, func() bool { return programtest.QueryValue[bool](o.t, o.stateConn, sql) })
 }
 
 // backdateFailures makes everything that fails now have failed for that much longer.

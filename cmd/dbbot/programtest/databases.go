@@ -1,6 +1,7 @@
 package programtest
 
 import (
+	"context"
 	"crypto/rand"
 	"strings"
 	"testing"
@@ -17,7 +18,10 @@ import (
 
 func QueryValue[T any](t testing.TB, conn *pgx.Conn, sql string) (value T) {
 	t.Helper()
-	testkit.FailOnError(t, conn.QueryRow(t.Context(), sql).Scan(&value))
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
+	defer cancel()
+
+	testkit.FailOnError(t, conn.QueryRow(ctx, sql).Scan(&value))
 	return value
 }
 

@@ -92,7 +92,7 @@ func WaitForLog(t *testing.T, log *LockedBuffer, pattern string) string {
 		return found != nil
 	}
 
-	if !clustertest.Poll(WaitTimeout, isLogged) {
+	if !clustertest.Poll(t.Context(), WaitTimeout, isLogged) {
 		t.Fatalf("%s is not in\n%s", pattern, log)
 	}
 	return found[len(found)-1]

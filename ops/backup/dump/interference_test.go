@@ -101,12 +101,12 @@ func TestSnapshotSessionClosesWhilePgDumpStillRuns(t *testing.T) {
 	w := newFixture(t, url)
 	result, resume := w.startPausedBackup(t, t.Context())
 	conn, sessions := clustertest.Connect(t, url), ""
-	for n := 0; n < 500 && sessions != "1 1"; n++ {
+	hasOneOfEach := func() bool {
 		sessions = queryText(t, conn, `SELECT concat(count(*) FILTER (WHERE query LIKE 'COPY%'), ' ', count(*) FILTER (WHERE query NOT LIKE 'COPY%'))
 			FROM pg_stat_activity WHERE application_name LIKE 'dbbot backup o%' AND datname = current_database()`)
-		ops.Sleep(t.Context(), 10*time.Millisecond)
+		return sessions == "1 1"
 	}
-	if sessions != "1 1" {
+	if !clustertest.Poll(t.Context(), time.Minute, hasOneOfEach) {
 		t.Errorf("sessions of pg_dump and of dbbot = %s, want 1 1", sessions)
 	}
 	resume()

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -150,11 +149,9 @@ func TestDrizzleKitWaitsForRunningMigrationAndDoesNotRepeatIt(t *testing.T) {
 	ctx := onFirstCrashPoint(t.Context(), "statement", func() {
 		go func() { ended <- runDrizzleKit(t, "stable", url, f) }()
 		const waiting = "SELECT count(*)::text FROM pg_locks WHERE NOT granted AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
-		for clustertest.QueryText(t, url, waiting) == "0" {
-			if !ops.Sleep(t.Context(), 10*time.Millisecond) {
-				t.Error("Drizzle never waited, want it to wait for the lock")
-				return
-			}
+		if !clustertest.Poll(t.Context(), 3*time.Minute, func() bool { return clustertest.QueryText(t, url, waiting) != "0" }) {
+			t.Error("Drizzle never waited, want it to wait for the lock")
+			return
 		}
 		c := openConn(t, url, f.Tool, 0)
 		if _, err := c.ReadHistory(t.Context()); err == nil || !strings.Contains(err.Error(), "A migration is running in ") {

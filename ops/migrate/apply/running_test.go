@@ -3,9 +3,7 @@ package apply
 import (
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -34,11 +32,8 @@ func TestStatusShowsIndexBuildAsRunningInsteadOfFailed(t *testing.T) {
 				_, err := runMigrations(t, url, 2, f, planOneUp)
 				ended <- err
 			}()
-			for clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_stat_progress_create_index WHERE datname = current_database()") == "0" {
-				if !ops.Sleep(t.Context(), 10*time.Millisecond) {
-					t.Fatal("no index build began, want one")
-				}
-			}
+			const builds = "SELECT count(*)::text FROM pg_stat_progress_create_index WHERE datname = current_database()"
+			clustertest.WaitUntil(t, "an index build begins", func() bool { return clustertest.QueryText(t, url, builds) != "0" })
 			v := readStatus(t, url, f)
 			if v.Running == nil || v.Running.Request != 2 || !strings.HasSuffix(v.Running.Name, "2_b") || v.Running.TotalStatements != 1 || !strings.Contains(v.Running.Activity, "waiting for session") || len(v.Failed) > 0 {
 				t.Errorf("running %+v, failed %v, want 2_b running and waiting, and none failed", v.Running, v.Failed)

@@ -5,15 +5,16 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // lintWithFacts returns the messages of the chosen findings about a file, with the facts of a real database.
-func lintWithFacts(t *testing.T, url, sql string, isWanted func(lint.Finding) bool) string {
+func lintWithFacts(t *testing.T, planner *apply.Conn, sql string, isWanted func(lint.Finding) bool) string {
 	t.Helper()
 	plan := parseSteps(sql)
-	findings := ops.Filter(lint.Check(plan, readPlanFacts(t, openForPlans(t, withApplicationName(url)), plan)), isWanted)
+	findings := ops.Filter(lint.Check(plan, readPlanFacts(t, planner, plan)), isWanted)
 	return strings.Join(ops.Map(findings, func(f lint.Finding) string { return f.Message }), " ")
 }
 
@@ -24,6 +25,7 @@ func TestDeleteSaysHowManyRowsMeetItsCondition(t *testing.T) {
 		"CREATE FUNCTION is_old(int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN false; END'")
 	const estimate = "It deletes about "
 	const ranked = "WITH ranked AS (SELECT id, row_number() OVER (PARTITION BY code ORDER BY id) AS n FROM tags) "
+	planner := openForPlans(t, withApplicationName(url))
 
 	for sql, want := range map[string]string{
 		"DELETE FROM tags a USING tags b WHERE a.code = b.code AND a.id > b.id":                                                "Deletes 3 rows of tags.",
@@ -46,7 +48,7 @@ func TestDeleteSaysHowManyRowsMeetItsCondition(t *testing.T) {
 		"WITH aged AS (SELECT id FROM tags WHERE is_old(id)) DELETE FROM tags WHERE id IN (TABLE aged)":                        "tags",
 		"DELETE FROM tags WHERE is_old(id)":                                                                                    "tags",
 	} {
-		got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.LosesData })
+		got := lintWithFacts(t, planner, sql, func(f lint.Finding) bool { return f.LosesData })
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: got the losses %q, want %q", sql, got, want)
 		}
@@ -57,6 +59,7 @@ func TestUpdateOfAllRowsLosesDataOnlyIfValuesChange(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE notes (title text, body text)", "INSERT INTO notes VALUES ('a', ' b'), (NULL, 'c')", "ANALYZE")
+	planner := openForPlans(t, withApplicationName(url))
 
 	for sql, losesData := range map[string]bool{
 		"UPDATE notes SET title = title":                            false,
@@ -67,7 +70,7 @@ func TestUpdateOfAllRowsLosesDataOnlyIfValuesChange(t *testing.T) {
 		"UPDATE notes SET title = body":                                                        true,
 		"UPDATE notes SET title = ' x' WHERE body = 'c'; UPDATE notes SET title = trim(title)": true,
 	} {
-		if got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.LosesData }); (got != "") != losesData {
+		if got := lintWithFacts(t, planner, sql, func(f lint.Finding) bool { return f.LosesData }); (got != "") != losesData {
 			t.Errorf("%s: got the losses %q, want a loss: %t", sql, got, losesData)
 		}
 	}
@@ -81,13 +84,14 @@ func TestObjectThatBlockCreatesOrDropsIfNecessaryCausesNoPredictedError(t *testi
 		return "DO $$ BEGIN IF NOT EXISTS (SELECT FROM pg_roles WHERE false) THEN " + sql + "; END IF; END $$;"
 	}
 	const grant, policy = "GRANT SELECT ON notes TO analyst", "CREATE POLICY own ON notes USING (true)"
+	planner := openForPlans(t, withApplicationName(url))
 
 	for sql, want := range map[string]string{
 		block("CREATE ROLE analyst") + grant:       "",
 		block("DROP POLICY own ON notes") + policy: "",
 		block("CREATE ROLE other") + grant:         "The role analyst does not exist.",
 	} {
-		if got := lintWithFacts(t, url, sql, lint.Finding.PredictsRefusal); got != want {
+		if got := lintWithFacts(t, planner, sql, lint.Finding.PredictsRefusal); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -98,12 +102,13 @@ func TestRevokeOfSequenceIsWarningOnlyIfSequenceExisted(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	role, _ := clustertest.NewRole(t, url, "web", "")
 	clustertest.Exec(t, url, "CREATE SEQUENCE numbers", "GRANT USAGE ON numbers TO "+role)
+	planner := openForPlans(t, withApplicationName(url))
 
 	for sql, want := range map[string]string{
 		"REVOKE ALL ON SEQUENCE numbers FROM ":                              role + " can no longer use the sequence numbers.",
 		"CREATE TABLE t (id serial); REVOKE ALL ON SEQUENCE t_id_seq FROM ": "",
 	} {
-		if got := lintWithFacts(t, url, sql+role, lint.Finding.ChangesAccess); got != want {
+		if got := lintWithFacts(t, planner, sql+role, lint.Finding.ChangesAccess); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -113,6 +118,7 @@ func TestSkippedTableDiffersOnlyIfTypesOfArraysDiffer(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TYPE mood AS ENUM ('calm')", "CREATE TABLE posts (tags text[], ids int[], moods mood[], title text)")
+	planner := openForPlans(t, withApplicationName(url))
 
 	for columns, want := range map[string]string{
 		"tags text[], ids integer ARRAY, moods mood[], title text": "",
@@ -121,7 +127,7 @@ func TestSkippedTableDiffersOnlyIfTypesOfArraysDiffer(t *testing.T) {
 		"title text[]": "posts already exists and differs: title has the type text.",
 	} {
 		sql := "CREATE TABLE IF NOT EXISTS posts (" + columns + ")"
-		if got := lintWithFacts(t, url, sql, func(f lint.Finding) bool { return f.Rule == "table-kept" }); got != want {
+		if got := lintWithFacts(t, planner, sql, func(f lint.Finding) bool { return f.Rule == "table-kept" }); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}
@@ -132,9 +138,10 @@ func TestExtensionThatProviderAllowsNeedsNoSuperuser(t *testing.T) {
 	adminURL := clustertest.NewDatabase(t)
 	role, url := clustertest.NewRole(t, adminURL, "owner", "")
 	clustertest.Exec(t, adminURL, "ALTER ROLE "+role+" SET supautils.privileged_extensions = 'vector, pg_prewarm'")
+	planner := openForPlans(t, withApplicationName(url))
 
 	for extension, want := range map[string]string{"pg_prewarm": "", "pageinspect": "CREATE EXTENSION needs a superuser."} {
-		got := lintWithFacts(t, url, "CREATE EXTENSION "+extension, func(f lint.Finding) bool { return f.Rule == "needs-superuser" })
+		got := lintWithFacts(t, planner, "CREATE EXTENSION "+extension, func(f lint.Finding) bool { return f.Rule == "needs-superuser" })
 		if got != want {
 			t.Errorf("%s: got %q, want %q", extension, got, want)
 		}

@@ -87,7 +87,7 @@ func TestPoolerDetectionIsSeparateForEachHostName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The proxy listens again. A program that another test is starting holds the old socket for a moment.
+	// The proxy closes its port and opens it again, which can fail for a moment.
 	clustertest.WaitUntil(t, "the proxy leads to the pooler", func() bool {
 		return proxy.Update(&toxiproxy.Proxy{Listen: proxy.Listen, Upstream: pooled.Host, Enabled: true}) == nil
 	})

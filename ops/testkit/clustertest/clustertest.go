@@ -306,20 +306,20 @@ func URLForRole(tb testing.TB, databaseURL, role, password string) string {
 // WaitUntil waits until isTrue returns true, and fails the test after three minutes.
 func WaitUntil(tb testing.TB, condition string, isTrue func() bool) {
 	tb.Helper()
-	if !Poll(3*time.Minute, isTrue) {
+	if !Poll(context.Background(), 3*time.Minute, isTrue) { // cleanups also wait, after the test's context has ended
 		tb.Fatalf("timed out waiting until %s", condition)
 	}
 }
 
-// Poll reports whether isTrue returns true within the timeout. Between two calls it pauses, so that the awaited work gets the
-// processor. The pauses grow during a long wait.
-func Poll(timeout time.Duration, isTrue func() bool) bool {
+// Poll reports whether isTrue returns true within the timeout, and before ctx ends. Between two calls it pauses, so that the
+// awaited work gets the processor. The pauses grow during a long wait.
+func Poll(ctx context.Context, timeout time.Duration, isTrue func() bool) bool {
 	for startedAt := time.Now(); !isTrue(); {
 		waited := time.Since(startedAt)
-		if waited > timeout {
+		pause := min(10*time.Millisecond+waited/20, 100*time.Millisecond)
+		if waited > timeout || !ops.Sleep(ctx, pause) {
 			return false
 		}
-		time.Sleep(min(10*time.Millisecond+waited/20, 100*time.Millisecond))
 	}
 	return true
 }

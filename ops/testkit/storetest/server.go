@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 const (
@@ -54,14 +54,12 @@ func StartServer(t testing.TB, command func(host, port string) *exec.Cmd) (addre
 
 // waitUntilListening reports whether the server listens before startTimeout. It returns false as soon as the server ends.
 func waitUntilListening(running context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(running, startTimeout)
-	defer cancel()
-	for ctx.Err() == nil {
-		if conn, err := net.Dial("tcp", address); err == nil {
+	isListening := func() bool {
+		conn, err := net.Dial("tcp", address)
+		if err == nil {
 			conn.Close()
-			return ctx.Err() == nil
 		}
-		ops.Sleep(ctx, 20*time.Millisecond)
+		return err == nil
 	}
-	return false
+	return clustertest.Poll(running, startTimeout, isListening) && running.Err() == nil
 }
