@@ -26,9 +26,10 @@ WITH members AS MATERIALIZED (
       a.attstorage, a.attstattarget, l.collname, pg_get_expr(d.adbin, d.adrelid))
     FROM columns a LEFT JOIN pg_collation l ON l.oid = a.attcollation LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum)
   UNION ALL SELECT 'order of columns', attrelid::regclass::text, '', string_agg(attname, ',' ORDER BY attnum) FROM columns GROUP BY attrelid
-  UNION ALL SELECT 'constraint', CASE WHEN c.conrelid = 0 THEN c.contypid::regtype::text ELSE c.conrelid::regclass::text END || '.' || quote_ident(c.conname), c.conrelid::regclass::text,
-      concat_ws(' ', c.convalidated, pg_get_constraintdef(c.oid))
-    FROM pg_constraint c JOIN ours o ON o.oid = c.connamespace WHERE c.conrelid = 0 OR c.conrelid IN (SELECT oid FROM relations)
+  UNION ALL SELECT 'constraint', parent || '.' || quote_ident(c.conname), parent, concat_ws(' ', c.convalidated, pg_get_constraintdef(c.oid))
+    FROM pg_constraint c JOIN ours o ON o.oid = c.connamespace,
+      LATERAL (SELECT CASE WHEN c.conrelid = 0 THEN c.contypid::regtype::text ELSE c.conrelid::regclass::text END AS parent) p
+    WHERE c.conrelid = 0 OR c.conrelid IN (SELECT oid FROM relations)
   UNION ALL SELECT 'index', i.indexrelid::regclass::text, i.indrelid::regclass::text, concat_ws(' ', pg_get_indexdef(i.indexrelid), i.indisvalid, i.indisclustered)
     FROM pg_index i JOIN relations c ON c.oid = i.indexrelid
   UNION ALL SELECT 'parent of', inhrelid::regclass::text, '', concat_ws(' ', inhparent::regclass, inhseqno) FROM pg_inherits

@@ -44,3 +44,22 @@ func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 		t.Errorf("changes: %v, want %v", got.Changes, want)
 	}
 }
+
+func TestConstraintOfDomainIsListedOnlyIfDomainStays(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, `CREATE DOMAIN stars AS int CONSTRAINT low CHECK (VALUE < 6);
+		CREATE SCHEMA side; CREATE DOMAIN side."Mail" AS text CHECK (VALUE ~ '@')`)
+	o, r := sameServerOptions(t, url), newTestRehearser(t)
+
+	for sql, want := range map[string]Change{
+		"DROP DOMAIN stars CASCADE":                     {Removed, "domain", "stars"},
+		`DROP DOMAIN side."Mail" CASCADE`:               {Removed, "domain", `side."Mail"`},
+		"CREATE DOMAIN cents AS int CHECK (VALUE >= 0)": {Added, "domain", "cents"},
+		"ALTER DOMAIN stars DROP CONSTRAINT low":        {Removed, "constraint", "stars.low"},
+	} {
+		if got := r.Rehearse(t.Context(), o, parseSteps(sql)).Changes; !slices.Equal(got, []Change{want}) {
+			t.Errorf("%s: got %v, want only %v", sql, got, want)
+		}
+	}
+}

@@ -232,7 +232,7 @@ const (
 )
 
 // parentKinds are the kinds of objects to which other objects belong.
-var parentKinds = []string{"table", "view", "materialized view", "foreign table", "type"}
+var parentKinds = []string{"table", "view", "materialized view", "foreign table", "type", "domain"}
 
 // maxChanges limits the listed changes. People judge a larger plan by its files.
 const maxChanges = 500
