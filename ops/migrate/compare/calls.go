@@ -42,18 +42,44 @@ func (s *Snapshot) callAttempts() (attempts []attempt) {
 
 // findBrokenFunctions finds those of which a call worked before the migration, and fails after it. It expects the same calls in both lists.
 func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
+	var failing, lackingColumn []call
 	for i, c := range after {
-		err := c.outcome.err
-		if c.failsSince(before[i]) && !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
-			broken = append(broken, lint.Finding{
-				Rule: "function-dropped", Level: lint.Warning, Name: c.function,
-				Message: "Calls of " + ops.PrintableName(c.function) + " fail after the migration.",
-				Why:     "PostgreSQL says: " + strings.TrimSuffix(err.Message, ".") + ".",
-				Plural:  access.NewPlural("After the migration, calls of these functions fail:", "", c.function),
-			})
+		switch {
+		case !c.failsSince(before[i]):
+		case c.lacksResultColumn():
+			lackingColumn = append(lackingColumn, c)
+		default:
+			failing = append(failing, c)
+		}
+	}
+
+	for _, c := range slices.Concat(failing, lackingColumn) {
+		if !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
+			broken = append(broken, c.describeFailure())
 		}
 	}
 	return broken
+}
+
+// lacksResultColumn is false for a missing column in the function's body, which PostgreSQL reads only after it has
+// prepared the call.
+func (c call) lacksResultColumn() bool {
+	return c.outcome.err.Code == pgerrcode.UndefinedColumn && len(c.outcome.resultTypes) == 0
+}
+
+func (c call) describeFailure() lint.Finding {
+	name := ops.PrintableName(c.function)
+	f := lint.Finding{
+		Rule: "function-dropped", Level: lint.Warning, Name: c.function,
+		Message: "Calls of " + name + " fail after the migration.",
+		Why:     "PostgreSQL says: " + strings.TrimSuffix(c.outcome.err.Message, ".") + ".",
+		Plural:  access.NewPlural("After the migration, calls of these functions fail:", "", c.function),
+	}
+	if c.lacksResultColumn() {
+		f.Message = "The result of " + name + " loses a column that code may read."
+		f.Plural.Opening = "The results of these functions lose a column that code may read:"
+	}
+	return f
 }
 
 // listBrokenNamedCalls returns the functions that also fail for callers who name the arguments.

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
@@ -102,6 +103,28 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 			if got := formatMessages(ops.Filter(lintMigration(t, owner, schemaSQL, sql), lint.Finding.ChangesAccess)); got != want {
 				t.Errorf("%s: got %q, want %q", sql, got, want)
 			}
+		}
+	}
+}
+
+func TestLostResultColumnIsNotCalledFailingCall(t *testing.T) {
+	t.Parallel()
+	owner := connectAs(t, startServer(t), "app")
+	create := func(arguments, columns, query string) string {
+		return "CREATE FUNCTION team(" + arguments + ") RETURNS TABLE (" + columns + ") LANGUAGE sql STABLE AS 'SELECT " + query + "';"
+	}
+	before := "CREATE TABLE users (a int, b int);" + create("n int = 1", "a int, b int", "a, b FROM users")
+	const drop, lost, fails = "DROP FUNCTION team;", "The result of team loses a column that code may read.", "Calls of team fail"
+
+	for migration, want := range map[string]string{
+		drop + create("n int = 1", "a int", "1"):             lost,
+		drop + create("n int = 1", `a int, "B" int`, "1, 2"): lost,
+		drop + create("n int", "a int, c int", "1, 2"):       fails,
+		"ALTER TABLE users RENAME b TO c":                    fails,
+	} {
+		got := formatMessages(lintMigration(t, owner, before, migration))
+		if !strings.Contains(got, want) || strings.Contains(got, lost) && strings.Contains(got, fails) {
+			t.Errorf("%s: got %q, want %q", migration, got, want)
 		}
 	}
 }
