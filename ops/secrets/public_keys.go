@@ -8,18 +8,16 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-const publishablePrefix = "sb_publishable_"
+// possiblyPublicKey matches a publishable key of Supabase, Stripe or Clerk, or a JSON Web Token.
+var possiblyPublicKey = lazyregexp.New(`sb_publishable_[\w-]+|\bpk_(?:live|test)_\w+|eyJ[\w-]+\.[\w-]+\.[\w-]+`)
 
-// supabaseKey matches a publishable key, or a JSON Web Token.
-var supabaseKey = lazyregexp.New(publishablePrefix + `[\w-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+`)
-
-// RemovePublicKeys removes the keys of Supabase that every visitor's browser gets: publishable keys, and tokens for the role anon.
+// RemovePublicKeys removes the keys that every visitor's browser gets: publishable keys, and Supabase's tokens for the role anon.
 func RemovePublicKeys(text string) string {
-	return supabaseKey.ReplaceAllStringFunc(text, func(key string) string {
-		if strings.HasPrefix(key, publishablePrefix) || isTokenOfAnon(key) {
-			return ""
+	return possiblyPublicKey.ReplaceAllStringFunc(text, func(key string) string {
+		if isToken := strings.HasPrefix(key, "eyJ"); isToken && !isTokenOfAnon(key) {
+			return key
 		}
-		return key
+		return ""
 	})
 }
 

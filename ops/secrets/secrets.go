@@ -1,5 +1,6 @@
 // Package secrets checks the secrets of applications: whether they are set, long enough and not publicly known. It also
-// knows the names of secret columns, and keys that are public. Its findings never contain a value or anything that helps to guess one. Read secrets.go first.
+// knows the names of secret columns, keys that are public, and placeholders. Its findings never contain a value or anything that
+// helps to guess one. Read secrets.go first.
 package secrets
 
 import (

@@ -238,16 +238,26 @@ func (j *judgedStatement) enablesTriggerLater(name string) bool {
 func checkSecretInFile(s *judgedStatement) {
 	n := s.Node
 	options := slices.Concat(n.GetCreateRoleStmt().GetOptions(), n.GetAlterRoleStmt().GetOptions(), n.GetCreateUserMappingStmt().GetOptions())
+	private := script.Statement{Text: secrets.RenameHashColumns(secrets.RemovePublicKeys(s.Text))}
+	hasSecret := private.HasSecret()
+
 	switch {
 	case script.FindOption(options, "password").GetArg() != nil:
 		s.addRelevantFinding(Finding{
 			Message:  "The file contains a password.",
 			SaferSQL: "-- remove it, and set it with \\password in psql",
 		})
-	case script.Statement{Text: secrets.RenameHashColumns(secrets.RemovePublicKeys(s.Text))}.HasSecret():
+	case hasSecret && !private.HidesOnly(secrets.IsPlaceholder):
 		s.addRelevantFinding(Finding{
 			Message:  "The file contains a secret, such as a key, a token or a password.",
 			SaferSQL: "-- remove it, create a new one where it was used, and store that outside of the repository",
+		})
+	case hasSecret:
+		s.addRelevantFinding(Finding{
+			Level:    Warning,
+			Message:  "The file seems to contain a placeholder for a secret.",
+			Why:      "dbbot does not replace it, so the database gets a value that is wrong or easy to guess.",
+			SaferSQL: "-- remove it, and set the real value outside of the migration",
 		})
 	}
 }

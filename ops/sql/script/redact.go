@@ -28,6 +28,26 @@ const maxStringNesting = 8
 // HasSecret reports whether the statement contains a password, a token or a key.
 func (s Statement) HasSecret() bool { return Redact(s.Text) != s.Text }
 
+// HidesOnly reports whether matches is true for each part of the statement that Redact hides. It returns false if the borders of a
+// part are unclear, because Redact has changed the quotes around it.
+func (s Statement) HidesOnly(matches func(hidden string) bool) bool {
+	visibleParts := strings.Split(asterisks.ReplaceAllString(Redact(s.Text), "***"), "***")
+	rest, isFound := strings.CutPrefix(s.Text, visibleParts[0])
+
+	for i := 1; isFound && i < len(visibleParts); i++ {
+		var hidden string
+		if i == len(visibleParts)-1 {
+			hidden, isFound = strings.CutSuffix(rest, visibleParts[i])
+		} else {
+			hidden, rest, isFound = strings.Cut(rest, visibleParts[i])
+		}
+		isFound = isFound && (strings.Trim(hidden, "*") == "" || matches(hidden)) // the statement may have its own asterisks
+	}
+	return isFound
+}
+
+var asterisks = lazyregexp.New(`\*{3,}`)
+
 // Redact hides the secrets in SQL, also in the bodies of functions. It changes only string constants and comments, so
 // people always see the names, numbers and expressions. A string is secret if it is the value of a secret name, or if it
 // contains a secret in a known form.
@@ -50,7 +70,7 @@ func redactCode(sql string, nesting int) string {
 			b.WriteString(redactComment(token))
 		case kind == ops.SQLString:
 			mask := ""
-			isValueOfPair := previous == "," && nameOfPair.MatchString(previousString) && randomValue.MatchString(token)
+			isValueOfPair := previous == "," && isSecretPair(previousString, token)
 			if followsSecretName && !beginsConcatenation(rest) {
 				mask = "***"
 			} else if isValueOfPair || isWrittenSecret(offset) || nesting >= maxStringNesting {
@@ -77,11 +97,25 @@ func redactCode(sql string, nesting int) string {
 	return b.String()
 }
 
-// These match a name and its value as two arguments: jsonb_build_object('x-cron-key', '7c1e…').
 var (
 	nameOfPair  = lazyregexp.New(`(?i)^'[\w.-]*(?:` + secretNamePattern + `|-key)'$`)
 	randomValue = lazyregexp.New(`^'[\w+/=-]{8,}\d[\w+/=-]{8,}'$`)
+	// chosenPassword matches one word with a digit and a special character, in any order. It may be no URL or path.
+	chosenPassword = lazyregexp.New(`^'[^\s/]*(?:\d[^\s/]*[!#$&*@^]|[!#&*@^][^\s/]*\d)[^\s/]*'$`)
+	// chosenPassphrase does not match a sentence for people, which begins with a capital letter.
+	chosenPassphrase = lazyregexp.New(`^'[a-z]+(?:[ -][a-z\d]+){3,}'$`)
 )
+
+// isSecretPair reports whether two strings in a list are a secret name and its value: jsonb_build_object('x-cron-key', '7c1e…').
+// The value must look secret too, because it may be a translation or just the next name.
+func isSecretPair(name, value string) bool {
+	if !nameOfPair.MatchString(name) {
+		return false
+	}
+
+	isPassphrase := strings.HasSuffix(strings.ToLower(name), "passphrase'") && chosenPassphrase.MatchString(value)
+	return isPassphrase || randomValue.MatchString(value) || chosenPassword.MatchString(value)
+}
 
 // tokensBeforeValue may stand between a name and its value: token = 'x', key => 'x', secret text := 'x', PASSWORD U&'x'.
 var tokensBeforeValue = []string{"=", ":", "<", ">", "!", "to", "constant", "text", "varchar", "u", "&"}

@@ -117,6 +117,9 @@ func FuzzRedactEndsForAnyText(f *testing.F) {
 		if got := Redact(sql); got != sql && !strings.Contains(got, "***") {
 			t.Errorf("got %q for %q, want the same text or a mask", got, sql)
 		}
+		if s := (Statement{Text: sql}); !s.HasSecret() && !s.HidesOnly(func(string) bool { return false }) {
+			t.Errorf("%q has no secret, and HidesOnly found one", sql)
+		}
 	})
 }
 
@@ -127,6 +130,25 @@ func TestRedactHidesSecretThatBeginsLikeRestOfPattern(t *testing.T) {
 	} {
 		if got := Redact(sql); got != want {
 			t.Errorf("Redact(%q) = %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestValueOfSecretSettingIsHiddenIfItLooksSecret(t *testing.T) {
+	for row, isHidden := range map[string]bool{
+		"'smtp_password', 'Tz7!Kq94vLm'":                    true,
+		"'adminPassword', 'Lisbon!84'":                      true,
+		"'backup_passphrase', 'otters like purple lamps'":   true,
+		"'backup.passphrase', 'otters-like-7-purple-lamps'": true,
+
+		"'wrong_password', 'Wrong password! 2 tries left'":     false,
+		"'enter_passphrase', 'Enter your passphrase to go on'": false,
+		"'reset_password', 'https://example.com/v2#reset'":     false,
+		"'password_hash', 'argon2id'":                          false,
+		"'password', $1":                                       false,
+	} {
+		if s := (Statement{Text: "INSERT INTO settings (key, value) VALUES (" + row + ")"}); s.HasSecret() != isHidden {
+			t.Errorf("%s: got %s, want the value hidden: %t", row, Redact(s.Text), isHidden)
 		}
 	}
 }
