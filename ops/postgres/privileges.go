@@ -191,7 +191,7 @@ func (r *Reader) CheckSetup(ctx context.Context, name string, duties []Duty) (s 
 	dutiesJSON, _ := json.Marshal(duties) // strings cannot fail
 	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON))
 	if d, isKnown := r.databases[name]; isKnown {
-		query = query.withTimeout(d.AnswerTimeout / 2) // the other half is for connecting
+		query = query.withTimeout(d.AnswerTimeout / 4) // connecting may take the rest
 	}
 
 	s.ReportHeader = r.RunQueries(ctx, name, query)

@@ -149,7 +149,9 @@ func (ic installationChecker) checkMigrationAccess(ctx context.Context, report c
 // checkMissingRights reports roles that lack rights for their work. Otherwise, people notice a table with another owner only
 // when a migration fails to alter it.
 func (ic installationChecker) checkMissingRights(ctx context.Context, report checkReport, d config.Database) {
-	reader, err := postgres.NewReader([]postgres.Database{{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.MinServerTimeout}}, slog.New(slog.DiscardHandler))
+	timeout := 2 * services.DatabaseTimeout(ic.Config) // a server that is fast enough for checkConnection must not count as down
+	database := postgres.Database{Target: d.Target(), URL: d.URL, AnswerTimeout: timeout}
+	reader, err := postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		report.addError(err)
 		return
