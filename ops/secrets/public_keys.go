@@ -9,7 +9,7 @@ import (
 )
 
 // possiblyPublicKey matches a publishable key of Supabase, Stripe or Clerk, or a JSON Web Token.
-var possiblyPublicKey = lazyregexp.New(`sb_publishable_[\w-]+|\bpk_(?:live|test)_\w+|eyJ[\w-]+\.[\w-]+\.[\w-]+`)
+var possiblyPublicKey = lazyregexp.New(`sb_publishable_[\w-]+|\bpk_(?:live|test)_[A-Za-z0-9]{16,}\b|eyJ[\w-]+\.[\w-]+\.[\w-]+`)
 
 // RemovePublicKeys removes the keys that every visitor's browser gets: publishable keys, and Supabase's tokens for the role anon.
 func RemovePublicKeys(text string) string {

@@ -19,6 +19,7 @@ func TestPlaceholderIsNotCalledSecret(t *testing.T) {
 		send(`"Authorization":"Bearer YOUR_SERVICE_ROLE_KEY","token":"x7Kq92mZp4Lw"`):  secret,
 		"SELECT save(token => 'YOUR_TOKEN', secret => 'correct horse battery')":        secret,
 		"INSERT INTO users (password, note) VALUES ($$swordfish$$, 'change your key')": secret,
+		"UPDATE settings SET pk_live_secret = 'x7Kq92mZp4Lw' WHERE id = 1":             secret,
 		"SELECT save(your_token => 'swordfish')":                                       secret,
 		"SELECT save('sk_live_51Mv4TcJe8Wq2RyGn7KbZ3uL') -- replace with your key":     secret,
 	})

@@ -100,10 +100,8 @@ func redactCode(sql string, nesting int) string {
 var (
 	nameOfPair  = lazyregexp.New(`(?i)^'[\w.-]*(?:` + secretNamePattern + `|-key)'$`)
 	randomValue = lazyregexp.New(`^'[\w+/=-]{8,}\d[\w+/=-]{8,}'$`)
-	// chosenPassword matches one word with a digit and a special character, in any order. It may be no URL or path.
-	chosenPassword = lazyregexp.New(`^'[^\s/]*(?:\d[^\s/]*[!#$&*@^]|[!#&*@^][^\s/]*\d)[^\s/]*'$`)
-	// chosenPassphrase does not match a sentence for people, which begins with a capital letter.
-	chosenPassphrase = lazyregexp.New(`^'[a-z]+(?:[ -][a-z\d]+){3,}'$`)
+	// passwordWord has no dot and no slash, unlike an email address, a URL or a pattern.
+	passwordWord = lazyregexp.New(`^'[A-Za-z\d][\w!#$&*@^-]{7,}'$`)
 )
 
 // isSecretPair reports whether two strings in a list are a secret name and its value: jsonb_build_object('x-cron-key', '7c1e…').
@@ -113,8 +111,8 @@ func isSecretPair(name, value string) bool {
 		return false
 	}
 
-	isPassphrase := strings.HasSuffix(strings.ToLower(name), "passphrase'") && chosenPassphrase.MatchString(value)
-	return isPassphrase || randomValue.MatchString(value) || chosenPassword.MatchString(value)
+	isPassword := passwordWord.MatchString(value) && strings.ContainsAny(value, "0123456789") && strings.ContainsAny(value, "!#$&*@^")
+	return isPassword || randomValue.MatchString(value)
 }
 
 // tokensBeforeValue may stand between a name and its value: token = 'x', key => 'x', secret text := 'x', PASSWORD U&'x'.

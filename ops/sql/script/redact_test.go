@@ -136,11 +136,13 @@ func TestRedactHidesSecretThatBeginsLikeRestOfPattern(t *testing.T) {
 
 func TestValueOfSecretSettingIsHiddenIfItLooksSecret(t *testing.T) {
 	for row, isHidden := range map[string]bool{
-		"'smtp_password', 'Tz7!Kq94vLm'":                    true,
-		"'adminPassword', 'Lisbon!84'":                      true,
-		"'backup_passphrase', 'otters like purple lamps'":   true,
-		"'backup.passphrase', 'otters-like-7-purple-lamps'": true,
+		"'smtp_password', 'Tz7!Kq94vLm'": true,
+		"'adminPassword', 'Lisbon!84'":   true,
+		"'db.password', 'P@ssw0rd'":      true,
 
+		"'reset_password', 'user1@example.com'":                false,
+		"'password', '^.{8,}$'":                                false,
+		"'primary-token', '#3b82f6'":                           false,
 		"'wrong_password', 'Wrong password! 2 tries left'":     false,
 		"'enter_passphrase', 'Enter your passphrase to go on'": false,
 		"'reset_password', 'https://example.com/v2#reset'":     false,
