@@ -22,8 +22,30 @@ func TestFirstWeekAfterInitWorksOnEachKindOfServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			liveFirstWeek(t, start(t), start(t))
+			production := start(t)
+			createPrismaTables(t, production)
+			liveFirstWeek(t, production, startStaging(t, production, start))
 		})
+	}
+}
+
+// startStaging returns a branch of production at Neon, and elsewhere a second server with the same tables.
+func startStaging(t *testing.T, production hosted.Server, start func(testing.TB) hosted.Server) hosted.Server {
+	if production.Network != nil {
+		return production.StartNeonBranch(t, "staging")
+	}
+
+	staging := start(t)
+	createPrismaTables(t, staging)
+	return staging
+}
+
+// suspendNeonBranches lets the next program of dbbot meet a cold start.
+func suspendNeonBranches(servers ...hosted.Server) {
+	for _, server := range servers {
+		if server.Network != nil {
+			server.Network.Suspend(hosted.NeonColdStart)
+		}
 	}
 }
 
@@ -38,7 +60,7 @@ func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
 		vars[name], _ = w.env(name)
 	}
 	setUp := func(server hosted.Server, replies []programtest.Reply, flags ...string) {
-		createPrismaTables(t, server)
+		suspendNeonBranches(production, staging)
 		vars["DIRECT_URL"] = server.OwnerURL()
 		if server.Owner == "app" { // it may not create roles
 			vars["DIRECT_URL"] = server.SuperuserURL()
@@ -61,12 +83,14 @@ func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
 	w.file = filepath.Join(dir, "free_port.yml") // another program of this machine may use the default port
 	programtest.WriteFile(t, w.file, string(written)+`http: {listen: "127.0.0.1:0"}`)
 
+	suspendNeonBranches(production, staging)
 	w.startWithStoppedClock(t)
 	w.serve(t, w.openListener(t, "U0ANA"), 2)
 	c := &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}
 	c.playFile("testdata/first_week/story.txt")
 	c.expectNoMoreMessages()
 
+	suspendNeonBranches(production, staging)
 	code, findings, errs := programtest.Run(t, vars, "check", "-c", w.file)
 	if code != 0 || strings.Count(findings, "  warning  ") != strings.Count(findings, "  warning   not encrypted") {
 		t.Errorf("dbbot check: exit %d, want no warning except about encryption:\n%s%s", code, findings, errs)

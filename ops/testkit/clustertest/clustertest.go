@@ -191,12 +191,26 @@ func StartVersion(tb testing.TB, b privateserver.Binaries, settings map[string]s
 	tb.Helper()
 	c, err := startServer(b, settings, log)
 	skipWithoutPrograms(tb, err)
+	stopAfterTest(tb, c)
+	return c
+}
+
+// StartCopy starts a physical copy of a running server, with the same system identifier.
+func StartCopy(tb testing.TB, original *privateserver.Cluster, own map[string]string) *privateserver.Cluster {
+	tb.Helper()
+	options := privateserver.Options{Template: original, Binaries: original.Binaries, Settings: addDefaultSettings(own)}
+	c, err := privateserver.StartTemporary(tb.Context(), options)
+	testkit.FailOnError(tb, err)
+	stopAfterTest(tb, c)
+	return c
+}
+
+func stopAfterTest(tb testing.TB, c *privateserver.Cluster) {
 	tb.Cleanup(func() {
 		if err := c.StopAndRemoveIfTemporary(); err != nil {
 			tb.Error(err)
 		}
 	})
-	return c
 }
 
 // binariesVariable names a folder with the server programs for the tests. By default, they use the newest installed version.

@@ -2,14 +2,17 @@
 // Each is a real PostgreSQL with the provider's roles, schemas and settings. Read hosted.go first. The files in sql name their sources.
 //
 // The providers' own code does not run. So nothing refuses writes above Neon's limit, and before PostgreSQL 16 the owner
-// cannot give BYPASSRLS to another role, although Supabase allows that.
+// cannot give BYPASSRLS to another role, although Supabase allows that. A suspension at Neon keeps the server's statistics.
 package hosted
 
 import (
 	"embed"
 	"fmt"
 	"maps"
+	"math/rand/v2"
+	"net/url"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -25,17 +28,29 @@ const Password = "swordfish"
 // NeonProject is the id of the project, which a server at Neon has in a setting.
 const NeonProject = "late-river-1234"
 
+// NeonColdStart is the time that a suspended branch needs for its first login, unless a test chooses another.
+const NeonColdStart = 300 * time.Millisecond
+
 // Server is a server that one test uses alone. Its database has no tables of an application yet.
 type Server struct {
 	Cluster   *privateserver.Cluster // its method URL works only for an own server
 	Superuser string                 // at a provider, the team does not have this login
 	Owner     string                 // the team's role, which owns the database
 	Database  string
+	Network   *clustertest.Network // only at Neon: it sets the distance of OwnerURL, and suspends the branch
+
+	teamURL url.URL // the team's way to the server, with any login and database
 }
 
 // OwnerURL returns the address with which the application and its migrations log in.
-func (s Server) OwnerURL() string { return s.Cluster.URLWithLogin(s.Owner, Password, s.Database) }
+// It leads through the network at Neon, and through the session pooler at Supabase.
+func (s Server) OwnerURL() string {
+	u := s.teamURL
+	u.User, u.Path = url.UserPassword(s.Owner, Password), "/"+s.Database
+	return u.String()
+}
 
+// SuperuserURL leads directly to the server, so it wakes no branch and leaves no session in a pool.
 func (s Server) SuperuserURL() string {
 	return s.Cluster.URLWithLogin(s.Superuser, Password, s.Database)
 }
@@ -46,21 +61,48 @@ func StartOwn(tb testing.TB) Server {
 	s := Server{Cluster: clustertest.Start(tb, addCommonSettings(nil)), Superuser: "admin", Owner: "app", Database: "shop"}
 	clustertest.Exec(tb, s.Cluster.URL("postgres"), "CREATE ROLE app LOGIN "+passwordClause(), "CREATE DATABASE shop OWNER app",
 		"CREATE ROLE admin LOGIN SUPERUSER "+passwordClause())
+	s.teamURL = parseURL(tb, s.SuperuserURL())
 	return s
 }
 
-// StartNeon starts a branch of the free plan, whose databases may have 512 MB together.
+// StartNeon starts the main branch of a project on the free plan, whose databases may have 512 MB together. It is suspended.
 func StartNeon(tb testing.TB) Server {
 	tb.Helper()
-	cluster := clustertest.Start(tb, addCommonSettings(map[string]string{
-		"neon.timeline_id": "0a1b2c3d", "neon.project_id": NeonProject, "neon.branch_id": "br-main",
-	}))
+	cluster := clustertest.Start(tb, buildNeonSettings("main"))
 	s := Server{Cluster: cluster, Superuser: "cloud_admin", Owner: "neondb_owner", Database: "postgres"}
 	adminURL := s.renameSuperuser(tb)
 
 	clustertest.Exec(tb, adminURL, readSQL(tb, "neon_roles"), "ALTER ROLE neondb_owner "+passwordClause())
 	s = s.AddNeonDatabase(tb, "neondb")
 	s.SetNeonLimit(tb, 512)
+	return s.addNeonNetwork(tb)
+}
+
+// StartNeonBranch starts a physical copy of a branch, with its present rows, roles and passwords. The copy has the same
+// system identifier, but its own timeline and network. It is suspended.
+func (s Server) StartNeonBranch(tb testing.TB, name string) Server {
+	tb.Helper()
+	copierPassword, _ := parseURL(tb, s.Cluster.URL("")).User.Password()
+	clustertest.Exec(tb, s.SuperuserURL(), "CREATE ROLE postgres LOGIN REPLICATION PASSWORD '"+copierPassword+"'")
+
+	branch := s
+	branch.Cluster = clustertest.StartCopy(tb, s.Cluster, buildNeonSettings(name))
+	clustertest.Exec(tb, s.SuperuserURL(), "DROP ROLE postgres") // Neon has no such role, but the copy needs it
+	clustertest.Exec(tb, branch.SuperuserURL(), "DROP ROLE postgres")
+	return branch.addNeonNetwork(tb)
+}
+
+func buildNeonSettings(branch string) map[string]string {
+	return addCommonSettings(map[string]string{
+		"neon.project_id": NeonProject, "neon.branch_id": "br-" + branch, "neon.timeline_id": fmt.Sprintf("%032x", rand.Uint64()),
+	})
+}
+
+func (s Server) addNeonNetwork(tb testing.TB) Server {
+	tb.Helper()
+	s.Network = clustertest.NewNetwork(tb, s.SuperuserURL(), 0)
+	s.Network.Suspend(NeonColdStart)
+	s.teamURL = parseURL(tb, s.Network.URL)
 	return s
 }
 
@@ -79,14 +121,22 @@ func (s Server) SetNeonLimit(tb testing.TB, megabytes int) {
 	s.changeSetting(tb, "neon.max_cluster_size", fmt.Sprintf("%dMB", megabytes))
 }
 
-// StartSupabase starts a new project. The team's role is postgres, which is no superuser.
+// StartSupabase starts a new project behind a session pooler. The team's role is postgres, which is no superuser.
 // The project has no vault on a build of PostgreSQL before 18 that is not Debian's.
 func StartSupabase(tb testing.TB) Server {
 	tb.Helper()
-	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(nil)))
+	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(nil))).addPooler(tb, supavisorPoolTTL)
 }
 
-// SetUpSupabase is StartSupabase for a test that chooses the version or the settings. The cluster must be new and the test's own.
+// addPooler puts the managed proxy in front of the pooler, for TLS and invented pids.
+func (s Server) addPooler(tb testing.TB, poolTTL time.Duration) Server {
+	tb.Helper()
+	s.teamURL.Host = startPooler(tb, s.teamURL.Host, poolTTL)
+	s.teamURL = parseURL(tb, clustertest.StartManagedProxy(tb, s.OwnerURL()))
+	return s
+}
+
+// SetUpSupabase makes a project without a pooler, with the cluster's version and settings. The cluster must be new and the test's own.
 func SetUpSupabase(tb testing.TB, cluster *privateserver.Cluster) Server {
 	tb.Helper()
 	s := Server{Cluster: cluster, Superuser: "supabase_admin", Owner: "postgres", Database: "postgres"}
@@ -97,6 +147,7 @@ func SetUpSupabase(tb testing.TB, cluster *privateserver.Cluster) Server {
 	if s.offerExtension(tb, "supabase_vault", readSQL(tb, "supabase_vault")) {
 		clustertest.Exec(tb, adminURL, "CREATE EXTENSION supabase_vault")
 	}
+	s.teamURL = parseURL(tb, adminURL)
 	return s
 }
 
@@ -120,6 +171,13 @@ func addCommonSettings(own map[string]string) map[string]string {
 }
 
 func passwordClause() string { return "PASSWORD '" + clustertest.SCRAMVerifier(Password) + "'" }
+
+func parseURL(tb testing.TB, address string) url.URL {
+	tb.Helper()
+	u, err := url.Parse(address)
+	testkit.FailOnError(tb, err)
+	return *u
+}
 
 func readSQL(tb testing.TB, name string) string {
 	tb.Helper()
