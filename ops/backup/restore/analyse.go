@@ -2,35 +2,56 @@ package restore
 
 import (
 	"context"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
-// analysableTablesSQL lists the tables that have planner statistics as quoted names, largest first.
-const analysableTablesSQL = `SELECT format('%I.%I', nspname, relname) FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
-	WHERE relkind IN ('r', 'p', 'm') AND nspname NOT LIKE 'pg\_%' AND nspname <> 'information_schema' ORDER BY relpages DESC, c.oid`
+// analysableTablesSQL lists the tables that have planner statistics, largest first. A partitioned table gets the size $1.
+const analysableTablesSQL = `SELECT format('%I.%I', nspname, relname),
+		CASE relkind WHEN 'p' THEN $1::bigint ELSE pg_catalog.pg_relation_size(c.oid) END
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+	WHERE relkind IN ('r', 'p', 'm') AND nspname NOT LIKE 'pg\_%' AND nspname <> 'information_schema' ORDER BY 2 DESC, c.oid`
 
-// analyseTables runs ANALYZE for all tables, each in an idle session. Statistics are optional, so a table that cannot
-// be analysed only causes a note. ANALYZE evaluates the expressions of indexes, which may need the application's search
-// path.
+type analysableTable struct {
+	QuotedName string
+	Bytes      int64
+}
+
+// analyseTables runs ANALYZE for all tables in idle sessions. Statistics are optional, so a table that cannot be
+// analysed only causes a note.
 func (r *restoreRun) analyseTables(ctx context.Context) error {
-	rows, _ := r.mainSession.Query(ctx, analysableTablesSQL) // CollectRows has its error
-	tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	rows, _ := r.mainSession.Query(ctx, analysableTablesSQL, maxBatchBytes) // CollectRows has its error
+	tables, err := pgx.CollectRows(rows, pgx.RowToStructByPos[analysableTable])
 	if err != nil {
 		return explainServerError(err)
 	}
-	for _, table := range tables {
-		sql := setSearchPathSQL(r.applicationSearchPath) + "ANALYZE " + table
+
+	for _, batch := range splitIntoBatches(tables, func(t analysableTable) int64 { return t.Bytes }) {
 		r.runInIdleSession(ctx, func(conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, sql)
-			if err == nil || ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.unanalysedTables = append(r.unanalysedTables, table+": "+formatReason(err))
-			return nil
+			r.analyseBatch(ctx, conn, batch)
+			return context.Cause(ctx)
 		})
 	}
 	return nil
+}
+
+// analyseBatch sets the application's search path, because ANALYZE evaluates the expressions of indexes.
+func (r *restoreRun) analyseBatch(ctx context.Context, conn *pgx.Conn, tables []analysableTable) {
+	failures, err := execBatch(ctx, conn, ops.Map(tables, func(t analysableTable) string {
+		return setSearchPathSQL(r.applicationSearchPath) + "ANALYZE " + t.QuotedName
+	}))
+	if err != nil {
+		failures = slices.Repeat([]error{err}, len(tables))
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, failure := range failures {
+		if failure != nil {
+			r.unanalysedTables = append(r.unanalysedTables, tables[i].QuotedName+": "+formatReason(failure))
+		}
+	}
 }

@@ -6,8 +6,6 @@ import (
 	"io"
 	"maps"
 	"runtime"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -25,6 +23,7 @@ import (
 type restoreRun struct {
 	*scratchDatabase
 	archive               *archive
+	entriesByID           map[int]*dumpfile.Entry
 	omissions             omissions
 	selectedTables        map[int]bool   // the data entries that are restored, by ID; nil: all, and the archive is read to its end
 	unloggedTables        map[int]string // "schema.table" of the tables that only this run creates as unlogged, by entry ID
@@ -60,6 +59,10 @@ func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissi
 	m := &restoreRun{
 		scratchDatabase: s, archive: a, omissions: omitted, progress: progress, restoredEntries: map[int]bool{},
 		savedTables: map[[2]string]backup.Table{}, copiedTables: map[[2]string]backup.Table{},
+		entriesByID: map[int]*dumpfile.Entry{},
+	}
+	for _, e := range a.Entries {
+		m.entriesByID[e.ID] = e
 	}
 	for _, t := range a.source.Backup.Contents.Tables {
 		m.totalRows += t.Rows
@@ -99,8 +102,8 @@ func (r *restoreRun) shouldOmit(e *dumpfile.Entry) bool {
 	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.shouldOmit(e)
 }
 
-// copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a table as
-// soon as the table has its rows. extensionData has the entries whose tables an extension may have filled already.
+// copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a large table
+// as soon as it has its rows. extensionData has the entries whose tables an extension may have filled already.
 func (r *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScript, extensionData map[int]bool) error {
 	defer r.isArchiveScanned.Store(true)
 	for copied := 0; r.selectedTables == nil || copied < len(r.selectedTables); {
@@ -201,38 +204,13 @@ func (r *restoreRun) copyLargeObjects(ctx context.Context, conn *pgx.Conn, data 
 // buildConstraintsThenIndexes builds the indexes of a table that has its rows. It adds constraints first and one after another,
 // because each of them locks the table.
 func (r *restoreRun) buildConstraintsThenIndexes(ctx context.Context, conn *pgx.Conn, scripts []entryScript) error {
-	for _, script := range scripts {
-		if script.Kind == "CONSTRAINT" {
-			if err := r.tryRestoreEntry(ctx, conn, script); err != nil {
-				return err
-			}
-		}
+	constraints := ops.Filter(scripts, func(script entryScript) bool { return script.Kind == "CONSTRAINT" })
+	if err := r.tryRestoreEntries(ctx, conn, constraints); err != nil {
+		return err
 	}
 	for _, script := range scripts {
 		if script.Kind != "CONSTRAINT" {
-			r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntry(ctx, conn, script) })
-		}
-	}
-	return nil
-}
-
-// tryRestoreEntry restores an entry with the same statements as pg_restore, in one transaction. If PostgreSQL rejects them, it
-// returns no error, because retryEntries tries the entry again later.
-func (r *restoreRun) tryRestoreEntry(ctx context.Context, conn *pgx.Conn, script entryScript) error {
-	ops.MarkCrashPoint(ctx, "filling")
-	if _, err := conn.Exec(ctx, r.limitWorkersSQL()+script.placementSQL+strings.Join(script.statements, "\n")+"\n"+script.ownerSQL); err != nil {
-		if isServerFailure(err) {
-			return err
-		}
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.restoredEntries[script.ID] = true
-	if slices.Contains(slowKinds, script.Kind) {
-		r.builtCount++
-		if r.copiedRows >= r.totalRows {
-			r.progress("building indexes and constraints", r.builtCount, r.buildTotal)
+			r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntries(ctx, conn, []entryScript{script}) })
 		}
 	}
 	return nil

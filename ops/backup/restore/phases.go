@@ -33,6 +33,8 @@ const (
 // slowKinds are the kinds of entries that take long to restore.
 var slowKinds = []string{"INDEX", "CONSTRAINT", "FK CONSTRAINT", "MATERIALIZED VIEW DATA"}
 
+func (e entryScript) isSlow() bool { return slices.Contains(slowKinds, e.Kind) }
+
 // phaseOf returns the phase of an entry. isAfterRows says whether the entry follows the first data entry in the
 // archive.
 func phaseOf(e *dumpfile.Entry, isAfterRows bool) int {
@@ -58,7 +60,7 @@ func phaseOf(e *dumpfile.Entry, isAfterRows bool) int {
 }
 
 // buildScriptsByPhase returns the scripts of all entries except data, by phase. tableIndexes has those indexes that need only
-// the rows of one table, by the ID of the table's data entry.
+// the rows of one large table, by the ID of the table's data entry. Those of small tables are built in batches later.
 func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) {
 	tableIndexes = map[int][]entryScript{}
 	dataEntries := map[int]int{} // IDs of the data entries, by the ID of their table
@@ -81,13 +83,13 @@ func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 		script := r.buildEntryScript(e)
 		phase := phaseOf(e, len(dataEntries) > 0)
 		phases[phase] = append(phases[phase], script)
-		if slices.Contains(slowKinds, e.Kind) {
+		if script.isSlow() {
 			r.buildTotal++
 		}
 		// An index depends on its table once for each column.
 		if phase == phaseIndexes && len(slices.Compact(slices.Clone(e.Dependencies))) == 1 {
 			dataID := dataEntries[e.Dependencies[0]]
-			if dataID > 0 {
+			if dataID > 0 && r.estimateScannedBytes(script) >= maxBatchBytes {
 				tableIndexes[dataID] = append(tableIndexes[dataID], script)
 			}
 		}
@@ -95,30 +97,35 @@ func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 	return phases, tableIndexes
 }
 
-// restoreEntriesOfPhase restores entries in the order of the archive, and slow ones in all sessions. It returns those that
-// PostgreSQL rejected.
+// restoreEntriesOfPhase restores entries in the order of the archive, or in all sessions if they are all slow ones. It
+// returns those that PostgreSQL rejected.
 func (r *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []entryScript) (rejected []entryScript, _ error) {
 	isRestored := func(script entryScript) bool { return r.restoredEntries[script.ID] }
 	remaining := slices.DeleteFunc(scripts, isRestored)
+	needsOrder := slices.ContainsFunc(remaining, func(script entryScript) bool { return !script.isSlow() })
 	err := r.runAndAwaitWorkers(ctx, func(ctx context.Context) error {
-		for _, script := range remaining {
-			if slices.Contains(slowKinds, script.Kind) {
-				r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntry(ctx, conn, script) })
-			} else if err := r.tryRestoreEntry(ctx, r.mainSession, script); err != nil {
-				return err
-			}
+		if needsOrder {
+			return r.tryRestoreEntries(ctx, r.mainSession, remaining)
+		}
+		for _, batch := range splitIntoBatches(remaining, r.estimateScannedBytes) {
+			r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntries(ctx, conn, batch) })
 		}
 		return nil
 	})
 	return slices.DeleteFunc(remaining, isRestored), err
 }
 
+func (r *restoreRun) restoreAndRetryEntries(ctx context.Context, scripts []entryScript) error {
+	rejected, err := r.restoreEntriesOfPhase(ctx, scripts)
+	if err != nil {
+		return err
+	}
+	return r.retryEntries(ctx, rejected)
+}
+
 // restoreAllBeforeRowSecurity restores everything that must exist before the rows are counted.
 func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [phaseCount][]entryScript, tableIndexes map[int][]entryScript) error {
-	failed, err := r.restoreEntriesOfPhase(ctx, phases[phaseBeforeRows])
-	if err == nil {
-		err = r.retryEntries(ctx, failed)
-	}
+	err := r.restoreAndRetryEntries(ctx, phases[phaseBeforeRows])
 	if err == nil {
 		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession, r.archive.source.Backup.DatabaseProperties)
 	}
@@ -136,7 +143,7 @@ func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [ph
 		return err
 	}
 	recreated, err := r.retryRefusedTables(ctx, r.refusedTables)
-	failed = slices.Concat(r.missingParts, recreated)
+	failed := slices.Concat(r.missingParts, recreated)
 	for _, scripts := range phases[phaseIndexes:phaseRowSecurity] {
 		if err != nil {
 			return err
@@ -200,7 +207,7 @@ func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *archi
 	lateEntries := 0
 	for _, scripts := range phases[phaseRowSecurity:] {
 		lateEntries += len(scripts)
-		if err := run.retryEntries(ctx, scripts); err != nil {
+		if err := run.restoreAndRetryEntries(ctx, scripts); err != nil {
 			return restoreOutcome{}, explainServerError(err)
 		}
 	}

@@ -183,7 +183,7 @@ func setCommentSQL(database, comment string) string {
 // drop drops the database and ends its sessions. It works even if ctx has ended or the connection was lost.
 func (s *scratchDatabase) drop(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	connectCtx, cancel := context.WithTimeout(ctx, reconnectTimeout)
+	connectCtx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err := s.ensureConnected(connectCtx)
 	if err == nil {

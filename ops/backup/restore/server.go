@@ -21,8 +21,7 @@ import (
 )
 
 const (
-	reconnectTimeout = 10 * time.Second // for a server that was reachable before
-	closeTimeout     = time.Second
+	closeTimeout = time.Second
 	// queryTimeout limits a query of the system catalogue, or a statement that changes one of its rows.
 	queryTimeout = 30 * time.Second
 	// createTimeout limits the creation or deletion of a database, for which the server copies or deletes files after a

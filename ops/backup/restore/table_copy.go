@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
@@ -25,7 +24,7 @@ const sharedPartSize = 1 << 20
 // tableCopy copies the rows of one table, in the format of COPY.
 type tableCopy struct {
 	table       string // quoted
-	beginSQL    string
+	settingsSQL string // with its semicolon; may be empty
 	copySQL     string
 	freezesRows bool // the transaction truncates the table first and writes frozen rows, so that no later scan must write them again
 }
@@ -34,7 +33,7 @@ type tableCopy struct {
 // the server reports, and they need not be counted.
 func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
 	c := tableCopy{
-		table: copiedTableName(e.CopySQL), beginSQL: "BEGIN; " + setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
+		table: copiedTableName(e.CopySQL), settingsSQL: setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}
 	// pg_dump may write COPY statements for the root of a partition, which must not be truncated.
 	isOwnTable := strings.ReplaceAll(c.table, `"`, "") == strings.ReplaceAll(e.Schema+"."+e.Name, `"`, "")
@@ -77,25 +76,14 @@ func (r *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKn
 	return saved, isKnown
 }
 
-func (t tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, err error) {
+// copyAndCommit takes one round trip: its statements are one transaction, and the driver sends the rows at once.
+func (t tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Reader) (copied int64, _ error) {
+	sql := t.copySQL
 	if t.freezesRows {
-		t.beginSQL += "TRUNCATE ONLY " + t.table
-		t.copySQL += " WITH (FREEZE)"
+		sql = "TRUNCATE ONLY " + t.table + "; " + t.copySQL + " WITH (FREEZE)"
 	}
-	var tag pgconn.CommandTag
-	_, err = conn.Exec(ctx, t.beginSQL)
-	if err == nil {
-		tag, err = conn.PgConn().CopyFrom(ctx, rows, t.copySQL)
-	}
-	if isServerFailure(err) {
-		return 0, err
-	}
-	end := "COMMIT"
-	if err != nil {
-		end = "ROLLBACK"
-	}
-	_, endErr := conn.Exec(ctx, end)
-	return tag.RowsAffected(), errors.Join(err, endErr)
+	tag, err := conn.PgConn().CopyFrom(ctx, rows, t.settingsSQL+sql)
+	return tag.RowsAffected(), err
 }
 
 // copyLargeTable copies frozen rows in conn until another session has nothing to do. Then it commits, because other sessions cannot

@@ -96,7 +96,7 @@ func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables 
 		err = run.runAndAwaitWorkers(ctx, run.analyseTables)
 	}
 	if err == nil {
-		err = run.retryEntries(ctx, phases[phaseRowSecurity])
+		err = run.restoreAndRetryEntries(ctx, phases[phaseRowSecurity])
 	}
 	if err == nil && len(run.outcome.incompleteTables) > 0 {
 		return &ops.Error{Message: run.outcome.incompleteTables[0], Hint: "Verify the backup: /db backup verify."}

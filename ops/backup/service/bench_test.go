@@ -3,13 +3,17 @@ package service
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -69,6 +73,48 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 			if err != nil || taken.LastVerification.Method != backup.VerifyByRestoring || len(taken.LastVerification.Notes) > 0 {
 				b.Fatalf("verification = %+v, %v; want a restore that compares every value", taken.LastVerification, err)
 			}
+		}},
+	})
+}
+
+// BenchmarkDistantBackupAgainstPgDumpAndRestore compares a backup of many small tables and its verification with PostgreSQL's own
+// programs. Both reach the server with a round trip of 20 ms.
+func BenchmarkDistantBackupAgainstPgDumpAndRestore(b *testing.B) {
+	server := clustertest.Start(b, nil)
+	admin := server.URL("postgres")
+	s, network := newDistantService(b, server, 300)
+	network.SetRoundTripTime(20 * time.Millisecond)
+	programs, err := pgtools.FindProgramsOrNewer(server.Binaries.Major)
+	testkit.FailOnError(b, err)
+
+	file := filepath.Join(b.TempDir(), "dump")
+	runProgram := func(path string, args ...string) {
+		if output, err := exec.CommandContext(b.Context(), path, args...).CombinedOutput(); err != nil {
+			b.Fatalf("%s: %v: %s", path, err, output)
+		}
+	}
+	countRoundTrips := func(name string, run func()) {
+		before := network.RoundTrips()
+		run()
+		b.ReportMetric(float64(network.RoundTrips()-before), name+"-round-trips")
+	}
+	createTheirDatabase := func() {
+		clustertest.Exec(b, admin, "DROP DATABASE IF EXISTS theirs")
+		clustertest.Exec(b, network.URL, "CREATE DATABASE theirs TEMPLATE template0")
+	}
+
+	const theirs = "pg_dump, then pg_restore -j2"
+	theirURL := strings.Replace(network.URL, "/shop?", "/theirs?", 1)
+	clustertest.CompareVariants(b, admin, []clustertest.Variant{
+		{Name: theirs, Prepare: createTheirDatabase, Run: func() {
+			countRoundTrips("pg_dump", func() { runProgram(programs.DumpPath, "-Fc", "-f", file, "-d", network.URL) })
+			countRoundTrips("pg_restore", func() { runProgram(programs.RestorePath, "-e", "-j2", "-d", theirURL, file) })
+		}},
+		{Name: "backup and verification", ComparedWith: theirs, Run: func() {
+			var taken backup.Manifest
+			countRoundTrips("backup", func() { taken, err = s.TakeBackup(b.Context(), "shop", Origin{}, ignoreProgress) })
+			testkit.FailOnError(b, err)
+			countRoundTrips("verification", func() { verifyWithoutDifferences(b, s, taken.ID) })
 		}},
 	})
 }
