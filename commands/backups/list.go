@@ -61,7 +61,7 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 				reads := []func(){func() { s.databaseBackups, s.fault = t.ReadDatabaseBackups(ctx, target) }}
 				if content.hasProviderBackups {
 					reads = append(reads, func() {
-						ctx, cancel := context.WithTimeout(ctx, command.StatusTimeout)
+						ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 						defer cancel()
 						s.provider = t.ReadProviderBackups(ctx, target)
 					})

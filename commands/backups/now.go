@@ -50,7 +50,7 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 	}
 	preview, err := t.BackupTaker.Preflight(ctx, target.Database)
 	if err != nil {
-		return planned, explainStoreTimeout(err)
+		return planned, err
 	}
 	planned.Plan = BackupPlan{
 		Alias:         target.Database,
@@ -179,10 +179,8 @@ func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, 
 	return view, nil
 }
 
-// tryReadBackups returns no backups if the store does not answer soon. The failure of a backup must be reported in any case.
+// tryReadBackups returns no backups if the store does not answer. The failure of a backup must be reported in any case.
 func (t Tools) tryReadBackups(ctx context.Context, database string) databaseBackups {
-	ctx, cancel := context.WithTimeout(ctx, command.StatusTimeout)
-	defer cancel()
 	return t.ReadBackupState(ctx, ops.Target{Database: database}).databaseBackups
 }
 

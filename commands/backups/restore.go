@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -81,7 +80,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 	destination := service.Destination{Name: wanted.newDatabase, ReplacesLive: wanted.replacesLive()}
 	preview, err := t.Restores.PreviewRestore(ctx, wanted.target.Database, b.ID, destination)
 	if err = cmp.Or(err, preview.FaultsError()); err != nil {
-		return command.PlannedChange[RestorePlan]{}, explainStoreTimeout(err)
+		return command.PlannedChange[RestorePlan]{}, err
 	}
 	return command.PlannedChange[RestorePlan]{
 		Plan: RestorePlan{
@@ -94,16 +93,13 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 	}, nil
 }
 
-// exactPointTimeout limits the search for an exact point. The suggestion is optional, so the restore does not wait longer for it.
-const exactPointTimeout = 3 * time.Second
-
 // suggestExactPoint suggests a restore to the exact moment that the person named, if the provider can do it. A backup is always
 // from before this moment.
 func (t Tools) suggestExactPoint(ctx context.Context, wanted wantedBackup) []ops.Suggestion {
 	if _, isTime := parse.ParseAbsoluteTime(wanted.id); !isTime && wanted.id != command.LastReleaseWord {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, exactPointTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	past, point, err := t.findProviderPoint(ctx, wantedPoint{wanted.target, wanted.id})
 	exact, refusal := command.RewindLookInfo, past.NoCopyReason

@@ -68,7 +68,7 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 	}
 	replaced, identity, err := u.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
 	if err != nil {
-		return planned, explainStoreTimeout(err)
+		return planned, err
 	}
 	i := slices.IndexFunc(replaced, func(a restore.RetainedDatabase) bool { return p.RetainedName == "" || a.Name == p.RetainedName })
 	switch {
@@ -81,7 +81,7 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 		return planned, unknownRetainedError(p, "among the previous databases", ops.Map(replaced, func(a restore.RetainedDatabase) string { return a.Name }))
 	case u.isUndo:
 		if err := u.tools.Restores.CheckLiveReplaceable(ctx, p.Alias); err != nil {
-			return planned, explainStoreTimeout(err)
+			return planned, err
 		}
 	}
 	p.SystemID, p.Database = identity.System, identity.Database

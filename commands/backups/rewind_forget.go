@@ -45,7 +45,7 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 	if database.Backups != nil {
 		databases, err := t.Restores.ListInspectionCopies(ctx, alias)
 		if err != nil {
-			return nil, explainStoreTimeout(err)
+			return nil, err
 		}
 		copies = ops.Map(databases, func(l restore.RetainedDatabase) TemporaryCopy {
 			return TemporaryCopy{copyReference: copyReference{Alias: alias, CopyName: l.Name}, deleteAt: l.DropAt}

@@ -79,7 +79,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 	copyName := strings.NewReplacer("-", "_", ".", "_").Replace(string(b.ID))
 	copies, err := t.Restores.ListInspectionCopies(ctx, wanted.Target.Database)
 	if err != nil {
-		return command.PlannedChange[rewindPlan]{}, explainStoreTimeout(err)
+		return command.PlannedChange[rewindPlan]{}, err
 	}
 	if i := slices.IndexFunc(copies, func(l restore.RetainedDatabase) bool { return l.Name == copyName }); i >= 0 {
 		return command.PlannedChange[rewindPlan]{}, ops.NewError(

@@ -96,13 +96,16 @@ func noBackupStoreError(target ops.Target) error {
 	}
 }
 
-// explainStoreTimeout replaces a timeout by an error that says what to do. It returns other errors unchanged.
+// optionalReadTimeout limits a question to a provider if the answer is useful without it.
+const optionalReadTimeout = 10 * time.Second
+
+// explainStoreTimeout replaces a timeout of the store by an error that says what to do. It returns other errors unchanged.
 func explainStoreTimeout(err error) error {
 	if err == nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	return &ops.Error{
-		Message: "The backup store did not answer in time.", Hint: "Try again in a moment.",
+		Message: "The backup store did not answer in time.", Hint: "For details: dbbot check",
 		Cause: errors.Join(ops.ErrUnavailable, err),
 	}
 }

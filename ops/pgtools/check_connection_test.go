@@ -1,6 +1,7 @@
 package pgtools
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -47,6 +48,22 @@ func TestCheckConnectionFindsKeyFileThatOnlyLibpqRejects(t *testing.T) {
 	missing := ops.Secret("postgres://a:hunter2@" + clustertest.UnusedAddress(t) + "/x")
 	if _, ok := errors.AsType[*ops.Error](programs.CheckConnection(t.Context(), Command{URL: missing})); !ok {
 		t.Error("CheckConnection without a server returned no *ops.Error, want one")
+	}
+}
+
+func TestCheckConnectionDoesNotBlameProgramsForCallersDeadline(t *testing.T) {
+	programs, err := FindProgramsOrNewer(15)
+	if err != nil {
+		t.Skip(err)
+	}
+	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), time.Hour)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+
+	err = programs.CheckConnection(ctx, Command{URL: ops.Secret(network.URL)})
+
+	if !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "cannot connect") {
+		t.Errorf("error = %v, want only that the time has ended", err)
 	}
 }
 

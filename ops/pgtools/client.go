@@ -175,6 +175,10 @@ func (p Programs) CheckConnection(ctx context.Context, c Command) error {
 	if _, isExplained := errors.AsType[*ops.Error](err); err == nil || isExplained {
 		return err
 	}
+	if ctx.Err() != nil {
+		return &ops.Error{Message: "The test of pg_dump's connection did not end in time.", Cause: context.Cause(ctx)}
+	}
+
 	problem := err.Error()
 	if failure, ok := errors.AsType[*Failure](err); ok {
 		if strings.Contains(strings.Join(failure.StderrTail, "\n"), "no matching tables were found") { // pg_dump connected and searched

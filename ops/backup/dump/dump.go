@@ -125,7 +125,7 @@ type backupRun struct {
 
 func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
 	b.initManifest()
-	b.preflight = runPreflight(ctx, b.options)
+	b.preflight = runPreflight(ctx, b.options, skipProgramTest)
 	defer b.closeSessions()
 	if err := b.preflight.combineFaults(b.options); err != nil {
 		return b.manifest, err

@@ -46,11 +46,10 @@ func (f Faults) Error() string {
 // Preflight checks whether a backup can be taken, and reports all faults at once: its error is an *ops.Error with the
 // cause Faults. To test store and server, it writes and deletes a tiny file and lets pg_dump connect.
 func Preflight(ctx context.Context, o Options) (Preview, error) {
-	s := runPreflight(ctx, o)
+	s := runPreflight(ctx, o, func(p *preflightCheck) error {
+		return p.programs.CheckConnection(ctx, p.newCommand(o, p.applicationName))
+	})
 	defer s.close()
-	if s.programs.DumpPath != "" {
-		s.addFault(s.programs.CheckConnection(ctx, s.newCommand(o, s.applicationName)))
-	}
 	return s.preview, s.combineFaults(o)
 }
 
@@ -59,7 +58,7 @@ func (p *preflightCheck) newCommand(o Options, application string) pgtools.Comma
 		URL:             o.URL,
 		Endpoint:        p.serverLocation.Endpoint,
 		ApplicationName: application,
-		SessionOptions:  sessionOptions(p.preview.Server.Major),
+		SessionOptions:  sessionOptions(p.serverLocation.major),
 		OmitSettings:    !connect.AcceptsStartupSettings(p.lockSession),
 	}
 }
@@ -76,7 +75,11 @@ type preflightCheck struct {
 	faults          Faults
 }
 
-func runPreflight(ctx context.Context, o Options) *preflightCheck {
+// skipProgramTest is for a backup, whose dump tests the programs anyway.
+func skipProgramTest(*preflightCheck) error { return nil }
+
+// runPreflight calls testPrograms while it reads the catalogue, because both take many round trips.
+func runPreflight(ctx context.Context, o Options, testPrograms func(*preflightCheck) error) *preflightCheck {
 	s := &preflightCheck{applicationName: applicationPrefix + preflightSuffix}
 	s.preview.StoreLocation = o.Store.Location()
 	s.preview.RecipientCount = len(o.Recipients)
@@ -90,7 +93,7 @@ func runPreflight(ctx context.Context, o Options) *preflightCheck {
 		storeTested <- err
 	}()
 	s.parseRecipients(o.Recipients)
-	s.connectAndCheckServer(ctx, o)
+	s.connectAndCheckServer(ctx, o, testPrograms)
 	s.addFault(<-storeTested)
 	s.addEncryptionNotes()
 	return s
@@ -108,16 +111,28 @@ func (p *preflightCheck) addFault(err error) {
 	p.faults = append(p.faults, fault)
 }
 
-func (p *preflightCheck) connectAndCheckServer(ctx context.Context, o Options) {
+func (p *preflightCheck) connectAndCheckServer(ctx context.Context, o Options, testPrograms func(*preflightCheck) error) {
 	var err error
 	p.lockSession, p.serverLocation, err = openSession(ctx, o, p.applicationName, serverLocation{})
 	if err != nil {
 		p.addFault(err)
 		return
 	}
+
+	ops.RunParallel(func() { p.checkCatalogue(ctx, o) }, func() {
+		p.programs, err = o.findPrograms(p.serverLocation.major)
+		if err == nil {
+			err = testPrograms(p)
+		}
+	})
+	p.preview.DumpProgram = p.programs.Version
+	p.addFault(err)
+}
+
+func (p *preflightCheck) checkCatalogue(ctx context.Context, o Options) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	err = pgx.BeginTxFunc(ctx, p.lockSession, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	err := pgx.BeginTxFunc(ctx, p.lockSession, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		properties, err := inventory.ReadDatabaseProperties(ctx, tx)
 		p.preview.Server = properties.Server
 		p.preview.Properties = properties
@@ -136,12 +151,6 @@ func (p *preflightCheck) connectAndCheckServer(ctx context.Context, o Options) {
 		return
 	}
 	p.preview.TableBytes = p.copyProgress.totalBytes
-	p.programs, err = o.findPrograms(p.preview.Server.Major)
-	if err != nil {
-		p.addFault(err)
-		return
-	}
-	p.preview.DumpProgram = p.programs.Version
 	p.addFault(p.checkTempSpace(o))
 }
 

@@ -130,7 +130,7 @@ func TestBackupSucceedsThroughSessionPooler(t *testing.T) {
 
 func TestParallelBackupIsRefusedWithoutTempSpace(t *testing.T) {
 	w := newFixture(t, newDatabase(t))
-	s := runPreflight(t.Context(), w.Options)
+	s := runPreflight(t.Context(), w.Options, skipProgramTest)
 	s.close()
 	w.ParallelSessions = 2
 	s.preview.TableBytes = 1 << 60

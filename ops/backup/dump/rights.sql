@@ -20,4 +20,6 @@ SELECT current_user::text,
 	(SELECT count(*) FROM pg_subscription_rel, me WHERE NOT super) > 0,
 	(SELECT current_setting('max_connections')::int - CASE WHEN super THEN 0 ELSE current_setting('superuser_reserved_connections')::int
 		+ coalesce(current_setting('reserved_connections', true), '0')::int END FROM me) - (SELECT count(*) FROM pg_stat_activity
-		WHERE usesysid IS NOT NULL AND coalesce(backend_type = 'client backend', true))
+		WHERE usesysid IS NOT NULL AND coalesce(backend_type = 'client backend', true)
+			-- The session of pg_dump's test has the same name, and ends before the backup.
+			AND (pid = pg_backend_pid() OR application_name IS DISTINCT FROM current_setting('application_name')))

@@ -85,6 +85,7 @@ const sqlASCII = "SQL_ASCII"
 type serverLocation struct {
 	connect.Endpoint
 	searchPath string // the search path of URL, role and database, which migration tools use to find their tables
+	major      int
 }
 
 func (o Options) connectOptions() connect.Options {
@@ -104,7 +105,7 @@ func openSession(ctx context.Context, o Options, application string, location se
 	if err != nil {
 		return nil, location, err
 	}
-	location.searchPath, err = checkAndConfigureSession(ctx, o, conn)
+	location.searchPath, location.major, err = checkAndConfigureSession(ctx, o, conn)
 	if err != nil {
 		connect.Close(conn)
 		return nil, location, options.ExplainError(err)
@@ -116,41 +117,39 @@ func openSession(ctx context.Context, o Options, application string, location se
 }
 
 // checkAndConfigureSession checks that dbbot can take backups from this server, and applies the settings that depend on the
-// server's version. It returns the original search path.
-func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn) (originalSearchPath string, err error) {
+// server's version.
+func checkAndConfigureSession(ctx context.Context, o Options, conn *pgx.Conn) (originalSearchPath string, major int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	if err := conn.QueryRow(ctx, "SELECT pg_catalog.current_setting('search_path')").Scan(&originalSearchPath); err != nil {
-		return "", err
-	}
-	if _, err := conn.Exec(ctx, setSafePathSQL); err != nil {
-		return "", err
-	}
-	if conn.PgConn().ParameterStatus("server_encoding") == sqlASCII { // read text without conversion, because its encoding is unknown
-		if _, err := conn.Exec(ctx, "SET client_encoding TO "+sqlASCII); err != nil {
-			return "", err
-		}
-	}
+
+	// The search path is not safe yet, so this query has only qualified names and no operator.
+	const serverSQL = `SELECT pg_catalog.current_setting('search_path'), pg_catalog.pg_is_in_recovery(),
+		pg_catalog.current_setting('server_version_num')::pg_catalog.int4`
 	var isReplica bool
-	var version int
-	err = conn.QueryRow(ctx, "SELECT pg_is_in_recovery(), current_setting('server_version_num')::int / 10000").Scan(&isReplica, &version)
+	var versionNumber int
+	err = conn.QueryRow(ctx, serverSQL).Scan(&originalSearchPath, &isReplica, &versionNumber)
+	major = versionNumber / 10000
 	switch {
 	case err != nil:
-		return "", err
+		return "", 0, err
 	case isReplica:
-		return "", &ops.Error{
+		return "", 0, &ops.Error{
 			Message: "backup_url of " + o.printableName() + " leads to a replica. A replica can cancel a long dump, " +
 				"and does not show the migrations that run on the primary.",
 			Hint: "Set backup_url to the primary. With several hosts, add target_session_attrs=read-write.",
 		}
-	case version < minServerVersion:
-		return "", &ops.Error{
-			Message: fmt.Sprintf("%s has PostgreSQL %d, but dbbot takes backups only of version %d and later.", o.printableName(), version, minServerVersion),
+	case major < minServerVersion:
+		return "", 0, &ops.Error{
+			Message: fmt.Sprintf("%s has PostgreSQL %d, but dbbot takes backups only of version %d and later.", o.printableName(), major, minServerVersion),
 			Hint:    "Use its own pg_dump until the server is upgraded.",
 		}
 	}
-	_, err = conn.Exec(ctx, connect.SessionSettingsSQL(keepaliveSettings(version)))
-	return originalSearchPath, err
+
+	statements := []string{setSafePathSQL, connect.SessionSettingsSQL(keepaliveSettings(major))}
+	if conn.PgConn().ParameterStatus("server_encoding") == sqlASCII { // read text without conversion, because its encoding is unknown
+		statements = append(statements, "SET client_encoding TO "+sqlASCII)
+	}
+	return originalSearchPath, major, connect.ExecScript(ctx, conn, statements...)
 }
 
 // setLockSessionName gives the lock session the application name of this backup after it has the lock. If a session has

@@ -210,13 +210,17 @@ func (s *Service) resolveLiveTarget(
 		return target, live, err
 	}
 	target = s.restoreTarget(database, origin)
-	live, err = readDatabaseIdentity(ctx, config.LiveURL)
+	var restoreServer approval.DatabaseIdentity
+	var restoreErr error
+	ops.RunParallel(
+		func() { live, err = readDatabaseIdentity(ctx, config.LiveURL) },
+		func() { restoreServer, restoreErr = readDatabaseIdentity(ctx, target.URL) },
+	)
 	if err != nil {
 		return target, live, noAnswerError(database, "its url", err)
 	}
-	restoreServer, err := readDatabaseIdentity(ctx, target.URL)
-	if err != nil {
-		return target, live, noAnswerError(database, "its restore_url", err)
+	if restoreErr != nil {
+		return target, live, noAnswerError(database, "its restore_url", restoreErr)
 	}
 	if live.System != restoreServer.System {
 		return target, live, &ops.Error{
@@ -239,7 +243,7 @@ func (s *Service) checkNotStateDatabase(ctx context.Context, database string, li
 	if err != nil {
 		return &ops.Error{
 			Message: "The database with dbbot's own tables does not answer.",
-			Hint:    "Try again in a moment. For details: dbbot check", Cause: err,
+			Hint:    "For details: dbbot check", Cause: err,
 		}
 	}
 	if own != live {
@@ -254,11 +258,12 @@ func (s *Service) checkNotStateDatabase(ctx context.Context, database string, li
 func noAnswerError(database, setting string, err error) error {
 	return &ops.Error{
 		Message: ops.PrintableName(database) + " does not answer over " + setting + ".",
-		Hint:    "Try again in a moment. For details: dbbot check", Cause: err,
+		Hint:    "For details: dbbot check", Cause: err,
 	}
 }
 
-const identityTimeout = 10 * time.Second
+// identityTimeout is for runs, which have no short deadline. It includes the login and a cold start.
+const identityTimeout = 30 * time.Second
 
 func readDatabaseIdentity(ctx context.Context, url ops.Secret) (identity approval.DatabaseIdentity, err error) {
 	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
