@@ -4,6 +4,8 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -11,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // The direction of imports is cmd → bot → commands → ops. These tests parse the sources: Go would answer a test that
@@ -222,6 +225,30 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		violation := checkInternalImport(tt.from, tt.to, tt.isTest)
 		if (violation != "") != tt.wantRefused {
 			t.Errorf("%s → %s (test: %v): got %q, want refused %v", tt.from, tt.to, tt.isTest, violation, tt.wantRefused)
+		}
+	}
+}
+
+// Templates call methods by name. With them, the linker keeps the unused methods of all libraries, which adds about 17 MB.
+func TestProgramAndItsLibrariesImportNoTemplates(t *testing.T) {
+	t.Parallel()
+	importsOfAll(t) // the test cache notices only the files that the test itself reads
+	_, err := os.ReadFile(filepath.Join(programtest.Root, "go.mod"))
+	testkit.FailOnError(t, err)
+
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".")
+	list.Stderr = t.Output()
+	output, err := list.Output()
+	if err != nil || !strings.Contains(string(output), "\ngithub.com/jackc/pgx/v5 ") {
+		t.Fatalf("go list: error = %v, want the program's libraries in:\n%s", err, output)
+	}
+
+	for line := range strings.Lines(string(output)) {
+		importer, imports, _ := strings.Cut(line, " ")
+		for path := range strings.FieldsSeq(imports) {
+			if path == "html/template" || path == "text/template" {
+				t.Errorf("%s imports %s, which makes the program much larger", importer, path)
+			}
 		}
 	}
 }

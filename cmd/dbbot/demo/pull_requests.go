@@ -3,7 +3,9 @@ package demo
 import (
 	"context"
 	"crypto/rand"
-	"html/template"
+	"fmt"
+	"html"
+	"io"
 	"net/http"
 	"strings"
 
@@ -49,11 +51,11 @@ func (p pullRequestPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	commentsBySubject := map[string]template.HTML{}
+	page := pullRequestsHeader
 	for _, comment := range p.gitHub.Comments() {
-		commentsBySubject[openPullRequests[comment.Number-1].subject] = renderComment(comment.Body)
+		page += renderPullRequest(openPullRequests[comment.Number-1].subject, comment.Body)
 	}
-	_ = template.Must(template.New("").Parse(pullRequestsHTML)).Execute(w, commentsBySubject) // the client may have gone
+	_, _ = io.WriteString(w, page) // the client may have gone
 }
 
 func (p pullRequestPage) openAndComment(ctx context.Context) error {
@@ -65,7 +67,7 @@ func (p pullRequestPage) openAndComment(ctx context.Context) error {
 	return p.commenter.UpdateComments(ctx)
 }
 
-const pullRequestsHTML = `<!doctype html><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+const pullRequestsHeader = `<!doctype html><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>Pull requests of acme/shop</title>
 <style>
 body { font: 15px/1.5 system-ui, sans-serif; max-width: 50em; margin: 1em auto; padding: 0 1em; overflow-wrap: anywhere }
@@ -73,7 +75,7 @@ article { border: 1px solid #ccd; border-radius: 6px; padding: 0 1em; white-spac
 code, pre { background: #f2f3f5; white-space: pre-wrap }
 </style>
 <h1>Pull requests of acme/shop</h1><p>GitHub is emulated. The comments are those that dbbot has written there.</p>
-{{range $subject, $comment := .}}<h2>{{$subject}}</h2><article>{{$comment}}</article>{{end}}`
+`
 
 // markdownRules cover the Markdown of dbbot's comments. They apply to text that is already escaped for HTML.
 var markdownRules = []struct {
@@ -87,10 +89,10 @@ var markdownRules = []struct {
 	{lazyregexp.New(`&lt;sub&gt;(.*)&lt;/sub&gt;`), "<small>$1</small>"},
 }
 
-func renderComment(markdown string) template.HTML {
-	html := template.HTMLEscapeString(strings.TrimSpace(markdown))
+func renderPullRequest(subject, markdown string) string {
+	comment := html.EscapeString(strings.TrimSpace(markdown))
 	for _, rule := range markdownRules {
-		html = rule.pattern.ReplaceAllString(html, rule.html)
+		comment = rule.pattern.ReplaceAllString(comment, rule.html)
 	}
-	return template.HTML(html)
+	return fmt.Sprintf("<h2>%s</h2><article>%s</article>", html.EscapeString(subject), comment)
 }
