@@ -28,11 +28,8 @@ var secretPatterns = []struct {
 	{lazyregexp.New(`([a-zA-Z][a-zA-Z0-9+.-]*://[^\s:@]*):\S*@`), `$1:***@`, []string{"://"}},
 	// password = 'x', DB_PASSWORD=x, "client_secret": "x", Token:x, sslpassword=x
 	{
-		lazyregexp.New(`(?is)([\w-]*(?:passw(?:or)?d|pwd|passphrase|secret|token|ticket|signature|api_?key|access_?key)[\w-]*[\\"']{0,2}\s*[=:]\s*)` +
-			secretValuePattern), `$1***`,
-		[]string{
-			"passw", "pwd", "passphrase", "secret", "token", "ticket", "signature", "api_key", "apikey", "access_key", "accesskey",
-		},
+		lazyregexp.New(`(?is)([\w-]*` + SecretNamePattern(InText) + `[\w-]*[\\"']{0,2}\s*[=:]\s*)` + secretValuePattern),
+		`$1***`, ListSecretNames(InText),
 	},
 	{lazyregexp.New(`(?is)\b(password\s+)(?:e?'(?:[^'\\]|''|\\.)*(?:'|$)|\$\w*\$.*)`), `$1***`, []string{"password"}}, // CREATE ROLE … PASSWORD '…'
 	{lazyregexp.New(`(?i)\b(bearer\s+|authorization:\s*\w+\s+)\S+`), `$1***`, []string{"bearer", "authorization"}},

@@ -3,6 +3,7 @@ package secrets
 import (
 	"strings"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -10,10 +11,7 @@ var (
 	wordBoundary = lazyregexp.New(`([a-z0-9])([A-Z])|([A-Z])([A-Z][a-z])`)
 
 	// secretName matches names in snake_case.
-	secretName = lazyregexp.New(`passw(or)?d|passphrase|secret(s|_|$)|apikey|credential|` +
-		`(^|_)(pass|pwd|pin|salt|otp|totp|jwt|(access|refresh|auth|session)?tokens?)(_|$)|` +
-		`(^|_)(api|access|private|signing|encryption|license|ssh|auth|webhook|master|hashed|service_role)_keys?(_|$)|` +
-		`(^|_)(recovery|backup|reset|verification|auth)_codes?(_|$)|(^|_)key_hash$`)
+	secretName = lazyregexp.New(ops.SecretNamePattern(ops.InColumnName) + `|(^|_)` + ops.SecretNamePattern(ops.AsColumnWord) + `(_|$)`)
 	// descriptiveName matches columns that only describe a secret: token_type, api_key_id.
 	descriptiveName = lazyregexp.New(`_(id|type|name|prefix|scope|status|algorithm|by)$`)
 	// contentName matches columns that hold the content of their table, such as api_keys.key.

@@ -9,13 +9,12 @@ import (
 )
 
 // secretNamePattern matches the end of a name whose value is secret. So reset_token is one, and token_type is not.
-const secretNamePattern = `(?:passw(?:or)?d|pwd|passphrase|secret|token|(?:api|access|private)_?key|credentials?)` +
-	`(?:_?(?:hash|digest|key|value|encrypted))?`
+var secretNamePattern = ops.SecretNamePattern(ops.InSQL) + `(?:_?(?:hash|digest|key|value|encrypted))?`
 
 var secretName = lazyregexp.New(`(?i)` + secretNamePattern + `"?$`)
 
 // secretNameParts are in all secret names. To search for them is much faster than the pattern.
-var secretNameParts = strings.Fields("pass pwd secret token apikey api_key accesskey access_key privatekey private_key credential -key")
+var secretNameParts = append(ops.ListSecretNames(ops.InSQL), "pass", "-key")
 
 func mayContainSecretName(text string) bool {
 	lower := strings.ToLower(text)
