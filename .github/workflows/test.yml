@@ -1,4 +1,4 @@
-# Runs the stages of .ci/run side by side. Every night it also runs the tests that need DBBOT_TEST_ALL.
+# Runs the stages of .ci/run side by side. Every night it also runs the tests that need DBBOT_TEST_ALL, and repeats no failed test.
 name: test
 on:
   push: {branches: [main]}
@@ -19,7 +19,7 @@ jobs:
       image: golang:1.26-bookworm
       options: --privileged # the package is installed in a Debian of its own, with systemd
     env:
-      DBBOT_TEST_ALL: ${{ github.event_name == 'schedule' && matrix.stage != 'test' && '1' || '' }}
+      DBBOT_TEST_ALL: ${{ github.event_name == 'schedule' && '1' || '' }}
       TEST_TIMEOUT: ${{ github.event_name == 'schedule' && '2h' || '' }}
     steps:
       - uses: actions/checkout@v5

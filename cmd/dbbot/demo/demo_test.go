@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 const readyMessage = "Ctrl-C stops the demo"
@@ -82,6 +83,7 @@ func expectEmptyDir(t *testing.T, dir string) {
 }
 
 func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
+	clustertest.SkipUnlessNightly(t) // ops/postgres/privateserver tests the cleanup after a killed process
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)
@@ -144,6 +146,7 @@ func TestDemoFailsBeforeStartingServersIfPortIsInUse(t *testing.T) {
 }
 
 func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
+	clustertest.SkipUnlessNightly(t) // the test that interrupts the start also ends the running parts
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)

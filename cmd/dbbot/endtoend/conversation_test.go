@@ -61,7 +61,11 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 	}
 	for _, file := range files {
 		for _, instances := range instanceCounts(filepath.Base(file)) {
-			t.Run(fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), instances), func(t *testing.T) {
+			name := fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), instances)
+			t.Run(name, func(t *testing.T) {
+				if slices.Contains(nightlyConversations, name) {
+					clustertest.SkipUnlessNightly(t)
+				}
 				t.Parallel()
 				if !slices.Contains(inShortMode, filepath.Base(file)) {
 					testkit.SkipIfShort(t)
@@ -103,6 +107,12 @@ var inShortMode = []string{
 // withOneAndTwoInstances lists the conversations that also run with one instance, because two instances could hide each other's faults in
 // reminders, expiry and alarms.
 var withOneAndTwoInstances = []string{"expired.txt", "watch.txt"}
+
+// nightlyConversations are long, and others find the same faults.
+var nightlyConversations = []string{
+	"expired/2", "watch/2", // they always run with one instance
+	"backup_schedule/2", // ops/job runs periodic work once, and backup_quiet and backup_late test the schedule
+}
 
 func instanceCounts(file string) []int {
 	switch {

@@ -40,6 +40,7 @@ var backupCrashes = []backupCrash{
 // Afterwards, the request shows the true result, the live database answers, nothing unfinished is left, and the next backup
 // works. The tests of ops/backup kill at every step.
 func TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers(t *testing.T) {
+	clustertest.SkipUnlessNightly(t) // ops/backup/dump and ops/backup/restore kill at each of their steps
 	t.Parallel()
 	for _, r := range slices.DeleteFunc(slices.Clone(backupCrashes), func(r backupCrash) bool { return !r.always && !wantsEveryStep() }) {
 		t.Run(r.at, func(t *testing.T) {

@@ -26,6 +26,9 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 	}
 	for _, provider := range []string{"neon", "supabase", "aurora"} {
 		t.Run(provider, func(t *testing.T) {
+			if provider != "supabase" {
+				clustertest.SkipUnlessNightly(t) // the conversations rewind_neon and rewind_rds test these providers
+			}
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)

@@ -36,8 +36,8 @@ const ServerTimeout = 15 * time.Second
 // Program has the sub-commands that the tests of this package can run. Main sets it.
 var Program terminal.Program
 
-// Main is the TestMain of a package whose tests run sub-commands. The tests in onRequest only run if they are asked for.
-func Main(m *testing.M, program terminal.Program, onRequest ...string) {
+// Main is the TestMain of a package whose tests run sub-commands.
+func Main(m *testing.M, program terminal.Program) {
 	Program = program
 	_ = os.Setenv("DBBOT_MIN_TIMEOUT", ServerTimeout.String()) // configtest and the programs of the tests read it
 	if os.Getenv(AsProgramVariable) == WithRealTimeouts {
@@ -57,7 +57,7 @@ func Main(m *testing.M, program terminal.Program, onRequest ...string) {
 	if err != nil {
 		panic(err)
 	}
-	code := clustertest.Run(m, onRequest...)
+	code := clustertest.Run(m)
 	_ = os.RemoveAll(cache)
 	os.Exit(code)
 }

@@ -44,19 +44,24 @@ const defaultParallelTests = "4"
 // test has read.
 func WantsAllTests() bool { return os.Getenv("DBBOT_TEST_ALL") != "" }
 
-// Run is for a package's TestMain: os.Exit(clustertest.Run(m)). It stops the servers that the tests share. The tests in onRequest take
-// long, and shorter tests find the same faults. So they run only if DBBOT_TEST_ALL is set or -run is given. For
-// a subtest, -run must name a subtest.
-func Run(m *testing.M, onRequest ...string) int {
+// SkipUnlessNightly skips a long test whose faults other tests find too. The test runs if DBBOT_TEST_ALL is set, or if a
+// developer names it with -run. For a subtest, -run must name a subtest. Call it before testkit.SkipIfShort.
+func SkipUnlessNightly(tb testing.TB) {
+	tb.Helper()
+	pattern := flag.Lookup("test.run").Value.String()
+	isSubtest := strings.Contains(tb.Name(), "/")
+	isNamed := pattern != "" && (!isSubtest || strings.Contains(pattern, "/"))
+	isChosenByDeveloper := isNamed && os.Getenv("DBBOT_TEST_BY_SCRIPT") == ""
+
+	if !WantsAllTests() && !isChosenByDeveloper {
+		tb.Skip("it runs at night: name it with -run, or set DBBOT_TEST_ALL=1") // .ci/common has the same text
+	}
+}
+
+// Run is for a package's TestMain: os.Exit(clustertest.Run(m)). It stops the servers that the tests share.
+func Run(m *testing.M) int {
 	setFlagDefault("test.parallel", defaultParallelTests)
 	flag.Parse()
-	if chosen := flag.Lookup("test.run").Value.String(); chosen != "" {
-		isLeftOut := func(name string) bool { return strings.Contains(name, "/") && !strings.Contains(chosen, "/") }
-		onRequest = ops.Filter(onRequest, isLeftOut)
-	}
-	if !WantsAllTests() && len(onRequest) > 0 {
-		setFlagDefault("test.skip", "^"+strings.Join(onRequest, "$|^")+"$")
-	}
 	code := m.Run()
 	if sharedServer.admin != nil {
 		_ = sharedServer.admin.Close(context.Background()) // ignore the error, because the server stops now
