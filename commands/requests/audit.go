@@ -238,7 +238,7 @@ var eventLabels = map[string]struct {
 	audit.CommandRefused:                  {severity: ops.Warning},
 	audit.CommandDropped:                  {severity: ops.Warning},
 	audit.ClickRefused:                    {severity: ops.Warning},
-	audit.CheckFailed:                     {severity: ops.Warning},
+	string(approval.EventCheckFailed):     {severity: ops.Warning},
 	audit.AlarmRaised:                     {severity: ops.Warning},
 	audit.WorkerGone:                      {severity: ops.Warning},
 }

@@ -19,7 +19,7 @@ var retryButtonNames = map[approval.State]string{
 
 func findRetryButtonName(r approval.Request) string {
 	wasCancelledByDbbot := r.State == approval.Cancelled && r.Cancellation == nil && r.DecidedBy.User == ""
-	if wasCancelledByDbbot { // for example at a shutdown
+	if wasCancelledByDbbot || r.FailedCheck() != "" { // a shutdown or an outage, which says nothing about the plan
 		return answer.Retry
 	}
 	return retryButtonNames[r.State]

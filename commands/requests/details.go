@@ -190,7 +190,10 @@ func describeStart(r approval.Request) answer.Text {
 	if r.WaitsFor != 0 {
 		return answer.Textf("Waiting for %s, which is running on the same database.", r.WaitsFor)
 	}
-	return answer.PlainText("It starts soon.")
+	if reason := r.FailedCheck(); reason != "" {
+		return answer.Textf("Waiting, because dbbot cannot check it before the run. %v", answer.StoredText(reason))
+	}
+	return answer.PlainText("It starts soon, once dbbot has checked the plan again.")
 }
 
 func describeCancelRequest(r approval.Request) answer.Text {

@@ -35,7 +35,8 @@ const (
 	EventExpired         Event = "expired"
 	EventReminded        Event = "reminded"
 	EventClaimed         Event = "claimed"
-	EventWaiting         Event = "waits" // for another request on the same database
+	EventWaiting         Event = "waits"        // for another request on the same database
+	EventCheckFailed     Event = "check failed" // the check before the run was impossible
 	EventInvalidated     Event = "invalidated"
 	EventStarted         Event = "started"
 	EventCancelRequested Event = "cancel wished"

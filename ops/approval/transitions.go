@@ -216,7 +216,7 @@ func (r Request) Claim(worker int64, _ time.Time) (Transition, error) {
 		return Transition{}, ErrWrongState
 	}
 	t, err := r.assignWorker(EventClaimed, worker)
-	t.After.WaitsFor = 0
+	t.After.WaitsFor, t.After.Progress = 0, Progress{}
 	return t, err
 }
 
@@ -229,9 +229,37 @@ func (r Request) WaitFor(fence int64, running RequestID, _ time.Time) (Transitio
 		return Transition{}, errors.New("nobody to wait for")
 	}
 	t := r.newTransition(EventWaiting)
-	t.After.WorkerID, t.After.WaitsFor = 0, running
+	t.After.WorkerID, t.After.WaitsFor, t.After.Progress = 0, running, Progress{}
 	t.Detail = "for " + running.String()
 	return t, nil
+}
+
+// RecordFailedCheck keeps an approved request waiting, because the check before its run was impossible.
+func (r Request) RecordFailedCheck(fence int64, reason string) (Transition, error) {
+	if err := r.checkFence(fence, Approved); err != nil {
+		return Transition{}, err
+	}
+	t := r.newTransition(EventCheckFailed)
+	t.After.Progress.Phase = sanitizeReason(reason)
+	return t, nil
+}
+
+// FailedCheck returns why the last check before the run was impossible. It returns "" if the request does not wait for
+// that reason, and has not ended for it.
+func (r Request) FailedCheck() string {
+	if r.State != Approved && r.State != Invalidated {
+		return ""
+	}
+	return r.Progress.Phase
+}
+
+// GiveUpChecking ends an approved request whose checks keep failing.
+func (r Request) GiveUpChecking(fence int64, reason string, now time.Time) (Transition, error) {
+	t, err := r.Invalidate(fence, "dbbot could not check it before the run. "+reason, now)
+	if err == nil {
+		t.After.Progress.Phase = sanitizeReason(reason)
+	}
+	return t, err
 }
 
 // Invalidate ends an approved request because something has changed since the approval.
@@ -241,6 +269,7 @@ func (r Request) Invalidate(fence int64, reason string, now time.Time) (Transiti
 	}
 	t := r.newTransition(EventInvalidated)
 	t.end(Invalidated, reason, now)
+	t.After.Progress = Progress{}
 	return t, nil
 }
 
@@ -261,7 +290,7 @@ func (r Request) Start(fence int64, digest string, now time.Time) (Transition, e
 		}
 	}
 	t := r.newTransition(EventStarted)
-	t.After.State, t.After.StartedAt = Running, now
+	t.After.State, t.After.StartedAt, t.After.Progress = Running, now, Progress{}
 	return t, nil
 }
 

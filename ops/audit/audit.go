@@ -55,7 +55,6 @@ const (
 	ClickRefused         = "click refused"         // FromState is the state of the request, Detail the reason
 	ClickExpired         = "click expired"         // the request has ended already
 	ClickUnknown         = "click unknown"         // dbbot never issued the token, or the button was copied to another place
-	CheckFailed          = "check failed"          // a check before the run was impossible
 	MessageUndeliverable = "undeliverable"         // dbbot gave up a message
 	AlarmRaised          = "alarm"                 // Detail says what is wrong
 	AlarmCleared         = "alarm over"

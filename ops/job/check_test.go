@@ -30,7 +30,7 @@ func TestApprovedRequestRunsOnlyAfterSuccessfulRecheck(t *testing.T) {
 		{"unchecked at first, with a message", []error{uncheckedErr, nil}, approval.Succeeded, "", 1},
 		{"unexpected error", []error{errors.New("boom"), nil}, approval.Succeeded, "", 1},
 		{"a panic", []error{errAsPanic, nil}, approval.Succeeded, "", 1},
-		{"always unchecked", []error{ErrUnchecked}, approval.Invalidated, "dbbot could not check in time whether the approval is still valid.", 0},
+		{"always unchecked", []error{uncheckedErr}, approval.Invalidated, "dbbot could not check it before the run. The database did not answer.", 0},
 	}
 	h := newEnvironment(t)
 	asked := make([]atomic.Int64, len(cases))
@@ -71,20 +71,55 @@ func (e *environment) expireApproval(r *instance, id approval.RequestID) {
 	}
 }
 
-// A request of dbbot itself may wait a day until its database is free, but it ends soon if it cannot be checked. A
-// request that people approved for a day stays open.
-func TestUncheckableAutomaticRequestIsInvalidatedBeforeExpiry(t *testing.T) {
-	h := newEnvironment(t)
-	r := h.newInstance(&fakeHandler{check: func(context.Context, approval.Request) error { return ErrUnchecked }})
-	r.timings.uncheckedTimeout = time.Millisecond
-	h.runInstance(r)
-	within := func(q *approval.Request) { q.RequiredApprovals.Timeout = 24 * time.Hour }
-	theirs := h.createRequest(r, "1", within)
-	own := h.createRequest(r, "2", within, func(q *approval.Request) { q.Requester.User = ops.DbbotUser })
-	if got := h.waitForState(r, own, approval.Invalidated); !strings.Contains(got.StateReason, "could not check in time whether the approval is still valid") {
-		t.Errorf("reason = %q, want it to say that the check timed out", got.StateReason)
+func TestRequestWhoseChecksKeepFailingEndsLongBeforeItsExpiry(t *testing.T) {
+	refusal := &ops.Error{Message: "The password is wrong.", Hint: "Correct it.", Cause: ErrUnchecked}
+	for name, isBackupEnded := range map[string]bool{"a person's request": false, "a scheduled backup": true} {
+		t.Run(name, func(t *testing.T) {
+			h := newEnvironment(t)
+			r := h.newInstance(&fakeHandler{check: func(context.Context, approval.Request) error { return refusal }})
+			within := func(q *approval.Request) { q.RequiredApprovals.Timeout = 24 * time.Hour }
+			r.timings.uncheckedTimeout, r.timings.uncheckedBackupTimeout = time.Millisecond, time.Hour
+			if isBackupEnded {
+				r.timings.uncheckedTimeout, r.timings.uncheckedBackupTimeout = time.Hour, time.Millisecond
+			}
+			h.runInstance(r)
+
+			ended := h.createRequest(r, "1", within)
+			waiting := h.createRequest(r, "2", within, func(q *approval.Request) { q.Requester.User = ops.DbbotUser })
+			if isBackupEnded {
+				ended, waiting = waiting, ended
+			}
+
+			const reason = "The password is wrong. Correct it."
+			if got := h.waitForState(r, ended, approval.Invalidated); !strings.HasSuffix(got.StateReason, reason) || got.FailedCheck() != reason {
+				t.Errorf("reason = %q, failed check = %q, want %q in both", got.StateReason, got.FailedCheck(), reason)
+			}
+			h.waitUntil("the other request says why it waits", func() bool {
+				return h.waitForState(r, waiting, approval.Approved).FailedCheck() == reason
+			})
+		})
 	}
-	h.waitForState(r, theirs, approval.Approved)
+}
+
+func TestRequestThatWaitsForItsCheckDelaysNoReloadAndForgetsTheFailureAtItsStart(t *testing.T) {
+	h := newEnvironment(t)
+	var isRepaired atomic.Bool
+	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
+		if isRepaired.Load() {
+			return nil
+		}
+		return ErrUnchecked
+	}})
+	id := h.createRequest(r, "1")
+	h.waitUntil("the check has failed", func() bool { return h.waitForState(r, id, approval.Approved).FailedCheck() != "" })
+
+	r.WaitForRuns(t.Context())
+	h.waitForState(r, id, approval.Approved)
+
+	isRepaired.Store(true)
+	if got := h.waitForState(r, id, approval.Succeeded); strings.Contains(got.Progress.Phase, "log") {
+		t.Errorf("progress = %q, want nothing about the failed check", got.Progress.Phase)
+	}
 }
 
 // If the approval expires between the check and the start, the request ends with a reason.

@@ -161,7 +161,7 @@ func (q *Queue) waitForResults(ctx context.Context, timeout time.Duration) bool 
 }
 
 // WaitForRuns waits until a stop would cancel no run, or until ctx ends.
-func (q *Queue) WaitForRuns(ctx context.Context) { q.tasks.waitUntilOnlyRepeatable(ctx) }
+func (q *Queue) WaitForRuns(ctx context.Context) { q.tasks.waitUntilNothingRuns(ctx) }
 
 // drainInterval is the pause between two checks whether messages are still waiting.
 const drainInterval = 50 * time.Millisecond

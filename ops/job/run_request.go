@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/audit"
 )
 
 var (
@@ -31,7 +30,7 @@ func (q *Queue) runRequest(t task, isOrphaned bool) {
 	r, err := q.claimRequest(ctx, approval.RequestID(t.id), isOrphaned)
 	if err == nil {
 		ops.MarkCrashPoint(ctx, "claimed")
-		r, err = q.checkAndMarkRunning(ctx, lease, r)
+		r, err = q.checkAndMarkRunning(ctx, lease, r, t)
 	}
 	switch {
 	case err == nil:
@@ -56,8 +55,11 @@ func (q *Queue) claimRequest(ctx context.Context, id approval.RequestID, isOrpha
 
 // checkAndMarkRunning checks the request and starts it. It invalidates a request whose approval no longer holds, and gives
 // the claim back if another request runs on the same database.
-func (q *Queue) checkAndMarkRunning(ctx, lease context.Context, r approval.Request) (approval.Request, error) {
-	if err := q.checkOrInvalidateRequest(ctx, r); err != nil {
+func (q *Queue) checkAndMarkRunning(ctx, lease context.Context, r approval.Request, t task) (approval.Request, error) {
+	q.tasks.setChecking(t, true)
+	err := q.checkOrInvalidateRequest(ctx, r)
+	q.tasks.setChecking(t, false)
+	if err != nil {
 		return r, err
 	}
 	ops.MarkCrashPoint(ctx, "checked")
@@ -103,15 +105,17 @@ func (q *Queue) markRequestRunning(lease context.Context, r approval.Request) (a
 	return started, err
 }
 
-// checkOrInvalidateRequest repeats the handler's check until it gives a definite answer, or until the approval has expired by
-// the state database's clock. A request that cannot be checked does not run.
+// checkOrInvalidateRequest repeats the handler's check until it gives a definite answer, or has failed for too long.
+// Meanwhile the card says why. A request that cannot be checked does not run.
 func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request) error {
-	isRecorded := false
 	startedAt := time.Now()
 	for retry := 0; ; retry++ {
 		err := q.checkOnce(ctx, r)
 		if err == nil {
 			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
 		refusal, isRefused := errors.AsType[*ops.Error](err)
 		if isRefused && !errors.Is(err, ErrUnchecked) {
@@ -119,19 +123,11 @@ func (q *Queue) checkOrInvalidateRequest(ctx context.Context, r approval.Request
 		}
 
 		q.Log.Warn("could not be checked", "request", r.ID, "error", ops.Redact(err.Error()))
-		if !isRecorded {
-			isRecorded = q.recordFailedCheck(ctx, r, err) == nil
+		if err := q.recordFailedCheck(ctx, r, err, time.Since(startedAt)); err != nil {
+			return err
 		}
 		if !ops.Sleep(ctx, ops.Backoff(minRecheckDelay, maxRecheckDelay, retry)) {
 			return context.Cause(ctx)
-		}
-
-		isInvalidated, err := q.invalidateIfLate(ctx, r, time.Since(startedAt))
-		if err != nil {
-			return err
-		}
-		if isInvalidated {
-			return errUncheckedTooLong
 		}
 	}
 }
@@ -148,41 +144,33 @@ func (q *Queue) checkOnce(ctx context.Context, r approval.Request) error {
 	return err
 }
 
-// recordFailedCheck records in the audit that a check failed. checkOrInvalidateRequest calls it once per claim, not for every
-// attempt.
-func (q *Queue) recordFailedCheck(ctx context.Context, r approval.Request, checkErr error) error {
-	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
-	defer cancel()
-	return q.Store.RecordAuditEntry(ctx, audit.Entry{
-		Event: audit.CheckFailed, FromState: string(r.State), ToState: string(r.State),
-		RequestID: int64(r.ID), Command: r.Command, Risk: string(r.Risk), Digest: r.Digest,
-		Database: r.Target.Database, Environment: r.Target.Environment,
-		System: r.DatabaseIdentity.System, Catalog: r.DatabaseIdentity.Database,
-		Channel: r.Conversation.Channel, IdempotencyKey: r.IdempotencyKey, Detail: ops.Redact(checkErr.Error()),
-	})
-}
+// recordFailedCheck stores the reason of the first failed check, or ends the request if its time is over. It returns nil
+// if the request still belongs to this worker, and should be checked again.
+func (q *Queue) recordFailedCheck(ctx context.Context, r approval.Request, checkErr error, uncheckedFor time.Duration) error {
+	reason := ops.Redact(ops.ErrorMessageWithHint(checkErr, "dbbot's log has the reason."))
+	timeout := q.timings.uncheckedTimeout
+	if r.Requester.IsDbbot() {
+		timeout = q.timings.uncheckedBackupTimeout
+	}
 
-// invalidateIfLate ends a request whose approval expired while the request could not be checked. It also ends a request
-// of dbbot itself that could not be checked for longer than uncheckedTimeout: such a request may wait a day until its
-// database is free, but not a day for a check. invalidateIfLate returns false and no error if there is time left and
-// the request still belongs to this worker.
-func (q *Queue) invalidateIfLate(
-	ctx context.Context, r approval.Request, uncheckedFor time.Duration,
-) (isInvalidated bool, err error) {
-	const reason = "dbbot could not check in time whether the approval is still valid."
-	_, err = q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
-		transition, err := current.Invalidate(r.Fence, reason, now)
-		isExpired := !now.Before(current.ExpiresAt)
-		isUncheckedTooLong := current.Requester.IsDbbot() && uncheckedFor > q.timings.uncheckedTimeout
-		if err == nil && !isExpired && !isUncheckedTooLong {
+	after, err := q.updateRequest(ctx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
+		if uncheckedFor > timeout || !now.Before(current.ExpiresAt) {
+			return current.GiveUpChecking(r.Fence, reason, now)
+		}
+		transition, err := current.RecordFailedCheck(r.Fence, reason)
+		if err == nil && current.FailedCheck() != "" {
 			return approval.Transition{}, approval.ErrNotDue
 		}
+		transition.Detail = ops.Redact(checkErr.Error())
 		return transition, err
 	})
-	if errors.Is(err, approval.ErrNotDue) {
-		return false, nil
+	switch {
+	case errors.Is(err, approval.ErrNotDue):
+		return nil
+	case err == nil && after.State == approval.Invalidated:
+		return errUncheckedTooLong
 	}
-	return err == nil, err
+	return err
 }
 
 // invalidateRequest ends the request, and returns the refusal as the reason why it does not run.

@@ -104,7 +104,7 @@ func TestRepeatedCheckFailureIsAuditedOnce(t *testing.T) {
 	}
 	var found []audit.Entry
 	for _, e := range entries {
-		if e.Event == audit.CheckFailed {
+		if e.Event == string(approval.EventCheckFailed) {
 			found = append(found, e)
 		}
 	}

@@ -17,7 +17,7 @@ const maxTasks = 2000
 type taskTracker struct {
 	mu           sync.Mutex
 	tasks        map[task]*taskState
-	taskReleased chan struct{} // closed and replaced whenever a task is released
+	taskReleased chan struct{} // closed and replaced whenever a task is released or begins its check
 }
 
 // task is one piece of work: its kind and the id of a request or message, or the key of a typed command.
@@ -34,8 +34,9 @@ func (t task) isRepeatable() bool {
 }
 
 type taskState struct {
-	cancelRun context.CancelCauseFunc // cancels the run; nil while nothing runs
-	changed   chan struct{}           // has an element if the task must be repeated because something changed after its start
+	cancelRun  context.CancelCauseFunc // cancels the run; nil while nothing runs
+	changed    chan struct{}           // has an element if the task must be repeated because something changed after its start
+	isChecking bool                    // the request is checked before its run, so a stop would cancel nothing
 }
 
 func newTaskTracker() *taskTracker {
@@ -105,8 +106,19 @@ func (tt *taskTracker) release(t task) {
 
 func (tt *taskTracker) remove(t task) {
 	delete(tt.tasks, t)
+	tt.wakeWaiters()
+}
+
+func (tt *taskTracker) wakeWaiters() {
 	close(tt.taskReleased)
 	tt.taskReleased = make(chan struct{})
+}
+
+func (tt *taskTracker) setChecking(t task, isChecking bool) {
+	tt.mu.Lock()
+	defer tt.mu.Unlock()
+	tt.tasks[t].isChecking = isChecking
+	tt.wakeWaiters()
 }
 
 func (tt *taskTracker) setCancel(t task, cancelRun context.CancelCauseFunc) {
@@ -135,6 +147,12 @@ func (tt *taskTracker) waitUntilOnlyRepeatable(ctx context.Context) bool {
 	return tt.waitUntilNone(ctx, func(t task) bool { return !t.isRepeatable() })
 }
 
+// waitUntilNothingRuns is waitUntilOnlyRepeatable without the requests that are only being checked.
+func (tt *taskTracker) waitUntilNothingRuns(ctx context.Context) bool {
+	return tt.waitUntilNone(ctx, func(t task) bool { return !t.isRepeatable() && !tt.tasks[t].isChecking })
+}
+
+// waitUntilNone calls matches with the lock held.
 func (tt *taskTracker) waitUntilNone(ctx context.Context, matches func(task) bool) bool {
 	for {
 		tt.mu.Lock()

@@ -15,7 +15,10 @@ type timings struct {
 	reportInterval       time.Duration // between two progress reports; Slack allows about one edit a second in a channel
 	startTimeout         time.Duration // from a check to the recorded start, and again until the run begins; after that the check is outdated
 	homeRefreshInterval  time.Duration // between two redrawings of the home tabs
-	uncheckedTimeout     time.Duration // limit for checking a request of dbbot itself; people's approvals expire by themselves
+
+	// A request ends if its checks fail for this time. People can press Retry, but nobody watches a scheduled backup.
+	uncheckedTimeout       time.Duration
+	uncheckedBackupTimeout time.Duration
 
 	// When the program ends, a cancelled run has cancelTimeout to stop, and its result must be recorded within
 	// recordTimeout. Another worker inspects runs that take longer.
@@ -26,7 +29,8 @@ type timings struct {
 var defaultTimings = timings{
 	renewInterval: 4 * time.Second, leaseTTL: 8500 * time.Millisecond, absentTimeout: 9 * time.Second,
 	orphanCheckInterval: time.Second, silentSessionTimeout: 13 * time.Second, reportInterval: 2 * time.Second,
-	startTimeout: 15 * time.Second, homeRefreshInterval: 2 * time.Second, uncheckedTimeout: 30 * time.Minute,
+	startTimeout: 15 * time.Second, homeRefreshInterval: 2 * time.Second,
+	uncheckedTimeout: 30 * time.Second, uncheckedBackupTimeout: 30 * time.Minute,
 	cancelTimeout: 8 * time.Second, recordTimeout: 4 * time.Second,
 }
 
@@ -38,12 +42,11 @@ const (
 	// database is unavailable.
 	minRetryDelay = 100 * time.Millisecond
 	maxRetryDelay = 5 * time.Second
-	// The delay between attempts to check a request doubles from minRecheckDelay to maxRecheckDelay. The attempts end
-	// when the approval expires.
+	// The delay between attempts to check a request doubles from minRecheckDelay to maxRecheckDelay.
 	minRecheckDelay = time.Second
-	maxRecheckDelay = 10 * time.Second
-	// checkTimeout limits one check of people, policy and a new plan.
-	checkTimeout = 30 * time.Second
+	maxRecheckDelay = 5 * time.Second
+	// checkTimeout limits one check of people, policy and a new plan. The first plan had the same time.
+	checkTimeout = 2 * time.Minute
 	// inspectTimeout leaves time to record the result within thirty seconds after a crash, as dbbot promises.
 	inspectTimeout = 10 * time.Second
 	// runTimeout ends runs that would never end. A restore of a terabyte takes hours.
