@@ -29,9 +29,9 @@ func (b *Bot) NewAgent(token ops.AgentToken, commands ExactBinder) *Agent {
 	return &Agent{b, token, commands}
 }
 
-func (a *Agent) newInteraction(ctx context.Context, timeout time.Duration) *interaction {
+func (a *Agent) newInteraction(ctx context.Context) *interaction {
 	owner := a.token.Owner
-	r := a.bot.newInteractionWithTimeout(ctx, timeout, "agent", owner, Location{Team: owner.Team}, time.Now())
+	r := a.bot.newInteraction(ctx, "agent", owner, Location{Team: owner.Team}, time.Now())
 	// The agents of a person have the same limit as people, but a separate one, so that they cannot lock out their owner.
 	r.rateLimitID.User = "agent of " + owner.User
 	return r
@@ -39,8 +39,7 @@ func (a *Agent) newInteraction(ctx context.Context, timeout time.Duration) *inte
 
 // AnswerQuestion answers a question. Errors are *ops.Error.
 func (a *Agent) AnswerQuestion(ctx context.Context, in parse.ExactCommand) (answer.View, error) {
-	r := a.newInteraction(ctx, a.bot.timeouts.read)
-	r.waitsForAll = true
+	r := a.newInteraction(ctx)
 	defer r.finishAndLog()
 
 	result, err := catchPanicWithResult(r.log, func() (questionAnswer, error) {
@@ -69,7 +68,7 @@ func (a *Agent) AnswerQuestion(ctx context.Context, in parse.ExactCommand) (answ
 
 // refreshOwner reads the owner from Slack past the cache. Slack itself stops people whose account was deactivated, but not their agents.
 func (a *Agent) refreshOwner(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, questionLookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	_, _ = a.bot.people.personCache.fetchShared(ctx, a.token.Owner) // without an answer, identifyAsker decides as for people
 }
@@ -77,7 +76,7 @@ func (a *Agent) refreshOwner(ctx context.Context) {
 // WaitForRequest waits until a request has ended, a series has begun, or until the timeout. It returns the request as it
 // is then, if the agent's owner can read its database. Errors are *ops.Error.
 func (a *Agent) WaitForRequest(ctx context.Context, id approval.RequestID, timeout time.Duration) (approval.Request, error) {
-	return a.handleRequest(ctx, id, timeout, func(r *interaction) (approval.Request, error) {
+	return a.handleRequest(ctx, id, func(r *interaction) (approval.Request, error) {
 		q, err := pollRequest(r.ctx, r.stateDB, id, timeout)
 		return q, errors.Join(err, a.checkOwnerCanRead(ctx, q.Target))
 	})
@@ -88,7 +87,7 @@ const seriesEndTimeout = 15 * time.Second
 
 // WithdrawRequest withdraws a request of the owner's agents, or ends a series of the owner. Errors are *ops.Error.
 func (a *Agent) WithdrawRequest(ctx context.Context, id approval.RequestID) (approval.Request, error) {
-	return a.handleRequest(ctx, id, seriesEndTimeout, func(r *interaction) (approval.Request, error) {
+	return a.handleRequest(ctx, id, func(r *interaction) (approval.Request, error) {
 		r.commandPath = "withdraw"
 		owner := a.bot.people.fetchPeople(r.ctx, r.who).persons[r.who]
 		if admission := policy.AdmitPerson(owner, a.bot.Team()); !admission.Allowed {
@@ -113,11 +112,11 @@ func (a *Agent) WithdrawRequest(ctx context.Context, id approval.RequestID) (app
 	})
 }
 
-// handleRequest calls handle within the rate limit, and explains its error. handle may wait as long as maxWait.
+// handleRequest calls handle within the rate limit, and explains its error.
 func (a *Agent) handleRequest(
-	ctx context.Context, id approval.RequestID, maxWait time.Duration, handle func(*interaction) (approval.Request, error),
+	ctx context.Context, id approval.RequestID, handle func(*interaction) (approval.Request, error),
 ) (approval.Request, error) {
-	r := a.newInteraction(ctx, maxWait+a.bot.timeouts.read)
+	r := a.newInteraction(ctx)
 	defer r.finishAndLog()
 
 	q, err := catchPanicWithResult(r.log, func() (_ approval.Request, err error) {

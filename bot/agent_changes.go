@@ -31,8 +31,6 @@ func (a *Agent) RequestChange(
 		return c.request, migration, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, seriesStatementTimeout+a.bot.timeouts.read)
-	defer cancel()
 	return waitIfPossible(ctx, c.stateDB, c.request, seriesStatementTimeout), nil, nil
 }
 
@@ -78,7 +76,7 @@ func (c *changeRequest) previewChange() (answer.View, error) {
 func (a *Agent) handleChange(
 	ctx context.Context, in parse.ExactCommand, series approval.RequestID, handle func(*changeRequest) error,
 ) (_ *changeRequest, migration *answer.View, _ error) {
-	r := a.newInteraction(ctx, a.bot.timeouts.change)
+	r := a.newInteraction(ctx)
 	defer r.finishAndLog()
 	c := &changeRequest{interaction: r, isFromAgent: true}
 	c.invocation = Invocation{IdempotencyKey: approval.NewAgentKey(a.token.ID), Who: r.who, Location: r.location, ReceivedAt: r.receivedAt}

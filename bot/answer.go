@@ -251,11 +251,11 @@ type chartUpload struct {
 	isPrivate bool            // only one person sees the answer
 }
 
-// sendPrivateAnswerBeforeCharts replies with ReplyPrivately. In direct messages with dbbot, it posts an answer with charts as a normal message instead,
+// sendPrivateAnswerBeforeCharts replies privately. In direct messages with dbbot, it posts an answer with charts as a normal message instead,
 // because only a normal message has a thread for the pictures.
 func (c *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops.PersonID, to Location, post Post) error {
 	c.collectCharts(post)
-	if len(c.charts) > 0 && to.IsDirectMessage {
+	if len(c.charts) > 0 && to.IsDirectMessage && c.waitingMessage == nil {
 		directMessages := to
 		directMessages.Channel = who.User // to.Channel may be a conversation between two people
 		if c.postAndRememberThread(ctx, directMessages, post) == nil {
@@ -263,7 +263,7 @@ func (c *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops
 		}
 	}
 	c.isPrivate = true
-	return c.bot.Responder.ReplyPrivately(ctx, who, to, post)
+	return c.replyPrivately(ctx, who, to, post)
 }
 
 // shareAnswerBeforeCharts posts an answer with charts as a normal message, which has a thread for the pictures. If dbbot is no member of the channel,

@@ -1,7 +1,7 @@
 // Package bot is dbbot's user interface in Slack. This file receives what users do and calls the file that handles it:
 //
 //	question.go     answers a question: parse, check permissions, read, reply
-//	complete.go     completes an answer for whose databases the time was too short
+//	waiting.go      waits for a question or a plan, and shows people what dbbot has so far
 //	answer.go       the buttons of an answer: refresh, share, details, CSV; also the pictures of charts
 //	change.go       turns a Change into a request: check permissions, plan, store
 //	decide.go       the buttons of a request: approve, reject, withdraw, cancel, and their forms
@@ -10,7 +10,7 @@
 //	announce.go     builds the messages about a request, and its card
 //	deliver.go      posts and updates messages; retry.go decides what happens after a failure
 //	ratelimit.go    limits how many messages this process sends
-//	home.go         the home tab
+//	home.go         the home tab; home_requests.go chooses its requests
 //	incident.go     the messages of an incident, and their buttons
 //	interaction.go  what all of these share: time limit, reply, log line, metrics
 //	outcome.go      the outcomes of an interaction: error texts, log words, metrics
@@ -98,24 +98,19 @@ type Options struct {
 	// AlertGroups returns the policy's groups to mention if something is wrong with a database. For an empty name, it returns the groups
 	// for problems of dbbot itself.
 	AlertGroups func(database string) []string
-	// MinTimeout replaces the time limits of answers, for terminals, which can wait for the plan of a large migration. Zero means the limits
-	// that Slack's users expect.
-	MinTimeout time.Duration
-	Log        *slog.Logger
-	Registry   prometheus.Registerer
+	Log         *slog.Logger
+	Registry    prometheus.Registerer
 }
 
 // Bot answers questions, turns Changes into requests, and runs approved requests.
 type Bot struct {
 	Options
-	timeouts        timeouts
-	people          *peopleLookup
-	metrics         *metrics
-	answerSlots     chan struct{} // holds one element for each answer that is being read
-	completionSlots chan struct{} // holds one element for each partial answer that is being completed
-	answeredCount   atomic.Int64  // answers since the start
-	messageLimiter  *messageLimiter
-	backupPlans     singleflight.Group // plans of scheduled backups
+	people         *peopleLookup
+	metrics        *metrics
+	answerSlots    chan struct{} // holds one element for each answer that is being read
+	answeredCount  atomic.Int64  // answers since the start
+	messageLimiter *messageLimiter
+	backupPlans    singleflight.Group // plans of scheduled backups
 }
 
 // New does no I/O.
@@ -124,9 +119,8 @@ func New(o Options) *Bot {
 		o.Now = time.Now
 	}
 	return &Bot{
-		Options: o, timeouts: newTimeouts(o.MinTimeout), people: newPeopleLookup(o), metrics: newMetrics(o.Registry),
+		Options: o, people: newPeopleLookup(o), metrics: newMetrics(o.Registry),
 		answerSlots: make(chan struct{}, maxConcurrentAnswers), messageLimiter: newMessageLimiter(),
-		completionSlots: make(chan struct{}, maxConcurrentCompletions),
 	}
 }
 
@@ -139,23 +133,21 @@ func (b *Bot) CountAnswers() (answering int, answered int64) {
 // is sent.
 func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 	r := b.newInteraction(ctx, "command", in.Who, in.Location, in.ReceivedAt)
-	token := newToken()
-	r.completion = b.newInvocationCompletion(&in, token)
+	r.sendWaitingMessage = r.replyWhileWaiting
 	charts := &chartUpload{interaction: r}
-	defer r.completeAnswer()
 	defer charts.postChartsAfterAnswer() // runs after the answer is sent and counted
 	defer r.finishAndLog()
 
 	r.buildAndSend(func() (Post, error) {
-		if err := r.checkDuplicateAgeAndRate(in.IdempotencyKey); err != nil {
+		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
 			return Post{}, err
 		}
-		return r.buildPrivateAnswer(&in, token)
-	}, charts.sendPrivateAnswerBeforeCharts, b.Responder.ReplyPrivately)
+		return r.buildPrivateAnswer(&in)
+	}, charts.sendPrivateAnswerBeforeCharts, r.replyPrivately)
 }
 
-// buildPrivateAnswer runs a question, and stores its answer under the token.
-func (i *interaction) buildPrivateAnswer(in *Invocation, token string) (Post, error) {
+// buildPrivateAnswer runs a question, and stores its answer for its buttons.
+func (i *interaction) buildPrivateAnswer(in *Invocation) (Post, error) {
 	result, err := i.authoriseAndAnswer(i.bot.parseInvocation(in))
 	if err != nil {
 		return Post{}, err
@@ -166,7 +158,7 @@ func (i *interaction) buildPrivateAnswer(in *Invocation, token string) (Post, er
 
 	answer := i.newPrivateAnswer(result, in.Who)
 	answer.IsExpanded = in.ShowAll
-	return i.storeAnswer(token, answer), nil
+	return i.storeAnswer(newToken(), answer), nil
 }
 
 // HandleAnswerButton handles a button of an answer. It checks the permissions of the person who pressed: the button itself grants nothing.
@@ -177,14 +169,13 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 	}
 	r := b.newInteraction(ctx, "click", in.Who, in.Location, in.ReceivedAt)
 	charts := &chartUpload{interaction: r}
-	defer r.completeAnswer()
 	defer charts.postChartsAfterAnswer()
 	defer r.finishAndLog()
 
 	press, send := refuseUnknownButton, sendFunc(b.Responder.ReplaceMessage)
 	switch {
 	case strings.EqualFold(in.Button, answer.Refresh):
-		press = r.refreshAndPrepareCompletion
+		press, r.sendWaitingMessage = r.refreshAnswer, r.replaceWhileWaiting
 	case strings.EqualFold(in.Button, answer.Details):
 		press = r.expandAnswer
 	case strings.EqualFold(in.Button, answer.FewerDetails):
@@ -195,7 +186,7 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 		press, send = r.uploadTablesAsCSV, b.Responder.ReplyPrivately
 	}
 	r.buildAndSend(func() (Post, error) {
-		if err := r.checkDuplicateAgeAndRate(in.IdempotencyKey); err != nil {
+		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
 			return Post{}, err
 		}
 		answer, err := r.loadOwnOrSharedAnswer(in.Token)
@@ -203,7 +194,7 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 			return Post{}, err
 		}
 		return press(in.Token, answer)
-	}, send, b.Responder.ReplyPrivately)
+	}, send, r.replyPrivately)
 }
 
 // AnswerTerminalQuestion answers a question at the terminal. Whoever can start dbbot has its passwords, so dbbot trusts them as its operator.
@@ -215,7 +206,6 @@ func (b *Bot) AnswerTerminalQuestion(ctx context.Context, person ops.Person, lin
 // AnswerTerminalCall is AnswerTerminalQuestion for the call that bind returns.
 func (b *Bot) AnswerTerminalCall(ctx context.Context, person ops.Person, bind func() (command.BoundCall, error)) (answer.View, error) {
 	r := b.newInteraction(ctx, "ask", person.ID, Location{}, time.Now())
-	r.waitsForAll = true
 	defer r.finishAndLog()
 
 	view, err := catchPanicWithResult(r.log, func() (answer.View, error) {

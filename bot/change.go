@@ -22,8 +22,8 @@ import (
 // requestChange turns a stored command into a request. It replies in private only if there is something that the request's card does not
 // say.
 func (b *Bot) requestChange(ctx context.Context, state StateDB, in Invocation) {
-	r := b.newInteractionWithTimeout(ctx, b.timeouts.change, "change", in.Who, in.Location, in.ReceivedAt)
-	r.stateDB = state
+	r := b.newInteraction(ctx, "change", in.Who, in.Location, in.ReceivedAt)
+	r.stateDB, r.sendWaitingMessage = state, r.replyWhileWaiting
 	defer r.finishAndLog()
 	c := &changeRequest{interaction: r, invocation: in}
 	note, err := catchPanicWithResult(r.log, c.createRequest)
@@ -32,7 +32,7 @@ func (b *Bot) requestChange(ctx context.Context, state StateDB, in Invocation) {
 		c.recordRefusal()
 		note = errorView(r.err, r.reference)
 	}
-	if note.Lead == nil || r.sendView(b.Responder.ReplyPrivately, note) {
+	if note.Lead == nil || r.sendView(r.replyPrivately, note) {
 		c.markCommandHandled()
 	} else {
 		c.sendAnswerByOutbox(note)
@@ -71,6 +71,8 @@ func (c *changeRequest) createRequest() (noteForRequester answer.View, _ error) 
 	if err != nil {
 		return noteForRequester, err
 	}
+	defer c.showPlanningProgress()()
+
 	conversation, isOtherChannel, err := c.chooseCardChannel()
 	if err != nil {
 		return noteForRequester, err
@@ -138,7 +140,7 @@ func (b *Bot) PlanRequestOnBehalfOf(
 		}
 	}
 	location := Location{Team: who.Team, Channel: conversation.Channel}
-	r := b.newInteractionWithTimeout(ctx, b.timeouts.change, "merge", who, location, time.Now())
+	r := b.newInteraction(ctx, "merge", who, location, time.Now())
 	defer r.finishAndLog()
 	c := &changeRequest{interaction: r, invocation: Invocation{Who: who, Call: call}}
 	c.call, err = b.parseInvocation(&c.invocation)

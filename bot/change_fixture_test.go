@@ -28,8 +28,7 @@ type changeFixture struct {
 	inspect   func(context.Context, json.RawMessage) (command.ChangeOutcome, answer.View, error)
 	risk      ops.Risk
 
-	hasLongPlan bool
-	difference  string // result of DescribeDifference
+	difference string // result of DescribeDifference
 }
 
 func newChangeFixture(t testing.TB, change ...func(*Options)) *changeFixture {
@@ -89,7 +88,7 @@ func (c *changeFixture) ParseLine(words string) (command.BoundCall, error) {
 	}
 	call := newDatabaseCall(path, database)
 	call.Reason = reason
-	info := command.CommandInfo{Path: path, Risk: risk, HasLongPlan: c.hasLongPlan}
+	info := command.CommandInfo{Path: path, Risk: risk}
 	return command.BoundCall{CommandInfo: info, Call: call, Targets: []ops.Target{target}, Change: &command.BoundChange{
 		Plan:               func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) { return c.plan(ctx) },
 		DescribeDifference: func(_, _ json.RawMessage) string { return c.difference },
@@ -131,7 +130,9 @@ func (c *changeFixture) handleAction(a UserAction) string {
 	if !c.MustAcceptBeforeAck(a) {
 		return "handled after the ack"
 	}
-	acceptance := c.AcceptBeforeAck(c.ctx, a)
+	beforeAck, cancel := context.WithTimeout(c.ctx, 2300*time.Millisecond)
+	defer cancel()
+	acceptance := c.AcceptBeforeAck(beforeAck, a)
 	if acceptance.Refusal != "" {
 		return "fault: " + acceptance.Refusal
 	}

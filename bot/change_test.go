@@ -156,7 +156,7 @@ func TestCardIsPostedWhereTypedOrElseInDatabaseChannel(t *testing.T) {
 
 // If the state database is missing, slow or not configured, the person is told in time that nothing was accepted, and nothing happens.
 func TestChangeActionsAreRefusedWhileStateDatabaseIsUnavailable(t *testing.T) {
-	const wantReply = "fault: dbbot's own database did not answer in time. Nothing was done, and nothing will run later. Try again in a moment. To see what does not answer: /db ping"
+	const wantReply = "fault: dbbot's own database did not answer in time. Nothing was done, and nothing will run later. To see what does not answer: /db ping"
 	tests := []struct {
 		name   string
 		change func(*fakeStateDB)
@@ -209,11 +209,9 @@ func TestRequesterIsToldIfStateDatabaseHangsDuringPlanning(t *testing.T) {
 			return plan(ctx)
 		}
 		startedAt := time.Now()
-		if got := w.requestChangeAs("U0ANA", "up orders"); !strings.HasPrefix(got, "only U0ANA: dbbot's own database did not answer") {
-			t.Errorf("reply = %s, want that dbbot's own database did not answer", got)
-		}
-		if took := time.Since(startedAt); took >= 10*time.Second {
-			t.Errorf("took %s, want less than 10s", took)
+		expectLines(t, w.requestChangeAs("U0ANA", "up orders"), planningReply, "only U0ANA: dbbot's own database did not answer")
+		if took := time.Since(startedAt); took > AnswerTimeout+2*recordTimeout {
+			t.Errorf("took %s, want an end soon after the deadline", took)
 		}
 	})
 }
@@ -233,9 +231,9 @@ func TestHangingPlanTimesOutWithoutCreatingRequest(t *testing.T) {
 			}
 			startedAt := time.Now()
 			expectEqual(t, name, w.requestChangeAs("U0ANA", "up orders"),
-				"only U0ANA: “up” could not be planned in 6 seconds. No request was created. Try again in a moment. To see what does not answer: /db ping")
-			if took := time.Since(startedAt); took >= 10*time.Second {
-				t.Errorf("%s: took %s, want less than 10s", name, took)
+				"only U0ANA: "+planningReply+"\nonly U0ANA: “up” could not be planned in time. No request was created. To see what does not answer: /db ping")
+			if took := time.Since(startedAt); took > AnswerTimeout+abandonDelay {
+				t.Errorf("%s: took %s, want an end at the deadline", name, took)
 			}
 		})
 	}

@@ -2,20 +2,16 @@ package bot
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -32,13 +28,11 @@ var statusCall = ops.CommandCall{Path: command.StatusInfo.Path}
 
 func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
 	r := b.newInteraction(ctx, "home", in.Who, Location{Team: in.Who.Team}, in.ReceivedAt)
-	r.completion = &completion{build: (*interaction).buildCompleteHomeTab, send: b.sendHomeTab}
-	defer r.completeAnswer()
 	defer r.finishAndLog()
 
 	var requests homeRequests
 	r.buildAndSend(func() (Post, error) {
-		if err := r.checkDuplicateAgeAndRate(in.IdempotencyKey); err != nil {
+		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
 			return Post{}, err
 		}
 		authorised, err := r.authoriseQuestion(r.bot.Commands.Bind(statusCall))
@@ -56,13 +50,30 @@ func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
 
 // readHomeView reads the requests and the databases at the same time. If only one of them can be read, the view shows that one.
 func (i *interaction) readHomeView(authorised authorisedCall, readRequests func() homeRequests) (answer.View, homeRequests, error) {
-	var wg sync.WaitGroup
 	var requests homeRequests
-	wg.Go(func() {
+	areRead := make(chan struct{})
+	go func() {
+		defer close(areRead)
 		requests, _ = catchPanicWithResult(i.log, func() (homeRequests, error) { return readRequests(), nil })
-	})
+	}()
+
+	hasWaited := false
+	i.sendWaitingMessage = func(ctx context.Context, who ops.PersonID, _ Location, status Post) error {
+		hasWaited = true
+		var known homeRequests
+		select {
+		case <-areRead:
+			known = requests
+		default:
+		}
+		return i.bot.Responder.ShowHomeTab(ctx, who, Post{View: layOutHomeView(status.View, known)})
+	}
+
 	response, err := i.answerAuthorisedQuestion(authorised)
-	wg.Wait()
+	<-areRead
+	if hasWaited && requests.stateDB != nil && i.ctx.Err() == nil { // they may have changed meanwhile
+		requests = i.readHomeRequests(requests.stateDB)
+	}
 	if err != nil && requests.stateDB == nil {
 		return answer.View{}, requests, err
 	}
@@ -120,21 +131,29 @@ func (i *interaction) recordHomeOpenedAndReadRequests() homeRequests {
 	if err == nil {
 		err = state.RecordHomeOpened(i.ctx, i.who)
 	}
-	var lists requestLists
-	if err == nil {
-		lists, err = readRequestLists(i.ctx, state)
-	}
 	if err != nil {
-		i.log.Warn("the home tab could not show requests", "error", errorForLog(err))
-		return homeRequests{errorNote: answer.PlainText("dbbot cannot show requests now. " + ops.ExplainError(err, i.reference).Message)}
+		return i.explainMissingRequests(err)
+	}
+	return i.readHomeRequests(state)
+}
+
+func (i *interaction) readHomeRequests(state StateDB) homeRequests {
+	lists, err := readRequestLists(i.ctx, state)
+	if err != nil {
+		return i.explainMissingRequests(err)
 	}
 	requests := i.bot.selectHomeRequests(lists, i.who, i.bot.people.readRosters(i.ctx))
 	requests.addButtonTokens(i.ctx, i, state)
 	return requests
 }
 
+func (i *interaction) explainMissingRequests(err error) homeRequests {
+	i.log.Warn("the home tab could not show requests", "error", errorForLog(err))
+	return homeRequests{errorNote: answer.PlainText("dbbot cannot show requests now. " + ops.ExplainError(err, i.reference).Message)}
+}
+
 func (i *interaction) recordHomeTabAndRedrawIfChanged(shown homeRequests) {
-	ctx, cancel := i.sendContext()
+	ctx, cancel := context.WithTimeout(i.baseCtx, AnswerTimeout)
 	defer cancel()
 	err := shown.stateDB.RecordHomeShown(ctx, i.who, shown.digest())
 	var lists requestLists
@@ -149,7 +168,11 @@ func (i *interaction) recordHomeTabAndRedrawIfChanged(shown homeRequests) {
 	}
 }
 
-const refreshRetryDelay = 5 * time.Second
+const (
+	refreshRetryDelay = 5 * time.Second
+	// maxConcurrentRedraws lets the tabs share the wait for a slow database, and leaves most answer slots to people.
+	maxConcurrentRedraws = maxConcurrentAnswers / 4
+)
 
 var errUnknownPerson = errors.New("the directory of Slack did not return the person")
 
@@ -168,14 +191,22 @@ func (b *Bot) RedrawChangedHomeTabs(ctx context.Context) (retryAfter time.Durati
 	if err != nil {
 		return 0, err
 	}
-	for _, home := range homes {
-		wait, err := b.redrawHomeTabIfChanged(ctx, state, home, lists)
-		if err != nil || ctx.Err() != nil {
-			return 0, err
-		}
-		retryAfter = max(retryAfter, wait)
+
+	waits := make([]time.Duration, len(homes))
+	var redraws errgroup.Group
+	redraws.SetLimit(maxConcurrentRedraws)
+	for index, home := range homes {
+		redraws.Go(func() error {
+			return CatchPanic(b.Log, func() (err error) {
+				waits[index], err = b.redrawHomeTabIfChanged(ctx, state, home, lists)
+				return err
+			})
+		})
 	}
-	return retryAfter, nil
+	if err := redraws.Wait(); err != nil || ctx.Err() != nil {
+		return 0, err
+	}
+	return slices.Max(waits), nil
 }
 
 // redrawHomeTabIfChanged redraws one home tab if its requests have changed. Most changes affect few people, so it reads the person from Slack only
@@ -190,7 +221,7 @@ func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home st
 	}
 	r := b.newInteraction(ctx, "redraw", home.Who, Location{Team: home.Who.Team}, time.Now())
 	defer r.finishAndLog()
-	r.err = r.drawHomeTab(requests, state)
+	requests, r.err = r.drawHomeTab(requests, state)
 	if r.err != nil {
 		return refreshRetryDelay, nil
 	}
@@ -198,194 +229,23 @@ func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home st
 	return 0, state.RecordHomeShown(ctx, home.Who, requests.digest())
 }
 
-// drawHomeTab draws the tab with a new reading of the databases. People who may not use dbbot any more see the reason instead. If Slack
-// does not say who the person is, the tab stays as it is.
-func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) error {
+// drawHomeTab draws the tab with a new reading of the databases, and returns the requests that it shows. People who may not
+// use dbbot any more see the reason instead. If Slack does not say who the person is, the tab stays as it is.
+func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) (shown homeRequests, _ error) {
 	if _, fresh := i.bot.people.personCache.getOrFetch(i.ctx, i.who); !fresh {
-		return errUnknownPerson
+		return requests, errUnknownPerson
 	}
-	post, err := catchPanicWithResult(i.log, func() (Post, error) {
-		authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
-		if err != nil {
-			return Post{View: errorView(err, i.reference)}, nil
-		}
-		view, _, err := i.readHomeView(authorised, func() homeRequests {
-			requests.addButtonTokens(i.ctx, i, state)
-			return requests
-		})
-		return Post{View: view}, err
+	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
+	if err != nil {
+		return requests, i.sendPost(i.bot.sendHomeTab, Post{View: errorView(err, i.reference)})
+	}
+
+	view, shown, err := i.readHomeView(authorised, func() homeRequests {
+		requests.addButtonTokens(i.ctx, i, state)
+		return requests
 	})
 	if err != nil {
-		return err
+		return shown, err
 	}
-	return i.sendPost(i.bot.sendHomeTab, post)
-}
-
-const (
-	maxOpenRequests     = 200 // the newest ones that dbbot reads for all home tabs
-	maxEndedRequests    = 50
-	recentPeriod        = 24 * time.Hour // how long home tabs show an ended request
-	maxRequestsPerGroup = 8              // each request takes two blocks, and Slack limits the blocks of a home tab
-)
-
-// requestLists are the requests of all people, from which each home tab shows some.
-type requestLists struct{ open, ended []approval.Request }
-
-func readRequestLists(ctx context.Context, state approval.Store) (lists requestLists, err error) {
-	lists.open, err = state.ListRequests(ctx, approval.Filter{States: approval.OpenStates(), Limit: maxOpenRequests})
-	if err != nil {
-		return lists, err
-	}
-	endStates := []approval.State{
-		approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted,
-		approval.Rejected, approval.Expired, approval.Withdrawn, approval.Invalidated,
-	}
-	lists.ended, err = state.ListRequests(ctx, approval.Filter{
-		States: endStates, Since: time.Now().Add(-recentPeriod), Limit: maxEndedRequests,
-	})
-	return lists, err
-}
-
-type homeRequests struct {
-	stateDB   StateDB     // nil if the requests could not be read
-	errorNote answer.Text // tells the person what is missing
-	groups    []requestGroup
-	tokens    map[approval.RequestID]string // tokens of the buttons
-}
-
-// endedGroup is the index of the ended requests, which follow the groups of open ones.
-const endedGroup = 3
-
-type requestGroup struct {
-	title string
-	rows  []requestRow
-}
-
-type requestRow struct {
-	request     approval.Request
-	buttonNames []string
-}
-
-// selectHomeRequests chooses and groups the requests for one person. It only decides what is worth showing: dbbot checks permissions when
-// the person presses a button.
-func (b *Bot) selectHomeRequests(lists requestLists, who ops.PersonID, rosters policy.Rosters) homeRequests {
-	groups := []requestGroup{{title: "To approve"}, {title: "Your requests"}, {title: "Running or next"}, {title: "Recent"}}
-	toDecide, requested, running, recent := &groups[0], &groups[1], &groups[2], &groups[endedGroup]
-	groupNames := b.people.groupsOf(who.User, rosters)
-	isAllowed := func(risk ops.Risk, target ops.Target) bool {
-		return b.Policy.Decide(ops.Person{ID: who, AccountKind: ops.FullMember}, who.Team, rosters, risk, target).Allowed
-	}
-	for _, r := range lists.open {
-		isRequester := r.Requester == who
-		canDecide := slices.ContainsFunc(r.RequiredApprovals.Groups, func(group string) bool {
-			return group == policy.Everyone || slices.Contains(groupNames, group)
-		})
-		if r.Requester.IsDbbot() {
-			canDecide = isAllowed(r.Risk, r.Target)
-		}
-		if !isRequester && !isAllowed(ops.RiskRead, r.Target) {
-			continue
-		}
-		buttonNames := usableButtonNames(r, who, canDecide)
-		switch {
-		case r.State != approval.Pending:
-			running.add(r, buttonNames)
-		case isRequester:
-			requested.add(r, buttonNames)
-		case canDecide:
-			toDecide.add(r, buttonNames)
-		}
-	}
-	for _, r := range lists.ended {
-		if r.Requester == who || isAllowed(ops.RiskRead, r.Target) {
-			recent.add(r, nil)
-		}
-	}
-	return homeRequests{groups: groups}
-}
-
-func (r *requestGroup) add(request approval.Request, buttonNames []string) {
-	r.rows = append(r.rows, requestRow{request, buttonNames})
-}
-
-// title says how many requests the person can decide.
-func (h homeRequests) title() string {
-	if n := len(h.groups[0].rows); n > 0 {
-		return ops.FormatCount(n, "request") + " to approve"
-	}
-	return "Nothing to approve"
-}
-
-// parts shows the newest requests of each group and leaves out empty groups.
-func (h homeRequests) parts(groups []requestGroup) (parts []answer.Part) {
-	for _, g := range groups {
-		if len(g.rows) == 0 {
-			continue
-		}
-		parts = append(parts, answer.Part{Section: &answer.Section{Title: g.title}})
-		for _, row := range g.rows[:min(len(g.rows), maxRequestsPerGroup)] {
-			section := requests.RequestSection(row.request, "")
-			section.Title = requests.NumberedTitle(row.request)
-			section.Buttons = h.buttons(row)
-			parts = append(parts, answer.Part{Section: &section})
-		}
-		if more := len(g.rows) - maxRequestsPerGroup; more > 0 {
-			older := answer.Textf("%v lists %s.", answer.LiteralSpan("/db requests"), ops.FormatCount(more, "older request"))
-			parts = append(parts, answer.Part{Section: &answer.Section{Summary: older}})
-		}
-	}
-	return parts
-}
-
-func (h homeRequests) buttons(row requestRow) (buttons []answer.Button) {
-	token := h.tokens[row.request.ID]
-	if token == "" {
-		return nil
-	}
-	for _, button := range cardButtons(row.request) {
-		if slices.Contains(row.buttonNames, button.Name) {
-			button.Token = token
-			buttons = append(buttons, button)
-		}
-	}
-	return buttons
-}
-
-// addButtonTokens adds tokens that work only for this person. If they cannot be stored, the home tab has no buttons.
-func (h *homeRequests) addButtonTokens(ctx context.Context, r *interaction, state StateDB) {
-	h.stateDB = state
-	var ids []approval.RequestID
-	for _, g := range h.groups {
-		for _, row := range g.rows[:min(len(g.rows), maxRequestsPerGroup)] {
-			if len(row.buttonNames) > 0 {
-				ids = append(ids, row.request.ID)
-			}
-		}
-	}
-	if len(ids) == 0 {
-		return
-	}
-	tokens, err := state.EnsureHomeButtonTokens(ctx, r.who, ids)
-	if err != nil {
-		r.log.Warn("a home tab has no buttons", "error", errorForLog(err))
-		h.errorNote = answer.PlainText("dbbot cannot show the buttons here now. Use the buttons on the cards.")
-	}
-	h.tokens = tokens
-}
-
-// digest identifies what the tab shows of the requests. It ignores the progress of a run, so that only the card follows it.
-func (h homeRequests) digest() string {
-	h.tokens = nil
-	content := struct {
-		Parts   []answer.Part
-		Buttons []string
-	}{Parts: h.parts(h.groups)}
-	for _, g := range h.groups {
-		for _, row := range g.rows {
-			content.Buttons = append(content.Buttons, row.buttonNames...)
-		}
-	}
-	data, _ := json.Marshal(content) // fails only for a year above 9999; then all digests are equal
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:8])
+	return shown, i.sendPost(i.bot.sendHomeTab, Post{View: view})
 }

@@ -10,26 +10,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
-
-// timeouts limit how long dbbot works on an answer. dbbot promises every answer within three seconds, and an answer to a Change within ten:
-// it is a request by then, or the requester reads why not. The rest of the time is for sending the answer.
-type timeouts struct {
-	read        time.Duration // the context of a question ends; a command that respects its context then returns what it has so far
-	abandonRead time.Duration // dbbot stops waiting for a question that ignores its context
-	change      time.Duration
-	plan        time.Duration // the rest of change is for storing the request
-	abandonPlan time.Duration
-}
-
-func newTimeouts(minTimeout time.Duration) timeouts {
-	if minTimeout == 0 {
-		return timeouts{2400 * time.Millisecond, 2600 * time.Millisecond, 9 * time.Second, 6 * time.Second, 6500 * time.Millisecond}
-	}
-	return timeouts{minTimeout, minTimeout, minTimeout, minTimeout * 2 / 3, minTimeout * 3 / 4}
-}
 
 const (
 	// sendTimeout begins when the answer is ready, so that a slow command leaves enough time for Slack.
@@ -43,7 +25,7 @@ const (
 // interaction is one action of one person while dbbot handles it.
 type interaction struct {
 	bot         *Bot
-	ctx         context.Context // ends when the time for reading is over
+	ctx         context.Context // ends at the deadline for the answer
 	cancel      context.CancelFunc
 	baseCtx     context.Context // parent of ctx, without its deadline
 	who         ops.PersonID
@@ -51,23 +33,20 @@ type interaction struct {
 	location    Location
 	reference   string // in the log and in error messages, so that a user can quote it
 	log         *slog.Logger
-	receivedAt  time.Time // when the event arrived; all promised times count from here
+	receivedAt  time.Time // when the event arrived; the deadline counts from here
 	stateDB     StateDB   // nil for questions
 	commandPath string    // empty until the command is parsed
 	err         error     // nil if the user got an answer
 
-	progress       *command.ReadProgress // what the question has read so far
-	waitsForAll    bool                  // the question waits until all its databases are read
-	completion     *completion           // nil if a partial answer cannot be completed later
-	owesCompletion bool                  // the answer was partial, and has promised the rest
+	sendWaitingMessage sendFunc  // nil for terminals and agents, which simply wait
+	waitingMessage     *Location // the next reply replaces it; nil if none was sent, or if Slack cannot replace it
 }
 
 // sendFunc is the common signature of the Responder's methods.
 type sendFunc func(ctx context.Context, who ops.PersonID, location Location, post Post) error
 
-// newInteraction is for questions, for buttons of answers and for home tabs: their time limit is timeouts.read.
 func (b *Bot) newInteraction(ctx context.Context, kind string, who ops.PersonID, location Location, receivedAt time.Time) *interaction {
-	return b.newInteractionWithTimeout(ctx, b.timeouts.read, kind, who, location, receivedAt)
+	return b.newInteractionWithTimeout(ctx, AnswerTimeout, kind, who, location, receivedAt)
 }
 
 func (b *Bot) newInteractionWithTimeout(
@@ -75,7 +54,7 @@ func (b *Bot) newInteractionWithTimeout(
 ) *interaction {
 	r := &interaction{
 		bot: b, baseCtx: ctx, who: who, rateLimitID: who, location: location, receivedAt: receivedAt,
-		reference: ops.NewReference(), progress: command.NewReadProgress(),
+		reference: ops.NewReference(),
 	}
 	r.ctx, r.cancel = context.WithDeadline(ctx, receivedAt.Add(timeout))
 	r.log = b.Log.With("reference", r.reference, "act", kind, "team", who.Team, "user", who.User, "channel", location.Channel)
@@ -152,14 +131,10 @@ func errorForLog(err error) string {
 	return ops.Redact(text)
 }
 
-// checkDuplicateAgeAndRate refuses three things: a repeated delivery, an event that waited too long to be answered in time, and a person who
-// sends too many commands.
-func (i *interaction) checkDuplicateAgeAndRate(key string) error {
+// checkDuplicateAndRate refuses a repeated delivery, and a person who sends too many commands.
+func (i *interaction) checkDuplicateAndRate(key string) error {
 	if !i.bot.Coordinator.TryClaimKey(i.ctx, key) {
 		return errDuplicate
-	}
-	if deadline, _ := i.ctx.Deadline(); time.Until(deadline) < questionLookupTimeout {
-		return errQueuedTooLong // the rest does not even suffice to look up the person
 	}
 	return i.checkRateLimit()
 }
@@ -170,39 +145,6 @@ func (i *interaction) checkRateLimit() error {
 		return newOutcomeError(outcomeRateLimited, "Too many requests.", fmt.Sprintf("Try again in %d s.", seconds))
 	}
 	return nil
-}
-
-// runWithDeadline runs read and stops waiting for it at abandonAfter, counted from the arrival of the event, even if read ignores its
-// context. The error then has the text timeoutText, as it has if read itself ends with a timeout.
-func runWithDeadline[T any](r *interaction, abandonAfter time.Duration, timeoutText string, read func() (T, error)) (result T, err error) {
-	select {
-	case r.bot.answerSlots <- struct{}{}:
-	default:
-		return result, errBusy
-	}
-	type answer struct {
-		result T
-		err    error
-	}
-	done := make(chan answer, 1)
-	go func() {
-		defer func() { <-r.bot.answerSlots }()
-		result, err := catchPanicWithResult(r.log, read)
-		done <- answer{result, err}
-	}()
-
-	select {
-	case a := <-done:
-		switch {
-		case errors.Is(a.err, context.DeadlineExceeded):
-			return a.result, newTimeoutError(timeoutText, a.err)
-		case errors.Is(a.err, context.Canceled):
-			return a.result, errStopping
-		}
-		return a.result, a.err
-	case <-time.After(time.Until(r.receivedAt.Add(abandonAfter))):
-		return result, newTimeoutError(timeoutText, context.DeadlineExceeded)
-	}
 }
 
 // catchPanicWithResult turns a panic into errPanic and logs the stack.

@@ -14,10 +14,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-const timeoutReply = "only U0ANA: “status” did not answer in three seconds. Try again in a moment. To see what does not answer: /db ping"
+const timeoutReply = "only U0ANA: “status” did not answer in time. To see what does not answer: /db ping"
 
-// However a command hangs, the person gets an answer within three seconds, with everything that the command has found by then.
-func TestHangingQuestionGetsReplyWithinThreeSeconds(t *testing.T) {
+// However a command hangs, the person gets an answer at the deadline, with everything that the command has found by then.
+func TestHangingQuestionGetsReplyAtItsDeadline(t *testing.T) {
 	tests := []struct {
 		name   string
 		answer func(release chan struct{}) func(context.Context) (answer.View, error)
@@ -43,45 +43,34 @@ func TestHangingQuestionGetsReplyWithinThreeSeconds(t *testing.T) {
 			response := tt.answer(release)
 			w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) { return response(ctx) }
 			startedAt := time.Now()
-			expectEqual(t, tt.name, w.askQuestion("U0ANA", "status"), tt.want)
-			if took := time.Since(startedAt); took >= 3*time.Second { // the clock of synctest: exact
-				t.Errorf("%s: took %s, want less than 3s", tt.name, took)
+			expectEqual(t, tt.name, w.askQuestion("U0ANA", "status"), "only U0ANA: "+readingReply+"\n"+tt.want)
+			if took := time.Since(startedAt); took > AnswerTimeout+abandonDelay { // the clock of synctest: exact
+				t.Errorf("%s: took %s, want an end at the deadline", tt.name, took)
 			}
 		})
 	}
 }
 
-// The time in the queue is part of the three seconds.
-func TestTimeInQueueCountsTowardsAnswerTimeout(t *testing.T) {
-	tests := []struct {
-		name   string
-		waited time.Duration
-		want   string
+func TestTimeInQueueCountsTowardsTheWaitingMessage(t *testing.T) {
+	for _, tt := range []struct {
+		inQueue, reading time.Duration
+		want             []string
 	}{
-		{"a little", 200 * time.Millisecond, "only U0ANA: half of it"},
-		{"much", 1300 * time.Millisecond, "only U0ANA: half of it"},
-		{"too long", 2 * time.Second, "only U0ANA: dbbot is busy and could not answer in time. Try again in a moment."},
-		{"far too long", time.Hour, "only U0ANA: dbbot is busy and could not answer in time. Try again in a moment."},
-	}
-	for _, tt := range tests {
+		{200 * time.Millisecond, 1700 * time.Millisecond, []string{completeReply}},
+		{1300 * time.Millisecond, time.Second, []string{readingReply, completeReply}},
+		{5 * time.Second, 100 * time.Millisecond, []string{completeReply}},
+		{5 * time.Second, time.Second, []string{readingReply, completeReply}},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newBotFixture(t)
-			w.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
-				<-ctx.Done()
-				return answer.View{Lead: answer.PlainText("half of it")}, nil
-			}
-			typed := time.Now()
-			time.Sleep(tt.waited) // the clock of synctest
+			w.delayDatabases(tt.reading, tt.reading)
+			typed := time.Now().Add(-tt.inQueue)
 			w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", ReceivedAt: typed})
-			expectEqual(t, tt.name, w.responder.takeMessages(), tt.want)
-			if took := time.Since(typed); took >= max(3*time.Second, tt.waited+time.Millisecond) {
-				t.Errorf("%s: took %s, want less than 3s, or no time after the queue", tt.name, took)
-			}
+			expectLines(t, w.responder.takeMessages(), tt.want...)
 		})
 	}
 }
 
-// If reading took all of the time, the answer is still stored, so that its buttons work.
 func TestAnswerButtonsWorkAfterQuestionReachedItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBotFixture(t)
@@ -89,8 +78,8 @@ func TestAnswerButtonsWorkAfterQuestionReachedItsTimeout(t *testing.T) {
 			<-ctx.Done()
 			return answer.View{Lead: answer.PlainText("half of it"), Buttons: []answer.Button{{Name: answer.Refresh}}}, nil
 		}
-		expectEqual(t, "ana asks", w.askQuestion("U0ANA", "status"), "only U0ANA: half of it [Refresh]")
-		expectEqual(t, "and again", w.pressLastButton("U0ANA", "refresh"), "message 1.1: half of it [Refresh]")
+		expectLines(t, w.askQuestion("U0ANA", "status"), readingReply, "only U0ANA: half of it [Refresh]")
+		expectLines(t, w.pressLastButton("U0ANA", "refresh"), readingReply, "message 1.1: half of it [Refresh]")
 	})
 }
 
@@ -106,7 +95,7 @@ func TestBotRepliesBusyWhileTooManyQuestionsHang(t *testing.T) {
 		for range maxConcurrentAnswers {
 			go w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: ops.NewReference(), Who: personID("U0ANA"), Text: "status", ReceivedAt: time.Now()})
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(2 * AnswerTimeout)
 		synctest.Wait()
 		w.responder.takeMessages()
 		w.answer = quick

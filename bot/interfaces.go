@@ -23,7 +23,7 @@ type Invocation struct {
 	Text           string          // the words after the command, as they arrived
 	Call           ops.CommandCall // the call of a button; then Text is empty
 	Location       Location
-	ReceivedAt     time.Time    // when the envelope arrived; the answer is due three seconds later
+	ReceivedAt     time.Time    // when the envelope arrived
 	TypedAt        time.Time    // when the person sent the message; zero if Slack does not say that
 	ShowAll        bool         // show the complete answer, not only its first screen
 	IsEdit         bool         // an edited message; dbbot ignores it if it has handled the message before

@@ -62,7 +62,6 @@ var (
 	errPressConflict   = newOutcomeError(outcomeBusy, "Your click was not counted, because many people pressed at the same moment.", "Press again.")
 	errNothingWritten  = newOutcomeError(outcomeMisunderstood, "The field is empty.", "Write one sentence.")
 	errStopping        = newOutcomeError(outcomeBusy, "dbbot is restarting.", "Try again in a minute.")
-	errQueuedTooLong   = newOutcomeError(outcomeBusy, "dbbot is busy and could not answer in time.", "Try again in a moment.")
 	errBusy            = newOutcomeError(outcomeBusy, fmt.Sprintf("dbbot is busy: %d questions are waiting for an answer.", maxConcurrentAnswers),
 		"Try again in a moment. If this continues, find the database that hangs with /db ping.")
 )
@@ -70,7 +69,7 @@ var (
 // newTimeoutError takes a sentence that says what was not ready in time.
 func newTimeoutError(message string, cause error) error {
 	return &outcomeError{outcomeTimedOut, &ops.Error{
-		Message: message, Hint: "Try again in a moment. To see what does not answer: /db ping", Cause: cause,
+		Message: message, Hint: "To see what does not answer: /db ping", Cause: cause,
 	}}
 }
 
@@ -117,7 +116,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		}, []string{"command", "outcome"}),
 		seconds: with.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "dbbot_request_seconds", Help: "From the arrival of a request to its answer being sent.",
-			Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2, 3, 5, 10}, // three seconds are promised
+			Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2, 3, 5, 10, 30, 120},
 		}, []string{"command"}),
 		backupEndedAt: with.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "dbbot_backup_ended_timestamp_seconds", Help: "When a backup ended last that this process ran, by outcome, since 1970.",

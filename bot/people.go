@@ -42,7 +42,7 @@ func newPeopleLookup(o Options) *peopleLookup {
 // identifyAsker looks up a person for a question. If Slack does not answer in time and the cache has no recent data, it treats the person
 // as unknown, which the policy refuses. An older lookup may still give a better reason to refuse, for example that the person is a guest.
 func (p *peopleLookup) identifyAsker(ctx context.Context, id ops.PersonID) (_ command.Asker, admission policy.Decision) {
-	lookupCtx, cancel := context.WithTimeout(ctx, questionLookupTimeout)
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var rosters policy.Rosters
@@ -158,7 +158,7 @@ var errRostersNeeded = errors.New("the members of user groups must be read first
 
 // fetchPeople reads people from Slack, past the caches. decideWithRosters fetches the rosters when a decision needs them.
 func (p *peopleLookup) fetchPeople(ctx context.Context, ids ...ops.PersonID) peopleSnapshot {
-	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	return peopleSnapshot{
 		peopleLookup: p, rosters: policy.Rosters{}, neededRosters: map[string]bool{},
@@ -181,7 +181,7 @@ func (p peopleSnapshot) decideWithRosters(ctx context.Context, decide func() err
 
 // fetchNeededRosters fetches the missing rosters at the same time, past the cache.
 func (p peopleSnapshot) fetchNeededRosters(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	missing := slices.Collect(maps.Keys(p.neededRosters))
 	maps.Copy(p.rosters, lookUpConcurrently(missing, func(id string) policy.Roster {
@@ -266,10 +266,8 @@ const (
 	lookupTTL = time.Minute
 	// staleLookupTTL applies to questions while Slack is slow or does not answer. Decisions never use the cache.
 	staleLookupTTL = 10 * time.Minute
-	// questionLookupTimeout leaves two of the three promised seconds for the answer itself.
-	questionLookupTimeout = time.Second
-	// decisionLookupTimeout is longer, since a decision needs little other time. It also limits each single lookup.
-	decisionLookupTimeout = 2 * time.Second
+	// lookupTimeout is short, because a decision must be ready for the ack, and a question can use the cache.
+	lookupTimeout = 2 * time.Second
 	// maxCachedLookups is per cache. A full cache is emptied, which costs one lookup per entry.
 	maxCachedLookups = 5000
 )
@@ -319,7 +317,7 @@ func (l *lookupCache[K, V]) fetchShared(ctx context.Context, key K) (value V, er
 
 // fetchAndStore has its own timeout, because other callers with more time may have joined the lookup.
 func (l *lookupCache[K, V]) fetchAndStore(ctx context.Context, key K) (value V, err error) {
-	ctx, cancel := context.WithTimeout(ctx, decisionLookupTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	startedAt := time.Now()
 	value, err = catchPanicWithResult(l.log, func() (V, error) { return l.fetch(ctx, key) }) // singleflight would end the process

@@ -100,8 +100,8 @@ func TestHangingDirectoryLookupTimesOutOnceForAllWaiters(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if took := time.Since(startedAt); took != questionLookupTimeout {
-			t.Errorf("took %s, want %s", took, questionLookupTimeout)
+		if took := time.Since(startedAt); took != lookupTimeout {
+			t.Errorf("took %s, want %s", took, lookupTimeout)
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()

@@ -13,25 +13,24 @@ import (
 )
 
 func TestLongPlanIsAnnouncedAndContinuesUntilItsLimit(t *testing.T) {
-	const stillCounting = "only U0ANA: dbbot is still counting the rows."
+	const stillPlanning = "only U0ANA: " + planningReply
 	for duration, want := range map[time.Duration]struct{ isAnnounced, isRequested bool }{
-		5 * time.Second:  {false, true},
-		20 * time.Second: {true, true},
-		time.Minute:      {true, false},
+		time.Second:       {false, true},
+		100 * time.Second: {true, true},
+		time.Hour:         {true, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newChangeFixture(t)
-			w.hasLongPlan = true
 			w.plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
 				ops.Sleep(ctx, duration)
 				return newPlan("to version 7"), ctx.Err()
 			}
 
 			reply := w.requestChangeAs("U0ANA", "up orders")
-			hasTimedOut := strings.Contains(reply, "could not be planned in 25 seconds")
+			hasTimedOut := strings.Contains(reply, "could not be planned in time")
 			_, err := w.state.FindRequest(t.Context(), 1)
 			isRequested := err == nil
-			if strings.HasPrefix(reply, stillCounting) != want.isAnnounced || isRequested != want.isRequested || hasTimedOut == isRequested {
+			if strings.HasPrefix(reply, stillPlanning) != want.isAnnounced || isRequested != want.isRequested || hasTimedOut == isRequested {
 				t.Errorf("a plan of %s: reply = %q, requested: %t; want %+v", duration, reply, isRequested, want)
 			}
 		})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/query"
@@ -28,20 +27,4 @@ func (b *Bot) showChangedValues(ctx context.Context, in Click, calls []ops.Comma
 		i.err = err
 		i.finishAndLog()
 	}
-}
-
-// runQuery gives a query more time than other questions. In Slack, the person is told so when the usual time is over.
-func (i *interaction) runQuery(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
-	defer i.announceDelay(i.bot.timeouts.read, "The query is still running.")()
-
-	timeout := i.bot.timeouts.abandonRead + queries.MaxAnswerDuration
-	ctx, cancel := context.WithDeadline(i.baseCtx, i.receivedAt.Add(timeout))
-	defer cancel()
-	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
-	view, err := runWithDeadline(i, timeout, "The query did not finish in time.", read)
-
-	if errors.Is(err, query.ErrStatement) { // the log leaves out such errors, which can contain values
-		return view, &outcomeError{outcomeMisunderstood, err}
-	}
-	return view, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/query"
 )
 
 type questionAnswer struct {
@@ -119,7 +120,7 @@ func (i *interaction) reauthoriseAnswer(answer storedAnswer) (authorisedCall, er
 // refuseExternallySharedChannel refuses a channel that people of another organisation read, because answers may contain statements and role names.
 // It also refuses if Slack does not say who reads the channel.
 func (i *interaction) refuseExternallySharedChannel() error {
-	ctx, cancel := context.WithTimeout(i.ctx, questionLookupTimeout)
+	ctx, cancel := context.WithTimeout(i.ctx, lookupTimeout)
 	defer cancel()
 	isShared, err := i.bot.Directory.IsExternallyShared(ctx, i.location.Channel)
 	if err != nil {
@@ -143,36 +144,21 @@ func (i *interaction) requireQuestion(call command.BoundCall, parseErr error) (c
 	return call, nil
 }
 
-// runQuestion returns in time even if the command hangs. If that time is too short for all databases, the answer is
-// partial (complete.go).
 func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, targets []ops.Target) (answer.View, error) {
-	if call.Path == command.QueryInfo.Path {
-		return i.runQuery(call, asker, targets)
-	}
-	if i.waitsForAll {
-		return i.runQuestionForAllDatabases(call, asker, targets)
+	activity := "working on it"
+	if len(targets) > 0 {
+		activity = "reading " + command.NameDatabases(ops.Map(targets, func(t ops.Target) string { return t.Database }))
 	}
 
-	ctx := i.progress.AnswerInTime(i.ctx)
-	timeoutText := fmt.Sprintf("“%s” did not answer in three seconds.", call.Name())
-	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
-	view, err := runWithDeadline(i, i.bot.timeouts.abandonRead, timeoutText, read)
-	if len(targets) > 1 && i.progress.WasPartial() {
-		return i.markPartial(view, err)
+	asker.PartialAnswer = command.NewPartialAnswer(targets)
+	defer i.showProgress(asker.PartialAnswer, answer.Textf("%s %s. The answer follows.", WaitingText, activity))()
+
+	read := func() (answer.View, error) { return call.Answer(i.ctx, asker, targets) }
+	view, err := runWithDeadline(i, fmt.Sprintf("“%s” did not answer in time.", call.Name()), read)
+	if errors.Is(err, query.ErrStatement) { // the log leaves out such errors, which can contain values
+		return view, &outcomeError{outcomeMisunderstood, err}
 	}
 	return view, err
-}
-
-func (i *interaction) runQuestionForAllDatabases(
-	call command.BoundCall, asker command.Asker, targets []ops.Target,
-) (answer.View, error) {
-	waitCtx, cancelWait := context.WithTimeout(i.baseCtx, readAllTimeout)
-	defer cancelWait()
-	ctx := i.progress.WaitForAll(i.ctx, waitCtx)
-
-	timeoutText := fmt.Sprintf("“%s” did not answer in a minute.", call.Name())
-	read := func() (answer.View, error) { return call.Answer(ctx, asker, targets) }
-	return runWithDeadline(i, time.Minute, timeoutText, read)
 }
 
 // handleStoredCallPress runs the stored call of a button as if the person who pressed had typed it.

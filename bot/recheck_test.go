@@ -207,8 +207,8 @@ func TestRecheckBeforeRunIgnoresCachedPeople(t *testing.T) {
 		w.directory.hangs = true
 		startedAt := time.Now()
 		expectEqual(t, "slack hangs", describeRecheckError(w.RecheckRequestBeforeRun(t.Context(), q)), "unchecked")
-		if took := time.Since(startedAt); took != decisionLookupTimeout { // the clock of synctest: exact
-			t.Errorf("took %s, want %s", took, decisionLookupTimeout)
+		if took := time.Since(startedAt); took != lookupTimeout { // the clock of synctest: exact
+			t.Errorf("took %s, want %s", took, lookupTimeout)
 		}
 	})
 }

@@ -89,7 +89,7 @@ func TestConcurrentRosterLookupsShareOneFetch(t *testing.T) {
 		reads, in := 0, []string{"U0ANA"}
 		c := newLookupCache(newBotFixture(t).Log, func(context.Context, string) ([]string, error) {
 			reads++
-			time.Sleep(questionLookupTimeout / 2)
+			time.Sleep(lookupTimeout / 2)
 			return in, nil
 		})
 		for _, want := range []int{1, 2} {
@@ -111,7 +111,7 @@ func TestConcurrentRosterLookupsShareOneFetch(t *testing.T) {
 		if _, err := c.fetchShared(late, "S0LEAD"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("error after the timeout = %v, want DeadlineExceeded", err)
 		}
-		time.Sleep(questionLookupTimeout)
+		time.Sleep(lookupTimeout)
 	})
 }
 

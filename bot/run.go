@@ -95,7 +95,7 @@ func (b *Bot) recheckRequesterAndApprovals(ctx context.Context, q approval.Reque
 		return err
 	})
 	if err != nil && people.isIncomplete() {
-		return fmt.Errorf("%w: Slack's directory did not answer", job.ErrUnchecked)
+		return &ops.Error{Message: "Slack's directory did not answer.", Cause: job.ErrUnchecked}
 	}
 	return err
 }
@@ -224,9 +224,7 @@ func (b *Bot) determineRunResult(ctx context.Context, q approval.Request, view a
 // inspectUnclearRun inspects the database after a run that ended with runErr and without a clear outcome. It does not use the deadline of
 // ctx, which may have ended the run.
 func (b *Bot) inspectUnclearRun(ctx context.Context, q approval.Request, runErr error) job.RunResult {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inspectTimeout+inspectRetryDelay)
-	defer cancel()
-	result := b.InspectOrphanedRun(ctx, q)
+	result := b.InspectOrphanedRun(context.WithoutCancel(ctx), q)
 	switch {
 	case result.State == approval.Succeeded:
 	case result.State == approval.Failed && errors.Is(runErr, ops.ErrOutcomeUnclear):
@@ -301,9 +299,6 @@ func ErrorMessageWithHint(err error) string {
 	return ops.Redact(ops.ErrorMessageWithHint(err, internalErrorText))
 }
 
-// backupPlanTimeout is for a scheduled backup. Its plan reads from the server and the backup store.
-const backupPlanTimeout = 20 * time.Second
-
 // PlanBackup plans a scheduled backup and returns the request for it, without storing it. It needs no approval, because dbbot's operator
 // has configured the schedule. The caller adds the reason and the conversation.
 func (b *Bot) PlanBackup(ctx context.Context, target ops.Target) (q approval.Request, err error) {
@@ -326,7 +321,7 @@ func (b *Bot) PlanBackup(ctx context.Context, target ops.Target) (q approval.Req
 // planBackupWithTimeout stops waiting for a plan that ignores its context, for example on a file system that hangs: the caller also has to take
 // care of other databases. The next call for the same backup waits for the same plan.
 func (b *Bot) planBackupWithTimeout(ctx context.Context, call command.BoundCall) (planned command.PlannedChange[json.RawMessage], err error) {
-	ctx, cancel := context.WithTimeout(ctx, backupPlanTimeout)
+	ctx, cancel := context.WithTimeout(ctx, AnswerTimeout)
 	defer cancel()
 	plans := b.backupPlans.DoChan(call.Call.String(), func() (any, error) {
 		log := b.Log.With("database", call.Targets[0].Database)
@@ -338,7 +333,7 @@ func (b *Bot) planBackupWithTimeout(ctx context.Context, call command.BoundCall)
 	case result := <-plans:
 		planned, _ = result.Val.(command.PlannedChange[json.RawMessage])
 		return planned, result.Err
-	case <-time.After(time.Until(deadline) + time.Second): // a plan that respects its context returns a better error within this second
+	case <-time.After(time.Until(deadline) + abandonDelay):
 		return planned, &ops.Error{Message: "The plan was not ready in time.", Hint: "Check whether the backup store responds."}
 	}
 }

@@ -25,7 +25,7 @@ import (
 // Database is a database that the clock checks every minute.
 type Database struct {
 	Name string
-	// ReadStatus always returns within about two seconds. It must not return a cached status, so that people see a repair at the next
+	// ReadStatus has its own timeouts. It must not return a cached status, so that people see a repair at the next
 	// check.
 	ReadStatus func(context.Context) postgres.Status
 	// ObserveApp checks the health endpoint of the application on this database. ok is false if the check was impossible.
@@ -49,10 +49,6 @@ func (s *Scheduler) isConditionWatched(database string, condition alarm.Conditio
 	i := slices.IndexFunc(s.Databases, func(d Database) bool { return d.Name == database })
 	return i >= 0 && s.Databases[i].Watches(condition)
 }
-
-// maxConcurrentReads limits how many databases are read at the same time. One that hangs costs two seconds, so two hundred of them need
-// half of the time of a check.
-const maxConcurrentReads = 16
 
 // checkDatabases reads the status of every database once. It uses the result for the metrics, for /db trend and for the alarms.
 func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) {
@@ -87,7 +83,6 @@ func (s *Scheduler) readStatusesAndCheckEndpoints(
 	readable := slices.DeleteFunc(slices.Clone(databases), func(d Database) bool { return d.OnlyOnRequest })
 	statuses, observations := make([]postgres.Status, len(readable)), make([]alarm.Observation, len(databases))
 	var group errgroup.Group
-	group.SetLimit(2 * maxConcurrentReads)
 	for i, d := range readable {
 		group.Go(func() error {
 			statuses[i] = s.readStatus(ctx, d)
@@ -196,8 +191,8 @@ func (s *Scheduler) alarmChannel(database string) string {
 	return cmp.Or(s.ChannelOf(database), s.ChannelOf(""))
 }
 
-// recheckTimeout is short, so that the next check can begin in time.
-const recheckTimeout = 10 * time.Second
+// recheckTimeout is long enough to find out that a server is still silent, and ends before the next check begins.
+const recheckTimeout = 20 * time.Second
 
 // recheckDatabasesWithAlarms checks the databases with open alarms between the complete checks, so that people see a repair within half a minute. For
 // the databases in down, which do not answer, it uses the given observations.

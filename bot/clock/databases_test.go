@@ -23,13 +23,15 @@ import (
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
 // A database that is down, or whose check panics, still gets a status. The others are not affected.
 func TestEveryDatabaseIsSampledEvenIfOthersAreDownOrPanic(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases = nil
-	for i := range 3 * maxConcurrentReads {
+	const databaseCount = 48
+	for i := range databaseCount {
 		target := ops.Target{Database: fmt.Sprint("db", i)}
 		d := n.newWatchedDatabase(target)
 		d.ReadStatus = func(context.Context) postgres.Status {
@@ -56,8 +58,8 @@ func TestEveryDatabaseIsSampledEvenIfOthersAreDownOrPanic(t *testing.T) {
 	if err := n.Tick(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if len(n.samples) != 3*maxConcurrentReads {
-		t.Fatalf("samples = %d, want %d", len(n.samples), 3*maxConcurrentReads)
+	if len(n.samples) != databaseCount {
+		t.Fatalf("samples = %d, want %d", len(n.samples), databaseCount)
 	}
 	for i, l := range n.samples {
 		up := i != 1 && i != 2
@@ -107,7 +109,7 @@ func TestTickStoresAlarmsForTwoHundredHangingDatabases(t *testing.T) {
 			target := ops.Target{Database: fmt.Sprint("db", i)}
 			d := n.newWatchedDatabase(target)
 			d.ReadStatus = func(context.Context) postgres.Status {
-				time.Sleep(2 * time.Second)
+				time.Sleep(2 * ask.DefaultAnswerTimeout) // for its turn, and for the login
 				return postgres.Status{ReportHeader: postgres.ReportHeader{Target: target, Down: &ops.Error{Message: "silent"}}}
 			}
 			d.ObserveApp = func(context.Context) (alarm.Observation, bool) {

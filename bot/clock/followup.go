@@ -24,7 +24,7 @@ const (
 	// maxFollowUpDelay is how late the last check may be, for example after a restart of dbbot.
 	maxFollowUpDelay = 30 * time.Minute
 	// followUpTimeout is for one check of one change.
-	followUpTimeout = 10 * time.Second
+	followUpTimeout = 20 * time.Second
 	// maxFollowedRequests limits how many changes are checked in the same period.
 	maxFollowedRequests = 50
 )

@@ -23,7 +23,6 @@ import (
 const (
 	readyPollInterval = 100 * time.Millisecond
 	readyTimeout      = 30 * time.Second // by then, serve is ready or has logged why not
-	maxParallelPings  = 8                // databases on one server may have to wait for each other, which is not their fault
 )
 
 // HealthMonitor pings all databases. /readyz, the log and the demo show whether this process can do its work.
@@ -35,7 +34,6 @@ type HealthMonitor struct {
 	OnlyOnRequest        map[string]bool   // databases that dbbot connects to only if somebody asks about them
 	Ping                 func(ctx context.Context, database string) error
 	PingInterval         time.Duration // a ping also keeps our connection slot at the server
-	PingTimeout          time.Duration // a database without an answer counts as down after this time
 	UpGauge              *prometheus.GaugeVec
 
 	mu        sync.Mutex
@@ -145,20 +143,13 @@ func (h *HealthMonitor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // MonitorDatabases pings every database regularly until ctx ends. It logs when a database goes down or comes up.
 func (h *HealthMonitor) MonitorDatabases(ctx context.Context) {
 	var group sync.WaitGroup
-	pingSlots := make(chan struct{}, maxParallelPings)
 	for _, name := range h.Databases {
 		if h.OnlyOnRequest[name] {
 			continue
 		}
 		group.Go(func() {
 			for ctx.Err() == nil {
-				select {
-				case pingSlots <- struct{}{}:
-					h.PingDatabase(ctx, name)
-					<-pingSlots
-				case <-ctx.Done():
-					return
-				}
+				h.PingDatabase(ctx, name)
 				ops.Sleep(ctx, h.PingInterval)
 			}
 		})
@@ -167,9 +158,7 @@ func (h *HealthMonitor) MonitorDatabases(ctx context.Context) {
 }
 
 func (h *HealthMonitor) PingDatabase(ctx context.Context, name string) {
-	pingCtx, cancel := context.WithTimeout(ctx, h.PingTimeout)
-	defer cancel()
-	err := h.Ping(pingCtx, name)
+	err := h.Ping(ctx, name)
 	if ctx.Err() != nil || errors.Is(err, postgres.ErrNotQueried) {
 		return // the program is stopping, or nothing was sent: neither says anything about the database
 	}

@@ -53,7 +53,7 @@ func (l *lockedBuffer) String() string {
 func newTestHealthMonitor(log *lockedBuffer, state *atomic.Pointer[slack.ConnectionState], ping func(context.Context, string) error, databases ...string) *HealthMonitor {
 	return &HealthMonitor{
 		Log: slog.New(slog.NewTextHandler(log, nil)), SlackState: func() slack.ConnectionState { return *state.Load() }, Databases: databases, Ping: ping,
-		PingInterval: pingInterval, PingTimeout: pingTimeout, UpGauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "up"}, []string{"database"}),
+		PingInterval: pingInterval, UpGauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "up"}, []string{"database"}),
 	}
 }
 
@@ -161,7 +161,11 @@ func TestMonitorPingsDatabasesRepeatedlyUntilCancelled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var pings atomic.Int32
-		hang := func(ctx context.Context, _ string) error { pings.Add(1); <-ctx.Done(); return ctx.Err() }
+		hang := func(ctx context.Context, _ string) error {
+			pings.Add(1)
+			ops.Sleep(ctx, pingTimeout)
+			return context.DeadlineExceeded
+		}
 		var log lockedBuffer
 		h := newTestHealthMonitor(&log, newStatePointer(slack.ConnectionState{OpenSockets: 2, WantedSockets: 2}), hang, "orders", "reporting")
 		ctx, stop := context.WithCancel(t.Context())
@@ -222,7 +226,7 @@ func TestRefusedLoginRaisesAlarmThatDoesNotBlameTheDatabase(t *testing.T) {
 
 	n := newSchedulerFixture(t)
 	h := &HealthMonitor{
-		Log: n.Log, Databases: []string{"orders"}, PingTimeout: minute, Ping: func(context.Context, string) error { return refusal },
+		Log: n.Log, Databases: []string{"orders"}, Ping: func(context.Context, string) error { return refusal },
 		UpGauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "up"}, []string{"database"}),
 	}
 	for range minFailedPings {

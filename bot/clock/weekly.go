@@ -20,7 +20,7 @@ const (
 	// maxWeeklyRequests limits how many successful requests the message counts, and how many unsuccessful ones.
 	maxWeeklyRequests = 200
 	// weeklyReadTimeout is for the optional parts of the message.
-	weeklyReadTimeout = 10 * time.Second
+	weeklyReadTimeout = 20 * time.Second
 )
 
 // postDueWeeklyMessage sums up the last week of the database when that is due.

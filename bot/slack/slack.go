@@ -41,12 +41,12 @@ type Config struct {
 const (
 	defaultSockets = 2  // one keeps working while the other is recycled
 	defaultWorkers = 64 // as many as bot answers at the same time; handlers mostly wait for databases and Slack
-	defaultQueue   = 16 // a longer queue would not help: an action that waits long cannot be answered within the promised three seconds
+	defaultQueue   = 16 // people see nothing while their action waits here
 	maxSockets     = 5  // Slack allows ten, and each socket needs room for its successor
 )
 
 // Handler handles the actions of users. The three Handle methods run on a worker, after the ack. Their context ends when the program stops,
-// or after a minute.
+// or some time after bot.AnswerTimeout.
 type Handler interface {
 	AnswerQuestionPrivately(context.Context, bot.Invocation)
 	HandleAnswerButton(context.Context, bot.Click)
@@ -158,17 +158,17 @@ const maxAppConnections = 10
 
 var defaultLimits = limits{
 	maxConnectAttempts: 8, connectWindow: 10 * time.Second, // the design allows ten; clocks and networks are not exact
-	connectTimeout:    5 * time.Second,         // Slack answers in well under a second
-	silenceTimeout:    75 * time.Second,        // Slack pings several times a minute
-	minSteadyTime:     time.Minute,             // Slack recycles a socket after hours; one that lives less than a minute has a problem
-	maxRecycleDelay:   5 * time.Second,         // Slack closes a socket about ten seconds after the warning; the new one must be ready by then
-	maxReconnectDelay: 10 * time.Second,        // dbbot must be ready within thirty seconds after Slack is back
-	closeTimeout:      30 * time.Second,        // three times as long as Slack needs
-	ackTimeout:        2500 * time.Millisecond, // Slack gives up after three seconds
-	acceptTimeout:     2300 * time.Millisecond, // the rest of these three seconds is for the ack and the network
-	latestAckTimeout:  2600 * time.Millisecond, // for a handler that ignores its context
-	drainTimeout:      10 * time.Second,        // an orchestrator kills after thirty seconds; a Question takes three
-	handlerTimeout:    time.Minute,             // much longer than any Question takes: only a last resort
+	connectTimeout:    5 * time.Second,                 // Slack answers in well under a second
+	silenceTimeout:    75 * time.Second,                // Slack pings several times a minute
+	minSteadyTime:     time.Minute,                     // Slack recycles a socket after hours; one that lives less than a minute has a problem
+	maxRecycleDelay:   5 * time.Second,                 // Slack closes a socket about ten seconds after the warning; the new one must be ready by then
+	maxReconnectDelay: 10 * time.Second,                // dbbot must be ready within thirty seconds after Slack is back
+	closeTimeout:      30 * time.Second,                // three times as long as Slack needs
+	ackTimeout:        2500 * time.Millisecond,         // Slack gives up after three seconds
+	acceptTimeout:     2300 * time.Millisecond,         // the rest of these three seconds is for the ack and the network
+	latestAckTimeout:  2600 * time.Millisecond,         // for a handler that ignores its context
+	drainTimeout:      10 * time.Second,                // an orchestrator kills after thirty seconds
+	handlerTimeout:    bot.AnswerTimeout + time.Minute, // only a last resort
 }
 
 // Run connects to Slack and passes the actions of users to h. It returns when ctx ends, or with an *ops.Error if Slack returns an error

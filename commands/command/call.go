@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -56,11 +55,6 @@ func QuestionCommand[A any](q Question[A]) Command {
 		return BoundCall{
 			CommandInfo: q.CommandInfo, Targets: targets,
 			Answer: func(ctx context.Context, asker Asker, allowed []ops.Target) (answer.View, error) {
-				if !q.HasTimeout {
-					return q.Answer(ctx, asker, args, allowed)
-				}
-				ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
-				defer cancel()
 				return q.Answer(ctx, asker, args, allowed)
 			},
 		}, nil
@@ -365,6 +359,3 @@ func (b BoundCall) WithAnswerNote(note answer.Text) BoundCall {
 	}
 	return b
 }
-
-// StatusTimeout limits what is read next to the databases. PingTimeout is the same for probes.
-const StatusTimeout = 2 * time.Second

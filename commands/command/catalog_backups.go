@@ -30,7 +30,7 @@ var RewindPointArg = Arg{
 }
 
 var BackupBeforeInfo = declare(CommandInfo{
-	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Find lost data",
+	Path: "backup before", Spelling: "restore", Chapter: "Restoring", Risk: ops.RiskRead, ButtonText: "Find lost data",
 	Summary: "where deleted rows may still exist, and how to restore them",
 	Example: "restore 1h orders", Needs: NeedsBackupsOrProvider,
 	Args: []Arg{

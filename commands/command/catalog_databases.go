@@ -79,7 +79,7 @@ var DiagnoseInfo = declare(CommandInfo{
 })
 
 var ExplainInfo = declare(CommandInfo{
-	Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "explain", Chapter: "Slow or stuck", Risk: ops.RiskRead,
 	Summary: "how PostgreSQL would run a statement, without running it",
 	Example: "explain 4f3a9c orders",
 	Args: []Arg{
@@ -160,7 +160,7 @@ var SetupInfo = declare(CommandInfo{
 })
 
 var SizesInfo = declare(CommandInfo{
-	Path: "sizes", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "sizes", Chapter: "Size and upkeep", Risk: ops.RiskRead,
 	Summary: "what uses the disk: databases, tables, indexes, and how they grow",
 	Example: "sizes orders",
 	Aliases: []string{
@@ -195,7 +195,7 @@ var SlowInfo = declare(CommandInfo{
 })
 
 var TablesInfo = declare(CommandInfo{
-	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "List tables",
+	Path: "tables", Chapter: "Size and upkeep", Risk: ops.RiskRead, ButtonText: "List tables",
 	HelpParent: SizesInfo.Path,
 	Summary:    "a list of all tables, or one in detail: columns, indexes, size, use, vacuum",
 	Example:    "tables items orders",
@@ -230,7 +230,7 @@ var TerminateInfo = declare(CommandInfo{
 })
 
 var TrendInfo = declare(CommandInfo{
-	Path: "trend", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "trend", Chapter: "How it is", Risk: ops.RiskRead,
 	Summary: "charts of connections, throughput, size and more over time",
 	Example: "trend orders 7d",
 	Aliases: []string{"trends", "graph", "graphs", "charts"},

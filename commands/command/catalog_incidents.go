@@ -16,7 +16,7 @@ var HealthInfo = declare(CommandInfo{
 })
 
 var LogsInfo = declare(CommandInfo{
-	Path: "logs", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "logs", Chapter: "Applications", Risk: ops.RiskRead,
 	Summary: "errors in the log of an application or PostgreSQL, and why a build failed",
 	Example: "logs orders errors 30m",
 	Aliases: []string{"log", "build log", "server log", "errors", "exceptions", "stack trace"},
@@ -35,7 +35,7 @@ var LogsInfo = declare(CommandInfo{
 })
 
 var TimelineInfo = declare(CommandInfo{
-	Path: "timeline", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "timeline", Chapter: "Applications", Risk: ops.RiskRead,
 	Summary: "changes and problems: deployments, migrations, restores, variables, errors, alarms, provider incidents",
 	Example: "timeline orders 24h",
 	Aliases: []string{
@@ -49,7 +49,7 @@ var TimelineInfo = declare(CommandInfo{
 })
 
 var WatchInfo = declare(CommandInfo{
-	Path: "watch", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show alarms",
+	Path: "watch", Chapter: "How it is", Risk: ops.RiskRead, ButtonText: "Show alarms",
 	Summary: "active alarms, who acknowledged them, and what dbbot checks by itself",
 	Example: "watch",
 	Aliases: []string{"alarm", "alarms", "alert", "alerts", "incident", "incidents"},

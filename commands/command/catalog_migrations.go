@@ -124,7 +124,7 @@ var MigrateUpInfo = declare(CommandInfo{
 })
 
 var RestoreRowsInfo = declare(CommandInfo{
-	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, HasLongPlan: true, Needs: NeedsBackupsOrProvider,
+	Path: "restore rows", Chapter: "Restoring", Risk: ops.RiskChange, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore missing rows from a copy",
 	Example:    "restore rows orders_20261220_0300 orders",
@@ -139,7 +139,7 @@ var RestoreRowsInfo = declare(CommandInfo{
 })
 
 var RunInfo = declare(CommandInfo{
-	Path: "run", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true,
+	Path: "run", Chapter: "One statement", Risk: ops.RiskChange,
 	Summary: "run one statement, and keep the old rows for a week",
 	Example: "run DELETE FROM carts WHERE id = 17 orders -- ordered twice",
 	Args: []Arg{
@@ -166,7 +166,7 @@ var SeriesInfo = declare(CommandInfo{
 })
 
 var UndoInfo = declare(CommandInfo{
-	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HasLongPlan: true, HelpParent: BackupBeforeInfo.Path,
+	Path: "undo", Chapter: "One statement", Risk: ops.RiskChange, HelpParent: BackupBeforeInfo.Path,
 	Summary: "revert what a request changed in rows",
 	Example: "undo 12 orders",
 	Args: []Arg{

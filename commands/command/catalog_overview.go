@@ -3,7 +3,7 @@ package command
 import "github.com/dbbot/dbbot/ops"
 
 var CauseInfo = declare(CommandInfo{
-	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true, HelpParent: StatusInfo.Path,
+	Path: "cause", Chapter: "How it is", Risk: ops.RiskRead, HelpParent: StatusInfo.Path,
 	Summary: "why a PostgreSQL error happened, and how to fix it. Pasting the error is enough",
 	Example: `cause "deadlock detected" orders`,
 	Args: []Arg{
@@ -17,7 +17,7 @@ var CauseInfo = declare(CommandInfo{
 })
 
 var CheckInfo = declare(CommandInfo{
-	Path: "check", Chapter: "Before production", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show checklist",
+	Path: "check", Chapter: "Before production", Risk: ops.RiskRead, ButtonText: "Show checklist",
 	Summary: "checklist before production: problems, why they matter, and how to fix them",
 	Example: "check orders",
 	Aliases: []string{"checklist"},
@@ -43,7 +43,7 @@ var HelpInfo = declare(CommandInfo{
 })
 
 var StatusInfo = declare(CommandInfo{
-	Path: "status", Chapter: "How it is", Risk: ops.RiskRead, HasTimeout: true,
+	Path: "status", Chapter: "How it is", Risk: ops.RiskRead,
 	Summary: "state of the databases, worst first",
 	Example: "status",
 	Aliases: []string{

@@ -3,7 +3,7 @@ package command
 import "github.com/dbbot/dbbot/ops"
 
 var BranchesInfo = declare(CommandInfo{
-	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, Needs: NeedsProvider,
+	Path: "branches", Chapter: "Applications", Risk: ops.RiskRead, Needs: NeedsProvider,
 	Summary: "preview branches unused for a week, and what they cost",
 	Example: "branches orders",
 	Aliases: []string{"preview branches", "stale branches"},
@@ -23,7 +23,7 @@ var BranchesDeleteInfo = declare(CommandInfo{
 })
 
 var DeployListInfo = declare(CommandInfo{
-	Path: "deploy list", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "List deployments",
+	Path: "deploy list", Chapter: "Applications", Risk: ops.RiskRead, ButtonText: "List deployments",
 	Summary: "which deployment is live, earlier ones, and if their code still fits the database",
 	Example: "deploy list web", Needs: NeedsApp,
 	Aliases: []string{
@@ -60,7 +60,7 @@ var DeployWaitInfo = declare(CommandInfo{
 })
 
 var EnvInfo = declare(CommandInfo{
-	Path: "env", Chapter: "Applications", Risk: ops.RiskRead, HasTimeout: true, ButtonText: "Show variables",
+	Path: "env", Chapter: "Applications", Risk: ops.RiskRead, ButtonText: "Show variables",
 	Summary: "which variables of an app are set, missing or newer than the live build (without values)",
 	Example: "env web", Needs: NeedsApp,
 	Aliases: []string{"variables", "environment variables"},

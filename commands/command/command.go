@@ -30,8 +30,6 @@ type CommandInfo struct {
 	Summary       string   // one line without a full stop
 	Example       string   // what people type after /db
 	OnlyInSlack   bool     // neither terminals nor coding agents may use it
-	HasTimeout    bool     // a Question that must end after StatusTimeout; other commands have their own limits
-	HasLongPlan   bool     // a Change whose plan reads rows, and so gets more time
 }
 
 // Name returns the command as messages write it.
@@ -114,6 +112,8 @@ type Asker struct {
 	AtTerminal    bool     // works on dbbot's own machine; dbbot did not look the person up in Slack
 	HasComplained bool     // typed that something does not work, instead of a command or a question
 	Groups        []string // the policy's groups to which the person certainly belongs
+	// PartialAnswer takes the reports that are ready before the whole answer. It may be nil.
+	PartialAnswer *PartialAnswer
 	// CheckPermission says whether the person may run commands of this risk on a database. If not, explanation is the reason. If so,
 	// explanation is the condition ("if one of leads approves"), or empty.
 	CheckPermission func(risk ops.Risk, target ops.Target) (allowed bool, explanation string)

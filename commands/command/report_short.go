@@ -22,7 +22,7 @@ type ReportQuestion struct {
 func (rq ReportQuestion) Command(title string, about CommandInfo, readReport func(context.Context, Asker, ops.Target) Report) Command {
 	rq.Path = about.Path
 	return DatabasesQuestion(about, func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error) {
-		reports := ReadReports(ctx, targets, func(ctx context.Context, target ops.Target) Report {
+		reports := rq.ReadReports(asker, targets, func(target ops.Target) Report {
 			r := readReport(ctx, asker, target)
 			if r.Down != nil {
 				return Report{ReportHeader: r.ReportHeader}

@@ -11,10 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
-
-// PingTimeout limits each probe. All probes run in parallel, and people are promised an answer within three seconds.
-const PingTimeout = 2 * time.Second
 
 func PingCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[struct{}]{
@@ -59,11 +57,7 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 
 // RunProbes runs all probes in parallel and returns their sections in the same order.
 func RunProbes(ctx context.Context, probes []probe) []answer.Section {
-	return ops.MapParallel(probes, func(run probe) answer.Section {
-		probeCtx, cancel := context.WithTimeout(ctx, PingTimeout)
-		defer cancel()
-		return run(probeCtx)
-	})
+	return ops.MapParallel(probes, func(run probe) answer.Section { return run(ctx) })
 }
 
 func (t Tools) databaseProbe(target ops.Target) probe {
@@ -80,7 +74,10 @@ func (t Tools) databaseProbe(target ops.Target) probe {
 			role = "replica"
 		}
 
-		section.Summary = answer.Textf("%s, PostgreSQL %s, %s", ops.FormatMilliseconds(reply.Took), reply.Version, role)
+		section.Summary = answer.Textf("%s round trip, PostgreSQL %s, %s", ops.FormatMilliseconds(reply.RoundTrip), reply.Version, role)
+		if reply.IsDistant() {
+			section.Lines = answer.NonEmptyLines(postgres.DistanceAdvice)
+		}
 		return section
 	}
 }
@@ -168,5 +165,10 @@ func shortPing(results []answer.Section) *answer.View {
 		lines = append(ops.Map(services, line), answer.Figure("Databases", answer.Textf("%d answer", databaseCount)))
 	}
 	short.AddParagraph(ops.NoSeverity, lines...)
+
+	hasAdvice := func(s answer.Section) bool { return len(s.Lines) > 0 }
+	if i := slices.IndexFunc(working, hasAdvice); i >= 0 { // it is the same for all distant databases
+		short.AddParagraph(ops.NoSeverity, working[i].Lines...)
+	}
 	return short
 }

@@ -3,6 +3,7 @@ package databases_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,15 +17,21 @@ import (
 // hangingPinger does not answer until its context ends.
 type hangingPinger struct{}
 
-func (hangingPinger) Ping(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+// ownTimeout is the time after which the client of a service gives up.
+const ownTimeout = 10 * time.Second
+
+func (hangingPinger) Ping(ctx context.Context) error {
+	ops.Sleep(ctx, ownTimeout)
+	return context.DeadlineExceeded
+}
 
 type fakePostgres map[string]error
 
 func (f fakePostgres) Ping(ctx context.Context, database string) (postgres.PingResult, error) {
 	if errors.Is(f[database], context.DeadlineExceeded) {
-		<-ctx.Done()
+		ops.Sleep(ctx, ownTimeout)
 	}
-	return postgres.PingResult{Version: "17.6", Replica: database == "reporting", Took: 4321 * time.Microsecond}, f[database]
+	return postgres.PingResult{Version: "17.6", Replica: database == "reporting", RoundTrip: 4321 * time.Microsecond}, f[database]
 }
 
 func TestPingShowsHealthyAndFailingServices(t *testing.T) {
@@ -42,8 +49,8 @@ func TestPingShowsHealthyAndFailingServices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		ExpectGolden(t, "ping_broken.golden", WithoutMachineDetails(AskAsText(t, AllCommands(broken), "ping")))
-		if took := time.Since(begun); took > databases.PingTimeout {
-			t.Errorf("took %s of simulated time, want at most one PingTimeout", took)
+		if took := time.Since(begun); took > ownTimeout {
+			t.Errorf("took %s of simulated time, want at most one timeout", took)
 		}
 	})
 	ExpectGolden(t, "ping_alone.golden", WithoutMachineDetails(AskAsText(t, AllCommands(Tools{Version: "1.2.3"}), "ping")))
@@ -82,5 +89,22 @@ func TestPingShowsOnlyReadableDatabases(t *testing.T) {
 	view, err := call.Answer(t.Context(), Ana, []ops.Target{Reporting})
 	if err != nil || len(view.Parts) != 1 || view.Parts[0].Section.Title != "reporting" {
 		t.Errorf("got %s, %v, want only reporting", view.FormatText(), err)
+	}
+}
+
+type distantPostgres time.Duration
+
+func (d distantPostgres) Ping(context.Context, string) (postgres.PingResult, error) {
+	return postgres.PingResult{Version: "17.6", RoundTrip: time.Duration(d)}, nil
+}
+
+func TestPingAdvisesANearerRegionOnceAndStaysOK(t *testing.T) {
+	for roundTrip, wantCount := range map[time.Duration]int{30 * time.Millisecond: 0, 31 * time.Millisecond: 1, time.Second: 1} {
+		view := Ask(t, Tools{Targets: ShopTargets, Reader: distantPostgres(roundTrip)}, Ana, "ping").FirstAnswer()
+		text := view.FormatText()
+		hasRoundTrip := strings.Contains(text, ops.FormatMilliseconds(roundTrip)+" round trip")
+		if view.Severity != ops.OK || !hasRoundTrip || strings.Count(text, postgres.DistanceAdvice) != wantCount {
+			t.Errorf("%s: got\n%s\nwant OK, the round trip, and the advice %d times", roundTrip, text, wantCount)
+		}
 	}
 }

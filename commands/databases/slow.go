@@ -38,16 +38,17 @@ func SlowStatementsCommand(
 			return order, v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, order postgres.StatementOrder, targets []ops.Target) (answer.View, error) {
-			all := command.ReadDatabases(ctx, targets, command.DatabaseRead[slowStatements]{
-				Read: func(ctx context.Context, target ops.Target) slowStatements {
-					return readers.findSlowStatements(ctx, asker, target, order)
-				},
-				Header: func(s *slowStatements) *postgres.ReportHeader { return &s.ReportHeader },
+			all := ops.MapParallel(targets, func(target ops.Target) slowStatements {
+				found := readers.findSlowStatements(ctx, asker, target, order)
+				asker.PartialAnswer.SetReport(slowQuestion, target, func() command.Report { return found.Report })
+				return found
 			})
 			return buildSlowView(all), nil
 		},
 	})
 }
+
+var slowQuestion = command.ReportQuestion{Path: command.SlowInfo.Path}
 
 func buildSlowView(all []slowStatements) answer.View {
 	const title = "Slow statements"
@@ -55,10 +56,9 @@ func buildSlowView(all []slowStatements) answer.View {
 		return command.NoDatabaseView(title)
 	}
 
-	question := command.ReportQuestion{Path: command.SlowInfo.Path}
-	view, short := question.ViewOfOne(title, all[0].Report), buildSlowShortAnswer(all)
+	view, short := slowQuestion.ViewOfOne(title, all[0].Report), buildSlowShortAnswer(all)
 	if len(all) > 1 {
-		view = question.ViewOfSeveral(title, ops.Map(all, func(s slowStatements) command.Report { return s.Report }))
+		view = slowQuestion.ViewOfSeveral(title, ops.Map(all, func(s slowStatements) command.Report { return s.Report }))
 		view.Lead, short.Severity = command.TitleSentence(short), max(short.Severity, view.Severity)
 	}
 	view.Short = short

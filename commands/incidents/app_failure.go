@@ -64,14 +64,9 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 	return failure
 }
 
-// appFailureTimeout limits how long a scheduled check reads about one application.
-const appFailureTimeout = 10 * time.Second
-
 // ObserveAppEndpoints reports a failing application to the alarms, with the same cause as a status. It returns false if no endpoint is
 // configured or none could be checked.
 func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (observation alarm.Observation, wasChecked bool) {
-	ctx, cancel := context.WithTimeout(ctx, appFailureTimeout)
-	defer cancel()
 	failure := t.CheckEndpointsAndFindCause(ctx, target)
 	observation = alarm.Observation{Database: target.Database, Condition: alarm.EndpointFailing}
 	wasChecked = slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
-	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -25,7 +25,7 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 			<-hung
 			return migrate.MigrationSet{Migrations: make([]migrate.Migration, 1)}, nil
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), command.StatusTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		asked := make([]func(), 50)
 		for i := range asked {

@@ -27,6 +27,7 @@ func ErrorCauseCommand(t Tools) command.Command {
 			return pastedText{text, cmp.Or(v.Word(command.StatementArg), parse.FindSlowStatement(text))}, v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, text pastedText, targets []ops.Target) (answer.View, error) {
+			asker.PartialAnswer = nil // a status without a problem is no answer to an error
 			pasted, _ := errorcause.Find(text.message)
 			if pasted.Kind == nil {
 				return t.unknownErrorView(ctx, asker, pasted, targets), nil
@@ -63,8 +64,6 @@ func (t Tools) errorCauseView(ctx context.Context, asker command.Asker, pasted e
 	case found:
 		view = databaseErrorView(diagnosis, database, pasted.Question)
 	case len(targets) > 0:
-		ctx, cancel := command.RenewTimeout(ctx)
-		defer cancel()
 		view = t.statusOverview(ctx, asker, targets)
 		view.Lead = answer.Textf("%v The current status: %v", diagnosis.Cause(), view.Lead)
 	}
@@ -119,12 +118,7 @@ func (t Tools) statusView(ctx context.Context, asker command.Asker, targets []op
 }
 
 func (t Tools) readErrorDatabases(ctx context.Context, asker command.Asker, pasted errorcause.Error, targets []ops.Target) []causes.Database {
-	return command.ReadDatabases(ctx, targets, command.DatabaseRead[causes.Database]{
-		Read: func(ctx context.Context, target ops.Target) causes.Database {
-			return t.readErrorDatabase(ctx, asker, pasted, target)
-		},
-		Header: func(d *causes.Database) *postgres.ReportHeader { return &d.Status.ReportHeader },
-	})
+	return ops.MapParallel(targets, func(target ops.Target) causes.Database { return t.readErrorDatabase(ctx, asker, pasted, target) })
 }
 
 func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, pasted errorcause.Error, target ops.Target) causes.Database {
@@ -133,7 +127,7 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 	var sizes *postgres.SizeReport
 	var plan explain.Report
 	ops.RunParallel(
-		func() { status = t.ReadDatabaseStatus(ctx, target) },
+		func() { status = t.ReadDatabaseStatus(ctx, asker, target) },
 		func() {
 			if statement := pasted.Names["statement"]; postgres.NormalizedSQL(statement).IsPlannable() {
 				plan = t.Incidents.Explain(ctx, target.Database, statement)

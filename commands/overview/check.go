@@ -18,11 +18,12 @@ import (
 )
 
 func CheckCommand(t Tools) command.Command {
-	return command.DatabasesQuestion(command.CheckInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+	return command.DatabasesQuestion(command.CheckInfo, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 		var reports []command.Report
 		var redisFindings []ops.Finding
+		runChecklist := func(target ops.Target) command.Report { return t.runChecklist(ctx, target) }
 		ops.RunParallel(
-			func() { reports = command.ReadReports(ctx, targets, t.runChecklist) },
+			func() { reports = checkQuestion.ReadReports(asker, targets, runChecklist) },
 			func() { redisFindings = t.Servers.RedisChecklistFindings(ctx) })
 		if len(reports) == 1 {
 			return checkQuestion.ViewOfOne("Checklist", addChecks(reports[0], redisFindings)), nil

@@ -45,12 +45,7 @@ func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgre
 	if t.ReadStatus == nil {
 		return nil
 	}
-	return command.ReadDatabases(ctx, targets, command.DatabaseRead[postgres.Status]{
-		Read: func(ctx context.Context, target ops.Target) postgres.Status {
-			return t.ReadStatus(ctx, target.Database)
-		},
-		Header: func(s *postgres.Status) *postgres.ReportHeader { return &s.ReportHeader },
-	})
+	return ops.MapParallel(targets, func(target ops.Target) postgres.Status { return t.ReadStatus(ctx, target.Database) })
 }
 
 func answerComplaint(view answer.View, statuses []postgres.Status) answer.View {

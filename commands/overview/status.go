@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 var statusQuestion = command.ReportQuestion{
@@ -46,14 +45,13 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 	var redis, dbbot command.Report
 	var charts []answer.Part
 	ops.RunParallel(
-		func() { s = t.ReadDatabaseStatus(ctx, target) },
+		func() { s = t.ReadDatabaseStatus(ctx, asker, target) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.reportDbbot(ctx, []ops.Target{target}) },
 		func() { // if this panics, the status is still shown
 			_ = ops.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
 		})
 
-	s.Asker = asker
 	r := s.BuildReport()
 	r.Sections = append(r.Sections, redis.OverviewSection(""), dbbot.OverviewSection(""))
 	view := statusQuestion.ViewOfOne("", r)
@@ -67,15 +65,13 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	var statuses []DatabaseStatus
 	var redis, dbbot command.Report
+	readStatus := func(target ops.Target) DatabaseStatus { return t.ReadDatabaseStatus(ctx, asker, target) }
 	ops.RunParallel(
-		func() { statuses = t.readDatabaseStatuses(ctx, targets) },
+		func() { statuses = ops.MapParallel(targets, readStatus) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
 		func() { dbbot = t.reportDbbot(ctx, targets) })
 
-	view := statusQuestion.ViewOfSeveral("Status", ops.Map(statuses, func(s DatabaseStatus) command.Report {
-		s.Asker = asker
-		return s.BuildReport()
-	}))
+	view := statusQuestion.ViewOfSeveral("Status", ops.Map(statuses, DatabaseStatus.BuildReport))
 	if len(statuses) == 0 {
 		return view
 	}
@@ -123,13 +119,6 @@ func addServiceProblems(view *answer.View, redis, dbbot command.Report) {
 func versionNotes(statuses []DatabaseStatus) []answer.Text {
 	versions := slices.Sorted(slices.Values(ops.Map(statuses, DatabaseStatus.formatVersion)))
 	return answer.NonEmptyLines(answer.JoinNonEmpty(" · ", slices.Compact(versions)...))
-}
-
-func (t Tools) readDatabaseStatuses(ctx context.Context, targets []ops.Target) []DatabaseStatus {
-	return command.ReadDatabases(ctx, targets, command.DatabaseRead[DatabaseStatus]{
-		Read:   t.ReadDatabaseStatus,
-		Header: func(s *DatabaseStatus) *postgres.ReportHeader { return &s.Status.ReportHeader },
-	})
 }
 
 // reportDbbot shows dbbot's version and load, and problems of its state database, its connection to Slack and its

@@ -23,16 +23,24 @@ type DatabaseStatus struct {
 	backups    backups.BackupState
 	Findings   []ops.Finding
 	appFailure incidents.AppFailure // of the application on this database
+
+	hasOnlyServer bool // all other fields are not read yet
 }
 
+var otherServicesTopic = ops.Topic{ID: "other_services", Title: "Migrations, backups and the application"}
+
 // ReadDatabaseStatus reads in parallel the database, its migration files, its backups, and the state of its application and provider.
-func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) DatabaseStatus {
-	s, files := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target}}, migrations.FolderReading{}
+func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, target ops.Target) DatabaseStatus {
+	s := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target, Asker: asker}}
+	var files migrations.FolderReading
 	var releases, providerFindings []ops.Finding
 	var providerLimits limits.Report
 	database := t.Databases[target.Database]
 	ops.RunParallel(
-		func() { s.Status = t.ReadStatus(ctx, target.Database) },
+		func() {
+			s.Status = t.ReadStatus(ctx, target.Database)
+			asker.PartialAnswer.SetReport(statusQuestion, target, DatabaseStatus{ServerStatus: s.ServerStatus}.buildServerReport)
+		},
 		func() {
 			if database.HasMigrations() {
 				files = migrations.ReadFolder(ctx, database.Migrations, database.Migrations.Load)
@@ -63,7 +71,15 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, target ops.Target) Databa
 		secret.Severity = ops.NoSeverity // the checklist judges secrets; scripts still find them in a status
 		s.Findings = append(s.Findings, secret)
 	}
+
+	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
 	return s
+}
+
+// buildServerReport is for the time when the database has answered, but another service has not.
+func (d DatabaseStatus) buildServerReport() command.Report {
+	d.Findings, d.hasOnlyServer = postgres.StatusFindings(d.Status, d.Status.Thresholds), true
+	return d.BuildReport()
 }
 
 // criticalFindings selects the findings of a checklist that the status shows too.

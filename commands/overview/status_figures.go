@@ -37,10 +37,23 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	size := d.describeSize()
 	figures := []answer.Text{answer.Figure("Connections", connections), answer.Figure("Size", size), d.slowQueryFigure()}
 
+	serverLine := answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), size.String(), d.describeSlowQueries())
+
 	var replication string
 	if d.hasReplication() {
 		replication = d.ReplicationFigure()
 		figures = append(figures, answer.Figure("Replication", answer.PlainText(replication)))
+	}
+
+	if d.hasOnlyServer {
+		if len(r.ListProblems()) == 0 {
+			r.Fact = "no problem found in " + answer.ShortName(d.Target.Database) + " so far"
+		}
+		r.AddUnread(otherServicesTopic, &ops.Error{Message: "not read yet"})
+		r.Short.AddParagraph(ops.NoSeverity, figures...)
+		r.Lines = answer.NonEmptyLines(serverLine)
+		r.Cells = []answer.Text{connections, size}
+		return
 	}
 
 	var migrationState string
@@ -54,9 +67,7 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	if !d.Migrations.Configured && !d.backups.Configured {
 		upkeep = "no migrations or backups configured"
 	}
-	r.Lines = answer.NonEmptyLines(
-		answer.JoinNonEmpty(" · ", d.ConnectionsFigure(), size.String(), d.describeSlowQueries()),
-		answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
+	r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
 	r.OverviewLines = answer.NonEmptyLines(d.describeRoleAndSessions())
 	if d.Status.Activity.Value.RunsSlowQuery() {
 		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())

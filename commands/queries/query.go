@@ -20,9 +20,6 @@ import (
 // auditTimeout begins when the query has ended, so that a query that ran out of time is recorded, too.
 const auditTimeout = 3 * time.Second
 
-// MaxAnswerDuration is the longest time until a query has its answer.
-const MaxAnswerDuration = query.MaxTotalDuration + auditTimeout
-
 type queryArgs struct {
 	sql      string
 	target   ops.Target

@@ -30,7 +30,7 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 		t.Errorf("findings = %+v, want a build that migrates, and missing migrations", got)
 	}
 	r.Tools.Reader = FakeStatus{"orders": {ReportHeader: postgres.ReportHeader{Target: Orders, At: Noon}}}
-	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Orders).BuildReport().OverviewSection("status").FormatLines(); !strings.Contains(strings.Join(output, "\n"), "but 0002_step has not run") {
+	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), command.Asker{}, Orders).BuildReport().OverviewSection("status").FormatLines(); !strings.Contains(strings.Join(output, "\n"), "but 0002_step has not run") {
 		t.Errorf("status = %s, want the missing migrations", output)
 	}
 }

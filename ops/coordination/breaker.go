@@ -8,9 +8,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// DefaultTimeout limits one use of Redis, including the connection. A command uses Redis up to four times and has to answer within three
-// seconds. The breaker makes sure that only one of these uses waits for a Redis that hangs.
-const DefaultTimeout = 300 * time.Millisecond
+// DefaultTimeout limits one use of Redis, including the login to a distant one. It leaves time for Slack's ack, because the
+// breaker makes sure that only one use of a command waits for a Redis that hangs.
+const DefaultTimeout = 1500 * time.Millisecond
 
 // breakerOpenTime is how long dbbot does not use Redis after a failure.
 const breakerOpenTime = 5 * time.Second

@@ -23,7 +23,7 @@ func TestRedisPingExplainsEachFailureWithHint(t *testing.T) {
 		{"wrong password", strings.Replace(guarded, "redis://", "redis://:wr0ng@", 1), "did not accept"},
 		{"no right", strings.Replace(guarded, "redis://", "redis://few:few@", 1), "does not let this user"},
 		{"nobody there", "redis://" + clustertest.UnusedAddress(t), "nothing listens"},
-		{"silent", startSilentServer(t), "did not answer within 300 ms"},
+		{"silent", startSilentServer(t), "did not answer within 1500 ms"},
 		{"not offered", startServer(t, 0, "--rename-command", "INFO", "", "--rename-command", "PING", "").url, "Redis refused: ERR unknown command"},
 	}
 	for _, tt := range tests {

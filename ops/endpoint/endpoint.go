@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	// CheckTimeout limits the check of one endpoint, redirects included.
-	CheckTimeout = 1900 * time.Millisecond
+	// CheckTimeout limits the check of one endpoint, redirects included. The application and its database may both need a
+	// cold start.
+	CheckTimeout = 15 * time.Second
 	// minSlowResponse is the response time from which an endpoint is reported. Programs that poll it every few seconds give up
 	// soon after.
 	minSlowResponse = time.Second

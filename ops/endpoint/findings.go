@@ -80,7 +80,7 @@ var unreachableTexts = ops.ErrorTexts[string]{
 	ops.HostNotFound:      {"its host has no address", "Correct the address under health, or check DNS on dbbot's machine."},
 	ops.ConnectionRefused: {"nothing listens there", "Start the application, or correct host and port."},
 	ops.NoTLS:             {"it does not use TLS at that port", "Write http:// or the port that speaks TLS."},
-	ops.NoAnswer:          {"no answer within " + ops.FormatMilliseconds(CheckTimeout), "Is the machine up, the process stuck, or a firewall between them?"},
+	ops.NoAnswer:          {"no answer within " + ops.Duration(CheckTimeout).String(), "Is the machine up, the process stuck, or a firewall between them?"},
 	ops.NoRoute:           {"there is no route to it", "Check network and firewall between dbbot and the application."},
 	ops.ConnectionClosed:  {"it closed the connection", "Did it restart? Does another program use that port?"},
 	"":                    {"it could not be read", "Open the address in a browser, or with curl -v."},

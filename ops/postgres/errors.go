@@ -91,13 +91,13 @@ func alterRole(role, change string) ops.Text {
 func PrintableIdent(role string) string { return ops.PrintableName(connect.QuoteIdent(role)) }
 
 var (
-	// ErrNotQueried is the cause if dbbot had no time to try a database. The state of that database is unknown.
+	// ErrNotQueried is the cause if dbbot stopped waiting while the server still had time. Its state is unknown.
 	ErrNotQueried = ask.ErrNotQueried
 	// ErrNoStatStatements is the cause if a database has no pg_stat_statements, which is no problem.
 	ErrNoStatStatements = ask.ErrNoStatStatements
 )
 
-// DownSeverity is the severity of a database that could not be read: Unknown if dbbot did not try, otherwise Critical.
+// DownSeverity is the severity of a database that could not be read: Unknown if dbbot stopped waiting early, otherwise Critical.
 func DownSeverity(fault *ops.Error) ops.Severity {
 	if errors.Is(fault, ErrNotQueried) {
 		return ops.Unknown

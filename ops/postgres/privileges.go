@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
@@ -186,14 +185,13 @@ type DutyAccount struct {
 	IsNew          bool   `json:"new"` // the role does not exist yet
 }
 
+// setupTimeout is long, because the query checks every object of the database. People run it rarely.
+const setupTimeout = 10 * time.Second
+
 // CheckSetup finds out what is missing for the duties, in one round trip. It changes nothing.
 func (r *Reader) CheckSetup(ctx context.Context, name string, duties []Duty) (s SetupReport) {
 	dutiesJSON, _ := json.Marshal(duties) // strings cannot fail
-	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON))
-	if d, isKnown := r.databases[name]; isKnown {
-		query = query.withTimeout(d.AnswerTimeout / 4) // connecting may take the rest
-	}
-
+	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON)).withTimeout(setupTimeout)
 	s.ReportHeader = r.RunQueries(ctx, name, query)
 	return s
 }
@@ -205,12 +203,8 @@ func (s SetupReport) ExplainFault() *ops.Error {
 		return s.Down
 	}
 
-	hint := fault.HintText()
-	if s.Incomplete || connect.SQLState(fault.Cause) == pgerrcode.QueryCanceled {
-		hint = ops.Words("Try again. If the server is slow, set DBBOT_MIN_TIMEOUT=10s, or more.")
-	}
 	message := ops.Textf("dbbot could not read the rights in %s: %v.", ops.PrintableName(s.Target.Database), fault.MessageText())
-	return ops.NewError(message, hint, fault.Cause)
+	return ops.NewError(message, fault.HintText(), fault.Cause)
 }
 
 // Statements returns the missing statements that a superuser may run, or the administration role if there is one.

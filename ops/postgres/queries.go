@@ -137,7 +137,7 @@ type JSONQuerier interface {
 	QueryJSON(ctx context.Context, database, file string) (ReportHeader, Reading[json.RawMessage])
 }
 
-// QueryJSON runs one file of sql/ on a database. Like Status, it never fails, and never takes longer than two seconds or ctx.
+// QueryJSON runs one file of sql/ on a database. Like Status, it never fails.
 func (r *Reader) QueryJSON(ctx context.Context, database, file string) (header ReportHeader, answer Reading[json.RawMessage]) {
 	header = r.RunQueries(ctx, database, QueryInto(file, &answer))
 	return header, answer

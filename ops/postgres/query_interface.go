@@ -59,12 +59,8 @@ func (q Query) WithPreludes(preludes ...string) Query {
 	return q
 }
 
-// withTimeout gives a query more time than ask.StatementTimeout. It is for a read that has no other query to leave time for.
+// withTimeout gives a query more time than ask.StatementTimeout.
 func (q Query) withTimeout(timeout time.Duration) Query {
-	if timeout <= ask.StatementTimeout {
-		return q
-	}
-
 	q.timeout = timeout
 	return q.WithPreludes(fmt.Sprintf("SET LOCAL statement_timeout = %d", timeout.Milliseconds()))
 }
@@ -80,8 +76,8 @@ func BindQueries(server *Server, queries ...Query) []ask.Query {
 	})
 }
 
-// RunQueries runs queries on a database in one round trip. Each query stores its own answer. Like Status, it never fails, and
-// never takes longer than two seconds or ctx: a query without an answer stores a fault.
+// RunQueries runs queries on a database in one round trip. Each query stores its own answer. Like Status, it never fails:
+// a query without an answer stores a fault.
 func (r *Reader) RunQueries(ctx context.Context, name string, queries ...Query) ReportHeader {
 	return r.RunQueriesAs(ctx, name, ask.AsReader, queries...)
 }

@@ -7,11 +7,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -26,8 +23,8 @@ type Database struct {
 	MigrateURL       ops.Secret    // optional: reads the migration history if the role of URL may not
 	MigrationTool    migrate.Tool  // empty if no tool is configured
 	Thresholds       Thresholds    // the zero value means DefaultThresholds
-	SuspendsWhenIdle bool          // its service suspends the database when idle: dbbot gives it time to wake up and keeps no connection
-	AnswerTimeout    time.Duration // a read returns after this time, whatever is missing; 0 means two seconds
+	SuspendsWhenIdle bool          // its service suspends the database when idle, so dbbot keeps no connection
+	AnswerTimeout    time.Duration // a server that is silent for this time is down; 0 means ask.DefaultAnswerTimeout
 	// HistorySchema and HistoryTable say where the tool keeps its migration history. They are empty if not configured.
 	HistorySchema, HistoryTable string
 }
@@ -89,8 +86,8 @@ func (d Database) connConfig(url ops.Secret, setting string) ask.ConnConfig {
 	}
 }
 
-// Status reads a database, or joins a read that is running. It never fails, and never takes longer than two seconds or ctx:
-// each section that could not be read has a fault instead of a value.
+// Status reads a database, or joins a read that is running. It never fails: each section that could not be read has a
+// fault instead of a value.
 func (r *Reader) Status(ctx context.Context, name string) Status {
 	d, found := r.databases[name]
 	if !found {
@@ -103,36 +100,6 @@ func (r *Reader) Status(ctx context.Context, name string) Status {
 func (r *Reader) Locks(ctx context.Context, name string) (s Status) {
 	s.ReportHeader = r.RunQueries(ctx, name, QueryInto("locks", &s.Locks), QueryInto("counters", &s.Counters))
 	return s
-}
-
-type PingResult struct {
-	Version string
-	Replica bool
-	Took    time.Duration
-}
-
-// Ping checks that a database answers. It also opens the connection that is then kept. After regular pings, dbbot can still
-// read the database when the server has no free slot. Errors are *ops.Error.
-func (r *Reader) Ping(ctx context.Context, name string) (PingResult, error) {
-	d, found := r.databases[name]
-	if !found {
-		return PingResult{}, unknownDatabaseError(name)
-	}
-	s := r.RunQueries(ctx, name)
-	if s.Down != nil {
-		return PingResult{}, s.Down
-	}
-	timeouts := []string{pgerrcode.QueryCanceled, pgerrcode.LockNotAvailable}
-	fault := s.Server.Fault
-	if fault != nil && slices.Contains(timeouts, connect.SQLState(fault.Cause)) {
-		timeout := ops.Duration(ask.StatementTimeout).String()
-		return PingResult{}, &ops.Error{
-			Message: d.conns.Reader.PrintableName() +
-				" accepts connections, but does not answer the simplest query within " + timeout + ".",
-			Hint: "Is the machine overloaded, its disk blocked, or a system table locked?", Cause: fault,
-		}
-	}
-	return PingResult{Version: s.Server.Value.Version, Replica: s.Server.Value.Replica, Took: s.Took}, nil
 }
 
 // Close cancels running reads, waits for them and closes the connections.

@@ -143,7 +143,7 @@ func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
 func TestPingReturnsVersionAndKeepsConnection(t *testing.T) {
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	pong, err := r.Ping(t.Context(), "orders")
-	if err != nil || majorVersion(pong.Version) < oldestVersion || pong.Replica || pong.Took <= 0 {
+	if err != nil || majorVersion(pong.Version) < oldestVersion || pong.Replica || pong.RoundTrip <= 0 {
 		t.Errorf("Ping = %+v, %v, want a primary with version and duration", pong, err)
 	}
 	before := readStatus(t, r).Server.Value.BackendPID

@@ -12,8 +12,9 @@ import (
 type ReportHeader struct {
 	Target     ops.Target
 	At         time.Time
-	Took       time.Duration   // until the last section was read, or until the timeout
-	Incomplete bool            // the timeout came first: some sections may be missing
+	Took       time.Duration   // until the last section was read, or until the caller stopped waiting
+	RoundTrip  time.Duration   // of the network
+	Incomplete bool            // the caller stopped waiting first: some sections may be missing
 	Down       *ops.Error      // why the database could not be read at all; nil if it answered
 	Server     Reading[Server] // the server that answered, and the role that dbbot has there
 

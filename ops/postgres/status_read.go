@@ -44,7 +44,7 @@ func (d *database) clearCurrentStatus() {
 	d.currentStatus = nil
 }
 
-// await returns what is known when the read has finished, when its time is over or when ctx ends.
+// await returns what is known when the read has finished or when ctx ends.
 func (s *statusRead) await(ctx context.Context) (status Status) {
 	outcome := s.Await(ctx, func() { status = *s.status })
 	status.ReportHeader = s.database.header(outcome, status.Server)
@@ -54,7 +54,7 @@ func (s *statusRead) await(ctx context.Context) (status Status) {
 func (d *database) header(outcome ask.Outcome, server Reading[Server]) ReportHeader {
 	return ReportHeader{
 		Target: d.Target, At: outcome.Start, Took: outcome.Took, Incomplete: outcome.Incomplete, Down: outcome.Down, Server: server,
-		Thresholds: d.Thresholds, ServerAddress: d.conns.Reader.ServerAddress(),
+		RoundTrip: outcome.RoundTrip, Thresholds: d.Thresholds, ServerAddress: d.conns.Reader.ServerAddress(),
 	}
 }
 

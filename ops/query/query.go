@@ -26,8 +26,8 @@ const (
 	MaxRows       = 1000
 	MaxBytes      = 1 << 20 // of all values together
 	MaxValueRunes = 100_000
-	// MaxTotalDuration includes the wait for earlier queries, and the login.
-	MaxTotalDuration = 15 * time.Second
+	// MaxTotalDuration includes the wait for earlier queries, a cold start and the login.
+	MaxTotalDuration = time.Minute
 )
 
 const (

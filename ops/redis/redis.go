@@ -21,7 +21,7 @@ import (
 
 const (
 	// readTimeout limits one report, for all nodes of a cluster together.
-	readTimeout = 1900 * time.Millisecond
+	readTimeout = 5 * time.Second
 	// maxConnections limits the connections to one server: one reads the report, and the other tries to connect without a
 	// password.
 	maxConnections = 2
@@ -75,7 +75,7 @@ func (r *Reader) Close() {
 	}
 }
 
-// ReadReport reads the state of Redis. It never fails, and never takes longer than two seconds or ctx. A topic that could not
+// ReadReport reads the state of Redis. It never fails, and never takes longer than readTimeout or ctx. A topic that could not
 // be read has severity Unknown, and names the missing right.
 func (r *Reader) ReadReport(ctx context.Context) Report {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)

@@ -88,7 +88,6 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		AlertGroups:       cfg.AlertGroups,
 		StateDB:           func() (bot.StateDB, error) { return a.State.CurrentStore() },
 		Coordinator:       a.coordinator,
-		MinTimeout:        cfg.MinAnswerTimeout,
 		Log:               log,
 		Registry:          a.Metrics,
 	})
@@ -120,7 +119,6 @@ func NewForTerminal(cfg config.Config, log *slog.Logger) (*App, error) {
 		Policy:      cfg.EffectivePolicy(),
 		Team:        func() string { return cfg.Slack.Team },
 		Coordinator: a.coordinator,
-		MinTimeout:  cfg.MinAnswerTimeout,
 		Log:         log,
 		Registry:    a.Metrics,
 	})
@@ -158,7 +156,7 @@ func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*App, error) {
 func (a *App) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {
 	h := &clock.HealthMonitor{
 		Log: a.log, SlackState: a.Slack.ConnectionState, ChangesBlockedReason: a.findChangesBlockedReason,
-		OnlyOnRequest: map[string]bool{}, PingInterval: HealthCheckInterval, PingTimeout: services.DatabaseTimeout(cfg),
+		OnlyOnRequest: map[string]bool{}, PingInterval: HealthCheckInterval,
 	}
 	h.UpGauge = promauto.With(a.Metrics).NewGaugeVec(prometheus.GaugeOpts{
 		Name: "dbbot_database_up", Help: "1 if the database responded to the last check, otherwise 0.",

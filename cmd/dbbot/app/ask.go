@@ -3,8 +3,6 @@ package app
 import (
 	"context"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -22,8 +20,7 @@ type AskCommand struct {
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
-	isMigration := strings.HasPrefix(strings.Join(a.Words, " "), command.MigratePlanInfo.FirstWord()+" ")
-	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayPlan: isMigration, mayRehearse: true})
+	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true})
 	if err != nil {
 		return err
 	}
@@ -47,7 +44,6 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 
 // terminalUse says what the questions at a terminal may need.
 type terminalUse struct {
-	mayPlan     bool // plans of migrations need more time
 	mayRehearse bool // a rehearsal runs SQL that nobody has approved, so an agent gets none
 }
 
@@ -65,16 +61,8 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, use termin
 			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
 		}
 	}
-	if use.mayPlan {
-		cfg.MinAnswerTimeout = max(cfg.MinAnswerTimeout, terminalPlanTimeout)
-		cfg.GitAnswerTimeout = max(cfg.GitAnswerTimeout, terminalPlanTimeout/2)
-	}
 	return NewForTerminal(cfg, terminal.NewLog(p.Stderr, cfg.Log))
 }
-
-// terminalPlanTimeout is the maximum time for a plan at a terminal. A slow machine needs some seconds for a plan of 32 MB,
-// and so does a distant repository.
-const terminalPlanTimeout = 30 * time.Second
 
 func (AskCommand) Help() string {
 	return "For example: dbbot ask status orders. This needs no Slack tokens. " +

@@ -48,7 +48,7 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 	if m.URL != "" || token != "" {
 		return m.forwardToServer(ctx, p, token)
 	}
-	a, err := newTerminalAppForAnswers(m.Config, p, terminalUse{mayPlan: true})
+	a, err := newTerminalAppForAnswers(m.Config, p, terminalUse{})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/agent"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -19,8 +20,8 @@ import (
 const (
 	// maxAgentRequestBytes is much more than the longest command with its reason.
 	maxAgentRequestBytes = 256 << 10
-	// agentResponseTimeout is longer than the longest wait for a request.
-	agentResponseTimeout = agent.MaxWait + ResponseTimeout
+	// agentResponseTimeout is longer than the longest plan, followed by the longest wait for its request.
+	agentResponseTimeout = bot.AnswerTimeout + agent.MaxWait + ResponseTimeout
 )
 
 // newAgentHandler answers coding agents at agentURL. Each HTTP request stands by itself, so any instance can answer it.

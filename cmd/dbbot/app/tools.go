@@ -42,7 +42,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.LoadMeter = load.NewMeter(a.reader, optional.state)
 
 	t.Servers = databases.Tools{
-		Targets: t.Targets, Version: version.String(), PingDatabase: a.reader.Ping, StatusPages: optional.statusPages,
+		Targets: t.Targets, Version: version.String(), PingDatabase: a.reader.MeasureDistance, StatusPages: optional.statusPages,
 		RedisPinger: optional.redisPinger, RedisReader: optional.redisReader, Chat: optional.chat,
 		Trends: optional.state, StateDatabase: optional.statePinger, Tasks: optional.state,
 	}

@@ -31,7 +31,7 @@ type Command struct {
 
 const (
 	// checkTimeout applies to each check. Slack may ask for a pause, and a server needs some seconds for a scratch database.
-	checkTimeout = 30 * time.Second
+	checkTimeout = time.Minute
 	maxFixLength = 1000 // in characters; a fix can consist of SQL statements
 	noLimit      = -1
 )
@@ -180,6 +180,7 @@ func (ic installationChecker) listChecks() []installationCheck {
 				}
 			})
 		}
+		add(d.Name, func(ctx context.Context, report checkReport) { ic.checkDistance(ctx, report, d) })
 		add(d.Name+" query_url", func(ctx context.Context, report checkReport) { ic.checkQueryRole(ctx, report, d) })
 		if d.Migrations != nil {
 			add(d.Name+" migrations", func(_ context.Context, report checkReport) { checkMigrationFiles(report, folders[d.Name]) })

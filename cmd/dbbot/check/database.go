@@ -57,8 +57,6 @@ FROM pg_roles r WHERE r.rolname = current_user`
 // checkConnection connects to a server, and reports its version and problems of the connection. It returns false if it could
 // not read the role's rights.
 func (ic installationChecker) checkConnection(ctx context.Context, report checkReport, dsn ops.Secret) (access roleAccess, isConnected bool) {
-	ctx, cancel := context.WithTimeout(ctx, services.DatabaseTimeout(ic.Config))
-	defer cancel()
 	startedAt := time.Now()
 	conn, err := connect.Open(ctx, connect.Options{URL: dsn, DisplayName: report.title}) // this also works behind a pooler
 	if err != nil {
@@ -146,12 +144,34 @@ func (ic installationChecker) checkMigrationAccess(ctx context.Context, report c
 	}
 }
 
+func (ic installationChecker) newReader(d config.Database) (*postgres.Reader, error) {
+	database := postgres.Database{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.ServerTimeout()}
+	return postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
+}
+
+// checkDistance reports the round trip to a database. checkConnection reports why there is none.
+func (ic installationChecker) checkDistance(ctx context.Context, report checkReport, d config.Database) {
+	reader, err := ic.newReader(d)
+	if err != nil {
+		return
+	}
+	defer reader.Close()
+
+	ping, err := reader.MeasureDistance(ctx, d.Name)
+	summary := "a round trip takes " + ops.FormatMilliseconds(ping.RoundTrip)
+	switch {
+	case err != nil:
+	case ping.IsDistant():
+		report.addNote(summary, postgres.DistanceAdvice)
+	default:
+		report.addOK(summary)
+	}
+}
+
 // checkMissingRights reports roles that lack rights for their work. Otherwise, people notice a table with another owner only
 // when a migration fails to alter it.
 func (ic installationChecker) checkMissingRights(ctx context.Context, report checkReport, d config.Database) {
-	timeout := 2 * services.DatabaseTimeout(ic.Config) // a server that is fast enough for checkConnection must not count as down
-	database := postgres.Database{Target: d.Target(), URL: d.URL, AnswerTimeout: timeout}
-	reader, err := postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
+	reader, err := ic.newReader(d)
 	if err != nil {
 		report.addError(err)
 		return

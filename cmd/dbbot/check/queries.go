@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
@@ -20,8 +19,6 @@ func (ic installationChecker) checkQueryRole(ctx context.Context, report checkRe
 		report.addNote("the policy allows nobody to query", "Add query: {allow: [engineers]} to its entry for "+d.Environment+".")
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, services.DatabaseTimeout(ic.Config))
-	defer cancel()
 	rights, err := query.NewService(ic.QueryDatabases()).ReadRoleRights(ctx, d.Name)
 	if err != nil {
 		report.addError(err)

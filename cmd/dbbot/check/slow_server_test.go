@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -22,7 +21,7 @@ func checkRightsOnSlowServer(t *testing.T, seconds string) string {
 			"SELECT * FROM ("+view+") v WHERE (SELECT true FROM pg_sleep("+seconds+"))")
 
 	d := config.Database{Name: "shop", URL: ops.Secret(url), RestoreURL: ops.Secret(url), Backup: &config.Backup{}}
-	checker := installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout}}
+	checker := installationChecker{config.Config{}}
 	return formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
 		checker.checkMissingRights(ctx, report, d)
 	}))
@@ -33,7 +32,7 @@ func TestCheckOfRightsWaitsForSlowServerOrSaysThatItDidNot(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[string]string{
 		"1.2": "warning: the role postgres lacks rights for this, or has too many → ",
-		"600": "warning: dbbot could not read the rights in shop: took longer than 7.5 s. → Try again.",
+		"600": "warning: dbbot could not read the rights in shop: took longer than 10 s.",
 	} {
 		t.Run(seconds, func(t *testing.T) {
 			t.Parallel()

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -96,8 +95,6 @@ func (ic installationChecker) checkStateDatabase(ctx context.Context, report che
 	if (*report.findings)[0].Severity == ops.Critical {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, services.DatabaseTimeout(ic.Config))
-	defer cancel()
 	facts, err := ic.readStateDatabase(ctx, url)
 	if err != nil {
 		report.addError(err)

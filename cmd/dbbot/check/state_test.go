@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -31,7 +30,7 @@ func TestCheckReportsWhetherStateTablesCanBeCreated(t *testing.T) {
 		{"reader", "fresh", ops.Critical, "cannot create"},
 		{"reader", "used", ops.Critical, "cannot create"},
 	} {
-		findings := collectFindings(t, installationChecker{config.Config{MinServerTimeout: programtest.ServerTimeout, State: config.Server{URL: ops.Secret(server.URLWithLogin(tt.role, "x", tt.database))}}}.checkStateDatabase)
+		findings := collectFindings(t, installationChecker{config.Config{State: config.Server{URL: ops.Secret(server.URLWithLogin(tt.role, "x", tt.database))}}}.checkStateDatabase)
 		last := findings[len(findings)-1]
 		if last.Severity != tt.severity || !strings.Contains(last.Summary, tt.wantText) {
 			t.Errorf("%s in %s: findings = %+v, want %v and %q", tt.role, tt.database, findings, tt.severity, tt.wantText)
@@ -53,7 +52,7 @@ func TestCheckReportsSharedStateRoleAndWrongAuditKey(t *testing.T) {
 	server := clustertest.Start(t, nil)
 	clustertest.Exec(t, server.URL("postgres"), "CREATE ROLE reader LOGIN PASSWORD 'x'", "CREATE DATABASE kept OWNER reader")
 	url := ops.Secret(server.URLWithLogin("reader", "x", "kept"))
-	c := config.Config{MinServerTimeout: programtest.ServerTimeout, State: config.Server{URL: url}, Audit: config.Audit{Key: "8f3c1 a key of this test alone, of 32 letters"}, Databases: []config.Database{{Name: "shop", URL: url}}}
+	c := config.Config{State: config.Server{URL: url}, Audit: config.Audit{Key: "8f3c1 a key of this test alone, of 32 letters"}, Databases: []config.Database{{Name: "shop", URL: url}}}
 	key, err := audit.NewKey(c.Audit.Key)
 	if err != nil {
 		t.Fatal(err)

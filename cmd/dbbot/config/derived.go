@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/ops"
@@ -13,13 +14,14 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
 func (c Config) PostgresDatabases() (databases []postgres.Database) {
 	for _, d := range c.Databases {
 		database := postgres.Database{
 			Target: d.Target(), URL: d.URL, MigrateURL: d.MigrateURL, Thresholds: d.Thresholds, SuspendsWhenIdle: d.SuspendsWhenIdle(),
-			AnswerTimeout: c.MinServerTimeout,
+			AnswerTimeout: c.ServerTimeout(),
 		}
 		if d.Migrations != nil {
 			database.MigrationTool = d.Migrations.Tool
@@ -108,4 +110,9 @@ const agentPath = "/mcp"
 // ClientConfig returns the settings that every client of Slack needs.
 func (s Slack) ClientConfig() slack.Config {
 	return slack.Config{APIURL: s.API, BotToken: s.BotToken, AppToken: s.AppToken, Team: s.Team}
+}
+
+// ServerTimeout is the time after which a silent database counts as down.
+func (c Config) ServerTimeout() time.Duration {
+	return max(ask.DefaultAnswerTimeout, c.MinServerTimeout)
 }

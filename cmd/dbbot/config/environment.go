@@ -261,7 +261,6 @@ func checkToken(name, value, prefix, fix string, faults *Faults) {
 	faults.addVariableFault(name, "must begin with "+prefix+", but this is "+kind, fix)
 }
 
-// readMinServerTimeout also extends the time for answers, which may need several reads.
 func (c *Config) readMinServerTimeout(env Environment, faults *Faults) {
 	const variable = "DBBOT_MIN_TIMEOUT"
 	value := env.readSecret(variable, faults).Reveal()
@@ -273,7 +272,7 @@ func (c *Config) readMinServerTimeout(env Environment, faults *Faults) {
 		*faults = append(*faults, Fault{Field: variable, Value: value, Problem: "is not a duration of up to 1 minute", Fix: "Write for example 10s."})
 		return
 	}
-	c.MinServerTimeout, c.MinAnswerTimeout, c.GitAnswerTimeout = timeout, 2*timeout, 2*timeout
+	c.MinServerTimeout = timeout
 }
 
 const maxServerTimeout = time.Minute

@@ -56,7 +56,7 @@ func TestStrayQuotationMarkInTokenIsReported(t *testing.T) {
 
 func TestMinTimeoutVariableIsValidatedAndApplied(t *testing.T) {
 	path := configtest.WriteFile(t, configtest.SmallFile)
-	for value, want := range map[string]time.Duration{"": 0, "10s": 10 * time.Second, "1m": time.Minute, "10": -1, "2m": -1, "-1s": -1} {
+	for value, want := range map[string]time.Duration{"": 15 * time.Second, "10s": 15 * time.Second, "1m": time.Minute, "10": -1, "2m": -1, "-1s": -1} {
 		c, err := Load(path, configtest.NewEnvironment(configtest.WithVariables(configtest.ExampleVariables, "DBBOT_MIN_TIMEOUT", value)), Need{})
 		if want < 0 {
 			if err == nil || !strings.Contains(err.Error(), "Write for example 10s.") {
@@ -64,8 +64,8 @@ func TestMinTimeoutVariableIsValidatedAndApplied(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || c.MinServerTimeout != want || c.PostgresDatabases()[0].AnswerTimeout != want {
-			t.Errorf("%q: timeout = %s, %v, want %s", value, c.MinServerTimeout, err, want)
+		if err != nil || c.PostgresDatabases()[0].AnswerTimeout != want {
+			t.Errorf("%q: timeout = %s, %v, want %s", value, c.ServerTimeout(), err, want)
 		}
 	}
 }

@@ -281,7 +281,6 @@ func (d *Demo) writeAndLoadConfig() (config.Config, error) {
 	}
 	provider := providerAddresses[s.provider]
 	redis, _ := d.process.Env("REDIS_URL") // one instance needs no Redis
-	minTimeout, _ := d.process.Env("DBBOT_MIN_TIMEOUT")
 	values := map[string]ops.Secret{
 		"ORDERS_URL":          s.databaseURL(s.readerRole, "orders"),
 		"ORDERS_OWNER_URL":    s.databaseURL(s.ownerRole, "orders"),
@@ -307,7 +306,6 @@ func (d *Demo) writeAndLoadConfig() (config.Config, error) {
 		"SHOP_SESSION_SECRET": "keyboard cat",
 		"REPOSITORY":          ops.Secret(s.repositoryDir),
 		"REDIS_URL":           ops.Secret(redis),
-		"DBBOT_MIN_TIMEOUT":   ops.Secret(minTimeout),
 	}
 	lookup := func(name string) (string, bool) {
 		if value, set := values[name]; set {

@@ -31,7 +31,7 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	limits.BlockedWarning, limits.BlockedCritical, limits.IdleWarning, limits.IdleCritical = time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
 	limits.SlotCritical, limits.SizeCritical = 1<<20, 64<<20
 	reader, err := postgres.NewReader([]postgres.Database{{
-		Target: ops.Target{Database: "orders"}, URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate, Thresholds: limits, AnswerTimeout: programtest.ServerTimeout,
+		Target: ops.Target{Database: "orders"}, URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate, Thresholds: limits,
 	}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	url := server.URL("postgres")
 	clustertest.Exec(t, url, "CREATE ROLE plain LOGIN PASSWORD '"+programtest.Password+"'")
 	reader, err := postgres.NewReader([]postgres.Database{{
-		Target: ops.Target{Database: "orders"}, URL: ops.Secret(server.URLWithLogin("plain", programtest.Password, "postgres")), Thresholds: postgres.DefaultThresholds(), AnswerTimeout: programtest.ServerTimeout,
+		Target: ops.Target{Database: "orders"}, URL: ops.Secret(server.URLWithLogin("plain", programtest.Password, "postgres")), Thresholds: postgres.DefaultThresholds(),
 	}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

@@ -2,12 +2,12 @@ package endtoend
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -73,12 +73,7 @@ func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
 // startDemo runs the demo in this process until the test ends.
 func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *demo.Demo {
 	t.Helper()
-	env := func(name string) (string, bool) {
-		if name != "DBBOT_MIN_TIMEOUT" {
-			return "", false
-		}
-		return os.LookupEnv(name)
-	}
+	env := configtest.NewEnvironment(nil)
 	d, err := c.Start(t.Context(), &terminal.Process{Env: env, Stdout: log, Stderr: log})
 	t.Cleanup(func() {
 		if _, err := d.Stop(); err != nil { // the parts only report that the test has stopped them

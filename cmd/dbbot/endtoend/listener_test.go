@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
@@ -101,6 +102,8 @@ type listener struct {
 	sockets int
 	pressed atomic.Pointer[map[string]any] // the last press of a button, as the page sent it
 
+	waitingMessages sync.Map // their timestamps; an answer that replaces one counts as a new message
+
 	mu      sync.Mutex
 	queued  map[lane][]pageEvent // unexpected events from the bot or the workspace, oldest first
 	arrived chan struct{}        // closed and replaced when a new event arrives
@@ -156,8 +159,14 @@ func (l *listener) handleEvent(event, data string) {
 	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
 	case strings.Contains(h.text(), "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
-	case strings.Contains(h.text(), "The complete answer follows."): // on a busy machine, a partial answer comes first
+	case strings.Contains(h.text(), bot.WaitingText): // it comes first if the database is distant or the machine is busy
+		if event == "message" {
+			l.waitingMessages.Store(h.Message.TS, true)
+		}
 	case event == "notice", event == "home", event == "view", (event == "message" || event == "changed") && h.Message.User == l.world.bot:
+		if _, replacesWaiting := l.waitingMessages.LoadAndDelete(h.Message.TS); replacesWaiting {
+			h.event = "message"
+		}
 		l.storeEvent(h)
 	}
 }

@@ -21,13 +21,12 @@ import (
 // connections.
 const databasesPerServer = 60
 
-// At the start, dbbot connects to all databases of one server. With the real timeouts, none of them counts as down only
+// At the start, dbbot connects to all databases of one server. None of them counts as down only
 // because it has to wait for the others.
 func TestSixtyDatabasesOnOneServerAreAllUpAtStart(t *testing.T) {
 	testkit.SkipIfShort(t)
 	server := clustertest.Start(t, map[string]string{"max_connections": "100"})
 	vars, _ := programtest.StartSlack(t, nil)
-	vars[programtest.AsProgramVariable] = programtest.WithRealTimeouts
 	file := "http: {listen: 127.0.0.1:0}\ndatabases:\n"
 	for n := range databasesPerServer {
 		name := fmt.Sprintf("db%02d", n+1)

@@ -98,7 +98,7 @@ func (w *world) env(name string) (string, bool) {
 		"ORDERS_URL": w.databases.ReaderURL("orders"), "REPORTING_URL": w.databases.ReaderURL("reporting"),
 		"ORDERS_OWNER_URL": w.databases.OwnerURL("orders"), "REPORTING_OWNER_URL": w.databases.OwnerURL("reporting"),
 		"DBBOT_STATE_URL": w.state + programtest.PrismaParameters, "REDIS_URL": w.redis, "SHOP_HEALTH": w.health,
-		"DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4), "DBBOT_MIN_TIMEOUT": os.Getenv("DBBOT_MIN_TIMEOUT"),
+		"DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4),
 	}[name]
 	if of := cmp.Or(w.shop.Variable(name), w.EmulatedServices.Env[name]); of != "" {
 		value, ok = of, true

@@ -24,7 +24,7 @@ const rolesFile = config.CredentialsDir + "/roles.sql"
 
 // findMissingRights asks the server which rights dbbot's roles lack for the new settings. The roles need not exist.
 func (s *setupRun) findMissingRights(ctx context.Context, d databaseSetup, roles ownRoles) (postgres.MissingSetup, error) {
-	database := postgres.Database{Target: d.Target(), URL: d.ownerURL, AnswerTimeout: s.cfg.MinServerTimeout}
+	database := postgres.Database{Target: d.Target(), URL: d.ownerURL, AnswerTimeout: s.cfg.ServerTimeout()}
 	reader, err := postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return postgres.MissingSetup{}, err

@@ -27,22 +27,12 @@ const AuditKey = "0123456789abcdef0123456789abcdef"
 // AsProgramVariable makes this test binary run as dbbot, for the tests that kill it.
 const AsProgramVariable = "DBBOT_TEST_AS_PROGRAM"
 
-// WithRealTimeouts is the value of AsProgramVariable for a program with the real timeouts.
-const WithRealTimeouts = "in haste"
-
-// ServerTimeout is the timeout for servers in tests, because the machine may be busy.
-const ServerTimeout = 15 * time.Second
-
 // Program has the sub-commands that the tests of this package can run. Main sets it.
 var Program terminal.Program
 
 // Main is the TestMain of a package whose tests run sub-commands.
 func Main(m *testing.M, program terminal.Program) {
 	Program = program
-	_ = os.Setenv("DBBOT_MIN_TIMEOUT", ServerTimeout.String()) // configtest and the programs of the tests read it
-	if os.Getenv(AsProgramVariable) == WithRealTimeouts {
-		_ = os.Unsetenv("DBBOT_MIN_TIMEOUT")
-	}
 	if os.Getenv(AsProgramVariable) != "" {
 		ctx, out, errs := terminal.CancelOnBrokenPipe()
 		os.Exit(Program.Run(withCrashAt(ctx), os.Args[1:], os.LookupEnv, out, errs))

@@ -167,11 +167,6 @@ func NewTerminalOrigin(why string) service.Origin {
 	return service.Origin{By: TerminalRequester, Why: why, RequestedAt: time.Now().UTC()}
 }
 
-// DatabaseTimeout is the time after which a database without an answer counts as down.
-func DatabaseTimeout(cfg config.Config) time.Duration {
-	return max(3*time.Second, cfg.MinServerTimeout)
-}
-
 // StoreURL returns the URL of a store, which may be given as the path of a folder.
 func StoreURL(store string) string {
 	if store == "" || strings.Contains(store, ":") {

@@ -29,6 +29,7 @@ const (
 	maxAttempts    = 3                      // for a request that reads
 	minRetryDelay  = 250 * time.Millisecond // before the second attempt; it doubles for each further one
 	maxRetryDelay  = 10 * time.Second       // a longer delay than this ends the attempts, because nobody in a chat waits that long
+	readTimeout    = 20 * time.Second       // for all attempts together
 	changeTimeout  = 20 * time.Second       // after this, the answer to a change counts as lost
 	maxAnswerBytes = 8 << 20                // a hundred deployments take less than a million bytes
 )
@@ -90,6 +91,9 @@ func encodeBody(body any) (contentType string, content []byte, err error) {
 }
 
 func (s *Service) readWithRetries(ctx context.Context, c apiCall) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+
 	pause := s.Pause
 	if pause == nil {
 		pause = ops.Sleep

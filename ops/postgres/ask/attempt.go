@@ -17,19 +17,17 @@ type receiveFunc func(q Query, answer []byte, err error)
 // Run runs queries over the connection, which nobody else may use meanwhile. Each query stores its own answer. An error means that
 // some answers are missing.
 func (c *Conn) Run(ctx context.Context, queries []Query) error {
-	return c.run(ctx, queries, func(stage) {}, func(q Query, answer []byte, err error) { q.Store(c, answer, err) })
+	return c.run(ctx, queries, func(q Query, answer []byte, err error) { q.Store(c, answer, err) })
 }
 
-// run does the same as Run. receive gets the answer of each query, setStage gets the stage that the read has reached. If a kept
-// connection fails before its first answer, run tries again over a new one.
-func (c *Conn) run(ctx context.Context, queries []Query, setStage func(stage), receive receiveFunc) error {
+// run does the same as Run, but receive gets the answer of each query. If a kept connection fails before its first answer,
+// run tries again over a new one.
+func (c *Conn) run(ctx context.Context, queries []Query, receive receiveFunc) error {
 	for {
-		setStage(stageDialling)
 		isKept, err := c.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		setStage(stageQuerying)
 		a := attempt{Conn: c, receive: receive, statStatementsErr: ErrNoStatStatements}
 		err = a.run(ctx, isKept, queries)
 		if err == nil && !a.hasLostPrepared {
@@ -112,27 +110,34 @@ func (a *attempt) setStatStatementsSchema(answer []byte, err error) {
 	a.Server.StatStatementsSchema = found.Schema
 }
 
-var errConnSilent = errors.New("the kept connection is silent")
+var errConnSilent = errors.New("the connection is silent")
 
-// runPipeline runs queries in one round trip. On a kept connection, the first answer must arrive within silenceTimeout.
+// runPipeline runs queries in one round trip. It returns errConnSilent if an answer takes too long.
 func (a *attempt) runPipeline(ctx context.Context, wasOpen bool, queries []Query) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	handle := a.handleAnswer
+
+	firstAnswerTimeout := a.Config.AnswerTimeout
 	if wasOpen {
-		silence := time.AfterFunc(a.silenceTimeout(), func() { cancel(errConnSilent) })
-		defer silence.Stop()
-		handle = func(q Query, answer []byte, err error) {
-			silence.Stop()
-			a.handleAnswer(q, answer, err)
-		}
+		firstAnswerTimeout = a.keptConnTimeout()
 	}
+	silence := time.AfterFunc(firstAnswerTimeout, func() { cancel(errConnSilent) })
+	defer silence.Stop()
+
 	a.sentFor = a.Server
 	p := a.session.StartPipeline(ctx)
 	a.sendQueries(p, queries)
-	if err := receiveAnswers(p, &a.prepared, queries, handle); err != nil {
-		_ = p.Close() // the error of receiveAnswers is more precise
-		return err
+	err := a.receiveAnswers(p, queries, func(q Query, answer []byte, err error) {
+		silence.Reset(a.Config.AnswerTimeout)
+		a.handleAnswer(q, answer, err)
+	})
+	if err == nil {
+		return p.Close()
 	}
-	return p.Close()
+
+	_ = p.Close() // the error of receiveAnswers is more precise
+	if errors.Is(context.Cause(ctx), errConnSilent) {
+		return errConnSilent
+	}
+	return err
 }

@@ -16,12 +16,9 @@ import (
 )
 
 const (
-	// defaultAnswerTimeout is the time after which a read returns what it knows so far. People are promised an answer within
-	// three seconds, whatever hangs. One of these seconds is for rendering the answer and for Slack.
-	defaultAnswerTimeout = 2 * time.Second
-	// wakeUpTimeout is the connect timeout for a database that its service suspends when idle.
-	wakeUpTimeout = 8 * time.Second
-	// idleConnTimeout is how long dbbot keeps an unused connection to such a database.
+	// DefaultAnswerTimeout is how long a server may be silent before it counts as down. No cold start takes that long.
+	DefaultAnswerTimeout = 15 * time.Second
+	// idleConnTimeout is how long dbbot keeps an unused connection to a database that its service suspends when idle.
 	idleConnTimeout = 10 * time.Second
 	// closeTimeout limits how long a connection may take to close.
 	closeTimeout = time.Second
@@ -33,7 +30,7 @@ const (
 type ConnConfig struct {
 	connect.Options                // with the database's name, and the configuration field that has the URL: url or migrate_url
 	SuspendsWhenIdle bool          // the service suspends the database when nobody is connected
-	AnswerTimeout    time.Duration // a read returns after this time, whatever is missing; 0 means two seconds
+	AnswerTimeout    time.Duration // for the login and for each answer; 0 means DefaultAnswerTimeout
 }
 
 // Conn is one connection to one database. It is opened when first needed and then kept. Only one read may use it at a time.
@@ -50,8 +47,10 @@ type Conn struct {
 	useLock    chan struct{}  // holds one element while somebody uses the connection
 	lastUsed   time.Time      // time of the last release
 	session    *pgconn.PgConn // nil before the first use and after a failure
+	isOpen     atomic.Bool    // session is not nil; for those who do not hold useLock
 	prepared   preparedStatements
-	wasReached atomic.Bool // the last attempt opened a network connection; with sslmode=prefer an attempt can dial twice
+	roundTrip  time.Duration // of the last pipeline, until the server had begun its transaction
+	wasReached atomic.Bool   // the last attempt opened a network connection; with sslmode=prefer an attempt can dial twice
 }
 
 // NewConn prepares a connection without I/O. The error for an invalid URL is an *ops.Error that does not contain the URL.
@@ -60,7 +59,7 @@ func NewConn(config ConnConfig) (*Conn, error) {
 	if fault != nil {
 		return nil, fault.ErrorFor("The " + config.URLSetting + " of database " + ops.PrintableName(config.DisplayName))
 	}
-	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, defaultAnswerTimeout)
+	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, DefaultAnswerTimeout)
 	c := &Conn{
 		Config: config, Driver: &address.DriverConfig("").Config, UnknownParameters: address.UnknownParameters,
 		URLSettingsSQL: connect.TransactionSettingsSQL(address.Settings), useLock: make(chan struct{}, 1),
@@ -104,7 +103,7 @@ func (c *Conn) Session() *pgconn.PgConn { return c.session }
 // RunExclusively does the same as Run once nobody else uses the connection. Errors are *ops.Error with the cause ops.ErrUnavailable.
 func (c *Conn) RunExclusively(ctx context.Context, queries []Query) error {
 	if err := c.acquire(ctx); err != nil {
-		return unavailableError(c.noAnswerError(stageQueued), err)
+		return unavailableError(c.notQueriedError(), err)
 	}
 	defer c.release()
 	if err := c.Run(ctx, queries); err != nil {
@@ -148,33 +147,22 @@ func (c *Conn) closeIfIdle() {
 	}
 }
 
-// dialTimeout is shorter than the answer timeout, so that there is time to explain why nobody answered.
-func (c *Conn) dialTimeout() time.Duration { return c.Config.AnswerTimeout * 3 / 4 }
-
-// silenceTimeout is the time after which dbbot replaces a kept connection that does not answer. Firewalls drop idle connections
-// silently, and a healthy server begins to answer within milliseconds.
-func (c *Conn) silenceTimeout() time.Duration { return c.Config.AnswerTimeout / 2 }
-
-// connectTimeout limits an attempt to connect. A suspended database needs time to wake up. The attempt goes on even if nobody
-// waits for the answer any more, so that the next read finds the database awake.
-func (c *Conn) connectTimeout() time.Duration {
-	if c.Config.SuspendsWhenIdle {
-		return wakeUpTimeout
-	}
-	return c.dialTimeout()
-}
+// keptConnTimeout is the time after which dbbot replaces a kept connection that does not answer. Firewalls drop idle
+// connections silently, and a healthy server begins to answer after one round trip.
+func (c *Conn) keptConnTimeout() time.Duration { return c.Config.AnswerTimeout / 5 }
 
 // Connect opens the connection if it is not open yet. wasOpen reports whether it was.
 func (c *Conn) Connect(ctx context.Context) (wasOpen bool, err error) {
 	if c.session != nil && !c.session.IsClosed() {
 		return true, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.connectTimeout())
+	ctx, cancel := context.WithTimeout(ctx, c.Config.AnswerTimeout)
 	defer cancel()
-	c.Driver.ConnectTimeout = c.connectTimeout()
+	c.Driver.ConnectTimeout = c.Config.AnswerTimeout
 	c.wasReached.Store(false)
 	c.prepared = preparedStatements{}
 	c.session, err = pgconn.ConnectConfig(ctx, c.Driver)
+	c.isOpen.Store(err == nil)
 	if err == nil {
 		c.Server.Version = c.session.ParameterStatus("server_version")
 	}
@@ -190,4 +178,5 @@ func (c *Conn) Close() {
 	defer cancel()
 	_ = c.session.Close(ctx) // the connection may be broken, so closing it may fail
 	c.session = nil
+	c.isOpen.Store(false)
 }

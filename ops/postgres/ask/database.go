@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -37,7 +39,26 @@ func NewClient(log *slog.Logger) *Client {
 // databaseServer is what the databases of one server share.
 type databaseServer struct {
 	readSlots     *semaphore.Weighted // each running read holds one
+	finishedReads atomic.Int64        // only those that got an answer
 	databaseCount int
+}
+
+// waitForTurn waits for a slot as long as the server answers other reads. If none ends within timeout, the read goes on
+// without a slot, so that databases that hang do not hide the state of the others.
+func (s *databaseServer) waitForTurn(ctx context.Context, timeout time.Duration) (release func()) {
+	for {
+		finishedBefore := s.finishedReads.Load()
+		waitCtx, cancel := context.WithTimeout(ctx, timeout)
+		err := s.readSlots.Acquire(waitCtx, 1)
+		cancel()
+
+		switch {
+		case err == nil:
+			return func() { s.readSlots.Release(1) }
+		case ctx.Err() != nil, s.finishedReads.Load() == finishedBefore:
+			return func() {}
+		}
+	}
 }
 
 type Database struct {
@@ -153,10 +174,16 @@ func (d *Database) acquire(ctx context.Context, role Role) (conn *Conn, release 
 			spare.Close()
 			d.spareConns <- spare
 		}
-		if _, err := spare.Connect(ctx); err == nil {
+		_, err := spare.Connect(ctx)
+		if err == nil {
 			return spare, releaseSpare, nil
 		}
+
+		fault := spare.ExplainError(err)
 		releaseSpare()
+		if isTimeout(err) && !d.Reader.isOpen.Load() { // another login would wait as long again
+			return nil, nil, fault
+		}
 		return d.Reader, releaseReader, d.Reader.acquire(ctx)
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// StatementTimeout limits each query, so that a slow query leaves time for the others within the answer timeout.
+	// StatementTimeout limits each query, so that dbbot adds little load to a server in trouble.
 	StatementTimeout = time.Second
 	// LockTimeout limits how long a query waits for a locked table. Only the migration history can be locked; the other
 	// queries read nothing that a lock protects.
 	LockTimeout = 300 * time.Millisecond
 	// idleInTransactionTimeout makes the server end dbbot's transaction if this process stops in the middle of it.
-	idleInTransactionTimeout = defaultAnswerTimeout + drainTimeout
+	idleInTransactionTimeout = 10 * time.Second
 )
 
 // transactionSettingsSQL sets the settings for one transaction only. A pooler would refuse them at the start of a session, or
@@ -96,22 +96,25 @@ func addDbbotComment(sql string) string { return strings.Replace(sql, " ", " /* 
 
 // receiveAnswers sends what is buffered and receives the parts in order. handle gets the answer or the error of each query. An
 // error of receiveAnswers itself means that the connection is lost or that the transaction did not begin.
-func receiveAnswers(p *pgconn.Pipeline, prepared *preparedStatements, queries []Query, handle receiveFunc) error {
+func (c *Conn) receiveAnswers(p *pgconn.Pipeline, queries []Query, handle receiveFunc) error {
+	sentAt := time.Now()
 	if err := p.Flush(); err != nil {
 		return err
 	}
-	_, fault, err := receivePart(p, prepared)
+	_, fault, err := receivePart(p, &c.prepared)
 	if err != nil || fault != nil {
 		return errors.Join(err, fault)
 	}
+	c.roundTrip = time.Since(sentAt)
+
 	for _, q := range queries {
-		answer, fault, err := receivePart(p, prepared)
+		answer, fault, err := receivePart(p, &c.prepared)
 		if err != nil {
 			return err
 		}
 		handle(q, answer, fault)
 	}
-	_, fault, err = receivePart(p, prepared)
+	_, fault, err = receivePart(p, &c.prepared)
 	return errors.Join(err, fault)
 }
 

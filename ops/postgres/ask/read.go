@@ -14,34 +14,27 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// drainTimeout limits how long a read may go on after its answer timeout. If dbbot broke the read off, it would lose the
-// connection, which may be the last free slot. The limit is longer than the statement timeouts of all sections that were ever
-// slow.
-const drainTimeout = 8 * time.Second
+// readTimeout ends a read that never gets its turn, or whose server answers very slowly.
+const readTimeout = 2 * time.Minute
 
 type Read struct {
-	start        time.Time
-	done         chan struct{}
-	conn         *Conn // knows the timeouts
-	notReadFault *ops.Error
+	done chan struct{}
 
-	mu           sync.Mutex // guards what the queries store, too
-	down         *ops.Error
-	took         time.Duration
-	connectStart time.Time // when the read first asked the server for a connection
-	lastAnswerAt time.Time // zero if there is no answer yet
-	isAbandoned  bool      // the only caller has returned with the answers, which must not change any more
+	mu          sync.Mutex // guards what the queries store, too
+	outcome     Outcome
+	isAbandoned bool // the only caller has returned with the answers, which must not change any more
 }
 
 type Outcome struct {
 	Start      time.Time
-	Took       time.Duration // until the last query was answered, or until the timeout
-	Incomplete bool          // the timeout came first: some answers may be missing
+	Took       time.Duration // until the last query was answered, or until the caller stopped waiting
+	RoundTrip  time.Duration // of the network, without the login and the queries
+	Incomplete bool          // the caller stopped waiting first: some answers may be missing
 	Down       *ops.Error    // why the database could not be read at all; nil if it answered
 }
 
-// Run runs queries in one round trip. It never fails, and never takes longer than the answer timeout or ctx: a query without an
-// answer stores a fault. dbbot still receives later answers and drops them, so that the connection survives a few slow queries.
+// Run runs queries in one round trip. It never fails: a query without an answer stores a fault. If ctx ends first, dbbot
+// still receives the answers and drops them. Otherwise it would lose the connection, which may be the last free slot.
 func (d *Database) Run(ctx context.Context, role Role, queries []Query) Outcome {
 	r := d.StartRead(role, queries, func(Outcome) {})
 	defer r.updateUnlessAbandoned(func() { r.isAbandoned = true })
@@ -51,8 +44,8 @@ func (d *Database) Run(ctx context.Context, role Role, queries []Query) Outcome 
 // StartRead runs queries in the background, because the caller may return early and others may join. No two queries store their
 // answers at the same time. StartRead calls finish at the end, before those who await the read return.
 func (d *Database) StartRead(role Role, queries []Query, finish func(Outcome)) *Read {
-	r := &Read{start: time.Now(), done: make(chan struct{}), conn: d.Reader, notReadFault: d.Reader.noAnswerError(stageWaiting)}
-	r.down = r.notReadFault
+	outcome := Outcome{Start: time.Now(), Incomplete: true, Down: d.Reader.notQueriedError()}
+	r := &Read{done: make(chan struct{}), outcome: outcome}
 	storeFault(queries, NotReadError())
 	d.client.activeReads.Add(1)
 	go func() {
@@ -60,10 +53,10 @@ func (d *Database) StartRead(role Role, queries []Query, finish func(Outcome)) *
 		defer close(r.done)
 		defer d.recoverPanic(r.setDown)
 		defer r.updateUnlessAbandoned(func() {
-			r.took = time.Since(r.start)
-			finish(Outcome{Start: r.start, Took: r.took, Down: r.down})
+			r.outcome.Took, r.outcome.Incomplete = time.Since(r.outcome.Start), false
+			finish(r.outcome)
 		})
-		ctx, cancel := context.WithTimeout(d.client.lifetime, r.conn.Config.AnswerTimeout+drainTimeout)
+		ctx, cancel := context.WithTimeout(d.client.lifetime, readTimeout)
 		defer cancel()
 		d.runAsPermitted(ctx, r, role, queries)
 	}()
@@ -90,47 +83,23 @@ func (d *Database) recoverPanic(setFault func(*ops.Error)) {
 	setFault(&ops.Error{Message: explained.Message, Hint: explained.Hint})
 }
 
-func (r *Read) setDown(fault *ops.Error) { r.updateUnlessAbandoned(func() { r.down = fault }) }
+func (r *Read) setDown(fault *ops.Error) { r.updateUnlessAbandoned(func() { r.outcome.Down = fault }) }
 
-// Await returns when the read has finished, when the answer timeout is over or when ctx ends. Before, it calls copyAnswers while no
-// query stores its answer.
+// Await returns when the read has finished or when ctx ends. Before, it calls copyAnswers while no query stores its answer.
 func (r *Read) Await(ctx context.Context, copyAnswers func()) Outcome {
 	select {
 	case <-r.done:
-	case <-time.After(time.Until(r.answerTimeoutStart().Add(r.conn.Config.AnswerTimeout))):
 	case <-ctx.Done():
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	copyAnswers()
-	outcome := Outcome{Start: r.start, Took: r.took, Down: r.down}
-	if r.took == 0 {
-		outcome.Took, outcome.Incomplete = time.Since(r.start), true
-		if r.down != nil && time.Since(r.connectStart) < r.conn.dialTimeout() { // the server still has time to answer
-			outcome.Down = r.notReadFault
-		}
-		if r.down == nil && time.Since(r.lastAnswerAt) > maxAnswerGap {
-			outcome.Down = r.conn.stoppedAnsweringError()
-		}
+	outcome := r.outcome
+	if outcome.Incomplete {
+		outcome.Took = time.Since(outcome.Start)
 	}
 	return outcome
-}
-
-// maxAnswerGap is the longest time between two answers of a working server, because it ends each query after StatementTimeout.
-const maxAnswerGap = StatementTimeout + 300*time.Millisecond
-
-// answerTimeoutStart is the time from which the answer timeout counts. Somebody who joins while other databases of the server are
-// read first waits for the full time again.
-func (r *Read) answerTimeoutStart() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case time.Since(r.start) < r.conn.Config.AnswerTimeout:
-		return r.start
-	case r.connectStart.IsZero():
-		return time.Now()
-	}
-	return r.connectStart
 }
 
 // updateUnlessAbandoned makes a change, unless the caller has returned with the answers already.
@@ -172,28 +141,34 @@ func (d *Database) splitByPermission(queries []Query) (permitted, denied []Query
 
 func (d *Database) runQueries(ctx context.Context, r *Read, role Role, queries []Query) {
 	defer d.recoverPanic(r.setDown)
-	if d.server.readSlots.Acquire(ctx, 1) != nil {
-		return // the outcome says already that dbbot had no time for this database
-	}
-	defer d.server.readSlots.Release(1)
-	r.updateUnlessAbandoned(func() { r.down, r.connectStart = d.Reader.noAnswerError(stageQueued), time.Now() })
+	endTurn := d.server.waitForTurn(ctx, d.Reader.Config.AnswerTimeout)
+	defer endTurn()
+
 	conn, release, err := d.acquire(ctx, role)
+	if fault, isDown := errors.AsType[*ops.Error](err); isDown {
+		r.setDown(fault)
+	}
 	if err != nil {
 		return
 	}
 	defer release()
+	if ctx.Err() != nil {
+		return // the outcome says already that the database was not read
+	}
+
 	answerCount := 0
-	setStage := func(reached stage) { r.setDown(conn.noAnswerError(reached)) }
-	err = conn.run(ctx, queries, setStage, func(q Query, answer []byte, err error) {
+	err = conn.run(ctx, queries, func(q Query, answer []byte, err error) {
 		answerCount++
 		r.updateUnlessAbandoned(func() {
-			r.down, r.lastAnswerAt = nil, time.Now()
+			r.outcome.Down, r.outcome.RoundTrip = nil, conn.roundTrip
 			d.storeAnswer(conn, q, answer, err)
 		})
 	})
 	if err != nil {
-		r.updateUnlessAbandoned(func() { d.storeReadError(r, queries[answerCount:], err) })
+		r.updateUnlessAbandoned(func() { d.storeReadError(r, conn, queries[answerCount:], err) })
+		return
 	}
+	d.server.finishedReads.Add(1)
 }
 
 // storeAnswer passes an answer to its query, and remembers whether the reading role may run such queries. It drops an
@@ -212,15 +187,19 @@ func (d *Database) storeAnswer(conn *Conn, q Query, answer []byte, err error) {
 	}
 }
 
-// storeReadError stores why the connection failed: for the whole database if it had not answered yet, otherwise for the queries
-// without an answer.
-func (d *Database) storeReadError(r *Read, unanswered []Query, err error) {
-	fault := d.Reader.ExplainError(err)
-	if r.down != nil {
-		r.down = fault
-	} else {
+// storeReadError stores why the connection failed: for the whole database if it had not answered yet or hangs, otherwise for
+// the queries without an answer.
+func (d *Database) storeReadError(r *Read, conn *Conn, unanswered []Query, err error) {
+	fault := conn.ExplainError(err)
+	switch {
+	case r.outcome.Down != nil:
+		r.outcome.Down = fault
+	case errors.Is(err, errConnSilent):
+		r.outcome.Down = conn.stoppedAnsweringError()
+	default:
 		storeFault(unanswered, &ops.Error{Message: "not read: the connection was lost", Hint: fault.Hint, Cause: err})
 	}
+
 	wasClosed := d.client.lifetime.Err() != nil
 	if !wasClosed {
 		d.Log.Warn("database not read", "database", d.Reader.Config.DisplayName, "sections", len(unanswered), "error", ops.Redact(err.Error()))
@@ -230,15 +209,17 @@ func (d *Database) storeReadError(r *Read, unanswered []Query, err error) {
 func (d *Database) runDeniedAsOwner(ctx context.Context, r *Read, queries []Query) {
 	setFault := func(fault *ops.Error) { r.updateUnlessAbandoned(func() { storeFault(queries, fault) }) }
 	defer d.recoverPanic(setFault)
-	if len(queries) == 0 || d.server.readSlots.Acquire(ctx, 1) != nil {
+	if len(queries) == 0 {
 		return
 	}
-	defer d.server.readSlots.Release(1)
+	endTurn := d.server.waitForTurn(ctx, d.Owner.Config.AnswerTimeout)
+	defer endTurn()
+
 	if d.Owner.acquire(ctx) != nil {
 		return
 	}
 	defer d.releaseKept(d.Owner)
-	err := d.Owner.run(ctx, queries, func(stage) {}, func(q Query, answer []byte, err error) {
+	err := d.Owner.run(ctx, queries, func(q Query, answer []byte, err error) {
 		r.updateUnlessAbandoned(func() { q.Store(d.Owner, answer, err) })
 	})
 	if err != nil {

@@ -12,10 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
-// backendReadTimeout limits the reading of one session. It is longer than the answer timeout, because a running status read may
-// still use the connection, and that read is slow during an incident.
-const backendReadTimeout = 5 * time.Second
-
 // Signaller reads and signals sessions over the connections of a Reader.
 type Signaller struct {
 	reader *postgres.Reader
@@ -132,7 +128,5 @@ func (b *Backend) convertTimesToUTC() {
 // runQueriesOn runs queries over one connection, in one round trip. Each query stores its own answer or fault. An error means
 // that some answers are missing.
 func runQueriesOn(ctx context.Context, conn *ask.Conn, queries ...postgres.Query) error {
-	ctx, cancel := context.WithTimeout(ctx, backendReadTimeout)
-	defer cancel()
 	return conn.RunExclusively(ctx, postgres.BindQueries(&postgres.Server{User: conn.Driver.User}, queries...))
 }

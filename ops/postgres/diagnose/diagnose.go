@@ -21,9 +21,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
-// diagnoseTimeout limits a whole diagnosis. The steps that were finished by then are shown.
-const diagnoseTimeout = 1900 * time.Millisecond
-
 // Diagnoser diagnoses the databases of a Reader, and addresses that people type.
 type Diagnoser struct {
 	reader *postgres.Reader
@@ -49,7 +46,7 @@ type Step struct {
 }
 
 // Diagnose connects to a database anew, step by step, and says which step fails. It never fails itself, and never takes longer
-// than two seconds or ctx.
+// than the answer timeout or ctx.
 func (d *Diagnoser) Diagnose(ctx context.Context, name string) Diagnosis {
 	database, conns, fault := d.reader.FindDatabase(name)
 	if fault != nil {
@@ -65,9 +62,9 @@ func (d *Diagnoser) Diagnose(ctx context.Context, name string) Diagnosis {
 }
 
 // runDiagnosis runs check with a new connection. A connection that is open already may work long after the server has
-// stopped accepting new ones.
+// stopped accepting new ones. The steps that were finished within the answer timeout are shown.
 func runDiagnosis(ctx context.Context, target ops.Target, l *ask.Conn, check func(context.Context, *diagnosisRun)) Diagnosis {
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.Config.AnswerTimeout)
 	defer cancel()
 	start := time.Now()
 	run := &diagnosisRun{Conn: l.CloneUnconnected()}

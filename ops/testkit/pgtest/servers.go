@@ -26,7 +26,7 @@ import (
 // depend on the version run, once for each folder. Otherwise, all tests run with one version.
 const binariesVariable = "DBBOT_POSTGRES_BINARIES"
 
-// AnswerTimeout replaces the two seconds of a read in tests that are not about time, so that they pass on a busy machine.
+// AnswerTimeout is for tests that are not about time. It is longer than the default, because the machine may be busy.
 const AnswerTimeout = 20 * time.Second
 
 // Tests run in parallel. Each uses a server alone, because it reads the state of the whole server. Later tests reuse the

@@ -29,13 +29,10 @@ databases:
     url: ${DATABASE_URL}
 `
 
-// NewEnvironment returns an environment with these variables, and with the timeout that this process has for busy machines.
+// NewEnvironment returns an environment with these variables.
 func NewEnvironment(vars map[string]string) func(name string) (value string, set bool) {
 	return func(name string) (string, bool) {
 		value, set := vars[name]
-		if !set && name == "DBBOT_MIN_TIMEOUT" {
-			return os.LookupEnv(name)
-		}
 		return value, set
 	}
 }

@@ -1,0 +1,140 @@
+package bot
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+const (
+	// AnswerTimeout is the only deadline of a question or a plan. Slack needs just the ack within three seconds.
+	AnswerTimeout = 2 * time.Minute
+	// abandonDelay follows the deadline. Work that respects its context returns what it knows within this time.
+	abandonDelay = time.Second
+	// waitingDelay is how long people wait for an answer before they see what dbbot has, or what it is doing.
+	waitingDelay = 2 * time.Second
+	// minWaitingDelay applies if the time has passed before the work begins, so that a quick answer is the only message.
+	minWaitingDelay = 300 * time.Millisecond
+
+	// WaitingText begins a sentence of every message that a complete answer follows.
+	WaitingText = "dbbot is still"
+)
+
+// showProgress is the one way in which dbbot lets people wait: after waitingDelay they see the reports that partial has,
+// or else waitingText. The caller must call stop before it sends the answer.
+func (i *interaction) showProgress(partial *command.PartialAnswer, waitingText answer.Text) (stop func()) {
+	if i.sendWaitingMessage == nil {
+		return func() {}
+	}
+
+	ctx, cancel := context.WithCancel(i.ctx)
+	var sender sync.WaitGroup
+	sender.Go(func() {
+		_ = CatchPanic(i.log, func() error { // the answer does not depend on these messages
+			i.sendWaitingMessages(ctx, partial, waitingText)
+			return nil
+		})
+	})
+	return func() {
+		cancel()
+		sender.Wait()
+	}
+}
+
+// sendWaitingMessages sends at most two, because Slack cannot replace every message.
+func (i *interaction) sendWaitingMessages(ctx context.Context, partial *command.PartialAnswer, waitingText answer.Text) {
+	if !ops.Sleep(ctx, max(time.Until(i.receivedAt.Add(waitingDelay)), minWaitingDelay)) {
+		return
+	}
+
+	select {
+	case <-partial.HasReport():
+	default:
+		i.sendView(i.sendWaitingMessage, answer.View{Lead: waitingText})
+		select {
+		case <-partial.HasReport():
+		case <-ctx.Done():
+		}
+		if !ops.Sleep(ctx, waitingDelay) {
+			return
+		}
+	}
+
+	note := answer.PlainText(WaitingText + " reading. The complete answer follows.")
+	i.sendView(i.sendWaitingMessage, partial.BuildView().WithNotes(note))
+}
+
+// runWithDeadline stops waiting for a question or a plan after the interaction's deadline, even if it ignores its context.
+// The error then has timeoutText.
+func runWithDeadline[T any](i *interaction, timeoutText string, run func() (T, error)) (T, error) {
+	var none T
+	select {
+	case i.bot.answerSlots <- struct{}{}:
+	default:
+		return none, errBusy
+	}
+
+	var result T
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { <-i.bot.answerSlots }()
+		result, err = catchPanicWithResult(i.log, run)
+	}()
+
+	deadline, _ := i.ctx.Deadline()
+	select {
+	case <-done:
+	case <-time.After(time.Until(deadline) + abandonDelay):
+		return none, newTimeoutError(timeoutText, context.DeadlineExceeded)
+	}
+
+	_, isExplained := errors.AsType[*ops.Error](err)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) && (!isExplained || i.ctx.Err() != nil):
+		return result, newTimeoutError(timeoutText, err)
+	case errors.Is(err, context.Canceled):
+		return result, errStopping
+	}
+	return result, err
+}
+
+// replyPrivately replaces the waiting message if there is one that Slack can replace. Otherwise it sends a new message.
+func (i *interaction) replyPrivately(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+	if i.waitingMessage != nil {
+		return i.bot.Responder.ReplaceMessage(ctx, who, *i.waitingMessage, post)
+	}
+	return i.bot.Responder.ReplyPrivately(ctx, who, to, post)
+}
+
+// replyWhileWaiting sends the waiting message of a command, and remembers how to replace it. Slack cannot replace the
+// private reply to a mention. After a click, it would replace the message with the button.
+func (i *interaction) replyWhileWaiting(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+	isWrittenToBot := to.IsDirectMessage && to.ResponseURL == "" && i.bot.Messenger != nil
+	if isWrittenToBot && i.waitingMessage == nil {
+		destination := Destination{Channel: who.User, Thread: to.Thread}
+		posted, err := i.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), post)
+		if err == nil {
+			i.waitingMessage = &Location{Team: to.Team, Channel: posted.Channel, MessageTimestamp: posted.Timestamp}
+		}
+		return err
+	}
+
+	err := i.replyPrivately(ctx, who, to, post)
+	if isSlashCommand := to.ResponseURL != "" && to.MessageTimestamp == ""; isSlashCommand {
+		i.waitingMessage = &to // where Slack ignores replace_original for a command, the answer appears below
+	}
+	return err
+}
+
+// replaceWhileWaiting shows the waiting message in place of the answer whose button was pressed.
+func (i *interaction) replaceWhileWaiting(ctx context.Context, who ops.PersonID, at Location, post Post) error {
+	i.waitingMessage = &at
+	return i.replyPrivately(ctx, who, at, post)
+}

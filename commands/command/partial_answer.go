@@ -1,0 +1,69 @@
+package command
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// PartialAnswer collects the reports of a question while it runs. If the question takes long, the bot shows them, so that
+// a database that hangs does not hold up the others. Its methods are safe for concurrent use.
+type PartialAnswer struct {
+	targets   []ops.Target
+	hasReport chan struct{}
+
+	mu           sync.Mutex
+	question     ReportQuestion
+	buildReports map[ops.Target]func() Report
+}
+
+func NewPartialAnswer(targets []ops.Target) *PartialAnswer {
+	return &PartialAnswer{targets: targets, hasReport: make(chan struct{}), buildReports: map[ops.Target]func() Report{}}
+}
+
+// SetReport stores what is known about a database. Most questions end before anybody sees it, so buildReport runs only on
+// demand. SetReport does nothing if p is nil.
+func (p *PartialAnswer) SetReport(question ReportQuestion, target ops.Target, buildReport func() Report) {
+	if p == nil {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.buildReports) == 0 {
+		close(p.hasReport)
+	}
+	p.question, p.buildReports[target] = question, buildReport
+}
+
+// HasReport returns a channel that is closed when the first report arrives.
+func (p *PartialAnswer) HasReport() <-chan struct{} { return p.hasReport }
+
+// BuildView returns a short answer without buttons. It needs at least one report.
+func (p *PartialAnswer) BuildView() answer.View {
+	p.mu.Lock()
+	question, buildReports := p.question, maps.Clone(p.buildReports)
+	p.mu.Unlock()
+
+	reports := ops.Map(p.targets, func(target ops.Target) Report {
+		if buildReport, isRead := buildReports[target]; isRead {
+			return buildReport()
+		}
+		unread := &ops.Error{Message: "not read yet", Cause: postgres.ErrNotQueried}
+		return Report{ReportHeader: postgres.ReportHeader{Target: target, At: time.Now(), Down: unread}}
+	})
+	return WithoutButtons(*question.ViewOfSeveral("", reports).Short)
+}
+
+// ReadReports reads the targets in parallel, and adds each report to the asker's partial answer when it arrives.
+func (rq ReportQuestion) ReadReports(asker Asker, targets []ops.Target, read func(ops.Target) Report) []Report {
+	return ops.MapParallel(targets, func(target ops.Target) Report {
+		report := read(target)
+		asker.PartialAnswer.SetReport(rq, target, func() Report { return report })
+		return report
+	})
+}
