@@ -45,7 +45,7 @@ import (
 //	the shop runs 200 times: SQL             30 minutes pass since the changes
 //	{shop} in any text is what its database is called on the server, {slow} the id of its slowest statement, {today} the date,
 //	{copy} the newest copy of the database trial
-//	2 days pass for "backup shop"            a minute begins | the clock stands still
+//	2 days pass for "backup shop"            a minute begins | the clock stands still         the databases are suspended
 //
 // Lines that begin with four spaces go on with the text above. "…" stands for anything, on one line or several. A text is
 // what a person sees, without the buttons. Details changes an answer ("again"), and Show plan brings a new private message.
@@ -134,6 +134,8 @@ type conversation struct {
 
 	sessions  map[string]*transaction
 	stateConn *pgx.Conn // pollState opens it
+
+	suspendDatabases func() // set by playAfterInit
 }
 
 type stepKind struct {
@@ -175,6 +177,7 @@ var stepKinds = []stepKind{
 	{regexp.MustCompile(`^(\d+) minutes pass since the changes$`), func(c *conversation, w []string) { c.backdateChanges(w[1]) }},
 	{regexp.MustCompile(`^the shop says (.*?) to: (.*)$`), func(c *conversation, w []string) { c.expectShopValue(w[1], w[2]) }},
 	{regexp.MustCompile(`^(\d+ \w+) pass for "(.*)"$`), func(c *conversation, w []string) { c.backdateTask(w[2], w[1]) }},
+	{regexp.MustCompile(`^the databases are suspended$`), func(c *conversation, _ []string) { c.suspendDatabases() }},
 	{regexp.MustCompile(`^the clock stands still$`), func(c *conversation, _ []string) { c.stopClock() }},
 	{regexp.MustCompile(`^minutes pass until (.*)$`), func(c *conversation, w []string) { c.advanceUntilAlarmState(w[1]) }},
 	{regexp.MustCompile(`^an hour passes$`), func(c *conversation, _ []string) { c.advanceClock(time.Hour) }},

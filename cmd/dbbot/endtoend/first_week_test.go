@@ -7,8 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -24,8 +26,24 @@ func TestFirstWeekAfterInitWorksOnEachKindOfServer(t *testing.T) {
 			t.Parallel()
 			production := start(t)
 			createPrismaTables(t, production)
-			liveFirstWeek(t, production, startStaging(t, production, start))
+			playAfterInit(t, "story.txt", hosted.NeonColdStart, production, startStaging(t, production, start))
 		})
+	}
+}
+
+func TestTeamMigratesAndBacksUpADistantDatabaseThatStartsCold(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	production := hosted.StartNeon(t)
+	createPrismaTables(t, production)
+	staging := production.StartNeonBranch(t, "staging")
+	production.Network.SetRoundTripTime(150 * time.Millisecond)
+	staging.Network.SetRoundTripTime(150 * time.Millisecond)
+
+	findings := playAfterInit(t, "distance.txt", 5*time.Second, production, staging)
+
+	if strings.Count(findings, postgres.DistanceAdvice) != 2 {
+		t.Errorf("dbbot check:\n%s\nwant the advice of a nearer region for both databases", findings)
 	}
 }
 
@@ -41,15 +59,16 @@ func startStaging(t *testing.T, production hosted.Server, start func(testing.TB)
 }
 
 // suspendNeonBranches lets the next program of dbbot meet a cold start.
-func suspendNeonBranches(servers ...hosted.Server) {
+func suspendNeonBranches(coldStart time.Duration, servers ...hosted.Server) {
 	for _, server := range servers {
 		if server.Network != nil {
-			server.Network.Suspend(hosted.NeonColdStart)
+			server.Network.Suspend(coldStart)
 		}
 	}
 }
 
-func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
+// playAfterInit sets both databases up with dbbot init, plays a story, and returns what dbbot check prints afterwards.
+func playAfterInit(t *testing.T, story string, coldStart time.Duration, production, staging hosted.Server) string {
 	w, _ := emptyWorld(t, programtest.TakeDatabases(t))
 	w.EmulatedServices.Env = nil
 	w.shop = programtest.Shop{Dir: t.TempDir(), URL: production.OwnerURL()}
@@ -60,7 +79,7 @@ func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
 		vars[name], _ = w.env(name)
 	}
 	setUp := func(server hosted.Server, replies []programtest.Reply, flags ...string) {
-		suspendNeonBranches(production, staging)
+		suspendNeonBranches(coldStart, production, staging)
 		vars["DIRECT_URL"] = server.OwnerURL()
 		if server.Owner == "app" { // it may not create roles
 			vars["DIRECT_URL"] = server.SuperuserURL()
@@ -83,18 +102,20 @@ func liveFirstWeek(t *testing.T, production, staging hosted.Server) {
 	w.file = filepath.Join(dir, "free_port.yml") // another program of this machine may use the default port
 	programtest.WriteFile(t, w.file, string(written)+`http: {listen: "127.0.0.1:0"}`)
 
-	suspendNeonBranches(production, staging)
+	suspendNeonBranches(coldStart, production, staging)
 	w.startWithStoppedClock(t)
 	w.serve(t, w.openListener(t, "U0ANA"), 2)
 	c := &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}
-	c.playFile("testdata/first_week/story.txt")
+	c.suspendDatabases = func() { suspendNeonBranches(coldStart, production, staging) }
+	c.playFile("testdata/first_week/" + story)
 	c.expectNoMoreMessages()
 
-	suspendNeonBranches(production, staging)
+	suspendNeonBranches(coldStart, production, staging)
 	code, findings, errs := programtest.Run(t, vars, "check", "-c", w.file)
 	if code != 0 || strings.Count(findings, "  warning  ") != strings.Count(findings, "  warning   not encrypted") {
 		t.Errorf("dbbot check: exit %d, want no warning except about encryption:\n%s%s", code, findings, errs)
 	}
+	return findings
 }
 
 const (
