@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
@@ -82,8 +83,34 @@ func (t tableCopy) copyAndCommit(ctx context.Context, conn *pgx.Conn, rows io.Re
 	if t.freezesRows {
 		sql = "TRUNCATE ONLY " + t.table + "; " + t.copySQL + " WITH (FREEZE)"
 	}
-	tag, err := conn.PgConn().CopyFrom(ctx, rows, t.settingsSQL+sql)
+
+	source := &detachableReader{source: rows}
+	defer source.detach()
+	tag, err := conn.PgConn().CopyFrom(ctx, source, t.settingsSQL+sql)
 	return tag.RowsAffected(), err
+}
+
+// detachableReader protects its source from the driver's goroutine, which may still read after a lost connection has
+// ended CopyFrom.
+type detachableReader struct {
+	mu     sync.Mutex
+	source io.Reader // nil after detach
+}
+
+func (d *detachableReader) Read(p []byte) (int, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.source == nil {
+		return 0, io.ErrClosedPipe
+	}
+	return d.source.Read(p)
+}
+
+// detach waits for a running Read, and lets later ones fail.
+func (d *detachableReader) detach() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.source = nil
 }
 
 // copyLargeTable copies frozen rows in conn until another session has nothing to do. Then it commits, because other sessions cannot
