@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -24,7 +25,6 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
-	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
@@ -129,7 +130,10 @@ func TestTickStoresAlarmsForTwoHundredHangingDatabases(t *testing.T) {
 func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status {
-		return postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()}, MigrationTool: "golang-migrate"}
+		return postgres.Status{
+			ReportHeader:     postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()},
+			MigrationHistory: postgres.Reading[any]{Value: migrate.History{Tool: migrate.GolangMigrate}},
+		}
 	}
 	findings, fault := []ops.Finding{{Topic: ops.Topic{Title: "Release of web"}, Summary: "1f0c3ab is live, but 0002_step has not run"}}, error(nil)
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}}

@@ -38,12 +38,52 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 	}
 }
 
+// Migrations build on ops/postgres, so its callers pass the query of the migration history.
+func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
+	t.Parallel()
+	importsByPackage := map[string][]string{}
+	for file, imports := range importsOfAll(t) {
+		from := filepath.ToSlash(filepath.Dir(file))
+		for _, path := range imports {
+			to, isInternal := strings.CutPrefix(path, "github.com/dbbot/dbbot/")
+			if isInternal && !strings.HasSuffix(file, "_test.go") {
+				importsByPackage[from] = append(importsByPackage[from], to)
+			}
+		}
+	}
+
+	for from := range importsByPackage {
+		if groupOf(from) != "ops/postgres" {
+			continue
+		}
+		for _, to := range listDependencies(importsByPackage, from) {
+			if groupOf(to) == "ops/migrate" {
+				t.Errorf("%s depends on %s, which builds on it", from, to)
+			}
+		}
+	}
+}
+
+// listDependencies returns a package, and all packages that it imports directly or indirectly.
+func listDependencies(importsByPackage map[string][]string, from string) []string {
+	found := []string{from}
+	for i := 0; i < len(found); i++ {
+		for _, to := range importsByPackage[found[i]] {
+			if !slices.Contains(found, to) {
+				found = append(found, to)
+			}
+		}
+	}
+	return found
+}
+
 // commandPackages are the packages of commands from the bottom up. Each may import those before it. Package commands
 // itself lists all commands.
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/rows", "commands/releases", "commands/incidents",
-	"commands/causes", "commands/limits", "commands/weekly", "commands/queries", "commands/overview", "commands",
+	"commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly", "commands/queries",
+	"commands/overview", "commands",
 }
 
 // purePackages contact no other system. All packages under ops may import them.
@@ -202,7 +242,7 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"ops/statedb", "ops/postgres/connect", false, false},
 		{"ops/statedb", "ops/postgres", false, true},
 		{"ops/redis", "ops/coordination", false, true},
-		{"ops/postgres", "ops/migrate", false, false},
+		{"ops/backup", "ops/migrate", false, false},
 		{"ops/postgres", "ops/migrate/apply", false, true},
 		{"ops/statedb", "ops/approval", false, false},
 		{"ops/statedb", "ops/job", false, true},

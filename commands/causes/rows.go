@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 )
 
 const maxDefinitionRunes = 200

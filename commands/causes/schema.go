@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 )
 
 // splitQualifiedName splits "auth.users". A name without a schema is expected in public.

@@ -53,8 +53,9 @@ func (t Tools) ObserveStatus(s postgres.Status) []alarm.Observation {
 	}
 
 	observations = append(observations, t.observeFailingStatements(s.Target, withoutOwnRule))
-	if s.MigrationTool != "" && s.MigrationHistory.Fault == nil {
-		observations = append(observations, observeMigrations(s))
+	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
+	if hasHistory && s.MigrationHistory.Fault == nil {
+		observations = append(observations, observeMigrations(s.Target, history))
 	}
 	return observations
 }
@@ -132,9 +133,9 @@ func (t Tools) addFix(observation *alarm.Observation, target ops.Target, fix ops
 	observation.Suggestion = &ops.Suggestion{Name: button.Name, Call: button.Call}
 }
 
-func observeMigrations(s postgres.Status) alarm.Observation {
-	observation := alarm.Observation{Database: s.Target.Database, Condition: alarm.MigrationUnfinished}
-	failed := migrate.MigrationSet{Tool: s.MigrationTool}.CompareWith(s.MigrationHistory.Value).Failed
+func observeMigrations(target ops.Target, history migrate.History) alarm.Observation {
+	observation := alarm.Observation{Database: target.Database, Condition: alarm.MigrationUnfinished}
+	failed := migrate.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
 	if len(failed) > 0 {
 		observation.Problem = "migration " + answer.JoinNames(failed) + " is unfinished, and no other migrations run until this is fixed"
 	}

@@ -80,8 +80,7 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 		}), "replication: replica b is 2 min behind"},
 		"only a warning": {status(func(s *postgres.Status) { s.Wraparound.Value.XIDAge = 1_200_000_000 }), ""},
 		"unfinished migration of Supabase": {status(func(s *postgres.Status) {
-			s.MigrationTool = migrate.Supabase
-			s.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: "20240102000000"}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}
+			s.MigrationHistory.Value = migrate.History{Tool: migrate.Supabase, Rows: []migrate.HistoryRow{{Version: "20240102000000"}, {Version: "20240103000000", Name: "20240103000000_c", Dirty: true}}}
 		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
 	} {
 		var got []string

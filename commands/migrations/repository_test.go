@@ -159,7 +159,7 @@ func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 		t.Errorf("findings = %+v, want severity unknown", got)
 	}
 	history := HealthyStatus(Orders)
-	history.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: "3"}}
+	history.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "3"}}}
 	status := migrations.CompareMigrationsWithFolder(history, migrations.FolderReading{Set: mustLoad(t, s.Tools.Databases["orders"].Migrations)})
 	if status.ShortStatus() != "migrations unknown" || status.Finding().Severity != ops.Unknown {
 		t.Errorf("status = %q, %+v, want migrations unknown", status.ShortStatus(), status.Finding())

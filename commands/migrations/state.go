@@ -179,7 +179,8 @@ func CompareMigrationsWithFolder(s postgres.Status, f FolderReading) MigrationSt
 	if f.Err != nil {
 		return NewMigrationState(f.Set, migrate.Status{}, f.Err)
 	}
-	return NewMigrationState(f.Set, f.Set.CompareWith(s.MigrationHistory.Value), nil)
+	history, _ := s.MigrationHistory.Value.(migrate.History) // empty if the status has not read one
+	return NewMigrationState(f.Set, f.Set.CompareWith(history), nil)
 }
 
 func NewMigrationState(set migrate.MigrationSet, status migrate.Status, fault error) MigrationState {

@@ -55,7 +55,7 @@ func TestHangingMigrationsFolderTimesOutAndBlocksOneThread(t *testing.T) {
 func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 	rows := func(rows ...migrate.HistoryRow) postgres.Status {
 		s := HealthyStatus(Orders)
-		s.MigrationHistory.Value.Rows = rows
+		s.MigrationHistory.Value = migrate.History{Rows: rows}
 		return s
 	}
 	denied := HealthyStatus(Orders)

@@ -131,9 +131,9 @@ func addMigrationStates(t *testing.T, all map[string]Tools) {
 			}
 		}
 		s := HealthyStatus(Orders)
-		s.MigrationHistory.Value.Rows = nil
+		s.MigrationHistory.Value = migrate.History{}
 		if name == "one failed" {
-			s.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: "1", Dirty: true}}
+			s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "1", Dirty: true}}}
 		}
 		all["migrations: "+name] = Tools{Reader: FakeStatus{"orders": s}, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
 	}

@@ -130,7 +130,7 @@ func TestStatusEscapesAndTruncatesHostileNames(t *testing.T) {
 	s.Wraparound.Value = postgres.Wraparound{XIDAge: 2_000_000_000, FreezeBlocker: &postgres.VacuumBlocker{Kind: "slot", Name: long}}
 	s.Tables.Value.Largest = []postgres.TableEstimate{{Name: long}}
 	s.Statements = postgres.Reading[postgres.Statements]{Value: postgres.Statements{TotalTime: 1, Top: []postgres.Statement{{Query: postgres.NormalizedSQL(long)}}}}
-	s.MigrationHistory.Value.Rows = []migrate.HistoryRow{{Version: long, Dirty: true}}
+	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: long, Dirty: true}}}
 	s.Server.Value.Version, s.Server.Value.Provider = long, postgres.Provider(long)
 	tools := StatusTools(t)
 	tools.Targets, tools.Reader = []ops.Target{s.Target}, FakeStatus{long: s}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
@@ -14,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
-	"github.com/dbbot/dbbot/ops/postgres/errorfacts"
 )
 
 type Tools struct {

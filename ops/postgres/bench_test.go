@@ -25,7 +25,7 @@ import (
 // trips, which BenchmarkStatusWithLatency shows.
 func BenchmarkStatus(b *testing.B) {
 	databaseURL := createBusyShop(b)
-	r := newTestReader(b, Database{URL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(b, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(databaseURL)}))
 	readStatus(b, r) // connects
 	compareStatusReads(b, r, databaseURL)
 }
@@ -35,7 +35,7 @@ func BenchmarkStatusWithLatency(b *testing.B) {
 	databaseURL := createBusyShop(b)
 	p := clustertest.NewProxy(b, pgtest.TakeServer(b).URL("postgres"))
 	p.AddLatency(20 * time.Millisecond)
-	r := newTestReader(b, Database{URL: ops.Secret(p.URLThrough(databaseURL)), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(b, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(p.URLThrough(databaseURL))}))
 	readStatus(b, r)
 	compareStatusReads(b, r, p.URLThrough(databaseURL))
 }
@@ -163,7 +163,7 @@ func timeProgram(b *testing.B, program string, args ...string) time.Duration {
 // steps of 10 ms over all reads. dbbot reads a status once a minute.
 func BenchmarkStatusServerCPU(b *testing.B) {
 	databaseURL := createBusyShop(b)
-	r := newTestReader(b, Database{URL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(b, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(databaseURL)}))
 	backend := readStatus(b, r).Server.Value.BackendPID
 	startedAt := readCPUTicks(b, backend)
 	readCount := 0

@@ -247,7 +247,7 @@ func ForEachEnvironment(t *testing.T, check func(*testing.T, EnvironmentRun)) {
 					cmp.Or(environment.statement, "SELECT 1"))
 				t.Cleanup(func() { _ = holder.Close(context.Background()) }) // before the roles are dropped with everything that belongs to them
 				pgtest.ExecInBackground(t, waiter, "SELECT * FROM orders")
-				r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+				r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url)}))
 				waitForStatus(t, r, func(s Status) bool { return s.Locks.Value.WaitingSessions == 1 || s.Locks.Fault != nil })
 				check(t, EnvironmentRun{environment, r, pgtest.BackendPID(holder), pgtest.BackendPID(waiter)})
 			})

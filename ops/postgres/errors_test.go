@@ -177,7 +177,7 @@ func TestStatusShortensAndEscapesHostileNamesAndQueries(t *testing.T) {
 	if q.User != hostile || len(q.Query) > 1100 || strings.Contains(string(q.Query), "xxx") || !strings.HasPrefix(string(q.Query), `SELECT pg_sleep(?) AS "<!channel>`) {
 		t.Errorf("query = %+v, want the hostile user and a short text without the comment", q)
 	}
-	own := newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
+	own := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain)}))
 	s = readStatus(t, own)
 	for _, shown := range []string{s.MigrationHistory.Fault.Hint, GrantMonitorSQL(s.Server.Value.User)} {
 		if strings.ContainsAny(shown, "\n\u202e") {

@@ -65,7 +65,7 @@ func TestStatusShowsChainOfBlockedSessions(t *testing.T) {
 func TestStatusIsReadableDuringExclusiveLock(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
-		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate, Thresholds: minimalThresholds()})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url), Thresholds: minimalThresholds()}))
 		if f := findFinding(StatusFindings(readStatus(t, r), minimalThresholds()), LocksTopic); f.Severity != ops.OK {
 			t.Errorf("finding before the lock = %+v, want OK", f)
 		}
@@ -255,7 +255,7 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 		plain := pgtest.CreateRole(t, url, "plain")
 		somebody := clustertest.Connect(t, url)
 		pgtest.ExecSQL(t, somebody, "BEGIN", "SELECT 'swordfish'")
-		s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate}))
+		s := readStatus(t, newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain)})))
 		if s.Server.Value.SeesAllSessions || s.Connections.Value.Hidden == 0 || s.Activity.Value.Hidden == 0 || s.Statements.Value.Hidden == 0 {
 			t.Errorf("got %+v %+v %+v %+v, want hidden sessions and statements",
 				s.Server, s.Connections, s.Activity, s.Statements)
@@ -270,8 +270,8 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 			t.Errorf("migration fault = %+v, want the GRANT as its hint", f)
 		}
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO plain", "GRANT SELECT ON schema_migrations TO plain")
-		s = readStatus(t, newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate}))
-		if all := statusFaults(s); all != nil || s.Activity.Value.Hidden != 0 || len(s.MigrationHistory.Value.Rows) != 1 {
+		s = readStatus(t, newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain)})))
+		if all := statusFaults(s); all != nil || s.Activity.Value.Hidden != 0 || len(historyOf(s).Rows) != 1 {
 			t.Errorf("with the grants: faults = %v, activity = %+v, want everything read", all, s.Activity.Value)
 		}
 	})
@@ -280,14 +280,14 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	plain := pgtest.CreateRole(t, url, "reads_little")
-	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(url)}))
 	for _, time := range []string{"the first time, after a refusal", "the second time, at once"} {
-		if s := readStatus(t, r); s.MigrationHistory.Fault != nil || len(s.MigrationHistory.Value.Rows) != 1 ||
+		if s := readStatus(t, r); s.MigrationHistory.Fault != nil || len(historyOf(s).Rows) != 1 ||
 			s.Server.Value.User != "reads_little" {
 			t.Errorf("%s: history = %+v, want 1 row", time, s.MigrationHistory)
 		}
 	}
-	wrong := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(clustertest.URLForRole(t, url, "nobody_here", "swordfish")), MigrationTool: migrate.GolangMigrate})
+	wrong := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(clustertest.URLForRole(t, url, "nobody_here", "swordfish"))}))
 	s := readStatus(t, wrong)
 	if f := s.MigrationHistory.Fault; f == nil || !strings.Contains(f.Message, "refused dbbot's password") || strings.Contains(fmt.Sprint(f), "swordfish") {
 		t.Errorf("wrong migrate_url: fault = %+v, want a refused password, without the password", f)
@@ -304,17 +304,17 @@ func TestMigrationHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
 		"CREATE SCHEMA closed", "CREATE TABLE closed._prisma_migrations (migration_name text, finished_at timestamptz, rolled_back_at timestamptz, started_at timestamptz, checksum text, logs text)",
 		"REVOKE CREATE ON SCHEMA public FROM PUBLIC", "INSERT INTO closed._prisma_migrations VALUES ('9')")
 	plain := ops.Secret(pgtest.CreateRole(t, url, "stays_outside"))
-	for _, d := range []Database{{MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"}, {MigrationTool: migrate.Prisma}} {
-		d.URL = plain
-		if s := readStatus(t, newTestReader(t, d)); s.MigrationHistory.Value.TableMissing ||
+	for _, tool := range []migrate.Tool{migrate.Supabase, migrate.Prisma} {
+		d := withHistory(tool, Database{URL: plain})
+		if s := readStatus(t, newTestReader(t, d)); historyOf(s).TableMissing ||
 			s.MigrationHistory.Fault == nil || !strings.Contains(s.MigrationHistory.Fault.Message, "no permission to read") {
 			t.Errorf("%s without migrate_url: history = %+v, want a permission fault",
-				d.MigrationTool, s.MigrationHistory)
+				tool, s.MigrationHistory)
 		}
 		d.MigrateURL = ops.Secret(url)
-		read := readStatus(t, newTestReader(t, d)).MigrationHistory
-		if read.Fault != nil || len(read.Value.Rows)+len(read.Value.OtherHistoryTables) != 1 {
-			t.Errorf("%s with migrate_url: history = %+v, want its row or its table in the other schema", d.MigrationTool, read)
+		s := readStatus(t, newTestReader(t, withHistory(tool, d)))
+		if read := historyOf(s); s.MigrationHistory.Fault != nil || len(read.Rows)+len(read.OtherHistoryTables) != 1 {
+			t.Errorf("%s with migrate_url: history = %+v, want its row or its table in the other schema", tool, read)
 		}
 	}
 }

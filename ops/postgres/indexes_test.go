@@ -152,12 +152,12 @@ func TestReportsCountIndexesAndMigrationsBeyondListLimit(t *testing.T) {
 		"DO $$ BEGIN FOR n IN 0..205 LOOP CREATE INDEX ON many (n); END LOOP; END $$",
 		"CREATE TABLE _prisma_migrations (migration_name text, started_at timestamptz, finished_at timestamptz, rolled_back_at timestamptz, checksum text, logs text)",
 		"INSERT INTO _prisma_migrations SELECT n, now(), now() FROM generate_series(1, 3000) n")
-	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
+	r := newTestReader(t, withHistory(migrate.Prisma, Database{URL: ops.Secret(url)}))
 	x, all := readIndexFixes(t, r)
 	if g := x.FindingsByProblem()[2]; len(all) != 200 || g.MoreCount != 5 {
 		t.Errorf("got %d fixes and %d more, want 200 and 5", len(all), g.MoreCount)
 	}
-	if rows := readStatus(t, r).MigrationHistory.Value.Rows; len(rows) != 3000 {
+	if rows := historyOf(readStatus(t, r)).Rows; len(rows) != 3000 {
 		t.Errorf("migrations = %d, want 3000", len(rows))
 	}
 }

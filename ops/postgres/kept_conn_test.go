@@ -24,7 +24,7 @@ import (
 // texts that it shows.
 func TestEachReportTakesOneRoundTrip(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
-		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, c)), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(pgtest.CreateShop(t, c))}))
 		roundTrips := pgtest.CountRoundTrips(r.databases["orders"].conns.Reader.Driver)
 		for _, q := range allReports {
 			q.ask(t.Context(), r) // the first read prepares the statements

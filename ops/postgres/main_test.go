@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -31,6 +33,17 @@ func newTestReader(tb testing.TB, d Database) *Reader {
 	}
 	tb.Cleanup(r.Close)
 	return r
+}
+
+// withHistory adds the query for the usual table of a migration tool.
+func withHistory(tool migrate.Tool, d Database) Database {
+	d.History = history.NewBriefSource(tool, migrate.HistoryTable{}, "orders", cmp.Or(d.MigrateURL, d.URL))
+	return d
+}
+
+func historyOf(s Status) migrate.History {
+	read, _ := s.MigrationHistory.Value.(migrate.History)
+	return read
 }
 
 func readStatus(tb testing.TB, r *Reader) Status {

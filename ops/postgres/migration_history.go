@@ -1,97 +1,64 @@
 package postgres
 
 import (
-	"cmp"
+	"encoding/json"
 	"errors"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
 )
 
 // historySection names the query of the migration history in the log.
 const historySection = "migrations"
 
-// HistorySource returns the place of the database's migration history, for a brief read.
-func (d Database) HistorySource() history.Source {
-	table := migrate.HistoryTable{Schema: d.HistorySchema, Name: d.HistoryTable}
-	source := history.NewSource(d.MigrationTool, table, d.Target.Database, cmp.Or(d.MigrateURL, d.URL))
-	source.IsBrief = true
-	return source
+// HistoryQuery reads a migration history. The caller provides it, because this package knows no migration tool. It
+// runs in the same round trip as the other queries, and over the owner's connection if necessary.
+type HistoryQuery interface {
+	// Statements run in one transaction. Only the last one gives the answer.
+	Statements() []string
+	// IsOwnerBetter reports whether the owner may get another answer than the reading role.
+	IsOwnerBetter(answer []byte) bool
+	// DecodeForStatus returns the value of Status.MigrationHistory. An *ops.Error is shown to people, and its hint can
+	// use grantRead to recommend the right to read a table.
+	DecodeForStatus(answer []byte, grantRead func(schema, table string) ops.Text) (any, error)
 }
 
-// HistoryQueryInto returns a query that reads a migration history, if necessary as the owner, and stores it in r.
-func HistoryQueryInto(source history.Source, r *Reading[history.Reading]) Query {
-	return historyQuery(source, func(_ *Status, read Reading[history.Reading]) { *r = read })
+// HistoryQueryInto returns a query that stores the undecoded answer of a HistoryQuery in r.
+func HistoryQueryInto(history HistoryQuery, r *Reading[json.RawMessage]) Query {
+	store := func(_ *Status, answer []byte, fault *ops.Error) { r.setAnswer(historySection, answer, fault) }
+	return Query{fileName: historySection, history: history, storeAnswer: store}
 }
 
-func historyQuery(source history.Source, store func(*Status, Reading[history.Reading])) Query {
-	return Query{fileName: historySection, historySource: &source, storeAnswer: func(s *Status, answer []byte, fault *ops.Error) {
-		read := Reading[history.Reading]{Fault: fault}
+func statusHistoryQuery(history HistoryQuery) Query {
+	return Query{fileName: historySection, history: history, storeAnswer: func(s *Status, answer []byte, fault *ops.Error) {
+		s.MigrationHistory = Reading[any]{Fault: fault}
 		if fault == nil {
-			var err error
-			read.Value, err = source.Decode(answer)
-			read.Fault = explainHistoryError(err, s.Server.Value.User)
+			s.MigrationHistory = decodeHistory(history, answer, s.Server.Value.User)
 		}
-		store(s, read)
 	}}
 }
 
-func (q Query) readsHistory() bool { return q.historySource != nil }
+func decodeHistory(history HistoryQuery, answer []byte, role string) Reading[any] {
+	grantRead := func(schema, table string) ops.Text { return grantReadSQL(schema, table, role) }
+	value, err := history.DecodeForStatus(answer, grantRead)
 
-// dependsOnRole reports whether the owner may get another answer to the query than the reading role.
-func (q Query) dependsOnRole(answer []byte) bool {
-	if !q.readsHistory() {
-		return false
+	fault, isExplained := errors.AsType[*ops.Error](err)
+	if err != nil && !isExplained {
+		fault = unreadableAnswerError(historySection, err)
 	}
-	reading, _ := q.historySource.Decode(answer) // the query's own store reports the error
-	return reading.DependsOnRole
+	return Reading[any]{Value: value, Fault: fault}
 }
 
-// toStatusHistory returns the history as a status shows it. Some tools do not record failed migrations, which would
-// look pending without dbbot's own record.
-func toStatusHistory(read Reading[history.Reading]) Reading[migrate.History] {
-	result := Reading[migrate.History]{Value: read.Value.History, Fault: read.Fault}
-	if read.Value.HasMigrationSession {
-		result.Value.Running = &migrate.RunningMigration{}
-	}
+func (q Query) readsHistory() bool { return q.history != nil }
 
-	if read.Fault == nil && read.Value.IsRecordUnreadable && read.Value.Tool.Definition().OmitsFailures {
-		result.Fault = &ops.Error{
-			Message: "no permission to read dbbot's record of migrations",
-			Hint:    "Configure migrate_url, of the role that runs the migrations.",
-		}
-	}
-	return result
-}
-
-// explainHistoryError explains an error of history.Source.Decode. It returns nil for nil.
-func explainHistoryError(err error, role string) *ops.Error {
-	unreadable, isUnreadable := errors.AsType[*history.UnreadableError](err)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, history.ErrTooLarge):
-		return &ops.Error{Message: "the migration history is too large for a status", Hint: "Use /db migrate status.", Cause: err}
-	case !isUnreadable:
-		return unreadableAnswerError(historySection, err)
-	case unreadable.Obstacle == history.Hidden:
-		return ops.NewError(ops.Words("row security hides the migration table"), ops.Words("Configure migrate_url, of the role that owns it."), err)
-	case unreadable.Obstacle == history.Denied:
-		hint := ops.Textf("%v or configure migrate_url.", grantReadSQL(unreadable.Table, role))
-		return ops.NewError(ops.Words("no permission to read the migration table"), hint, err)
-	}
-	return &ops.Error{
-		Message: ops.PrintableName(unreadable.Table.String()) + " is not the migration tool's table",
-		Hint:    "Set table under migrations in dbbot.yml.", Cause: err,
-	}
+func (q Query) isOwnerBetter(answer []byte) bool {
+	return q.readsHistory() && q.history.IsOwnerBetter(answer)
 }
 
 // grantReadSQL returns the statements that let a role read a table. Everybody may use the schema public.
-func grantReadSQL(table migrate.HistoryTable, role string) ops.Text {
-	name := PrintableIdent(table.Schema) + "." + PrintableIdent(table.Name)
-	if table.Schema == "public" {
+func grantReadSQL(schema, table, role string) ops.Text {
+	name := PrintableIdent(schema) + "." + PrintableIdent(table)
+	if schema == "public" {
 		return ops.SQL(GrantSelectSQL(name, role))
 	}
-	return ops.SQL(GrantUsageSQL(PrintableIdent(table.Schema), role), GrantSelectSQL(name, role))
+	return ops.SQL(GrantUsageSQL(PrintableIdent(schema), role), GrantSelectSQL(name, role))
 }

@@ -16,7 +16,7 @@ import (
 // which the log has the stack. The next read works again.
 func TestPanicDuringStatusReadIsLoggedAndRecovered(t *testing.T) {
 	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
-	r := newTestReader(t, Database{URL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(databaseURL)}))
 	var log strings.Builder
 	d := r.databases["orders"]
 	d.conns.Log = slog.New(slog.NewTextHandler(&log, nil))
@@ -45,7 +45,7 @@ func TestPanicOverMigrateURLAffectsOnlyMigrationHistory(t *testing.T) {
 	databaseURL := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	plain := pgtest.CreateRole(t, databaseURL, "plain")
 	pgtest.ExecSQL(t, clustertest.Connect(t, databaseURL), "GRANT pg_monitor TO plain")
-	r := newTestReader(t, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(databaseURL), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain), MigrateURL: ops.Secret(databaseURL)}))
 	panicOnAnswer(r.databases["orders"], historySection)
 	for range 2 { // the first read is denied the history, and the second one reads it at the same time as the rest
 		s := readStatus(t, r)

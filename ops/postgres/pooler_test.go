@@ -22,7 +22,7 @@ func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	through, past := pgtest.StartPooler(t)
-	r := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(through)}))
 	roundTrips := pgtest.CountRoundTrips(r.databases["orders"].conns.Reader.Driver)
 	readStatus(t, r) // connects
 	before := roundTrips.Load()
@@ -37,7 +37,7 @@ func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
 
 	var askers sync.WaitGroup
 	for range 4 { // more than the pool has connections
-		own := newTestReader(t, Database{URL: ops.Secret(through), MigrationTool: migrate.GolangMigrate})
+		own := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(through)}))
 		askers.Go(func() {
 			for range 3 {
 				for _, r := range []*Reader{own, r} { // a reader of its own, and one that all share

@@ -26,7 +26,7 @@ func TestStatusStatementsArePreparedOnce(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		clustertest.Exec(t, url, "DROP EXTENSION pg_stat_statements", "DROP TABLE schema_migrations")
-		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url)}))
 		readStatus(t, r)
 		if n := countPreparedStatements(t, r); n != 1 {
 			t.Errorf("prepared statements after the first read = %d, want only the one that waited for its requirements", n)
@@ -40,7 +40,7 @@ func TestStatusStatementsArePreparedOnce(t *testing.T) {
 			t.Errorf("prepared statements = %d, want %d as after the second read, at most 2 per query", n, second)
 		}
 		clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty boolean)", "INSERT INTO schema_migrations VALUES (7, true)")
-		if s := readStatus(t, r); s.MigrationHistory.Fault != nil || s.MigrationHistory.Value.Rows[0].Version != "7" {
+		if s := readStatus(t, r); s.MigrationHistory.Fault != nil || historyOf(s).Rows[0].Version != "7" {
 			t.Errorf("history in a new table = %+v, want version 7", s.MigrationHistory)
 		}
 	})

@@ -18,7 +18,7 @@ func TestSetupGrantsAllMissingReadRights(t *testing.T) {
 		pgtest.ExecSQL(t, conn, "CREATE TABLE bills (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY)",
 			"DROP EXTENSION pg_stat_statements",
 			`CREATE SCHEMA "Ex tensions"`, `CREATE EXTENSION pg_stat_statements SCHEMA "Ex tensions"`)
-		r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateRole(t, super, "new one")), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(pgtest.CreateRole(t, super, "new one"))}))
 		before := readAllReports(t.Context(), r)
 		printed := before.Setup.Missing.Value
 		// a step of the setup creates this role

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
@@ -37,10 +36,8 @@ func buildStatusQueries(d Database) []Query {
 		statusQuery("freeze", func(s *Status) *Reading[Wraparound] { return &s.Wraparound }),
 		statusQuery("checkpoints", func(s *Status) *Reading[Checkpoints] { return &s.Checkpoints }),
 	}
-	if d.MigrationTool.IsSupported() {
-		queries = append(queries, historyQuery(d.HistorySource(), func(s *Status, read Reading[history.Reading]) {
-			s.MigrationHistory = toStatusHistory(read)
-		}))
+	if d.History != nil {
+		queries = append(queries, statusHistoryQuery(d.History))
 	}
 	return append(queries,
 		statusQuery("statements", func(s *Status) *Reading[Statements] { return &s.Statements }),
@@ -70,7 +67,7 @@ func toAsk(queries []Query, store func(q Query, conn *ask.Conn, answer []byte, e
 			},
 			HasForeignSQL: q.generateStatements != nil, ReadsBackendPID: q.fileName == ServerQueryFile,
 			MayNeedOwner:        q.readsHistory() || q.fileName == nextIDsQueryFile,
-			IsOwnerBetter:       q.dependsOnRole,
+			IsOwnerBetter:       q.isOwnerBetter,
 			ReadsStatStatements: q.usesStatStatements(), ReadsWALPosition: q.usesWALPosition(),
 		}
 	}
@@ -92,7 +89,7 @@ var sqlComment = lazyregexp.New(`(?m)^--.*\n`)
 // statements returns the SQL for a server. Only the last statement gives the answer.
 func (q Query) statements(server ask.Server) []string {
 	if q.readsHistory() {
-		return q.historySource.Statements()
+		return q.history.Statements()
 	}
 	version := majorVersion(server.Version)
 	if q.generateStatements != nil {

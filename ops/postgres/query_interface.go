@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
@@ -19,7 +18,7 @@ type Query struct {
 	args               [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
 	generateStatements func(version int) []string // returns the statements if they are not in a file
 	sentFor            ask.Server                 // the server that has answered it
-	historySource      *history.Source            // set if the query reads a migration history
+	history            HistoryQuery               // set if the query reads a migration history
 	storeAnswer        func(*Status, []byte, *ops.Error)
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -21,12 +20,10 @@ type Database struct {
 	Target           ops.Target
 	URL              ops.Secret    // a role with pg_monitor is enough
 	MigrateURL       ops.Secret    // optional: reads the migration history if the role of URL may not
-	MigrationTool    migrate.Tool  // empty if no tool is configured
+	History          HistoryQuery  // nil if no migration tool is configured
 	Thresholds       Thresholds    // the zero value means DefaultThresholds
 	SuspendsWhenIdle bool          // its service suspends the database when idle, so dbbot keeps no connection
 	AnswerTimeout    time.Duration // a server that is silent for this time is down; 0 means ask.DefaultAnswerTimeout
-	// HistorySchema and HistoryTable say where the tool keeps its migration history. They are empty if not configured.
-	HistorySchema, HistoryTable string
 }
 
 // Reader reads databases. It keeps one connection to each of them open, so that it can still answer when the server has no

@@ -22,7 +22,7 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecSQL(t, clustertest.Connect(t, url),
 			"INSERT INTO orders SELECT n, repeat('x', 200) FROM generate_series(5001, 9000) n")
-		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url)}))
 		s := readStatus(t, r)
 		if all := statusFaults(s); all != nil {
 			t.Fatalf("faults = %v, want none", all)
@@ -47,7 +47,7 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 		}) {
 			t.Errorf("statements = %+v, want the INSERT among the top ones", v)
 		}
-		if v := s.MigrationHistory.Value; len(v.Rows) != 1 || v.Rows[0] != (migrate.HistoryRow{Version: "2"}) {
+		if v := historyOf(s); len(v.Rows) != 1 || v.Rows[0] != (migrate.HistoryRow{Version: "2"}) {
 			t.Errorf("migrations = %+v, want version 2", v)
 		}
 		if s.Replication.Value.Receiver != nil || s.Took <= 0 || s.At.IsZero() || s.Thresholds != DefaultThresholds() {
@@ -58,8 +58,8 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 
 func TestStatusReadsPrismaHistory(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
-	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Prisma})
-	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
+	r := newTestReader(t, withHistory(migrate.Prisma, Database{URL: ops.Secret(url)}))
+	if s := readStatus(t, r); !historyOf(s).TableMissing || s.MigrationHistory.Fault != nil {
 		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
 	// the table as Prisma's engine creates it
@@ -74,22 +74,22 @@ func TestStatusReadsPrismaHistory(t *testing.T) {
 		return fmt.Sprint(row.Name, " ", row.Finished != nil, row.RolledBack != nil)
 	}
 	want := []string{"20240101_a true false", "20240102_b false true", "20240103_c false false"}
-	if s := readStatus(t, r); !slices.Equal(ops.Map(s.MigrationHistory.Value.Rows, describe), want) {
+	if s := readStatus(t, r); !slices.Equal(ops.Map(historyOf(s).Rows, describe), want) {
 		t.Errorf("history = %+v, want %+v", s.MigrationHistory, want)
 	}
 }
 
 func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t)) // the shop has a table of golang-migrate
-	r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.Supabase, HistorySchema: "supabase_migrations", HistoryTable: "schema_migrations"})
-	if s := readStatus(t, r); !s.MigrationHistory.Value.TableMissing || s.MigrationHistory.Fault != nil {
+	r := newTestReader(t, withHistory(migrate.Supabase, Database{URL: ops.Secret(url)}))
+	if s := readStatus(t, r); !historyOf(s).TableMissing || s.MigrationHistory.Fault != nil {
 		t.Fatalf("history before the first migration = %+v, want a missing table and no fault", s.MigrationHistory)
 	}
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text NOT NULL PRIMARY KEY, statements text[], name text)",
 		"INSERT INTO supabase_migrations.schema_migrations VALUES ('20240102000000', '{SELECT 2}', 'b'), ('20240101000000', NULL, NULL)")
 	want := []migrate.HistoryRow{{Version: "20240101000000"}, {Version: "20240102000000", Name: "b"}}
-	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+	if s := readStatus(t, r); !slices.Equal(historyOf(s).Rows, want) {
 		t.Errorf("history = %+v, want both versions in order", s.MigrationHistory)
 	}
 
@@ -100,14 +100,14 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 		('20240104000000_done', '20240104000000', false, 9, now()), ('20240105000000_mended', '20240105000000', false, NULL, NULL),
 		('20240102000000_applied_since', '20240102000000', false, 6, NULL)`)
 	want = append(want, migrate.HistoryRow{Version: "20240103000000", Name: "20240103000000_c", Dirty: true})
-	if s := readStatus(t, r); !slices.Equal(s.MigrationHistory.Value.Rows, want) {
+	if s := readStatus(t, r); !slices.Equal(historyOf(s).Rows, want) {
 		t.Errorf("history = %+v, want only 20240103000000_c as unfinished", s.MigrationHistory)
 	}
 
 	// Without dbbot's record, the failed migration would look pending.
 	reader := pgtest.CreateRole(t, url, "lacks_record")
 	clustertest.Exec(t, url, "GRANT USAGE ON SCHEMA supabase_migrations TO lacks_record", "GRANT SELECT ON supabase_migrations.schema_migrations TO lacks_record")
-	s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(reader), MigrationTool: migrate.Supabase}))
+	s := readStatus(t, newTestReader(t, withHistory(migrate.Supabase, Database{URL: ops.Secret(reader)})))
 	if f := s.MigrationHistory.Fault; f == nil || !strings.Contains(f.Message, "dbbot's record") {
 		t.Errorf("fault = %+v, want one about dbbot's record", f)
 	}
@@ -120,9 +120,9 @@ func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
 		"CREATE TABLE app.schema_migrations (version bigint, dirty boolean)",
 		"INSERT INTO app.schema_migrations VALUES (7, true)",
 		"CREATE FUNCTION app.current_database() RETURNS name LANGUAGE sql AS $$ SELECT 'somebody else'::name $$")
-	r := newTestReader(t, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog"), MigrationTool: migrate.GolangMigrate})
+	r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url + "&search_path=app,pg_catalog")}))
 	s := readStatus(t, r)
-	if v := s.MigrationHistory.Value.Rows; len(v) != 1 || v[0] != (migrate.HistoryRow{Version: "7", Dirty: true}) {
+	if v := historyOf(s).Rows; len(v) != 1 || v[0] != (migrate.HistoryRow{Version: "7", Dirty: true}) {
 		t.Errorf("history = %+v, %+v, want the dirty version 7", v, s.MigrationHistory.Fault)
 	}
 	if s.Server.Value.Database == "somebody else" {
@@ -198,7 +198,7 @@ func TestAllStatusStatementsCarryDbbotMarker(t *testing.T) {
 		if name == "dbbot_sees_all" {
 			pgtest.ExecSQL(t, clustertest.Connect(t, url), "GRANT pg_monitor TO dbbot_sees_all")
 		}
-		r := newTestReader(t, Database{URL: ops.Secret(plain), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(plain)}))
 		for range 3 {
 			readStatus(t, r)
 		}

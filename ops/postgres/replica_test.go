@@ -28,7 +28,7 @@ func TestPrimaryAndReplicaReportStreamingAndLag(t *testing.T) {
 		if v := s.Replication.Value; v.Replicas[0].Name != "walreceiver" || len(v.Slots) != 1 || !v.Slots[0].Active || v.Slots[0].Name != "for_the_replica" || v.Receiver != nil {
 			t.Errorf("primary's replication = %+v, want one replica with an active slot", v)
 		}
-		replica := newTestReader(t, Database{URL: ops.Secret(replicaURL), MigrationTool: migrate.GolangMigrate})
+		replica := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(replicaURL)}))
 		s = waitForStatus(t, replica, func(s Status) bool {
 			return s.Replication.Value.Receiver.Streaming && s.Replication.Value.Receiver.Lag() == 0
 		})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 // ReportHeader says which database was read and when, and which server answered. Every report embeds it.
@@ -27,7 +26,6 @@ func (r ReportHeader) GrantMonitorSQL() string { return GrantMonitorSQL(r.Server
 // Status is what one status read found. It is plain data; StatusFindings judges it.
 type Status struct {
 	ReportHeader
-	MigrationTool migrate.Tool // empty if no migration tool is configured
 
 	Connections      Reading[Connections]
 	Activity         Reading[Activity]
@@ -37,7 +35,7 @@ type Status struct {
 	Counters         Reading[Counters]
 	Wraparound       Reading[Wraparound]
 	Checkpoints      Reading[Checkpoints]
-	MigrationHistory Reading[migrate.History] // a brief one, see history.Source
+	MigrationHistory Reading[any] // what Database.History has decoded; the value is nil without such a query
 	Statements       Reading[Statements]
 	Tables           Reading[TableEstimates]
 	Size             Reading[Size]

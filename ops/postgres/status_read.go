@@ -20,7 +20,7 @@ func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.currentStatus == nil {
-		s := &Status{MigrationTool: d.MigrationTool, LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
+		s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
 		due := d.sequenceChecks.skipIfRecent(d.statusQueries, &s.LatentRisks, time.Now())
 		queries := d.toAsk(s, d.statementHistory.skipKnownStatementTexts(due))
 		read := d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {

@@ -16,10 +16,10 @@ import (
 func TestReportsRunNoImitationsOfSystemFunctions(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
-		r := newTestReader(t, Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url)}))
 		stranger := pgtest.CreateImitations(t, url)
 		for range 2 {
-			if s := readStatus(t, r); statusFaults(s) != nil || len(s.MigrationHistory.Value.Rows) != 1 {
+			if s := readStatus(t, r); statusFaults(s) != nil || len(historyOf(s).Rows) != 1 {
 				t.Errorf("faults = %v, history = %+v, want no faults and 1 row", statusFaults(s), s.MigrationHistory)
 			}
 			readSlowStatements(t, r, ByTotalTime)
@@ -49,7 +49,7 @@ func TestMigrationHistoryIsNotReadIfItWouldRunUserCode(t *testing.T) {
 			pgtest.ExecSQL(t, super, "DROP TABLE schema_migrations", fmt.Sprintf(pgtest.TrapFunctionSQL, "trap()"))
 			pgtest.ExecSQL(t, super, making...)
 			pgtest.ExecSQL(t, super, "GRANT SELECT ON schema_migrations TO reading")
-			s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(reading), MigrationTool: migrate.GolangMigrate}))
+			s := readStatus(t, newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(reading)})))
 			if s.MigrationHistory.Fault == nil {
 				t.Errorf("history = %+v, want a fault", s.MigrationHistory)
 			}
@@ -68,11 +68,11 @@ func TestMigrationHistoryHiddenByRowSecurityIsUnknownNotEmpty(t *testing.T) {
 		"ALTER TABLE schema_migrations ENABLE ROW LEVEL SECURITY",
 		"GRANT SELECT ON schema_migrations TO reading")
 	t.Cleanup(func() { pgtest.ExecInNewSession(url, "DROP OWNED BY keeper", "DROP ROLE keeper") })
-	if s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(reading), MigrationTool: migrate.GolangMigrate})); s.MigrationHistory.Fault == nil || s.MigrationHistory.Fault.Message != "row security hides the migration table" {
+	if s := readStatus(t, newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(reading)}))); s.MigrationHistory.Fault == nil || s.MigrationHistory.Fault.Message != "row security hides the migration table" {
 		t.Errorf("history = %+v, want a fault about row security", s.MigrationHistory)
 	}
-	s := readStatus(t, newTestReader(t, Database{URL: ops.Secret(reading), MigrateURL: ops.Secret(url), MigrationTool: migrate.GolangMigrate}))
-	if v := s.MigrationHistory.Value.Rows; len(v) != 1 || v[0].Version != "2" {
+	s := readStatus(t, newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(reading), MigrateURL: ops.Secret(url)})))
+	if v := historyOf(s).Rows; len(v) != 1 || v[0].Version != "2" {
 		t.Errorf("history over migrate_url = %+v, want version 2", s.MigrationHistory)
 	}
 }

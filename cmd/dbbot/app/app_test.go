@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 )
 
 func newTestApp(t *testing.T, text string, withSlack bool) (*App, config.Config) {
@@ -75,7 +76,8 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 func TestDatabasesReadinessAndChatStateStartWithConfiguredValues(t *testing.T) {
 	t.Parallel()
 	a, cfg := newTestApp(t, config.Example, true)
-	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] || got.MigrationTool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {
+	if got := cfg.PostgresDatabases()[0]; got.MigrateURL.Reveal() != configtest.ExampleVariables["ORDERS_MIGRATE_URL"] ||
+		got.History.(history.Source).Tool != "golang-migrate" || got.Thresholds.ConnectionsCritical != 90 {
 		t.Errorf("database = %+v, want the example's migrate_url, tool and thresholds", got)
 	}
 	if got := a.Health.CurrentReadiness(); got.Ready || len(got.Databases) != 1 {

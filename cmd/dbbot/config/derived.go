@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
@@ -24,11 +25,10 @@ func (c Config) PostgresDatabases() (databases []postgres.Database) {
 			AnswerTimeout: c.ServerTimeout(),
 		}
 		if d.Migrations != nil {
-			database.MigrationTool = d.Migrations.Tool
 			dsn := cmp.Or(d.MigrateURL, d.URL)
 			// If the table is invalid, migrate status reports it.
 			table, _ := migrate.ConfiguredHistoryTable(d.Migrations.Tool, dsn, d.Migrations.Table)
-			database.HistorySchema, database.HistoryTable = table.Schema, table.Name
+			database.History = history.NewBriefSource(d.Migrations.Tool, table, d.Name, dsn)
 		}
 		databases = append(databases, database)
 	}

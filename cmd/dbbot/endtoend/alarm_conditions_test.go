@@ -13,11 +13,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
-	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Each alarm rule finds its problem on a real server, and finds nothing before.
@@ -31,7 +33,8 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	limits.BlockedWarning, limits.BlockedCritical, limits.IdleWarning, limits.IdleCritical = time.Millisecond, time.Millisecond, time.Millisecond, time.Millisecond
 	limits.SlotCritical, limits.SizeCritical = 1<<20, 64<<20
 	reader, err := postgres.NewReader([]postgres.Database{{
-		Target: ops.Target{Database: "orders"}, URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate, Thresholds: limits,
+		Target: ops.Target{Database: "orders"}, URL: ops.Secret(url), Thresholds: limits,
+		History: history.Source{Tool: migrate.GolangMigrate, Alias: "orders", IsBrief: true},
 	}}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)

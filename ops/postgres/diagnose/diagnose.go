@@ -54,7 +54,7 @@ func (d *Diagnoser) Diagnose(ctx context.Context, name string) Diagnosis {
 	}
 
 	return runDiagnosis(ctx, database.Target, conns.Reader, func(ctx context.Context, run *diagnosisRun) {
-		run.readsMigrations = database.MigrationTool != "" && conns.Owner == nil
+		run.readsMigrations = database.History != nil && conns.Owner == nil
 		if run.checkNetwork(ctx) {
 			run.checkLoginAndSession(ctx, database.Thresholds)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -33,7 +34,7 @@ func TestDiagnoseSuggestsSameGrantsAsSetup(t *testing.T) {
 			"DROP EXTENSION pg_stat_statements",
 			`CREATE SCHEMA "Ex tensions"`, `CREATE EXTENSION pg_stat_statements SCHEMA "Ex tensions"`)
 		r := newTestDiagnoser(t,
-			postgres.Database{URL: ops.Secret(pgtest.CreateRole(t, super, "new one")), MigrationTool: migrate.GolangMigrate})
+			postgres.Database{URL: ops.Secret(pgtest.CreateRole(t, super, "new one")), History: history.Source{Tool: migrate.GolangMigrate, IsBrief: true}})
 		duties := []postgres.Duty{{Name: "read", Role: "new one"}, {Name: "migrate"}}
 		setup := r.reader.CheckSetup(t.Context(), "orders", duties).Missing.Value
 
@@ -66,7 +67,7 @@ func TestDiagnoseWarnsThatReplicaIsReadOnly(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		// A replica refuses settings that many databases have as their default.
 		_, url := pgtest.StartPrimaryAndReplica(t, c, "ALTER DATABASE postgres SET default_transaction_isolation = serializable")
-		r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(url), MigrationTool: migrate.GolangMigrate})
+		r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(url), History: history.Source{Tool: migrate.GolangMigrate, IsBrief: true}})
 
 		diagnosis := r.Diagnose(t.Context(), "orders")
 		step := findStep(t, diagnosis, "Writing")

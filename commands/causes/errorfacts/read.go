@@ -44,13 +44,9 @@ type FailedMigration struct {
 }
 
 // toPrismaHistory keeps only the kind of a logged error, because the log has values of rows.
-func toPrismaHistory(read postgres.Reading[history.Reading]) PrismaHistory {
-	if read.Fault != nil {
-		return PrismaHistory{}
-	}
-
-	result := PrismaHistory{IsRead: true, Exists: !read.Value.TableMissing || len(read.Value.OtherHistoryTables) > 0}
-	if failure := read.Value.LastFailure; failure != nil {
+func toPrismaHistory(read history.Reading) PrismaHistory {
+	result := PrismaHistory{IsRead: true, Exists: !read.TableMissing || len(read.OtherHistoryTables) > 0}
+	if failure := read.LastFailure; failure != nil {
 		result.Failed = &FailedMigration{Name: failure.Name}
 		if logged, isKnown := errorcause.FindStatementError(failure.Log); isKnown {
 			result.Failed.Error = &logged
@@ -88,14 +84,18 @@ func (r Reader) readPrismaHistory(ctx context.Context, database string) PrismaHi
 	if fault != nil {
 		return PrismaHistory{}
 	}
-	if config.MigrationTool != migrate.Prisma {
-		config.MigrationTool, config.HistorySchema, config.HistoryTable = migrate.Prisma, "", ""
+	source, _ := config.History.(history.Source)
+	if source.Tool != migrate.Prisma {
+		source = history.NewBriefSource(migrate.Prisma, migrate.HistoryTable{}, database, cmp.Or(config.MigrateURL, config.URL))
 	}
-
-	source := config.HistorySource()
 	source.ReadsFailureLog = true
-	var read postgres.Reading[history.Reading]
-	r.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &read))
+
+	var answer postgres.Reading[json.RawMessage]
+	r.Server.RunQueries(ctx, database, postgres.HistoryQueryInto(source, &answer))
+	read, err := source.Decode(answer.Value)
+	if answer.Fault != nil || err != nil {
+		return PrismaHistory{}
+	}
 	return toPrismaHistory(read)
 }
 
