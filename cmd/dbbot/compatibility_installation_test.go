@@ -50,6 +50,7 @@ type installation struct {
 	t           *testing.T
 	dir         string
 	store       string
+	databaseURL string
 	httpAddress string
 	env         []string
 	slack       *workspace.Server
@@ -63,7 +64,7 @@ func newInstallation(t *testing.T) *installation {
 		"INSERT INTO orders SELECT n, n / 7.0, n / 7.0 FROM generate_series(1, 1000) n",
 		"ANALYZE")
 
-	i := &installation{t: t, dir: t.TempDir(), httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t))}
+	i := &installation{t: t, dir: t.TempDir(), databaseURL: url, httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t))}
 	i.store = "file://" + filepath.Join(i.dir, "store")
 	i.env = append(os.Environ(),
 		programtest.AsProgramVariable+"=yes", "DBBOT_MIN_TIMEOUT=1m", "CACHE_DIRECTORY="+t.TempDir(),
