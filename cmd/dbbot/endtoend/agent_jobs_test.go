@@ -127,6 +127,7 @@ const (
 )
 
 func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) {
+	clustertest.SkipUnlessNightly(t) // the other tests of agents read, request and change rows
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {

@@ -40,23 +40,15 @@ type outage struct {
 	duration time.Duration
 }
 
-// usualOutages have each service, fault and duration. The other rows run on request, because dbbot waits up to a minute
-// for a silent service.
+// usualOutages have each fault and duration. All background tasks report their failures in the same way, so the other rows
+// run at night. Slack is special, because dbbot cannot post its report during the outage.
 var usualOutages = []outage{
 	{"Slack", unavailable, longOutage},
 	{"git host", refusedLogin, longOutage},
-	{"GitHub", unavailable, briefOutage},
-	{"Vercel", refusedLogin, longOutage},
 	{"Neon", silence, briefOutage},
-	{"store", refusedLogin, longOutage},
-	{"state database", refusedLogin, longOutage},
-	{"Redis", unavailable, briefOutage},
 }
 
 func listOutages() (all []outage) {
-	if !clustertest.WantsAllTests() {
-		return usualOutages
-	}
 	for _, f := range []fault{silence, refusedLogin, unavailable} { // the slowest first
 		for _, duration := range []time.Duration{longOutage, briefOutage} {
 			for service := range outageReports {
@@ -81,6 +73,9 @@ func TestWorkHappensOnceDespiteOutageAndOnlyLongOutageIsReported(t *testing.T) {
 	for _, o := range listOutages() {
 		rows.Go(func() error {
 			t.Run(fmt.Sprintf("%s,%s,%s", o.service, o.fault, ops.Duration(o.duration)), func(t *testing.T) {
+				if !slices.Contains(usualOutages, o) {
+					clustertest.SkipUnlessNightly(t)
+				}
 				startOutageWorld(t, databases, stores).playOutage(o)
 			})
 			return nil
