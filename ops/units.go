@@ -44,6 +44,14 @@ func Plural(n int, singular, plural string) string {
 	return plural
 }
 
+// Percent returns 0 if whole is not positive.
+func Percent(part, whole int64) float64 {
+	if whole <= 0 {
+		return 0
+	}
+	return 100 * float64(part) / float64(whole)
+}
+
 // FormatRounded rounds a number to the digits that matter: 0.3, 12, 5.3 thousand, 1.2 million.
 func FormatRounded(n float64) string {
 	short := func(n float64) string { return strconv.FormatFloat(math.Round(n*10)/10, 'f', -1, 64) }

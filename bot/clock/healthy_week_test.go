@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/healthy"
@@ -62,7 +63,7 @@ func (sd *simulatedDatabase) readStatus(now time.Time) postgres.Status {
 
 	sd.addSample(now, int64(sessions))
 	status.Load = postgres.Load{IsMeasured: true, BusySessions: float64(sessions)}
-	if status.Load.MayBeProblem(status.Thresholds) {
+	if checks.MayBeLoadProblem(status.Load, status.Thresholds) {
 		status.Load.UsualSessions = sd.history.UsualActiveSessions()
 	}
 	return status

@@ -38,7 +38,8 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 	}
 }
 
-// Migrations build on ops/postgres, so its callers pass the query of the migration history.
+// Migrations build on ops/postgres, so its callers pass the query of the migration history. Package checks judges what
+// ops/postgres has read.
 func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 	t.Parallel()
 	importsByPackage := map[string][]string{}
@@ -57,7 +58,7 @@ func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 			continue
 		}
 		for _, to := range listDependencies(importsByPackage, from) {
-			if groupOf(to) == "ops/migrate" {
+			if groupOf(to) == "ops/migrate" || from == "ops/postgres" && to == "ops/postgres/checks" {
 				t.Errorf("%s depends on %s, which builds on it", from, to)
 			}
 		}

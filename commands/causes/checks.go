@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
@@ -22,20 +22,20 @@ type check struct {
 
 var (
 	lockTopics = []ops.Topic{
-		postgres.BlockedTopic, postgres.LocksTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic, postgres.LoadTopic,
+		checks.BlockedTopic, checks.LocksTopic, checks.IdleInTransactionTopic, checks.LongestRunningTopic, checks.LoadTopic,
 	}
-	connectionTopics = []ops.Topic{postgres.ConnectionsTopic}
+	connectionTopics = []ops.Topic{checks.ConnectionsTopic}
 	schemaTopics     = []ops.Topic{migrations.MigrationsTopic}
 	diskTopics       = []ops.Topic{
-		postgres.SizeTopic, postgres.WALTopic, postgres.ArchivingTopic, postgres.ReplicationTopic, databases.TemporaryFilesTopic,
+		checks.SizeTopic, checks.WALTopic, checks.ArchivingTopic, checks.ReplicationTopic, databases.TemporaryFilesTopic,
 	}
 )
 
-var checks = [errorcause.CheckCount]check{
+var checkTable = [errorcause.CheckCount]check{
 	errorcause.NoCheck: {judge: func(inquiry) evidence { return evidence{} }},
 
 	errorcause.CheckReachable:        {judge: inquiry.judgeReachable, isAboutConnecting: true},
-	errorcause.CheckRestart:          {judge: inquiry.judgeRestart, topics: []ops.Topic{postgres.ServerTopic}, isAboutConnecting: true},
+	errorcause.CheckRestart:          {judge: inquiry.judgeRestart, topics: []ops.Topic{checks.ServerTopic}, isAboutConnecting: true},
 	errorcause.CheckTLS:              {judge: inquiry.judgeTLS},
 	errorcause.CheckRole:             {judge: inquiry.judgeRole},
 	errorcause.CheckDatabaseName:     {judge: inquiry.judgeDatabaseName},
@@ -45,9 +45,9 @@ var checks = [errorcause.CheckCount]check{
 	},
 	errorcause.CheckBusySessions: {judge: inquiry.judgeBusySessions, topics: lockTopics, isAboutConnecting: true},
 	errorcause.CheckBlockers:     {judge: inquiry.judgeBlockers, topics: lockTopics},
-	errorcause.CheckDeadlocks:    {judge: inquiry.judgeDeadlocks, topics: []ops.Topic{postgres.DeadlocksAndTempFilesTopic}},
-	errorcause.CheckReadOnly:     {judge: inquiry.judgeReadOnly, topics: []ops.Topic{postgres.WritesTopic}},
-	errorcause.CheckStorageLimit: {judge: inquiry.judgeStorageLimit, topics: []ops.Topic{postgres.SizeTopic}},
+	errorcause.CheckDeadlocks:    {judge: inquiry.judgeDeadlocks, topics: []ops.Topic{checks.DeadlocksAndTempFilesTopic}},
+	errorcause.CheckReadOnly:     {judge: inquiry.judgeReadOnly, topics: []ops.Topic{checks.WritesTopic}},
+	errorcause.CheckStorageLimit: {judge: inquiry.judgeStorageLimit, topics: []ops.Topic{checks.SizeTopic}},
 
 	errorcause.CheckUniqueKey:    {judge: inquiry.judgeUniqueKey},
 	errorcause.CheckConstraint:   {judge: inquiry.judgeConstraint},
@@ -66,25 +66,25 @@ var checks = [errorcause.CheckCount]check{
 	errorcause.CheckAPIFunction:     {judge: inquiry.judgeAPIFunction, topics: schemaTopics},
 	errorcause.CheckAPIRelationship: {judge: withTable(inquiry.judgeAPIRelationship)},
 
-	errorcause.CheckMigrationLock:    {judge: inquiry.judgeMigrationLock, topics: []ops.Topic{postgres.LocksTopic}},
+	errorcause.CheckMigrationLock:    {judge: inquiry.judgeMigrationLock, topics: []ops.Topic{checks.LocksTopic}},
 	errorcause.CheckFailedMigration:  {judge: inquiry.judgeFailedMigration, topics: schemaTopics},
 	errorcause.CheckMigrationHistory: {judge: inquiry.judgeMigrationHistory, topics: schemaTopics},
 
 	errorcause.CheckDisk:           {topics: diskTopics, isAboutConnecting: true},
 	errorcause.CheckDamage:         {judge: inquiry.judgeDamage},
-	errorcause.CheckPartitions:     {topics: []ops.Topic{postgres.NextPartitionsTopic, postgres.PartitionsTopic}},
-	errorcause.CheckPublications:   {topics: []ops.Topic{postgres.PublishedTablesTopic}},
-	errorcause.CheckReplication:    {topics: []ops.Topic{postgres.ReplicationTopic}},
-	errorcause.CheckLockTable:      {topics: []ops.Topic{postgres.LocksTopic}},
-	errorcause.CheckTransactionIDs: {topics: []ops.Topic{postgres.WraparoundTopic, postgres.AutovacuumTopic}},
-	errorcause.CheckSequences:      {topics: []ops.Topic{postgres.SequencesTopic}},
-	errorcause.CheckExtensions:     {topics: []ops.Topic{postgres.ExtensionVersionsTopic}},
-	errorcause.CheckCollation:      {topics: []ops.Topic{postgres.CollationTopic}},
+	errorcause.CheckPartitions:     {topics: []ops.Topic{checks.NextPartitionsTopic, checks.PartitionsTopic}},
+	errorcause.CheckPublications:   {topics: []ops.Topic{checks.PublishedTablesTopic}},
+	errorcause.CheckReplication:    {topics: []ops.Topic{checks.ReplicationTopic}},
+	errorcause.CheckLockTable:      {topics: []ops.Topic{checks.LocksTopic}},
+	errorcause.CheckTransactionIDs: {topics: []ops.Topic{checks.WraparoundTopic, checks.AutovacuumTopic}},
+	errorcause.CheckSequences:      {topics: []ops.Topic{checks.SequencesTopic}},
+	errorcause.CheckExtensions:     {topics: []ops.Topic{checks.ExtensionVersionsTopic}},
+	errorcause.CheckCollation:      {topics: []ops.Topic{checks.CollationTopic}},
 }
 
 // gather returns the evidence of one database. If the check finds no cause, a problem of the status on its topics counts.
 func (c check) gather(i inquiry) evidence {
-	if down := i.Status.Down; down != nil && c.isAboutConnecting && postgres.DownSeverity(down) == ops.Critical {
+	if down := i.Status.Down; down != nil && c.isAboutConnecting && checks.DownSeverity(down) == ops.Critical {
 		return i.describeOutage(down)
 	}
 

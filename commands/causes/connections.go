@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 const (
@@ -64,7 +65,7 @@ func (i inquiry) judgeReachable() evidence {
 func (i inquiry) judgeRestart() evidence {
 	server := i.Facts.Server.Value
 	switch {
-	case server.HasCrashed():
+	case checks.HasCrashed(server):
 		crash := newEvidence(fitsError, "The crash ended all sessions. A lack of memory is a frequent reason.")
 		crash.title = fmt.Sprintf("PostgreSQL of %s crashed %s ago", i.databaseName(), server.SinceCrash)
 		crash.fix, crash.isIndirect = answer.PlainText("Look for the reason in the server's log."), true
@@ -160,7 +161,7 @@ func (i inquiry) judgeConnectionLimits() evidence {
 		}
 	}
 
-	if problem, found := i.findProblem(postgres.ConnectionsTopic); found && len(c.TopClients) > 0 {
+	if problem, found := i.findProblem(checks.ConnectionsTopic); found && len(c.TopClients) > 0 {
 		top := c.TopClients[0]
 		problem.text = answer.Textf("%v %v has %d.", usage, answer.LiteralName(cmp.Or(top.Application, top.User)), top.Sessions)
 		problem.lines = nil
@@ -184,7 +185,7 @@ func (i inquiry) judgeReadOnly() evidence {
 		replica.fix = answer.PlainText("Send writes to the primary. After a failover, correct the application's DATABASE_URL.")
 		return replica
 	}
-	if problem, found := i.findProblem(postgres.WritesTopic); found {
+	if problem, found := i.findProblem(checks.WritesTopic); found {
 		problem.weight, problem.title = provesCause, i.databaseName()+" is set to read-only"
 		return problem
 	}
@@ -215,7 +216,7 @@ func (i inquiry) judgeStorageLimit() evidence {
 	}
 
 	usage := newEvidence(hasNames, "Its branch uses %s of %s.", size.Value.BranchBytes, size.Value.BranchLimit)
-	if _, isNearLimit := i.findProblem(postgres.SizeTopic); isNearLimit {
+	if _, isNearLimit := i.findProblem(checks.SizeTopic); isNearLimit {
 		usage.weight = fitsError
 	}
 	return usage

@@ -40,7 +40,7 @@ func Diagnose(asker command.Asker, pasted errorcause.Error, databases []Database
 	// Most errors that people paste come from production, so it wins if the evidence does not decide.
 	slices.SortStableFunc(inquiries, func(a, b inquiry) int { return rankEnvironment(a.target()) - rankEnvironment(b.target()) })
 
-	check, byServer := checks[pasted.Check], map[string]evidence{}
+	check, byServer := checkTable[pasted.Check], map[string]evidence{}
 	for _, i := range inquiries {
 		found, isShared := byServer[i.Status.ServerAddress]
 		if !isShared {
@@ -93,7 +93,7 @@ func (d Diagnosis) FindDatabase() (_ Database, found bool) {
 
 // IsRelated reports whether problems of the status on a topic belong to the error.
 func (d Diagnosis) IsRelated(topicID string) bool {
-	return isAbout(topicID, checks[d.pasted.Check].topics)
+	return isAbout(topicID, checkTable[d.pasted.Check].topics)
 }
 
 // Cause is the explanation in one line.

@@ -11,6 +11,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
@@ -62,7 +63,7 @@ func TestMissingTableLeadsToPendingMigrations(t *testing.T) {
 func TestTimeoutLeadsToLoad(t *testing.T) {
 	database := newDatabase(HealthyStatus(Orders), "a:1")
 	database.Problems = []command.Problem{{
-		Topic: postgres.LoadTopic, Severity: ops.Warning, Headline: answer.PlainText("12 sessions are busy"),
+		Topic: checks.LoadTopic, Severity: ops.Warning, Headline: answer.PlainText("12 sessions are busy"),
 		Buttons: []answer.Button{command.SlowInfo.Button(Orders)},
 	}}
 	expectFirstAnswer(t, "timeout", diagnose("canceling statement due to statement timeout", database),
@@ -72,7 +73,7 @@ func TestTimeoutLeadsToLoad(t *testing.T) {
 func TestUnrelatedProblemGetsLastLineAndButton(t *testing.T) {
 	production, staging := newDatabase(HealthyStatus(Orders), "a:1"), newDatabase(HealthyStatus(Reporting), "b:1")
 	staging.Problems = []command.Problem{{
-		Topic: postgres.BlockedTopic, Severity: ops.Critical, Headline: answer.PlainText("3 sessions are blocked."),
+		Topic: checks.BlockedTopic, Severity: ops.Critical, Headline: answer.PlainText("3 sessions are blocked."),
 		Advice: answer.NonEmptyLines("End the blocker."),
 	}}
 

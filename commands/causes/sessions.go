@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // The shortest timeouts of Prisma and the drivers are some seconds. These ages are far below the limits of the status.
@@ -82,7 +83,7 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 	if blocker, found := i.findBlocker(); found {
 		return blocker
 	}
-	if load, found := i.findProblem(postgres.LoadTopic); found {
+	if load, found := i.findProblem(checks.LoadTopic); found {
 		load.title, load.isIndirect = i.databaseName()+" is under high load", true
 		return load
 	}
@@ -123,10 +124,10 @@ func (i inquiry) findBlocker() (_ evidence, found bool) {
 	blocker.isIndirect = true
 	blocker.fix = answer.PlainText("Let it finish, or end it.")
 
-	if problem, isProblem := i.findProblem(postgres.BlockedTopic); isProblem {
+	if problem, isProblem := i.findProblem(checks.BlockedTopic); isProblem {
 		blocker.severity = problem.severity
 	}
-	if best := root.BestSessionToEnd(); best != nil && root.Wait == nil {
+	if best := checks.FindBestSessionToEnd(root); best != nil && root.Wait == nil {
 		blocker.buttons = databases.EndSessionButtons(i.asker, i.target(), best.Session)
 	}
 	return blocker, true

@@ -6,7 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
@@ -97,12 +97,12 @@ func listProblems(databases []Database) (problems []problem) {
 		target := database.Status.Target
 		if down := database.Status.Down; down != nil {
 			outage := command.DownProblem("", down)
-			outage.Severity = postgres.DownSeverity(down)
+			outage.Severity = checks.DownSeverity(down)
 			problems = append(problems, problem{Problem: outage, target: target, isOutage: true})
 		}
 
 		for _, p := range database.Problems {
-			isPlainRestart := p.Topic == postgres.ServerTopic && !database.Status.Server.Value.HasCrashed()
+			isPlainRestart := p.Topic == checks.ServerTopic && !checks.HasCrashed(database.Status.Server.Value)
 			if !isPlainRestart {
 				problems = append(problems, problem{Problem: p, target: target})
 			}
@@ -119,7 +119,7 @@ func (d Diagnosis) listUnrelatedProblems() []problem {
 		return slices.ContainsFunc(d.groups, func(group evidenceGroup) bool {
 			isInGroup := slices.ContainsFunc(group.databases, func(other Database) bool { return other.Status.Target == p.target })
 			isShownOutage := p.isOutage && group.weight >= fitsError
-			isShownSequence := p.Topic == postgres.NextIDsTopic && d.pasted.Check == errorcause.CheckUniqueKey && group.weight == provesCause
+			isShownSequence := p.Topic == checks.NextIDsTopic && d.pasted.Check == errorcause.CheckUniqueKey && group.weight == provesCause
 			return isInGroup && (isShownOutage || isShownSequence || d.IsRelated(p.Topic.ID) && group.weight >= fitsError)
 		})
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -89,7 +90,7 @@ func (r Report) Severity() ops.Severity {
 	case r.Down != nil && r.IsOptional:
 		worst = ops.Warning
 	case r.Down != nil:
-		worst = postgres.DownSeverity(r.Down)
+		worst = checks.DownSeverity(r.Down)
 	case r.IsNeutral:
 		worst = ops.NoSeverity
 	}
@@ -132,7 +133,7 @@ func (r Report) withDownProblem() Report {
 }
 
 // isUnread reports whether nothing is known about the database, not even whether it is down.
-func (r Report) isUnread() bool { return r.Down != nil && postgres.DownSeverity(r.Down) == ops.Unknown }
+func (r Report) isUnread() bool { return r.Down != nil && checks.DownSeverity(r.Down) == ops.Unknown }
 
 // ProblemSections returns the sections of the warnings and critical problems, the worst first.
 func (r Report) ProblemSections() []answer.Section {
@@ -195,7 +196,7 @@ func NewDatabaseView(topic string, header postgres.ReportHeader) answer.View {
 		Notes: append([]answer.Text{ReadingNote(header.At, header.Took)}, AnsweringServerNotes(header.Server)...),
 	}
 	if header.Down != nil {
-		view.Severity, view.Lead = postgres.DownSeverity(header.Down), answer.PlainText(header.Down.MessageWithHint())
+		view.Severity, view.Lead = checks.DownSeverity(header.Down), answer.PlainText(header.Down.MessageWithHint())
 		if header.Target.Database != "" {
 			view.Buttons = append([]answer.Button{DiagnoseInfo.Button(header.Target)}, view.Buttons...)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // MaxOverviewSections is how many reports get a section of their own, because nobody reads more on a phone. If there are more
@@ -191,7 +191,7 @@ func takeServerProblems(databases []*Report) Report {
 		if p.Topic == connectionTopic {
 			return upCount == 0
 		}
-		return p.isKnown() && postgres.ConcernsServer(p.Topic.ID, countByText[p.Topic.ID+p.Headline.String()] == upCount)
+		return p.isKnown() && checks.ConcernsServer(p.Topic.ID, countByText[p.Topic.ID+p.Headline.String()] == upCount)
 	}
 	for _, r := range databases {
 		for _, p := range ops.Filter(r.Problems, isShared) {

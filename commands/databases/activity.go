@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
@@ -19,17 +20,17 @@ func ActivityCommand(read ReadFunc[postgres.ActivityReport]) command.Command {
 
 func reportActivity(asker command.Asker, a postgres.ActivityReport) command.Report {
 	r := reportSessionFindings(asker, a)
-	for i, finding := range a.Findings() {
-		isInTable := finding.Topic == postgres.LongestRunningTopic && finding.Fix == nil && len(a.Activity.Value.PreparedTransactions) == 0
+	for i, finding := range checks.ActivityFindings(a) {
+		isInTable := finding.Topic == checks.LongestRunningTopic && finding.Fix == nil && len(a.Activity.Value.PreparedTransactions) == 0
 		if isInTable {
 			r.Sections[i].Lines = nil
 		}
 	}
 
-	r.AddFindings(postgres.CheckReading(sessionsTopic, a.Sessions, countSessions))
+	r.AddFindings(checks.CheckReading(sessionsTopic, a.Sessions, countSessions))
 	if progress := a.Progress; progress.Fault != nil || len(progress.Value) > 0 { // of VACUUM and CREATE INDEX, for example
 		facts := command.FindingFacts{AlwaysLines: ops.Map(progress.Value, progressLine)}
-		r.AddFinding(postgres.CheckReading(progressTopic, progress, countLongCommands), facts)
+		r.AddFinding(checks.CheckReading(progressTopic, progress, countLongCommands), facts)
 	}
 	if a.Sessions.Fault != nil {
 		return r
@@ -49,13 +50,13 @@ func reportSessionFindings(asker command.Asker, a postgres.ActivityReport) comma
 	s := ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}
 	r := command.Report{
 		ReportHeader: a.ReportHeader,
-		Problems:     s.SessionProblems(postgres.BlockedTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic),
+		Problems:     s.SessionProblems(checks.BlockedTopic, checks.IdleInTransactionTopic, checks.LongestRunningTopic),
 	}
 
 	described, offeredButtons := DescribedPIDs{}, map[string]bool{}
-	for _, finding := range a.Findings() {
+	for _, finding := range checks.ActivityFindings(a) {
 		var section answer.Section
-		if finding.Topic == postgres.BlockedTopic && a.Locks.Value.WaitingSessions > 0 {
+		if finding.Topic == checks.BlockedTopic && a.Locks.Value.WaitingSessions > 0 {
 			section = s.blockedSessionsSection(finding, described)
 		} else {
 			section = s.FindingFacts(finding, described).BuildSection(finding)
@@ -91,7 +92,7 @@ func (s ServerStatus) blockedSessionsSection(f ops.Finding, described DescribedP
 func (s ServerStatus) endLongestSessionButtons(topic ops.Topic, sessions postgres.SessionSummary) []answer.Button {
 	activity := s.Status.Activity.Value
 	reported := activity.LongestIdle
-	if topic == postgres.LongestRunningTopic {
+	if topic == checks.LongestRunningTopic {
 		reported = slices.Concat(activity.LongestQueries, activity.LongestTransactions)
 	}
 	if len(reported) == 0 {

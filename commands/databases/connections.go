@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Command {
@@ -18,7 +19,7 @@ func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Comman
 
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {
 	r := command.Report{ReportHeader: c.ReportHeader, Tables: []answer.Table{clientTable(c.Clients.Value)}}
-	for _, f := range c.Findings() {
+	for _, f := range checks.ConnectionFindings(c) {
 		r.AddFinding(f, command.ReadingFacts(c.Connections, connectionFacts))
 	}
 

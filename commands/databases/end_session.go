@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/backends"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // SessionEnder reads one session, and ends it or its query. Its errors are *ops.Error. They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear
@@ -305,7 +306,7 @@ const MaxEndableSessions = 3
 func endBlockerButtons(asker command.Asker, target ops.Target, tree []*postgres.LockTreeNode) (buttons []answer.Button) {
 	for _, root := range tree[:min(len(tree), MaxEndableSessions)] {
 		isCycle := root.Wait != nil // PostgreSQL ends one of the sessions by itself
-		best := root.BestSessionToEnd()
+		best := checks.FindBestSessionToEnd(root)
 		if !isCycle && best != nil {
 			buttons = append(buttons, EndSessionButtons(asker, target, best.Session)...)
 		}

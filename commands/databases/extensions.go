@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
@@ -19,7 +20,7 @@ func ExtensionsCommand(reader postgres.JSONQuerier) command.Command {
 
 func reportExtensions(header postgres.ReportHeader, installed postgres.Reading[[]extension]) command.Report {
 	r := command.Report{ReportHeader: header, Tables: []answer.Table{extensionTable(installed.Value)}}
-	r.AddFindings(postgres.CheckReading(extensionsTopic, installed, judgeExtensions))
+	r.AddFindings(checks.CheckReading(extensionsTopic, installed, judgeExtensions))
 	if installed.Fault != nil {
 		return r
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func IndexesCommand(read ReadFunc[postgres.IndexReport]) command.Command {
@@ -29,7 +30,7 @@ func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 			{ID: "statement", Name: "statement"},
 		},
 	}
-	for _, g := range x.FindingsByProblem() {
+	for _, g := range checks.IndexFindingsByProblem(x) {
 		if g.Severity == ops.OK && len(g.Findings) == 0 && g.Note == nil {
 			continue
 		}
@@ -54,7 +55,7 @@ func reportIndexes(_ command.Asker, x postgres.IndexReport) command.Report {
 }
 
 // addIndexFindings counts the indexes with one problem. The short answer has the fix for the worst of them.
-func addIndexFindings(r *command.Report, g postgres.IndexProblemGroup) {
+func addIndexFindings(r *command.Report, g checks.IndexProblemGroup) {
 	f := ops.Finding{Topic: ops.Topic{ID: indexProblemIDs[g.Problem], Title: string(g.Problem)}, Severity: g.Severity, Summary: g.Why}
 	count := len(g.Findings) + g.MoreCount
 	if count > 0 {
@@ -97,7 +98,7 @@ func addIndexFindings(r *command.Report, g postgres.IndexProblemGroup) {
 	}
 }
 
-func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Text {
+func indexLine(problem checks.IndexProblem, i checks.IndexFinding) answer.Text {
 	size := ""
 	if i.Bytes > 0 {
 		size = ", " + i.Bytes.String()
@@ -105,10 +106,10 @@ func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Te
 
 	line := answer.Textf("%v on %v%s", answer.RelationName(i.Index), answer.RelationName(i.Table), size)
 	switch problem {
-	case postgres.MissingIndex:
+	case checks.MissingIndex:
 		table, related := answer.RelationName(i.Table), answer.RelationName(i.RelatedTo)
 		line = answer.Textf("%v (%s), whose %v refers to %v", table, i.Bytes, answer.RelationName(i.Index), related)
-	case postgres.DuplicateIndex, postgres.OverlappingIndex:
+	case checks.DuplicateIndex, checks.OverlappingIndex:
 		line = answer.Textf("%v: %v does the same", line, answer.RelationName(i.RelatedTo))
 	}
 
@@ -119,11 +120,11 @@ func indexLine(problem postgres.IndexProblem, i postgres.IndexFinding) answer.Te
 	return answer.Textf("%v; %s", line, i.Why)
 }
 
-var indexProblemIDs = map[postgres.IndexProblem]string{
-	postgres.InvalidIndex:     "invalid_indexes",
-	postgres.MissingIndex:     "missing_indexes",
-	postgres.DuplicateIndex:   "duplicate_indexes",
-	postgres.UnusedIndex:      "unused_indexes",
-	postgres.OverlappingIndex: "overlapping_indexes",
-	postgres.BloatedIndex:     "bloated_indexes",
+var indexProblemIDs = map[checks.IndexProblem]string{
+	checks.InvalidIndex:     "invalid_indexes",
+	checks.MissingIndex:     "missing_indexes",
+	checks.DuplicateIndex:   "duplicate_indexes",
+	checks.UnusedIndex:      "unused_indexes",
+	checks.OverlappingIndex: "overlapping_indexes",
+	checks.BloatedIndex:     "bloated_indexes",
 }

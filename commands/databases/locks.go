@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
@@ -18,7 +19,7 @@ func LocksCommand(read ReadFunc[postgres.Status]) command.Command {
 // People who ask for locks want to see even short waits.
 func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 	s, locks := ServerStatus{Target: status.Target, Asker: asker, Status: status}, status.Locks.Value
-	r := command.Report{ReportHeader: status.ReportHeader, Problems: s.SessionProblems(postgres.BlockedTopic, postgres.LocksTopic)}
+	r := command.Report{ReportHeader: status.ReportHeader, Problems: s.SessionProblems(checks.BlockedTopic, checks.LocksTopic)}
 
 	tree := locks.Tree()
 	lines, buttons := DescribedPIDs{}.lockTreeLines(tree, maxLockTreeLines), endBlockerButtons(asker, status.Target, tree)
@@ -36,14 +37,14 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 		r.Fact, shortTree.Buttons = describeWaitingCount(locks.WaitingSessions)+", for a moment", buttons
 	}
 
-	for _, f := range postgres.StatusFindings(status, status.Thresholds) {
+	for _, f := range checks.StatusFindings(status, status.Thresholds) {
 		switch {
-		case f.Topic == postgres.BlockedTopic:
+		case f.Topic == checks.BlockedTopic:
 			// The tree comes last. If there is not enough space, only the end of the tree is missing.
 			section := command.FindingFacts{OkSummary: answer.Textf("%s", r.Fact), AlwaysLines: append(suggestSessionToEnd(tree), lines...)}.BuildSection(f)
 			section.Buttons = buttons
 			r.Sections = append(r.Sections, section)
-		case f.Topic == postgres.LocksTopic && (f.Severity != ops.OK || locks.WaitingSessions == 0): // otherwise the tree shows it
+		case f.Topic == checks.LocksTopic && (f.Severity != ops.OK || locks.WaitingSessions == 0): // otherwise the tree shows it
 			r.Sections = append(r.Sections, s.FindingFacts(f, nil).BuildSection(f))
 		}
 	}
@@ -94,7 +95,7 @@ func suggestSessionToEnd(tree []*postgres.LockTreeNode) []answer.Text {
 	if len(tree) == 0 || tree[0].CountWaiters() == 0 || tree[0].Session.PID == 0 {
 		return nil
 	}
-	best := tree[0].BestSessionToEnd()
+	best := checks.FindBestSessionToEnd(tree[0])
 	if best == nil {
 		return nil
 	}
@@ -141,7 +142,7 @@ func preparedTransactionLine(s postgres.Session) answer.Text {
 	}
 	prepared := postgres.PreparedTransaction{Name: s.Application}
 	return answer.Textf("prepared transaction %v by %v, open for %s: %v", answer.LiteralName(s.Application), answer.LiteralName(s.User), s.TransactionAge,
-		answer.RecommendedStatement(prepared.RollbackSQL()))
+		answer.RecommendedStatement(checks.RollbackPreparedSQL(prepared)))
 }
 
 func (d DescribedPIDs) formatWaitingSession(node *postgres.LockTreeNode) answer.Text {

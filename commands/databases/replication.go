@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func ReplicationCommand(read ReadFunc[postgres.ReplicationReport]) command.Command {
@@ -23,27 +24,27 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 	r := command.Report{ReportHeader: v.ReportHeader}
 	r.Tables = []answer.Table{replicaTableIfMany(replication.Replicas), slotTableIfMany(replication.Slots)}
 	factsByTopic := map[ops.Topic]command.FindingFacts{
-		postgres.ReplicasTopic: command.ReadingFacts(v.Replication, replicaFacts),
-		postgres.SlotsTopic: command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts {
+		checks.ReplicasTopic: command.ReadingFacts(v.Replication, replicaFacts),
+		checks.SlotsTopic: command.ReadingFacts(v.Replication, func(r postgres.Replication) command.FindingFacts {
 			return slotFacts(r, v.Server.Value)
 		}),
-		postgres.ThisReplicaTopic:   command.ReadingFacts(v.Replication, walReceiverFacts),
-		postgres.SubscriptionsTopic: command.ReadingFacts(v.Subscriptions, subscriptionFacts),
-		postgres.ArchivingTopic:     command.ReadingFacts(v.Archiver, archiverFacts),
+		checks.ThisReplicaTopic:   command.ReadingFacts(v.Replication, walReceiverFacts),
+		checks.SubscriptionsTopic: command.ReadingFacts(v.Subscriptions, subscriptionFacts),
+		checks.ArchivingTopic:     command.ReadingFacts(v.Archiver, archiverFacts),
 	}
 
 	lines := ops.Map(firstRows(replication.Replicas), summarizeReplica)
-	for _, finding := range v.Findings() {
-		if finding.Topic == postgres.ThisReplicaTopic && v.Replication.Fault == nil && replication.Receiver == nil {
+	for _, finding := range checks.ReplicationFindings(v) {
+		if finding.Topic == checks.ThisReplicaTopic && v.Replication.Fault == nil && replication.Receiver == nil {
 			continue // a primary receives nothing
 		}
 
 		facts := factsByTopic[finding.Topic]
 		problem := r.AddFinding(finding, facts)
 		switch {
-		case finding.Topic == postgres.SlotsTopic && len(facts.ProblemLines) > 0:
+		case finding.Topic == checks.SlotsTopic && len(facts.ProblemLines) > 0:
 			problem.Advice = append(problem.Advice, facts.ProblemLines[0])
-		case finding.Topic == postgres.ArchivingTopic && finding.Severity <= ops.OK:
+		case finding.Topic == checks.ArchivingTopic && finding.Severity <= ops.OK:
 			lines = append(lines, answer.Figure(finding.Title, facts.OkSummary))
 		}
 	}
@@ -125,11 +126,11 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 		f.AlwaysLines = append(f.AlwaysLines, line)
 		if !slot.Active && !server.Replica {
 			f.ProblemLines = append(f.ProblemLines,
-				answer.Textf("To drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(slot.DropSQL())))
+				answer.Textf("To drop %s and free its WAL: %v", answer.ShortName(slot.Name), answer.RecommendedStatement(checks.DropSlotSQL(slot))))
 		}
 	}
 	if s.MaxSlotWAL == 0 && len(f.ProblemLines) > 0 {
-		fix := server.AdaptFix(postgres.AlterSystem("max_slot_wal_keep_size = '50GB'"))
+		fix := checks.AdaptFix(server, checks.AlterSystem("max_slot_wal_keep_size = '50GB'"))
 		f.ProblemLines = append(f.ProblemLines, answer.Textf("To limit the WAL that slots keep: %v", fix))
 	}
 	return f

@@ -8,11 +8,12 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // SessionTopics are the findings that one session can cause together. A forgotten transaction causes all four.
 var SessionTopics = []ops.Topic{
-	postgres.BlockedTopic, postgres.LocksTopic, postgres.IdleInTransactionTopic, postgres.LongestRunningTopic,
+	checks.BlockedTopic, checks.LocksTopic, checks.IdleInTransactionTopic, checks.LongestRunningTopic,
 }
 
 // maxSessionCauses is how many sessions are problems of their own. The findings sum up the others.
@@ -22,7 +23,7 @@ const maxSessionCauses = 3
 // it belong to its problem.
 func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 	judge := func(status postgres.Status) []ops.Finding {
-		findings := postgres.StatusFindings(status, status.Thresholds)
+		findings := checks.StatusFindings(status, status.Thresholds)
 		return ops.Filter(findings, func(f ops.Finding) bool { return slices.Contains(topics, f.Topic) })
 	}
 
@@ -39,7 +40,7 @@ func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 	for _, f := range ops.Filter(judge(rest), func(f ops.Finding) bool { return f.Severity > ops.OK }) {
 		p := command.NewProblem(f)
 		p.Question = command.ActivityInfo.Path
-		if p.Topic == postgres.BlockedTopic || p.Topic == postgres.LocksTopic {
+		if p.Topic == checks.BlockedTopic || p.Topic == checks.LocksTopic {
 			p.Question = command.LocksInfo.Path
 		}
 		problems = append(problems, p)
@@ -121,8 +122,8 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 	}
 
 	p.Question, p.Buttons = command.LocksInfo.Path, endBlockerButtons(s.Asker, s.Target, []*postgres.LockTreeNode{cause})
-	isQueue := func(f ops.Finding) bool { return f.Topic == postgres.BlockedTopic && f.Fix != nil }
-	queueIndex, best := slices.IndexFunc(findings, isQueue), cause.BestSessionToEnd()
+	isQueue := func(f ops.Finding) bool { return f.Topic == checks.BlockedTopic && f.Fix != nil }
+	queueIndex, best := slices.IndexFunc(findings, isQueue), checks.FindBestSessionToEnd(cause)
 	takeTurns := queueIndex >= 0 && !strings.HasPrefix(session.State, "idle")
 	if takeTurns {
 		worst = findings[queueIndex]

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // DescribedPIDs are the sessions that an earlier section has described. Later sections only name their PIDs.
@@ -49,7 +50,7 @@ func (d DescribedPIDs) longestRunningFacts(a postgres.Activity) command.FindingF
 		f.ProblemLines = append(f.ProblemLines,
 			answer.Textf("prepared %s ago: %v by %v", p.Age.String(), answer.LiteralName(p.Name), answer.LiteralName(p.User)))
 	}
-	if a.RunsSlowQuery() {
+	if checks.RunsSlowQuery(a) {
 		f.AlwaysLines, f.ProblemLines = f.ProblemLines, nil
 	}
 	return f

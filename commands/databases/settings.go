@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func SettingsCommand(read ReadFunc[postgres.SettingsReport]) command.Command {
@@ -21,7 +22,7 @@ var mainSettings = []string{"max_connections", "shared_buffers", "work_mem"}
 // reportSettings shows unsafe settings first, then a table of the others that differ from the default.
 func reportSettings(_ command.Asker, s postgres.SettingsReport) command.Report {
 	r := command.Report{ReportHeader: s.ReportHeader, Tables: []answer.Table{nonDefaultSettingTable(s.Settings.Value)}}
-	r.AddFindings(s.Findings()...)
+	r.AddFindings(checks.SettingsFindings(s)...)
 	if s.Settings.Fault != nil {
 		return r
 	}

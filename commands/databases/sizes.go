@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func SizesCommand(
@@ -114,7 +115,7 @@ func AddServerFiles(r *command.Report, files postgres.ServerFiles, t postgres.Th
 
 	r.AddUnread(TemporaryFilesTopic, files.TemporaryFiles.Fault)
 
-	if wal := files.CheckWAL(t); wal.Severity != ops.OK || files.WAL.Value.Bytes >= minNotableBytes {
+	if wal := checks.WALFinding(files, t); wal.Severity != ops.OK || files.WAL.Value.Bytes >= minNotableBytes {
 		if wal.Severity == ops.OK {
 			wal.Severity = ops.NoSeverity // a size is neither good nor bad
 		}

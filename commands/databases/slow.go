@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
@@ -117,7 +118,7 @@ func (s *slowStatements) addCurrentProblems(asker command.Asker, activity postgr
 	s.running, s.load = sessions.ListProblems(), activity.Load
 	s.Problems, s.Sections = append(s.Problems, s.running...), append(sessions.ProblemSections(), s.Sections...)
 
-	for _, f := range activity.LoadFindings(activity.Thresholds) {
+	for _, f := range checks.LoadFindings(activity.Status, activity.Thresholds) {
 		if f.Severity >= ops.Warning {
 			s.isLoadProblem = true
 			s.AddFinding(f, loadFacts(s.load, s.Target))
@@ -295,7 +296,7 @@ func slowNotes(s postgres.SlowStatementReport) []answer.Text {
 	}
 
 	if !c.TracksIOTime {
-		fix := s.Server.Value.AdaptFix(postgres.AlterSystem("track_io_timing = on"))
+		fix := checks.AdaptFix(s.Server.Value, checks.AlterSystem("track_io_timing = on"))
 		notes = append(notes, answer.Textf("PostgreSQL does not measure the time spent on disk: %v", fix))
 	}
 

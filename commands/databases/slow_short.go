@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
@@ -150,7 +151,7 @@ func (s slowStatements) addFindings(short *answer.View) {
 	}
 
 	if s.isLoadProblem && !s.load.TopStatement().IsLooped {
-		short.Lead = answer.PlainText(answer.Capitalize(s.load.Describe()) + ".")
+		short.Lead = answer.PlainText(answer.Capitalize(checks.DescribeLoad(s.load)) + ".")
 	}
 	for _, problem := range s.running {
 		short.AddParagraph(problem.Severity, problem.Headline).Buttons = problem.Buttons

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // ServerStatus is what PostgreSQL says about one database. The asker decides which buttons the sections have.
@@ -27,39 +28,39 @@ func (s ServerStatus) FindingFacts(f ops.Finding, described DescribedPIDs) comma
 	}
 
 	switch v := s.Status; f.Topic {
-	case postgres.BlockedTopic:
+	case checks.BlockedTopic:
 		facts := command.ReadingFacts(v.Locks, described.blockedSessionsFacts)
 		facts.Buttons = endBlockerButtons(s.Asker, s.Target, v.Locks.Value.Tree())
 		return facts
-	case postgres.LongestRunningTopic:
+	case checks.LongestRunningTopic:
 		return command.ReadingFacts(v.Activity, described.longestRunningFacts)
-	case postgres.IdleInTransactionTopic:
+	case checks.IdleInTransactionTopic:
 		return command.ReadingFacts(v.Activity, described.idleInTransactionFacts)
-	case postgres.ServerTopic:
+	case checks.ServerTopic:
 		return command.ReadingFacts(v.Server, serverFacts)
-	case postgres.RoleTopic:
+	case checks.RoleTopic:
 		return command.ReadingFacts(v.Server, primaryOrReplicaFacts)
-	case postgres.LocksTopic:
+	case checks.LocksTopic:
 		return command.ReadingFacts(v.Locks, exclusiveLockFacts)
-	case postgres.LoadTopic:
+	case checks.LoadTopic:
 		return loadFacts(v.Load, s.Target)
-	case postgres.ConnectionsTopic:
+	case checks.ConnectionsTopic:
 		return command.ReadingFacts(v.Connections, connectionFacts)
-	case postgres.ReplicationTopic:
+	case checks.ReplicationTopic:
 		return command.ReadingFacts(v.Replication, replicationFacts)
-	case postgres.ThroughputTopic:
+	case checks.ThroughputTopic:
 		return command.ReadingFacts(v.Counters, throughputFacts)
-	case postgres.CacheTopic:
+	case checks.CacheTopic:
 		return cacheFacts(v.Counters, v.Thresholds)
-	case postgres.SizeTopic:
+	case checks.SizeTopic:
 		return sizeFacts(v.Size, v.Tables)
-	case postgres.WraparoundTopic:
+	case checks.WraparoundTopic:
 		return command.ReadingFacts(v.Wraparound, wraparoundFacts)
-	case postgres.CheckpointsTopic:
+	case checks.CheckpointsTopic:
 		return command.ReadingFacts(v.Checkpoints, checkpointFacts)
-	case postgres.DeadlocksAndTempFilesTopic:
+	case checks.DeadlocksAndTempFilesTopic:
 		return command.ReadingFacts(v.Counters, deadlockAndTempFileFacts)
-	case postgres.StatementsTopic:
+	case checks.StatementsTopic:
 		return command.ReadingFacts(v.Statements, statementFacts)
 	}
 	return command.FindingFacts{}
@@ -261,7 +262,7 @@ func wraparoundFacts(v postgres.Wraparound) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.Textf("%.0f%% used", v.UsedPercent())}
 	if blocker := v.FreezeBlocker; blocker != nil {
 		f.ProblemLines = []answer.Text{answer.Textf("dead rows are kept for %s %v%s, since %s",
-			blocker.Kind, answer.LiteralName(blocker.Name), v.BlockerDatabaseSuffix(), answer.FormatLargeCount(blocker.XIDAge, "transaction"))}
+			blocker.Kind, answer.LiteralName(blocker.Name), checks.BlockerDatabaseSuffix(v), answer.FormatLargeCount(blocker.XIDAge, "transaction"))}
 	}
 	return f
 }

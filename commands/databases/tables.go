@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 var tablesQuestion = command.ReportQuestion{Path: command.TablesInfo.Path}
@@ -88,9 +89,9 @@ func tableDetailView(t postgres.TableReport) answer.View {
 	f := t.Lookup.Value
 	r := command.Report{ReportHeader: t.ReportHeader, Tables: []answer.Table{columnTable(f.Columns)}}
 	r.Fact = tableTitle(f) + " has " + ops.FormatCount(len(f.Columns), "column")
-	for _, finding := range f.Findings() {
+	for _, finding := range checks.TableFindings(f) {
 		var facts command.FindingFacts
-		if finding.Topic == postgres.LockedTopic {
+		if finding.Topic == checks.LockedTopic {
 			facts.Buttons = []answer.Button{command.LocksInfo.Button(t.Target)}
 		}
 		r.AddFinding(finding, facts)

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func VacuumCommand(read ReadFunc[postgres.VacuumReport]) command.Command {
@@ -23,20 +24,20 @@ func reportVacuum(asker command.Asker, v postgres.VacuumReport) command.Report {
 	wraparound := func(x postgres.Wraparound) command.FindingFacts { return oldestTableFacts(x, v.Tables.Value) }
 	autovacuum := func(x postgres.Autovacuum) command.FindingFacts { return autovacuumFacts(x, v.Progress.Value) }
 	factsByTopic := map[ops.Topic]command.FindingFacts{
-		postgres.WraparoundTopic: command.ReadingFacts(v.Wraparound, wraparound),
-		postgres.AutovacuumTopic: command.ReadingFacts(v.Autovacuum, autovacuum),
-		postgres.DeadRowsTopic: command.ReadingFacts(v.Tables, func(x postgres.VacuumTables) command.FindingFacts {
+		checks.WraparoundTopic: command.ReadingFacts(v.Wraparound, wraparound),
+		checks.AutovacuumTopic: command.ReadingFacts(v.Autovacuum, autovacuum),
+		checks.DeadRowsTopic: command.ReadingFacts(v.Tables, func(x postgres.VacuumTables) command.FindingFacts {
 			return vacuumBlockerFacts(asker, v, x)
 		}),
-		postgres.PlannerStatisticsTopic: {OkSummary: answer.PlainText("up to date for every important table")},
-		postgres.BloatTopic: command.ReadingFacts(v.Bloat, func(x postgres.Bloat) command.FindingFacts {
+		checks.PlannerStatisticsTopic: {OkSummary: answer.PlainText("up to date for every important table")},
+		checks.BloatTopic: command.ReadingFacts(v.Bloat, func(x postgres.Bloat) command.FindingFacts {
 			return bloatFacts(x, v.Server.Value.User)
 		}),
 	}
-	for _, finding := range v.Findings() {
+	for _, finding := range checks.VacuumFindings(v) {
 		facts := factsByTopic[finding.Topic]
 		isUnreadable := len(v.Bloat.Value.UnreadableTables) > 0 && v.Bloat.Value.ExaminedCount == 0
-		if finding.Topic == postgres.BloatTopic && finding.Severity == ops.OK && isUnreadable {
+		if finding.Topic == checks.BloatTopic && finding.Severity == ops.OK && isUnreadable {
 			// pg_monitor cannot read the tables. The estimate is optional, so that is no problem.
 			finding.Severity, finding.Summary = ops.NoSeverity, facts.OkSummary.String()
 		}
@@ -71,7 +72,7 @@ func vacuumBlockerFacts(asker command.Asker, v postgres.VacuumReport, tables pos
 	}
 
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(due, "no table is due for autovacuum"))}
-	if blocker := v.OverdueBlocker(); blocker != nil && blocker.Kind == postgres.VacuumBlockerSession {
+	if blocker := checks.FindOverdueBlocker(v); blocker != nil && blocker.Kind == postgres.VacuumBlockerSession {
 		f.ProblemLines = []answer.Text{DescribedPIDs{}.formatSessionOnce(blocker.Session)}
 		f.Buttons = EndSessionButtons(asker, v.Target, blocker.Session)
 	}
@@ -186,7 +187,7 @@ func BloatCommand(reader postgres.JSONQuerier) command.Command {
 }
 
 func reportBloat(header postgres.ReportHeader, reading postgres.Reading[postgres.Bloat]) command.Report {
-	bloat, finding := reading.Value, postgres.BloatFinding(reading)
+	bloat, finding := reading.Value, checks.BloatFinding(reading)
 	if n := len(bloat.UnreadableTables); n > 0 && finding.Severity == ops.OK {
 		finding.Severity, finding.Summary = ops.Unknown, "no permission to read "+ops.FormatCount(n, "large table")
 	}

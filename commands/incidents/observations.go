@@ -11,18 +11,19 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // conditionOfTopic has the topics of a status that have a rule of their own. A critical finding raises the alarm, so that
 // the alarm has the same thresholds as the status.
 var conditionOfTopic = map[ops.Topic]alarm.Condition{
-	postgres.ConnectionsTopic:       alarm.ConnectionsFull,
-	postgres.BlockedTopic:           alarm.SessionsBlocked,
-	postgres.LoadTopic:              alarm.Overloaded,
-	postgres.IdleInTransactionTopic: alarm.IdleInTransaction,
-	postgres.ReplicationTopic:       alarm.ReplicationBehind,
-	postgres.SizeTopic:              alarm.DatabaseTooLarge,
-	postgres.WraparoundTopic:        alarm.TransactionIDsLow,
+	checks.ConnectionsTopic:       alarm.ConnectionsFull,
+	checks.BlockedTopic:           alarm.SessionsBlocked,
+	checks.LoadTopic:              alarm.Overloaded,
+	checks.IdleInTransactionTopic: alarm.IdleInTransaction,
+	checks.ReplicationTopic:       alarm.ReplicationBehind,
+	checks.SizeTopic:              alarm.DatabaseTooLarge,
+	checks.WraparoundTopic:        alarm.TransactionIDsLow,
 }
 
 // ObserveStatus returns what a reading of a database says about the alarm rules. It says nothing about what could not be
@@ -38,7 +39,7 @@ func (t Tools) ObserveStatus(s postgres.Status) []alarm.Observation {
 
 	observations := []alarm.Observation{{Database: s.Target.Database, Condition: alarm.Unreachable}}
 	var withoutOwnRule []ops.Finding
-	for _, f := range postgres.StatusFindings(s, s.Thresholds) {
+	for _, f := range checks.StatusFindings(s, s.Thresholds) {
 		condition, hasOwnRule := conditionOfTopic[f.Topic]
 		switch {
 		case !hasOwnRule:

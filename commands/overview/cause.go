@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
@@ -93,7 +94,7 @@ func databaseErrorView(diagnosis causes.Diagnosis, database causes.Database, que
 	if down := database.Status.Down; down != nil {
 		view.AddWithSeverity(&answer.Section{
 			ID: "database", Title: command.DatabaseTitle(target), Database: target.Database,
-			Severity: postgres.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
+			Severity: checks.DownSeverity(down), Summary: answer.PlainText(down.MessageWithHint()),
 		})
 	}
 	for _, problem := range database.ProblemSections {

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 func CheckCommand(t Tools) command.Command {
@@ -47,7 +48,8 @@ func (t Tools) runChecklist(ctx context.Context, target ops.Target) command.Repo
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
 		func() { endpoints = t.endpointFindings(ctx, target) })
 	return addChecks(command.Report{ReportHeader: database.ReportHeader},
-		slices.Concat(backups, provider, t.Databases[target.Database].SecretFindings, database.Findings(database.At), migrations, releases, endpoints))
+		slices.Concat(backups, provider, t.Databases[target.Database].SecretFindings,
+			checks.ReadinessFindings(database, database.At), migrations, releases, endpoints))
 }
 
 var checkQuestion = command.ReportQuestion{Path: command.CheckInfo.Path, OKTitle: "All checks passed", IsChecklist: true}

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
-	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 type DatabaseStatus struct {
@@ -59,7 +59,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	}
 	s.Findings = slices.Concat( // what customers notice comes first
 		criticalFindings(endpoint.Findings(s.appFailure.EndpointAnswers)), criticalFindings(releases),
-		postgres.StatusFindings(s.Status, s.Status.Thresholds), providerLimits.Findings())
+		checks.StatusFindings(s.Status, s.Status.Thresholds), providerLimits.Findings())
 	if s.Status.Down == nil && s.Migrations.Configured {
 		s.Findings = append(s.Findings, s.Migrations.Finding())
 	}
@@ -78,7 +78,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 
 // buildServerReport is for the time when the database has answered, but another service has not.
 func (d DatabaseStatus) buildServerReport() command.Report {
-	d.Findings, d.hasOnlyServer = postgres.StatusFindings(d.Status, d.Status.Thresholds), true
+	d.Findings, d.hasOnlyServer = checks.StatusFindings(d.Status, d.Status.Thresholds), true
 	return d.BuildReport()
 }
 
@@ -101,7 +101,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	for _, f := range d.findingsWorstFirst() {
 		isAboutSessions := slices.Contains(databases.SessionTopics, f.Topic)
 		switch facts := d.findingFacts(f, described); {
-		case f.Topic == postgres.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0:
+		case f.Topic == checks.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0:
 			// The section about blocked sessions already says it.
 		case isAboutSessions, f.ID == "health_endpoint" && appFails:
 			r.Sections = append(r.Sections, facts.BuildSection(f))
@@ -127,7 +127,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 // other problem is more important.
 func (d DatabaseStatus) findingsWorstFirst() []ops.Finding {
 	isServer := func(f ops.Finding) bool {
-		return f.Topic == postgres.ServerTopic && f.Severity != ops.OK && !d.Status.Server.Value.HasCrashed()
+		return f.Topic == checks.ServerTopic && f.Severity != ops.OK && !checks.HasCrashed(d.Status.Server.Value)
 	}
 	findings := slices.DeleteFunc(slices.Clone(d.Findings), isServer)
 	if i := slices.IndexFunc(d.Findings, isServer); i >= 0 {
@@ -159,19 +159,19 @@ func (d DatabaseStatus) findingFacts(f ops.Finding, described databases.Describe
 
 // questionsByTopic are the commands that tell more about a problem.
 var questionsByTopic = map[ops.Topic]string{
-	postgres.ConnectionsTopic:           command.ConnectionsInfo.Path,
-	postgres.ReplicationTopic:           command.ReplicationInfo.Path,
-	postgres.ArchivingTopic:             command.ReplicationInfo.Path,
-	postgres.SubscriptionsTopic:         command.ReplicationInfo.Path,
-	postgres.SizeTopic:                  command.SizesInfo.Path,
-	postgres.WraparoundTopic:            command.VacuumInfo.Path,
-	postgres.AutovacuumTopic:            command.VacuumInfo.Path,
-	postgres.LoadTopic:                  command.SlowInfo.Path,
-	postgres.CacheTopic:                 command.SlowInfo.Path,
-	postgres.ThroughputTopic:            command.LogsInfo.Path,
-	postgres.DeadlocksAndTempFilesTopic: command.LogsInfo.Path,
-	migrations.MigrationsTopic:          command.MigrateStatusInfo.Path,
-	backups.BackupsTopic:                command.BackupListInfo.Path,
+	checks.ConnectionsTopic:           command.ConnectionsInfo.Path,
+	checks.ReplicationTopic:           command.ReplicationInfo.Path,
+	checks.ArchivingTopic:             command.ReplicationInfo.Path,
+	checks.SubscriptionsTopic:         command.ReplicationInfo.Path,
+	checks.SizeTopic:                  command.SizesInfo.Path,
+	checks.WraparoundTopic:            command.VacuumInfo.Path,
+	checks.AutovacuumTopic:            command.VacuumInfo.Path,
+	checks.LoadTopic:                  command.SlowInfo.Path,
+	checks.CacheTopic:                 command.SlowInfo.Path,
+	checks.ThroughputTopic:            command.LogsInfo.Path,
+	checks.DeadlocksAndTempFilesTopic: command.LogsInfo.Path,
+	migrations.MigrationsTopic:        command.MigrateStatusInfo.Path,
+	backups.BackupsTopic:              command.BackupListInfo.Path,
 }
 
 func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts command.FindingFacts) {
@@ -184,13 +184,13 @@ func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts comma
 		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
 			p.Question = command.MigratePlanInfo.Path
 		}
-	case postgres.LoadTopic:
+	case checks.LoadTopic:
 		p.Advice = append(p.Advice, facts.ProblemLines...)
 		if !d.Status.Load.TopStatement().IsLooped {
 			p.Title = "The load is high"
 		}
-	case postgres.ServerTopic:
-		if !server.HasCrashed() && time.Duration(server.Uptime) < d.Status.Thresholds.RestartWarning {
+	case checks.ServerTopic:
+		if !checks.HasCrashed(server) && time.Duration(server.Uptime) < d.Status.Thresholds.RestartWarning {
 			p.Headline = answer.Textf("PostgreSQL started %s ago.", server.Uptime)
 		}
 	}

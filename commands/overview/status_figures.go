@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // formatVersion returns an empty string if the server did not answer.
@@ -69,7 +70,7 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	}
 	r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
 	r.OverviewLines = answer.NonEmptyLines(d.describeRoleAndSessions())
-	if d.Status.Activity.Value.RunsSlowQuery() {
+	if checks.RunsSlowQuery(d.Status.Activity.Value) {
 		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())
 	}
 	r.Cells = []answer.Text{connections, size, answer.PlainText(d.describeBackupAge())}
@@ -115,12 +116,12 @@ func (d DatabaseStatus) seesAllQueries() bool {
 
 // isOverloaded reports whether a problem names slow statements, although none of them may run for long.
 func (d DatabaseStatus) isOverloaded() bool {
-	return slices.ContainsFunc(d.Findings, func(f ops.Finding) bool { return f.Topic == postgres.LoadTopic && f.Severity >= ops.Warning })
+	return slices.ContainsFunc(d.Findings, func(f ops.Finding) bool { return f.Topic == checks.LoadTopic && f.Severity >= ops.Warning })
 }
 
 func (d DatabaseStatus) describeSlowQueries() string {
 	switch activity := d.Status.Activity.Value; {
-	case activity.RunsSlowQuery():
+	case checks.RunsSlowQuery(activity):
 		return "longest query " + activity.LongestQueries[0].QueryAge.String()
 	case d.isOverloaded():
 		return ""
@@ -132,7 +133,7 @@ func (d DatabaseStatus) describeSlowQueries() string {
 
 func (d DatabaseStatus) slowQueryFigure() answer.Text {
 	switch activity := d.Status.Activity.Value; {
-	case activity.RunsSlowQuery():
+	case checks.RunsSlowQuery(activity):
 		query := activity.LongestQueries[0]
 		statement := answer.LiteralSpan(ops.Printable(string(query.Query), answer.MaxNameRunes))
 		return answer.Figure("Longest query", answer.Textf("%s, session %d: %v", query.QueryAge, query.PID, statement))

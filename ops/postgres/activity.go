@@ -3,9 +3,9 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -61,7 +61,7 @@ type Progress struct {
 }
 
 // Percent is the finished share of the current phase. It is 0 if Total is unknown.
-func (p Progress) Percent() float64 { return min(percent(p.Done, p.Total), 100) }
+func (p Progress) Percent() float64 { return min(ops.Percent(p.Done, p.Total), 100) }
 
 // Activity reads what runs in a database, in one round trip. Like Status, it never fails.
 func (r *Reader) Activity(ctx context.Context, name string) (a ActivityReport) {
@@ -69,11 +69,6 @@ func (r *Reader) Activity(ctx context.Context, name string) (a ActivityReport) {
 		QueryInto("activity", &a.Activity), QueryInto("locks", &a.Locks), QueryInto("busy_sessions", &a.BusySessions),
 		QueryInto("sessions", &a.Sessions), QueryInto("progress", &a.Progress))
 	return a
-}
-
-// Findings judges blocked sessions, forgotten transactions and long queries by the same rules as StatusFindings.
-func (a ActivityReport) Findings() []ops.Finding {
-	return findingsForTopics(a.Status, BlockedTopic, IdleInTransactionTopic, LongestRunningTopic)
 }
 
 // LockTreeNode is one session in the tree that shows who waits for whom.
@@ -89,61 +84,6 @@ func (l *LockTreeNode) CountWaiters() (n int) {
 		n += 1 + w.Wait.UnlistedCount + w.CountWaiters()
 	}
 	return n
-}
-
-// lockQueue is a kind of lock that many sessions take in turn. Ending its holder does not help, because the next session takes its place.
-type lockQueue struct {
-	isAlwaysQueue bool // nobody holds such a lock for long
-	summary, fix  string
-}
-
-var (
-	rowQueue = lockQueue{
-		summary: "%d sessions wait for the same row%s",
-		fix:     "Keep transactions that change this row short, or split it into several rows.",
-	}
-	lockQueues = map[string]lockQueue{
-		"tuple": rowQueue, "transactionid": rowQueue,
-		"notify": {
-			isAlwaysQueue: true, summary: "%d commits wait for their turn to send a NOTIFY%s",
-			fix: "Only one transaction with a NOTIFY commits at a time. " +
-				"Send fewer notifications, or write the events to a table. Terminating a session does not help.",
-		},
-		"extend": {
-			isAlwaysQueue: true, summary: "%d sessions wait to add pages to the same table%s",
-			fix: "Insert the rows in batches. Terminating a session does not help.",
-		},
-		"advisory": {
-			summary: "%d sessions wait for the same advisory lock%s",
-			fix:     "If one session holds the lock for long, end that session. Otherwise make the work shorter, or use more locks.",
-		},
-	}
-)
-
-// BestSessionToEnd returns the session whose end costs least and frees most sessions. Usually that is k itself. If k is working, and
-// one of its waiters wants to lock a whole table while most other sessions queue behind that waiter, the result is the waiter:
-// its command has not begun and can be repeated. The result is nil if ending one session would not help: when many sessions
-// update the same row in turn, another one holds the row a moment later.
-func (l *LockTreeNode) BestSessionToEnd() *LockTreeNode {
-	isIdle := strings.HasPrefix(l.Session.State, "idle in transaction")
-	if !isIdle {
-		for _, w := range l.Waiters {
-			hasMostWaiters := w.CountWaiters() > 0 && 2*w.CountWaiters() >= l.CountWaiters()-1
-			if w.Wait.LockType == "relation" && hasMostWaiters {
-				return w
-			}
-		}
-	}
-	hasQueue := slices.ContainsFunc(l.Waiters, func(w *LockTreeNode) bool { return lockQueues[w.Wait.LockType].isAlwaysQueue })
-	if hasQueue && !isIdle {
-		return nil
-	}
-	longest := l.LongestWait()
-	isShortWait := longest > 0 && longest < ops.Duration(time.Second)
-	if isShortWait && l.CountWaiters() >= minLockQueue {
-		return nil
-	}
-	return l
 }
 
 // LongestWait is the longest time that a session has waited for this one, directly or indirectly.
@@ -259,11 +199,6 @@ func (r *Reader) Connections(ctx context.Context, name string) (c ConnectionRepo
 	return c
 }
 
-// Findings judges how close the server, the database and its roles are to their connection limits.
-func (c ConnectionReport) Findings() []ops.Finding {
-	return findingsForTopics(c.Status, ConnectionsTopic)
-}
-
 // poolerPattern finds poolers by the application name of their own sessions, and Supabase's also by the role name.
 var poolerPattern = lazyregexp.New(`(?i)pgbouncer|supavisor|pgcat|pgdog|odyssey|pgpool`)
 
@@ -293,4 +228,31 @@ func (l Locks) AllWaitersOf(pid int) (waits []LockWait) {
 	}
 	slices.SortStableFunc(waits, func(a, b LockWait) int { return cmp.Compare(b.Waited, a.Waited) })
 	return waits
+}
+
+// FindOldestBlocker returns the session with the oldest transaction among those that block others and do not wait for a
+// lock themselves.
+func (l Locks) FindOldestBlocker() (blocker Session, found bool) {
+	blockers := ops.Filter(l.Sessions, func(s Session) bool {
+		isWaiting := slices.ContainsFunc(l.Waits, func(w LockWait) bool { return w.PID == s.PID })
+		return l.IsBlocker(s.PID) && !isWaiting && s.WorkID() != ""
+	})
+	if len(blockers) == 0 {
+		return blocker, false
+	}
+	return slices.MaxFunc(blockers, func(a, b Session) int { return cmp.Compare(a.TransactionAge, b.TransactionAge) }), true
+}
+
+// WorkID identifies the open transaction of a session, or else its last statement. It is empty if dbbot may see neither.
+func (s Session) WorkID() string {
+	start := cmp.Or(s.TransactionStart, s.QueryStart)
+	if start == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d since %d", s.PID, start.UnixMicro())
+}
+
+// IsBlocker reports whether another session waits for this one.
+func (l Locks) IsBlocker(pid int) bool {
+	return slices.ContainsFunc(l.Waits, func(w LockWait) bool { return slices.Contains(w.BlockerPIDs, pid) })
 }

@@ -71,7 +71,7 @@ func BenchmarkReadingManySessions(b *testing.B) {
 	for b.Loop() {
 		var a ActivityReport
 		QueryInto("sessions", &a.Sessions).storeAnswer(nil, answer, nil)
-		if a.Findings(); len(a.Sessions.Value.Longest) != len(all) || a.Sessions.Fault != nil {
+		if len(a.Sessions.Value.Longest) != len(all) || a.Sessions.Fault != nil {
 			b.Fatal(a.Sessions.Fault)
 		}
 	}

@@ -28,10 +28,10 @@ type CounterValues struct {
 
 func (c CounterValues) Transactions() int64 { return c.Commits + c.Rollbacks }
 
-func (c CounterValues) RollbackPercent() float64 { return percent(c.Rollbacks, c.Transactions()) }
+func (c CounterValues) RollbackPercent() float64 { return ops.Percent(c.Rollbacks, c.Transactions()) }
 
 func (c CounterValues) CacheHitPercent() float64 {
-	return percent(c.BlocksHit, c.BlocksHit+c.BlocksRead)
+	return ops.Percent(c.BlocksHit, c.BlocksHit+c.BlocksRead)
 }
 
 func (c CounterValues) minus(o CounterValues) CounterValues {
@@ -56,14 +56,7 @@ type Checkpoints struct {
 
 // RequestedPercent is the share of checkpoints that came early because of too much WAL. Checkpoints by command are left out.
 func (c Checkpoints) RequestedPercent() float64 {
-	return percent(c.Requested-c.RequestedByCommand, c.Timed+c.Requested-c.RequestedByCommand)
-}
-
-func percent(part, whole int64) float64 {
-	if whole <= 0 {
-		return 0
-	}
-	return 100 * float64(part) / float64(whole)
+	return ops.Percent(c.Requested-c.RequestedByCommand, c.Timed+c.Requested-c.RequestedByCommand)
 }
 
 const (
@@ -117,4 +110,63 @@ func (s *statusHistory) fillRecentCounters(c *Counters, now time.Time) {
 	if !recent.hasNegative() {
 		c.Recent, c.RecentPeriod = &recent, age
 	}
+}
+
+// Some frameworks end every read with ROLLBACK, so only a share far above the usual one means that transactions fail. The
+// values are dbbot's own choice.
+const (
+	// MinNotableRollbackPercent is the lowest share of rolled back transactions that can be a problem.
+	MinNotableRollbackPercent = 10
+	unusualRollbackFactor     = 5  // times the usual share
+	unusualRollbackPoints     = 40 // above the usual share, if that is high already
+
+	// minFailingPeriod is shorter than the minute between two checks. A shorter burst is no alarm, and a shorter pause no end.
+	minFailingPeriod     = 45 * time.Second
+	minUsualTransactions = 100
+)
+
+// FailingTransactions are the transactions since dbbot first saw an unusual share of rollbacks. The zero value means none.
+type FailingTransactions struct {
+	CounterValues
+	Period       ops.Duration
+	UsualPercent float64
+}
+
+func (c CounterValues) HasUnusualRollbacks(usualPercent float64) bool {
+	unusualPercent := min(unusualRollbackFactor*usualPercent, usualPercent+unusualRollbackPoints)
+	return c.RollbackPercent() >= max(MinNotableRollbackPercent, unusualPercent)
+}
+
+// rollbackHistory keeps failures out of the usual share, so that they do not become usual while they last.
+type rollbackHistory struct {
+	latest        CounterValues
+	usual         CounterValues             // the transactions up to the first read, and those of all periods without failures
+	firstFailing  timedValue[CounterValues] // zero without failures
+	lastFailingAt time.Time
+}
+
+func (r *rollbackHistory) findFailing(c Counters, now time.Time) (failing FailingTransactions) {
+	added := c.minus(r.latest)
+	if c.Recent == nil || added.hasNegative() {
+		*r = rollbackHistory{latest: c.CounterValues, usual: c.CounterValues}
+		return failing
+	}
+	r.latest = c.CounterValues
+
+	switch {
+	case r.usual.Transactions() >= minUsualTransactions && c.Recent.HasUnusualRollbacks(r.usual.RollbackPercent()):
+		r.lastFailingAt = now
+		if r.firstFailing.readAt.IsZero() {
+			r.firstFailing = timedValue[CounterValues]{c.CounterValues, now}
+		}
+	case now.Sub(r.lastFailingAt) >= minFailingPeriod:
+		r.firstFailing = timedValue[CounterValues]{}
+		r.usual.Commits += added.Commits
+		r.usual.Rollbacks += added.Rollbacks
+	}
+
+	if began := r.firstFailing.readAt; !began.IsZero() && r.lastFailingAt.Sub(began) >= minFailingPeriod {
+		return FailingTransactions{c.minus(r.firstFailing.value), ops.Duration(now.Sub(began)), r.usual.RollbackPercent()}
+	}
+	return failing
 }

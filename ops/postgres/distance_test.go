@@ -1,4 +1,4 @@
-package postgres
+package postgres_test
 
 import (
 	"context"
@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func openReader(t *testing.T, databases ...Database) *Reader {
+func openReader(t *testing.T, databases ...postgres.Database) *postgres.Reader {
 	t.Helper()
-	r, err := NewReader(databases, slog.New(slog.DiscardHandler))
+	r, err := postgres.NewReader(databases, slog.New(slog.DiscardHandler))
 	testkit.FailOnError(t, err)
 	t.Cleanup(r.Close)
 	return r
@@ -28,7 +30,7 @@ func TestColdStartIsNotDownWithTheDefaultTimeout(t *testing.T) {
 		t.Run(fmt.Sprint("known to suspend: ", suspendsWhenIdle), func(t *testing.T) {
 			t.Parallel()
 			network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 150*time.Millisecond)
-			r := openReader(t, Database{
+			r := openReader(t, postgres.Database{
 				Target: ops.Target{Database: "orders"}, URL: ops.Secret(network.URL), SuspendsWhenIdle: suspendsWhenIdle,
 			})
 
@@ -46,11 +48,11 @@ func TestDatabaseIsUnknownIfTheCallerStopsWaitingDuringAColdStart(t *testing.T) 
 	t.Parallel()
 	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 0)
 	network.Suspend(time.Hour)
-	r := newTestReader(t, Database{URL: ops.Secret(network.URL)})
+	r := postgres.NewTestReader(t, postgres.Database{URL: ops.Secret(network.URL)})
 
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if s := r.Status(ctx, "orders"); !errors.Is(s.Down, ErrNotQueried) || DownSeverity(s.Down) != ops.Unknown {
+	if s := r.Status(ctx, "orders"); !errors.Is(s.Down, postgres.ErrNotQueried) || checks.DownSeverity(s.Down) != ops.Unknown {
 		t.Errorf("down = %v, want a database that was not read", s.Down)
 	}
 }
@@ -59,15 +61,15 @@ func TestEveryDatabaseOfASilentServerIsDownAlsoIfItHadToWaitForItsTurn(t *testin
 	t.Parallel()
 	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 0)
 	network.Suspend(time.Hour)
-	var databases []Database
+	var databases []postgres.Database
 	for n := range 40 {
 		target := ops.Target{Database: fmt.Sprint("shop", n)}
-		databases = append(databases, Database{Target: target, URL: ops.Secret(network.URL), AnswerTimeout: 300 * time.Millisecond})
+		databases = append(databases, postgres.Database{Target: target, URL: ops.Secret(network.URL), AnswerTimeout: 300 * time.Millisecond})
 	}
 	r := openReader(t, databases...)
 
-	for _, s := range ops.MapParallel(databases, func(d Database) Status { return r.Status(t.Context(), d.Target.Database) }) {
-		if s.Down == nil || DownSeverity(s.Down) != ops.Critical {
+	for _, s := range ops.MapParallel(databases, func(d postgres.Database) postgres.Status { return r.Status(t.Context(), d.Target.Database) }) {
+		if s.Down == nil || checks.DownSeverity(s.Down) != ops.Critical {
 			t.Errorf("%s: down = %v, want a server that does not answer", s.Target.Database, s.Down)
 		}
 	}
@@ -76,7 +78,7 @@ func TestEveryDatabaseOfASilentServerIsDownAlsoIfItHadToWaitForItsTurn(t *testin
 func TestRoundTripIsThatOfTheNetwork(t *testing.T) {
 	t.Parallel()
 	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 40*time.Millisecond)
-	r := newTestReader(t, Database{URL: ops.Secret(network.URL)})
+	r := postgres.NewTestReader(t, postgres.Database{URL: ops.Secret(network.URL)})
 
 	ping, err := r.MeasureDistance(t.Context(), "orders")
 	testkit.FailOnError(t, err)

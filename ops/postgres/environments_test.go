@@ -80,7 +80,7 @@ func (r reportSet) missingFacts(holder, waiter int) (all []string) {
 		"what runs":         slices.ContainsFunc(r.Activity.Sessions.Value.Longest, func(s BusySession) bool { return s.PID == waiter }),
 		"connections":       r.Connections.Connections.Value.InThisDatabase >= 3,
 		"dead rows":         r.Vacuum.Tables.Value.TableCount == 2,
-		"settings":          r.Settings.Settings.Value.findSetting("shared_buffers").FormatValue() == "16MB",
+		"settings":          r.Settings.Settings.Value.Find("shared_buffers").FormatValue() == "16MB",
 		"own settings":      !slices.ContainsFunc(r.Settings.Settings.Value.RoleSettings, func(s RoleSetting) bool { return s.Secret || s.Value == "" }),
 		"redundant indexes": r.Indexes.Redundant.Value.Count == 2,
 		"size":              r.Sizes.Size.Value.Bytes > 1<<20 && len(r.Sizes.Tables.Value.Largest) == 2 && r.Sizes.Tables.Value.Largest[0].Name == "public.orders",
@@ -271,6 +271,19 @@ func TestReportsAreCorrectWithUnusualRolesSettingsAndEncodings(t *testing.T) {
 			if got[place] == "" {
 				t.Errorf("%s has no fault, want one", place)
 			}
+		}
+	})
+}
+
+func TestAllReportsAreReadableOnReplica(t *testing.T) {
+	testkit.SkipIfShort(t)
+	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
+		// A replica refuses settings that many databases have as their default.
+		_, url := pgtest.StartPrimaryAndReplica(t, c, "ALTER DATABASE postgres SET default_transaction_isolation = serializable")
+		replica := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(url)}))
+		waitForStatus(t, replica, func(s Status) bool { return s.Replication.Value.Receiver.Streaming })
+		if got := faultsByPath(readAllReports(t.Context(), replica)); len(got) > 0 {
+			t.Errorf("faults on a replica = %v, want none", got)
 		}
 	})
 }

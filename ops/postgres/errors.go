@@ -82,11 +82,6 @@ func explainStatStatementsError(q Query, server Server, err error) *ops.Error {
 	return fault
 }
 
-// alterRole recommends a change of a role.
-func alterRole(role, change string) ops.Text {
-	return ops.SQL("ALTER ROLE " + PrintableIdent(role) + " " + change)
-}
-
 // PrintableIdent quotes a role name for SQL and makes it safe to show.
 func PrintableIdent(role string) string { return ops.PrintableName(connect.QuoteIdent(role)) }
 
@@ -96,11 +91,3 @@ var (
 	// ErrNoStatStatements is the cause if a database has no pg_stat_statements, which is no problem.
 	ErrNoStatStatements = ask.ErrNoStatStatements
 )
-
-// DownSeverity is the severity of a database that could not be read: Unknown if dbbot stopped waiting early, otherwise Critical.
-func DownSeverity(fault *ops.Error) ops.Severity {
-	if errors.Is(fault, ErrNotQueried) {
-		return ops.Unknown
-	}
-	return ops.Critical
-}

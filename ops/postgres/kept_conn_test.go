@@ -236,3 +236,32 @@ func TestClosingReaderLogsNoError(t *testing.T) {
 		t.Errorf("log = %s, want \"database not read\"", log.String())
 	}
 }
+
+// haltingConn passes on the first bytes of the server, and then nothing more.
+type haltingConn struct {
+	net.Conn
+	remaining int
+}
+
+func (h *haltingConn) Read(b []byte) (int, error) {
+	for {
+		n, err := h.Conn.Read(b)
+		n = min(n, h.remaining)
+		h.remaining -= n
+		if n > 0 || err != nil {
+			return n, err
+		}
+	}
+}
+
+// A server that answers only the first queries is down. Its first facts are no status.
+func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
+	testkit.SkipIfShort(t)
+	const aboveDrainTimeout = 11 * time.Second // DBBOT_MIN_TIMEOUT can be that long
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: aboveDrainTimeout})
+	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,
+		func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
+	if s := r.Status(t.Context(), "orders"); s.Down == nil || !strings.HasPrefix(s.Down.Message, "orders stopped answering") {
+		t.Errorf("down = %+v, server = %+v, want that it stopped answering", s.Down, s.Server)
+	}
+}

@@ -16,9 +16,6 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// ageDatabaseSQL makes the system catalogue say that nothing in this database was frozen for 1.7 billion transactions.
-const ageDatabaseSQL = "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()"
-
 // shortAnswerTimeout is for tests that wait until a read gives up.
 const shortAnswerTimeout = 4 * time.Second
 

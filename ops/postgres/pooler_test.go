@@ -61,8 +61,6 @@ func TestStatusWorksThroughPoolerAndLeavesNoSessionState(t *testing.T) {
 		}
 	}
 
-	expectFinding(t, readChecklist(t, r), "Connections and pooler", ops.OK, "dbbot uses a pooler")
-
 	if others, fresh := readSessionSettings(t, through), readSessionSettings(t, past); others != fresh {
 		t.Errorf("settings of the pool's next client = %s, want %s", others, fresh)
 	}

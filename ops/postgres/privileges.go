@@ -103,6 +103,9 @@ func GrantSelectSQL(tables, role string) string { return selectOnTables.grantSQL
 // GrantUsageSQL returns the statement that lets a role use schemas, which are quoted already.
 func GrantUsageSQL(schemas, role string) string { return usageOnSchema.grantSQL(role, schemas) }
 
+// GrantSequencesSQL returns the statement that lets a role read the sequences of a schema, which is quoted already.
+func GrantSequencesSQL(schema, role string) string { return selectOnSequences.grantSQL(role, schema) }
+
 // systemObjectName finds the name of a system object in an error message, whatever language the message is in.
 var systemObjectName = lazyregexp.New(`\bpg_\w+`)
 

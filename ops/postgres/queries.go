@@ -91,7 +91,7 @@ func (q Query) statements(server ask.Server) []string {
 	if q.readsHistory() {
 		return q.history.Statements()
 	}
-	version := majorVersion(server.Version)
+	version := MajorVersion(server.Version)
 	if q.generateStatements != nil {
 		return q.generateStatements(version)
 	}

@@ -1,6 +1,7 @@
-// Package postgres reads everything that dbbot shows about a PostgreSQL server, such as the status of a database in one round
-// trip, and judges it against thresholds. It changes nothing. Read reader.go first, then status.go. The package ask runs
-// the queries. The packages explain, diagnose and backends run their own queries through query_interface.go.
+// Package postgres reads everything that dbbot shows about a PostgreSQL server, such as the status of a database in one
+// round trip. It changes nothing, and returns plain data, which the package checks judges. Read reader.go first, then
+// status.go. The queries are in sql/, and the package ask runs them. Other packages, such as explain and diagnose, run
+// their own queries through query_interface.go.
 package postgres
 
 import (

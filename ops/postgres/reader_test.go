@@ -27,7 +27,7 @@ func TestWholeStatusFillsEverySection(t *testing.T) {
 		if all := statusFaults(s); all != nil {
 			t.Fatalf("faults = %v, want none", all)
 		}
-		if v := s.Server.Value; majorVersion(v.Version) != c.Binaries.Major || v.Replica || !v.SeesAllSessions || v.Pooled || v.User != "postgres" || v.Uptime <= 0 {
+		if v := s.Server.Value; MajorVersion(v.Version) != c.Binaries.Major || v.Replica || !v.SeesAllSessions || v.Pooled || v.User != "postgres" || v.Uptime <= 0 {
 			t.Errorf("server = %+v, want an unpooled primary of this version, read as postgres", v)
 		}
 		if v := s.Connections.Value; v.Used < 1 || v.InThisDatabase < 1 || v.Max != 30 || v.Reserved != 3 || v.UsableSlots() != 27 || len(v.TopClients) == 0 || v.Hidden != 0 {
@@ -143,7 +143,7 @@ func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
 func TestPingReturnsVersionAndKeepsConnection(t *testing.T) {
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	pong, err := r.Ping(t.Context(), "orders")
-	if err != nil || majorVersion(pong.Version) < oldestVersion || pong.Replica || pong.RoundTrip <= 0 {
+	if err != nil || MajorVersion(pong.Version) < OldestVersion || pong.Replica || pong.RoundTrip <= 0 {
 		t.Errorf("Ping = %+v, %v, want a primary with version and duration", pong, err)
 	}
 	before := readStatus(t, r).Server.Value.BackendPID

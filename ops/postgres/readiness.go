@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
-// ReadinessReport holds what the checklist before production checks. Findings judges it.
+// ReadinessReport holds what the checklist before production checks.
 type ReadinessReport struct {
 	ReportHeader
 	LatentRisks
@@ -34,8 +34,6 @@ type FixableNames struct {
 	NameList
 	Fixes []string `json:"mends"` // without semicolons
 }
-
-func (f FixableNames) fixSQL() ops.Text { return ops.SQL(f.Fixes...) }
 
 // SafetySettings are settings of the server that concern security, durability and time limits.
 type SafetySettings struct {
@@ -135,81 +133,6 @@ func setsTimeouts(conn *ask.Conn) bool {
 	return strings.Contains(conn.URLSettingsSQL, "statement_timeout") || strings.Contains(conn.URLSettingsSQL, "idle_in_transaction_session_timeout")
 }
 
-// Findings judges the report, the most important finding first. It does no I/O. It returns nil if the database is down,
-// because Down has the reason.
-func (r ReadinessReport) Findings(now time.Time) []ops.Finding {
-	if r.Down != nil {
-		return nil
-	}
-	r.Server.Value.CommandLineSettings = r.Settings.Value.CommandLineSettings
-	roles, tables := r.Roles.Value, r.Tables.Value
-	return r.Server.Value.adaptFindings(slices.Concat(r.defectFindings(), []ops.Finding{
-		CheckReading(WraparoundTopic, r.Wraparound, func(v Wraparound) ops.Finding { return v.check(r.Thresholds) }),
-		checkDurability(r.Settings),
-		CheckReading(SequencesTopic, r.Sequences, func(v SequenceUsage) ops.Finding { return v.check(r.Server.Value.User) }),
-		CheckReading(versionTopic, r.Server, func(v Server) ops.Finding { return checkVersion(v.Version, now) }),
-		r.checkDbbotEncryption(),
-		CheckReading(tlsTopic, r.Settings, SafetySettings.checkTLS),
-		CheckReading(superusersTopic, r.Roles, LoginRoles.checkSuperusers),
-		CheckReading(ownRightsTopic, r.Roles, func(v LoginRoles) ops.Finding {
-			return v.ReaderRole.checkExcessRights(r.Server.Value.User, r.Target.Database)
-		}),
-	}, r.rowSecurityFindings(), []ops.Finding{
-		checkCondition(openSchemasTopic, r.Roles.Fault, roles.OpenSchemas.Count == 0, "none", ops.Finding{
-			Summary: "everyone can create objects in " + roles.OpenSchemas.String(),
-			Why:     "Any login can create a function there that others call by mistake. First GRANT CREATE to the migration role.",
-			Fix:     roles.OpenSchemas.formatEach("REVOKE CREATE ON SCHEMA %s FROM PUBLIC;"),
-		}),
-		CheckReading(passwordExpiryTopic, r.Roles, LoginRoles.checkPasswordExpiry),
-		checkPasswordHashes(r.Passwords, r.Settings),
-		checkCondition(invalidIndexesTopic, r.Tables.Fault, tables.InvalidIndexes.Count == 0, "none", ops.Finding{
-			Summary: tables.InvalidIndexes.String(), Fix: ops.SQL(ops.Map(tables.InvalidIndexes.First, repairIndexSQL)...),
-			Why: "Its build failed. No query uses it, but it slows down every write.",
-		}),
-		checkCondition(primaryKeysTopic, r.Tables.Fault, tables.WithoutPrimaryKey.Count == 0, "every table has one", ops.Finding{
-			Summary: "missing for " + tables.WithoutPrimaryKey.String(), Fix: tables.WithoutPrimaryKey.formatEach("ALTER TABLE %s ADD PRIMARY KEY (…);"),
-			Why: "Without a key, rows cannot be identified, and logical replication cannot change them. Adding a key locks the table until it is built.",
-		}),
-		checkCondition(constraintsTopic, r.Tables.Fault, tables.UnvalidatedConstraints.Count == 0, "all are validated", ops.Finding{
-			Summary: ops.FormatCount(tables.UnvalidatedConstraints.Count, "constraint") + " not validated for old rows", Why: "Old rows may violate them.",
-			Fix: tables.UnvalidatedConstraints.formatEach("%s;"),
-		}),
-		CheckReading(TimeoutsTopic, r.Settings, SafetySettings.checkTimeouts),
-		CheckReading(ArchivingTopic, r.Archiver, func(Archiver) ops.Finding { return r.Archiving.check(r.ReportHeader) }),
-		CheckReading(poolerNeedTopic, r.Connections, func(v Connections) ops.Finding {
-			return v.checkPoolerNeed(r.Thresholds, r.Server.Value.Pooled)
-		}),
-		CheckReading(statementStatisticsTopic, r.Settings, SafetySettings.checkStatStatements),
-		CheckReading(checksumsTopic, r.Settings, SafetySettings.checkChecksums),
-	}))
-}
-
-// CheckReading judges a reading. The severity is Unknown if the reading has a fault.
-func CheckReading[T any](topic ops.Topic, r Reading[T], judge func(T) ops.Finding) ops.Finding {
-	if r.Fault != nil {
-		return ops.Finding{Topic: topic, Severity: ops.Unknown, Summary: r.Fault.Message, Fix: r.Fault.HintText()}
-	}
-	f := judge(r.Value)
-	f.Topic = topic
-	return f
-}
-
-// checkCondition returns an OK finding with this summary if a condition holds, otherwise the problem. The problem is a Warning
-// unless it has another severity.
-func checkCondition(topic ops.Topic, fault *ops.Error, holds bool, summary string, problem ops.Finding) ops.Finding {
-	return CheckReading(topic, Reading[bool]{holds, fault}, func(bool) ops.Finding {
-		if holds {
-			return okFinding("%s", summary)
-		}
-		problem.Severity = max(problem.Severity, ops.Warning)
-		return problem
-	})
-}
-
-func okFinding(summary string, args ...any) ops.Finding {
-	return ops.Finding{Severity: ops.OK, Summary: fmt.Sprintf(summary, args...)}
-}
-
 // String returns the first three names, and the number of the others.
 func (n NameList) String() string {
 	shown := n.First[:min(len(n.First), 3)]
@@ -219,84 +142,36 @@ func (n NameList) String() string {
 	return strings.Join(ops.Map(shown, ops.PrintableName), ", ")
 }
 
-// formatEach returns one line for each name: the statement with the name in place of %s.
-func (n NameList) formatEach(statement string) ops.Text {
-	return ops.SQL(ops.Map(n.First, func(name string) string { return fmt.Sprintf(statement, name) })...)
+// RowSecurity holds the use of row level security in tables. Every status reads it.
+type RowSecurity struct {
+	SecuredTables    int          `json:"secured"`       // number of tables with row security
+	InactivePolicies NameList     `json:"idle_policies"` // tables with policies that are not in force
+	ExposedTables    FixableNames `json:"exposed"`       // tables whose rows everybody may read or change
+	APIWritesAllRows bool         `json:"api_writes"`    // the public key of the API is enough to change one of them
 }
 
-func (w Wraparound) check(t Thresholds) ops.Finding {
-	f := okFinding("%.0f%% used", w.UsedPercent())
-	w.judge(&f, t)
-	if f.Severity != ops.OK {
-		f.Summary = fmt.Sprintf("%.0f%% used%s", w.UsedPercent(), w.databaseSuffix())
-		f.Why = "When all are used, PostgreSQL refuses writes."
-	}
-	return f
+// RowSecurityBypasses holds the other ways around row security, and the faults of policies. Only the checklist reads it.
+type RowSecurityBypasses struct {
+	Views           FixableNames `json:"views"`     // views and materialized views that show rows that policies hide
+	UnsafeFunctions FixableNames `json:"functions"` // they run with their owner's rights and the caller's search path
+
+	HasAPI            bool         `json:"has_api"`       // the server has the roles of PostgREST, such as anon
+	CallableFunctions FixableNames `json:"callable"`      // they run with their owner's rights for every visitor of the API
+	TrustingPolicies  NameList     `json:"trusting"`      // they read what users can change; each is "policy ON table"
+	RepeatingTables   NameList     `json:"repeating"`     // their policies ask for the user once for each row; the largest first
+	RepeatedRows      int64        `json:"repeated_rows"` // in the first of these tables
+	ClosedTables      NameList     `json:"closed"`        // tables of the API with row security, but without a policy
 }
 
-// The thresholds for a sequence, in per cent of the values that its column can hold. They are dbbot's own choice, between
-// PgHero's 90 and the 85 and 95 of check_postgres.
-const (
-	sequenceWarningPercent  = 75.0
-	sequenceCriticalPercent = 90.0
-)
-
-// maxSequencesRead is the number of sequences that ready_sequences.sql reads at most.
-const maxSequencesRead = 500
-
-func (s SequenceUsage) almostFull() []Sequence {
-	return ops.Filter(s.Fullest, func(sequence Sequence) bool { return sequence.UsedPercent >= sequenceWarningPercent })
-}
-
-func (s SequenceUsage) check(user string) ops.Finding {
-	if almostFull := s.almostFull(); len(almostFull) > 0 {
-		return joinAlmostFullFindings(almostFull)
-	}
-	if s.Hidden > 0 {
-		grants := ops.Map(s.Schemas, func(schema string) string { return selectOnSequences.grantSQL(user, schema) })
-		return ops.Finding{
-			Severity: ops.Unknown, Summary: ops.FormatCount(s.Hidden, "sequence") + " cannot be read",
-			Fix: ops.SQL(grants...),
-		}
-	}
-	if len(s.Fullest) == 0 {
-		return okFinding("all have values left")
-	}
-	if s.LimitedCount > maxSequencesRead {
-		return okFinding("of the %d with the fastest growing tables, the fullest has used %.0f%% of its values", maxSequencesRead, s.Fullest[0].UsedPercent)
-	}
-	return okFinding("the fullest has used %.0f%% of its values", s.Fullest[0].UsedPercent)
-}
-
-// joinAlmostFullFindings names every sequence that is almost full. If it named only the fullest one, the next one would come as a
-// surprise after the fix.
-func joinAlmostFullFindings(sequences []Sequence) ops.Finding {
-	joined := sequences[0].almostFullFinding()
-	for _, s := range sequences[1:] {
-		f := s.almostFullFinding()
-		joined.Summary += "; " + f.Summary
-		joined.Fix = ops.JoinLines(joined.Fix, f.Fix)
-	}
-	return joined
-}
-
-func (s Sequence) almostFullFinding() ops.Finding {
-	name := ops.PrintableName(s.Name)
-	f := ops.Finding{
-		Severity: ops.Warning,
-		Summary:  fmt.Sprintf("%s has used %.0f%% of its values", name, s.UsedPercent),
-		Why:      "At the end every INSERT fails.",
-		Fix:      ops.SQL("ALTER SEQUENCE " + s.Name + " AS bigint;"),
-	}
-	if s.ReferringColumn != "" {
-		f.Summary = fmt.Sprintf("%s has used %.0f%% of the values that %s can hold", name, s.UsedPercent, ops.PrintableName(s.ReferringColumn))
-	}
-	if s.WidenColumnSQL != "" {
-		f.Why += " Its column is an integer. Changing the type rewrites and locks the table."
-		f.Fix = ops.JoinLines(ops.SQL(s.WidenColumnSQL), f.Fix)
-	}
-	if s.UsedPercent >= sequenceCriticalPercent {
-		f.Severity, f.StopsCustomers = ops.Critical, s.UsedPercent >= 100
-	}
-	return f
-}
+// visitorsSQL defines two tables for a query. visitor has PUBLIC, and the roles as which PostgREST runs requests at
+// Supabase, at Neon and in its own tutorial. api_schema has the schemas that PostgREST serves. The database knows them
+// only if they are a setting of a role.
+const visitorsSQL = `visitor AS MATERIALIZED (
+  SELECT oid, rolname AS name, rolname = 'authenticated' AS signed_in, rolbypassrls OR rolsuper AS bypasses FROM pg_roles
+  WHERE rolname IN ('anon', 'anonymous', 'web_anon', 'authenticated')
+  UNION ALL SELECT 0, 'public', false, false),
+api_schema AS MATERIALIZED (
+  SELECT btrim(name) AS name FROM string_to_table(coalesce((
+    SELECT string_agg(split_part(line, '=', 2), ',') FROM pg_db_role_setting, unnest(setconfig) line
+    WHERE line LIKE 'pgrst.db\_schemas=%' AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+  ), 'public,api'), ',') name)`

@@ -28,7 +28,7 @@ var conditionsByFile = map[string][]ask.Condition{
 		SQL: `NOT EXISTS (SELECT FROM pg_depend d JOIN pg_sequence s ON s.seqrelid = d.objid
     JOIN pg_class t ON t.oid = d.refobjid JOIN pg_namespace n ON n.oid = t.relnamespace
     WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
-      AND ` + expandPlaceholders("{{people's schemas}}", oldestVersion) + ` AND NOT (has_schema_privilege(n.oid, 'USAGE')
+      AND ` + expandPlaceholders("{{people's schemas}}", OldestVersion) + ` AND NOT (has_schema_privilege(n.oid, 'USAGE')
       AND has_table_privilege(t.oid, 'SELECT') AND has_sequence_privilege(s.seqrelid, 'SELECT')))`,
 		Refusal: permissionDenied("a table with a sequence"), OnlyIfOwnerHelps: true,
 	}},

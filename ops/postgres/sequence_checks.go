@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // sequenceCheckInterval is how long a status uses checks of sequences that have found nothing. These two queries cost more
@@ -11,6 +13,15 @@ import (
 const sequenceCheckInterval = time.Hour
 
 const sequenceUsageQueryFile = "ready_sequences"
+
+// almostFullPercent is a share of the values that a sequence's column can hold. It is dbbot's own choice, below PgHero's 90
+// and the 85 of check_postgres.
+const almostFullPercent = 75.0
+
+// AlmostFull returns the sequences that every status checks again.
+func (s SequenceUsage) AlmostFull() []Sequence {
+	return ops.Filter(s.Fullest, func(sequence Sequence) bool { return sequence.UsedPercent >= almostFullPercent })
+}
 
 // sequenceChecks remembers the last checks of sequences. It forgets checks that have found a problem, so that a status
 // shows at once when the problem is fixed.
@@ -44,7 +55,7 @@ func (s *sequenceChecks) remember(risks LatentRisks, now time.Time) {
 	defer s.mu.Unlock()
 
 	isComplete := risks.Sequences.Fault == nil && risks.NextIDs.Fault == nil
-	hasProblem := len(risks.Sequences.Value.almostFull()) > 0 || risks.NextIDs.Value.Count > 0
+	hasProblem := len(risks.Sequences.Value.AlmostFull()) > 0 || risks.NextIDs.Value.Count > 0
 	s.usage, s.nextIDs, s.checkedAt = risks.Sequences, risks.NextIDs, now
 	if !isComplete || hasProblem {
 		s.checkedAt = time.Time{}

@@ -3,14 +3,12 @@ package postgres
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
 // SettingsReport holds the settings of a server, as a new session of an application gets them.
@@ -24,7 +22,7 @@ type SettingsReport struct {
 	Size       Reading[Size]
 }
 
-// Settings has the settings that differ from their default, and those that Findings judges.
+// Settings has the settings that differ from their default, and those that package checks judges.
 type Settings struct {
 	Database     string        `json:"database"` // quoted for SQL
 	Hidden       bool          `json:"hidden"`   // dbbot's role may not see all of them
@@ -50,6 +48,12 @@ func (s Setting) FormatValue() string { return formatQuantity(s.Value, s.Unit) }
 
 func (s Setting) FormatDefault() string { return formatQuantity(s.Default, s.Unit) }
 
+// Quantity returns the value in bytes or microseconds, or as it is if it has no unit.
+func (s Setting) Quantity() (n float64, ok bool) {
+	n, _, ok = parseQuantity(s.Value, s.Unit)
+	return n, ok
+}
+
 // RoleSetting is a setting of a role or of a database, or of a role in a database.
 type RoleSetting struct {
 	Name           string `json:"name"`
@@ -71,6 +75,10 @@ type SettingLine struct {
 	RunningValue *string `json:"runs"`
 }
 
+func (l SettingLine) DiffersFromServer() bool {
+	return l.FileValue != nil && l.RunningValue != nil && !isSameSetting(*l.FileValue, *l.RunningValue, l.Kind, l.Unit)
+}
+
 // Settings reads the settings of a server, in one round trip. Like Status, it never fails.
 func (r *Reader) Settings(ctx context.Context, name string) (s SettingsReport) {
 	urlSetsTimeouts := r.urlSetsTimeouts(name)
@@ -81,133 +89,10 @@ func (r *Reader) Settings(ctx context.Context, name string) (s SettingsReport) {
 	return s
 }
 
-// findSetting returns a setting, or the zero value if it was not read.
-func (s Settings) findSetting(name string) Setting {
+// Find returns a setting, or the zero value if it was not read.
+func (s Settings) Find(name string) Setting {
 	setting, _ := ops.Find(s.Settings, func(setting Setting) bool { return setting.Name == name })
 	return setting
-}
-
-// Findings judges unsafe settings, and changes that have not taken effect yet.
-func (s SettingsReport) Findings() []ops.Finding {
-	s.Server.Value.CommandLineSettings = s.Safety.Value.CommandLineSettings
-	v, fault := s.Settings.Value, s.Settings.Fault
-	return s.Server.Value.adaptFindings([]ops.Finding{
-		checkDurability(s.Safety),
-		CheckReading(AutovacuumTopic, s.Autovacuum, Autovacuum.check),
-		CheckReading(settingFilesTopic, s.Files, checkSettingFiles),
-		CheckReading(restartTopic, s.Settings, Settings.checkPendingRestart),
-		CheckReading(reloadTopic, s.Files, checkPendingReload),
-		CheckReading(tlsTopic, s.Safety, SafetySettings.checkTLS),
-		checkPasswordHashes(Reading[NameList]{Fault: ask.NotReadError()}, s.Safety),
-		CheckReading(TimeoutsTopic, s.Safety, SafetySettings.checkTimeouts),
-		checkCondition(commitsTopic, fault, v.findSetting("synchronous_commit").Value != "off", "a commit waits for the disk", ops.Finding{
-			Summary: "synchronous_commit is off", Why: "A crash loses the last commits.",
-			Fix: v.setSQL("synchronous_commit", "on"),
-		}),
-		checkCondition(WALTopic, fault, v.findSetting("wal_level").Value != "minimal", "enough for replicas and an archive", ops.Finding{
-			Summary: "wal_level is minimal", Why: "Replicas and WAL archiving are impossible.",
-			Fix: alterSystemAndRestart("wal_level = replica"),
-		}),
-		CheckReading(ArchivingTopic, s.Archiver, func(Archiver) ops.Finding { return s.Archiving.check(s.ReportHeader) }),
-		CheckReading(memoryTopic, s.Settings, func(v Settings) ops.Finding { return v.checkSharedBuffers(s.Size) }),
-		checkCondition(activityTopic, fault, v.findSetting("track_activities").Value != "off", "activity is visible", ops.Finding{
-			Summary: "track_activities is off", Why: "In an incident, nobody can see the queries.", Fix: v.setSQL("track_activities", "on"),
-		}),
-		CheckReading(logTopic, s.Settings, func(v Settings) ops.Finding { return v.checkLog(s.Safety.Value.HasStatStatements) }),
-	})
-}
-
-// setSQL returns the statement that changes a setting. If the current value was set for the database, the statement removes it
-// there.
-func (s Settings) setSQL(name, value string) ops.Text {
-	if s.findSetting(name).Source == "database" {
-		return ops.SQL("ALTER DATABASE " + s.Database + " RESET " + name + ";")
-	}
-	return AlterSystem(name + " = " + value)
-}
-
-func alterSystemAndRestart(setting string) ops.Text {
-	return ops.Textf("%v\nThen restart the server.", ops.SQL(alterSystemPrefix+setting))
-}
-
-func (s Settings) checkLog(countsStatements bool) ops.Finding {
-	switch {
-	case s.findSetting("log_lock_waits").Value == "off":
-		return ops.Finding{
-			Severity: ops.Warning, Summary: "waits for locks are not logged", Why: "Afterwards, nobody can find out who blocked the others.",
-			Fix: s.setSQL("log_lock_waits", "on"),
-		}
-	case s.findSetting("log_min_duration_statement").Value == "-1" && !countsStatements:
-		return ops.Finding{
-			Severity: ops.Warning, Summary: "slow statements are neither logged nor counted", Why: "Nobody can see which statements take the most time.",
-			Fix: s.setSQL("log_min_duration_statement", "'1s'"),
-		}
-	}
-	return okFinding("waits for locks are logged")
-}
-
-const (
-	defaultSharedBuffers = 128 << 20 // shared_buffers as initdb sets it
-	outgrownCacheFactor  = 8         // a database of this many times the cache needs a larger one; dbbot's own choice
-)
-
-func (s Settings) checkSharedBuffers(size Reading[Size]) ops.Finding {
-	sharedBuffers := s.findSetting("shared_buffers")
-	cacheSize, workMem := sharedBuffers.FormatValue(), s.findSetting("work_mem").FormatValue()
-	cacheBytes, _, isKnown := parseQuantity(sharedBuffers.Value, sharedBuffers.Unit)
-	isLargeEnough := cacheBytes > defaultSharedBuffers || float64(size.Value.Bytes) < outgrownCacheFactor*cacheBytes
-	if !isKnown || size.Fault != nil || isLargeEnough {
-		return okFinding("shared_buffers is %s, work_mem %s", cacheSize, workMem)
-	}
-	return ops.Finding{
-		Severity: ops.Warning, Summary: fmt.Sprintf("shared_buffers is %s for a database of %s", cacheSize, size.Value.Bytes),
-		Why: "This is the default. A quarter of the machine's memory is usual. work_mem is " + workMem + " for each sort.",
-		Fix: alterSystemAndRestart("shared_buffers = '…'"),
-	}
-}
-
-func (s Settings) checkPendingRestart() ops.Finding {
-	waiting := ops.Filter(s.Settings, func(setting Setting) bool { return setting.PendingRestart })
-	if len(waiting) == 0 {
-		return okFinding("no changes are waiting")
-	}
-	names := strings.Join(ops.Map(waiting, func(setting Setting) string { return setting.Name }), ", ")
-
-	return ops.Finding{
-		Severity: ops.Warning,
-		Summary:  names + " changed, but PostgreSQL uses the old value until it restarts",
-		Why:      "The new value applies after the next restart.", Fix: ops.Words("Restart the server when it suits you."),
-	}
-}
-
-func checkSettingFiles(lines []SettingLine) ops.Finding {
-	for _, line := range lines {
-		if line.Error == nil {
-			continue
-		}
-		file := ops.Printable(line.File, maxNameLength)
-		problem := strings.TrimSpace(ops.Printable(line.Name, maxNameLength) + " " + ops.Redact(*line.Error))
-		return ops.Finding{
-			Severity: ops.Critical, Summary: fmt.Sprintf("%s, line %d: %s", file, line.Line, problem),
-			Why: "With this line, PostgreSQL ignores the whole file, and does not start again.",
-			Fix: ops.Textf("Fix the line, then:\n%v", ops.SQL(reloadSQL)),
-		}
-	}
-	return okFinding("no errors")
-}
-
-func checkPendingReload(lines []SettingLine) ops.Finding {
-	waiting := ops.Filter(lines, func(line SettingLine) bool {
-		return line.FileValue != nil && line.RunningValue != nil && !isSameSetting(*line.FileValue, *line.RunningValue, line.Kind, line.Unit)
-	})
-	if len(waiting) == 0 {
-		return okFinding("no changes are waiting")
-	}
-	return ops.Finding{
-		Severity: ops.Warning,
-		Summary:  strings.Join(ops.Map(waiting, func(line SettingLine) string { return line.Name }), ", ") + " differs from its file",
-		Why:      "The file has changed, but the server has not read it yet.", Fix: ops.SQL(reloadSQL),
-	}
 }
 
 // settingUnit is a unit of PostgreSQL's settings. Its size is in bytes or in microseconds (PostgreSQL manual, 20.1.1).

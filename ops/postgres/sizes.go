@@ -193,3 +193,37 @@ func (s *sizeHistory) fillDatabaseGrowth(size *Reading[Size], now time.Time) {
 		size.Value.Growth = &Growth{Bytes: size.Value.Bytes - before, Period: age}
 	}
 }
+
+// ServerFiles are files of the whole server that belong to no table and can fill its disk.
+type ServerFiles struct {
+	TemporaryFiles Reading[TemporaryFiles]
+	WAL            Reading[WALFiles]
+	Replication    Reading[Replication]
+	Archiving
+}
+
+// TemporaryFiles are the current temporary files of the whole server.
+type TemporaryFiles struct {
+	Bytes    ops.Bytes               `json:"bytes"`
+	Sessions []SessionTemporaryFiles `json:"sessions"` // the three sessions with the largest files
+}
+
+type SessionTemporaryFiles struct {
+	PID         int       `json:"pid"`
+	Bytes       ops.Bytes `json:"bytes"`
+	User        string    `json:"user"` // empty if the session has ended and left its files behind
+	Application string    `json:"application"`
+	Database    string    `json:"database"`
+}
+
+type WALFiles struct {
+	Bytes      ops.Bytes `json:"bytes"`
+	UsualBytes ops.Bytes `json:"usual"` // the server keeps so much without a special reason
+}
+
+func (s *ServerFiles) queries() []Query {
+	return []Query{
+		QueryInto("temporary", &s.TemporaryFiles), QueryInto("wal", &s.WAL), QueryInto("replication", &s.Replication),
+		QueryInto("archiver", &s.Archiver), QueryInto("unarchived", &s.Unarchived),
+	}
+}

@@ -59,7 +59,7 @@ func (s StatementCost) MeanTime() ops.Duration { return s.TotalTime / ops.Durati
 
 // TimePercent is the statement's share of the time of all statements.
 func (s StatementCost) TimePercent() float64 {
-	return percent(int64(s.TotalTime), int64(s.AllStatementsTime))
+	return ops.Percent(int64(s.TotalTime), int64(s.AllStatementsTime))
 }
 
 // ShortStatementID shortens a statement's id for people. The result is long enough to be unique among the thousands of
@@ -298,7 +298,7 @@ func (m *MillisecondDuration) UnmarshalJSON(b []byte) error {
 
 // HiddenPercent is the share of time that went to statements which dbbot's role may not see.
 func (s StatementStats) HiddenPercent() float64 {
-	return percent(int64(s.HiddenTime), int64(s.TotalTime))
+	return ops.Percent(int64(s.HiddenTime), int64(s.TotalTime))
 }
 
 func (s StatementStats) costAt(i int) StatementCost {

@@ -23,3 +23,29 @@ func TestStatementSummaryReturnsCommandAndTable(t *testing.T) {
 		}
 	}
 }
+
+func TestAbbreviatedStatementKeepsTableAndCondition(t *testing.T) {
+	t.Parallel()
+	for sql, want := range map[NormalizedSQL]string{
+		`SELECT id FROM parcel WHERE tracking = $1`: `SELECT id FROM parcel WHERE tracking = $1`,
+		`SELECT "public"."Order"."id", "public"."Order"."total" FROM "public"."Order" WHERE "public"."Order"."userId" = $1`: `SELECT … FROM Order WHERE userId = $1`,
+		`select "id", "name", "email", "created_at", "updated_at" from "users" where "users"."email" = $1`:                  `select … from users where email = $1`,
+		`SELECT o.id FROM orders o JOIN carts ON carts.id = o.cart`:                                                         `SELECT o.id FROM orders o JOIN carts ON carts.id = o.cart`,
+		`UPDATE "public"."carts" SET "total" = $1 RETURNING "public"."carts"."id", "public"."carts"."total"`:                `UPDATE carts SET total = $1 RETURNING …`,
+		`SELECT refresh_all_the_reports_of_this_month($1)`:                                                                  `SELECT refresh_all_the_reports_of_this_month($1)`,
+		`SELECT`: `SELECT`,
+		``:       ``,
+	} {
+		if got := sql.Abbreviate(); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestRemovedValuesBecomeNumberedParameters(t *testing.T) {
+	t.Parallel()
+	got := NormalizeSQL(`SELECT "a?" FROM t WHERE a = 'x' AND b = $2 LIMIT 10`).WithParameters()
+	if want := `SELECT "a?" FROM t WHERE a = $3 AND b = $2 LIMIT $4`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -23,7 +23,7 @@ type ReportHeader struct {
 
 func (r ReportHeader) GrantMonitorSQL() string { return GrantMonitorSQL(r.Server.Value.User) }
 
-// Status is what one status read found. It is plain data; StatusFindings judges it.
+// Status is what one status read found. It is plain data; package checks judges it.
 type Status struct {
 	ReportHeader
 
@@ -93,32 +93,10 @@ type ExpiredLogin struct {
 	ExpiredFor ops.Duration `json:"since"`
 }
 
-func (c Connections) judgeExpiredLogins(f *ops.Finding) {
-	for _, e := range c.ExpiredLogins {
-		addProblem(f, ops.Warning, ifRoleIsUsed(alterRole(e.User, "VALID UNTIL 'infinity'")),
-			"the password of %s expired %s ago, so its logins fail", ops.Printable(e.User, maxNameLength), e.ExpiredFor)
-	}
-}
-
-func ifRoleIsUsed(fix ops.Text) ops.Text {
-	return ops.Textf("If an application uses the role: %v", fix)
-}
-
 // ShutOutLogin is a role that has rights or objects in this database, but may not connect. That may be intended.
 type ShutOutLogin struct {
 	User       string `json:"user"`
 	HasNoSlots bool   `json:"has_no_slots"` // its connection limit is 0; otherwise it lacks the privilege CONNECT
-}
-
-func (c Connections) judgeShutOutLogins(f *ops.Finding) {
-	for _, login := range c.ShutOutLogins {
-		reason, fix := "lacks the privilege CONNECT", ops.SQL("GRANT CONNECT ON DATABASE … TO "+PrintableIdent(login.User))
-		if login.HasNoSlots {
-			reason, fix = "has the connection limit 0", alterRole(login.User, "CONNECTION LIMIT -1")
-		}
-		addProblem(f, ops.Warning, ifRoleIsUsed(fix), "%s %s, so its logins fail",
-			ops.Printable(login.User, maxNameLength), reason)
-	}
 }
 
 type RoleLimit struct {
@@ -152,15 +130,6 @@ type Activity struct {
 	UnusedFor *ops.Duration `json:"unused_for,omitempty"`
 }
 
-// minSlowQueryAge is the age from which a running query is shown although it is no problem yet. People ask why something is slow
-// before a query has run for a minute.
-const minSlowQueryAge = ops.Duration(3 * time.Second)
-
-// RunsSlowQuery reports whether a query of the application runs long enough to be noticed.
-func (a Activity) RunsSlowQuery() bool {
-	return len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup && a.LongestQueries[0].QueryAge >= minSlowQueryAge
-}
-
 type Session struct {
 	PID            int           `json:"pid"`
 	User           string        `json:"user"`
@@ -184,10 +153,6 @@ type PreparedTransaction struct {
 	Name string       `json:"name"`
 	User string       `json:"user"`
 	Age  ops.Duration `json:"age"`
-}
-
-func (p PreparedTransaction) RollbackSQL() string {
-	return "ROLLBACK PREPARED " + ops.QuoteLiteral(p.Name) + ";"
 }
 
 // Locks holds who waits for whom, and how full the server's lock table is.

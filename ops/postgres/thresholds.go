@@ -5,14 +5,8 @@ import (
 	"time"
 )
 
-// The thresholds for limits that make statements fail when they are reached: the server's lock table, and the storage that
-// Neon allows. The values are dbbot's own choice.
-const (
-	usageWarningPercent  = 75.0
-	usageCriticalPercent = 90.0
-)
-
-// Thresholds are the values from which a finding becomes a warning or critical.
+// Thresholds are the values from which a finding becomes a warning or critical. They are part of the configuration of a
+// database, and every report carries them to package checks.
 type Thresholds struct {
 	ConnectionsWarning  float64 `yaml:"connections_watch"` // per cent of the usable slots
 	ConnectionsCritical float64 `yaml:"connections_bad"`

@@ -2,23 +2,9 @@ package postgres
 
 import (
 	"context"
+	"math"
 
 	"github.com/dbbot/dbbot/ops"
-)
-
-const (
-	// minNotableRows is the number of rows from which a table matters to plans and disk space. The value is dbbot's own
-	// choice.
-	minNotableRows  = 10_000
-	minNotableBytes = 1 << 20
-	// overdueFactor is how many times more dead rows than its threshold a table must have before dbbot says that autovacuum
-	// does not keep up. Autovacuum visits each database only once in autovacuum_naptime, a minute, so it is normal that a
-	// table is due for a short time. The value is dbbot's own choice.
-	overdueFactor = 2
-	// minEmptyPercent and minEmptyBytes are the empty space from which a table is worth rewriting. The percentage is
-	// pgMonitor's, the size dbbot's own choice.
-	minEmptyPercent = 50
-	minEmptyBytes   = 100 << 20
 )
 
 // VacuumReport holds the dead rows of a database, and what removes them or prevents that.
@@ -52,10 +38,6 @@ type VacuumTable struct {
 	Bytes        ops.Bytes    `json:"bytes"`
 	SinceVacuum  ops.Duration `json:"vacuumed"` // 0 if the statistics do not know of any VACUUM
 	SinceAnalyze ops.Duration `json:"analyzed"`
-}
-
-func (v VacuumTable) IsOverdue() bool {
-	return v.DeadRows >= minNotableRows && v.DeadRows >= overdueFactor*max(v.VacuumThreshold, 1)
 }
 
 // TableAge is the age of a table's oldest row that is not frozen, in transactions.
@@ -94,7 +76,7 @@ type TableBloat struct {
 	EmptyBytes ops.Bytes `json:"empty"`
 }
 
-func (t TableBloat) EmptyPercent() float64 { return percent(int64(t.EmptyBytes), int64(t.Bytes)) }
+func (t TableBloat) EmptyPercent() float64 { return ops.Percent(int64(t.EmptyBytes), int64(t.Bytes)) }
 
 // VacuumState reads the dead rows and the state of autovacuum, in one round trip. Like Status, it never fails.
 func (r *Reader) VacuumState(ctx context.Context, name string) (v VacuumReport) {
@@ -104,107 +86,34 @@ func (r *Reader) VacuumState(ctx context.Context, name string) (v VacuumReport) 
 	return v
 }
 
-// Findings judges whether autovacuum is on and keeps up.
-func (v VacuumReport) Findings() []ops.Finding {
-	judgeAutovacuum := func(f *ops.Finding, a Autovacuum) { a.judge(f, v.Tables.Value) }
-	judgeDeadRows := func(f *ops.Finding, t VacuumTables) { t.judgeDeadRows(f, v.OverdueBlocker()) }
-	judgeStatistics := func(f *ops.Finding, t VacuumTables) { t.judgePlannerStatistics(f) }
-	return v.Server.Value.adaptFindings([]ops.Finding{
-		judgeReading(WraparoundTopic, v.Wraparound, func(f *ops.Finding, w Wraparound) { w.judge(f, v.Thresholds) }),
-		judgeReading(AutovacuumTopic, v.Autovacuum, judgePrimaryOnly(v, judgeAutovacuum)),
-		judgeReading(DeadRowsTopic, v.Tables, judgePrimaryOnly(v, judgeDeadRows)),
-		judgeReading(PlannerStatisticsTopic, v.Tables, judgePrimaryOnly(v, judgeStatistics)),
-		BloatFinding(v.Bloat),
-	})
+// VacuumBlocker is a transaction, replica or slot for which PostgreSQL keeps old row versions. VACUUM removes no row that was
+// deleted after the blocker began.
+type VacuumBlocker struct {
+	Kind         VacuumBlockerKind `json:"kind"`
+	Name         string            `json:"name"`      // pid, or the name of the prepared transaction, replica or slot
+	XIDAge       int64             `json:"age"`       // in transactions
+	HeldFor      ops.Duration      `json:"held"`      // since the transaction began; 0 for replicas and slots, where it is unknown
+	IsUnreadSlot bool              `json:"unread"`    // a slot without a reader
+	CatalogOnly  bool              `json:"catalogue"` // a logical slot: it keeps only old rows of the system catalogues
+	Session      Session           `json:"session"`   // set if Kind is VacuumBlockerSession
 }
 
-// judgePrimaryOnly returns judge on a primary. On a replica it returns a function that sets severity Unknown, because only the
-// primary vacuums, and only the primary counts dead rows.
-func judgePrimaryOnly[T any](v VacuumReport, judge func(*ops.Finding, T)) func(*ops.Finding, T) {
-	if !v.Server.Value.Replica {
-		return judge
-	}
-	return func(f *ops.Finding, _ T) {
-		addProblem(f, ops.Unknown, ops.Words("Check the primary."),
-			"this is a replica, and only the primary has these counters")
-	}
-}
+type VacuumBlockerKind string
 
-func (a Autovacuum) judge(f *ops.Finding, tables VacuumTables) {
-	if !a.On {
-		addProblem(f, ops.Critical, AlterSystem("autovacuum = on", "track_counts = on"),
-			"autovacuum is off: dead rows accumulate, and transaction ids run out")
-	}
-	off := ops.Filter(tables.Tables, func(t VacuumTable) bool { return t.AutovacuumOff })
-	if len(off) > 0 {
-		addProblem(f, ops.Warning, ops.SQL("ALTER TABLE "+off[0].Name+" RESET (autovacuum_enabled);"),
-			"autovacuum is disabled for %s", summarizeTables(off))
-	}
-	overdue := ops.Filter(tables.Tables, VacuumTable.IsOverdue)
-	if a.BusyWorkers >= a.MaxWorkers && len(overdue) > 0 {
-		addProblem(f, ops.Warning,
-			ops.Words("Raise autovacuum_vacuum_cost_limit, so that each worker is faster, or autovacuum_max_workers."),
-			"all %d autovacuum workers are busy, and these must wait: %s", a.MaxWorkers, summarizeTables(overdue))
-	}
-}
+// The kinds of VacuumBlocker. With hot_standby_feedback on, a replica tells its primary which old rows its queries still read.
+// The primary keeps these rows through the replica's slot, or for the replica itself if it has no slot.
+const (
+	VacuumBlockerSession  VacuumBlockerKind = "session"
+	VacuumBlockerPrepared VacuumBlockerKind = "prepared transaction"
+	VacuumBlockerReplica  VacuumBlockerKind = "replica"
+	VacuumBlockerSlot     VacuumBlockerKind = "slot"
+)
 
-// OverdueBlocker returns the transaction, replica or slot for which dead rows have been kept for too long. It returns nil if there is none.
-func (v VacuumReport) OverdueBlocker() *VacuumBlocker {
-	b := v.Wraparound.Value.VacuumBlocker
-	if b == nil || !b.isOverdue(v.Thresholds, ops.Filter(v.Tables.Value.Tables, VacuumTable.IsOverdue)) {
-		return nil
-	}
-	return b
-}
+// usableXIDs is the greatest possible age of the oldest row, in transaction ids, before PostgreSQL stops accepting writes:
+// half of 2^32, less the three million ids that it reserves (PostgreSQL manual, 25.1.5).
+const usableXIDs = math.MaxInt32 - 3_000_000
 
-// judgeDeadRows judges the tables where dead rows pile up. VACUUM cannot remove dead rows while a blocker needs them.
-func (v VacuumTables) judgeDeadRows(f *ops.Finding, blocker *VacuumBlocker) {
-	if blocker != nil {
-		addProblem(f, ops.Warning, blocker.releaseHint(), "%s prevents the removal of dead rows", blocker.describe())
-	}
-	overdue := ops.Filter(v.Tables, VacuumTable.IsOverdue)
-	if len(overdue) > 0 {
-		first := overdue[0]
-		addProblem(f, ops.Warning, ops.SQL("VACUUM (ANALYZE) "+first.Name+";"),
-			"%s has %d dead rows, but autovacuum should start at %d", summarizeTables(overdue), first.DeadRows, first.VacuumThreshold)
-	}
-}
-
-func (v VacuumTables) judgePlannerStatistics(f *ops.Finding) {
-	unknown := ops.Filter(v.Tables, func(t VacuumTable) bool {
-		return t.NeverAnalyzed && (t.LiveRows >= minNotableRows || t.Bytes >= minNotableBytes)
-	})
-	if len(unknown) > 0 {
-		fix := "ANALYZE " + unknown[0].Name + ";"
-		if len(unknown) > 1 {
-			fix = "ANALYZE;"
-		}
-		addProblem(f, ops.Warning, ops.SQL(fix), "query plans for %s use guesses: never vacuumed, never analysed",
-			summarizeTables(unknown))
-	}
-}
-
-// BloatFinding judges whether a table has so much empty space that it is worth rewriting.
-func BloatFinding(r Reading[Bloat]) ops.Finding {
-	isBloated := func(t TableBloat) bool { return t.EmptyBytes >= minEmptyBytes && t.EmptyPercent() >= minEmptyPercent }
-	return judgeReading(BloatTopic, r, func(f *ops.Finding, b Bloat) {
-		bloated := ops.Filter(b.Tables, isBloated)
-		if len(bloated) == 0 {
-			return
-		}
-		worst := bloated[0]
-		fix := "New rows reuse this space. VACUUM FULL " + worst.Name +
-			" frees it, but blocks reads and writes meanwhile. pg_repack does not block."
-		addProblem(f, ops.Warning, ops.Words(fix),
-			"about %.0f%% of %s is empty, %s", worst.EmptyPercent(), ops.Printable(worst.Name, maxNameLength), worst.EmptyBytes)
-	})
-}
-
-// summarizeTables returns the name of the first table and the number of the others.
-func summarizeTables(tables []VacuumTable) string {
-	first := ops.Printable(tables[0].Name, maxNameLength)
-	if len(tables) == 1 {
-		return first
-	}
-	return first + " and " + ops.FormatCount(len(tables)-1, "other table")
+// UsedPercent is the used share of the transaction ids or of the multixact ids, whichever is greater.
+func (w Wraparound) UsedPercent() float64 {
+	return ops.Percent(max(w.XIDAge, w.MultixactAge), usableXIDs)
 }

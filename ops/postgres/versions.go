@@ -11,8 +11,8 @@ import (
 // The oldest and newest versions that dbbot is tested with. An older server gets the queries of the oldest version, a newer
 // one those of the newest.
 const (
-	oldestVersion = 14
-	newestVersion = 19
+	OldestVersion = 14
+	NewestVersion = 19
 )
 
 // sqlByVersion has the SQL for each {{placeholder}} in the query files. The SQL with the highest version that the server has
@@ -115,7 +115,7 @@ func expandPlaceholders(query string, version int) string {
 	return placeholder.ReplaceAllStringFunc(query, func(name string) string {
 		var sql string
 		for _, d := range sqlByVersion[strings.Trim(name, "{}")] {
-			if d.from <= max(version, oldestVersion) {
+			if d.from <= max(version, OldestVersion) {
 				sql = d.sql
 			}
 		}
@@ -125,11 +125,11 @@ func expandPlaceholders(query string, version int) string {
 
 var leadingNumber = lazyregexp.New(`^\d+`)
 
-// majorVersion parses the version that a server sends when a session starts, such as "15.18 (Debian …)" or "18beta1". A pooler
-// passes it on. The result is oldestVersion if there is no number.
-func majorVersion(serverVersion string) int {
+// MajorVersion parses the version that a server sends when a session starts, such as "15.18 (Debian …)" or "18beta1". A pooler
+// passes it on. The result is OldestVersion if there is no number.
+func MajorVersion(serverVersion string) int {
 	if n, err := strconv.Atoi(leadingNumber.FindString(serverVersion)); err == nil {
 		return n
 	}
-	return oldestVersion
+	return OldestVersion
 }

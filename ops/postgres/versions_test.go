@@ -10,9 +10,9 @@ import (
 
 func TestMajorVersionIsParsedFromVersionString(t *testing.T) {
 	for text, want := range map[string]int{
-		"15.18 (Debian 15.18-0+deb12u1)": 15, "14.23": 14, "18beta1": 18, "17devel": 17, "9.6.24": 9, "": oldestVersion, "Redshift": oldestVersion,
+		"15.18 (Debian 15.18-0+deb12u1)": 15, "14.23": 14, "18beta1": 18, "17devel": 17, "9.6.24": 9, "": OldestVersion, "Redshift": OldestVersion,
 	} {
-		if got := majorVersion(text); got != want {
+		if got := MajorVersion(text); got != want {
 			t.Errorf("%q: got %d, want %d", text, got, want)
 		}
 	}
@@ -76,7 +76,7 @@ func TestEveryQueryExpandsToOneStatementInEveryVersion(t *testing.T) {
 		for _, name := range placeholder.FindAllStringSubmatch(string(sql), -1) {
 			used[name[1]] = true
 		}
-		for version := oldestVersion; version <= newestVersion; version++ {
+		for version := OldestVersion; version <= NewestVersion; version++ {
 			query := s.statements(ask.Server{Version: strconv.Itoa(version), StatStatementsSchema: "public"})[0]
 			if strings.Contains(query, "{{") || strings.Contains(query, "--") || strings.Contains(query, ";") || strings.TrimSpace(query) == "" {
 				t.Errorf("%s in version %d = %s, want one statement without placeholders or comments",

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
@@ -170,7 +171,7 @@ func (d *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t postgres
 		return
 	}
 	describePooler := func(f *ops.Finding) { f.Summary = postgres.DescribePooler(ctx, d.Conn, readings.Server.Value) }
-	checkSlots := func(f *ops.Finding) { readings.Connections.Value.CheckNewLogins(f, t) }
+	checkSlots := func(f *ops.Finding) { checks.JudgeNewLogins(f, readings.Connections.Value, t) }
 	for _, finding := range []ops.Finding{
 		checkUnlessReadFailed(rightsStep, readings.checkPrivileges, readings.Server.Fault, readings.MissingPrivileges.Fault),
 		checkUnlessReadFailed(poolerStep, describePooler, readings.Server.Fault),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -76,7 +77,7 @@ func (m *Meter) measureIfActive(ctx context.Context, status postgres.Status) pos
 func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Load {
 	database := status.Target.Database
 	load := m.sampleSessions(ctx, database, status.BusySessions.Value).summarize()
-	if !load.MayBeProblem(status.Thresholds) {
+	if !checks.MayBeLoadProblem(load, status.Thresholds) {
 		return load
 	}
 

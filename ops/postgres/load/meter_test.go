@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -65,7 +66,9 @@ func TestSearchWithoutIndexIsNamedWithItsIndex(t *testing.T) {
 		clustertest.Exec(t, url, `CREATE TABLE "Parcel" AS SELECT n AS id, md5(n::text) AS "trackingCode" FROM generate_series(1, 60000) n`, "ANALYZE")
 		repeatInSessions(t, url, 4, `SELECT "public"."Parcel"."id" FROM "public"."Parcel" WHERE "public"."Parcel"."trackingCode" = 'swordfish' LIMIT 1`)
 
-		load := pollLoad(t, newTestMeter(t, url), func(l postgres.Load) bool { return l.Severity(postgres.DefaultThresholds()) == ops.Critical })
+		load := pollLoad(t, newTestMeter(t, url), func(l postgres.Load) bool {
+			return checks.LoadSeverity(l, postgres.DefaultThresholds()) == ops.Critical
+		})
 		top := load.TopStatement()
 		if want := `CREATE INDEX CONCURRENTLY ON public."Parcel" ("trackingCode");`; top.MissingIndex.SQL != want {
 			t.Errorf("index = %q, want %q", top.MissingIndex.SQL, want)
@@ -81,7 +84,7 @@ func TestLookupInLoopIsRecognized(t *testing.T) {
 		repeatInSessions(t, url, 1, "SELECT note FROM orders WHERE id = 7")
 
 		load := pollLoad(t, newTestMeter(t, url), func(l postgres.Load) bool { return l.TopStatement().IsLooped })
-		if got := load.Severity(postgres.DefaultThresholds()); got != ops.Warning {
+		if got := checks.LoadSeverity(load, postgres.DefaultThresholds()); got != ops.Warning {
 			t.Errorf("severity of %+v = %s, want warning", load, got)
 		}
 	})

@@ -1,0 +1,79 @@
+package checks
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// recentOrSinceReset returns the counters since an earlier read if they are large enough to judge, otherwise those since
+// the reset. period names the older counters if an answer shows both.
+func recentOrSinceReset(c postgres.Counters, isEnough func(postgres.CounterValues) bool) (values postgres.CounterValues, period string) {
+	switch {
+	case c.Recent == nil:
+		return c.CounterValues, ""
+	case isEnough(*c.Recent):
+		return *c.Recent, ""
+	}
+	return c.CounterValues, " since the statistics were reset"
+}
+
+func judgeRollbacks(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {
+	judgeFailingTransactions(f, c.Failing, t)
+
+	isEnough := func(w postgres.CounterValues) bool { return w.Transactions() >= t.RollbacksMinTransactions }
+	w, period := recentOrSinceReset(c, isEnough)
+	if t.RollbacksWarning > 0 && isEnough(w) && w.RollbackPercent() >= t.RollbacksWarning {
+		addProblem(f, ops.Warning, nil, "%.0f%% of the transactions are rolled back%s", w.RollbackPercent(), period)
+	}
+}
+
+func judgeFailingTransactions(f *ops.Finding, ft postgres.FailingTransactions, limits postgres.Thresholds) {
+	if ft.Transactions() < limits.RollbacksMinTransactions || !ft.HasUnusualRollbacks(ft.UsualPercent) {
+		return
+	}
+	addProblem(f, ops.Critical, ops.Words("The logs of the application and of the server have their errors."),
+		"%.0f%% of the transactions were rolled back in the last %s, usually %.0f%%", ft.RollbackPercent(), ft.Period, ft.UsualPercent)
+	f.StopsCustomers = true
+}
+
+func judgeCache(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {
+	isEnough := func(w postgres.CounterValues) bool { return w.BlocksRead >= t.CacheMinReads }
+	w, period := recentOrSinceReset(c, isEnough)
+	if isEnough(w) && w.CacheHitPercent() < t.CacheHitsWarning {
+		addProblem(f, ops.Warning, ops.Words("Either shared_buffers is too small, or a query reads whole tables."),
+			"cache hit ratio is only %.1f%%%s", w.CacheHitPercent(), period)
+	}
+}
+
+// minRecurringDeadlocks is the number from which deadlocks are a warning, if there is also one a minute. PostgreSQL ends
+// each deadlock at once, so a rare one needs nobody. The values are dbbot's own choice.
+const minRecurringDeadlocks = 3
+
+func hasRecurringDeadlocks(c postgres.Counters) bool {
+	minutes := time.Duration(c.RecentPeriod).Minutes()
+	return c.Recent != nil && float64(c.Recent.Deadlocks) >= max(minRecurringDeadlocks, minutes)
+}
+
+// minTempFilesPeriod is the shortest period from which the temporary files of an hour are estimated.
+const minTempFilesPeriod = ops.Duration(10 * time.Minute)
+
+func judgeDeadlocksAndTempFiles(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {
+	if hasRecurringDeadlocks(c) {
+		addProblem(f, ops.Warning, ops.Words("The server's log shows both statements of each deadlock."), "%s in the last %s",
+			ops.FormatCount(int(c.Recent.Deadlocks), "deadlock"), c.RecentPeriod)
+	}
+	bytes, period := c.TempBytes, c.SinceReset
+	if c.Recent != nil && c.RecentPeriod >= minTempFilesPeriod {
+		bytes, period = c.Recent.TempBytes, c.RecentPeriod
+	}
+	if period < minTempFilesPeriod {
+		return
+	}
+	hourly := float64(bytes) / time.Duration(period).Hours()
+	if hourly >= float64(t.TempBytesWarning) {
+		addProblem(f, ops.Warning, ops.Words("Sorts and hashes need more than work_mem."),
+			"%s an hour go to temporary files", ops.Bytes(hourly))
+	}
+}
