@@ -17,8 +17,11 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -41,15 +44,17 @@ type FakeMigrator struct {
 	History     migrate.History
 	Facts       schema.Facts
 	Drift       migrate.Drift
-	DriftErr    error // result of ReadDrift
-	HistoryErr  error // result of ReadHistory
-	FactsErr    error // result of ReadFacts
+	Trace       rehearse.Trace // result of Rehearse
+	DriftErr    error          // result of ReadDrift
+	HistoryErr  error          // result of ReadHistory
+	FactsErr    error          // result of ReadFacts
 	Report      apply.Report
 	RunErr      error // result of RunSteps and EditHistory
 	OrphanedRun apply.OrphanedRun
 	InspectErr  error // result of InspectOrphanedRun
 
-	FactNames     []string // names that facts were asked for
+	FactNames     []string          // names that facts were asked for
+	FactSteps     []lint.ParsedStep // steps that facts were asked for
 	RanSteps      []apply.PreparedStep
 	Identity      approval.DatabaseIdentity
 	HistoryWrites []string
@@ -59,14 +64,31 @@ func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migra
 	return f.Server, f.History, f.HistoryErr
 }
 
-func (f *FakeMigrator) ReadDrift(context.Context, string) (migrate.Drift, error) {
-	return f.Drift, f.DriftErr
+func (f *FakeMigrator) NewSession(string) service.Session { return fakeSession{f} }
+
+type fakeSession struct{ f *FakeMigrator }
+
+func (s fakeSession) ReadHistory(ctx context.Context) (apply.Server, migrate.History, error) {
+	return s.f.ReadHistory(ctx, "")
 }
 
-func (f *FakeMigrator) ReadFacts(_ context.Context, _ string, names []string, _ []lint.ParsedStep) (schema.Facts, error) {
-	f.FactNames = names
-	return f.Facts, f.FactsErr
+func (s fakeSession) ReadDrift(context.Context) (migrate.Drift, error) {
+	return s.f.Drift, s.f.DriftErr
 }
+
+func (s fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
+	s.f.FactNames, s.f.FactSteps = names, steps
+	return s.f.Facts, s.f.FactsErr
+}
+
+// RunReadOnly has no rows to read.
+func (s fakeSession) RunReadOnly(context.Context, tablerows.TxFunc) (apply.Server, error) {
+	return s.f.Server, nil
+}
+
+func (s fakeSession) Rehearse(context.Context, []lint.ParsedStep) rehearse.Trace { return s.f.Trace }
+
+func (fakeSession) Close() {}
 
 func (f *FakeMigrator) RunSteps(
 	_ context.Context, _ string, _ approval.Request, on approval.DatabaseIdentity, steps []apply.PreparedStep,

@@ -11,9 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
-// FakeRehearser is a rehearser with a finished rehearsal.
+// FakeRehearser enables rehearsals. FakeMigrator has the trace of the one on the schema.
 type FakeRehearser struct {
-	Trace       rehearse.Trace
 	OnRows      rehearse.Trace
 	IsDisabled  bool
 	Orphaned    []rehearse.OrphanedDatabase
@@ -21,10 +20,6 @@ type FakeRehearser struct {
 }
 
 func (f FakeRehearser) CanRehearse(string) bool { return !f.IsDisabled }
-
-func (f FakeRehearser) Rehearse(context.Context, string, []lint.ParsedStep) rehearse.Trace {
-	return f.Trace
-}
 
 func (f FakeRehearser) CanRehearseOnRows(string) bool { return f.OnRows.HasRows }
 
@@ -69,6 +64,6 @@ func SampleRehearsal() rehearse.Trace {
 func NewRehearsedFixture(t testing.TB, trace rehearse.Trace) *MigrationFixture {
 	t.Helper()
 	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
-	s.Tools.Rehearsals = FakeRehearser{Trace: trace}
+	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, trace
 	return s
 }

@@ -37,7 +37,7 @@ func (*FakeBranch) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (str
 	return "", nil
 }
 
-func (f *FakeBranch) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
+func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
 	files := fstest.MapFS{}
 	for n := range (*f)[CommitNumber(at)] {
 		files[fmt.Sprintf("%04d_step.up.sql", n+1)] = &fstest.MapFile{Data: []byte("SELECT 1;")}

@@ -19,13 +19,13 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// planReadTimeout limits each reading for a plan, which needs several of them.
-const planReadTimeout = 3 * time.Second
+// optionalReadTimeout keeps a store, a provider or another database that hangs from using up the deadline of a plan.
+const optionalReadTimeout = 30 * time.Second
 
 // readBackupRequirement reads the newest backup, and asks the provider for its restore points.
 func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, risk ops.Risk) backupRequirement {
 	b := backupRequirement{database: target.Database, rule: t.Policy.Rule(risk, target), now: time.Now()}
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	ops.RunParallel(
 		func() { b.restorePoint = t.previewRestorePointOrRequireBackup(ctx, target, &b.rule) },
@@ -49,7 +49,7 @@ func (t Tools) requireRecoveryPointForLoss(ctx context.Context, target ops.Targe
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	if provider := t.Backups.ReadProviderBackups(ctx, target); provider != nil {
 		b.restorePoint = *provider

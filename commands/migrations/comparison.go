@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/access"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
@@ -63,12 +62,6 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 	changesPolicies := slices.ContainsFunc(m.findings, withEffect(access.ChangedPolicy))
 	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
 	switch {
-	case trace.IsRunning:
-		plan := "/db migrate plan " + command.QuoteArg(m.Target.Database)
-		if m.revision != "" {
-			plan += " from " + command.QuoteArg(m.revision)
-		}
-		reason = "The rehearsal is still running. For its result, type " + plan + " in a moment."
 	case m.hasStartedRehearsal && trace.RefusalReason != "":
 		reason = trace.RefusalReason
 	case reason == "" && skipped >= 0 && skipped < len(m.steps):

@@ -22,10 +22,10 @@ func newComparedFixture(t *testing.T, sql string, report compare.Report) *Migrat
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
 		"0003_total.up.sql": MigrationFiles["0003_total.up.sql"], "0004_change.up.sql": sql,
 	})
-	s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{
+	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{
 		Server: "the same server", Version: 160003, IsOnRealServer: true, Comparison: &report,
 		Steps: []rehearse.Step{{Statements: []rehearse.Statement{TracedStatement(time.Millisecond)}}},
-	}}
+	}
 	return s
 }
 
@@ -127,13 +127,13 @@ func TestSuccessfulRehearsalOverrulesPredictedError(t *testing.T) {
 
 func TestUnfinishedRehearsalMakesPlanUnknown(t *testing.T) {
 	for want, trace := range map[string]rehearse.Trace{
-		"Not tried: The copy lacks web.":             {Server: "the same server", StopReason: "The copy lacks web."},
-		"Not tried: pg_dump is too old.":             {RefusalReason: "pg_dump is too old."},
-		"Not tried: The rehearsal is still running.": {IsRunning: true},
-		"was not rehearsed. It changes a role.":      {Server: "the same server", Steps: []rehearse.Step{{RefusalReason: "It changes a role."}}},
+		"Not tried: The copy lacks web.":            {Server: "the same server", StopReason: "The copy lacks web."},
+		"Not tried: pg_dump is too old.":            {RefusalReason: "pg_dump is too old."},
+		"Not tried: It took longer than 9 seconds.": {StopReason: "It took longer than 9 seconds."},
+		"was not rehearsed. It changes a role.":     {Server: "the same server", Steps: []rehearse.Step{{RefusalReason: "It changes a role."}}},
 	} {
 		s := newComparedFixture(t, "SELECT 1;", compare.Report{})
-		s.Tools.Rehearsals = FakeRehearser{Trace: trace}
+		s.Trace = trace
 
 		planned := s.Plan(t, "migrate up orders")
 		if text := planned.View.Short.FormatText(); planned.View.Severity != ops.Unknown || !strings.Contains(text, want) {

@@ -18,10 +18,16 @@ const maxShownObjects = 5
 // maxDriftSummaryRunes is so small that the audit log stores a summary unchanged.
 const maxDriftSummaryRunes = 200
 
-// readDrift is optional information, so it stores its error. Only answers that show the drift call it, because it reads
-// the whole catalogue.
-func (d *DatabaseMigrations) readDrift(ctx context.Context, t Tools) {
-	d.drift, d.driftErr = t.Migrator.ReadDrift(ctx, d.Target.Database)
+// readMigrationsAndDrift stores the error of the drift, which is optional information. Only answers that show the drift call
+// it, because it reads the whole catalogue.
+func (t Tools) readMigrationsAndDrift(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {
+	session := t.Migrator.NewSession(target.Database)
+	defer session.Close()
+	d, err := t.readDatabaseMigrationsAfterMerge(ctx, session, target, "")
+	if err == nil {
+		d.drift, d.driftErr = session.ReadDrift(ctx)
+	}
+	return d, err
 }
 
 // driftSection is nil if dbbot has found no change outside of migrations.
@@ -68,7 +74,9 @@ type DriftNotice struct {
 
 // CheckDrift connects to the database.
 func (t Tools) CheckDrift(ctx context.Context, target ops.Target) (DriftNotice, error) {
-	drift, err := t.Migrator.ReadDrift(ctx, target.Database)
+	session := t.Migrator.NewSession(target.Database)
+	defer session.Close()
+	drift, err := session.ReadDrift(ctx)
 	name, database := answer.ShortName(target.Database), requests.DescribeTarget(target)
 	if drift.IsEmpty() {
 		lead := answer.Textf("They were undone, accepted, or followed by a migration on %v.", database)

@@ -182,12 +182,13 @@ func (h historyEditChange) newCommand(about command.CommandInfo, parse func(comm
 }
 
 func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (planned command.PlannedChange[HistoryEditPlan], err error) {
-	s, err := h.tools.ReadDatabaseMigrations(ctx, w.target)
+	read := h.tools.ReadDatabaseMigrations
+	if h.readsDrift {
+		read = h.tools.readMigrationsAndDrift
+	}
+	s, err := read(ctx, w.target)
 	if err != nil {
 		return planned, err
-	}
-	if h.readsDrift {
-		s.readDrift(ctx, h.tools)
 	}
 	e, err := h.newEdit(s, w)
 	if err != nil {

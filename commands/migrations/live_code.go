@@ -85,7 +85,7 @@ type liveApp struct {
 
 // readLiveApps omits the applications of the database that have no release yet.
 func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []liveApp) {
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
 		folder := t.Databases[target.Database].Migrations

@@ -36,7 +36,7 @@ func (t Tools) readLiveReleases(ctx context.Context, target ops.Target) liveRele
 		return releases
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	history, _ := t.Readings.ListAllStatementReadings(ctx, target.Database) // without them, all statements count as live
 	releases.reading, _ = trend.FindReadingAtRelease(history, releases.since, time.Now())

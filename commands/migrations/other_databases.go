@@ -32,7 +32,7 @@ func (t Tools) readOtherDatabases(ctx context.Context, planned DatabaseMigration
 	}
 	others = others[:min(len(others), maxOtherDatabases)]
 
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	var reads []func()
 	for i := range others {

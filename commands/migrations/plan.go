@@ -75,9 +75,12 @@ func (m migrationPreview) answerView(asker command.Asker) answer.View {
 func (t Tools) previewAndRehearseMigration(
 	ctx context.Context, wanted wantedSteps, risk ops.Risk, chooseSteps stepChooser,
 ) (migrationPreview, error) {
-	a := migrationPreview{revision: wanted.revision}
+	session := t.Migrator.NewSession(wanted.target.Database)
+	defer session.Close()
+
+	var a migrationPreview
 	var err error
-	a.DatabaseMigrations, err = t.readDatabaseMigrationsAfterMerge(ctx, wanted.target, wanted.revision)
+	a.DatabaseMigrations, err = t.readDatabaseMigrationsAfterMerge(ctx, session, wanted.target, wanted.revision)
 	if err != nil {
 		return a, err
 	}
@@ -103,11 +106,11 @@ func (t Tools) previewAndRehearseMigration(
 			Hint:    a.unrunnableFileHint(runnable),
 		}
 	}
-	a.readDrift(ctx, t)
+	a.drift, a.driftErr = session.ReadDrift(ctx)
 
 	other := a // the rehearsal may use all fields of a, so the other reads fill a copy
 	ops.RunParallel(
-		func() { err = a.rehearseAndReadFacts(ctx, t, wanted) },
+		func() { err = a.rehearseAndReadFacts(ctx, t, session, wanted) },
 		func() { other.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
 		func() { other.releases = t.readLiveReleases(ctx, other.Target) },
 		func() { other.otherDatabases = t.readOtherDatabases(ctx, other.DatabaseMigrations) })

@@ -75,7 +75,6 @@ type migrationPreview struct {
 	workByStep          [][]lint.StatementWork // the work of each statement, after the statements before it
 	rehearsalConfigured bool
 	hasStartedRehearsal bool
-	revision            string // see wantedSteps
 	distrustReason      string // why no database got the SQL; empty if it comes from somebody who can push
 	releases            liveReleases
 	otherDatabases      []otherDatabase
@@ -120,7 +119,7 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 func (m migrationPreview) hasPassedRehearsal() bool {
 	trace := m.rehearsal
 	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.IsRunning || trace.StopReason != "" || len(trace.Steps) < len(m.steps)
+	isIncomplete := trace.StopReason != "" || len(trace.Steps) < len(m.steps)
 	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
 }
 

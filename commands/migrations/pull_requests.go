@@ -25,8 +25,6 @@ const (
 const (
 	commentMarker   = "<!-- dbbot migrations "
 	maxCommentBytes = 60_000 // GitHub accepts 65,536 characters
-	// pullRequestPlanTimeout applies to the plans for one comment, which run in parallel.
-	pullRequestPlanTimeout = 25 * time.Second
 )
 
 // BranchDatabase is a database that gets the migrations of a branch.
@@ -65,9 +63,11 @@ func (c *Commenter) UpdateComments(ctx context.Context) error {
 	maps.DeleteFunc(c.unsent, isClosed)
 
 	changed := ops.Filter(open, func(pull git.PullRequest) bool { return c.handled[pull.Number] != formatMarker(pull) })
-	writtenCount := 0
+	writtenCount, startedAt := 0, time.Now()
+	deadline, hasDeadline := ctx.Deadline()
 	for _, pull := range changed[:min(len(changed), maxCheckedPullRequests)] {
-		if deadline, ok := ctx.Deadline(); writtenCount == maxWrittenComments || ok && time.Until(deadline) < pullRequestPlanTimeout {
+		isLate := hasDeadline && time.Since(startedAt) > deadline.Sub(startedAt)/4 // each rehearsal must get most of the time
+		if writtenCount == maxWrittenComments || isLate {
 			break
 		}
 
@@ -132,8 +132,6 @@ func (c *Commenter) describeForDatabases(ctx context.Context, pull git.PullReque
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, pullRequestPlanTimeout)
-	defer cancel()
 	type result struct {
 		blocks []string
 		err    error

@@ -1,7 +1,6 @@
 package migrations_test
 
 import (
-	"context"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -15,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -26,7 +25,7 @@ type commitFiles struct {
 	added map[string][2]string // by commit: name and SQL
 }
 
-func (c *commitFiles) ReadFolderOrLastKnown(_, revision string) (fs.FS, migrate.Commit, error) {
+func (c *commitFiles) ReadFolderOrLastKnown(_, revision string, _ time.Duration) (fs.FS, migrate.Commit, error) {
 	files := fstest.MapFS{"3_orders.up.sql": {Data: []byte("CREATE TABLE orders (id bigint, total numeric);")}}
 	if file, found := c.added[revision]; found {
 		files[file[0]] = &fstest.MapFile{Data: []byte(file[1])}
@@ -39,9 +38,9 @@ type readCounter struct {
 	count int
 }
 
-func (r *readCounter) ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error) {
+func (r *readCounter) NewSession(database string) service.Session {
 	r.count++
-	return r.FakeMigrator.ReadHistory(ctx, database)
+	return r.FakeMigrator.NewSession(database)
 }
 
 type commentFixture struct {

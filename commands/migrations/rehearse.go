@@ -13,7 +13,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -35,7 +37,7 @@ func (t Tools) findDistrustReason(ctx context.Context, d DatabaseMigrations, wan
 
 // rehearseAndReadFacts runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot
 // runs it only for people who may request the migration.
-func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools, wanted wantedSteps) (err error) {
+func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools, session service.Session, wanted wantedSteps) (err error) {
 	m.tracedSteps = apply.ToParsedSteps(m.steps)
 	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
 	m.distrustReason = t.findDistrustReason(ctx, m.DatabaseMigrations, wanted)
@@ -50,50 +52,27 @@ func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools, wa
 	case wanted.skipsRehearsal:
 		m.rehearsal.RefusalReason = "dbbot only rehearses for people who may request the migration."
 	default:
-		return m.readFactsDuringRehearsal(ctx, t)
+		m.rehearsal, m.hasStartedRehearsal = session.Rehearse(ctx, m.tracedSteps), true
+		m.rehearsal.AddToSteps(m.tracedSteps)
 	}
 
-	m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, mentionedRelations(m.steps), checkedSteps)
+	m.facts, err = session.ReadFacts(ctx, m.listUsedRelations(), checkedSteps)
 	return err
 }
 
-// readFactsDuringRehearsal asks the real database nothing that the rehearsal will show. It reads the facts again if the rehearsal
-// could not try the files, or locked further tables.
-func (m *migrationPreview) readFactsDuringRehearsal(ctx context.Context, t Tools) (err error) {
+// listUsedRelations returns those that the files name, and those that the rehearsal locked.
+func (m *migrationPreview) listUsedRelations() []string {
 	names := mentionedRelations(m.steps)
-	asIfTried := ops.Map(m.tracedSteps, func(s lint.ParsedStep) lint.ParsedStep {
-		s.Rehearsal.TriedCount = len(s.Script.Statements)
-		return s
-	})
-	ops.RunParallel(
-		func() { m.rehearsal = t.Rehearsals.Rehearse(ctx, m.Target.Database, m.tracedSteps) },
-		func() { m.facts, err = t.Migrator.ReadFacts(ctx, m.Target.Database, names, asIfTried) })
-	m.hasStartedRehearsal = true
-	m.rehearsal.AddToSteps(m.tracedSteps)
-
-	lockedTables := m.listUnknownLockedTables()
-	needsPredictions := !m.hasPassedRehearsal() && m.rehearsal.Failure == nil
-	if err != nil || m.rehearsal.IsRunning || len(lockedTables) == 0 && !needsPredictions { // a running rehearsal has left no time
-		return err
-	}
-	if facts, err := t.Migrator.ReadFacts(ctx, m.Target.Database, append(names, lockedTables...), m.tracedSteps); err == nil {
-		m.facts = facts // otherwise the first facts stay
-	}
-	return nil
-}
-
-// listUnknownLockedTables returns the tables that the rehearsal locked and that no file names.
-func (m *migrationPreview) listUnknownLockedTables() (names []string) {
 	for _, step := range m.rehearsal.Steps {
 		for _, s := range step.Statements {
 			for _, l := range s.Trace.Locks {
-				if _, known := m.facts.Tables[l.Relation]; !known {
-					names = append(names, strings.SplitN(l.Relation, ".", 2)[1])
-				}
+				_, name := schema.SplitKey(l.Relation)
+				names = append(names, name)
 			}
 		}
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // describeFailureRisk returns the beginning of the title. Only PostgreSQL's answers are certain: a rehearsal, and counted rows.
@@ -140,16 +119,11 @@ func (m migrationPreview) suggestBaseline() string {
 		"/db migrate baseline " + command.QuoteArg(first) + " " + command.QuoteArg(m.Target.Database) + "."
 }
 
-// orphanedSearchTimeout limits the search for orphaned scratch databases. Rehearsals may use another server, which may be down.
-const orphanedSearchTimeout = time.Second
-
 // dropOrphanedDatabasesAndReport adds the scratch databases that ended processes left behind.
 func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Target, view answer.View) answer.View {
 	if t.Rehearsals == nil || !t.Rehearsals.CanRehearse(target.Database) {
 		return view
 	}
-	ctx, cancel := context.WithTimeout(ctx, orphanedSearchTimeout)
-	defer cancel()
 	orphaned, err := t.Rehearsals.FindAndDropOrphaned(ctx, target.Database)
 	switch {
 	case err != nil:
@@ -272,10 +246,9 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 	switch {
 	case !m.rehearsalConfigured:
 		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules.")}
-	case trace.RefusalReason != "":
-		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules. " + trace.RefusalReason)}
-	case trace.Server == "":
-		return []answer.Text{answer.PlainText("The rehearsal is starting. Until then, blocking is estimated by the linter's rules. Ask again in a moment.")}
+	case trace.RefusalReason != "" || trace.Server == "":
+		reason := cmp.Or(trace.RefusalReason, trace.StopReason)
+		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules. " + reason)}
 	}
 
 	summary := fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)", m.describeScratchDatabase(), trace.Version/10000)
@@ -284,11 +257,7 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 	}
 
 	notes := []string{summary + "."}
-	switch {
-	case trace.IsRunning:
-		notes = append(notes, "The rehearsal is still running. The rest is estimated by the linter's rules. "+
-			"Ask again in a moment.")
-	case trace.StopReason != "":
+	if trace.StopReason != "" {
 		notes = append(notes, "The rehearsal stopped. The rest is estimated by the linter's rules. "+trace.StopReason)
 	}
 

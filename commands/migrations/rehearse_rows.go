@@ -49,7 +49,7 @@ func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result a
 	}
 	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, apply.ToParsedSteps(steps))
 	section := rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target))
-	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.IsRunning
+	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.WasInterrupted
 }
 
 const (

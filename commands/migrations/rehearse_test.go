@@ -86,8 +86,7 @@ func TestMigrationPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 		want   []string
 	}{
 		{func(r *rehearse.Trace) { *r = rehearse.Trace{RefusalReason: "The rehearsal server is a replica."} }, []string{"Not rehearsed. Blocking is estimated by the linter's rules. The rehearsal server is a replica."}},
-		{func(r *rehearse.Trace) { *r = rehearse.Trace{IsRunning: true} }, []string{"The rehearsal is starting"}},
-		{func(r *rehearse.Trace) { r.IsRunning = true }, []string{"The rehearsal is still running. The rest is estimated by the linter's rules."}},
+		{func(r *rehearse.Trace) { *r = rehearse.Trace{StopReason: "dbbot is stopping."} }, []string{"Not rehearsed. Blocking is estimated by the linter's rules. dbbot is stopping."}},
 		{func(r *rehearse.Trace) { r.StopReason = "It took longer than 60 seconds." }, []string{"The rehearsal stopped. The rest is estimated by the linter's rules. It took longer than 60 seconds."}},
 	} {
 		trace := first
@@ -103,7 +102,7 @@ func TestMigrationPlanExplainsWhyRehearsalIsIncomplete(t *testing.T) {
 		}
 	}
 	s := NewRehearsedFixture(t, first)
-	s.Tools.Rehearsals = FakeRehearser{Trace: first, IsDisabled: true}
+	s.Tools.Rehearsals = FakeRehearser{IsDisabled: true}
 	if text := s.Plan(t, "migrate up orders").View.FormatText(); !strings.Contains(text, "Not rehearsed. ") || strings.Contains(text, "traced") {
 		t.Errorf("plan =\n%s\nwant it not rehearsed", text)
 	}

@@ -14,8 +14,6 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 )
 
@@ -39,7 +37,7 @@ func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) 
 
 func (*fakeRepository) Address() string { return "https://github.com/acme/shop" }
 
-func (f *fakeRepository) ReadFolderOrLastKnown(_, at string) (fs.FS, migrate.Commit, error) {
+func (f *fakeRepository) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
 	c := migrate.Commit{ID: "1f0c3ab9d0", Branch: at, Subject: "Gift <notes>", Author: "Ada", URL: "https://github.com/acme/shop/commit/1f0c3ab9d0", ConfirmedAt: time.Unix(1_764_000_000, 0), UnreachableReason: f.unreachableReason}
 	switch at {
 	case "":
@@ -107,27 +105,15 @@ func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
 	}
 }
 
-// stepCounter counts the steps about which the database is asked.
-type stepCounter struct {
-	*FakeMigrator
-	count int
-}
-
-func (s *stepCounter) ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
-	s.count += len(steps)
-	return s.FakeMigrator.ReadFacts(ctx, database, names, steps)
-}
-
 func TestPlanSendsSQLOfForkToNoDatabase(t *testing.T) {
 	for _, isFork := range []bool{true, false} {
 		s, r := newGitFixture(t)
-		database := &stepCounter{FakeMigrator: s.FakeMigrator}
-		r.isFork, s.Tools.Migrator = isFork, database
-		s.Tools.Rehearsals = FakeRehearser{Trace: rehearse.Trace{Server: "the same server"}}
+		r.isFork = isFork
+		s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{Server: "the same server"}
 
 		got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12")
-		if strings.Contains(got, "may come from a fork") != isFork || strings.Contains(got, "Rehearsed in") == isFork || (database.count == 0) != isFork {
-			t.Errorf("fork: %t: the database got %d steps, and the plan is\n%s", isFork, database.count, got)
+		if strings.Contains(got, "may come from a fork") != isFork || strings.Contains(got, "Rehearsed in") == isFork || (len(s.FactSteps) == 0) != isFork {
+			t.Errorf("fork: %t: the database got %d steps, and the plan is\n%s", isFork, len(s.FactSteps), got)
 		}
 	}
 }

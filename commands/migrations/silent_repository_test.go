@@ -1,9 +1,12 @@
 package migrations
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"testing"
+	"testing/fstest"
 	"testing/synctest"
 	"time"
 
@@ -17,7 +20,7 @@ type silentRepository struct {
 	err error
 }
 
-func (s *silentRepository) ReadFolderOrLastKnown(string, string) (fs.FS, migrate.Commit, error) {
+func (s *silentRepository) ReadFolderOrLastKnown(string, string, time.Duration) (fs.FS, migrate.Commit, error) {
 	time.Sleep(2 * folderTimeout)
 	return nil, migrate.Commit{}, s.err
 }
@@ -28,6 +31,29 @@ func TestSilentRepositoryEndsReadWithItsOwnError(t *testing.T) {
 		folder := migrate.Folder{Tool: migrate.Drizzle, Dir: "drizzle", Repository: &silentRepository{err: want}}
 		if got := (Tools{}).ReadMigrationFiles(t.Context(), folder); !errors.Is(got.Err, want) {
 			t.Errorf("got %v, want %v", got.Err, want)
+		}
+	})
+}
+
+// hangingRepository returns the last known folder when its caller stops waiting.
+type hangingRepository struct{ migrate.Repository }
+
+func (*hangingRepository) ReadFolderOrLastKnown(_, _ string, maxWait time.Duration) (fs.FS, migrate.Commit, error) {
+	time.Sleep(cmp.Or(maxWait, time.Hour))
+	return fstest.MapFS{"1_a.up.sql": {}}, migrate.Commit{UnreachableReason: "acme/shop does not answer."}, nil
+}
+
+func TestLastKnownFolderArrivesBeforeDeadlineIfRepositoryHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		folder := migrate.Folder{Tool: migrate.GolangMigrate, Repository: &hangingRepository{}}
+		for timeout, read := range map[time.Duration]func(context.Context, migrate.Folder) FolderReading{
+			2 * time.Second: ReadFolderForStatus, 10 * time.Second: Tools{}.ReadMigrationFiles, 2 * time.Minute: Tools{}.ReadMigrationFiles,
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			if got := read(ctx, folder); got.Err != nil || len(got.Set.Migrations) != 1 || got.Set.UnreachableReason() == "" {
+				t.Errorf("within %s: got %+v, want the last known folder", timeout, got)
+			}
+			cancel()
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -32,30 +33,21 @@ type DatabaseMigrations struct {
 	RecordedSteps []migrate.RecordedStep
 	HistoryRows   []migrate.HistoryRow // rows of the migration tool's own table
 
-	drift    migrate.Drift // only after readDrift
+	drift    migrate.Drift // only in plans, and after readMigrationsAndDrift
 	driftErr error
 }
 
-func migrationsQuestion(
-	t Tools, about command.CommandInfo,
-	response func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View,
-) command.Command {
-	return command.DatabasesQuestion(about, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
-		s, err := t.ReadDatabaseMigrations(ctx, targets[0])
-		if err != nil {
-			return answer.View{}, err
-		}
-		return response(ctx, asker, s), nil
-	})
-}
-
 func (t Tools) ReadDatabaseMigrations(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {
-	return t.readDatabaseMigrationsAfterMerge(ctx, target, "")
+	session := t.Migrator.NewSession(target.Database)
+	defer session.Close()
+	return t.readDatabaseMigrationsAfterMerge(ctx, session, target, "")
 }
 
 // readDatabaseMigrationsAfterMerge reads the files of a revision: a branch, a commit or an unmerged pull request. An empty revision means
 // the configured branch.
-func (t Tools) readDatabaseMigrationsAfterMerge(ctx context.Context, target ops.Target, revision string) (DatabaseMigrations, error) {
+func (t Tools) readDatabaseMigrationsAfterMerge(
+	ctx context.Context, session service.Session, target ops.Target, revision string,
+) (DatabaseMigrations, error) {
 	s := DatabaseMigrations{Target: target}
 	var files FolderReading
 	var history migrate.History
@@ -69,7 +61,7 @@ func (t Tools) readDatabaseMigrationsAfterMerge(ctx context.Context, target ops.
 	}
 	ops.RunParallel(
 		func() { files = t.readMigrationFilesAfterMerge(ctx, target, database.Migrations, revision) },
-		func() { s.server, history, historyErr = t.Migrator.ReadHistory(ctx, target.Database) })
+		func() { s.server, history, historyErr = session.ReadHistory(ctx) })
 	switch {
 	case files.Err != nil:
 		return s, files.Err
@@ -85,12 +77,22 @@ func (t Tools) readDatabaseMigrationsAfterMerge(ctx context.Context, target ops.
 }
 
 func (t Tools) ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReading {
-	if folder.Repository != nil {
-		return ReadFolder(ctx, folder, folder.Load)
+	if folder.Repository == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, folderTimeout)
+		defer cancel()
+	} else if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // a repository that hangs must leave time for the rest
+		folder.MaxFetchWait = max(statusFetchWait, time.Until(deadline).Round(time.Second)/2)
 	}
+	return ReadFolder(ctx, folder, folder.Load)
+}
 
-	ctx, cancel := context.WithTimeout(ctx, folderTimeout)
-	defer cancel()
+// statusFetchWait is how long a status waits for the newest commit. The fetch then goes on for the next status.
+const statusFetchWait = 1500 * time.Millisecond
+
+// ReadFolderForStatus prefers the last known folder to a slow fetch.
+func ReadFolderForStatus(ctx context.Context, folder migrate.Folder) FolderReading {
+	folder.MaxFetchWait = statusFetchWait
 	return ReadFolder(ctx, folder, folder.Load)
 }
 
@@ -154,7 +156,7 @@ var folderReads singleflight.Group
 
 // ReadFolder returns when ctx ends, even if the disk hangs.
 func ReadFolder(ctx context.Context, folder migrate.Folder, read func() (migrate.MigrationSet, error)) FolderReading {
-	key := fmt.Sprintf("%s %s %s %p", folder.Tool, folder.Dir, folder.Revision, folder.Repository)
+	key := fmt.Sprintf("%s %s %s %p %s", folder.Tool, folder.Dir, folder.Revision, folder.Repository, folder.MaxFetchWait)
 	done := folderReads.DoChan(key, func() (any, error) {
 		var f FolderReading
 		f.panic = ops.CapturePanic(func() { f.Set, f.Err = read() })
@@ -285,7 +287,9 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 		return nil
 	}
 	steps := apply.ParseSteps(planned)
-	facts, err := t.Migrator.ReadFacts(ctx, s.Target.Database, mentionedRelations(steps), apply.ToParsedSteps(steps))
+	session := t.Migrator.NewSession(s.Target.Database)
+	defer session.Close()
+	facts, err := session.ReadFacts(ctx, mentionedRelations(steps), apply.ToParsedSteps(steps))
 	if err != nil {
 		return []ops.Finding{{
 			Topic: accessTopic, Severity: ops.Unknown,

@@ -2,6 +2,7 @@ package migrations
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -13,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -32,19 +33,18 @@ func FormatPastTitle(step apply.PreparedStep, fallback string) string {
 	return summarizeSteps([]apply.PreparedStep{step}).PastTitle(fallback)
 }
 
-// FactsReader reads the size and the use of the relations with these names.
-type FactsReader func(names []string, steps []lint.ParsedStep) (schema.Facts, error)
-
 // StatementReview is what the linter knows about a statement outside of migrations.
 type StatementReview struct{ preview migrationPreview }
 
 // ReviewStatement lints a step of PrepareStatement. It returns an *ops.Error if PostgreSQL is certain to refuse the step.
-func ReviewStatement(target ops.Target, server apply.Server, step apply.PreparedStep, readFacts FactsReader) (StatementReview, error) {
+func ReviewStatement(
+	ctx context.Context, session service.Session, target ops.Target, server apply.Server, step apply.PreparedStep,
+) (StatementReview, error) {
 	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target}, steps: []apply.PreparedStep{step}}
 	preview.server, preview.tracedSteps = server, apply.ToParsedSteps(preview.steps)
 
 	var err error
-	preview.facts, err = readFacts(mentionedRelations(preview.steps), preview.tracedSteps)
+	preview.facts, err = session.ReadFacts(ctx, mentionedRelations(preview.steps), preview.tracedSteps)
 	if err != nil {
 		return StatementReview{}, err
 	}

@@ -15,11 +15,14 @@ import (
 
 // StatusCommand shows how far a database's migrations are, and also what the migration tool itself does not report.
 func StatusCommand(t Tools) command.Command {
-	return migrationsQuestion(t, command.MigrateStatusInfo, func(ctx context.Context, asker command.Asker, s DatabaseMigrations) answer.View {
-		s.readDrift(ctx, t)
+	return command.DatabasesQuestion(command.MigrateStatusInfo, func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+		s, err := t.readMigrationsAndDrift(ctx, targets[0])
+		if err != nil {
+			return answer.View{}, err
+		}
 		view := t.dropOrphanedDatabasesAndReport(ctx, s.Target, s.statusView(asker, t.runningMigrationSection(ctx, s)))
 		view.Short = s.shortStatusView(view)
-		return view
+		return view, nil
 	})
 }
 
@@ -187,8 +190,12 @@ const maxShownMigrationRequests = 12 // the newest
 // HistoryCommand lists the migrations of a database with their requesters and approvers, and also those that were applied without
 // dbbot.
 func HistoryCommand(t Tools) command.Command {
-	return migrationsQuestion(t, command.MigrateHistoryInfo, func(ctx context.Context, _ command.Asker, s DatabaseMigrations) answer.View {
-		return t.migrationHistoryView(ctx, s)
+	return command.DatabasesQuestion(command.MigrateHistoryInfo, func(ctx context.Context, _ command.Asker, targets []ops.Target) (answer.View, error) {
+		s, err := t.ReadDatabaseMigrations(ctx, targets[0])
+		if err != nil {
+			return answer.View{}, err
+		}
+		return t.migrationHistoryView(ctx, s), nil
 	})
 }
 

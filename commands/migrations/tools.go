@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/trend"
@@ -35,13 +35,9 @@ type Tools struct {
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
 // They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear where these apply.
 type Migrator interface {
-	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
+	NewSession(database string) service.Session
+	// ReadHistory is for callers that read nothing else of the database.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
-	// ReadDrift finds the changes of the schema outside of migrations.
-	ReadDrift(ctx context.Context, database string) (migrate.Drift, error)
-	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
-	// steps would write.
-	ReadFacts(ctx context.Context, database string, names []string, steps []lint.ParsedStep) (schema.Facts, error)
 	// RunSteps refuses to run on another server than the approved one.
 	RunSteps(ctx context.Context, database string, r approval.Request, identity approval.DatabaseIdentity,
 		steps []apply.PreparedStep, progress ops.Progress) (apply.Report, error)
@@ -54,9 +50,8 @@ type Migrator interface {
 
 // Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
 type Rehearser interface {
+	// CanRehearse reports whether service.Session can rehearse on the schema.
 	CanRehearse(database string) bool
-	// Rehearse returns what it has observed so far shortly before ctx ends.
-	Rehearse(ctx context.Context, database string, steps []lint.ParsedStep) rehearse.Trace
 	CanRehearseOnRows(database string) bool
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
 	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace

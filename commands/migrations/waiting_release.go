@@ -16,7 +16,7 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, planReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
 	defer cancel()
 	s, err := t.ReadDatabaseMigrations(ctx, target)
 	if err != nil || s.Set.Commit == nil || len(s.Status.Pending) > len(s.Status.DeferredMigrations()) {

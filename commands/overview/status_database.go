@@ -43,7 +43,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		},
 		func() {
 			if database.HasMigrations() {
-				files = migrations.ReadFolder(ctx, database.Migrations, database.Migrations.Load)
+				files = migrations.ReadFolderForStatus(ctx, database.Migrations)
 			}
 		},
 		func() { s.appFailure = t.Incidents.CheckEndpointsAndFindCause(ctx, target) },

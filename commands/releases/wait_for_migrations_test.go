@@ -108,8 +108,8 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 // unreachableBranch returns the previous state of the branch.
 type unreachableBranch struct{ *FakeBranch }
 
-func (u unreachableBranch) ReadFolderOrLastKnown(dir, at string) (fs.FS, migrate.Commit, error) {
-	files, commit, err := u.FakeBranch.ReadFolderOrLastKnown(dir, at)
+func (u unreachableBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+	files, commit, err := u.FakeBranch.ReadFolderOrLastKnown(dir, at, 0)
 	if at == "" {
 		commit.UnreachableReason = "acme/shop does not answer."
 	}
@@ -209,11 +209,11 @@ func TestManuallyPromotedBuildIsReplacedOnlyByLaterBuilds(t *testing.T) {
 // columnDroppingBranch is a branch whose newest migration drops a column.
 type columnDroppingBranch struct{ FakeBranch }
 
-func (c *columnDroppingBranch) ReadFolderOrLastKnown(dir, at string) (fs.FS, migrate.Commit, error) {
+func (c *columnDroppingBranch) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
 	if at == "" {
 		at = CommitSHA(len(c.FakeBranch) - 1)
 	}
-	files, commit, err := c.FakeBranch.ReadFolderOrLastKnown(dir, at)
+	files, commit, err := c.FakeBranch.ReadFolderOrLastKnown(dir, at, 0)
 	last := fmt.Sprintf("%04d_step.up.sql", slices.Max(c.FakeBranch))
 	if found := files.(fstest.MapFS)[last]; found != nil {
 		found.Data = []byte("ALTER TABLE orders DROP COLUMN total;")

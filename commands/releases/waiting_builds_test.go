@@ -78,8 +78,8 @@ type failingRepository struct {
 	branchErr, commitErr error
 }
 
-func (f *failingRepository) ReadFolderOrLastKnown(dir, at string) (fs.FS, migrate.Commit, error) {
-	files, commit, _ := f.FakeBranch.ReadFolderOrLastKnown(dir, at)
+func (f *failingRepository) ReadFolderOrLastKnown(dir, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
+	files, commit, _ := f.FakeBranch.ReadFolderOrLastKnown(dir, at, 0)
 	if at == "" {
 		return files, commit, f.branchErr
 	}

@@ -16,8 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -166,14 +164,14 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 		}
 		read = tablerows.StoreResult(&effects, statements.PreviewEffects)
 	}
-	server, err := t.Statements.RunReadOnly(ctx, wanted.target.Database, read)
+	session := t.Statements.NewSession(wanted.target.Database)
+	defer session.Close()
+	server, err := session.RunReadOnly(ctx, read)
 	if err != nil {
 		return planned, err
 	}
 
-	review, err := migrations.ReviewStatement(wanted.target, server, step, func(names []string, steps []lint.ParsedStep) (schema.Facts, error) {
-		return t.Statements.ReadFacts(ctx, wanted.target.Database, names, steps)
-	})
+	review, err := migrations.ReviewStatement(ctx, session, wanted.target, server, step)
 	if err != nil {
 		return planned, err
 	}

@@ -36,7 +36,7 @@ type readLimits struct{ fileBytes, folderBytes, files int }
 
 func (f Folder) loadWithLimits(limits readLimits) (MigrationSet, error) {
 	if f.Repository != nil {
-		files, commit, err := f.Repository.ReadFolderOrLastKnown(f.Dir, f.Revision)
+		files, commit, err := f.Repository.ReadFolderOrLastKnown(f.Dir, f.Revision, f.MaxFetchWait)
 		if err != nil {
 			return MigrationSet{}, f.explainReadError(err)
 		}

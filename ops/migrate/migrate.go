@@ -26,6 +26,9 @@ type Folder struct {
 	Repository Repository // the repository that contains Dir; nil if Dir is on this machine
 	Revision   string     // a branch, commit or pull request; empty for the configured one
 	Table      string     // the history table that drizzle.config names, if FindFolders has found one
+
+	// MaxFetchWait is how long Load waits for the repository if it could use the last known folder. 0 waits until the fetch ends.
+	MaxFetchWait time.Duration
 }
 
 // SubmoduleMode is the mode of a submodule among the files that Repository.ReadFolder returns. The files of a submodule are in
@@ -34,7 +37,7 @@ const SubmoduleMode = fs.ModeDevice
 
 // Repository reads folders from a Git repository. Package ops/migrate/git implements it. All errors are *ops.Error.
 type Repository interface {
-	ReadFolderOrLastKnown(dir, revision string) (fs.FS, Commit, error)
+	ReadFolderOrLastKnown(dir, revision string, maxWait time.Duration) (fs.FS, Commit, error)
 	Address() string
 	// HasRecentAncestor also returns true if both commits are the same.
 	HasRecentAncestor(ctx context.Context, commit, other string) (bool, error)

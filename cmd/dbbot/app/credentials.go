@@ -60,7 +60,6 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 		add(cfg.Redis.URL, func(ctx context.Context) error { return a.tryRedis(ctx, cfg.Redis.URL) })
 	}
 
-	cfg.GitAnswerTimeout = credentialTimeout
 	folders := cfg.MigrationFolders()
 	for _, d := range cfg.Databases {
 		addLogins(d.Name, d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL)
@@ -136,7 +135,7 @@ func (a *App) tryRedis(ctx context.Context, url ops.Secret) error {
 
 // tryRepository does not accept the last known folder, which the old token has read.
 func tryRepository(folder migrate.Folder) error {
-	_, commit, err := folder.Repository.ReadFolderOrLastKnown(folder.Dir, "")
+	_, commit, err := folder.Repository.ReadFolderOrLastKnown(folder.Dir, "", credentialTimeout)
 	if err == nil && commit.UnreachableReason != "" {
 		return &ops.Error{Message: commit.UnreachableReason}
 	}

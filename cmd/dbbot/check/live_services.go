@@ -100,7 +100,7 @@ func judgeLiveViews(views vercel.LiveViews, builds []vercel.Deployment) (code st
 }
 
 func (lc *liveChecker) checkRepository(ctx context.Context, repository *git.Repository, dir string) {
-	_, commit, err := repository.ReadFolderOrLastKnown(dir, "")
+	_, commit, err := repository.ReadFolderOrLastKnown(dir, "", 0)
 	if err != nil {
 		lc.recordOutcome("github.read", "read the repository", err)
 		return

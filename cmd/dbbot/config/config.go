@@ -59,7 +59,6 @@ type Config struct {
 	commentedValues           []string      `yaml:"-"` // settings whose value is a comment to YAML, such as channel: #dba
 	environmentSecrets        []ops.Secret  `yaml:"-"` // secrets from the environment
 	MinServerTimeout          time.Duration `yaml:"-"` // DBBOT_MIN_TIMEOUT: dbbot waits at least this long for each server
-	GitAnswerTimeout          time.Duration `yaml:"-"` // git.Config.AnswerTimeout of all repositories
 	AppRedisURL               ops.Secret    `yaml:"-"` // the Redis of an application's file of variables, which dbbot only reads
 	IsStateURLFromEnvironment bool          `yaml:"-"` // the file has no state.url
 }

@@ -55,7 +55,7 @@ func (c Config) MigrationFolders() map[string]migrate.Folder {
 		if g := d.Migrations.Git; g != nil {
 			settings := git.Config{
 				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,
-				GitHubAPI: g.GitHubAPI, AnswerTimeout: c.GitAnswerTimeout,
+				GitHubAPI: g.GitHubAPI,
 			}
 			if repositories[settings] == nil {
 				repositories[settings] = git.New(settings)

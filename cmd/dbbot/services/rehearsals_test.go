@@ -1,7 +1,6 @@
 package services
 
 import (
-	"context"
 	"log/slog"
 	"strings"
 	"testing"
@@ -39,7 +38,9 @@ func TestRehearsalRunsOnConfiguredServerAndLeavesNothing(t *testing.T) {
 			p := apply.ParseSteps([]migrate.Step{{Migration: m}})[0]
 			steps = append(steps, lint.ParsedStep{Step: p.Step, Script: p.Script})
 		}
-		got := r.Rehearse(context.Background(), "shop", steps)
+		session := r.NewSession("shop")
+		got := session.Rehearse(t.Context(), steps)
+		session.Close()
 		if got.RefusalReason+got.StopReason != "" || got.Failure != nil || len(got.Steps) != len(steps) || got.Server != "the same server" || len(got.Missing) > 0 {
 			t.Errorf("%s: trace = %+v %+v, want all steps to succeed on the same server", s.Tool, got, got.Failure)
 		}
@@ -71,7 +72,7 @@ func TestRehearsalsAreOnlyAvailableWhereConfigured(t *testing.T) {
 	if left, err := r.FindAndDropOrphaned(t.Context(), "quiet"); left != nil || err != nil {
 		t.Errorf("orphaned databases = %v, %v, want none", left, err)
 	}
-	if got := r.Rehearse(t.Context(), "branch", nil); !strings.HasPrefix(got.RefusalReason, "The url of branch ") {
+	if got := r.NewSession("branch").Rehearse(t.Context(), nil); !strings.HasPrefix(got.RefusalReason, "The url of branch ") {
 		t.Errorf("trace = %+v, want a refusal because of the URL", got)
 	}
 }

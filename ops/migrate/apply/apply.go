@@ -54,20 +54,28 @@ type Server struct {
 	Version  int // server_version_num
 }
 
-// Conn is a connection to one database for one request. It is not safe for concurrent use.
+// SearchPath is the search path that migration files have.
+type SearchPath struct {
+	Setting string   // may contain "$user"
+	Schemas []string // those that exist, without pg_catalog
+}
+
+// Conn is a connection to one database for one request or one plan. It is not safe for concurrent use.
 type Conn struct {
 	options        Options
 	sessionOptions connect.Options // for every session of this connection
 	server         Server
-	searchPath     []string // of the role, without pg_catalog
+	searchPath     SearchPath
 	conn           *pgx.Conn
 	backendPID     uint32           // of the session, as the server numbers it; a proxy tells clients another number
 	warnings       []*pgconn.Notice // since the current step began
 
 	historySource  history.Source
-	toolTable      tableName // the tool's history table
-	recordTable    tableName // where dbbot records its steps
-	recordHasAlias bool      // whether recordTable has the columns alias and history
+	toolTable      tableName       // the tool's history table
+	lastTables     *existingTables // see findTablesOnce
+	useSample      *useSample      // see BeginUseSample
+	recordTable    tableName       // where dbbot records its steps
+	recordHasAlias bool            // whether recordTable has the columns alias and history
 
 	locked            bool
 	undoneFinishedAt  time.Time // when the Prisma migration that is being undone was applied
@@ -90,6 +98,11 @@ func (c *Conn) Close() {
 }
 
 func (c *Conn) Server() Server { return c.server }
+
+func (c *Conn) SearchPath() SearchPath { return c.searchPath }
+
+// IsClosed is true after a read has found that the session is lost.
+func (c *Conn) IsClosed() bool { return c.conn.IsClosed() }
 
 type PreparedStep struct {
 	Step   migrate.Step

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -114,36 +113,6 @@ func BenchmarkLongestWaitOfOtherSessions(b *testing.B) {
 			}
 			b.ReportMetric(worst.Seconds(), "s-worst")
 			b.ReportMetric(0, "ns/op")
-		})
-	}
-}
-
-// BenchmarkPlanQueriesWithNetworkLatency measures the queries for a plan: the migration history, and the size and use of the tables. The
-// round trip to the server takes 20 ms. A managed service hides whether a session is dedicated, so dbbot has to test
-// that.
-func BenchmarkPlanQueriesWithNetworkLatency(b *testing.B) {
-	url := clustertest.NewDatabase(b)
-	clustertest.Exec(b, url, "CREATE TABLE orders (id bigint PRIMARY KEY, note text)")
-	for name, there := range map[string]string{"direct": url, "managed": clustertest.StartManagedProxy(b, url)} {
-		b.Run(name, func(b *testing.B) {
-			p := clustertest.NewProxy(b, there)
-			p.AddLatency(20 * time.Millisecond)
-			o := Options{Alias: "orders", URL: ops.Secret(p.URL), Tool: migrate.GolangMigrate}
-			for b.Loop() {
-				for _, ask := range []func(*Conn) error{
-					func(c *Conn) error { _, err := c.ReadHistory(b.Context()); return err },
-					func(c *Conn) error { _, err := c.ReadFacts(b.Context(), []string{"orders"}); return err },
-				} {
-					c, err := Open(b.Context(), o)
-					if err == nil {
-						err = ask(c)
-						c.Close()
-					}
-					if err != nil {
-						b.Fatal(err)
-					}
-				}
-			}
 		})
 	}
 }

@@ -40,12 +40,14 @@ func (o Options) applicationName() string {
 const applicationNameFormat = "dbbot migration %d/%x"
 
 // Open connects, and checks that the session is a dedicated one on a server that accepts changes. It returns an
-// *ops.Error, which wraps ops.ErrUnavailable if another attempt may succeed.
+// *ops.Error, which wraps ops.ErrUnavailable if another attempt may succeed. Without a request, the session gets no
+// settings, and all queries must go through Conn.Reader or Conn.RunReadOnly.
 func Open(ctx context.Context, o Options) (*Conn, error) {
 	c := &Conn{options: o, migrationLockTimeout: migrationLockTimeout, lockTimeout: lockTimeout, lockRetryTimeout: lockRetryTimeout}
 	c.sessionOptions = connect.Options{
 		URL: o.URL, DisplayName: o.Alias, URLSetting: cmp.Or(o.Setting, migrateURLSetting), Application: o.applicationName(),
-		Settings: map[string]string{}, DedicatedSession: true, CancelTimeout: cancelTimeout, OnNotice: c.keepWarning,
+		Settings: map[string]string{}, DedicatedSession: true, IsForReader: o.Request == 0,
+		CancelTimeout: cancelTimeout, OnNotice: c.keepWarning,
 	}
 	address, parseErr := connect.ParseAddress(o.URL)
 	if parseErr == nil { // Otherwise c.connect returns the error.
@@ -88,19 +90,42 @@ func (c *Conn) openSecondSession(ctx context.Context) (*pgx.Conn, error) {
 	return connect.Open(ctx, options)
 }
 
-// safeSearchPathSQL applies until the first file runs, which gets the role's own search path. Anybody may ask dbbot to
+// safeSearchPath applies until the first file runs, which gets the role's own search path. Anybody may ask dbbot to
 // look at migrations. With another path, somebody who may create functions in the database could make such a look run
 // their function as the role that owns everything.
-const safeSearchPathSQL = "SET search_path = pg_catalog; "
+const safeSearchPath = "pg_catalog"
+
+// readTimeout limits each of dbbot's own queries on the server.
+const readTimeout = 10 * time.Second
+
+// Reader is for dbbot's own queries. It disables the JIT compiler, which takes longer for a catalogue query than the query itself.
+func (c *Conn) Reader() connect.Reader {
+	settings := c.sessionSettings()
+	maps.Copy(settings, map[string]string{
+		searchPathSetting: safeSearchPath, "statement_timeout": milliseconds(readTimeout), "jit": "off", "transaction_read_only": "on",
+	})
+	return connect.Reader{Conn: c.conn, Settings: settings}
+}
+
+const serverIdentitySQL = `SELECT pg_catalog.pg_backend_pid(),
+	(SELECT system_identifier::pg_catalog.text FROM pg_catalog.pg_control_system()),
+	pg_catalog.current_database()::pg_catalog.text, pg_catalog.current_schema()::pg_catalog.text, current_user::pg_catalog.text,
+	pg_catalog.current_setting('server_version_num')::int, pg_catalog.pg_is_in_recovery(),
+	pg_catalog.current_setting('search_path'), pg_catalog.current_schemas(false)::pg_catalog.text[]`
 
 func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 	var schema *string
 	var isReplica bool
-	err := c.conn.QueryRow(ctx, `SELECT pg_catalog.pg_backend_pid(),
-		(SELECT system_identifier::pg_catalog.text FROM pg_catalog.pg_control_system()),
-		pg_catalog.current_database()::pg_catalog.text, pg_catalog.current_schema()::pg_catalog.text, current_user::pg_catalog.text,
-		pg_catalog.current_setting('server_version_num')::int, pg_catalog.pg_is_in_recovery(), pg_catalog.current_schemas(false)::pg_catalog.text[]`).
-		Scan(&c.backendPID, &c.server.System, &c.server.Database, &schema, &c.server.Role, &c.server.Version, &isReplica, &c.searchPath)
+	var batch pgx.Batch
+	batch.Queue(serverIdentitySQL).QueryRow(connect.ScanInto(&c.backendPID, &c.server.System, &c.server.Database, &schema,
+		&c.server.Role, &c.server.Version, &isReplica, &c.searchPath.Setting, &c.searchPath.Schemas))
+	if !c.sessionOptions.IsForReader {
+		batch.Queue(c.settingsSQL())
+		batch.Queue("SET search_path = " + safeSearchPath)
+		batch.Queue(synchronousCommitSQL)
+	}
+
+	err := connect.Reader{Conn: c.conn, Settings: c.sessionOptions.Settings}.SendBatch(ctx, &batch).Close()
 	switch {
 	case err != nil:
 		return c.explainReadError(err)
@@ -116,9 +141,6 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 		}
 	}
 	c.server.Schema = *schema
-	if _, err := c.conn.Exec(ctx, c.durableSettingsSQL()+"; "+safeSearchPathSQL, pgx.QueryExecModeSimpleProtocol); err != nil {
-		return c.explainReadError(err)
-	}
 	return nil
 }
 
@@ -171,8 +193,10 @@ func (c *Conn) explainReadError(err error) error {
 // removes the settings.
 func (c *Conn) durableSettingsSQL() string { return c.settingsSQL() + "; " + synchronousCommitSQL }
 
-// settingsSQL sets the settings of the URL and the timeouts.
-func (c *Conn) settingsSQL() string {
+func (c *Conn) settingsSQL() string { return connect.SessionSettingsSQL(c.sessionSettings()) }
+
+// sessionSettings returns the settings of the URL and the timeouts.
+func (c *Conn) sessionSettings() map[string]string {
 	settings := maps.Clone(c.sessionOptions.Settings)
 	maps.Copy(settings, map[string]string{
 		"lock_timeout":                        milliseconds(c.lockTimeout),
@@ -181,7 +205,7 @@ func (c *Conn) settingsSQL() string {
 		"standard_conforming_strings":         "on",
 		"client_connection_check_interval":    "1000", // If dbbot dies, its statement ends within a second.
 	})
-	return connect.SessionSettingsSQL(settings)
+	return settings
 }
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
@@ -207,48 +231,32 @@ var ErrDenied = errors.New("the role lacks a right")
 // or the role may not create or write the tool's table. The linter checks what a migration itself needs.
 // CheckCanMigrate returns an *ops.Error, which wraps ErrDenied if a right is missing.
 func (c *Conn) CheckCanMigrate(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, historyReadTimeout)
-	defer cancel()
-	if err := c.checkWritable(ctx); err != nil {
-		return err
-	}
-	existing, err := c.findTablesAndChooseRecord(ctx)
+	existing, err := c.findTablesOnce(ctx)
 	if err != nil {
 		return c.explainReadError(err)
 	}
+
+	schema, rights := c.toolTable.schema, existing.rights
 	recordIsMissing := c.recordTable != recordedStepsTable && !existing.hasOlderTable
-	if !existing.hasToolTable || recordIsMissing {
-		const canCreateSQL = "SELECT has_schema_privilege((SELECT oid FROM pg_namespace WHERE nspname = $1), 'CREATE')"
-		var canCreate *bool // nil if the schema does not exist
-		err := c.conn.QueryRow(ctx, canCreateSQL, c.toolTable.schema).Scan(&canCreate)
-		if err != nil {
-			return c.explainReadError(err)
-		}
-		if canCreate != nil && !*canCreate {
-			return c.deniedError("create objects in schema "+ops.PrintableName(c.toolTable.schema),
-				"USAGE, CREATE ON SCHEMA "+connect.QuoteIdent(c.toolTable.schema))
-		}
+	switch {
+	case rights.readOnlySource != "":
+		return c.readOnlyError(rights.readOnlySource)
+	case rights.hasSchema && !rights.canCreate && (!existing.hasToolTable || recordIsMissing):
+		return c.deniedError("create objects in schema "+ops.PrintableName(schema), "USAGE, CREATE ON SCHEMA "+connect.QuoteIdent(schema))
+	case !rights.hasSchema && !rights.canCreate:
+		return c.deniedError("create the schema "+ops.PrintableName(schema), "CREATE ON DATABASE "+connect.QuoteIdent(c.server.Database))
+	case len(rights.missingOnTable) > 0:
+		return c.deniedError("write into "+ops.PrintableName(c.toolTable.String()),
+			strings.Join(rights.missingOnTable, ", ")+" ON "+c.toolTable.sql())
 	}
-	if existing.hasToolTable {
-		return c.checkHistoryWritable(ctx)
-	}
-	return c.checkSchemaExistsOrCreatable(ctx)
+	return nil
 }
 
-// checkWritable checks that transactions may write. If they may not, its error says who has set that and how to change
-// it.
-func (c *Conn) checkWritable(ctx context.Context) error {
-	var source string
-	const sourceSQL = "SELECT CASE WHEN setting = 'on' THEN source ELSE '' END FROM pg_settings WHERE name = 'default_transaction_read_only'"
-	err := c.conn.QueryRow(ctx, sourceSQL).Scan(&source)
-	if err != nil {
-		return c.explainReadError(err)
-	}
+// readOnlyError says who has made transactions read-only, and how to change that.
+func (c *Conn) readOnlyError(source string) error {
 	database, role := "DATABASE "+connect.QuoteIdent(c.server.Database), "ROLE "+connect.QuoteIdent(c.server.Role)
 	hint := "ALTER SYSTEM RESET default_transaction_read_only, or correct the server's configuration file."
 	switch source {
-	case "":
-		return nil
 	case "database":
 		hint = "SET default_transaction_read_only = off; ALTER " + database + " RESET default_transaction_read_only;"
 	case "user":
@@ -263,20 +271,6 @@ func (c *Conn) checkWritable(ctx context.Context) error {
 			" are read-only: default_transaction_read_only is on. Some services turn it on when the disk is full.",
 		Hint: "Find out why, then: " + hint, Cause: ErrDenied,
 	}
-}
-
-func (c *Conn) checkHistoryWritable(ctx context.Context) error {
-	var missing []string
-	err := c.conn.QueryRow(ctx, `SELECT coalesce(array_agg(r), '{}') FROM unnest($2::text[]) r
-		WHERE NOT has_table_privilege(to_regclass($1)::oid, r)`,
-		c.toolTable.sql(), []string{"SELECT", "INSERT", "UPDATE", "DELETE"}).Scan(&missing)
-	if err != nil {
-		return c.explainReadError(err)
-	}
-	if len(missing) > 0 {
-		return c.deniedError("write into "+ops.PrintableName(c.toolTable.String()), strings.Join(missing, ", ")+" ON "+c.toolTable.sql())
-	}
-	return nil
 }
 
 func (c *Conn) deniedError(action, right string) error {
@@ -301,9 +295,10 @@ const rowReadTimeout = 5 * time.Second
 // only briefly. RunReadOnly returns an *ops.Error.
 func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, tx *pgx.Conn) error) error {
 	defer c.rollBack(ctx)
-	err := c.exec(ctx, fmt.Sprintf("BEGIN READ ONLY; %s; SET LOCAL jit = off; SET LOCAL row_security = off; "+
+	err := c.exec(ctx, fmt.Sprintf("BEGIN READ ONLY; %s; %s; SET LOCAL row_security = off; "+
 		"SET LOCAL lock_timeout = %d; SET LOCAL statement_timeout = %d",
-		c.roleSearchPathSQL(), explainLockTimeout.Milliseconds(), rowReadTimeout.Milliseconds()))
+		connect.TransactionSettingsSQL(c.Reader().Settings), c.roleSearchPathSQL(),
+		explainLockTimeout.Milliseconds(), rowReadTimeout.Milliseconds()))
 	if err == nil {
 		err = read(ctx, c.conn)
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/ownership"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -30,8 +29,6 @@ var driftTemplateSQL string
 var driftSQL = strings.NewReplacer("{schemas}", ownership.SchemasSQL, "{relations}", ownership.RelationsSQL).Replace(driftTemplateSQL)
 
 const (
-	// driftTimeout limits the time for reading the catalogue, because a run must not wait longer for mere information.
-	driftTimeout = 10 * time.Second
 	// driftLockTimeout is short, because people wait for answers that include the drift.
 	driftLockTimeout = 500 * time.Millisecond
 	// maxObjects is the number of objects that can be stored. drift.sql reads one more at most.
@@ -53,9 +50,9 @@ func (c *Conn) readObjectSums(ctx context.Context, lockTimeout time.Duration) (s
 		olderStepsTable, olderStepsTable + "_pkey",
 		c.toolTable.table, c.toolTable.table + "_pkey",
 	}
-	// With this search path, PostgreSQL writes every name with its schema.
-	const settingsSQL = "SELECT pg_catalog.set_config('search_path', 'pg_catalog', true), pg_catalog.set_config('jit', 'off', true)"
-	err = c.queryReadOnlyWithSetting(ctx, settingsSQL, lockTimeout, &sums, driftSQL, own)
+	reader := c.Reader() // with its search path, PostgreSQL writes every name with its schema
+	reader.Settings["lock_timeout"] = milliseconds(lockTimeout)
+	err = reader.QueryRow(ctx, driftSQL, own).Scan(&sums)
 	if err == nil && len(sums) > maxObjects {
 		err = errTooManyObjects
 	}
@@ -76,7 +73,7 @@ func (c *Conn) readBaseline(ctx context.Context, existing existingTables) (b bas
 
 	var finishedAt time.Time
 	var hasAccepted bool
-	err = c.conn.QueryRow(ctx, "SELECT objects, request, to_version, finished, "+acceptedDifferencesTable.oidSQL()+" IS NOT NULL FROM "+
+	err = c.Reader().QueryRow(ctx, "SELECT objects, request, to_version, finished, "+acceptedDifferencesTable.oidSQL()+" IS NOT NULL FROM "+
 		c.recordedStepsSQL(existing.recordTables)+" o WHERE finished IS NOT NULL ORDER BY finished DESC LIMIT 1").
 		Scan(&b.sums, &b.request, &b.version, &finishedAt, &hasAccepted)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -86,9 +83,9 @@ func (c *Conn) readBaseline(ctx context.Context, existing existingTables) (b bas
 		return b, err
 	}
 
-	rows, _ := c.conn.Query(ctx, "SELECT substr(name, length($3::text) + 1), sum FROM "+acceptedDifferencesTable.sql()+
-		" WHERE history = $1 AND at > $2 AND starts_with(name, $3)", c.toolTable.sql(), finishedAt, migrate.AcceptedObjectPrefix)
-	accepted, err := connect.CollectMap[string, string](rows)
+	var accepted map[string]string
+	err = c.Reader().QueryRow(ctx, "SELECT json_object_agg(substr(name, length($3::text) + 1), sum) FROM "+acceptedDifferencesTable.sql()+
+		" WHERE history = $1 AND at > $2 AND starts_with(name, $3)", c.toolTable.sql(), finishedAt, migrate.AcceptedObjectPrefix).Scan(&accepted)
 	maps.Copy(b.sums, accepted)
 	maps.DeleteFunc(b.sums, func(_, sum string) bool { return sum == "" })
 	return b, err
@@ -116,9 +113,7 @@ func (b baseline) compareWith(present map[string]string) migrate.Drift {
 // ReadDrift returns the changes outside of migrations. It finds none while a migration runs or has failed, and after one
 // that dbbot did not run. It returns an *ops.Error.
 func (c *Conn) ReadDrift(ctx context.Context) (none migrate.Drift, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, driftTimeout)
-	defer cancel()
-	existing, err := c.findTablesAndChooseRecord(ctx)
+	existing, err := c.findTablesOnce(ctx)
 	if err != nil {
 		return none, c.explainReadError(err)
 	}
@@ -189,13 +184,11 @@ func (r *run) noteDrift(ctx context.Context, firstStep migrate.Step) {
 
 // recordObjectSums stores the checksums of all objects with the last step of this run, and deletes those of older runs.
 func (r *run) recordObjectSums(ctx context.Context, lastStepIndex int) {
-	ctx, cancel := context.WithTimeout(ctx, driftTimeout)
-	defer cancel()
 	sums, err := r.readObjectSums(ctx, r.lockTimeout)
 	if err != nil {
 		return
 	}
-	if reading, err := r.historySource.Read(ctx, r.conn); err == nil {
+	if reading, err := r.historySource.Read(ctx, r.Reader()); err == nil {
 		sums[historyKey] = countMigrations(reading.History)
 	}
 	sumsJSON, err := json.Marshal(sums)
@@ -218,8 +211,6 @@ func (r *run) trackIndexChanges(ctx context.Context, steps []PreparedStep) (upda
 	}
 
 	readIndexSums := func() (map[string]string, error) {
-		ctx, cancel := context.WithTimeout(ctx, driftTimeout)
-		defer cancel()
 		sums, err := r.readObjectSums(ctx, driftLockTimeout)
 		maps.DeleteFunc(sums, func(name, _ string) bool { return !strings.HasPrefix(name, "index ") })
 		return sums, err

@@ -2,13 +2,18 @@ package apply
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -32,7 +37,45 @@ func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 	}
 }
 
-// The use of a table is its current use, not the average since the server began to count.
+// A pooler could give the session of a plan to the application, because a plan relies on an old check for one.
+func TestReadsOfPlanLeaveNoSettingInSession(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	f := writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": createOrdersSQL})
+	_, err := runMigrations(t, url, 1, f, planAllUp)
+	testkit.FailOnError(t, err)
+
+	c, ctx := openConn(t, url, f.Tool, 0), t.Context()
+	_, historyErr := c.ReadHistory(ctx)
+	_, driftErr := c.ReadDrift(ctx)
+	_, factsErr := c.ReadFacts(ctx, nil)
+	readErr := c.RunReadOnly(ctx, func(context.Context, *pgx.Conn) error { return nil })
+	testkit.FailOnError(t, errors.Join(historyErr, driftErr, factsErr, readErr, c.CheckCanMigrate(ctx)))
+	c.CountRows(ctx, []string{"SELECT length(set_config('work_mem', '77MB', false))", "SELECT 1 / 0"})
+
+	var names string
+	const changedSQL = "SELECT coalesce(string_agg(name, ' '), '') FROM pg_settings WHERE source = 'session'"
+	if err := c.conn.QueryRow(ctx, changedSQL).Scan(&names); err != nil || names != "" || c.conn.PgConn().TxStatus() != 'I' {
+		t.Errorf("changed settings = %q, %v, want none and no open transaction", names, err)
+	}
+}
+
+func TestCountsShareOneTimeoutAndSurviveErrorsOfOthers(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	c := openConn(t, clustertest.NewDatabase(t), migrate.GolangMigrate, 0)
+	const slow, slower = "SELECT count(*) FROM pg_sleep(600)", "SELECT count(*) FROM pg_sleep(1)"
+	got := c.CountRows(t.Context(), []string{"SELECT 1 / 0", "SELECT 7", "SELECT 1; SELECT 2", "SELECT 1 WHERE false", slow, slower})
+
+	want := map[string]int64{"SELECT 7": 7, "SELECT 1 WHERE false": 0, slow: lint.CountTimedOut, slower: lint.CountTimedOut}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if _, err := c.ReadHistory(t.Context()); err != nil {
+		t.Errorf("the next read: %v", err)
+	}
+}
+
 func TestSmallTableIsCountedUnlessRowSecurityHidesRows(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
@@ -47,6 +90,7 @@ func TestSmallTableIsCountedUnlessRowSecurityHidesRows(t *testing.T) {
 	}
 }
 
+// The use of a table is its current use, not the average since the server began to count.
 func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
@@ -54,7 +98,7 @@ func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 	c := openConn(t, url, migrate.GolangMigrate, 0)
 	used := func(average float64) float64 {
 		tables := map[string]schema.Table{"public.orders": {ScansPerSecond: average}}
-		c.measureRecentUse(t.Context(), tables)
+		c.correctRowsAndUse(t.Context(), tables)
 		return tables["public.orders"].ScansPerSecond
 	}
 	if got := used(10_000); got != 0 {

@@ -1,9 +1,11 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -11,30 +13,34 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// historyReadTimeout limits the time for reading a migration history. Reading waits for no lock of the tools.
-const historyReadTimeout = 5 * time.Second
-
 type existingTables struct {
 	hasToolTable      bool
 	toolTableComplete bool // the tool's table has all of its columns
+	rights            historyRights
 	recordTables
+}
+
+// historyRights is what the role may do with the tool's table.
+type historyRights struct {
+	readOnlySource string // who has set `default_transaction_read_only`; empty if it is off
+	hasSchema      bool
+	canCreate      bool     // objects in the schema of the table, or that schema if it is missing
+	missingOnTable []string // empty if the table is missing
 }
 
 // ReadHistory reads the migration history of the tool and of dbbot. It uses plain SQL and no lock of a tool, and reads
 // everything at one moment. It returns an *ops.Error.
 func (c *Conn) ReadHistory(ctx context.Context) (migrate.History, error) {
-	ctx, cancel := context.WithTimeout(ctx, historyReadTimeout)
-	defer cancel()
+	var existing existingTables
+	var holder ops.LockHolder
+	var batch pgx.Batch
+	c.queueTableSearch(&batch, &existing)
+	batch.Queue(runningMigrationSQL, c.lockKeys()[1:], ops.DatabaseLockKey).
+		QueryRow(connect.ScanIfFound(&holder.PID, &holder.Application, &holder.Role, &holder.Client, &holder.ConnectedAt))
+	reading, err := c.historySource.ReadAfter(ctx, c.Reader(), &batch)
 
-	var running *migrate.RunningMigration
-	var reading history.Reading
-	existing, err := c.findTablesAndChooseRecord(ctx)
-	if err == nil {
-		running, err = c.findRunningMigration(ctx, existing)
-	}
-	if err == nil {
-		reading, err = c.historySource.Read(ctx, c.conn)
-	}
+	running, runningErr := c.readRunningMigration(ctx, holder, existing)
+	err = cmp.Or(err, runningErr)
 
 	h := reading.History
 	h.Tool, h.Running, h.MisplacedRecordNote = c.options.Tool, running, c.misplacedRecordNote(existing.recordTables)
@@ -89,13 +95,46 @@ func (c *Conn) hiddenHistoryError(table tableName) error {
 }
 
 func (c *Conn) findTablesAndChooseRecord(ctx context.Context) (existing existingTables, err error) {
-	err = c.conn.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL,
-		(SELECT count(*) FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = ANY ($2::text[])) = $3`,
-		c.toolTable.sql(), c.tool().AddedColumns, len(c.tool().AddedColumns)).Scan(&existing.hasToolTable, &existing.toolTableComplete)
-	if err == nil {
-		existing.recordTables, err = c.findAndChooseRecordTable(ctx)
-	}
+	var batch pgx.Batch
+	c.queueTableSearch(&batch, &existing)
+	err = c.Reader().SendBatch(ctx, &batch).Close()
 	return existing, err
+}
+
+// findTablesOnce uses the result of an earlier search if this connection is for a plan, which changes no table.
+func (c *Conn) findTablesOnce(ctx context.Context) (existingTables, error) {
+	if c.sessionOptions.IsForReader && c.lastTables != nil {
+		return *c.lastTables, nil
+	}
+	return c.findTablesAndChooseRecord(ctx)
+}
+
+// toolTableSQL takes the tool's table, its newer columns and its schema.
+const toolTableSQL = `SELECT to_regclass($1) IS NOT NULL,
+	(SELECT count(*) FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = ANY ($2::text[])) = coalesce(cardinality($2), 0),
+	(SELECT CASE WHEN setting = 'on' THEN source ELSE '' END FROM pg_settings WHERE name = 'default_transaction_read_only'),
+	own IS NOT NULL, coalesce(has_schema_privilege(own, 'CREATE'), has_database_privilege(current_database(), 'CREATE')),
+	ARRAY(SELECT r FROM unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) r WHERE NOT has_table_privilege(to_regclass($1)::oid, r))
+	FROM (SELECT (SELECT oid FROM pg_namespace WHERE nspname = $3)) namespace (own)`
+
+// queueTableSearch queues the queries that fill existing, and that choose the table for dbbot's record.
+func (c *Conn) queueTableSearch(batch *pgx.Batch, existing *existingTables) {
+	rights := &existing.rights
+	batch.Queue(toolTableSQL, c.toolTable.sql(), c.tool().AddedColumns, c.toolTable.schema).
+		QueryRow(connect.ScanInto(&existing.hasToolTable, &existing.toolTableComplete,
+			&rights.readOnlySource, &rights.hasSchema, &rights.canCreate, &rights.missingOnTable))
+
+	older := tableName{c.toolTable.schema, olderStepsTable}
+	batch.Queue(recordTablesSQL, recordedStepsTable.schema, older.sql()).QueryRow(func(row pgx.Row) error {
+		t := &existing.recordTables
+		err := row.Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.isUsable,
+			&t.hasOlderTable, &t.hasOlderView, &t.olderIsComplete, &t.olderHasAlias)
+		if err == nil {
+			c.chooseRecordTable(*t)
+			c.lastTables = existing
+		}
+		return err
+	})
 }
 
 // createMissingTablesSQL creates the tool's table and dbbot's record, as far as they do not exist.
@@ -109,18 +148,4 @@ func (c *Conn) createToolTableSQL(existing existingTables) string {
 		return ""
 	}
 	return c.tool().CreateTableSQL(connect.QuoteIdent(c.toolTable.schema), c.toolTable.sql())
-}
-
-func (c *Conn) checkSchemaExistsOrCreatable(ctx context.Context) error {
-	var hasOrCanCreate bool
-	err := c.conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)
-		OR has_database_privilege(current_database(), 'CREATE')`, c.toolTable.schema).Scan(&hasOrCanCreate)
-	if err != nil {
-		return c.explainReadError(err)
-	}
-	if !hasOrCanCreate {
-		return c.deniedError("create the schema "+ops.PrintableName(c.toolTable.schema),
-			"CREATE ON DATABASE "+connect.QuoteIdent(c.server.Database))
-	}
-	return nil
 }

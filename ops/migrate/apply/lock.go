@@ -72,7 +72,7 @@ func (c *Conn) tryLock(ctx context.Context, keys []int64) (isLocked bool, err er
 }
 
 func (c *Conn) describeLockHolder(keys []int64) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), historyReadTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
 	var h ops.LockHolder
 	err := c.conn.QueryRow(ctx, ops.LockHolderSQL, keys).Scan(&h.PID, &h.Application, &h.Role, &h.Client, &h.ConnectedAt)
@@ -106,7 +106,8 @@ const (
 	watchDelay = 400 * time.Millisecond
 	// watchInterval is the pause between two observations. Cards are updated every two seconds at most.
 	watchInterval = time.Second
-	watchTimeout  = 2 * time.Second
+	// watchTimeout includes the login of the second session.
+	watchTimeout = 3 * time.Second
 )
 
 // runWatched calls do, which runs something long in the working session. Meanwhile a second session observes what the
@@ -176,7 +177,7 @@ func (r *run) readActivity(pid uint32) (activity string, blocker *Blocker) {
 
 // querySessionActivity describes what a session does, and returns the session for which it waits, or nil.
 // Both are empty if the query fails.
-func querySessionActivity(ctx context.Context, conn *pgx.Conn, pid uint32) (activity string, blocker *Blocker) {
+func querySessionActivity(ctx context.Context, conn connect.RowQuerier, pid uint32) (activity string, blocker *Blocker) {
 	var phase string
 	var blocks, totalBlocks, tuples, totalTuples int64
 	var s Blocker

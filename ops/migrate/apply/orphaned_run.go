@@ -261,32 +261,24 @@ const runningMigrationSQL = `SELECT l.pid, application_name, usename::text, host
 	AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 	AND (key = ANY ($1) OR key = $2 AND application_name LIKE 'dbbot migration %/%') ORDER BY key = $2 DESC LIMIT 1`
 
-// findRunningMigration returns the migration that runs right now, or nil. The tool's history alone would show it as a
-// failed one.
-func (c *Conn) findRunningMigration(ctx context.Context, existing existingTables) (*migrate.RunningMigration, error) {
-	var h ops.LockHolder
-	err := c.conn.QueryRow(ctx, runningMigrationSQL, c.lockKeys()[1:], ops.DatabaseLockKey).
-		Scan(&h.PID, &h.Application, &h.Role, &h.Client, &h.ConnectedAt)
-	if errors.Is(err, pgx.ErrNoRows) {
+// readRunningMigration returns the migration of the session that runningMigrationSQL has found, or nil. The tool's history
+// alone would show it as a failed one.
+func (c *Conn) readRunningMigration(ctx context.Context, h ops.LockHolder, existing existingTables) (*migrate.RunningMigration, error) {
+	if h.PID == nil {
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
 	running := &migrate.RunningMigration{Session: h.String()}
-	if h.PID != nil {
-		running.Activity, _ = querySessionActivity(ctx, c.conn, uint32(*h.PID)) // optional
-	}
+	running.Activity, _ = querySessionActivity(ctx, c.Reader(), uint32(*h.PID)) // optional
 	if h.Application == nil || !existing.hasRecordedSteps() {
 		return running, nil
 	}
 	var requestedAtMicros int64
-	_, err = fmt.Sscanf(*h.Application, applicationNameFormat, &running.Request, &requestedAtMicros)
+	_, err := fmt.Sscanf(*h.Application, applicationNameFormat, &running.Request, &requestedAtMicros)
 	if err != nil {
 		return running, nil // It is not a session of dbbot.
 	}
 	running.RequestedAt = time.UnixMicro(requestedAtMicros).UTC()
-	err = c.conn.QueryRow(ctx, "SELECT name, started, done, statements FROM "+c.recordedStepsSQL(existing.recordTables)+
+	err = c.Reader().QueryRow(ctx, "SELECT name, started, done, statements FROM "+c.recordedStepsSQL(existing.recordTables)+
 		" o WHERE (request, asked) = ($1, $2) AND finished IS NULL ORDER BY step DESC LIMIT 1",
 		running.Request, running.RequestedAt).Scan(&running.Name, &running.Since, &running.AppliedStatements, &running.TotalStatements)
 	if errors.Is(err, pgx.ErrNoRows) { // The file runs in a transaction, or dbbot is between two files.

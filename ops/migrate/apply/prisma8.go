@@ -107,7 +107,7 @@ func (c *Conn) CheckCanRecordPrisma8(ctx context.Context, steps []lint.ParsedSte
 
 	schema, tables := migrate.Prisma8Tables()
 	var missingRight string
-	err := c.conn.QueryRow(ctx, `SELECT coalesce(min(CASE
+	err := c.Reader().QueryRow(ctx, `SELECT coalesce(min(CASE
 			WHEN n.oid IS NULL THEN CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') THEN $3 END
 			WHEN c.oid IS NULL THEN CASE WHEN NOT has_schema_privilege(n.oid, 'CREATE') THEN 'CREATE ON SCHEMA ' || $1 END
 			WHEN NOT (has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'UPDATE'))

@@ -115,22 +115,20 @@ type recordTables struct {
 
 func (r recordTables) hasRecordedSteps() bool { return r.isReadable || r.hasOlderTable }
 
-func (c *Conn) findAndChooseRecordTable(ctx context.Context) (t recordTables, err error) {
+// recordTablesSQL returns the fields of recordTables. It takes dbbot's own schema and the older table.
+var recordTablesSQL = `WITH own AS MATERIALIZED (SELECT to_regnamespace($1)::oid AS schema, ` + recordedStepsTable.oidSQL() + ` AS steps)
+	SELECT schema IS NOT NULL, steps IS NOT NULL,
+	coalesce(has_table_privilege(steps, 'SELECT'), false),
+	CASE WHEN schema IS NULL THEN has_database_privilege(current_database(), 'CREATE') AND NOT pg_is_in_recovery()
+		WHEN steps IS NULL THEN has_schema_privilege(schema, 'USAGE') AND has_schema_privilege(schema, 'CREATE')
+		ELSE has_table_privilege(steps, 'INSERT') AND has_table_privilege(steps, 'UPDATE') AND has_table_privilege(steps, 'DELETE') END,
+	coalesce((SELECT relkind = 'r' FROM pg_class WHERE oid = to_regclass($2)), false),
+	coalesce((SELECT relkind = 'v' FROM pg_class WHERE oid = to_regclass($2)), false),
+	EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'objects'),
+	EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'history') FROM own`
+
+func (c *Conn) chooseRecordTable(t recordTables) {
 	older := tableName{c.toolTable.schema, olderStepsTable}
-	err = c.conn.QueryRow(ctx, `WITH own AS MATERIALIZED (SELECT to_regnamespace($1)::oid AS schema,
-			`+recordedStepsTable.oidSQL()+` AS steps)
-		SELECT schema IS NOT NULL, steps IS NOT NULL,
-		coalesce(has_table_privilege(steps, 'SELECT'), false),
-		CASE WHEN schema IS NULL THEN has_database_privilege(current_database(), 'CREATE') AND NOT pg_is_in_recovery()
-			WHEN steps IS NULL THEN has_schema_privilege(schema, 'USAGE') AND has_schema_privilege(schema, 'CREATE')
-			ELSE has_table_privilege(steps, 'INSERT') AND has_table_privilege(steps, 'UPDATE') AND has_table_privilege(steps, 'DELETE') END,
-		coalesce((SELECT relkind = 'r' FROM pg_class WHERE oid = to_regclass($2)), false),
-		coalesce((SELECT relkind = 'v' FROM pg_class WHERE oid = to_regclass($2)), false),
-		EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'objects'),
-		EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($2) AND attname = 'history') FROM own`,
-		recordedStepsTable.schema, older.sql()).
-		Scan(&t.hasSchema, &t.hasTable, &t.isReadable, &t.isUsable,
-			&t.hasOlderTable, &t.hasOlderView, &t.olderIsComplete, &t.olderHasAlias)
 	switch {
 	case t.hasOlderTable:
 		c.recordTable, c.recordHasAlias = older, t.olderHasAlias
@@ -139,7 +137,6 @@ func (c *Conn) findAndChooseRecordTable(ctx context.Context) (t recordTables, er
 	default:
 		c.recordTable, c.recordHasAlias = older, true
 	}
-	return t, err
 }
 
 // misplacedRecordNote names the missing right if dbbot's record is, or will be, in the application's schema. Prisma

@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"context"
 	_ "embed"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/migrate/access"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 //go:embed probes.sql
@@ -41,16 +41,15 @@ type probe struct {
 	plan, read       outcome
 }
 
-func listProbes(ctx context.Context, conn *pgx.Conn, application Application) ([]probe, error) {
-	// CollectRows has the error. The copy turns nil into an empty array.
-	rows, _ := conn.Query(ctx, probesSQL, append([]string{}, application.ExemptRoles...))
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (p probe, err error) {
+func (s *Snapshot) queueProbes(batch *pgx.Batch, sessionRole string) {
+	exemptRoles := append([]string{}, s.application.ExemptRoles...)
+	batch.Queue(probesSQL, exemptRoles).Query(connect.CollectInto(&s.probes, func(row pgx.CollectableRow) (p probe, err error) {
 		err = row.Scan(&p.role, &p.table, &p.command, &p.planSQL, &p.readSQL)
-		if p.role == conn.Config().User {
-			p.role = application.OwnerRole
+		if p.role == sessionRole {
+			p.role = s.application.OwnerRole
 		}
 		return p, err
-	})
+	}))
 }
 
 func (s *Snapshot) probeAttempts() (attempts []attempt) {

@@ -44,13 +44,9 @@ type ServerError struct {
 	Message string // without values
 }
 
-// tryAll needs an open transaction. It prepares each statement, and then plans it: some errors, such as a missing key
+// tryAll needs the savepoint dbbot. It prepares each statement, and then plans it: some errors, such as a missing key
 // for ON CONFLICT, only appear in the second step. PostgreSQL refuses to prepare a text with several statements.
 func tryAll(ctx context.Context, conn *pgconn.PgConn, attempts []attempt) error {
-	if err := conn.Exec(ctx, "SAVEPOINT dbbot").Close(); err != nil {
-		return err
-	}
-
 	for batch := range slices.Chunk(attempts, batchSize) {
 		requests := make([]*request, len(batch))
 		for i, a := range batch {

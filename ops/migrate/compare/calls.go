@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"context"
 	_ "embed"
 	"slices"
 	"strings"
@@ -25,12 +24,9 @@ type call struct {
 	outcome      outcome
 }
 
-func listCalls(ctx context.Context, conn *pgx.Conn) ([]call, error) {
-	rows, _ := conn.Query(ctx, callsSQL) // CollectRows has the error
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (c call, err error) {
-		err = row.Scan(&c.function, &c.sql, &c.isPositional)
-		return c, err
-	})
+func scanCall(row pgx.CollectableRow) (c call, err error) {
+	err = row.Scan(&c.function, &c.sql, &c.isPositional)
+	return c, err
 }
 
 func (s *Snapshot) callAttempts() (attempts []attempt) {

@@ -5,7 +5,6 @@ package compare
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // Application describes the users of the real database.
@@ -89,34 +89,23 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 
 // takeSnapshot repeats the calls of the earlier snapshot, which may be nil.
 func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, earlier *Snapshot) (*Snapshot, error) {
-	// PostgreSQL writes the names of this search path without their schema.
-	if _, err := conn.Exec(ctx, "SET search_path = pg_catalog, public; SET jit = off"); err != nil {
+	s := &Snapshot{application: application}
+	var batch pgx.Batch
+	batch.Queue("SET search_path = pg_catalog, public") // PostgreSQL writes the names of this search path without their schema
+	batch.Queue("SET jit = off")
+	batch.Queue(tablesSQL).Query(connect.CollectInto(&s.tables, pgx.RowTo[table]))
+	apply.QueueAccess(&batch, &s.access)
+	if earlier != nil {
+		s.calls = slices.Clone(earlier.calls)
+	} else {
+		batch.Queue(callsSQL).Query(connect.CollectInto(&s.calls, scanCall))
+	}
+	s.queueProbes(&batch, conn.Config().User)
+	err := conn.SendBatch(ctx, &batch).Close()
+	if err != nil {
 		return nil, err
 	}
 
-	tables, err := readTables(ctx, conn)
-	if err != nil {
-		return nil, fmt.Errorf("tables: %w", err)
-	}
-
-	facts, err := apply.ReadAccess(ctx, conn)
-	if err != nil {
-		return nil, fmt.Errorf("access: %w", err)
-	}
-
-	var calls []call
-	if earlier != nil {
-		calls = slices.Clone(earlier.calls)
-	} else if calls, err = listCalls(ctx, conn); err != nil {
-		return nil, fmt.Errorf("functions: %w", err)
-	}
-
-	probes, err := listProbes(ctx, conn, application)
-	if err != nil {
-		return nil, fmt.Errorf("privileges: %w", err)
-	}
-
-	s := &Snapshot{application: application, tables: tables, access: facts, probes: probes, calls: calls}
 	s.statements = make([]outcome, len(application.Workload.Statements))
 	s.untriedRoles, err = tryAsRoles(ctx, conn, application, slices.Concat(s.probeAttempts(), s.callAttempts(), s.statementAttempts()))
 	return s, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -59,13 +60,8 @@ const planningSettingsSQL = `SET LOCAL plan_cache_mode = force_generic_plan; SET
 
 // tryAsRole makes the attempts in a transaction that it rolls back.
 func tryAsRole(ctx context.Context, conn *pgx.Conn, application Application, role string, attempts []attempt) (wasTried bool, err error) {
-	tx, err := conn.Begin(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer func() { err = cmp.Or(err, tx.Rollback(ctx)) }()
-
-	if _, err := conn.Exec(ctx, planningSettingsSQL, pgx.QueryExecModeSimpleProtocol); err != nil {
+	defer func() { err = cmp.Or(err, connect.ExecScript(ctx, conn, "ROLLBACK")) }()
+	if err := connect.ExecScript(ctx, conn, "BEGIN", planningSettingsSQL); err != nil {
 		return false, err
 	}
 
@@ -76,8 +72,8 @@ func tryAsRole(ctx context.Context, conn *pgx.Conn, application Application, rol
 		}
 	}
 
-	const searchPathSQL = "SELECT pg_catalog.set_config('search_path', $1, true)"
-	if _, err := conn.Exec(ctx, searchPathSQL, cmp.Or(application.Workload.SearchPaths[role], application.SearchPath)); err != nil {
+	searchPath := ops.QuoteLiteral(cmp.Or(application.Workload.SearchPaths[role], application.SearchPath))
+	if err := connect.ExecScript(ctx, conn, "SELECT pg_catalog.set_config('search_path', "+searchPath+", true)", "SAVEPOINT dbbot"); err != nil {
 		return false, err
 	}
 	return true, tryAll(ctx, conn.PgConn(), attempts)

@@ -1,12 +1,9 @@
 package compare
 
 import (
-	"context"
 	_ "embed"
 	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
@@ -63,11 +60,6 @@ type columnSequence struct {
 	Column    string
 	Number    int
 	ColumnEnd int64 // the largest value of the column's type
-}
-
-func readTables(ctx context.Context, conn *pgx.Conn) ([]table, error) {
-	rows, _ := conn.Query(ctx, tablesSQL) // CollectRows has the error
-	return pgx.CollectRows(rows, pgx.RowTo[table])
 }
 
 // tablePair is a table before and after the migration.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -61,7 +62,7 @@ type Usage struct {
 
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
 // must be pg_catalog.
-func ReadWorkload(ctx context.Context, conn *pgx.Conn) (workload Workload) {
+func ReadWorkload(ctx context.Context, conn connect.RowQuerier) (workload Workload) {
 	const extensionSchemaSQL = `SELECT /* dbbot */ extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_stat_statements'`
 
 	var schema string

@@ -3,7 +3,6 @@ package git
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io/fs"
@@ -19,9 +18,6 @@ import (
 const (
 	// readTimeout applies to a new read of the repository, which normally takes one or two seconds.
 	readTimeout = 20 * time.Second
-	// defaultAnswerTimeout applies if dbbot can answer with the last known folder instead. dbbot answers questions within three
-	// seconds.
-	defaultAnswerTimeout = 1500 * time.Millisecond
 	// maxOtherRevisions is the number of folders at other revisions than the branch in memory. Teams ask for the revisions of
 	// their builds.
 	maxOtherRevisions = 16
@@ -33,17 +29,16 @@ type folderSnapshot struct {
 }
 
 // ReadFolderOrLastKnown reads a folder of the repository at a branch, a commit or a pull request ("#12"). For an empty revision, it reads
-// the configured branch. If the repository does not answer in time, ReadFolder returns the last known folder of the configured
-// branch, and sets Commit.UnreachableReason.
-func (r *Repository) ReadFolderOrLastKnown(dir, revision string) (fs.FS, migrate.Commit, error) {
+// the configured branch. If the fetch fails or takes longer than maxWait, it returns the last known folder of the configured
+// branch, and sets Commit.UnreachableReason. A maxWait of 0 waits until the fetch ends.
+func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Duration) (fs.FS, migrate.Commit, error) {
 	dir = path.Clean(filepath.ToSlash(dir))
 	last, isKnown := r.readFromCache(dir, revision)
 	if isKnown && last.commit.ID == revision { // a commit never changes
 		return last.openFiles()
 	}
-	answerTimeout := cmp.Or(r.AnswerTimeout, defaultAnswerTimeout)
 	done := r.reads.DoChan(dir+"\x00"+revision, func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), max(readTimeout, answerTimeout))
+		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		snapshot, err := r.fetchFolder(ctx, dir, revision, last)
 		if err == nil {
@@ -52,9 +47,9 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string) (fs.FS, migrate
 		return snapshot, err
 	})
 	canUseLast := isKnown && revision == "" // an old state of another revision would be no answer
-	timeout := max(readTimeout, answerTimeout) + time.Second
-	if canUseLast {
-		timeout = answerTimeout
+	timeout := readTimeout + time.Second
+	if canUseLast && maxWait > 0 {
+		timeout = min(timeout, maxWait)
 	}
 
 	unreachableReason := r.String() + " does not answer."

@@ -12,7 +12,7 @@ import (
 // CopyFiles writes the wanted files at the head of the branch into an empty folder. It fetches no other files, and copies no
 // links and submodules.
 func (r *Repository) CopyFiles(ctx context.Context, dir string, isWanted func(path string) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, max(readTimeout, r.AnswerTimeout))
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	scratch, err := r.newScratchRepository()
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/singleflight"
 
@@ -29,10 +28,6 @@ type Config struct {
 
 	// GitHubAPI is the address of GitHub's API if the URL does not tell it, as with an alias for ssh. It may be empty.
 	GitHubAPI string
-
-	// AnswerTimeout is how long ReadFolder waits for the newest commit if it could answer with the last known folder. 0 means 1.5
-	// seconds. At a terminal, it is longer, since no other process refreshes the cache there.
-	AnswerTimeout time.Duration
 }
 
 // Repository is one branch of a repository, and reads all folders in it. It is safe for concurrent use.

@@ -63,7 +63,7 @@ func (t testRepository) writeFile(name, text string) {
 }
 
 func (t testRepository) folder(dir string) migrate.Folder {
-	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir, Repository: New(Config{URL: t.dir, AnswerTimeout: readTimeout})}
+	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir, Repository: New(Config{URL: t.dir})}
 }
 
 func loadFolder(t *testing.T, f migrate.Folder) migrate.MigrationSet {
@@ -103,8 +103,8 @@ func TestGitLoadFollowsBranchHeadAndDetectsForcePush(t *testing.T) {
 		t.Errorf("after a force push: got %v at %+v, want 2_gifts and ForcePushed", joinMigrationNames(set), set.Commit)
 	}
 	r.runGit("branch", "--move", "trunk")
-	config := Config{URL: r.dir, Branch: "main", AnswerTimeout: readTimeout}
-	if _, _, err := New(config).ReadFolderOrLastKnown("db", ""); err == nil || !strings.Contains(err.Error(), "has no branch main.") {
+	config := Config{URL: r.dir, Branch: "main"}
+	if _, _, err := New(config).ReadFolderOrLastKnown("db", "", 0); err == nil || !strings.Contains(err.Error(), "has no branch main.") {
 		t.Errorf("after the branch was renamed: %v, want an error about the missing branch", err)
 	}
 	left, err := filepath.Glob(filepath.Join(os.Getenv("CACHE_DIRECTORY"), "git", "*"))
@@ -311,5 +311,31 @@ func TestGitLoadSucceedsIfFetchingHistoryFails(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || set.Commit.ForcePushed || set.Commit.UnreachableReason != "" {
 		t.Errorf("got %v at %+v, want both migrations without a force push", joinMigrationNames(set), set.Commit)
+	}
+}
+
+func TestSlowFetchIsAwaitedUnlessCallerLimitsItsWait(t *testing.T) {
+	r := newTestRepository(t)
+	r.commit("Orders", "db/1_orders.up.sql")
+	folder := r.folder("db")
+	loadFolder(t, folder)
+	r.commit("Notes", "db/2_notes.up.sql")
+
+	realGit, err := exec.LookPath("git")
+	testkit.FailOnError(t, err)
+	bin := t.TempDir()
+	script := "#!/bin/sh\nuntil [ -e " + bin + "/open ]; do sleep 0.01; done\nexec " + realGit + " \"$@\"\n"
+	testkit.FailOnError(t, os.WriteFile(filepath.Join(bin, "git"), []byte(script), 0o700))
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+
+	impatient := folder
+	impatient.MaxFetchWait = time.Millisecond
+	if set := loadFolder(t, impatient); joinMigrationNames(set) != "1_orders" || set.Commit.UnreachableReason == "" {
+		t.Errorf("got %v at %+v, want the last known folder and a reason", joinMigrationNames(set), set.Commit)
+	}
+
+	testkit.FailOnError(t, os.WriteFile(filepath.Join(bin, "open"), nil, 0o600))
+	if set := loadFolder(t, folder); joinMigrationNames(set) != "1_orders 2_notes" || set.Commit.UnreachableReason != "" {
+		t.Errorf("got %v at %+v, want both migrations", joinMigrationNames(set), set.Commit)
 	}
 }

@@ -9,6 +9,8 @@ import (
 // HasOwnCommit reports whether somebody who can push has put a commit into the repository: it is the newest of a branch or a
 // tag, or belongs to the configured branch. The repository also has the commits of forks, but only as pull requests.
 func (r *Repository) HasOwnCommit(ctx context.Context, commit string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	scratch, err := r.newScratchRepository()
 	if err != nil {
 		return false, err

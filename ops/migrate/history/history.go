@@ -110,8 +110,14 @@ type Session interface {
 
 // Read reads the history in one round trip. Its error is the server's, or an *UnreadableError.
 func (s Source) Read(ctx context.Context, session Session) (Reading, error) {
+	return s.ReadAfter(ctx, session, &pgx.Batch{})
+}
+
+// ReadAfter is like Read, and first runs the queries of a batch in the same round trip.
+func (s Source) ReadAfter(ctx context.Context, session Session, batch *pgx.Batch) (Reading, error) {
 	var answer []byte
-	if err := queryValue(ctx, session, s.Statements(), &answer); err != nil {
+	queueValue(batch, s.Statements(), &answer)
+	if err := session.SendBatch(ctx, batch).Close(); err != nil {
 		return Reading{}, err
 	}
 	return s.Decode(answer)
@@ -121,21 +127,24 @@ func (s Source) Read(ctx context.Context, session Session) (Reading, error) {
 // reads that table only if dbbot has last used another one.
 func (s Source) Locate(ctx context.Context, session Session) (migrate.HistoryTable, error) {
 	table := s.table()
+	if !s.Tool.Definition().StoresOnlyVersion { // dbbot continues with no table in another schema
+		table.Schema = cmp.Or(table.Schema, s.FirstSchema)
+	}
 	if table.Schema != "" {
 		return table, nil
 	}
 
-	err := queryValue(ctx, session, s.statementsFor("SELECT coalesce(schema::text, '') FROM chosen"), &table.Schema)
+	var batch pgx.Batch
+	queueValue(&batch, s.statementsFor("SELECT coalesce(schema::text, '') FROM chosen"), &table.Schema)
+	err := session.SendBatch(ctx, &batch).Close()
 	return table, err
 }
 
-// queryValue runs statements in one transaction, and scans the only value of the last one.
-func queryValue(ctx context.Context, session Session, statements []string, value any) error {
-	var batch pgx.Batch
+// queueValue queues statements, and scans the only value of the last one.
+func queueValue(batch *pgx.Batch, statements []string, value any) {
 	last := len(statements) - 1
 	for _, sql := range statements[:last] {
 		batch.Queue(sql)
 	}
-	batch.Queue(statements[last]).QueryRow(func(row pgx.Row) error { return row.Scan(value) })
-	return session.SendBatch(ctx, &batch).Close()
+	batch.Queue(statements[last]).QueryRow(connect.ScanInto(value))
 }

@@ -1,7 +1,6 @@
 package rehearse
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ func BenchmarkRehearsal(b *testing.B) {
 	b.Run("first", func(b *testing.B) {
 		for b.Loop() {
 			r := New(discardLogger())
-			t := r.Rehearse(context.Background(), o, all)
+			t := rehearseSteps(b, r, o, all)
 			if len(formatTracedLocks(t)) != 50 || t.Failure != nil {
 				b.Fatalf("got %+v, want 50 traced statements", t)
 			}
@@ -45,9 +44,9 @@ func BenchmarkRehearsal(b *testing.B) {
 	b.Run("again", func(b *testing.B) {
 		r := New(discardLogger())
 		defer r.Close()
-		r.Rehearse(context.Background(), o, all)
+		rehearseSteps(b, r, o, all)
 		for b.Loop() {
-			if t := r.Rehearse(context.Background(), o, all); len(formatTracedLocks(t)) != 50 {
+			if t := rehearseSteps(b, r, o, all); len(formatTracedLocks(t)) != 50 {
 				b.Fatalf("got %+v, want 50 traced statements", t)
 			}
 		}
@@ -64,9 +63,8 @@ func BenchmarkDistantRehearsal(b *testing.B) {
 	}
 	clustertest.Exec(b, url, schema.String())
 
-	o, proxy := sameServerOptions(b, url), clustertest.NewProxy(b, url)
-	o.URL, o.SameServerURL = ops.Secret(proxy.URLThrough(url)), ops.Secret(proxy.URLThrough(o.SameServerURL.Reveal()))
-	proxy.AddLatency(20 * time.Millisecond)
+	o, network := sameServerOptions(b, url), clustertest.NewNetwork(b, url, 20*time.Millisecond)
+	o.URL, o.SameServerURL = ops.Secret(network.URLThrough(url)), ops.Secret(network.URLThrough(o.SameServerURL.Reveal()))
 	for b.Loop() {
 		t := rehearseFiles(b, o, "ALTER TABLE t1 ADD COLUMN note text")
 		if t.Comparison == nil {
@@ -74,4 +72,5 @@ func BenchmarkDistantRehearsal(b *testing.B) {
 		}
 		b.ReportMetric(t.Took.Seconds(), "s/trace")
 	}
+	b.ReportMetric(float64(network.RoundTrips())/float64(b.N), "roundtrips/op")
 }

@@ -18,31 +18,24 @@ import (
 )
 
 // snapshotTimeout limits each of the two examinations of the scratch database.
-const snapshotTimeout = 15 * time.Second
+const snapshotTimeout = 30 * time.Second
 
 // readWorkload reads the application's statements. The role of the migrations usually sees only its own ones, so the
 // role that monitors the database is asked too.
 func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
-	own := compare.ReadWorkload(ctx, r.real.Conn)
+	own := compare.ReadWorkload(ctx, r.real)
 	if own.HiddenCount == 0 || r.options.MonitorURL == "" || r.options.MonitorURL == r.options.URL {
 		return own
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	conn, err := connect.Open(ctx, connect.Options{URL: r.options.MonitorURL, Application: r.applicationName()})
+	conn, err := connect.Open(ctx, connect.Options{URL: r.options.MonitorURL, Application: r.applicationName(), IsForReader: true})
 	if err != nil {
 		return own
 	}
 	defer connect.Close(conn)
 
-	// A pooler keeps settings only within a transaction.
-	if err := conn.PgConn().Exec(ctx, "BEGIN READ ONLY; SET LOCAL search_path = pg_catalog").Close(); err != nil {
-		return own
-	}
-	all := compare.ReadWorkload(ctx, conn)
-	_ = conn.PgConn().Exec(ctx, "ROLLBACK").Close() // closing the connection ends the transaction too
-
+	settings := map[string]string{"search_path": "pg_catalog", "statement_timeout": milliseconds(readTimeout), "transaction_read_only": "on"}
+	all := compare.ReadWorkload(ctx, connect.Reader{Conn: conn, Settings: settings})
 	if all.UnreadReason == "" && all.Total >= own.Total {
 		return all
 	}
@@ -92,7 +85,7 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 		}
 		if err != nil {
 			r.rehearser.log.Warn("rehearsal: no comparison", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
-			r.rehearsal.updateTrace(func(t *Trace) { t.UncomparedReason = "dbbot could not compare the schemas. See its log." })
+			r.trace.UncomparedReason = "dbbot could not compare the schemas. See its log."
 			return
 		}
 
@@ -100,22 +93,20 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 		if len(r.missing.roles) > 0 { // the catalogues lack their privileges and policies
 			report.Before, report.After = schema.Facts{}, schema.Facts{}
 		}
-		r.rehearsal.updateTrace(func(t *Trace) {
-			report.UnnamedDrops = listUnnamedDrops(t.Changes, r.steps)
-			t.Comparison = &report
-		})
+		report.UnnamedDrops = listUnnamedDrops(r.trace.Changes, r.steps)
+		r.trace.Comparison = &report
 	}
 }
 
-// examine uses a new session, because a timeout may close it and the files may have changed their own.
-func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, read func(context.Context, *pgx.Conn) error) error {
+func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, read func(context.Context, *pgx.Conn) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()
 
-	conn, err := r.openSession(ctx, scratch)
+	if r.helperConn == nil {
+		r.helperConn, err = r.openSession(ctx, scratch)
+	}
 	if err != nil {
 		return err
 	}
-	defer connect.Close(conn)
-	return read(ctx, conn)
+	return read(ctx, r.helperConn)
 }

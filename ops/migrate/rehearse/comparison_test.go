@@ -37,7 +37,7 @@ func TestRehearsalComparesCopyWithRealPrivilegesAndStatements(t *testing.T) {
 	rehearser := newTestRehearser(t)
 
 	// Only the default privileges give web the new table, and deny it the new function.
-	got := rehearser.Rehearse(t.Context(), options, parseSteps(`CREATE FUNCTION my_team() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
+	got := rehearseSteps(t, rehearser, options, parseSteps(`CREATE FUNCTION my_team() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END';
 		CREATE TABLE notes (team int); ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON notes USING (team = my_team())`))
 	if got.Comparison == nil || len(got.Comparison.AccessFailures) != 1 || len(got.Comparison.UntriedRoles) > 0 {
 		t.Fatalf("got %+v %+v, want one access failure", got, got.Comparison)
@@ -52,7 +52,7 @@ func TestRehearsalComparesCopyWithRealPrivilegesAndStatements(t *testing.T) {
 	// The stored trace of the first rehearsal must not hide a statement that the application sends later.
 	drop := parseSteps("ALTER TABLE members DROP phone")
 	for want := range 2 {
-		got = rehearser.Rehearse(t.Context(), options, drop)
+		got = rehearseSteps(t, rehearser, options, drop)
 		if got.Comparison == nil || len(got.Comparison.Statements.Failing) != want || got.Comparison.Statements.Total != want {
 			t.Errorf("got %+v, want %d failing statements and no others", got.Comparison, want)
 		}

@@ -37,12 +37,12 @@ func TestTracedLocksMatchPredictedLocks(t *testing.T) {
 		p := &fileRunner{lockTracer: w}
 		for sql := range strings.Lines(readLintTestdata(t, "tried.sql")) {
 			s := script.Parse([]byte(strings.TrimSpace(sql))).Statements[0]
-			if err := p.beginTransaction(t.Context()); err != nil {
+			if err := p.resetLocksAndScanCounts(t.Context(), "BEGIN"); err != nil {
 				t.Fatal(err)
 			}
 			var trace Trace
 			trace.Steps = []Step{{}}
-			p.updateTrace = func(change func(*Trace)) { change(&trace) }
+			p.trace = &trace
 			if err := p.runTraced(t.Context(), s); err != nil {
 				t.Fatalf("%s: %v", sql, err)
 			}

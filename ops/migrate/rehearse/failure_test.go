@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -19,7 +18,7 @@ func TestRehearsalFailureIsCertainOnlyIfCausedBySchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &fileRunner{lockTracer: w, updateTrace: func(change func(*Trace)) { change(&trace) }}
+	p := &fileRunner{lockTracer: w, trace: &trace}
 	for _, tt := range []struct {
 		sql, code string
 		line      int
@@ -79,12 +78,11 @@ func TestOpeningRealDatabaseRunsNoUserDefinedFunctions(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA \"Od d\"", "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = \"Od d\", public', current_database()); END $$",
 		"CREATE FUNCTION unnest(name[]) RETURNS SETOF name LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'")
-	r, err := openRealDatabase(t.Context(), Options{URL: ops.Secret(url)}, "dbbot rehearsals")
+	r, err := readRealDatabase(t.Context(), openLive(t, Options{URL: ops.Secret(url)}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer connect.Close(r.Conn)
-	if r.currentSchemas != `"Od d", public` {
+	if r.currentSchemas != `"Od d", "public"` {
 		t.Errorf("search path = %s, want both schemas", r.currentSchemas)
 	}
 }

@@ -21,9 +21,9 @@ import (
 
 type fileRunner struct {
 	*lockTracer
-	updateTrace       func(func(*Trace)) // locks the trace, which others may be reading
-	missingExtensions []string           // of the real database that could not be created here
-	settingsSQL       string             // for the beginning of each file; repeats the connection's settings, because a proxy may have dropped them
+	trace             *Trace
+	missingExtensions []string // of the real database that could not be created here
+	settingsSQL       string   // for the beginning of each file; repeats the connection's settings, because a proxy may have dropped them
 }
 
 // discardSQL removes what a file left in the session.
@@ -40,15 +40,13 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 			return err
 		}
 		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
-		f.updateTrace(func(t *Trace) { t.Steps = append(t.Steps, Step{RefusalReason: refusalReason}) })
+		f.trace.Steps = append(f.trace.Steps, Step{RefusalReason: refusalReason})
 		if refusalReason != "" {
 			continue
 		}
 		statementIndex, err := f.runFile(ctx, s)
 		if errors.Is(err, errChangesShared) {
-			f.updateTrace(func(t *Trace) {
-				t.Steps[len(t.Steps)-1].RefusalReason = "It changes objects that all databases share."
-			})
+			f.currentStep().RefusalReason = "It changes objects that all databases share."
 			err = f.exec(ctx, "ROLLBACK")
 		}
 		if err == nil {
@@ -57,8 +55,7 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		if wasInterrupted(ctx, f.conn, err) {
 			return err
 		}
-		failure := newFailure(i, statementIndex, s, err)
-		f.updateTrace(func(t *Trace) { t.Failure = &failure })
+		f.trace.Failure = new(newFailure(i, statementIndex, s, err))
 		return nil
 	}
 	return nil
@@ -141,11 +138,11 @@ func (f *fileRunner) beginTransactionFor(ctx context.Context, statements []scrip
 	if statements[0].SetsTransactionMode() || precedesSetTransaction(statements) {
 		return f.exec(ctx, "BEGIN")
 	}
-	return f.beginTransaction(ctx)
+	return f.resetLocksAndScanCounts(ctx, "BEGIN")
 }
 
 func (f *fileRunner) runInTransaction(ctx context.Context, s lint.ParsedStep) (failedStatement int, err error) {
-	if err := f.beginTransaction(ctx); err != nil {
+	if err := f.resetLocksAndScanCounts(ctx, "BEGIN"); err != nil {
 		return 0, err
 	}
 	operations := operationTracker{remaining: s.Step.File().Operations}
@@ -235,13 +232,6 @@ func (f *fileRunner) runWithoutQueries(ctx context.Context, s script.Statement) 
 	return nil
 }
 
-func (f *fileRunner) beginTransaction(ctx context.Context) error {
-	if err := f.exec(ctx, "BEGIN"); err != nil {
-		return err
-	}
-	return f.resetLocksAndScanCounts(ctx)
-}
-
 // runTraced runs a statement in the open transaction, and adds what it locked, rewrote and scanned to the trace.
 func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 	startedAt := time.Now()
@@ -278,7 +268,7 @@ func (f *fileRunner) runUntraced(ctx context.Context, s script.Statement) error 
 
 // runWholeFile runs a file that could not be parsed, in one transaction if the file allows that.
 func (f *fileRunner) runWholeFile(ctx context.Context, sql string) error {
-	if err := f.beginTransaction(ctx); err != nil {
+	if err := f.resetLocksAndScanCounts(ctx, "BEGIN"); err != nil {
 		return err
 	}
 	startedAt := time.Now()
@@ -293,18 +283,15 @@ func (f *fileRunner) runWholeFile(ctx context.Context, sql string) error {
 	if err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
-	took := time.Since(startedAt)
-	f.updateTrace(func(t *Trace) {
-		t.Steps[len(t.Steps)-1].WholeFile = &Statement{Traced: true, Trace: trace, Took: took}
-	})
+	f.currentStep().WholeFile = &Statement{Traced: true, Trace: trace, Took: time.Since(startedAt)}
 	return f.commitUnlessShared(ctx)
 }
 
+func (f *fileRunner) currentStep() *Step { return &f.trace.Steps[len(f.trace.Steps)-1] }
+
 func (f *fileRunner) addStatement(s Statement) {
-	f.updateTrace(func(t *Trace) {
-		last := &t.Steps[len(t.Steps)-1]
-		last.Statements = append(last.Statements, s)
-	})
+	step := f.currentStep()
+	step.Statements = append(step.Statements, s)
 }
 
 // exec sends SQL exactly as it is, and discards the rows as they come.

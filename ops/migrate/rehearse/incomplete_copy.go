@@ -2,7 +2,6 @@ package rehearse
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -36,24 +36,24 @@ const rolesWithPrivilegesSQL = `SELECT rolname::text FROM pg_roles WHERE rolname
 	AND oid IN (SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r') AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))`
 
 // findMissingNames records the names and the roles that the real database has and the copy lacks.
-func (r *rehearsalRun) findMissingNames(ctx context.Context) (err error) {
-	r.missing.names, err = subtractNames(ctx, r.real.Conn, namesSQL, r.conn, namesSQL)
-	if err == nil {
-		r.missing.roles, err = subtractNames(ctx, r.real.Conn, rolesWithPrivilegesSQL, r.conn, "SELECT rolname::text FROM pg_roles")
-	}
+func (r *rehearsalRun) findMissingNames(ctx context.Context, copiedNames, copiedRoles []string) error {
+	var names, roles []string
+	var batch pgx.Batch
+	queueStrings(&batch, &names, namesSQL)
+	queueStrings(&batch, &roles, rolesWithPrivilegesSQL)
+	err := r.real.SendBatch(ctx, &batch).Close()
+
+	r.missing.names, r.missing.roles = subtractNames(names, copiedNames), subtractNames(roles, copiedRoles)
 	return err
 }
 
-// subtractNames returns the names of the first query that the second one lacks. It needs two different connections.
-func subtractNames(ctx context.Context, first *pgx.Conn, firstSQL string, second *pgx.Conn, secondSQL string) ([]string, error) {
-	var names, others []string
-	var firstErr, secondErr error
-	ops.RunParallel(
-		func() { names, firstErr = readStrings(ctx, first, firstSQL) },
-		func() { others, secondErr = readStrings(ctx, second, secondSQL) })
-
+func subtractNames(names, others []string) []string {
 	slices.Sort(others)
-	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found }), errors.Join(firstErr, secondErr)
+	return slices.DeleteFunc(names, func(name string) bool { _, found := slices.BinarySearch(others, name); return found })
+}
+
+func queueStrings(batch *pgx.Batch, values *[]string, sql string, args ...any) {
+	batch.Queue(sql, args...).Query(connect.CollectInto(values, pgx.RowTo[string]))
 }
 
 func readStrings(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
@@ -123,15 +123,13 @@ const filledTablesSQL = `SELECT relname::text FROM pg_class WHERE relname = ANY 
 
 // findNeededTables records the tables whose rows a failed statement missed in an empty copy.
 func (r *rehearsalRun) findNeededTables(ctx context.Context) {
-	trace := r.rehearsal.copyTrace()
+	trace := r.trace
 	if trace.Failure == nil || trace.HasRows || len(trace.Failure.neededTables) == 0 {
 		return
 	}
 
 	names := ops.Filter(trace.Failure.neededTables, func(name string) bool { return !createsTable(r.steps, name) })
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	r.missing.neededTables, _ = readStrings(ctx, r.real.Conn, filledTablesSQL, names) // without them, the failure counts
+	_ = r.real.QueryRow(ctx, "SELECT ARRAY("+filledTablesSQL+")", names).Scan(&r.missing.neededTables) // without them, the failure counts
 }
 
 func createsTable(steps []lint.ParsedStep, name string) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -20,7 +21,12 @@ const childURLsVariable = "DBBOT_REHEARSAL_CHILD"
 // rehearseUntilKilled rehearses a file that never ends, until the process is killed.
 func rehearseUntilKilled(urls string) {
 	url, keeper, _ := strings.Cut(urls, " ")
-	New(discardLogger()).Rehearse(context.Background(), Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}, parseSteps("SELECT pg_sleep(600)"))
+	o := Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: ops.Secret(keeper)}
+	live, err := apply.Open(context.Background(), o.readerOptions(o.URL, ""))
+	if err != nil {
+		panic(err)
+	}
+	New(discardLogger()).Rehearse(context.Background(), o, live, parseSteps("SELECT pg_sleep(600)"))
 }
 
 func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {

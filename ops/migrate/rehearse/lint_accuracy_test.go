@@ -1,7 +1,6 @@
 package rehearse
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -20,9 +19,10 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
-	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 var judgeAll = flag.Bool("judge-all", false, "judge every history of testdata/judged, with rehearsals, and not one alone")
@@ -122,7 +122,7 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 		facts := readPlanFacts(t, planner, step)
 		var rehearsedFailure *Failure
 		if rehearse {
-			trace := rehearser.Rehearse(context.Background(), sameServerOptions(t, url), step)
+			trace := rehearseSteps(t, rehearser, sameServerOptions(t, url), step)
 			if trace.RefusalReason != "" || trace.StopReason != "" {
 				t.Errorf("%s: got %s%s, want a complete rehearsal", name, trace.RefusalReason, trace.StopReason)
 			}
@@ -140,7 +140,7 @@ func measureAccuracy(t *testing.T, h sampleHistory, rehearse bool) (sum accuracy
 			t.Fatal(err)
 		}
 		var actual Trace
-		p := &fileRunner{lockTracer: w, updateTrace: func(change func(*Trace)) { change(&actual) }}
+		p := &fileRunner{lockTracer: w, trace: &actual}
 		if err := p.runSteps(t.Context(), step); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

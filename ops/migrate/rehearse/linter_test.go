@@ -10,12 +10,12 @@ func TestOnlyStatementsThatServerHasSeenCountAsTried(t *testing.T) {
 		trace Trace
 		want  int
 	}{
-		"no rehearsal":          {Trace{}, 0},
-		"both passed":           {Trace{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
-		"the first failed":      {Trace{Steps: []Step{{}}, Failure: &Failure{}}, 1},
-		"it is certain to fail": {Trace{Steps: []Step{{}}, Failure: &Failure{Certain: true}}, 2},
-		"the second still runs": {Trace{Steps: []Step{{Statements: make([]Statement, 1)}}, IsRunning: true}, 1},
-		"the file was skipped":  {Trace{Steps: []Step{{RefusalReason: "No.", Statements: make([]Statement, 1)}}}, 0},
+		"no rehearsal":           {Trace{}, 0},
+		"both passed":            {Trace{Steps: []Step{{Statements: make([]Statement, 2)}}}, 2},
+		"the first failed":       {Trace{Steps: []Step{{}}, Failure: &Failure{}}, 1},
+		"it is certain to fail":  {Trace{Steps: []Step{{}}, Failure: &Failure{Certain: true}}, 2},
+		"the second was stopped": {Trace{Steps: []Step{{Statements: make([]Statement, 1)}}, StopReason: "dbbot is stopping."}, 1},
+		"the file was skipped":   {Trace{Steps: []Step{{RefusalReason: "No.", Statements: make([]Statement, 1)}}}, 0},
 	} {
 		steps := parseSteps("SELECT 1; SELECT 2")
 		tt.trace.AddToSteps(steps)

@@ -14,10 +14,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -60,11 +62,27 @@ func connectUnprepared(tb testing.TB, url string) *pgx.Conn {
 	return conn
 }
 
+// openLive opens the session of a plan.
+func openLive(tb testing.TB, o Options) *apply.Conn {
+	tb.Helper()
+	live, err := apply.Open(tb.Context(), o.readerOptions(o.URL, o.Setting))
+	testkit.FailOnError(tb, err)
+	tb.Cleanup(live.Close)
+	return live
+}
+
+func rehearseSteps(tb testing.TB, r *Rehearser, o Options, steps []lint.ParsedStep) Trace {
+	tb.Helper()
+	live := openLive(tb, o)
+	defer live.Close()
+	return r.Rehearse(tb.Context(), o, live, steps)
+}
+
 // rehearseFiles waits for the end of a rehearsal and for the removal of its database.
 func rehearseFiles(tb testing.TB, o Options, files ...string) Trace {
 	tb.Helper()
 	r := newTestRehearser(tb)
-	t := r.Rehearse(context.Background(), o, parseSteps(files...))
+	t := rehearseSteps(tb, r, o, parseSteps(files...))
 	r.running.Wait()
 	return t
 }

@@ -89,7 +89,7 @@ func (r *rehearsalRun) repeatRolledBackStatements(ctx context.Context, file scri
 
 // queryOffendingRows runs the linter's queries for a step with one statement. The result is empty if none of them finds a row.
 func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secret, step lint.ParsedStep, f Failure) OffendingRows {
-	c, err := apply.Open(ctx, apply.Options{Alias: r.options.Alias, URL: copyURL, Setting: "rehearsal_url", Tool: r.options.Tool, Table: r.options.Table})
+	c, err := apply.Open(ctx, r.options.readerOptions(copyURL, "rehearsal_url"))
 	if err != nil {
 		return OffendingRows{}
 	}

@@ -25,7 +25,7 @@ func rehearseDrizzleFiles(t *testing.T, files ...string) Trace {
 	}
 
 	r := newTestRehearser(t)
-	trace := r.Rehearse(t.Context(), sameServerOptions(t, url), steps)
+	trace := rehearseSteps(t, r, sameServerOptions(t, url), steps)
 	r.running.Wait()
 	if len(trace.Steps) == 0 {
 		t.Fatalf("got %+v, want a rehearsal", trace)

@@ -23,7 +23,7 @@ func TestRehearsalSkipsDoneOperationsButTriesDataMigrations(t *testing.T) {
 
 	r := newTestRehearser(t)
 	steps := apply.ToParsedSteps(apply.ParseSteps([]migrate.Step{{Migration: set.Migrations[0]}}))
-	got := r.Rehearse(t.Context(), sameServerOptions(t, newShopDatabase(t)), steps)
+	got := rehearseSteps(t, r, sameServerOptions(t, newShopDatabase(t)), steps)
 	if got.Failure == nil || got.Failure.Statement != 2 {
 		t.Errorf("got %+v, want the UPDATE to fail", got)
 	}

@@ -31,8 +31,10 @@ type realRole struct {
 // createMissingRoles creates the roles of the real database on another server, without login and as far as the session
 // may. It never changes a role that the server had already. conn is connected to any database of that server.
 func (r *rehearsalRun) createMissingRoles(ctx context.Context, conn *pgx.Conn) error {
-	rows, _ := r.real.Query(ctx, rolesSQL, joinFiles(r.steps)) // CollectRows has the error
-	roles, err := pgx.CollectRows(rows, pgx.RowToStructByPos[realRole])
+	var roles []realRole
+	var batch pgx.Batch
+	batch.Queue(rolesSQL, joinFiles(r.steps)).Query(connect.CollectInto(&roles, pgx.RowToStructByPos[realRole]))
+	err := r.real.SendBatch(ctx, &batch).Close()
 	if err != nil {
 		return err
 	}

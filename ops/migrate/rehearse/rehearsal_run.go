@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -20,12 +21,10 @@ import (
 
 type rehearsalRun struct {
 	rehearser      *Rehearser
-	rehearsal      *rehearsal
 	options        Options
 	steps          []lint.ParsedStep
-	key            string // of the database, the files and, after run has read it, the schema
+	trace          Trace
 	id             string
-	releaseWaiting func() // gives the trace to the callers that wait for this rehearsal
 	startedAt      time.Time
 	timeout        time.Duration
 	isOnCopiedRows bool // see RehearseOnRows
@@ -34,10 +33,12 @@ type rehearsalRun struct {
 	workload      compare.Workload
 	scratchServer *scratchServer
 	conn          *pgx.Conn // to the scratch database; the files run here
+	helperConn    *pgx.Conn // restores and examines the scratch database, because that leaves settings in a session
 	missing       missingObjects
 	usesOtherRole bool // the files run as another role than in the real database
 	hasRealRights bool // all objects have the owners and privileges of the real database
 	hasSameSchema bool // the schema equals the real one, except for missing extensions
+	hasNoDump     bool // pg_dump has failed, or was stopped
 	isBranch      bool // a provider has copied the database as it is now, with its roles and privileges
 
 	tablesWithTriggers []string // only read if some tables lack their rows
@@ -45,54 +46,74 @@ type rehearsalRun struct {
 
 func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }
 
-// run does the whole rehearsal. The trace has what people should know; the returned error is for the log.
-func (r *rehearsalRun) run(ctx context.Context) error {
-	var err error
-	r.real, err = openRealDatabase(ctx, r.options, r.applicationName())
-	if err != nil {
-		return r.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
+// findOrRehearse uses a stored trace if there is one.
+func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (err error) {
+	if r.real, err = readRealDatabase(ctx, live); err != nil {
+		return r.recordRefusal(err)
 	}
-	defer connect.Close(r.real.Conn)
 	r.workload = r.readWorkload(ctx)
-	r.key += " " + r.real.schema.fingerprint(nil) + " " + r.hashApplication()
-	if trace, ok := r.rehearser.findCachedTrace(r.key); ok {
-		if trace.Comparison != nil {
-			trace.Comparison.Statements.UpdateUsage(r.workload)
+
+	key := fmt.Sprintln(r.options.Alias, hashSteps(r.steps), r.real.schema.fingerprint(nil), r.hashApplication())
+	releaseKey, err := r.rehearser.claimKey(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer releaseKey()
+
+	var isCached bool
+	if r.trace, isCached = r.rehearser.findCachedTrace(key); isCached {
+		if r.trace.Comparison != nil {
+			r.trace.Comparison.Statements.UpdateUsage(r.workload)
 		}
-		r.rehearsal.updateTrace(func(t *Trace) { *t = trace })
 		return nil
 	}
+
+	select {
+	case r.rehearser.slots <- struct{}{}:
+		defer func() { <-r.rehearser.slots }()
+	case <-ctx.Done():
+		r.trace.RefusalReason = "Other rehearsals took too long."
+		return nil
+	}
+	if err = r.rehearseOnSchema(ctx); err == nil {
+		r.rehearser.cacheTrace(key, r.trace.clone())
+	}
+	return err
+}
+
+func (r *rehearsalRun) rehearseOnSchema(ctx context.Context) (err error) {
 	r.scratchServer, err = openScratchServer(ctx, r.options, r.real, r.applicationName())
 	if err != nil {
 		return r.recordRefusal(err)
 	}
-	defer func() { connect.Close(r.scratchServer.adminConn) }()
 	r.rehearser.removeOrphanedDatabases(ctx, r.options, r.scratchServer.adminConn)
 	scratch := &scratchDatabase{
 		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
 	}
-	defer func() {
-		r.releaseWaiting()
+	defer r.rehearser.running.Go(func() {
+		r.closeSessions()
 		if err := scratch.dropWithRetries(ctx); err != nil {
 			r.rehearser.log.Warn("rehearsal: a scratch database stays behind", "name", scratch.name, "cause", ops.Redact(err.Error()))
 		}
-	}()
-	defer func() {
-		if r.conn != nil {
-			connect.Close(r.conn)
-		}
-	}()
+	})
+
 	if err := r.createAndFillScratchDatabase(ctx, scratch); err != nil {
-		return r.recordRefusal(preparationError(ctx, err))
+		return r.recordRefusal(ensureMessage(err, "The scratch database could not be created.", "See dbbot's log."))
 	}
 	return r.runFiles(ctx, scratch)
 }
 
+func (r *rehearsalRun) closeSessions() {
+	for _, conn := range []*pgx.Conn{r.conn, r.helperConn} {
+		if conn != nil {
+			connect.Close(conn)
+		}
+	}
+}
+
 // recordRefusal writes into the trace why the rehearsal ended before its first statement.
 func (r *rehearsalRun) recordRefusal(err error) error {
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.RefusalReason = ops.ErrorMessageWithHint(err, "It could not be prepared. See dbbot's log.")
-	})
+	r.trace.RefusalReason = ops.ErrorMessageWithHint(err, "It could not be prepared. See dbbot's log.")
 	return err
 }
 
@@ -123,11 +144,8 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 	if err != nil {
 		return err
 	}
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.Server = r.scratchServer.describe()
-		t.HasRows = r.scratchServer.templateDatabase != ""
-		t.Version = r.scratchServer.version
-	})
+	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
+	r.trace.HasRows = r.scratchServer.templateDatabase != ""
 	r.switchToRealRoleIfPossible(ctx, scratch)
 	r.conn, err = r.openSession(ctx, scratch)
 	if err != nil {
@@ -151,10 +169,7 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 	if err != nil {
 		return r.recordRefusal(err)
 	}
-	runner := &fileRunner{
-		lockTracer: tracer, updateTrace: r.rehearsal.updateTrace, missingExtensions: r.missing.extensions,
-		settingsSQL: r.settingsSQL(),
-	}
+	runner := &fileRunner{lockTracer: tracer, trace: &r.trace, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL()}
 
 	ctx, cancelRun := context.WithCancelCause(ctx)
 	stopWatching := r.cancelIfTooLarge(ctx, cancelRun, scratch)
@@ -163,25 +178,21 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 	stopWorkload := r.startWorkload(ctx, scratch)
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
-	if err == nil && r.rehearsal.allStepsPassed() {
+	stopWatching()
+	if err == nil && r.trace.allStepsPassed() {
 		if err = r.recordSchemaChanges(ctx, before); err == nil {
 			finishComparison()
 		}
 	}
 
 	r.findNeededTables(ctx)
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.Took = time.Since(r.startedAt)
-		if err != nil {
-			t.StopReason = r.stopReason(ctx)
-			return
-		}
-		r.judgeResult(t, tracer.listUsedRelations())
-	})
-	if err == nil && !r.isOnCopiedRows {
-		r.rehearser.cacheTrace(r.key, r.rehearsal.copyTrace())
+	r.trace.Took = time.Since(r.startedAt)
+	if err != nil {
+		r.trace.StopReason = r.stopReason(ctx)
+		return err
 	}
-	return err
+	r.judgeResult(&r.trace, tracer.listUsedRelations())
+	return nil
 }
 
 // completeCopy makes the scratch database as similar to the real one as is safe, and records the remaining differences.
@@ -190,13 +201,17 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error
 	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
 		return nil, fmt.Errorf("what reaches beyond the scratch database: %w", err)
 	}
-	if err := refreshMaterialisedViews(ctx, r.conn); err != nil {
-		return nil, fmt.Errorf("materialised views: %w", err)
-	}
 
-	before, err := readSchemaAndClearSearchPath(ctx, r.conn)
+	var names, roles []string
+	var batch pgx.Batch
+	batch.Queue(refreshViewsSQL)
+	batch.Queue(clearSearchPathSQL)
+	before := queueSchemaRead(&batch)
+	queueStrings(&batch, &names, namesSQL)
+	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
+	err := r.conn.SendBatch(ctx, &batch).Close()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("materialised views and the schema: %w", err)
 	}
 	r.hasSameSchema = before.fingerprint(r.missing.extensions) == r.real.schema.fingerprint(r.missing.extensions)
 
@@ -204,7 +219,7 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error
 		err = r.copyOwnersAndPrivileges(ctx)
 	}
 	if err == nil {
-		err = r.findMissingNames(ctx)
+		err = r.findMissingNames(ctx, names, roles)
 	}
 	if err == nil && len(r.missing.emptyTables) > 0 {
 		r.tablesWithTriggers, err = readStrings(ctx, r.conn, tablesWithTriggersSQL)
@@ -213,14 +228,12 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error
 		return nil, fmt.Errorf("owners, privileges and missing objects: %w", err)
 	}
 
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.Missing = r.missing.describe()
-		t.IsOnRealServer = r.scratchServer.isRealServer
-		t.HadRealRights = r.isBranch || r.scratchServer.isRealServer && r.hasRealRights && !r.usesOtherRole
-		if r.scratchServer.noRowsReason != "" {
-			t.Missing = append(t.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
-		}
-	})
+	r.trace.Missing = r.missing.describe()
+	r.trace.IsOnRealServer = r.scratchServer.isRealServer
+	r.trace.HadRealRights = r.isBranch || r.scratchServer.isRealServer && r.hasRealRights && !r.usesOtherRole
+	if r.scratchServer.noRowsReason != "" {
+		r.trace.Missing = append(r.trace.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
+	}
 	return before, nil
 }
 
@@ -243,7 +256,7 @@ func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before schemaChecksums) error {
 	after, err := readSchemaAndClearSearchPath(ctx, r.conn)
 	if err == nil {
-		r.rehearsal.updateTrace(func(t *Trace) { t.Changes = compareSchemas(before, after) })
+		r.trace.Changes = compareSchemas(before, after)
 	}
 	return err
 }
@@ -293,6 +306,9 @@ func (r *rehearsalRun) stopReason(ctx context.Context) string {
 		return "It wrote more than twice the size of the tables."
 	case errors.Is(context.Cause(ctx), errWroteTooMuch):
 		return "It wrote more than 1 GB."
+	case ctx.Err() != nil && r.hasNoDump:
+		return fmt.Sprintf("pg_dump could not read the schema in %.0f seconds. Install a newer pg_dump, or run dbbot nearer to the database.",
+			r.timeout.Seconds())
 	case ctx.Err() != nil:
 		return fmt.Sprintf("It took longer than %.0f seconds.", r.timeout.Seconds())
 	}
@@ -352,11 +368,4 @@ func (s *scratchServer) describe() string {
 		return "the same server"
 	}
 	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
-}
-
-func preparationError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return ensureMessage(errors.Join(err, context.Cause(ctx)), "The scratch database was not ready in time.", "")
-	}
-	return ensureMessage(err, "The scratch database could not be created.", "See dbbot's log.")
 }

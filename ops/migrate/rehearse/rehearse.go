@@ -15,14 +15,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 )
 
 const (
-	// rehearsalTimeout limits a whole rehearsal, even if nobody waits for it any more.
-	rehearsalTimeout = time.Minute
-	// answerMargin is the time that Rehearse leaves its caller to answer with what is known by then.
-	answerMargin = 400 * time.Millisecond
+	// rehearsalTimeout limits a rehearsal on the schema if its caller has no earlier deadline.
+	rehearsalTimeout = 5 * time.Minute
 	// maxParallelRehearsals limits the parallel rehearsals of a process.
 	maxParallelRehearsals = 2
 	// maxCachedTraces limits the stored results. Because of them, dbbot does not rehearse a request again before it runs.
@@ -56,8 +55,8 @@ type Rehearser struct {
 	maxWrittenBytes   int64
 
 	mu           sync.Mutex
-	rehearsals   map[string]*rehearsal // those that run, by database and files
-	cachedTraces []cachedTrace         // oldest first
+	endsByKey    map[string]chan struct{} // of the rehearsals that run; each is closed when its result is stored
+	cachedTraces []cachedTrace            // oldest first
 }
 
 // cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
@@ -68,7 +67,7 @@ type cachedTrace struct {
 
 func New(log *slog.Logger) *Rehearser {
 	r := &Rehearser{
-		log: log, slots: make(chan struct{}, maxParallelRehearsals), rehearsals: map[string]*rehearsal{},
+		log: log, slots: make(chan struct{}, maxParallelRehearsals), endsByKey: map[string]chan struct{}{},
 		sizeCheckInterval: time.Second, maxWrittenBytes: maxWrittenBytes,
 	}
 	r.lifetime, r.endLifetime = context.WithCancelCause(context.Background())
@@ -94,72 +93,76 @@ func (r *Rehearser) Close() {
 	}
 }
 
-// rehearsal is a running rehearsal. Several callers may wait for it.
-type rehearsal struct {
-	done chan struct{}
-
-	mu    sync.Mutex
-	trace Trace
-}
-
-func (r *rehearsal) updateTrace(change func(*Trace)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	change(&r.trace)
-}
-
-func (r *rehearsal) allStepsPassed() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.trace.Failure == nil && !slices.ContainsFunc(r.trace.Steps, func(s Step) bool { return s.RefusalReason != "" })
-}
-
-func (r *rehearsal) copyTrace() Trace {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.trace.clone()
-}
-
-// Rehearse returns the trace when the rehearsal has ended, or the incomplete trace shortly before ctx ends. In the
-// latter case the rehearsal continues, and a later call returns the rest. Rehearse returns no error: the trace says why
-// it is incomplete.
-func (r *Rehearser) Rehearse(ctx context.Context, o Options, steps []lint.ParsedStep) Trace {
-	f, err := r.joinOrStartRehearsal(o, steps)
-	if err != nil {
-		return Trace{RefusalReason: err.Error()}
+// Rehearse returns when the rehearsal has ended, and removes its database in the background. It reads the real database
+// over live. It returns no error: the trace says why it is incomplete. The same files on the same schema are rehearsed
+// once, also for concurrent callers.
+func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, steps []lint.ParsedStep) Trace {
+	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rehearsalTimeout}
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // the caller needs some time for the rest of its plan
+		run.timeout = min(run.timeout, time.Until(deadline)*9/10)
 	}
-	waitTimeout := rehearsalTimeout + removeTimeout
-	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
-		waitTimeout = time.Until(deadline) - answerMargin
-	}
-	timer := time.NewTimer(max(0, waitTimeout))
-	defer timer.Stop()
-	select {
-	case <-f.done:
-		return f.copyTrace()
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-	t := f.copyTrace()
-	t.IsRunning = true
-	return t
+	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.findOrRehearse(ctx, live) })
 }
 
-func (r *Rehearser) joinOrStartRehearsal(o Options, steps []lint.ParsedStep) (*rehearsal, error) {
-	key := o.Alias + " " + hashSteps(steps)
+// runUntilClosed calls work with a context that ends after the run's timeout, or with Close. The trace has what people
+// should know, and the error of work is for the log.
+func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work func(context.Context) error) Trace {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if f := r.rehearsals[key]; f != nil {
-		return f, nil
-	}
 	if r.lifetime.Err() != nil {
-		return nil, errClosing
+		r.mu.Unlock()
+		return Trace{RefusalReason: closingReason, WasInterrupted: true}
 	}
-	steps = slices.Clone(steps) // the callers add traces to theirs, even while the rehearsal runs
-	f := &rehearsal{done: make(chan struct{})}
-	r.rehearsals[key] = f
-	r.running.Go(func() { r.runRehearsal(key, f, o, steps) })
-	return f, nil
+	r.running.Add(1)
+	r.mu.Unlock()
+	defer r.running.Done()
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(r.lifetime, func() { cancel(errClosing) })()
+	ctx, cancelAfterTimeout := context.WithTimeout(ctx, run.timeout)
+	defer cancelAfterTimeout()
+
+	var err error
+	run.id, run.startedAt = newID(), time.Now()
+	if p := ops.CapturePanic(func() { err = work(ctx) }); p != nil { // a later rehearsal removes the database
+		r.log.Error("rehearsal: panic", "database", run.options.Alias, "cause", ops.Redact(fmt.Sprint(p)))
+		run.trace.StopReason = "dbbot had an internal error. See its log."
+	}
+	if err != nil {
+		r.log.Warn("rehearsal", "database", run.options.Alias, "cause", ops.Redact(errorWithCause(err)))
+	}
+	if err != nil && ctx.Err() != nil {
+		run.trace.RefusalReason, run.trace.StopReason = "", run.stopReason(ctx)
+		run.trace.WasInterrupted = errors.Is(context.Cause(ctx), errClosing)
+	}
+	return run.trace
+}
+
+// claimKey waits until no other rehearsal has the key.
+func (r *Rehearser) claimKey(ctx context.Context, key string) (release func(), _ error) {
+	for {
+		r.mu.Lock()
+		ended, isClaimed := r.endsByKey[key]
+		if !isClaimed {
+			ended = make(chan struct{})
+			r.endsByKey[key] = ended
+		}
+		r.mu.Unlock()
+
+		if !isClaimed {
+			return func() {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				delete(r.endsByKey, key)
+				close(ended)
+			}, nil
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // hashSteps returns a checksum of everything that determines a rehearsal, except for the schema.
@@ -169,40 +172,6 @@ func hashSteps(steps []lint.ParsedStep) string {
 		fmt.Fprintf(h, "%v %d %s %s\n", s.Step.Down, s.Step.AppliedStatements, s.Step.File().Sum, s.Step.File().Path)
 	}
 	return hex.EncodeToString(h.Sum(nil))
-}
-
-// runRehearsal runs one rehearsal from its start to the removal of its database. The waiting callers get the trace
-// before the removal.
-func (r *Rehearser) runRehearsal(key string, f *rehearsal, o Options, steps []lint.ParsedStep) {
-	ctx, cancel := context.WithTimeout(r.lifetime, rehearsalTimeout)
-	defer cancel()
-	releaseWaiting := sync.OnceFunc(func() {
-		r.mu.Lock()
-		delete(r.rehearsals, key)
-		r.mu.Unlock()
-		close(f.done)
-	})
-	defer releaseWaiting()
-	defer func() { // A panic must not end the program. A later rehearsal removes the database.
-		if p := recover(); p != nil {
-			r.log.Error("rehearsal: panic", "database", o.Alias, "cause", ops.Redact(fmt.Sprint(p)))
-			f.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
-		}
-	}()
-	select {
-	case r.slots <- struct{}{}:
-		defer func() { <-r.slots }()
-	case <-ctx.Done():
-		f.updateTrace(func(t *Trace) { t.StopReason = "Other rehearsals took too long." })
-		return
-	}
-	s := rehearsalRun{
-		rehearser: r, rehearsal: f, options: o, steps: steps, key: key, id: newID(), timeout: rehearsalTimeout,
-		releaseWaiting: releaseWaiting, startedAt: time.Now(),
-	}
-	if err := s.run(ctx); err != nil {
-		r.log.Warn("rehearsal", "database", o.Alias, "cause", ops.Redact(errorWithCause(err)))
-	}
 }
 
 func (r *Rehearser) cacheTrace(key string, t Trace) {

@@ -50,7 +50,7 @@ func TestRehearsalTracesLocksOfEachStatement(t *testing.T) {
 	if held := got.Steps[0].Statements[2].Trace.HeldModes["public.orders"]; held != "AccessExclusive" {
 		t.Errorf("held mode = %q, want AccessExclusive", held)
 	}
-	if got.Failure != nil || got.RefusalReason+got.StopReason != "" || got.IsRunning || got.HasRows || len(got.Missing) > 0 || got.Server != "the same server" || got.Took == 0 {
+	if got.Failure != nil || got.RefusalReason+got.StopReason != "" || got.HasRows || len(got.Missing) > 0 || got.Server != "the same server" || got.Took == 0 {
 		t.Errorf("got %+v, want a finished rehearsal without rows on the same server", got)
 	}
 	if left := listScratchDatabases(t, url); len(left) > 0 {
@@ -108,12 +108,9 @@ func TestRehearsalIsRefusedForUnsafeOrUnreachableServers(t *testing.T) {
 		{func(o *Options) { o.SameServerURL = ops.Secret(clustertest.URLForRole(t, url, "weak", "w")) }, `dbbot's role "weak" may not create databases on the rehearsal server. ALTER ROLE "weak" CREATEDB;`},
 		{func(o *Options) { o.SameServerURL = ops.Secret(clustertest.URLForRole(t, url, "keeper", "wrong-pass")) }, `The rehearsal server refused dbbot's password. Set the password of role "keeper" in restore_url`},
 		{func(o *Options) {
-			o.ScratchServerURL = ops.Secret("postgres://nobody@" + clustertest.UnusedAddress(t) + "/none")
+			o.ScratchServerURL = ops.Secret("postgres://nobody:hunter2@" + clustertest.UnusedAddress(t) + "/none")
 		}, "The rehearsal server is unreachable: nothing listens at the address in its URL."},
 		{func(o *Options) { o.ScratchServerURL = "://x" }, "The rehearsal_url of the rehearsal server "},
-		{func(o *Options) {
-			o.URL = ops.Secret("postgres://nobody:hunter2@" + clustertest.UnusedAddress(t) + "/none")
-		}, "orders is unreachable: nothing listens"},
 		{func(o *Options) { o.URL = o.SameServerURL }, "The schema could not be read for the rehearsal. pg_dump says: "},
 	} {
 		o := good

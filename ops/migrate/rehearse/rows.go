@@ -2,9 +2,7 @@ package rehearse
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -39,55 +37,21 @@ type RowSource interface {
 // RehearseOnRows runs the steps in a copy with the rows of the database. It returns when the copy is removed again. current is
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
 func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migrate.Status, steps []lint.ParsedStep) Trace {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(r.lifetime, func() { cancel(errClosing) })()
-	s := rehearsalRun{
-		rehearser: r, rehearsal: &rehearsal{}, options: o, steps: steps, id: newID(),
-		timeout: rowRehearsalTimeout, isOnCopiedRows: true, startedAt: time.Now(),
-	}
-	ctx, cancelAfterTimeout := context.WithTimeout(ctx, s.timeout)
-	defer cancelAfterTimeout()
-	done := make(chan struct{})
-	r.mu.Lock()
-	isClosing := r.lifetime.Err() != nil
-	if !isClosing {
-		r.running.Go(func() { defer close(done); s.runOnRows(ctx, current) })
-	}
-	r.mu.Unlock()
-	if isClosing {
-		return Trace{IsRunning: true, StopReason: closingReason}
-	}
-	<-done
-	return s.rehearsal.copyTrace()
-}
-
-func (r *rehearsalRun) runOnRows(ctx context.Context, current migrate.Status) {
-	defer func() { // A panic must not end the program. The next rehearsal removes the copy.
-		if p := recover(); p != nil {
-			r.rehearser.log.Error("rehearsal on rows: panic", "database", r.options.Alias, "cause", ops.Redact(fmt.Sprint(p)))
-			r.rehearsal.updateTrace(func(t *Trace) { t.StopReason = "dbbot had an internal error. See its log." })
-		}
-	}()
-	err := r.copyRowsAndRun(ctx, current)
-	if err == nil {
-		return
-	}
-	r.rehearser.log.Log(ctx, slog.LevelWarn, "rehearsal on rows", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
-	if ctx.Err() != nil {
-		r.rehearsal.updateTrace(func(t *Trace) {
-			t.RefusalReason, t.StopReason, t.IsRunning = "", r.stopReason(ctx), errors.Is(context.Cause(ctx), errClosing)
-		})
-	}
+	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rowRehearsalTimeout, isOnCopiedRows: true}
+	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.copyRowsAndRun(ctx, current) })
 }
 
 // copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
 func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Status) (err error) {
-	r.real, err = openRealDatabase(ctx, r.options, r.applicationName())
+	live, err := apply.Open(ctx, r.options.readerOptions(r.options.URL, r.options.Setting))
 	if err != nil {
-		return r.recordRefusal(ensureMessage(err, "The schema of the database could not be read.", ""))
+		return r.recordRefusal(err)
 	}
-	defer connect.Close(r.real.Conn)
+	defer live.Close()
+	if r.real, err = readRealDatabase(ctx, live); err != nil {
+		return r.recordRefusal(err)
+	}
+
 	var earlierSteps []lint.ParsedStep
 	copied, err := r.options.Rows.CopyTables(ctx, r.options.Alias, r.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
 		if origin.IsPresent {
@@ -111,15 +75,14 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 		return r.recordRefusal(err)
 	}
 	defer connect.Close(scratch.adminConn)
-	defer func() { connect.Close(r.conn) }()
+	defer r.closeSessions()
 	if err := r.runEarlierSteps(ctx, earlierSteps); err != nil {
 		return r.recordRefusal(err)
 	}
 	r.workload = r.readWorkload(ctx)
 	err = r.runFiles(ctx, scratch)
-	if failure := r.rehearsal.copyTrace().Failure; err == nil && failure != nil {
+	if failure := r.trace.Failure; err == nil && failure != nil {
 		failure.Rows = r.findOffendingRows(ctx, copied.URL, *failure)
-		r.rehearsal.updateTrace(func(t *Trace) { t.Failure = failure })
 	}
 	return err
 }
@@ -134,7 +97,7 @@ func (r *rehearsalRun) findServerForRows(ctx context.Context) (ops.Secret, error
 	}
 	server := scratchServer{connectOptions: options, adminConn: conn}
 	defer connect.Close(server.adminConn)
-	info, err := server.readInfo(ctx, r.real)
+	info, err := server.readInfo(ctx, r.options, r.real)
 	if err == nil && !server.isRealServer {
 		err = server.checkCanRehearseSafely(r.options, r.real, info)
 	}
@@ -165,7 +128,7 @@ func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 		}
 	}()
 	r.scratchServer = &scratchServer{connectOptions: options, adminConn: scratch.adminConn}
-	info, err := r.scratchServer.readInfo(ctx, r.real)
+	info, err := r.scratchServer.readInfo(ctx, r.options, r.real)
 	if err == nil && r.scratchServer.isRealServer {
 		err = &ops.Error{Message: "The copy is on the real server.", Hint: "Set migrations.rehearsal_url to another server."}
 	}
@@ -173,9 +136,8 @@ func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 		return nil, err
 	}
 	scratch.name, r.scratchServer.templateDatabase = info.database, info.database
-	r.rehearsal.updateTrace(func(t *Trace) {
-		t.Server, t.HasRows, t.Version, t.RowsAt = r.scratchServer.describe(), true, r.scratchServer.version, copied.Origin.At
-	})
+	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
+	r.trace.HasRows, r.trace.RowsAt = true, copied.Origin.At
 	r.conn, err = r.openSession(ctx, scratch)
 	if err == nil {
 		err = dropExternalObjects(ctx, r.conn, &r.missing)
@@ -193,9 +155,7 @@ func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedS
 		return err
 	}
 	var trace Trace
-	runner := &fileRunner{
-		lockTracer: tracer, updateTrace: func(change func(*Trace)) { change(&trace) }, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL(),
-	}
+	runner := &fileRunner{lockTracer: tracer, trace: &trace, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL()}
 	if err := runner.runSteps(ctx, steps); err != nil {
 		return err
 	}

@@ -120,15 +120,15 @@ var kindsWithoutObject = []string{"ENCODING", "STDSTRINGS", "SEARCHPATH", "DATAB
 // restoreSchema restores the schema into the scratch database in few round trips. It adds objects that cannot be created
 // there to r.missing, and continues.
 func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) error {
-	// The session of the files must keep its encoding.
 	conn, err := r.openSession(ctx, scratch)
 	if err != nil {
 		return err
 	}
-	defer connect.Close(conn)
+	r.helperConn = conn
 
 	schema, err := waitForDump()
 	if err != nil {
+		r.hasNoDump = true
 		return err
 	}
 	archive, err := dumpfile.Open(bytes.NewReader(schema))
@@ -148,7 +148,7 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 			return err
 		}
 	}
-	return nil
+	return connect.ExecScript(ctx, conn, "RESET ALL", r.settingsSQL())
 }
 
 // restoreEntries sends all entries in one message, and after a refused entry the rest in the next one.
@@ -209,18 +209,15 @@ func (m *missingObjects) addEntry(e *dumpfile.Entry, refusal *pgconn.PgError) {
 	m.addObject(ops.Printable(command, maxCommandRunes) + " (" + reason + ")")
 }
 
-// refreshMaterialisedViews refreshes the materialised views, which cannot be read after a restore without rows. It
+// refreshViewsSQL refreshes the materialised views, which cannot be read after a restore without rows. It
 // makes several rounds, because a view may depend on another one.
-func refreshMaterialisedViews(ctx context.Context, c *pgx.Conn) error {
-	_, err := c.Exec(ctx, `DO $$ DECLARE v oid; BEGIN
-		FOR round IN 1..5 LOOP
-			FOR v IN SELECT oid FROM pg_class WHERE relkind = 'm' AND NOT relispopulated LOOP
-				BEGIN EXECUTE 'REFRESH MATERIALIZED VIEW ' || v::regclass; EXCEPTION WHEN OTHERS THEN END;
-			END LOOP;
-			EXIT WHEN NOT FOUND;
-		END LOOP; END $$`)
-	return err
-}
+const refreshViewsSQL = `DO $$ DECLARE v oid; BEGIN
+	FOR round IN 1..5 LOOP
+		FOR v IN SELECT oid FROM pg_class WHERE relkind = 'm' AND NOT relispopulated LOOP
+			BEGIN EXECUTE 'REFRESH MATERIALIZED VIEW ' || v::regclass; EXCEPTION WHEN OTHERS THEN END;
+		END LOOP;
+		EXIT WHEN NOT FOUND;
+	END LOOP; END $$`
 
 // dropExternalObjects drops what could act outside of the scratch database: event triggers, foreign servers, and
 // functions and extensions that open connections, start programs or write files. It adds them to missing.

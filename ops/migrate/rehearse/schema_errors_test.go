@@ -21,7 +21,7 @@ func TestRehearsalFindsSchemaErrorsThatLintCannotPredict(t *testing.T) {
 		t.Fatal(err)
 	}
 	var trace Trace
-	p := &fileRunner{lockTracer: w, updateTrace: func(change func(*Trace)) { change(&trace) }}
+	p := &fileRunner{lockTracer: w, trace: &trace}
 	for _, text := range h.files {
 		name, sql, _ := strings.Cut(text, "\n")
 		trace = Trace{}

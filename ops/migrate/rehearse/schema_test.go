@@ -1,7 +1,6 @@
 package rehearse
 
 import (
-	"context"
 	"slices"
 	"testing"
 
@@ -27,7 +26,7 @@ func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 		CREATE TABLE side.fresh (id bigserial PRIMARY KEY, up bigint REFERENCES old); CREATE INDEX ON side.fresh (up);
 		DO $$ BEGIN EXECUTE 'CREATE OR REPLACE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS ''BEGIN RETURN OLD; END'''; END $$`
 	o, r := sameServerOptions(t, url), newTestRehearser(t)
-	got := r.Rehearse(context.Background(), o, parseSteps(sql))
+	got := rehearseSteps(t, r, o, parseSteps(sql))
 	if got.Failure != nil || got.RefusalReason != "" || len(got.Missing) != 1 || got.Missing[0] != "the extension pg_stat_statements" {
 		t.Fatalf("got %+v %+v, want success with only pg_stat_statements missing", got, got.Failure)
 	}
@@ -58,7 +57,7 @@ func TestConstraintOfDomainIsListedOnlyIfDomainStays(t *testing.T) {
 		"CREATE DOMAIN cents AS int CHECK (VALUE >= 0)": {Added, "domain", "cents"},
 		"ALTER DOMAIN stars DROP CONSTRAINT low":        {Removed, "constraint", "stars.low"},
 	} {
-		if got := r.Rehearse(t.Context(), o, parseSteps(sql)).Changes; !slices.Equal(got, []Change{want}) {
+		if got := rehearseSteps(t, r, o, parseSteps(sql)).Changes; !slices.Equal(got, []Change{want}) {
 			t.Errorf("%s: got %v, want only %v", sql, got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
@@ -49,12 +50,8 @@ func (s *scratchDatabase) lockAndCreate(ctx context.Context, o Options, realLoca
 	if err != nil {
 		return err
 	}
-	var now time.Time
-	if err := s.adminConn.QueryRow(ctx, "SELECT now()").Scan(&now); err != nil {
-		return err
-	}
 	name := connect.QuoteIdent(s.name)
-	_, err = s.adminConn.Exec(ctx, "COMMENT ON DATABASE "+name+" IS "+ops.QuoteLiteral(databaseComment(o, now))+
+	_, err = s.adminConn.Exec(ctx, "COMMENT ON DATABASE "+name+" IS "+ops.QuoteLiteral(databaseComment(o, time.Now()))+
 		"; REVOKE ALL ON DATABASE "+name+" FROM PUBLIC", pgx.QueryExecModeSimpleProtocol)
 	return err
 }
@@ -106,16 +103,17 @@ const (
 	maxCommandRunes = 60
 )
 
-// realServerOptions returns the options for a read-only session in the real database.
+// realServerOptions returns the options for a session of the role that runs the migrations.
 func (o Options) realServerOptions(application string) connect.Options {
 	return connect.Options{
 		URL: o.URL, DisplayName: o.Alias, URLSetting: cmp.Or(o.Setting, "migrate_url"), Application: application,
-		DedicatedSession: true, CancelTimeout: cancelTimeout,
-		Settings: map[string]string{
-			"default_transaction_read_only": "on", "lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(readTimeout),
-			"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
-		},
+		CancelTimeout: cancelTimeout,
 	}
+}
+
+// readerOptions returns the options for reading the real database or a copy of it.
+func (o Options) readerOptions(url ops.Secret, setting string) apply.Options {
+	return apply.Options{Alias: o.Alias, URL: url, Setting: setting, Tool: o.Tool, Table: o.Table}
 }
 
 // scratchServerOptions returns the options for a session that creates and drops scratch databases.

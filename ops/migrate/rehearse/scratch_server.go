@@ -5,18 +5,20 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// realDatabase is a read-only session in the database for which dbbot rehearses, and what dbbot has read about that
-// database.
+// realDatabase reads the database for which dbbot rehearses, and has what dbbot has read about it.
 type realDatabase struct {
-	*pgx.Conn
+	connect.Reader
 	database       string
 	version        int
 	role           string
@@ -30,41 +32,26 @@ type realDatabase struct {
 	exemptRoles    []string // row security never applies to them
 }
 
-func openRealDatabase(ctx context.Context, o Options, application string) (*realDatabase, error) {
-	c, err := connect.Open(ctx, o.realServerOptions(application))
-	if err != nil {
-		return nil, err
+const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = current_user),
+	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
+	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text
+	FROM pg_database WHERE datname = current_database()`
+
+// readRealDatabase needs one round trip. It returns an *ops.Error.
+func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, error) {
+	server, path := live.Server(), live.SearchPath()
+	r := &realDatabase{
+		Reader: live.Reader(), database: server.Database, version: server.Version, role: server.Role,
+		searchPath: path.Setting, currentSchemas: strings.Join(ops.Map(path.Schemas, connect.QuoteIdent), ", "),
 	}
-	r := &realDatabase{Conn: c}
-	var schemas []string
-	const searchPathSQL = "SELECT pg_catalog.current_schemas(false)::pg_catalog.text[], pg_catalog.current_setting('search_path')"
+	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
+
 	var batch pgx.Batch
-	batch.Queue(searchPathSQL).QueryRow(func(row pgx.Row) error { return row.Scan(&schemas, &r.searchPath) })
-	// With the role's own path, dbbot could run functions that others have created there, as the owner of everything.
-	batch.Queue("SET search_path = pg_catalog")
-	err = r.SendBatch(ctx, &batch).Close()
-	if err == nil {
-		err = r.QueryRow(ctx, `SELECT current_database()::text, current_setting('server_version_num')::int, current_user::text,
-			(SELECT `+canActBeyondSQL+` FROM pg_roles me WHERE rolname = current_user), current_setting('TimeZone'),
-			coalesce((SELECT string_agg(quote_ident(s), ', ') FROM unnest($1::text[]) s), '""'),
-			pg_encoding_to_char(encoding), datcollate::text, datctype::text
-			FROM pg_database WHERE datname = current_database()`, schemas).Scan(&r.database, &r.version, &r.role,
-			&r.canActBeyond, &r.timeZone, &r.currentSchemas, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype)
-	}
-	if err == nil {
-		r.schema, err = readSchemaAndClearSearchPath(ctx, c)
-	}
-	if err == nil {
-		r.rightsCommands, err = readStrings(ctx, c, rightsSQL, r.role)
-	}
-	if err == nil {
-		r.exemptRoles, err = readStrings(ctx, c, "SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls")
-	}
-	if err != nil {
-		connect.Close(c)
-		return nil, err
-	}
-	return r, nil
+	batch.Queue(realDatabaseSQL).
+		QueryRow(connect.ScanInto(&r.canActBeyond, &r.exemptRoles, &r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype))
+	r.schema = queueSchemaRead(&batch)
+	queueStrings(&batch, &r.rightsCommands, rightsSQL, r.role)
+	return r, ensureMessage(r.SendBatch(ctx, &batch).Close(), "The schema of the database could not be read.", "")
 }
 
 type scratchServer struct {
@@ -83,8 +70,15 @@ const maxCopiedBytes = 1 << 30
 // database. It returns an *ops.Error.
 func openScratchServer(ctx context.Context, o Options, r *realDatabase, application string) (*scratchServer, error) {
 	p := &scratchServer{connectOptions: o.scratchServerOptions(application)}
+	options := p.connectOptions
+	if options.URL == o.URL {
+		options.SecondSession = r.Conn
+	} else if err := o.realServerOptions(application).RequireDedicatedSession(ctx, r.Conn); err != nil { // pg_dump needs one
+		return nil, err
+	}
+
 	var err error
-	p.adminConn, err = connect.Open(ctx, p.connectOptions)
+	p.adminConn, err = connect.Open(ctx, options)
 	if err != nil {
 		return nil, err
 	}
@@ -104,12 +98,13 @@ type serverInfo struct {
 }
 
 // readInfo reads the properties of the server, and whether it is the real one.
-func (s *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info serverInfo, err error) {
+func (s *scratchServer) readInfo(ctx context.Context, o Options, r *realDatabase) (info serverInfo, err error) {
 	err = s.adminConn.QueryRow(ctx, `SELECT rolcreatedb OR rolsuper, `+canActBeyondSQL+`,
 		pg_is_in_recovery(), current_setting('server_version_num')::int, current_database()::text, pg_database_size(current_database())
 		FROM pg_roles me WHERE rolname = current_user`,
 	).Scan(&info.canCreateDatabases, &info.canActBeyond, &info.isReplica, &s.version, &info.database, &info.bytes)
-	if err == nil {
+	s.isRealServer = s.connectOptions.URL == o.URL
+	if err == nil && !s.isRealServer {
 		s.isRealServer, err = r.isSameServer(ctx, s.adminConn)
 	}
 	if err != nil {
@@ -120,7 +115,7 @@ func (s *scratchServer) readInfo(ctx context.Context, r *realDatabase) (info ser
 
 // checkSafetyAndChooseTemplate checks that rehearsals are safe on the server, and decides whether its database can be copied.
 func (s *scratchServer) checkSafetyAndChooseTemplate(ctx context.Context, o Options, r *realDatabase) error {
-	info, err := s.readInfo(ctx, r)
+	info, err := s.readInfo(ctx, o, r)
 	if err == nil {
 		err = s.checkCanRehearseSafely(o, r, info)
 	}
@@ -175,12 +170,11 @@ func (r *realDatabase) isSameServer(ctx context.Context, other *pgx.Conn) (bool,
 	var random [8]byte
 	rand.Read(random[:])                                              // never fails (crypto/rand, Go 1.24)
 	key := int64(binary.LittleEndian.Uint64(random[:]) & (1<<63 - 1)) // not negative
-	if _, err := r.Exec(ctx, "SELECT pg_advisory_lock($1)", key); err != nil {
+	if err := connect.ExecScript(ctx, r.Conn, "BEGIN", fmt.Sprintf("SELECT pg_catalog.pg_advisory_xact_lock(%d::pg_catalog.int8)", key)); err != nil {
 		return false, err
 	}
 	isSame, err := isLockHeld(ctx, other, key)
-	_, unlockErr := r.Exec(ctx, "SELECT pg_advisory_unlock($1)", key)
-	return isSame, errors.Join(err, unlockErr)
+	return isSame, errors.Join(err, connect.ExecScript(ctx, r.Conn, "COMMIT"))
 }
 
 // isLockHeld reports whether any session of the server holds an advisory lock with this key, in any database.

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/compare"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
 	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // watchedRelation is a relation of the scratch database, as it was when the watcher last read it.
@@ -79,21 +80,25 @@ type relationState struct {
 }
 
 // resetLocksAndScanCounts forgets the locks of the previous transaction, and reads how often each relation was scanned. PostgreSQL
-// continues these counters in the next transaction if the session has not published them yet.
-func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context) error {
+// continues these counters in the next transaction if the session has not published them yet. firstSQL runs before that, in
+// the same round trip.
+func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...string) error {
 	for _, r := range l.relations {
-		r.lockModes, r.scans = nil, 0
+		r.lockModes = nil
 	}
-	rows, _ := l.conn.Query(ctx, "SELECT relid, seq_scan FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan > 0")
-	var oid uint32
-	var scans int64
-	_, err := pgx.ForEachRow(rows, []any{&oid, &scans}, func() error {
-		if r := l.relations[oid]; r != nil {
-			r.scans = scans
+
+	var batch pgx.Batch
+	for _, sql := range firstSQL {
+		batch.Queue(sql)
+	}
+	batch.Queue("SELECT relid, seq_scan FROM pg_catalog.pg_stat_xact_user_tables WHERE seq_scan > 0").Query(func(rows pgx.Rows) error {
+		scansByOID, err := connect.CollectMap[uint32, int64](rows)
+		for oid, r := range l.relations {
+			r.scans = scansByOID[oid]
 		}
-		return nil
+		return err
 	})
-	return err
+	return l.conn.SendBatch(ctx, &batch).Close()
 }
 
 // traceLastStatement returns what the last successful statement has locked, rewritten and scanned. Call it before the
@@ -185,11 +190,17 @@ type schemaObject struct{ kind, name, parent string }
 
 type schemaChecksums map[schemaObject]string
 
-func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (schemaChecksums, error) {
-	// With an empty search path, PostgreSQL writes all names with their schema.
-	var batch pgx.Batch
-	batch.Queue("SET search_path = ''")
+const clearSearchPathSQL = "SET search_path = ''"
 
+func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (schemaChecksums, error) {
+	var batch pgx.Batch
+	batch.Queue(clearSearchPathSQL)
+	objects := queueSchemaRead(&batch)
+	return objects, c.SendBatch(ctx, &batch).Close()
+}
+
+// queueSchemaRead needs a search path without the application's schemas, so that PostgreSQL writes all names with their schema.
+func queueSchemaRead(batch *pgx.Batch) schemaChecksums {
 	objects := schemaChecksums{}
 	batch.Queue(schemaSQL + `SELECT kind, name, belongs, md5(string_agg(definition, ' ' ORDER BY definition))
 		FROM things GROUP BY 1, 2, 3`).Query(func(rows pgx.Rows) error {
@@ -198,7 +209,7 @@ func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (schemaCheck
 		_, err := pgx.ForEachRow(rows, []any{&object.kind, &object.name, &object.parent, &sum}, func() error { objects[object] = sum; return nil })
 		return err
 	})
-	return objects, c.SendBatch(ctx, &batch).Close()
+	return objects
 }
 
 func (s schemaChecksums) fingerprint(omittedExtensions []string) string {
@@ -280,14 +291,15 @@ func subtractSchema(a, b schemaChecksums) schemaChecksums {
 	return difference
 }
 
-// Trace is what a rehearsal has found out so far.
+// Trace is what a rehearsal has found out.
 type Trace struct {
 	Steps   []Step   // those that have begun, in the order of the plan
 	Failure *Failure // the statement that ended the rehearsal; nil if none failed
 	// If the trace is incomplete, one of these says why. The reasons are sentences.
 	RefusalReason string // nothing was rehearsed
-	IsRunning     bool   // ask again in a moment
 	StopReason    string // it was interrupted, or the files need something that the copy lacks
+
+	WasInterrupted bool // dbbot is stopping, so another process must repeat the rehearsal
 
 	Server           string                   // of the scratch database: "the server of orders", "the server of rehearsal_url"
 	HasRows          bool                     // the scratch database had rows: those of rehearsal_url or, for RehearseOnRows, those of RowsAt
@@ -349,15 +361,15 @@ func (t *Trace) StatementAt(stepIndex, statementIndex int) (_ Statement, isTrace
 	return s, s.Traced
 }
 
-// clone returns a copy that the running rehearsal does not change.
+// clone returns a copy in which the usage of the live statements can change.
 func (t *Trace) clone() Trace {
 	c := *t
-	c.Steps, c.Missing = slices.Clone(t.Steps), slices.Clone(t.Missing)
 	if t.Comparison != nil {
 		c.Comparison = new(*t.Comparison)
 	}
-	for i := range c.Steps {
-		c.Steps[i].Statements = slices.Clone(c.Steps[i].Statements)
-	}
 	return c
+}
+
+func (t *Trace) allStepsPassed() bool {
+	return t.Failure == nil && !slices.ContainsFunc(t.Steps, func(s Step) bool { return s.RefusalReason != "" })
 }

@@ -67,7 +67,7 @@ func (r *rehearsalRun) startWorkload(ctx context.Context, scratch *scratchDataba
 		for _, w := range started {
 			waits[w.table] = max(waits[w.table], w.longest-w.usual)
 		}
-		r.rehearsal.updateTrace(func(t *Trace) { t.MeasuredWaits, t.UnmeasuredReason = waits, reason })
+		r.trace.MeasuredWaits, r.trace.UnmeasuredReason = waits, reason
 	}
 }
 

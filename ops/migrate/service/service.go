@@ -15,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/rehearse"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -68,31 +67,15 @@ func (s Service) ConnectionOptions(database string, r approval.Request) apply.Op
 }
 
 func (s Service) ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error) {
-	c, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
-	if err != nil {
-		return apply.Server{}, migrate.History{}, err
-	}
-	defer c.Close()
-	history, err := c.ReadHistory(ctx)
-	return c.Server(), history, err
-}
-
-func (s Service) ReadDrift(ctx context.Context, database string) (migrate.Drift, error) {
-	c, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
-	if err != nil {
-		return migrate.Drift{}, err
-	}
-	defer c.Close()
-	return c.ReadDrift(ctx)
+	session := s.NewSession(database)
+	defer session.Close()
+	return session.ReadHistory(ctx)
 }
 
 func (s Service) RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error) {
-	c, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
-	if err != nil {
-		return apply.Server{}, err
-	}
-	defer c.Close()
-	return c.Server(), c.RunReadOnly(ctx, read)
+	session := s.NewSession(database)
+	defer session.Close()
+	return session.RunReadOnly(ctx, read)
 }
 
 // ConnectToCopy connects to a copy of a database. Without a host, the copy has the given name and is on the same server.
@@ -131,22 +114,6 @@ func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now
 	}
 	defer connect.Close(conn)
 	return tablerows.DropExpiredUndoTables(ctx, conn, now)
-}
-
-// ReadFacts reads the size and use of tables, and asks PostgreSQL how many rows the steps would change.
-func (s Service) ReadFacts(ctx context.Context, database string, tableNames []string, steps []lint.ParsedStep) (schema.Facts, error) {
-	c, err := apply.Open(ctx, s.ConnectionOptions(database, approval.Request{}))
-	if err != nil {
-		return schema.Facts{}, err
-	}
-	defer c.Close()
-	if err := c.CheckCanMigrate(ctx); err != nil {
-		return schema.Facts{}, err
-	}
-	if err := c.CheckCanRecordPrisma8(ctx, steps); err != nil {
-		return schema.Facts{}, err
-	}
-	return c.ReadPlanFacts(ctx, tableNames, steps)
 }
 
 // RunSteps runs the steps of an approved plan, under the locks of dbbot and of the migration tool.
@@ -205,11 +172,6 @@ func (s Service) InspectOrphanedRun(ctx context.Context, database string, r appr
 }
 
 func (s Service) CanRehearse(database string) bool { return s.databases[database].Rehearsal != nil }
-
-// Rehearse returns an incomplete trace shortly before ctx ends.
-func (s Service) Rehearse(ctx context.Context, database string, steps []lint.ParsedStep) rehearse.Trace {
-	return s.rehearser.Rehearse(ctx, *s.databases[database].Rehearsal, steps)
-}
 
 func (s Service) CanRehearseOnRows(database string) bool {
 	return s.CanRehearse(database) && s.databases[database].Rehearsal.Rows != nil

@@ -41,6 +41,8 @@ type Options struct {
 	Password         ops.Secret        // replaces the URL's password
 	Settings         map[string]string // in addition to the URL's; those that the server does not know have no effect
 	DedicatedSession bool              // refuse a pooler: it would lose locks, snapshots and settings
+	SecondSession    *pgx.Conn         // an idle session with the same URL, which saves the check for a pooler a login; may be nil
+	IsForReader      bool              // only a Reader uses the session, so Open sets nothing in it
 	CancelTimeout    time.Duration     // how long a cancelled statement may take to end before the driver closes the connection
 	PinnedEndpoint   Endpoint          // connect to this one of several servers to which the URL may lead
 	EndpointRecorder *EndpointRecorder // records to which server the session connects; may be nil
@@ -55,7 +57,7 @@ func Open(ctx context.Context, o Options) (*pgx.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := Dial(ctx, config, o.DedicatedSession)
+	conn, err := o.dial(ctx, config)
 	if err != nil {
 		return nil, o.ExplainError(err)
 	}

@@ -3,9 +3,7 @@ package connect
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"sync"
 	"time"
@@ -31,6 +29,11 @@ const (
 // session is in a transaction. A pooler with little to do gives both clients the same connection. A pid that differs from the pid at login
 // proves nothing: Neon and Supabase invent one for dedicated sessions too.
 func IsDedicatedSession(ctx context.Context, conn *pgx.Conn) (bool, error) {
+	return isDedicatedSession(ctx, conn, nil)
+}
+
+// isDedicatedSession opens the second session if other is nil.
+func isDedicatedSession(ctx context.Context, conn, other *pgx.Conn) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, dedicatedCheckTimeout)
 	defer cancel()
 	var backend uint32
@@ -45,14 +48,16 @@ func IsDedicatedSession(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	if isTCP && hasSamePID && clientAddress == fmt.Sprint(local.AddrPort().Addr().Unmap(), " ", local.Port) {
 		return true, nil
 	}
-	other, err := openSecondSession(ctx, conn.Config())
-	if err != nil && hasSamePID {
-		return true, nil // the server has no connection left for a second session; there is most likely no pooler
+	if other == nil {
+		other, err = openSecondSession(ctx, conn.Config())
+		if err != nil && hasSamePID {
+			return true, nil // the server has no connection left for a second session; there is most likely no pooler
+		}
+		if err != nil {
+			return false, err
+		}
+		defer Close(other)
 	}
-	if err != nil {
-		return false, err
-	}
-	defer Close(other)
 	mark := rand.Text()
 	err = runWithSessionTimeout(ctx, func(ctx context.Context) error {
 		_, err := other.Exec(ctx, "SELECT pg_catalog.set_config('dbbot.mark', $1, false)", mark)
@@ -76,11 +81,8 @@ func IsDedicatedSession(ctx context.Context, conn *pgx.Conn) (bool, error) {
 	return true, nil
 }
 
-// dedicatedRouteCache has the routes with dedicated sessions. One check takes a dozen round trips, and a plan opens several sessions.
-type dedicatedRouteCache struct {
-	mu         sync.Mutex
-	validUntil map[serverRoute]time.Time
-}
+// dedicatedRoutes has the time at which each serverRoute last had a dedicated session. One check takes a dozen round trips.
+var dedicatedRoutes sync.Map
 
 // serverRoute has everything by which a service may choose the server. At Neon, the pooler and the database have the same address. Only the
 // host name, or an endpoint among the options, tells them apart.
@@ -95,31 +97,41 @@ func routeOf(conn *pgx.Conn) serverRoute {
 	return serverRoute{conn.PgConn().Conn().RemoteAddr().String(), hosts, config.RuntimeParams["options"], config.User, config.Database}
 }
 
-var dedicatedRoutes = dedicatedRouteCache{validUntil: map[serverRoute]time.Time{}}
+const (
+	// dedicatedRouteTTL is how long dbbot relies on the result of a check.
+	dedicatedRouteTTL = time.Minute
+	// readerRouteTTL is longer, because a pooler does a Reader no harm. That check only warns people early.
+	readerRouteTTL = 24 * time.Hour
+)
 
-// dedicatedRouteTTL is how long dbbot relies on the result of a check.
-const dedicatedRouteTTL = time.Minute
+// RequireDedicatedSession checks an open session as Open does. It returns an *ops.Error.
+func (o Options) RequireDedicatedSession(ctx context.Context, conn *pgx.Conn) error {
+	if err := o.requireDedicatedSession(ctx, conn); err != nil {
+		return o.ExplainError(err)
+	}
+	return nil
+}
 
 // requireDedicatedSession returns ErrPooled if the client does not keep its session.
-func (d *dedicatedRouteCache) requireDedicatedSession(ctx context.Context, conn *pgx.Conn) error {
-	route := routeOf(conn)
-	d.mu.Lock()
-	maps.DeleteFunc(d.validUntil, func(_ serverRoute, end time.Time) bool { return time.Now().After(end) })
-	_, isCached := d.validUntil[route]
-	d.mu.Unlock()
-	if isCached {
+func (o Options) requireDedicatedSession(ctx context.Context, conn *pgx.Conn) error {
+	route, ttl := routeOf(conn), dedicatedRouteTTL
+	if o.IsForReader {
+		ttl = readerRouteTTL
+	}
+	if checkedAt, isKnown := dedicatedRoutes.Load(route); isKnown && time.Since(checkedAt.(time.Time)) < ttl {
 		return nil
 	}
-	isDedicated, err := IsDedicatedSession(ctx, conn)
-	if err == nil && !isDedicated {
-		err = ErrPooled
+
+	isDedicated, err := isDedicatedSession(ctx, conn, o.SecondSession)
+	switch {
+	case err != nil:
+		return err
+	case !isDedicated:
+		dedicatedRoutes.Delete(route)
+		return ErrPooled
 	}
-	if err == nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.validUntil[route] = time.Now().Add(dedicatedRouteTTL)
-	}
-	return err
+	dedicatedRoutes.Store(route, time.Now())
+	return nil
 }
 
 func openSecondSession(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
@@ -132,28 +144,25 @@ func openSecondSession(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, 
 
 // otherSessionKeepsMark reports whether other still has its mark, and conn does not, while conn is in a transaction.
 func otherSessionKeepsMark(ctx context.Context, conn, other *pgx.Conn, mark string) (bool, error) {
-	tx, err := conn.Begin(ctx)
+	const readMarkSQL = "SELECT coalesce(pg_catalog.current_setting('dbbot.mark', true), '')"
+	results, err := conn.PgConn().Exec(ctx, "BEGIN; "+readMarkSQL).ReadAll()
 	if SQLState(err) != "" {
 		return false, nil // a pooler that gives each statement another session allows no transactions
 	}
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = tx.Rollback(ctx) }() // has no effect after Commit
-	const readMarkSQL = "SELECT coalesce(pg_catalog.current_setting('dbbot.mark', true), '')"
-	var ownMark, otherMark string
-	if err := tx.QueryRow(ctx, readMarkSQL, pgx.QueryExecModeExec).Scan(&ownMark); err != nil {
-		return false, err
+	if string(results[1].Rows[0][0]) == mark { // another client gets this session next
+		return false, ExecScript(ctx, conn, "SELECT pg_catalog.set_config('dbbot.mark', '', false)", "COMMIT")
 	}
-	if ownMark == mark {
-		_, err := tx.Exec(ctx, "SELECT pg_catalog.set_config('dbbot.mark', '', false)") // another client gets this session next
-		return false, errors.Join(err, tx.Commit(ctx))
-	}
+
+	var otherMark string
 	err = runWithSessionTimeout(ctx, func(ctx context.Context) error { return other.QueryRow(ctx, readMarkSQL).Scan(&otherMark) })
+	commitErr := ExecScript(ctx, conn, "COMMIT")
 	if err != nil && (!pgconn.Timeout(err) || ctx.Err() != nil) {
 		return false, err
 	}
-	return err == nil && otherMark == mark, tx.Commit(ctx)
+	return err == nil && otherMark == mark, commitErr
 }
 
 func runWithSessionTimeout(ctx context.Context, run func(context.Context) error) error {

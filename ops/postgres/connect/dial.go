@@ -22,6 +22,10 @@ import (
 // the proxies of managed services pass on, and sets them again afterwards, because some proxies do not. If mustBeDedicated is set, Dial
 // returns ErrPooled for a pooler that gives each transaction another session. Other errors are the driver's; Options.ExplainError explains them.
 func Dial(ctx context.Context, config *pgx.ConnConfig, mustBeDedicated bool) (*pgx.Conn, error) {
+	return Options{DedicatedSession: mustBeDedicated}.dial(ctx, config)
+}
+
+func (o Options) dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
 	config = config.Copy()
 	settings := map[string]string{}
 	for name, value := range config.RuntimeParams {
@@ -36,17 +40,18 @@ func Dial(ctx context.Context, config *pgx.ConnConfig, mustBeDedicated bool) (*p
 		config.RuntimeParams["options"] = strings.TrimSpace(withoutSettings.RuntimeParams["options"] + " " + formatOptions(settings))
 	}
 	conn, err := pgx.ConnectConfig(ctx, config)
-	if len(settings) > 0 && isRefusedSetting(err) { // a pooler refuses them, or the server does not know all of them
+	areRefused := len(settings) > 0 && isRefusedSetting(err)
+	if areRefused { // a pooler refuses them, or the server does not know all of them
 		conn, err = pgx.ConnectConfig(ctx, withoutSettings)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if mustBeDedicated { // check before applying settings, because a pooled session takes them to other clients
-		err = dedicatedRoutes.requireDedicatedSession(ctx, conn)
+	if o.DedicatedSession { // check before applying settings, because a pooled session takes them to other clients
+		err = o.requireDedicatedSession(ctx, conn)
 	}
-	if err == nil {
-		err = applySettings(ctx, conn, settings)
+	if err == nil && (!o.IsForReader || areRefused) { // for a Reader, this only finds the setting that the server refuses
+		err = o.applySettings(ctx, conn, settings)
 	}
 	if err != nil {
 		Close(conn)

@@ -21,7 +21,7 @@ func (o Options) ApplySettings(ctx context.Context, conn *pgx.Conn) error {
 	}
 	settings := maps.Clone(address.Settings)
 	maps.Copy(settings, o.Settings)
-	if err := applySettings(ctx, conn, settings); err != nil {
+	if err := o.applySettings(ctx, conn, settings); err != nil {
 		return o.ExplainError(err)
 	}
 	return nil
@@ -36,7 +36,7 @@ type settingError struct {
 func (s *settingError) Error() string { return "setting " + s.name + ": " + s.cause.Error() }
 func (s *settingError) Unwrap() error { return s.cause }
 
-func applySettings(ctx context.Context, conn *pgx.Conn, settings map[string]string) error {
+func (o Options) applySettings(ctx context.Context, conn *pgx.Conn, settings map[string]string) error {
 	if len(settings) == 0 {
 		return nil
 	}
@@ -44,8 +44,8 @@ func applySettings(ctx context.Context, conn *pgx.Conn, settings map[string]stri
 	var batch pgx.Batch
 	for _, name := range names {
 		isExtensionSetting := strings.Contains(name, ".")
-		batch.Queue(`SELECT pg_catalog.set_config($1, $2, false) WHERE $3 OR pg_catalog.current_setting($1, true) IS NOT NULL`,
-			name, settings[name], isExtensionSetting)
+		batch.Queue(`SELECT pg_catalog.set_config($1, $2, $4) WHERE $3 OR pg_catalog.current_setting($1, true) IS NOT NULL`,
+			name, settings[name], isExtensionSetting, o.IsForReader)
 	}
 	results := conn.SendBatch(ctx, &batch)
 	defer results.Close()

@@ -1,0 +1,108 @@
+package service
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// Session reads one database for one plan, and logs in at its first read. It is not safe for concurrent use. Its errors
+// are *ops.Error, and wrap ops.ErrUnavailable if another attempt may succeed.
+type Session interface {
+	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
+	ReadHistory(ctx context.Context) (apply.Server, migrate.History, error)
+	// ReadDrift finds the changes of the schema outside of migrations.
+	ReadDrift(ctx context.Context) (migrate.Drift, error)
+	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
+	// steps would write.
+	ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error)
+	// RunReadOnly calls read in a read-only transaction.
+	RunReadOnly(ctx context.Context, read tablerows.TxFunc) (apply.Server, error)
+	// Rehearse runs the steps in a copy of the schema, and returns when they have ended. A rehearsal must be configured.
+	Rehearse(ctx context.Context, steps []lint.ParsedStep) rehearse.Trace
+	Close()
+}
+
+func (s Service) NewSession(database string) Session { return &session{service: s, database: database} }
+
+type session struct {
+	service  Service
+	database string
+	conn     *apply.Conn // nil before the first read
+}
+
+// use logs in again if the server has closed the session, which is idle during a rehearsal or a slow fetch.
+func (s *session) use(ctx context.Context, read func(*apply.Conn) error) error {
+	if s.conn != nil {
+		if err := read(s.conn); err == nil || !s.conn.IsClosed() || ctx.Err() != nil {
+			return err
+		}
+	}
+
+	conn, err := apply.Open(ctx, s.service.ConnectionOptions(s.database, approval.Request{}))
+	if err != nil {
+		return err
+	}
+	s.conn = conn
+	return read(conn)
+}
+
+func (s *session) Close() {
+	if s.conn != nil {
+		s.conn.Close()
+	}
+}
+
+func (s *session) ReadHistory(ctx context.Context) (server apply.Server, history migrate.History, err error) {
+	err = s.use(ctx, func(c *apply.Conn) (err error) {
+		server = c.Server()
+		history, err = c.ReadHistory(ctx)
+		return err
+	})
+	return server, history, err
+}
+
+func (s *session) ReadDrift(ctx context.Context) (drift migrate.Drift, err error) {
+	err = s.use(ctx, func(c *apply.Conn) (err error) {
+		drift, err = c.ReadDrift(ctx)
+		return err
+	})
+	return drift, err
+}
+
+func (s *session) RunReadOnly(ctx context.Context, read tablerows.TxFunc) (server apply.Server, err error) {
+	err = s.use(ctx, func(c *apply.Conn) error {
+		server = c.Server()
+		return c.RunReadOnly(ctx, read)
+	})
+	return server, err
+}
+
+func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (facts schema.Facts, err error) {
+	err = s.use(ctx, func(c *apply.Conn) error {
+		err := c.CheckCanMigrate(ctx)
+		if err == nil {
+			err = c.CheckCanRecordPrisma8(ctx, steps)
+		}
+		if err == nil {
+			facts, err = c.ReadPlanFacts(ctx, names, steps)
+		}
+		return err
+	})
+	return facts, err
+}
+
+func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep) rehearse.Trace {
+	err := s.use(ctx, func(c *apply.Conn) error { return c.BeginUseSample(ctx) }) // it goes on during the rehearsal
+	if s.conn == nil || s.conn.IsClosed() {
+		return rehearse.Trace{RefusalReason: ops.ErrorMessageWithHint(err, "The database did not answer.")}
+	}
+	return s.service.rehearser.Rehearse(ctx, *s.service.databases[s.database].Rehearsal, s.conn, steps)
+}
