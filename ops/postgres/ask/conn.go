@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// DefaultAnswerTimeout is how long a server may be silent before it counts as down. No cold start takes that long.
-	DefaultAnswerTimeout = 15 * time.Second
+	// DefaultAnswerTimeout is how long a server may be silent before it counts as down.
+	DefaultAnswerTimeout = connect.LoginTimeout
 	// idleConnTimeout is how long dbbot keeps an unused connection to a database that its service suspends when idle.
 	idleConnTimeout = 10 * time.Second
 	// closeTimeout limits how long a connection may take to close.

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// connectTimeout limits one attempt to connect. A suspended database needs a few seconds to wake up.
-	connectTimeout = 10 * time.Second
+	// LoginTimeout limits one attempt to connect. No cold start of a suspended database takes that long.
+	LoginTimeout = 15 * time.Second
 	// closeTimeout limits how long Close waits for the server.
 	closeTimeout = time.Second
 )
@@ -86,7 +86,7 @@ func (o Options) DriverConfig() (*pgx.ConnConfig, error) {
 		}
 	}
 
-	config.ConnectTimeout, config.OnNotice = connectTimeout, o.OnNotice
+	config.ConnectTimeout, config.OnNotice = LoginTimeout, o.OnNotice
 
 	if o.KeepAlive.Enable {
 		config.DialFunc = (&net.Dialer{KeepAliveConfig: o.KeepAlive}).DialContext
