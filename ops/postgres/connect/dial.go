@@ -49,6 +49,11 @@ func (o Options) dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, e
 	}
 	if o.DedicatedSession { // check before applying settings, because a pooled session takes them to other clients
 		err = o.requireDedicatedSession(ctx, conn)
+
+		// Supabase's pooler renames sessions, but dbbot finds those of a crashed run by their name.
+		if name := config.RuntimeParams["application_name"]; conn.PgConn().ParameterStatus("application_name") != name {
+			settings["application_name"] = name
+		}
 	}
 	if err == nil && (!o.IsForReader || areRefused) { // for a Reader, this only finds the setting that the server refuses
 		err = o.applySettings(ctx, conn, settings)
