@@ -150,7 +150,7 @@ func formatReason(err error) string {
 	return ""
 }
 
-// offendingRowsTimeout limits each query about the rows because of which a statement failed.
+// offendingRowsTimeout limits each query about the rows because of which a statement failed, but not the login.
 const offendingRowsTimeout = time.Second
 
 // findOffendingRowsSQL returns the query that finds the rows because of which a statement failed. It returns "" if the
@@ -169,13 +169,14 @@ func (c *Conn) findOffendingRowsSQL(ctx context.Context, code string, s script.S
 
 // mayHaveRows reports whether a query finds a row. If a table is too large to tell in time, it returns true.
 func (c *Conn) mayHaveRows(ctx context.Context, query string) (exists bool) {
-	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
-	defer cancel()
 	conn, err := c.openSecondSession(ctx)
 	if err != nil {
 		return false
 	}
 	defer connect.Close(conn)
+
+	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
+	defer cancel()
 	err = conn.QueryRow(ctx, "SELECT EXISTS ("+query+")").Scan(&exists)
 	hasTimedOut := err != nil && ctx.Err() != nil
 	return exists || hasTimedOut
@@ -184,13 +185,14 @@ func (c *Conn) mayHaveRows(ctx context.Context, query string) (exists bool) {
 // readPrimaryKey returns the columns of a table's primary key, or nil if they cannot be read. It uses a second session,
 // because the first one may still be inside the failed transaction.
 func (c *Conn) readPrimaryKey(ctx context.Context, table string) (columns []string) {
-	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
-	defer cancel()
 	conn, err := c.openSecondSession(ctx)
 	if err != nil {
 		return nil
 	}
 	defer connect.Close(conn)
+
+	ctx, cancel := context.WithTimeout(ctx, offendingRowsTimeout)
+	defer cancel()
 	rows, _ := conn.Query(ctx, `SELECT a.attname
 		FROM pg_catalog.pg_index i, unnest(i.indkey) WITH ORDINALITY k(column_number, place), pg_catalog.pg_attribute a
 		WHERE i.indrelid = pg_catalog.to_regclass($1) AND i.indisprimary AND a.attrelid = i.indrelid AND a.attnum = k.column_number

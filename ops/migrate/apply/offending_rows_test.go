@@ -3,7 +3,11 @@ package apply
 import (
 	"testing"
 
+	"github.com/jackc/pgerrcode"
+
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -41,5 +45,21 @@ func TestConstraintFailureIncludesQueryForOffendingRows(t *testing.T) {
 	gone := `ALTER TABLE orders ADD note text; ALTER TABLE orders ALTER note SET NOT NULL` // the query would name the column, but the rollback has removed it
 	if report, err := runMigrations(t, url, 1, writeFolder(t, migrate.GolangMigrate, fileContents{"1_a.up.sql": gone}), planAllUp); err == nil || report.Failure.OffendingRowsSQL != "" {
 		t.Errorf("got %v with query %s, want an error without a query", err, report.Failure.OffendingRowsSQL)
+	}
+}
+
+func TestFailureOnDistantServerIncludesQueryForOffendingRows(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE orders AS SELECT NULL::int AS total")
+	network := clustertest.NewNetwork(t, url, 0)
+	c := openConn(t, network.URL, migrate.GolangMigrate, 1)
+
+	network.SetRoundTripTime(offendingRowsTimeout / 3) // a login needs more than three
+	statement := script.Parse([]byte("ALTER TABLE orders ALTER total SET NOT NULL")).Statements[0]
+	got := c.findOffendingRowsSQL(t.Context(), pgerrcode.NotNullViolation, statement)
+	if want := "SELECT * FROM orders WHERE total IS NULL;"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
