@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 )
 
 // FakeRehearser enables rehearsals. FakeMigrator has the trace of the one on the schema.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/access"
-	"github.com/dbbot/dbbot/ops/migrate/compare"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
-	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/review/access"
+	"github.com/dbbot/dbbot/ops/migrate/review/compare"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 )
 
 // planDefer lists the last pending migrations that only drop and rename. It returns an error if there are none.

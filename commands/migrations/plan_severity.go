@@ -2,7 +2,7 @@ package migrations
 
 import (
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/lint"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 )
 
 func (m migrationPreview) isSevere() bool {

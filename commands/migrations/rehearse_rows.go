@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/compare"
-	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/review/compare"
+	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 )
 
 // CanRehearseOnRows reports whether the change of a request can be tried on a copy of the rows before somebody approves it.

@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/rehearse"
+	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 )
 
 // fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/lint/breaking"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 

@@ -1,0 +1,61 @@
+package lint
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+)
+
+// factsWithoutCountedRows has the table small with this number of rows. Each count that the file needs finds no row.
+func factsWithoutCountedRows(rows int64, sql string) schema.Facts {
+	facts := sampleFacts()
+	small := facts.Tables["public.small"]
+	small.Rows = rows
+	for i, c := range small.Columns {
+		small.Columns[i].TypeKey = c.ResolveTypeKey()
+	}
+	facts.Tables["public.small"] = small
+
+	facts.CountedRows = map[string]int64{}
+	for _, query := range ListFactQueries([]ParsedStep{parseStep(sql)}, facts).RowCounts {
+		facts.CountedRows[query] = 0
+	}
+	return facts
+}
+
+func TestUpdateThatMatchesAllRowsLosesDataUnlessTableIsTiny(t *testing.T) {
+	for _, sql := range []string{
+		"UPDATE small SET note = 'new' WHERE note = 'old'",
+		"UPDATE small SET total = 0 WHERE id IN (1, 2, 3)",
+		"UPDATE small SET note = lower(note) WHERE note <> lower(note)",
+	} {
+		for rows, want := range map[int64]bool{3: false, 99: false, 100: true, 50_000: true} {
+			findings := checkFiles(factsWithoutCountedRows(rows, sql), sql)
+			if got := slices.ContainsFunc(findings, func(f Finding) bool { return f.LosesData }); got != want {
+				t.Errorf("%s, %d rows: loses data = %t, want %t", sql, rows, got, want)
+			}
+		}
+	}
+}
+
+func TestUncheckedWorkIsWarningUnlessTableIsSmall(t *testing.T) {
+	for sql, rule := range map[string]string{
+		"INSERT INTO small (id) SELECT id FROM customers; CREATE UNIQUE INDEX ON small (note)":     "rows-in-the-way",
+		"DO $$ BEGIN FOR i IN 1..9 LOOP UPDATE small SET total = i WHERE id = i; END LOOP; END $$": "unseen-code",
+		"DO $$ BEGIN WHILE random() < 0.5 LOOP INSERT INTO small DEFAULT VALUES; END LOOP; END $$": "unseen-code",
+	} {
+		for rows, want := range map[int64]Level{3: Note, 50_000: Warning} {
+			if got := WorstUnallowedLevel(findingsOfRule(rule, checkFiles(factsWithoutCountedRows(rows, sql), sql))); got != want {
+				t.Errorf("%s, %d rows: got %q, want %q", sql, rows, got, want)
+			}
+		}
+	}
+}
+
+func TestDeleteThatMatchesAllRowsOfTinyTableIsSevere(t *testing.T) {
+	const sql = "DELETE FROM small WHERE note = 'old'"
+	if got := WorstUnallowedLevel(checkFiles(factsWithoutCountedRows(3, sql), sql)); got != Severe {
+		t.Errorf("got %q, want %q", got, Severe)
+	}
+}

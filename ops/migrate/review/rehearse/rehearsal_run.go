@@ -1,0 +1,371 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review/compare"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+type rehearsalRun struct {
+	rehearser      *Rehearser
+	options        Options
+	steps          []lint.ParsedStep
+	trace          Trace
+	id             string
+	startedAt      time.Time
+	timeout        time.Duration
+	isOnCopiedRows bool // see RehearseOnRows
+
+	real          *realDatabase
+	workload      compare.Workload
+	scratchServer *scratchServer
+	conn          *pgx.Conn // to the scratch database; the files run here
+	helperConn    *pgx.Conn // restores and examines the scratch database, because that leaves settings in a session
+	missing       missingObjects
+	usesOtherRole bool // the files run as another role than in the real database
+	hasRealRights bool // all objects have the owners and privileges of the real database
+	hasSameSchema bool // the schema equals the real one, except for missing extensions
+	hasNoDump     bool // pg_dump has failed, or was stopped
+	isBranch      bool // a provider has copied the database as it is now, with its roles and privileges
+
+	tablesWithTriggers []string // only read if some tables lack their rows
+}
+
+func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }
+
+// findOrRehearse uses a stored trace if there is one.
+func (r *rehearsalRun) findOrRehearse(ctx context.Context, live *apply.Conn) (err error) {
+	if r.real, err = readRealDatabase(ctx, live); err != nil {
+		return r.recordRefusal(err)
+	}
+	r.workload = r.readWorkload(ctx)
+
+	key := fmt.Sprintln(r.options.Alias, hashSteps(r.steps), r.real.schema.fingerprint(nil), r.hashApplication())
+	releaseKey, err := r.rehearser.claimKey(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer releaseKey()
+
+	var isCached bool
+	if r.trace, isCached = r.rehearser.findCachedTrace(key); isCached {
+		if r.trace.Comparison != nil {
+			r.trace.Comparison.Statements.UpdateUsage(r.workload)
+		}
+		return nil
+	}
+
+	select {
+	case r.rehearser.slots <- struct{}{}:
+		defer func() { <-r.rehearser.slots }()
+	case <-ctx.Done():
+		r.trace.RefusalReason = "Other rehearsals took too long."
+		return nil
+	}
+	if err = r.rehearseOnSchema(ctx); err == nil {
+		r.rehearser.cacheTrace(key, r.trace.clone())
+	}
+	return err
+}
+
+func (r *rehearsalRun) rehearseOnSchema(ctx context.Context) (err error) {
+	r.scratchServer, err = openScratchServer(ctx, r.options, r.real, r.applicationName())
+	if err != nil {
+		return r.recordRefusal(err)
+	}
+	r.rehearser.removeOrphanedDatabases(ctx, r.options, r.scratchServer.adminConn)
+	scratch := &scratchDatabase{
+		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
+	}
+	defer r.rehearser.running.Go(func() {
+		r.closeSessions()
+		if err := scratch.dropWithRetries(ctx); err != nil {
+			r.rehearser.log.Warn("rehearsal: a scratch database stays behind", "name", scratch.name, "cause", ops.Redact(err.Error()))
+		}
+	})
+
+	if err := r.createAndFillScratchDatabase(ctx, scratch); err != nil {
+		return r.recordRefusal(ensureMessage(err, "The scratch database could not be created.", "See dbbot's log."))
+	}
+	return r.runFiles(ctx, scratch)
+}
+
+func (r *rehearsalRun) closeSessions() {
+	for _, conn := range []*pgx.Conn{r.conn, r.helperConn} {
+		if conn != nil {
+			connect.Close(conn)
+		}
+	}
+}
+
+// recordRefusal writes into the trace why the rehearsal ended before its first statement.
+func (r *rehearsalRun) recordRefusal(err error) error {
+	r.trace.RefusalReason = ops.ErrorMessageWithHint(err, "It could not be prepared. See dbbot's log.")
+	return err
+}
+
+// createAndFillScratchDatabase creates the scratch database, as a copy with rows if possible, otherwise with the real schema.
+func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch *scratchDatabase) error {
+	if !r.scratchServer.isRealServer {
+		if err := r.createMissingRoles(ctx, scratch.adminConn); err != nil {
+			return err
+		}
+	}
+
+	// pg_dump needs most of the round trips, so it runs while the database is created.
+	dumpCtx, cancelDump := context.WithCancel(ctx)
+	var dumping sync.WaitGroup
+	defer func() { cancelDump(); dumping.Wait() }()
+	dump := sync.OnceValues(func() ([]byte, error) { return dumpSchema(dumpCtx, r.options, r.real, r.applicationName()) })
+	if r.scratchServer.templateDatabase == "" {
+		dumping.Go(func() { _, _ = dump() }) // the second call returns the result
+	}
+
+	err := scratch.lockAndCreate(ctx, r.options, r.real.locale, r.scratchServer.templateDatabase)
+	isCopyRefused := connect.SQLState(err) == pgerrcode.ObjectInUse || connect.SQLState(err) == pgerrcode.InsufficientPrivilege
+	if r.scratchServer.templateDatabase != "" && isCopyRefused {
+		r.scratchServer.templateDatabase = ""
+		r.scratchServer.noRowsReason = templateInUse
+		err = scratch.lockAndCreate(ctx, r.options, r.real.locale, "")
+	}
+	if err != nil {
+		return err
+	}
+	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
+	r.trace.HasRows = r.scratchServer.templateDatabase != ""
+	r.switchToRealRoleIfPossible(ctx, scratch)
+	r.conn, err = r.openSession(ctx, scratch)
+	if err != nil {
+		return err
+	}
+	if r.scratchServer.templateDatabase != "" {
+		return nil // The copy has the schema already.
+	}
+	return r.restoreSchema(ctx, scratch, dump)
+}
+
+// runFiles runs the files in the filled database, and completes the trace.
+func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) error {
+	before, err := r.completeCopy(ctx)
+	if err != nil {
+		return r.recordRefusal(err)
+	}
+
+	finishComparison := r.beginComparison(ctx, scratch)
+	tracer, err := newLockTracer(ctx, r.conn, r.scratchServer.templateDatabase != "")
+	if err != nil {
+		return r.recordRefusal(err)
+	}
+	runner := &fileRunner{lockTracer: tracer, trace: &r.trace, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL()}
+
+	ctx, cancelRun := context.WithCancelCause(ctx)
+	stopWatching := r.cancelIfTooLarge(ctx, cancelRun, scratch)
+	defer stopWatching()
+
+	stopWorkload := r.startWorkload(ctx, scratch)
+	err = runner.runSteps(ctx, r.steps)
+	stopWorkload()
+	stopWatching()
+	if err == nil && r.trace.allStepsPassed() {
+		if err = r.recordSchemaChanges(ctx, before); err == nil {
+			finishComparison()
+		}
+	}
+
+	r.findNeededTables(ctx)
+	r.trace.Took = time.Since(r.startedAt)
+	if err != nil {
+		r.trace.StopReason = r.stopReason(ctx)
+		return err
+	}
+	r.judgeResult(&r.trace, tracer.listUsedRelations())
+	return nil
+}
+
+// completeCopy makes the scratch database as similar to the real one as is safe, and records the remaining differences.
+// It returns the schema before the files.
+func (r *rehearsalRun) completeCopy(ctx context.Context) (schemaChecksums, error) {
+	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
+		return nil, fmt.Errorf("what reaches beyond the scratch database: %w", err)
+	}
+
+	var names, roles []string
+	var batch pgx.Batch
+	batch.Queue(refreshViewsSQL)
+	batch.Queue(clearSearchPathSQL)
+	before := queueSchemaRead(&batch)
+	queueStrings(&batch, &names, namesSQL)
+	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
+	err := r.conn.SendBatch(ctx, &batch).Close()
+	if err != nil {
+		return nil, fmt.Errorf("materialised views and the schema: %w", err)
+	}
+	r.hasSameSchema = before.fingerprint(r.missing.extensions) == r.real.schema.fingerprint(r.missing.extensions)
+
+	if !r.isBranch {
+		err = r.copyOwnersAndPrivileges(ctx)
+	}
+	if err == nil {
+		err = r.findMissingNames(ctx, names, roles)
+	}
+	if err == nil && len(r.missing.emptyTables) > 0 {
+		r.tablesWithTriggers, err = readStrings(ctx, r.conn, tablesWithTriggersSQL)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("owners, privileges and missing objects: %w", err)
+	}
+
+	r.trace.Missing = r.missing.describe()
+	r.trace.IsOnRealServer = r.scratchServer.isRealServer
+	r.trace.HadRealRights = r.isBranch || r.scratchServer.isRealServer && r.hasRealRights && !r.usesOtherRole
+	if r.scratchServer.noRowsReason != "" {
+		r.trace.Missing = append(r.trace.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
+	}
+	return before, nil
+}
+
+// judgeResult says how certain a failure is. It withdraws a result that depends on something that the copy lacks.
+func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
+	if t.Failure == nil {
+		t.StopReason = explainUsedEmptyTables(r.missing.emptyTables, usedRelations)
+		return
+	}
+
+	conditions := r.collectConditions(t)
+	t.Failure.judgeCertainty(conditions)
+	if cause := t.Failure.findCauseInCopy(conditions); cause != "" {
+		file := ops.PrintableName(r.steps[t.Failure.Step].Step.Migration.Name)
+		t.StopReason = fmt.Sprintf("%s PostgreSQL stopped %s there: %s.", cause, file, strings.TrimSuffix(t.Failure.Message, "."))
+		t.Failure = nil
+	}
+}
+
+func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before schemaChecksums) error {
+	after, err := readSchemaAndClearSearchPath(ctx, r.conn)
+	if err == nil {
+		r.trace.Changes = compareSchemas(before, after)
+	}
+	return err
+}
+
+// maxWrittenBytes limits the size of what a rehearsal may write, because a migration can generate any number of rows.
+const maxWrittenBytes = 1 << 30
+
+var errWroteTooMuch = errors.New("it wrote more than a rehearsal may")
+
+// cancelIfTooLarge cancels the run if the scratch database has grown by more than maxWrittenBytes. Copied tables may be written twice: once
+// for a new version of each row, and once for its indexes. cancelIfTooLarge checks the size in the background until the caller calls stop.
+func (r *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.CancelCauseFunc, scratch *scratchDatabase) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		initialBytes := int64(-1)
+		for {
+			var bytes int64
+			err := scratch.adminConn.QueryRow(ctx, "SELECT pg_database_size($1)", scratch.name).Scan(&bytes)
+			if err != nil {
+				return
+			}
+			if initialBytes < 0 {
+				initialBytes = bytes
+			}
+			limit := r.rehearser.maxWrittenBytes
+			if r.isOnCopiedRows {
+				limit = max(limit, 2*initialBytes)
+			}
+			if bytes-initialBytes > limit {
+				cancelRun(errWroteTooMuch)
+				return
+			}
+			if !ops.Sleep(ctx, r.rehearser.sizeCheckInterval) {
+				return
+			}
+		}
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
+func (r *rehearsalRun) stopReason(ctx context.Context) string {
+	switch {
+	case errors.Is(context.Cause(ctx), errClosing):
+		return closingReason
+	case errors.Is(context.Cause(ctx), errWroteTooMuch) && r.isOnCopiedRows:
+		return "It wrote more than twice the size of the tables."
+	case errors.Is(context.Cause(ctx), errWroteTooMuch):
+		return "It wrote more than 1 GB."
+	case ctx.Err() != nil && r.hasNoDump:
+		return fmt.Sprintf("pg_dump could not read the schema in %.0f seconds. Install a newer pg_dump, or run dbbot nearer to the database.",
+			r.timeout.Seconds())
+	case ctx.Err() != nil:
+		return fmt.Sprintf("It took longer than %.0f seconds.", r.timeout.Seconds())
+	}
+	return "The rehearsal server stopped it."
+}
+
+func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
+	return failureConditions{
+		sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
+		hasRows:     t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
+		hasRealRights: t.HadRealRights, mayFireTrigger: mayFireTrigger(r.steps, r.tablesWithTriggers),
+		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
+	}
+}
+
+// sessionSettings returns the settings of the session in which the files run.
+func (r *rehearsalRun) sessionSettings() map[string]string {
+	searchPath := r.real.currentSchemas
+	if r.scratchServer.isRealServer && !r.usesOtherRole {
+		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
+	}
+	return map[string]string{
+		"search_path": searchPath, "TimeZone": r.real.timeZone, "standard_conforming_strings": "on", "synchronous_commit": "off",
+		"lock_timeout": milliseconds(lockTimeout), "statement_timeout": milliseconds(r.timeout),
+		"idle_in_transaction_session_timeout": milliseconds(idleTimeout),
+		"client_connection_check_interval":    "1000",
+	}
+}
+
+// settingsSQL repeats the settings of the session. It limits temporary files if the role is a superuser. Others may not set this limit.
+func (r *rehearsalRun) settingsSQL() string {
+	maxTempBytes := int64(maxWrittenBytes)
+	if r.isOnCopiedRows { // building an index sorts the whole table
+		maxTempBytes = maxCopiedTableBytes
+	}
+	return connect.SessionSettingsSQL(r.sessionSettings()) + fmt.Sprintf("; SELECT pg_catalog.set_config('temp_file_limit', '%dkB', false) "+
+		"FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", maxTempBytes>>10)
+}
+
+func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
+	options := withDatabase(r.scratchServer.connectOptions, scratch.name)
+	options.Settings = r.sessionSettings()
+	c, err := connect.Open(ctx, options)
+	// The database has just been created, so only a pooler can say that it does not exist.
+	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
+		return nil, &ops.Error{
+			Message: "The connection to the rehearsal server goes through a pooler that does not accept scratch databases.",
+			Hint:    "Set " + options.URLSetting + " to PostgreSQL's own address, or add * = host=… to PgBouncer's [databases].", Cause: err,
+		}
+	}
+	return c, err
+}
+
+// describe says for people where the scratch database is.
+func (s *scratchServer) describe() string {
+	if s.isRealServer {
+		return "the same server"
+	}
+	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
+}
