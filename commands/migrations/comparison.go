@@ -23,7 +23,7 @@ const (
 
 // comparisonSections say what the rehearsal has shown to change for the application. They warn and never refuse.
 func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
-	report := m.rehearsal.Comparison
+	report := m.Rehearsal.Comparison
 	if report == nil {
 		return []*answer.Section{m.notTriedSection()}
 	}
@@ -57,12 +57,12 @@ func furtherEffectsSection(effects []effect) *answer.Section {
 
 // notTriedSection says what the rehearsal has not tried although the migrations affect it. It is nil if there is nothing.
 func (m migrationPreview) notTriedSection() *answer.Section {
-	trace := m.rehearsal
-	reason := cmp.Or(m.distrustReason, trace.StopReason, trace.UncomparedReason)
-	changesPolicies := slices.ContainsFunc(m.findings, withEffect(access.ChangedPolicy))
+	trace := m.Rehearsal
+	reason := cmp.Or(m.Unchecked.DistrustReason, trace.StopReason, trace.UncomparedReason)
+	changesPolicies := slices.ContainsFunc(m.Findings, withEffect(access.ChangedPolicy))
 	skipped := slices.IndexFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
 	switch {
-	case m.hasStartedRehearsal && trace.RefusalReason != "":
+	case trace.RefusalReason != "":
 		reason = trace.RefusalReason
 	case reason == "" && skipped >= 0 && skipped < len(m.steps):
 		reason = answer.ShortName(m.steps[skipped].Step.Migration.Name) + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
@@ -137,7 +137,7 @@ func (m migrationPreview) effectSections() []*answer.Section {
 // describeEffect returns nil if there is no such warning. The details of each file have all of them.
 func (m migrationPreview) describeEffect(isOfSection func(lint.Finding) bool, section answer.Section) *answer.Section {
 	group := effectGroup{section: section}
-	for _, f := range m.findings {
+	for _, f := range m.Findings {
 		if !isOfSection(f) || f.Level == lint.Note || isAllowed(f) {
 			continue
 		}

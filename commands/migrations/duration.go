@@ -35,10 +35,10 @@ func (m migrationPreview) describeDuration(f lint.Finding) string {
 }
 
 func (m migrationPreview) describeMeasuredDuration(f lint.Finding) string {
-	if !hasDuration(f) || !m.rehearsal.HasRows {
+	if !hasDuration(f) || !m.Rehearsal.HasRows {
 		return ""
 	}
-	if s, isTraced := m.rehearsal.StatementAt(f.Step, f.Statement); isTraced {
+	if s, isTraced := m.Rehearsal.StatementAt(f.Step, f.Statement); isTraced {
 		return " It took " + ops.FormatMilliseconds(s.Took) + " on a copy of the rows."
 	}
 	return ""
@@ -46,10 +46,10 @@ func (m migrationPreview) describeMeasuredDuration(f lint.Finding) string {
 
 // estimateIfUnmeasured returns zero for a statement that a rehearsal has run on rows.
 func (m migrationPreview) estimateIfUnmeasured(step, statement int) lint.Estimate {
-	if _, isTraced := m.rehearsal.StatementAt(step, statement); isTraced && m.rehearsal.HasRows {
+	if _, isTraced := m.Rehearsal.StatementAt(step, statement); isTraced && m.Rehearsal.HasRows {
 		return lint.Estimate{}
 	}
-	return m.workByStep[step][statement].Estimate
+	return m.WorkByStep[step][statement].Estimate
 }
 
 // maxBlockedTables limits the lines of blockedTablesParagraph. The details have all locks.
@@ -71,7 +71,7 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	for step, s := range m.steps {
 		for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
 			end := s.Script.AtomicGroupEnd(first)
-			warnings := ops.Filter(m.stepFindings(step), func(f lint.Finding) bool {
+			warnings := ops.Filter(m.StepFindings(step), func(f lint.Finding) bool {
 				return f.Statement >= first && f.Statement < end && (hasDuration(f) || f.Rule == "lock-held") && f.Level != lint.Note && !isAllowed(f)
 			})
 			tables := m.listBlockedTables(step, first, end)
@@ -98,7 +98,7 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 func (m migrationPreview) listBlockedTables(step, first, end int) (tables []blockedTable) {
 	for i := first; i < end; i++ {
 		statement := m.steps[step].Script.Statements[i]
-		for _, lock := range m.workByStep[step][i].Locks {
+		for _, lock := range m.WorkByStep[step][i].Locks {
 			n := slices.IndexFunc(tables, func(t blockedTable) bool { return t.lock.Relation == lock.Relation })
 			if n >= 0 {
 				tables[n].lock.Mode = locking.StrongerMode(tables[n].lock.Mode, lock.Mode)
@@ -127,7 +127,7 @@ func (m migrationPreview) describePosition(step int, statement script.Statement)
 
 // timeStatement returns the measured or estimated time of a statement. The size of a table says nothing about a query.
 func (m migrationPreview) timeStatement(step, index int) (_ time.Duration, isKnown bool) {
-	if s, isTraced := m.rehearsal.StatementAt(step, index); isTraced && m.rehearsal.HasRows {
+	if s, isTraced := m.Rehearsal.StatementAt(step, index); isTraced && m.Rehearsal.HasRows {
 		return s.Took, true
 	}
 
@@ -135,9 +135,9 @@ func (m migrationPreview) timeStatement(step, index int) (_ time.Duration, isKno
 		insertsValues := s.Node.GetInsertStmt() != nil && !sqltree.InsertsFromSelect(s.Node.GetInsertStmt())
 		return sqltree.UsesPlanner(s.Node) && !insertsValues || s.Node.GetRefreshMatViewStmt() != nil || schema.RunsUnknownCode(s)
 	})
-	work := m.workByStep[step][index]
+	work := m.WorkByStep[step][index]
 	readsUnknownTable := slices.ContainsFunc(work.Locks, func(l locking.Lock) bool {
-		_, hasSize := m.facts.Tables[l.Relation]
+		_, hasSize := m.Facts.Tables[l.Relation]
 		return (l.Scan || l.Rewrite) && !l.New && !hasSize && work.Estimate.Duration == 0
 	})
 	return work.Estimate.Duration, !runsQuery && !readsUnknownTable

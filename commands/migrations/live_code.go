@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 )
 
@@ -22,13 +21,10 @@ func (d DatabaseMigrations) planDefer() ([]migrate.Migration, error) {
 // liveCodeWarningSection warns if live code may use something that the steps drop or rename. If the new code does not need these steps, it
 // has a button that defers them until after the release. It returns nil if all live code already knows these migrations.
 func (m migrationPreview) liveCodeWarningSection() *answer.Section {
-	up := ops.Filter(m.steps, func(s apply.PreparedStep) bool { return !s.Step.Down })
-	breaks, _ := breaking.FindChanges(ops.Map(up, func(s apply.PreparedStep) breaking.AppliedFile {
-		return breaking.AppliedFile{Name: s.Step.Migration.Name, SQL: s.Step.File().SQL}
-	}))
+	breaks := m.FindBreakingChanges()
 	var migrations, usedObjects, omittedColumns []string
 	for _, b := range breaks {
-		if report := m.rehearsal.Comparison; report != nil && report.StillWorks(b.Table, b.Name) {
+		if report := m.Rehearsal.Comparison; report != nil && report.StillWorks(b.Table, b.Name) {
 			continue
 		}
 		switch b.Kind {

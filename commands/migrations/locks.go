@@ -26,7 +26,7 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 			continue
 		}
 		blocking := 0
-		for _, lock := range m.workByStep[step][i].Locks {
+		for _, lock := range m.WorkByStep[step][i].Locks {
 			effect := describeLockEffect(lock)
 			if effect == "" {
 				continue
@@ -82,7 +82,7 @@ func describeLockEffect(l locking.Lock) string {
 }
 
 func (m migrationPreview) tableSizeAndUseInBrackets(key string) string {
-	t, known := m.facts.Tables[key]
+	t, known := m.Facts.Tables[key]
 	if !known {
 		return ""
 	}
@@ -103,12 +103,12 @@ func describeTableUse(t schema.Table) string {
 
 // lockHolderWarning names the session for which the run will have to wait, and the command that ends this session.
 func (m migrationPreview) lockHolderWarning() string {
-	i := slices.IndexFunc(m.findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
+	i := slices.IndexFunc(m.Findings, func(f lint.Finding) bool { return f.Holder != nil && f.AllowReason == "" })
 	if i < 0 {
 		return ""
 	}
 
-	f := m.findings[i]
+	f := m.Findings[i]
 	warning := strings.TrimSuffix(f.Message, ".") + ". The run will wait for it and may fail."
 	if f.Holder.PID != 0 {
 		warning += fmt.Sprintf(" To end it: /db terminate %d %s.", f.Holder.PID, command.QuoteArg(m.Target.Database))
@@ -121,7 +121,7 @@ func (m migrationPreview) lockHolderWarning() string {
 // asker may press.
 func (m migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []answer.Button) {
 	offered := map[int]bool{}
-	for _, f := range m.findings {
+	for _, f := range m.Findings {
 		h := f.Holder
 		if h == nil || h.PID == 0 || offered[h.PID] || len(offered) == databases.MaxEndableSessions {
 			continue
@@ -140,11 +140,11 @@ func (m migrationPreview) endLockHolderButtons(asker command.Asker) (buttons []a
 
 // wholeFileTraceLines shows the locks of a file that could only be traced as a whole, and why a file was not rehearsed.
 func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
-	if step >= len(m.rehearsal.Steps) {
+	if step >= len(m.Rehearsal.Steps) {
 		return nil
 	}
 
-	trace := m.rehearsal.Steps[step]
+	trace := m.Rehearsal.Steps[step]
 	var lines []answer.Text
 	if trace.RefusalReason != "" {
 		lines = append(lines, answer.PlainText("Not rehearsed: "+trace.RefusalReason))

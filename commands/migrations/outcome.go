@@ -347,7 +347,7 @@ func describeResumption(s apply.PreparedStep) string {
 // CONCURRENTLY. dbbot removes them first, because their names are still taken.
 func (m migrationPreview) halfBuiltIndexes(s apply.PreparedStep) []string {
 	var broken []string // only of the tables that the steps name, if their facts could be read
-	for _, table := range m.facts.Tables {
+	for _, table := range m.Facts.Tables {
 		for _, index := range table.Indexes {
 			if !index.Valid {
 				broken = append(broken, index.Name)

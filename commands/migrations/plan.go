@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"golang.org/x/sync/singleflight"
@@ -12,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 )
 
 // PlanCommand shows what migrate up would do, without creating a request.
@@ -93,7 +92,33 @@ func (t Tools) previewAndRehearseMigration(
 		return a, err
 	}
 	a.steps = apply.ParseSteps(steps)
-	for i, s := range a.steps {
+	if err := a.checkStepsCanRun(); err != nil {
+		return a, err
+	}
+	a.drift, a.driftErr = session.ReadDrift(ctx)
+
+	request := review.Request{
+		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals != nil && t.Rehearsals.CanRehearse(a.Target.Database),
+		IsReaderOnly: wanted.skipsRehearsal, DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
+	}
+	ops.RunParallel(
+		func() { a.Result, err = review.Run(ctx, request) },
+		func() { a.backup = t.readBackupRequirement(ctx, a.Target, risk) },
+		func() { a.releases = t.readLiveReleases(ctx, a.Target) },
+		func() { a.otherDatabases = t.readOtherDatabases(ctx, a.DatabaseMigrations) })
+	if err != nil {
+		return a, err
+	}
+
+	if len(a.DataLossFindings()) > 0 {
+		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
+	}
+	a.liveCode = a.liveCodeWarningSection()
+	return a, nil
+}
+
+func (m migrationPreview) checkStepsCanRun() error {
+	for i, s := range m.steps {
 		if s.Script.RefusalReason == "" {
 			continue
 		}
@@ -101,32 +126,12 @@ func (t Tools) previewAndRehearseMigration(
 		if s.Step.Down {
 			runnable = 0 // the hint recommends migrate up
 		}
-		return a, &ops.Error{
+		return &ops.Error{
 			Message: ops.Printable(s.Step.File().Path, answer.MaxNameRunes) + " cannot be run. " + s.Script.RefusalReason,
-			Hint:    a.unrunnableFileHint(runnable),
+			Hint:    m.unrunnableFileHint(runnable),
 		}
 	}
-	a.drift, a.driftErr = session.ReadDrift(ctx)
-
-	other := a // the rehearsal may use all fields of a, so the other reads fill a copy
-	ops.RunParallel(
-		func() { err = a.rehearseAndReadFacts(ctx, t, session, wanted) },
-		func() { other.backup = t.readBackupRequirement(ctx, wanted.target, risk) },
-		func() { other.releases = t.readLiveReleases(ctx, other.Target) },
-		func() { other.otherDatabases = t.readOtherDatabases(ctx, other.DatabaseMigrations) })
-	a.backup, a.releases, a.otherDatabases = other.backup, other.releases, other.otherDatabases
-	if err != nil {
-		if errors.Is(err, ops.ErrUnavailable) || errors.Is(err, apply.ErrDenied) {
-			return a, err
-		}
-		a.factsError = answer.ErrorText(err)
-	}
-	a.findings, a.workByStep = lint.CheckAndEstimate(a.tracedSteps, a.facts)
-	if len(a.dataLossFindings()) > 0 {
-		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
-	}
-	a.liveCode = a.liveCodeWarningSection()
-	return a, nil
+	return nil
 }
 
 func parseUp(v command.Values) (wantedSteps, ops.Target, error) {

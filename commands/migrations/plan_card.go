@@ -37,7 +37,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	addReadableSQL(short, m.joinRedactedSQL())
 
-	if short.Severity == ops.OK && !slices.ContainsFunc(m.findings, isAllowed) {
+	if short.Severity == ops.OK && !slices.ContainsFunc(m.Findings, isAllowed) {
 		short.AddParagraph(ops.OK, answer.PlainText(answer.JoinNonEmpty(" ", "dbbot found no data loss and no long locks.", m.describeRehearsal())))
 	}
 	short.AddSections(evidence...)
@@ -86,7 +86,7 @@ func (m migrationPreview) judgeDataLoss() (severity ops.Severity, headline strin
 	if m.severity() == ops.Critical {
 		severity = ops.Critical
 	}
-	if lint.WorstUnallowedLevel(m.dataLossFindings()) == lint.Severe {
+	if lint.WorstUnallowedLevel(m.DataLossFindings()) == lint.Severe {
 		headline = "Data will be lost."
 	}
 	return severity, headline
@@ -94,7 +94,7 @@ func (m migrationPreview) judgeDataLoss() (severity ops.Severity, headline strin
 
 func (m migrationPreview) dataLossParagraph() *answer.Section {
 	severity, headline := m.judgeDataLoss()
-	losses := ops.Map(m.dataLossFindings(), m.describeLoss)
+	losses := ops.Map(m.DataLossFindings(), m.describeLoss)
 	losses = answer.TruncateLines(maxShownLosses, losses, moreInDetails)
 	if len(losses) > 0 {
 		losses[0] = answer.Textf("%v %v", answer.StrongSpan(headline), losses[0])
@@ -105,10 +105,10 @@ func (m migrationPreview) dataLossParagraph() *answer.Section {
 
 // describeLoss adds how many rows a statement without a condition changes, and how to keep the values of a renamed column.
 func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
-	_, hasSize := m.facts.Tables[f.Table]
+	_, hasSize := m.Facts.Tables[f.Table]
 	switch {
 	case f.Rule == "change-without-where" && hasSize:
-		return answer.Textf("%s (%s).", strings.TrimSuffix(f.Message, "."), m.facts.TableWithPartitions(f.Table).Size())
+		return answer.Textf("%s (%s).", strings.TrimSuffix(f.Message, "."), m.Facts.TableWithPartitions(f.Table).Size())
 	case f.Rule == "drop-column" && f.SaferSQL != "":
 		return answer.Textf("%s %s To rename it, write: %v", f.Message, f.Why, answer.LiteralSpan(ops.Printable(f.SaferSQL, maxSQLRunes)))
 	}
@@ -135,7 +135,7 @@ func (m migrationPreview) riskParagraphs(level lint.Level) (paragraphs []*answer
 
 func (m migrationPreview) describeLockHolders() []answer.Text {
 	var messages []string
-	for _, f := range m.findings {
+	for _, f := range m.Findings {
 		if f.Holder != nil && !isAllowed(f) && !slices.Contains(messages, f.Message) {
 			messages = append(messages, f.Message)
 		}
@@ -149,18 +149,18 @@ func (m migrationPreview) describeLockHolders() []answer.Text {
 // describeUncheckedParts says what the linter could not check, and what Prisma warns of if the linter does not.
 func (m migrationPreview) describeUncheckedParts() []answer.Text {
 	var sentences []string
-	if m.factsError != "" {
-		sentences = append(sentences, "dbbot could not check the tables: "+m.factsError)
+	if m.Unchecked.FactsErr != nil {
+		sentences = append(sentences, "dbbot could not check the tables: "+answer.ErrorText(m.Unchecked.FactsErr))
 	}
 
 	for i, s := range m.steps {
 		if s.Script.ParseError != "" {
 			sentences = append(sentences, "dbbot cannot read "+answer.ShortName(s.Step.Migration.Name)+", so treat it as risky: "+s.Script.ParseError)
 		}
-		if severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(i))}) >= ops.Warning {
+		if severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.StepFindings(i))}) >= ops.Warning {
 			continue
 		}
-		for _, warning := range m.uncheckedPrismaWarnings(i) {
+		for _, warning := range m.UncheckedPrismaWarnings(i) {
 			sentences = append(sentences, "Prisma warns: "+ops.Printable(warning, maxSQLRunes))
 		}
 	}
@@ -185,7 +185,7 @@ func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
 		lines = append(lines, m.describeHalfBuiltIndexes(s)...)
 	}
 
-	for _, f := range ops.Filter(m.findings, isAllowed) {
+	for _, f := range ops.Filter(m.Findings, isAllowed) {
 		reason := answer.InCurlyQuotes(ops.Printable(f.AllowReason, maxSQLRunes))
 		lines = append(lines, answer.Textf("%s The file allows this: %s", f.Message, reason))
 	}
@@ -195,10 +195,10 @@ func (m migrationPreview) describeUnusualSteps() (lines []answer.Text) {
 // describeRehearsal returns "" unless all statements succeeded in a rehearsal.
 func (m migrationPreview) describeRehearsal() string {
 	switch {
-	case !m.hasPassedRehearsal():
+	case !m.HasPassedRehearsal():
 		return ""
-	case m.rehearsal.HasRows:
-		return "It took " + ops.FormatMilliseconds(m.rehearsal.StatementTime()) + " on a copy of the rows."
+	case m.Rehearsal.HasRows:
+		return "It took " + ops.FormatMilliseconds(m.Rehearsal.StatementTime()) + " on a copy of the rows."
 	}
 	return "It ran on a copy of the schema."
 }
@@ -215,7 +215,7 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+".")
 	case b.rule.Backup == policy.BeforeMigration:
 		return paragraph(ops.NoSeverity, "dbbot first takes and verifies a backup.")
-	case len(m.dataLossFindings()) == 0:
+	case len(m.DataLossFindings()) == 0:
 		return nil
 	case b.storeError != nil:
 		return paragraph(ops.Unknown, "Only a backup can undo this, and dbbot could not read the backup store.")

@@ -6,12 +6,12 @@ import (
 )
 
 func (m migrationPreview) isSevere() bool {
-	return m.countFindings(lint.Severe) > 0 || m.rehearsal.Failure != nil || m.comparisonSeverity() == ops.Critical
+	return m.countFindings(lint.Severe) > 0 || m.Rehearsal.Failure != nil || m.comparisonSeverity() == ops.Critical
 }
 
 func (m migrationPreview) severity() ops.Severity {
 	worst := ops.OK
-	if m.factsError != "" || len(m.Status.BranchConflicts()) > 0 { // the linter could not check everything
+	if m.Unchecked.FactsErr != nil || len(m.Status.BranchConflicts()) > 0 { // the linter could not check everything
 		worst = ops.Warning
 	}
 	for i := range m.steps {

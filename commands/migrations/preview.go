@@ -3,7 +3,6 @@ package migrations
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -12,9 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -65,21 +63,13 @@ type plannedStep struct {
 
 type migrationPreview struct {
 	DatabaseMigrations
-	steps      []apply.PreparedStep
-	facts      schema.Facts
-	findings   []lint.Finding
-	backup     backupRequirement
-	factsError string // why the sizes and the use of the tables are unknown
+	steps []apply.PreparedStep
+	review.Result
 
-	tracedSteps         []lint.ParsedStep      // the steps with the locks that the rehearsal observed
-	workByStep          [][]lint.StatementWork // the work of each statement, after the statements before it
-	rehearsalConfigured bool
-	hasStartedRehearsal bool
-	distrustReason      string // why no database got the SQL; empty if it comes from somebody who can push
-	releases            liveReleases
-	otherDatabases      []otherDatabase
-	rehearsal           rehearse.Trace
-	liveCode            *answer.Section // code of the live release that may use what the migration drops; nil if there is none
+	backup         backupRequirement
+	releases       liveReleases
+	otherDatabases []otherDatabase
+	liveCode       *answer.Section // code of the live release that may use what the migration drops; nil if there is none
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.
@@ -115,56 +105,20 @@ func (m MigrationPlan) prepareStepsIfUnchanged(set migrate.MigrationSet) ([]appl
 	return prepared, nil
 }
 
-// hasPassedRehearsal reports whether all statements of all files succeeded in a rehearsal.
-func (m migrationPreview) hasPassedRehearsal() bool {
-	trace := m.rehearsal
-	wasFileSkipped := slices.ContainsFunc(trace.Steps, func(s rehearse.Step) bool { return s.RefusalReason != "" })
-	isIncomplete := trace.StopReason != "" || len(trace.Steps) < len(m.steps)
-	return trace.Failure == nil && !isIncomplete && !wasFileSkipped
-}
-
-// findingsOfLevel excludes findings that a comment in the file allows.
-func (m migrationPreview) findingsOfLevel(level lint.Level) []lint.Finding {
-	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Level == level && f.AllowReason == "" })
-}
-
 func (m migrationPreview) countFindings(level lint.Level) int {
-	return len(m.findingsOfLevel(level))
+	return len(m.FindingsOfLevel(level))
 }
 
 // stepSeverity is the severity of the step's worst finding. A file that could not be parsed is at least a warning.
 func (m migrationPreview) stepSeverity(step int) ops.Severity {
-	severity := severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.stepFindings(step))})
-	if failed := m.rehearsal.Failure; failed != nil && failed.Step == step {
+	severity := severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(m.StepFindings(step))})
+	if failed := m.Rehearsal.Failure; failed != nil && failed.Step == step {
 		severity = ops.Critical
 	}
-	if m.steps[step].Script.ParseError != "" || len(m.uncheckedPrismaWarnings(step)) > 0 {
+	if m.steps[step].Script.ParseError != "" || len(m.UncheckedPrismaWarnings(step)) > 0 {
 		severity = max(severity, ops.Warning)
 	}
 	return max(severity, ops.OK)
-}
-
-// prismaRowWarnings are the beginnings of Prisma's warnings that existing rows may break a statement.
-var prismaRowWarnings = []string{"A unique constraint covering ", "Made the column ", "Added the required column "}
-
-// uncheckedPrismaWarnings omits the warnings about existing rows if the linter has looked at these rows. It cannot do so
-// for a fork, or after statements that run other code.
-func (m migrationPreview) uncheckedPrismaWarnings(step int) []string {
-	warnings := m.steps[step].Script.PrismaWarnings
-	runsUnknownCode := func(s apply.PreparedStep) bool {
-		return slices.ContainsFunc(s.Script.Statements, schema.RunsUnknownCode)
-	}
-	if m.factsError != "" || m.distrustReason != "" || slices.ContainsFunc(m.steps[:step+1], runsUnknownCode) {
-		return warnings
-	}
-
-	return ops.Filter(warnings, func(warning string) bool {
-		return !slices.ContainsFunc(prismaRowWarnings, func(prefix string) bool { return strings.HasPrefix(warning, prefix) })
-	})
-}
-
-func (m migrationPreview) stepFindings(step int) []lint.Finding {
-	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.Step == step })
 }
 
 // irreversibleSteps are the names of the migrations that have no down migration.
@@ -177,19 +131,11 @@ func (m migrationPreview) irreversibleSteps() []string {
 // brings back.
 func (m migrationPreview) stepsThatOnlyBackupUndoes() (names []string) {
 	for i, s := range m.steps {
-		if m.losesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
+		if m.LosesData(i) || !s.Step.Down && !s.Step.Migration.IsReversible() {
 			names = append(names, s.Step.Migration.Name)
 		}
 	}
 	return names
-}
-
-func (m migrationPreview) losesData(step int) bool {
-	return slices.ContainsFunc(m.findings, func(f lint.Finding) bool { return f.Step == step && f.LosesData })
-}
-
-func (m migrationPreview) dataLossFindings() []lint.Finding {
-	return ops.Filter(m.findings, func(f lint.Finding) bool { return f.LosesData })
 }
 
 func lineNumberSuffix(line int) string {

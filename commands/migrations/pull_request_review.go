@@ -16,8 +16,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 )
 
 // pullRequestReview is the part of a comment that is about one database.
@@ -100,7 +100,7 @@ func (p pullRequestReview) checkFiles(ctx context.Context) (none answer.View, fo
 	folderProblems = answer.NonEmptyLines(problems...)
 	view.AddProblem(ops.Critical, folderProblems...)
 	if len(added) > 0 {
-		addLinterFindings(view, branch.Set, added)
+		addLinterFindings(ctx, view, branch.Set, added)
 	}
 	return *view, folderProblems, nil
 }
@@ -119,7 +119,7 @@ func findAddedAndEdited(branch, changed migrate.MigrationSet) (added []migrate.S
 	return added, editedNames
 }
 
-func addLinterFindings(view *answer.View, branch migrate.MigrationSet, added []migrate.Step) {
+func addLinterFindings(ctx context.Context, view *answer.View, branch migrate.MigrationSet, added []migrate.Step) {
 	size := 0
 	for _, step := range added {
 		size += len(step.File().SQL)
@@ -132,8 +132,8 @@ func addLinterFindings(view *answer.View, branch migrate.MigrationSet, added []m
 	merged, _ := findAddedAndEdited(migrate.MigrationSet{}, branch)
 	steps := apply.ParseSteps(added)
 	view.Title = formatPlanTitle(steps)
-	plans := [][]lint.ParsedStep{apply.ToParsedSteps(steps)}
-	for _, f := range lint.CheckHistory(apply.ToParsedSteps(apply.ParseSteps(merged)), plans, schema.FolderFacts(branch.Tool == migrate.Supabase)) {
+	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: merged, Tool: branch.Tool}) // only a database causes errors
+	for _, f := range result.Findings {
 		if f.Level != lint.Note && f.AllowReason == "" {
 			view.AddProblem(severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
 		}

@@ -137,8 +137,7 @@ func (c *Commenter) describeForDatabases(ctx context.Context, pull git.PullReque
 		err    error
 	}
 	results := ops.MapParallel(databases, func(d BranchDatabase) result {
-		review := pullRequestReview{tools: c.Tools, target: d.Target, pull: pull, isTrusted: isTrusted}
-		view, err := review.buildView(ctx)
+		view, err := pullRequestReview{tools: c.Tools, target: d.Target, pull: pull, isTrusted: isTrusted}.buildView(ctx)
 		return result{formatMarkdown(view), err}
 	})
 

@@ -11,11 +11,8 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
-	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -35,56 +32,12 @@ func (t Tools) findDistrustReason(ctx context.Context, d DatabaseMigrations, wan
 	return ""
 }
 
-// rehearseAndReadFacts runs the steps in a scratch database if that is configured. Nobody has approved this SQL yet, so dbbot
-// runs it only for people who may request the migration.
-func (m *migrationPreview) rehearseAndReadFacts(ctx context.Context, t Tools, session service.Session, wanted wantedSteps) (err error) {
-	m.tracedSteps = apply.ToParsedSteps(m.steps)
-	m.rehearsalConfigured = t.Rehearsals != nil && t.Rehearsals.CanRehearse(m.Target.Database)
-	m.distrustReason = t.findDistrustReason(ctx, m.DatabaseMigrations, wanted)
-
-	checkedSteps := m.tracedSteps
-	switch {
-	case m.distrustReason != "":
-		m.rehearsal.RefusalReason, checkedSteps = m.distrustReason, nil
-	case !m.rehearsalConfigured:
-	case m.steps[0].Step.Resume: // the schema that the scratch database copies already has the first statements
-		m.rehearsal.RefusalReason = "The run continues in the middle of a file."
-	case wanted.skipsRehearsal:
-		m.rehearsal.RefusalReason = "dbbot only rehearses for people who may request the migration."
-	default:
-		m.rehearsal, m.hasStartedRehearsal = session.Rehearse(ctx, m.tracedSteps), true
-		m.rehearsal.AddToSteps(m.tracedSteps)
-	}
-
-	m.facts, err = session.ReadFacts(ctx, m.listUsedRelations(), checkedSteps)
-	return err
-}
-
-// listUsedRelations returns those that the files name, and those that the rehearsal locked.
-func (m *migrationPreview) listUsedRelations() []string {
-	names := mentionedRelations(m.steps)
-	for _, step := range m.rehearsal.Steps {
-		for _, s := range step.Statements {
-			for _, l := range s.Trace.Locks {
-				_, name := schema.SplitKey(l.Relation)
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// describeFailureRisk returns the beginning of the title. Only PostgreSQL's answers are certain: a rehearsal, and counted rows.
+// describeFailureRisk returns the beginning of the title.
 func (m migrationPreview) describeFailureRisk() string {
-	failure := m.rehearsal.Failure
-	hasConflictingRows := func(f lint.Finding) bool {
-		return f.PredictsRefusal() && (f.Rule == "rows-in-the-way" || f.IsConfirmed)
-	}
 	switch {
-	case failure != nil && failure.Certain, slices.ContainsFunc(m.findings, hasConflictingRows):
+	case m.WillFail():
 		return "Will fail: "
-	case failure != nil, slices.ContainsFunc(m.findings, lint.Finding.PredictsRefusal):
+	case m.MayFail():
 		return "May fail: "
 	}
 	return ""
@@ -92,7 +45,7 @@ func (m migrationPreview) describeFailureRisk() string {
 
 // checkCanSucceed refuses a request whose rehearsal proves that it would fail. The linter's predictions never refuse.
 func (m migrationPreview) checkCanSucceed() error {
-	f := m.rehearsal.Failure
+	f := m.Rehearsal.Failure
 	if f == nil || !f.Certain {
 		return nil
 	}
@@ -109,7 +62,7 @@ func (m migrationPreview) suggestBaseline() string {
 	first := m.steps[0].Step.Migration.Name
 	creations := ops.Filter(m.steps[0].Script.Statements, func(s script.Statement) bool { return s.Node.GetCreateStmt() != nil })
 	lacksTable := slices.ContainsFunc(creations, func(s script.Statement) bool {
-		_, exists := m.facts.Tables[m.facts.KeyOfNewRelation(s.Node.GetCreateStmt().GetRelation())]
+		_, exists := m.Facts.Tables[m.Facts.KeyOfNewRelation(s.Node.GetCreateStmt().GetRelation())]
 		return !exists
 	})
 	if _, err := m.Status.PlanBaseline(first); err != nil || len(creations) == 0 || lacksTable || m.describeFailureRisk() == "" {
@@ -141,15 +94,15 @@ func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Ta
 
 func (m migrationPreview) describeScratchDatabase() string {
 	content := "made from the schema, without rows"
-	if m.rehearsal.HasRows {
+	if m.Rehearsal.HasRows {
 		content = "a copy with its rows"
 	}
-	return "a scratch database on " + m.rehearsal.Server + ", " + content
+	return "a scratch database on " + m.Rehearsal.Server + ", " + content
 }
 
 // rehearsalFailureSection says which statement failed in the rehearsal, and whether the real run would fail too.
 func (m migrationPreview) rehearsalFailureSection() *answer.Section {
-	f := m.rehearsal.Failure
+	f := m.Rehearsal.Failure
 	if f == nil {
 		return nil
 	}
@@ -184,12 +137,12 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 
 // rehearsalLead summarizes the rehearsal in a sentence. It is empty if the rehearsal was not complete.
 func (m migrationPreview) rehearsalLead() string {
-	trace := m.rehearsal
+	trace := m.Rehearsal
 	if trace.Failure != nil {
 		return "It failed in a rehearsal."
 	}
 
-	if !m.hasPassedRehearsal() {
+	if !m.HasPassedRehearsal() {
 		return ""
 	}
 
@@ -197,7 +150,7 @@ func (m migrationPreview) rehearsalLead() string {
 	if !trace.HasRows {
 		lead += " without rows"
 	}
-	if slices.ContainsFunc(m.findings, lint.Finding.PredictsRefusal) {
+	if slices.ContainsFunc(m.Findings, lint.Finding.PredictsRefusal) {
 		lead += ", but the real database refuses it"
 	}
 
@@ -209,13 +162,13 @@ const maxShownSchemaChanges = 12
 
 // schemaChangeSection lists the differences of the schema before and after the rehearsal. It is nil if there are none.
 func (m migrationPreview) schemaChangeSection() *answer.Section {
-	if len(m.rehearsal.Changes) == 0 {
+	if len(m.Rehearsal.Changes) == 0 {
 		return nil
 	}
 	section := answer.Section{ID: "schema_changes", Title: "Schema changes"}
 	var summary []string
 	for _, action := range []rehearse.Action{rehearse.Removed, rehearse.Altered, rehearse.Added} {
-		changes := ops.Filter(m.rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })
+		changes := ops.Filter(m.Rehearsal.Changes, func(c rehearse.Change) bool { return c.Action == action })
 		if len(changes) == 0 {
 			continue
 		}
@@ -233,8 +186,8 @@ const minNotableDuration = 100 * time.Millisecond
 
 // rehearsedDurationLines says how long a statement took in the rehearsal. It says nothing if the scratch database had no rows.
 func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.Text {
-	s, _ := m.rehearsal.StatementAt(step, statement)
-	if !m.rehearsal.HasRows || s.Took < minNotableDuration {
+	s, _ := m.Rehearsal.StatementAt(step, statement)
+	if !m.Rehearsal.HasRows || s.Took < minNotableDuration {
 		return nil
 	}
 	return []answer.Text{answer.Textf("It took %s on a copy of the rows.", ops.Duration(s.Took))}
@@ -242,13 +195,10 @@ func (m migrationPreview) rehearsedDurationLines(step, statement int) []answer.T
 
 // rehearsalNotes say where the rehearsal ran, how long it took, what the scratch database lacked, and why results are missing.
 func (m migrationPreview) rehearsalNotes() []answer.Text {
-	trace := m.rehearsal
-	switch {
-	case !m.rehearsalConfigured:
-		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules.")}
-	case trace.RefusalReason != "" || trace.Server == "":
-		reason := cmp.Or(trace.RefusalReason, trace.StopReason)
-		return []answer.Text{answer.PlainText("Not rehearsed. Blocking is estimated by the linter's rules. " + reason)}
+	trace := m.Rehearsal
+	if trace.RefusalReason != "" || trace.Server == "" {
+		reason := cmp.Or(m.Unchecked.NoRehearsalReason, trace.RefusalReason, trace.StopReason)
+		return []answer.Text{answer.PlainText(answer.JoinNonEmpty(" ", "Not rehearsed. Blocking is estimated by the linter's rules.", reason))}
 	}
 
 	summary := fmt.Sprintf("Rehearsed in %s (PostgreSQL %d)", m.describeScratchDatabase(), trace.Version/10000)

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/compare"
 	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 )
@@ -47,7 +48,7 @@ func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result a
 	case steps[0].Step.Resume: // the copy lacks the first statements
 		return notMeasuredSection("The run continues in the middle of a file."), true
 	}
-	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, apply.ToParsedSteps(steps))
+	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, review.ToParsedSteps(steps))
 	section := rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target))
 	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.WasInterrupted
 }

@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -286,17 +288,16 @@ func (t Tools) PendingAccessFindings(ctx context.Context, s DatabaseMigrations) 
 	if err != nil {
 		return nil
 	}
-	steps := apply.ParseSteps(planned)
 	session := t.Migrator.NewSession(s.Target.Database)
 	defer session.Close()
-	facts, err := session.ReadFacts(ctx, mentionedRelations(steps), apply.ToParsedSteps(steps))
-	if err != nil {
+	result, err := review.Run(ctx, review.Request{Steps: apply.ParseSteps(planned), Database: session})
+	if err := cmp.Or(err, result.Unchecked.FactsErr); err != nil {
 		return []ops.Finding{{
 			Topic: accessTopic, Severity: ops.Unknown,
 			Summary: strings.TrimSuffix(answer.ErrorText(err), "."),
 		}}
 	}
-	changes := ops.Filter(lint.Check(apply.ToParsedSteps(steps), facts), lint.Finding.ChangesAccess)
+	changes := ops.Filter(result.Findings, lint.Finding.ChangesAccess)
 	if len(changes) == 0 {
 		return nil
 	}
@@ -358,9 +359,3 @@ func (d DatabaseMigrations) unrunnableFileHint(runnable int) string {
 
 // maxParsedBytes limits the size of the pending files that migrate status parses. migrate plan parses all of them.
 const maxParsedBytes = 4 << 20
-
-// mentionedRelations are the names of the relations that the steps mention. The result is never nil, because nil would mean all
-// relations.
-func mentionedRelations(steps []apply.PreparedStep) []string {
-	return lint.MentionedRelations(apply.ToParsedSteps(steps))
-}

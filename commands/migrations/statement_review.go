@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -38,22 +38,19 @@ type StatementReview struct{ preview migrationPreview }
 
 // ReviewStatement lints a step of PrepareStatement. It returns an *ops.Error if PostgreSQL is certain to refuse the step.
 func ReviewStatement(
-	ctx context.Context, session service.Session, target ops.Target, server apply.Server, step apply.PreparedStep,
+	ctx context.Context, database review.Database, target ops.Target, server apply.Server, step apply.PreparedStep,
 ) (StatementReview, error) {
-	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target}, steps: []apply.PreparedStep{step}}
-	preview.server, preview.tracedSteps = server, apply.ToParsedSteps(preview.steps)
-
-	var err error
-	preview.facts, err = session.ReadFacts(ctx, mentionedRelations(preview.steps), preview.tracedSteps)
-	if err != nil {
+	steps := []apply.PreparedStep{step}
+	result, err := review.Run(ctx, review.Request{Steps: steps, Database: database})
+	if err := cmp.Or(err, result.Unchecked.FactsErr); err != nil {
 		return StatementReview{}, err
 	}
 
-	preview.findings, preview.workByStep = lint.CheckAndEstimate(preview.tracedSteps, preview.facts)
+	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target, server: server}, steps: steps, Result: result}
 	if step.Script.Statements[0].Kind() == script.KindRows { // no data is lost, because dbbot stores the old rows
-		preview.findings = slices.DeleteFunc(preview.findings, func(f lint.Finding) bool { return f.LosesData })
+		preview.Findings = slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool { return f.LosesData })
 	}
-	for _, f := range preview.findings {
+	for _, f := range preview.Findings {
 		if f.PredictsRefusal() && (f.Rule == "lacks-right" || f.Rule == "does-not-fit") { // no earlier statement can change that
 			return StatementReview{}, &ops.Error{Message: f.Message, Hint: cmp.Or(f.SaferSQL, f.Why)}
 		}
@@ -74,7 +71,7 @@ func (s StatementReview) FormatTitle(fallback string) string {
 // AddToCard adds the locks, the findings and the SQL to the details and to the short form.
 func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	view.Buttons = s.preview.endLockHolderButtons(command.UnrestrictedAsker)
-	lines := append(s.preview.blockingLines(0), s.preview.findingLines(s.preview.findings)...)
+	lines := append(s.preview.blockingLines(0), s.preview.findingLines(s.preview.Findings)...)
 	view.AddSection(answer.Section{ID: "how_it_runs", Title: "How it runs", Severity: s.Severity(), Lines: lines})
 	recovery := s.preview.recoveryParagraph()
 	if recovery != nil {

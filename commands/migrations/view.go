@@ -93,7 +93,7 @@ func (m migrationPreview) title() string {
 
 func (m migrationPreview) summarizeRisks() string {
 	sentences := []string{m.lockHolderWarning(), ops.FormatCount(len(m.steps), "migration") + "."}
-	if len(m.dataLossFindings()) > 0 {
+	if len(m.DataLossFindings()) > 0 {
 		_, headline := m.judgeDataLoss()
 		sentences = append(sentences, headline)
 	}
@@ -115,7 +115,7 @@ func (m migrationPreview) summarizeLinterWarnings() string {
 	switch {
 	case counts != "":
 		return "The linter warns: " + counts + "."
-	case m.factsError != "":
+	case m.Unchecked.FactsErr != nil:
 		return "The linter could not check the tables."
 	}
 
@@ -124,7 +124,7 @@ func (m migrationPreview) summarizeLinterWarnings() string {
 
 // dataLossSection lists the statements that lose data. It is nil if there are none.
 func (m migrationPreview) dataLossSection() *answer.Section {
-	losses := m.dataLossFindings()
+	losses := m.DataLossFindings()
 	if len(losses) == 0 {
 		return nil
 	}
@@ -153,7 +153,7 @@ const maxShownRisks = 5
 // listRisks returns the different findings of a level that have no section of their own.
 func (m migrationPreview) listRisks(level lint.Level) []lint.Finding {
 	isListed := map[string]bool{}
-	return mergeSimilarFindings(ops.Filter(m.findingsOfLevel(level), func(f lint.Finding) bool {
+	return mergeSimilarFindings(ops.Filter(m.FindingsOfLevel(level), func(f lint.Finding) bool {
 		isNew := !f.LosesData && !hasEffectSection(f) && !isListed[f.Message]
 		isListed[f.Message] = isListed[f.Message] || isNew
 		return isNew
@@ -214,7 +214,7 @@ func (m migrationPreview) stepSection(i int, s apply.PreparedStep) answer.Sectio
 		ops.Map(s.Script.PrismaWarnings, func(warning string) answer.Text {
 			return answer.PlainText("Prisma warns: " + ops.Printable(warning, maxSQLRunes))
 		}),
-		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(m.stepFindings(i)))
+		m.wholeFileTraceLines(i), m.blockingLines(i), m.findingLines(m.StepFindings(i)))
 	return section
 }
 
@@ -241,7 +241,7 @@ func (m migrationPreview) describeRunMode(step int, s apply.PreparedStep) string
 		description += ", in the file's own transactions"
 	}
 
-	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.losesData(step)
+	canBeUndone := !s.Step.Down && s.Step.Migration.IsReversible() && !m.LosesData(step)
 	if canBeUndone {
 		description += "; can be undone"
 	}
@@ -284,7 +284,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 
 // isBlockingDescribed reports whether the lines about the statement already say who waits for it.
 func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
-	return f.Statement >= 0 && slices.ContainsFunc(m.workByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
+	return f.Statement >= 0 && slices.ContainsFunc(m.WorkByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
 		return l.Relation == f.Table && describeLockEffect(l) != ""
 	})
 }
@@ -305,8 +305,8 @@ func redactedFileSQL(file *migrate.File, bytesLeft *int) answer.Code {
 // executionNotesSection explains how the steps run and where the facts come from.
 func (m migrationPreview) executionNotesSection() *answer.Section {
 	lines := answer.NonEmptyLines("Each statement waits at most 2 s for a lock, then retries later.")
-	if m.factsError != "" {
-		lines = append(lines, answer.PlainText("The table sizes could not be read: "+m.factsError))
+	if m.Unchecked.FactsErr != nil {
+		lines = append(lines, answer.PlainText("The table sizes could not be read: "+answer.ErrorText(m.Unchecked.FactsErr)))
 	}
 
 	lines = slices.Concat(lines, m.rehearsalNotes(), ops.Map(m.Status.Notes, answer.PlainText))

@@ -27,6 +27,10 @@ type ParsedStep struct {
 	Rehearsal Rehearsal
 }
 
+func ParseSteps(steps []migrate.Step) []ParsedStep {
+	return ops.Map(steps, func(s migrate.Step) ParsedStep { return ParsedStep{Step: s, Script: s.File().Parse()} })
+}
+
 // Level says how serious a finding is. Commands map it to ops.Severity, which is another scale.
 type Level string
 
