@@ -40,8 +40,9 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 
 // Migrations build on ops/postgres, so its callers pass the query of the migration history. Package checks judges what
 // ops/postgres has read.
-func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
-	t.Parallel()
+// listOwnImports returns the imports of each of our packages among ours, without those of tests.
+func listOwnImports(t *testing.T) map[string][]string {
+	t.Helper()
 	importsByPackage := map[string][]string{}
 	for file, imports := range importsOfAll(t) {
 		from := filepath.ToSlash(filepath.Dir(file))
@@ -52,7 +53,25 @@ func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 			}
 		}
 	}
+	return importsByPackage
+}
 
+func TestRunningMigrationsDependsOnNoPartOfTheReview(t *testing.T) {
+	t.Parallel()
+	dependencies := listDependencies(listOwnImports(t), "ops/migrate/apply")
+	if !slices.Contains(dependencies, "ops/migrate/history") {
+		t.Fatalf("dependencies = %q, want those of ops/migrate/apply", dependencies)
+	}
+	for _, to := range dependencies {
+		if strings.HasPrefix(to, "ops/migrate/review") {
+			t.Errorf("ops/migrate/apply depends on %s", to)
+		}
+	}
+}
+
+func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
+	t.Parallel()
+	importsByPackage := listOwnImports(t)
 	for from := range importsByPackage {
 		if groupOf(from) != "ops/postgres" {
 			continue

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/report"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 )
 
 type lintNewMigrationsCommand struct {
@@ -192,9 +193,10 @@ func (l lintNewMigrationsCommand) readTableFacts(ctx context.Context, p *termina
 		return schema.Facts{}, err
 	}
 	defer conn.Close()
-	facts, err := conn.ReadFacts(ctx, lint.MentionedRelations(steps))
+	reader := livefacts.NewReader(conn)
+	facts, err := reader.ReadFacts(ctx, lint.MentionedRelations(steps))
 	if err == nil {
-		facts.EstimatedRows = conn.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
+		facts.EstimatedRows = reader.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
 	}
 	return facts, err
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -73,7 +72,6 @@ type Conn struct {
 	historySource  history.Source
 	toolTable      tableName       // the tool's history table
 	lastTables     *existingTables // see findTablesOnce
-	useSample      *useSample      // see BeginUseSample
 	recordTable    tableName       // where dbbot records its steps
 	recordHasAlias bool            // whether recordTable has the columns alias and history
 
@@ -99,6 +97,8 @@ func (c *Conn) Close() {
 
 func (c *Conn) Server() Server { return c.server }
 
+func (c *Conn) Tool() migrate.Tool { return c.options.Tool }
+
 func (c *Conn) SearchPath() SearchPath { return c.searchPath }
 
 // IsClosed is true after a read has found that the session is lost.
@@ -112,11 +112,6 @@ type PreparedStep struct {
 	// RunInstead replaces the one statement of a step that is more than SQL. It runs in the transaction that records the request, and
 	// again at each attempt. It is nil for other steps.
 	RunInstead func(ctx context.Context, tx *pgx.Conn) error
-}
-
-// ToParsedSteps returns what the linter needs of the steps.
-func ToParsedSteps(steps []PreparedStep) []lint.ParsedStep {
-	return ops.Map(steps, func(s PreparedStep) lint.ParsedStep { return lint.ParsedStep{Step: s.Step, Script: s.Script} })
 }
 
 func ParseSteps(steps []migrate.Step) []PreparedStep {
@@ -217,7 +212,7 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	}
 	r.existing, err = r.findTablesAndChooseRecord(ctx)
 	if err != nil {
-		return r.explainReadError(err)
+		return r.ExplainReadError(err)
 	}
 	if len(steps) == 0 {
 		return errors.New("nothing to run")
@@ -254,7 +249,7 @@ func (r *run) hasRequestRunBefore(ctx context.Context) (hasRun bool, err error) 
 	sql := "SELECT EXISTS (SELECT FROM " + r.recordedStepsSQL(r.existing.recordTables) + " o WHERE (request, asked) = ($1, $2))"
 	err = r.conn.QueryRow(ctx, sql, r.options.Request, r.options.RequestedAt).Scan(&hasRun)
 	if err != nil {
-		err = r.explainReadError(err)
+		err = r.ExplainReadError(err)
 	}
 	return hasRun, err
 }
@@ -275,7 +270,7 @@ func (r *run) takeLocksAgain(ctx context.Context, p PreparedStep) error {
 	r.locked = false
 	// Release the remaining locks first, so that the session holds each lock only once.
 	if err := r.exec(ctx, "SELECT pg_advisory_unlock_all()"); err != nil {
-		return r.explainReadError(err)
+		return r.ExplainReadError(err)
 	}
 	return r.takeLocks(ctx, r.lockKeys(), "", func(holder string) { r.reportProgress(p, 0, holder) })
 }

@@ -68,7 +68,7 @@ var acceptedDifferencesTable = tableName{recordedStepsTable.schema, history.Acce
 func (c *Conn) AcceptDifferences(ctx context.Context, migrations []migrate.Migration) error {
 	existing, err := c.findTablesAndChooseRecord(ctx)
 	if err != nil {
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	}
 	if c.recordTable != recordedStepsTable && !existing.isUsable {
 		return &ops.Error{
@@ -103,11 +103,11 @@ func (c *Conn) AcceptDifferences(ctx context.Context, migrations []migrate.Migra
 func (c *Conn) changeHistory(ctx context.Context, queueChanges func(*pgx.Batch, existingTables)) error {
 	existing, err := c.findTablesAndChooseRecord(ctx)
 	if err != nil {
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	}
 	tx, err := c.conn.Begin(ctx)
 	if err != nil {
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	}
 	defer tx.Rollback(context.WithoutCancel(ctx)) // does nothing after the commit
 	if err := c.exec(ctx, c.createToolTableSQL(existing)); err != nil {

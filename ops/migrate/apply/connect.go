@@ -107,6 +107,15 @@ func (c *Conn) Reader() connect.Reader {
 	return connect.Reader{Conn: c.conn, Settings: settings}
 }
 
+// BriefLockReader is for queries of the application's tables. It hardly waits for their locks.
+func (c *Conn) BriefLockReader() connect.Reader {
+	reader := c.Reader()
+	reader.Settings["lock_timeout"] = milliseconds(briefLockTimeout)
+	return reader
+}
+
+const briefLockTimeout = 50 * time.Millisecond
+
 const serverIdentitySQL = `SELECT pg_catalog.pg_backend_pid(),
 	(SELECT system_identifier::pg_catalog.text FROM pg_catalog.pg_control_system()),
 	pg_catalog.current_database()::pg_catalog.text, pg_catalog.current_schema()::pg_catalog.text, current_user::pg_catalog.text,
@@ -128,7 +137,7 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 	err := connect.Reader{Conn: c.conn, Settings: c.sessionOptions.Settings}.SendBatch(ctx, &batch).Close()
 	switch {
 	case err != nil:
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	case isReplica:
 		return &ops.Error{
 			Message: c.options.printableName() + " is now a read-only replica.",
@@ -159,7 +168,8 @@ func (c *Conn) explainConnectError(err error) error {
 	return &ops.Error{Message: userErr.Message, Hint: userErr.Hint, Cause: errors.Join(ops.ErrUnavailable, err)}
 }
 
-func (c *Conn) explainReadError(err error) error {
+// ExplainReadError converts the error of a query of Reader to an *ops.Error.
+func (c *Conn) ExplainReadError(err error) error {
 	pgErr, _ := errors.AsType[*pgconn.PgError](err)
 	database := c.options.printableName()
 	if pgErr == nil {
@@ -233,7 +243,7 @@ var ErrDenied = errors.New("the role lacks a right")
 func (c *Conn) CheckCanMigrate(ctx context.Context) error {
 	existing, err := c.findTablesOnce(ctx)
 	if err != nil {
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	}
 
 	schema, rights := c.toolTable.schema, existing.rights
@@ -280,8 +290,8 @@ func (c *Conn) deniedError(action, right string) error {
 	}
 }
 
-// roleSearchPathSQL gives the current transaction the search path that migration files have.
-func (c *Conn) roleSearchPathSQL() string {
+// RoleSearchPathSQL gives the current transaction the search path that migration files have.
+func (c *Conn) RoleSearchPathSQL() string {
 	if own := c.sessionOptions.Settings[searchPathSetting]; own != "" {
 		return connect.TransactionSettingsSQL(map[string]string{searchPathSetting: own})
 	}
@@ -295,10 +305,8 @@ const rowReadTimeout = 5 * time.Second
 // only briefly. RunReadOnly returns an *ops.Error.
 func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, tx *pgx.Conn) error) error {
 	defer c.rollBack(ctx)
-	err := c.exec(ctx, fmt.Sprintf("BEGIN READ ONLY; %s; %s; SET LOCAL row_security = off; "+
-		"SET LOCAL lock_timeout = %d; SET LOCAL statement_timeout = %d",
-		connect.TransactionSettingsSQL(c.Reader().Settings), c.roleSearchPathSQL(),
-		explainLockTimeout.Milliseconds(), rowReadTimeout.Milliseconds()))
+	err := connect.ExecScript(ctx, c.conn, "BEGIN READ ONLY", connect.TransactionSettingsSQL(c.BriefLockReader().Settings),
+		c.RoleSearchPathSQL(), "SET LOCAL row_security = off", "SET LOCAL statement_timeout = "+milliseconds(rowReadTimeout))
 	if err == nil {
 		err = read(ctx, c.conn)
 	}
@@ -310,7 +318,7 @@ func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, t
 	}
 	pgErr, isServerError := errors.AsType[*pgconn.PgError](err)
 	if !isServerError {
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	}
 	if pgErr.Code == pgerrcode.LockNotAvailable {
 		return &ops.Error{

@@ -115,7 +115,7 @@ func (b baseline) compareWith(present map[string]string) migrate.Drift {
 func (c *Conn) ReadDrift(ctx context.Context) (none migrate.Drift, _ error) {
 	existing, err := c.findTablesOnce(ctx)
 	if err != nil {
-		return none, c.explainReadError(err)
+		return none, c.ExplainReadError(err)
 	}
 
 	stored, err := c.readBaseline(ctx, existing)
@@ -129,7 +129,7 @@ func (c *Conn) ReadDrift(ctx context.Context) (none migrate.Drift, _ error) {
 	case errors.Is(err, errTooManyObjects):
 		return none, &ops.Error{Message: "The database has more than " + ops.FormatCount(maxObjects, "object") + ".", Cause: err}
 	case err != nil:
-		return none, c.explainReadError(err)
+		return none, c.ExplainReadError(err)
 	}
 
 	drift := stored.compareWith(present)
@@ -158,7 +158,7 @@ func (c *Conn) isBaselineCurrent(ctx context.Context, existing existingTables, b
 
 	again, err := c.readBaseline(ctx, existing)
 	if err != nil {
-		return false, c.explainReadError(err)
+		return false, c.ExplainReadError(err)
 	}
 	return maps.Equal(again.sums, b.sums), nil
 }

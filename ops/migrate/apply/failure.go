@@ -15,7 +15,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -157,7 +157,7 @@ const offendingRowsTimeout = time.Second
 // failure has another reason, or if the query finds nothing after the file's changes were rolled back.
 func (c *Conn) findOffendingRowsSQL(ctx context.Context, code string, s script.Statement) string {
 	readPrimaryKey := func(table *pg_query.RangeVar) []string { return c.readPrimaryKey(ctx, quoteTable(table)) }
-	for _, requirement := range lint.RowRequirements(s.Node, readPrimaryKey) {
+	for _, requirement := range rowcheck.ListRequirements(s.Node, readPrimaryKey) {
 		for _, query := range []string{requirement.OffendingRowsSQL, requirement.ValueCountsSQL} {
 			if requirement.Code == code && query != "" && c.mayHaveRows(ctx, query) {
 				return script.Redact(query) + ";"

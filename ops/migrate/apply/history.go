@@ -51,7 +51,7 @@ func (c *Conn) ReadHistory(ctx context.Context) (migrate.History, error) {
 	case isLockTimeout(err) && running != nil: // Drizzle's table is locked, so that Drizzle waits for dbbot
 		return h, &ops.Error{Message: running.String(), Hint: "Its history can be read when the migration has ended.", Cause: err}
 	case err != nil:
-		return h, c.explainReadError(err)
+		return h, c.ExplainReadError(err)
 	case reading.Table.Schema != c.toolTable.schema:
 		return h, &ops.Error{
 			Message: "The migration history of " + c.options.printableName() + " has just moved to " + ops.PrintableName(reading.Table.String()) + ".",

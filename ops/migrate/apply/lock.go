@@ -47,7 +47,7 @@ func (c *Conn) takeLocks(ctx context.Context, keys []int64, remainsSentence stri
 			return nil
 		}
 		if err != nil && ctx.Err() == nil {
-			return c.explainReadError(err)
+			return c.ExplainReadError(err)
 		}
 		holder, err := c.describeLockHolder(keys)
 		if err != nil {
@@ -80,7 +80,7 @@ func (c *Conn) describeLockHolder(keys []int64) (string, error) {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "another migration, which has just ended", nil
 	case err != nil:
-		return "", c.explainReadError(err)
+		return "", c.ExplainReadError(err)
 	}
 	return h.String(), nil
 }

@@ -74,7 +74,7 @@ func (c *Conn) endOrphanedSessions(ctx context.Context, o Options) error {
 	case err == nil:
 		return nil
 	case ctx.Err() == nil:
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	default:
 		return &ops.Error{
 			Message: "A session of this migration is still running and does not end.",
@@ -93,14 +93,14 @@ func (c *Conn) readOutcome(ctx context.Context, o Options, stepCount int) (Orpha
 	}
 	f.InvalidIndexes, err = c.findInvalidIndexes(ctx)
 	if err != nil {
-		return f, c.explainReadError(err)
+		return f, c.ExplainReadError(err)
 	}
 	existing, err := c.findTablesAndChooseRecord(ctx)
 	if err == nil && existing.hasRecordedSteps() {
 		err = c.readRecordedSteps(ctx, o, existing, &f)
 	}
 	if err != nil {
-		return f, c.explainReadError(err)
+		return f, c.ExplainReadError(err)
 	}
 	finished := len(f.FinishedSteps)
 	switch {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -99,12 +98,8 @@ func requireChecks(ctx context.Context, conn *pgx.Conn, checks []migrate.Query) 
 	return nil
 }
 
-// CheckCanRecordPrisma8 returns an *ops.Error if the steps are of Prisma 8, and the role may not write its history.
-func (c *Conn) CheckCanRecordPrisma8(ctx context.Context, steps []lint.ParsedStep) error {
-	if len(steps) == 0 || !steps[0].Step.File().IsOfPrisma8 {
-		return nil
-	}
-
+// CheckCanRecordPrisma8 returns an *ops.Error if the role may not write the history of Prisma 8.
+func (c *Conn) CheckCanRecordPrisma8(ctx context.Context) error {
 	schema, tables := migrate.Prisma8Tables()
 	var missingRight string
 	err := c.Reader().QueryRow(ctx, `SELECT coalesce(min(CASE
@@ -117,7 +112,7 @@ func (c *Conn) CheckCanRecordPrisma8(ctx context.Context, steps []lint.ParsedSte
 		schema, tables, "CREATE ON DATABASE "+connect.QuoteIdent(c.server.Database)).Scan(&missingRight)
 	switch {
 	case err != nil:
-		return c.explainReadError(err)
+		return c.ExplainReadError(err)
 	case missingRight != "":
 		return c.deniedError("write Prisma's history in the schema "+schema, missingRight)
 	}

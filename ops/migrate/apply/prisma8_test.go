@@ -123,13 +123,12 @@ func TestPrisma8PlanNamesMissingPrivilegeOnHistory(t *testing.T) {
 	p, f, database := startPrisma8(t)
 	p.AddMigration("next", "a", "b", prisma8test.Operation("SELECT 1"))
 	owner := openConn(t, database, f.Tool, 0)
-	steps := ToParsedSteps(planSteps(t, owner, f, planAllUp))
-	if err := owner.CheckCanRecordPrisma8(t.Context(), steps); err != nil {
+	if err := owner.CheckCanRecordPrisma8(t.Context()); err != nil {
 		t.Errorf("the owner: %v, want no error", formatErrorChain(err))
 	}
 
 	_, reader := clustertest.NewRole(t, database, "reader", "")
-	err := openConn(t, reader, f.Tool, 0).CheckCanRecordPrisma8(t.Context(), steps)
+	err := openConn(t, reader, f.Tool, 0).CheckCanRecordPrisma8(t.Context())
 	if !errors.Is(err, ErrDenied) || !strings.Contains(ops.ErrorMessageWithHint(err, ""), "IN SCHEMA prisma_contract") {
 		t.Errorf("got %v, want the missing privilege", err)
 	}

@@ -265,7 +265,7 @@ func (r *run) moveRecordedStepsToOwnSchema(ctx context.Context) error {
 	}
 	existing, err := r.findTablesAndChooseRecord(ctx)
 	if err != nil {
-		return r.explainReadError(err)
+		return r.ExplainReadError(err)
 	}
 	r.existing = existing
 	return nil

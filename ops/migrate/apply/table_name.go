@@ -35,7 +35,7 @@ func (c *Conn) locateToolTable(ctx context.Context) error {
 		c.historySource = history.Source{Tool: c.options.Tool, Table: configured, Alias: c.options.Alias, FirstSchema: c.server.Schema}
 		found, err := c.historySource.Locate(ctx, c.Reader())
 		if err != nil {
-			return c.explainReadError(err)
+			return c.ExplainReadError(err)
 		}
 		c.toolTable = tableName{found.Schema, found.Name}
 	}

@@ -7,8 +7,10 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -16,17 +18,13 @@ import (
 // Session reads one database for one plan, and logs in at its first read. It is not safe for concurrent use. Its errors
 // are *ops.Error, and wrap ops.ErrUnavailable if another attempt may succeed.
 type Session interface {
+	review.Database
 	// ReadHistory reads the history of the migration tool and that of dbbot. It does not wait for a running migration.
 	ReadHistory(ctx context.Context) (apply.Server, migrate.History, error)
 	// ReadDrift finds the changes of the schema outside of migrations.
 	ReadDrift(ctx context.Context) (migrate.Drift, error)
-	// ReadFacts reads the size and the use of the relations with these names, in any schema. It also estimates how many rows the
-	// steps would write.
-	ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error)
 	// RunReadOnly calls read in a read-only transaction.
 	RunReadOnly(ctx context.Context, read tablerows.TxFunc) (apply.Server, error)
-	// Rehearse runs the steps in a copy of the schema, and returns when they have ended. A rehearsal must be configured.
-	Rehearse(ctx context.Context, steps []lint.ParsedStep) rehearse.Trace
 	Close()
 }
 
@@ -35,7 +33,8 @@ func (s Service) NewSession(database string) Session { return &session{service: 
 type session struct {
 	service  Service
 	database string
-	conn     *apply.Conn // nil before the first read
+	conn     *apply.Conn       // nil before the first read
+	facts    *livefacts.Reader // of conn
 }
 
 // use logs in again if the server has closed the session, which is idle during a rehearsal or a slow fetch.
@@ -50,7 +49,7 @@ func (s *session) use(ctx context.Context, read func(*apply.Conn) error) error {
 	if err != nil {
 		return err
 	}
-	s.conn = conn
+	s.conn, s.facts = conn, livefacts.NewReader(conn)
 	return read(conn)
 }
 
@@ -88,11 +87,11 @@ func (s *session) RunReadOnly(ctx context.Context, read tablerows.TxFunc) (serve
 func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.ParsedStep) (facts schema.Facts, err error) {
 	err = s.use(ctx, func(c *apply.Conn) error {
 		err := c.CheckCanMigrate(ctx)
-		if err == nil {
-			err = c.CheckCanRecordPrisma8(ctx, steps)
+		if err == nil && len(steps) > 0 && steps[0].Step.File().IsOfPrisma8 {
+			err = c.CheckCanRecordPrisma8(ctx)
 		}
 		if err == nil {
-			facts, err = c.ReadPlanFacts(ctx, names, steps)
+			facts, err = s.facts.ReadPlanFacts(ctx, names, steps)
 		}
 		return err
 	})
@@ -100,7 +99,7 @@ func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.Pa
 }
 
 func (s *session) Rehearse(ctx context.Context, steps []lint.ParsedStep) rehearse.Trace {
-	err := s.use(ctx, func(c *apply.Conn) error { return c.BeginUseSample(ctx) }) // it goes on during the rehearsal
+	err := s.use(ctx, func(*apply.Conn) error { return s.facts.BeginUseSample(ctx) }) // it goes on during the rehearsal
 	if s.conn == nil || s.conn.IsClosed() {
 		return rehearse.Trace{RefusalReason: ops.ErrorMessageWithHint(err, "The database did not answer.")}
 	}

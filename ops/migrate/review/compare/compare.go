@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -94,7 +94,7 @@ func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, 
 	batch.Queue("SET search_path = pg_catalog, public") // PostgreSQL writes the names of this search path without their schema
 	batch.Queue("SET jit = off")
 	batch.Queue(tablesSQL).Query(connect.CollectInto(&s.tables, pgx.RowTo[table]))
-	apply.QueueAccess(&batch, &s.access)
+	livefacts.QueueAccess(&batch, &s.access)
 	if earlier != nil {
 		s.calls = slices.Clone(earlier.calls)
 	} else {

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -19,7 +20,7 @@ type planCheck struct {
 	statements       []access.Statement // of the files so far
 	addedColumns     []string           // names of columns that the steps add to any table, see rowEstimateQuery
 	countQueries     []string           // see FactQueries
-	rowRequirements  []RowRequirement
+	rowRequirements  []rowcheck.Requirement
 	queriesToAnalyze []string              // see FactQueries
 	rowChanges       map[string]rowChanges // by table
 	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -22,7 +23,7 @@ func checkSequenceReturnsExisting(s *judgedStatement) {
 		return
 	}
 	for _, r := range requirements {
-		r.isOptional = true
+		r.IsOptional = true
 		s.reportOffendingRowsOrQueueCount(r)
 	}
 }
@@ -33,7 +34,7 @@ func lastValueSQL(sequenceKey string) string {
 }
 
 // insertedNumberRequirements finds numbers in an INSERT that the sequence of their column has not returned yet.
-func (j *judgedStatement) insertedNumberRequirements() (requirements []RowRequirement) {
+func (j *judgedStatement) insertedNumberRequirements() (requirements []rowcheck.Requirement) {
 	key := j.schema.KeyOfRelation(j.Node.GetInsertStmt().GetRelation())
 	rows, names := j.insertedRows()
 	for i, name := range names {
@@ -49,9 +50,9 @@ func (j *judgedStatement) insertedNumberRequirements() (requirements []RowRequir
 			}
 		}
 		if len(numbers) > 0 {
-			requirements = append(requirements, RowRequirement{
+			requirements = append(requirements, rowcheck.Requirement{
 				OffendingRowsSQL: "SELECT n FROM (VALUES " + strings.Join(numbers, ", ") + ") new (n) WHERE n > " + lastValueSQL(c.Sequence),
-				problem:          "the sequence will return their " + truncateName(name) + " again, so that a later INSERT fails",
+				Problem:          "the sequence will return their " + truncateName(name) + " again, so that a later INSERT fails",
 				Table:            key,
 			})
 		}
@@ -59,7 +60,7 @@ func (j *judgedStatement) insertedNumberRequirements() (requirements []RowRequir
 	return requirements
 }
 
-func (j *judgedStatement) sequenceRequirements() []RowRequirement {
+func (j *judgedStatement) sequenceRequirements() []rowcheck.Requirement {
 	restarted := j.findRestartedSequence()
 	if restarted.nextValueSQL == "" {
 		return nil
@@ -71,9 +72,9 @@ func (j *judgedStatement) sequenceRequirements() []RowRequirement {
 			}
 			table, column := sqltree.TableSQL(schema.SplitKey(key)), sqltree.QuoteIdentifier(c.Name)
 			query := fmt.Sprintf("SELECT %s FROM %s WHERE %s >= (%s)", column, table, column, restarted.nextValueSQL)
-			return []RowRequirement{{
+			return []rowcheck.Requirement{{
 				OffendingRowsSQL: query,
-				problem:          "the sequence will return their " + truncateName(c.Name) + " again, so that the next INSERT fails",
+				Problem:          "the sequence will return their " + truncateName(c.Name) + " again, so that the next INSERT fails",
 				Table:            key,
 			}}
 		}

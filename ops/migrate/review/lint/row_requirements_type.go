@@ -10,6 +10,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -36,7 +37,7 @@ const (
 
 var textTypes = []string{schema.SystemSchema + ".text", schema.SystemSchema + ".varchar", schema.SystemSchema + ".bpchar"}
 
-func (j *judgedStatement) typeChangeRequirements() (requirements []RowRequirement) {
+func (j *judgedStatement) typeChangeRequirements() (requirements []rowcheck.Requirement) {
 	key := j.alteredTable()
 	for _, c := range sqltree.AlterCommands(j.Node) {
 		d := c.GetDef().GetColumnDef()
@@ -61,7 +62,7 @@ func (j *judgedStatement) typeChangeRequirements() (requirements []RowRequiremen
 
 // requirementForNewType returns the requirement for a column's new type, and the condition that offending rows meet. The condition
 // is empty if the type accepts all values, or if no condition can tell.
-func (j *judgedStatement) requirementForNewType(column schema.Column, newType *pg.TypeName) (r RowRequirement, condition string) {
+func (j *judgedStatement) requirementForNewType(column schema.Column, newType *pg.TypeName) (r rowcheck.Requirement, condition string) {
 	from, to := j.schema.StoredTypes(column, newType)
 	name, typeName := sqltree.QuoteIdentifier(column.Name), sqltree.TypeSQL(newType)
 	isInteger := integerRanges[from.Key] != "" || from.Key == schema.SystemSchema+".numeric"
@@ -69,29 +70,29 @@ func (j *judgedStatement) requirementForNewType(column schema.Column, newType *p
 	switch {
 	case from.IsArray || to.IsArray:
 	case labels != "":
-		r = RowRequirement{
+		r = rowcheck.Requirement{
 			Code:               pgerrcode.InvalidTextRepresentation,
-			problem:            name + " has a value that " + typeName + " lacks",
-			runsSystemCodeOnly: true,
+			Problem:            name + " has a value that " + typeName + " lacks",
+			RunsSystemCodeOnly: true,
 		}
 		condition = fmt.Sprintf("%s IS NOT NULL AND format('%%s', %[1]s) NOT IN (%s)", name, labels)
 	case schema.FitsLengthAndPrecision(from, to) && from.Key == to.Key:
 	case slices.Contains(textTypes, to.Key) && len(to.Modifiers) > 0:
-		r = RowRequirement{
+		r = rowcheck.Requirement{
 			Code:    pgerrcode.StringDataRightTruncationDataException,
-			problem: name + " is longer than " + strings.Join(to.Modifiers, "") + " characters",
+			Problem: name + " is longer than " + strings.Join(to.Modifiers, "") + " characters",
 		}
 		condition = fmt.Sprintf("length(rtrim(%s::text)) > %s", name, to.Modifiers[0])
 	case to.Key == schema.SystemSchema+".numeric" && len(to.Modifiers) > 0 && isInteger:
 		precision, _ := strconv.Atoi(to.Modifiers[0])
 		scale, _ := strconv.Atoi(strings.Join(to.Modifiers[1:], "")) // 0 if it is missing
-		r = RowRequirement{Code: pgerrcode.NumericValueOutOfRange, problem: name + " is too large for " + typeName}
+		r = rowcheck.Requirement{Code: pgerrcode.NumericValueOutOfRange, Problem: name + " is too large for " + typeName}
 		condition = fmt.Sprintf("abs(round(%s, %d)) >= 1%s", name, scale, strings.Repeat("0", max(0, precision-scale)))
 	case integerRanges[to.Key] != "" && isInteger:
-		r = RowRequirement{Code: pgerrcode.NumericValueOutOfRange, problem: name + " is too large for " + typeName}
+		r = rowcheck.Requirement{Code: pgerrcode.NumericValueOutOfRange, Problem: name + " is too large for " + typeName}
 		condition = fmt.Sprintf("%s NOT BETWEEN %s", name, integerRanges[to.Key])
 	case slices.Contains(textTypes, from.Key) && !slices.Contains(textTypes, to.Key):
-		r = RowRequirement{Code: pgerrcode.InvalidTextRepresentation, problem: name + " is no " + typeName}
+		r = rowcheck.Requirement{Code: pgerrcode.InvalidTextRepresentation, Problem: name + " is no " + typeName}
 		condition = fmt.Sprintf("NOT pg_input_is_valid(%s::text, '%s')", name, typeName)
 		if j.schema.Version < 16 {
 			condition = strings.ReplaceAll(invalidTextConditions[to.Key], "$1", name)

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -23,7 +24,7 @@ const (
 )
 
 // requirementsForRowChange returns requirements of an INSERT, UPDATE or DELETE. An UPDATE or DELETE that joins other tables has none.
-func (j *judgedStatement) requirementsForRowChange() []RowRequirement {
+func (j *judgedStatement) requirementsForRowChange() []rowcheck.Requirement {
 	if j.Node.GetInsertStmt() == nil && j.Node.GetUpdateStmt() == nil && j.Node.GetDeleteStmt() == nil {
 		return nil
 	}
@@ -60,7 +61,7 @@ func (j *judgedStatement) mayInsertVariable() bool {
 	return slices.ContainsFunc(rows, func(row *pg.Node) bool { return len(sqltree.ReferencedColumns(row)) > 0 })
 }
 
-func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requirements []RowRequirement) {
+func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requirements []rowcheck.Requirement) {
 	if n.GetOnConflictClause() != nil {
 		return nil
 	}
@@ -76,9 +77,9 @@ func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 			source := strings.TrimSuffix(sqltree.Deparse(n.GetSelectStmt()), ";")
 			query := fmt.Sprintf("SELECT * FROM %s o WHERE EXISTS (SELECT FROM (%s) n (%s) WHERE %s)",
 				sqltree.TableSQL(schema.SplitKey(key)), source, sqltree.QuoteIdentifiers(names), strings.Join(isEqual, " AND "))
-			requirements = append(requirements, RowRequirement{
+			requirements = append(requirements, rowcheck.Requirement{
 				OffendingRowsSQL: query,
-				problem:          "the INSERT has the same " + sqltree.QuoteIdentifiers(i.Columns),
+				Problem:          "the INSERT has the same " + sqltree.QuoteIdentifiers(i.Columns),
 				Table:            key,
 			})
 			continue
@@ -90,9 +91,9 @@ func (j *judgedStatement) uniqueKeyRequirementsForInsert(n *pg.InsertStmt) (requ
 			continue
 		}
 		columns := sqltree.QuoteIdentifiers(i.Columns)
-		requirements = append(requirements, RowRequirement{
+		requirements = append(requirements, rowcheck.Requirement{
 			OffendingRowsSQL: "SELECT " + columns + " FROM " + sqltree.TableSQL(schema.SplitKey(key)) + " WHERE " + strings.Join(conditions, " OR "),
-			problem:          "the INSERT has the same " + columns,
+			Problem:          "the INSERT has the same " + columns,
 			Table:            key,
 		})
 	}
@@ -117,7 +118,7 @@ func (j *judgedStatement) insertedRows() (rows []*pg.Node, names []string) {
 }
 
 // referenceRequirementsForInsert finds new rows that refer to a row that does not exist.
-func (j *judgedStatement) referenceRequirementsForInsert() (requirements []RowRequirement) {
+func (j *judgedStatement) referenceRequirementsForInsert() (requirements []rowcheck.Requirement) {
 	rows, names := j.insertedRows()
 	key := j.schema.KeyOfRelation(j.Node.GetInsertStmt().GetRelation())
 	t := j.schema.Tables[key]
@@ -139,9 +140,9 @@ func (j *judgedStatement) referenceRequirementsForInsert() (requirements []RowRe
 		}
 		if len(newRows) > 0 {
 			values := "(VALUES " + strings.Join(newRows, ", ") + ") r (" + sqltree.QuoteIdentifiers(con.Columns) + ")"
-			requirements = append(requirements, RowRequirement{
+			requirements = append(requirements, rowcheck.Requirement{
 				OffendingRowsSQL: "SELECT * FROM " + values + " WHERE " + isMissing,
-				problem:          "they refer to rows of " + schema.DisplayName(con.ReferencedTable) + " that do not exist",
+				Problem:          "they refer to rows of " + schema.DisplayName(con.ReferencedTable) + " that do not exist",
 				Table:            key,
 			})
 		}
@@ -182,14 +183,14 @@ func sameKeyCondition(t schema.Table, keyColumns, names []string, values []*pg.N
 
 // constraintRequirementsForUpdate finds rows whose new values a constraint refuses. A constraint that is NOT VALID counts, too, since
 // PostgreSQL checks it for all rows that it writes.
-func (j *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
+func (j *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (requirements []rowcheck.Requirement) {
 	key, newValues := j.schema.KeyOfRelation(n.GetRelation()), map[string]string{}
 	add := func(columns []string, refusedCondition, problem string) {
 		values := ops.Map(columns, func(name string) string { return cmp.Or(newValues[name], sqltree.QuoteIdentifier(name)) })
 		updatedRows := "SELECT " + strings.Join(values, ", ") + " FROM " + fromAndWhereSQL(n.GetRelation(), n.GetWhereClause())
-		requirements = append(requirements, RowRequirement{
+		requirements = append(requirements, rowcheck.Requirement{
 			OffendingRowsSQL: "SELECT * FROM (" + updatedRows + ") r WHERE " + refusedCondition,
-			problem:          problem,
+			Problem:          problem,
 			Table:            key,
 		})
 	}
@@ -216,7 +217,7 @@ func (j *judgedStatement) constraintRequirementsForUpdate(n *pg.UpdateStmt) (req
 }
 
 // uniqueRequirementsForUpdate finds keys that several rows have after the UPDATE, for example because it changes names to lower case.
-func (j *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (requirements []RowRequirement) {
+func (j *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (requirements []rowcheck.Requirement) {
 	key, written := j.schema.KeyOfRelation(n.GetRelation()), targetColumns(n.GetTargetList())
 	update := &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: n}}
 	allRows := "SELECT * FROM " + sqltree.RangeVarSQL(n.GetRelation())
@@ -227,7 +228,7 @@ func (j *judgedStatement) uniqueRequirementsForUpdate(n *pg.UpdateStmt) (require
 			continue
 		}
 		updated := &pg.RangeVar{Relname: "updated"}
-		r := uniqueRequirement(updated, ops.Map(i.Columns, sqltree.QuoteIdentifier), false, nil)
+		r := rowcheck.UniqueRequirement(updated, ops.Map(i.Columns, sqltree.QuoteIdentifier), false, nil)
 		r.OffendingRowsSQL = strings.Replace(r.OffendingRowsSQL, "FROM updated", "FROM ("+updatedRows+") updated", 1)
 		r.Table = key
 		requirements = append(requirements, r)
@@ -243,7 +244,7 @@ var (
 )
 
 // referenceRequirementsForDelete finds rows that refer to a deleted row and would stay.
-func (j *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requirements []RowRequirement) {
+func (j *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requirements []rowcheck.Requirement) {
 	key := j.schema.KeyOfRelation(n.GetRelation())
 	deletedRows := fromAndWhereSQL(n.GetRelation(), n.GetWhereClause())
 	for _, other := range j.schema.ReferencingTables(key) {
@@ -259,10 +260,10 @@ func (j *judgedStatement) referenceRequirementsForDelete(n *pg.DeleteStmt) (requ
 			for i, column := range strings.Split(match[1], ", ") {
 				conditions = append(conditions, "r."+column+" = o."+sqltree.QuoteIdentifier(c.Columns[i]))
 			}
-			requirements = append(requirements, RowRequirement{
+			requirements = append(requirements, rowcheck.Requirement{
 				OffendingRowsSQL: fmt.Sprintf("SELECT * FROM %s o WHERE EXISTS (SELECT FROM (SELECT %s FROM %s) r WHERE %s)",
 					sqltree.TableSQL(schema.SplitKey(other)), match[1], deletedRows, strings.Join(conditions, " AND ")),
-				problem: "they refer to deleted rows of " + schema.DisplayName(key),
+				Problem: "they refer to deleted rows of " + schema.DisplayName(key),
 				Table:   other,
 			})
 		}

@@ -3,6 +3,7 @@ package lint
 import (
 	"fmt"
 
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -35,6 +36,6 @@ func (j *judgedStatement) changesNoBucket(isPublic bool) bool {
 	buckets := fromAndWhereSQL(n.GetUpdateStmt().GetRelation(), nil)
 	query := fmt.Sprintf("SELECT 1 FROM %s WHERE %s AND public IS DISTINCT FROM %t", buckets, matchSQL(otherTables, where), isPublic)
 
-	rows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: bucketsTable, isOptional: true})
+	rows, isCounted := j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: bucketsTable, IsOptional: true})
 	return isCounted && rows == 0
 }

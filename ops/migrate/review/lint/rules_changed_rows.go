@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -99,13 +100,13 @@ func (j *judgedStatement) matchesEveryRow(key string) bool {
 
 	allRows, rows := "SELECT 1 FROM "+fromAndWhereSQL(relation, nil), j.schema.TableWithPartitions(key).RowCount()
 	if j.schema.Tables[key].Rows < 0 { // the size of a table without statistics says little about its rows
-		rows, _ = j.countRows(RowRequirement{OffendingRowsSQL: allRows, Table: key, isOptional: true})
+		rows, _ = j.countRows(rowcheck.Requirement{OffendingRowsSQL: allRows, Table: key, IsOptional: true})
 	}
 	isTooSmall := rows < 2 || n.GetUpdateStmt() != nil && rows < minRowsForFullUpdate
 
 	where, otherTables := sqltree.SearchCondition(n)
 	query := allRows + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
-	otherRows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
+	otherRows, isCounted := j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
 	return isCounted && otherRows == 0 && !isTooSmall
 }
 
@@ -149,7 +150,7 @@ func (j *judgedStatement) keepsAllValues(key string, columns []string) bool {
 	}
 
 	query := "SELECT 1 FROM " + fromAndWhereSQL(u.GetRelation(), nil) + " WHERE " + strings.Join(changes, " OR ")
-	rows, isCounted := j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
+	rows, isCounted := j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
 	return isCounted && rows == 0
 }
 
@@ -211,7 +212,7 @@ func (j *judgedStatement) countDeletedRows(key string) (rows int64, isCounted bo
 		return 0, false
 	}
 
-	rows, isCounted = j.countRows(RowRequirement{OffendingRowsSQL: query, Table: key, isOptional: true})
+	rows, isCounted = j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
 	return rows, isCounted && rows != CountTimedOut && rows < maxCountedRows
 }
 

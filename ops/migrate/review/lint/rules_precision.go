@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -23,7 +24,7 @@ func checkLostPrecision(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	}
 
 	query := "SELECT * FROM " + sqltree.TableSQL(schema.SplitKey(table)) + " WHERE " + condition
-	if rows, _ := s.countRows(RowRequirement{OffendingRowsSQL: query, Table: table, isOptional: true}); rows > 0 {
+	if rows, _ := s.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: table, IsOptional: true}); rows > 0 {
 		f, count := Finding{Table: table, LosesData: true}, schema.FormatRows(rows)
 		if rows >= maxCountedRows {
 			count = "at least " + count

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -102,7 +103,7 @@ func assertSaferSQLRuns(t *testing.T, statements []string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	facts, err := c.ReadFacts(t.Context(), nil)
+	facts, err := livefacts.NewReader(c).ReadFacts(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err, errors.Unwrap(err))
 	}
@@ -177,7 +178,7 @@ func TestSaferSQLRunsAtItsPlaceInMigrationCorpus(t *testing.T) {
 		defer c.Close()
 		taken := 0
 		for _, m := range set.Migrations {
-			facts, err := c.ReadFacts(t.Context(), nil)
+			facts, err := livefacts.NewReader(c).ReadFacts(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}

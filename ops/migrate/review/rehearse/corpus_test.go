@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -79,7 +80,7 @@ func readAllFacts(tb testing.TB, url string) schema.Facts {
 		tb.Fatal(err)
 	}
 	defer c.Close()
-	facts, err := c.ReadFacts(tb.Context(), nil)
+	facts, err := livefacts.NewReader(c).ReadFacts(tb.Context(), nil)
 	if err != nil {
 		tb.Fatal(err)
 	}

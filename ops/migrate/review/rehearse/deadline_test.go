@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -82,7 +83,7 @@ func TestRehearsalEndsBeforeDeadlineOfItsCaller(t *testing.T) {
 	if got.StopReason != "It took longer than 9 seconds." || got.Failure != nil || got.WasInterrupted {
 		t.Errorf("got %+v, want a stop because of the time", got)
 	}
-	if _, err := live.ReadFacts(t.Context(), []string{"orders"}); err != nil {
+	if _, err := livefacts.NewReader(live).ReadFacts(t.Context(), []string{"orders"}); err != nil {
 		t.Errorf("the plan cannot go on: %v", err)
 	}
 }

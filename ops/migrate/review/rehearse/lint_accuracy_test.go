@@ -22,6 +22,7 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -255,7 +256,7 @@ func readPlanFacts(t *testing.T, c *apply.Conn, step []lint.ParsedStep) schema.F
 	for _, n := range lint.MentionedNames(step) {
 		names = append(names, n.Name)
 	}
-	facts, err := c.ReadPlanFacts(t.Context(), names, step)
+	facts, err := livefacts.NewReader(c).ReadPlanFacts(t.Context(), names, step)
 	if err != nil {
 		t.Fatal(err)
 	}

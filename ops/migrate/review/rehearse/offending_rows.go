@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -94,7 +95,7 @@ func (r *rehearsalRun) queryOffendingRows(ctx context.Context, copyURL ops.Secre
 		return OffendingRows{}
 	}
 	defer c.Close()
-	facts, err := c.ReadFacts(ctx, lint.MentionedRelations([]lint.ParsedStep{step}))
+	facts, err := livefacts.NewReader(c).ReadFacts(ctx, lint.MentionedRelations([]lint.ParsedStep{step}))
 	if err != nil {
 		return OffendingRows{}
 	}

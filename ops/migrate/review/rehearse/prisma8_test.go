@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/prisma8test"
 )
@@ -22,7 +22,7 @@ func TestRehearsalSkipsDoneOperationsButTriesDataMigrations(t *testing.T) {
 	}
 
 	r := newTestRehearser(t)
-	steps := apply.ToParsedSteps(apply.ParseSteps([]migrate.Step{{Migration: set.Migrations[0]}}))
+	steps := lint.ParseSteps([]migrate.Step{{Migration: set.Migrations[0]}})
 	got := rehearseSteps(t, r, sameServerOptions(t, newShopDatabase(t)), steps)
 	if got.Failure == nil || got.Failure.Statement != 2 {
 		t.Errorf("got %+v, want the UPDATE to fail", got)

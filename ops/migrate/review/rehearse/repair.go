@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -17,7 +17,7 @@ const unknownValue = "…"
 
 // buildRepairSQL returns the statement that makes the rows meet a requirement. condition is SQL that is true for them, or empty. The result is
 // empty if the wrong columns are unknown, or if no condition selects the rows.
-func (o OffendingRows) buildRepairSQL(table keyedTable, condition string, requirement lint.RowRequirement, facts schema.Table) string {
+func (o OffendingRows) buildRepairSQL(table keyedTable, condition string, requirement rowcheck.Requirement, facts schema.Table) string {
 	if keys := o.keysConditionSQL(table); keys != "" {
 		condition = keys
 	}

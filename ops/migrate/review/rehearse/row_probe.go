@@ -11,8 +11,8 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/migrate/rowcheck"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -93,7 +93,7 @@ func (r *rehearsalRun) probeOffendingRows(ctx context.Context, failed *pg.Node) 
 		}
 		rows, err := r.runProbe(ctx, probe, table)
 		if err == nil && rows.Count > 0 {
-			rows.RepairSQL = rows.buildRepairSQL(table, "", lint.RowRequirement{Columns: probe.columns}, schema.Table{})
+			rows.RepairSQL = rows.buildRepairSQL(table, "", rowcheck.Requirement{Columns: probe.columns}, schema.Table{})
 			return rows
 		}
 	}

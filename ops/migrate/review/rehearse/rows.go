@@ -58,7 +58,7 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 			return selectUsedTables(r.steps), nil
 		}
 		steps, err := current.StepsSince(origin.MigrationVersion, origin.At)
-		earlierSteps = apply.ToParsedSteps(apply.ParseSteps(steps))
+		earlierSteps = lint.ParseSteps(steps)
 		return selectUsedTables(slices.Concat(earlierSteps, r.steps)), err
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-package apply
+package livefacts
 
 import (
 	"cmp"
@@ -24,7 +24,7 @@ const remainingTimeSQL = `SELECT set_config('statement_timeout',
 
 // tryEach sends all statements in one round trip and one read-only transaction. A rollback after each of them ends its
 // error and releases its locks. The server enforces the timeout for all together, so that the distance does not count.
-func (c *Conn) tryEach(
+func (r *Reader) tryEach(
 	ctx context.Context, timeout time.Duration, statements []string, send func(*pgconn.Pipeline, string),
 ) map[string]outcome {
 	if len(statements) == 0 {
@@ -32,9 +32,10 @@ func (c *Conn) tryEach(
 	}
 
 	const undoSQL = "ROLLBACK TO dbbot"
-	pipeline := c.conn.PgConn().StartPipeline(ctx)
+	session := r.conn.BriefLockReader()
+	pipeline := session.Conn.PgConn().StartPipeline(ctx)
 	defer pipeline.Close() // reads the remaining answers
-	sendQueries(pipeline, "BEGIN READ ONLY", connect.TransactionSettingsSQL(c.briefLockReader().Settings), "SAVEPOINT dbbot")
+	sendQueries(pipeline, "BEGIN READ ONLY", connect.TransactionSettingsSQL(session.Settings), "SAVEPOINT dbbot")
 	for _, sql := range statements {
 		sendQueries(pipeline, undoSQL, fmt.Sprintf(remainingTimeSQL, timeout.Milliseconds()))
 		send(pipeline, sql)

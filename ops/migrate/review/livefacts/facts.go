@@ -1,4 +1,6 @@
-package apply
+// Package livefacts reads what the linter needs to know about a database: its tables with their size and use, and
+// PostgreSQL's answers about the rows, names and types in a plan. It changes nothing. Read facts.go first.
+package livefacts
 
 import (
 	"cmp"
@@ -21,21 +23,31 @@ import (
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 )
 
 //go:embed facts.sql
 var factsSQL string
 
+// Reader is not safe for concurrent use.
+type Reader struct {
+	conn      *apply.Conn
+	useSample *useSample // see BeginUseSample
+}
+
+func NewReader(conn *apply.Conn) *Reader { return &Reader{conn: conn} }
+
 // ReadFacts reads what the linter needs to know about the named relations, which may include indexes, and about related
 // tables. nil means all relations. EstimateChangedRows tells how many rows the statements would change. ReadFacts
 // returns an *ops.Error.
-func (c *Conn) ReadFacts(ctx context.Context, relationNames []string) (facts schema.Facts, _ error) {
-	if err := c.Reader().QueryRow(ctx, factsSQL, relationNames, false).Scan(&facts); err != nil {
-		return facts, c.explainReadError(err)
+func (r *Reader) ReadFacts(ctx context.Context, relationNames []string) (facts schema.Facts, _ error) {
+	if err := r.conn.Reader().QueryRow(ctx, factsSQL, relationNames, false).Scan(&facts); err != nil {
+		return facts, r.conn.ExplainReadError(err)
 	}
-	facts.SearchPath, facts.Tool = c.searchPath.Schemas, c.options.Tool
+	facts.SearchPath, facts.Tool = r.conn.SearchPath().Schemas, r.conn.Tool()
 	if len(facts.Tables) > 0 {
-		c.correctRowsAndUse(ctx, facts.Tables)
+		r.correctRowsAndUse(ctx, facts.Tables)
 	}
 	return facts, nil
 }
@@ -46,13 +58,13 @@ func QueueAccess(batch *pgx.Batch, facts *schema.Facts) {
 }
 
 // ReadPlanFacts is like ReadFacts. It also asks PostgreSQL about the rows, names and types in the statements of the steps.
-func (c *Conn) ReadPlanFacts(ctx context.Context, relationNames []string, steps []lint.ParsedStep) (schema.Facts, error) {
-	facts, err := c.ReadFacts(ctx, relationNames)
+func (r *Reader) ReadPlanFacts(ctx context.Context, relationNames []string, steps []lint.ParsedStep) (schema.Facts, error) {
+	facts, err := r.ReadFacts(ctx, relationNames)
 	if err == nil {
-		facts.EstimatedRows = c.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
+		facts.EstimatedRows = r.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
 		queries := lint.ListFactQueries(steps, facts)
-		facts.AnalyzedQueries = c.AnalyzeQueries(ctx, queries.ToAnalyze)
-		facts.CountedRows = c.CountRows(ctx, queries.RowCounts)
+		facts.AnalyzedQueries = r.AnalyzeQueries(ctx, queries.ToAnalyze)
+		facts.CountedRows = r.CountRows(ctx, queries.RowCounts)
 	}
 	return facts, err
 }
@@ -88,20 +100,20 @@ type useSample struct {
 }
 
 // BeginUseSample begins to watch the use of the tables for the next ReadFacts, which then waits less or not at all.
-func (c *Conn) BeginUseSample(ctx context.Context) error {
+func (r *Reader) BeginUseSample(ctx context.Context) error {
 	sample := &useSample{}
-	sample.err = c.Reader().QueryRow(ctx, tableUseSQL+recentActivitySQL).Scan(&sample.counters)
-	sample.at, c.useSample = time.Now(), sample
+	sample.err = r.conn.Reader().QueryRow(ctx, tableUseSQL+recentActivitySQL).Scan(&sample.counters)
+	sample.at, r.useSample = time.Now(), sample
 	return sample.err
 }
 
 // correctRowsAndUse counts the rows of small tables and measures the use of all. What cannot be read stays as it is.
-func (c *Conn) correctRowsAndUse(ctx context.Context, tables map[string]schema.Table) {
-	if c.useSample == nil {
-		_ = c.BeginUseSample(ctx) // the sample has the error
+func (r *Reader) correctRowsAndUse(ctx context.Context, tables map[string]schema.Table) {
+	if r.useSample == nil {
+		_ = r.BeginUseSample(ctx) // the sample has the error
 	}
-	before, after := *c.useSample, useSample{}
-	c.useSample = nil
+	before, after := *r.useSample, useSample{}
+	r.useSample = nil
 
 	keys := slices.Collect(maps.Keys(tables))
 	var batch pgx.Batch
@@ -111,7 +123,7 @@ func (c *Conn) correctRowsAndUse(ctx context.Context, tables map[string]schema.T
 	var countsByTable map[string]int64
 	batch.Queue(smallTableRowsSQL, keys).QueryRow(connect.ScanInto(&countsByTable))
 	after.at = time.Now()
-	_ = c.briefLockReader().SendBatch(ctx, &batch).Close()
+	_ = r.conn.BriefLockReader().SendBatch(ctx, &batch).Close()
 
 	isUseKnown := before.err == nil && (before.counters == nil || after.counters != nil)
 	for key, t := range tables {
@@ -140,30 +152,21 @@ func setRecentUse(t *schema.Table, key string, before, after useSample) {
 	}
 }
 
-// briefLockReader waits only briefly for a locked table.
-func (c *Conn) briefLockReader() connect.Reader {
-	reader := c.Reader()
-	reader.Settings["lock_timeout"] = milliseconds(explainLockTimeout)
-	return reader
-}
-
 const (
 	// maxExplained limits the statements of one plan for which dbbot asks the planner.
 	maxExplained = 50
 	// explainTimeout limits the server's time for all of them. The remaining statements get no estimate.
 	explainTimeout = time.Second
-	// explainLockTimeout limits the wait for a locked table, because EXPLAIN takes the same locks as the statement.
-	explainLockTimeout = 50 * time.Millisecond
 )
 
 // EstimateChangedRows asks PostgreSQL's planner how many rows each statement would write. It uses EXPLAIN, which does
 // not run the statement, in a read-only transaction, because the planner calls functions that are declared immutable or
 // stable. The result omits statements that cannot be planned now, for example because an earlier file creates their
 // column.
-func (c *Conn) EstimateChangedRows(ctx context.Context, statements []string) (rowsByStatement map[string]int64) {
+func (r *Reader) EstimateChangedRows(ctx context.Context, statements []string) (rowsByStatement map[string]int64) {
 	statements = statements[:min(len(statements), maxExplained)]
-	outcomes := c.tryEach(ctx, explainTimeout, statements, func(p *pgconn.Pipeline, sql string) {
-		sendQueries(p, c.roleSearchPathSQL(), "EXPLAIN (FORMAT JSON) "+sql)
+	outcomes := r.tryEach(ctx, explainTimeout, statements, func(p *pgconn.Pipeline, sql string) {
+		sendQueries(p, r.conn.RoleSearchPathSQL(), "EXPLAIN (FORMAT JSON) "+sql)
 	})
 
 	rows := map[string]int64{}
@@ -178,9 +181,9 @@ func (c *Conn) EstimateChangedRows(ctx context.Context, statements []string) (ro
 
 // AnalyzeQueries lets PostgreSQL analyze the names and types in queries, without running or planning them. For each query, the result has
 // the error, or "" if there is none. It omits queries for which this role lacks a privilege, or which take too long.
-func (c *Conn) AnalyzeQueries(ctx context.Context, queries []string) (errorsByQuery map[string]string) {
-	outcomes := c.tryEach(ctx, explainTimeout, queries, func(p *pgconn.Pipeline, sql string) {
-		sendQueries(p, c.roleSearchPathSQL(), noRowSecuritySQL)
+func (r *Reader) AnalyzeQueries(ctx context.Context, queries []string) (errorsByQuery map[string]string) {
+	outcomes := r.tryEach(ctx, explainTimeout, queries, func(p *pgconn.Pipeline, sql string) {
+		sendQueries(p, r.conn.RoleSearchPathSQL(), noRowSecuritySQL)
 		p.SendPrepare("", sql, nil)
 	})
 
@@ -210,8 +213,8 @@ const countTimeout = 2 * time.Second
 
 // CountRows runs queries that count rows, without waiting for locks. The result omits queries that failed, and has
 // lint.CountTimedOut for those that would take too long.
-func (c *Conn) CountRows(ctx context.Context, countQueries []string) (countsByQuery map[string]int64) {
-	outcomes := c.tryEach(ctx, countTimeout, countQueries, func(p *pgconn.Pipeline, sql string) {
+func (r *Reader) CountRows(ctx context.Context, countQueries []string) (countsByQuery map[string]int64) {
+	outcomes := r.tryEach(ctx, countTimeout, countQueries, func(p *pgconn.Pipeline, sql string) {
 		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
 		sendQueries(p, noRowSecuritySQL, markedSQL)
 	})

@@ -1,4 +1,4 @@
-package apply
+package livefacts
 
 import (
 	"context"
@@ -12,7 +12,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -28,8 +30,8 @@ func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TABLE schema_migrations (version bigint, dirty boolean)", "INSERT INTO schema_migrations VALUES (7, false)",
 		"CREATE FUNCTION json_build_object(text, text, text, boolean) RETURNS json"+trap,
 		"CREATE FUNCTION joined(name, name) RETURNS text"+trap, "CREATE OPERATOR || (FUNCTION = joined, LEFTARG = name, RIGHTARG = name)")
-	c := openConn(t, url, migrate.GolangMigrate, 0)
-	if j, err := c.ReadHistory(t.Context()); err != nil || len(j.Rows) != 1 {
+	c := openReader(t, url, migrate.GolangMigrate)
+	if j, err := c.conn.ReadHistory(t.Context()); err != nil || len(j.Rows) != 1 {
 		t.Errorf("got %+v, %v, want one row", j, err)
 	}
 	if f, err := c.ReadFacts(t.Context(), nil); err != nil || len(f.Tables) != 1 {
@@ -41,21 +43,27 @@ func TestReadingHistoryAndFactsRunsNoUserDefinedFunctions(t *testing.T) {
 func TestReadsOfPlanLeaveNoSettingInSession(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	f := writeFolder(t, migrate.Prisma, fileContents{"1_a/migration.sql": createOrdersSQL})
-	_, err := runMigrations(t, url, 1, f, planAllUp)
+	options := apply.Options{URL: ops.Secret(url), Tool: migrate.Prisma, Request: 1, RequestedAt: time.Now()}
+	run, err := apply.Open(t.Context(), options)
+	testkit.FailOnError(t, err)
+	defer run.Close()
+	file := &migrate.File{SQL: []byte("CREATE TABLE orders (id int)")}
+	steps := apply.ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: "1_a", Up: file}, To: "1_a"}})
+	testkit.FailOnError(t, run.Lock(t.Context(), func(string) {}))
+	_, err = run.Run(t.Context(), steps, func(string, int64, int64) {})
 	testkit.FailOnError(t, err)
 
-	c, ctx := openConn(t, url, f.Tool, 0), t.Context()
-	_, historyErr := c.ReadHistory(ctx)
-	_, driftErr := c.ReadDrift(ctx)
+	c, ctx := openReader(t, url, migrate.Prisma), t.Context()
+	_, historyErr := c.conn.ReadHistory(ctx)
+	_, driftErr := c.conn.ReadDrift(ctx)
 	_, factsErr := c.ReadFacts(ctx, nil)
-	readErr := c.RunReadOnly(ctx, func(context.Context, *pgx.Conn) error { return nil })
-	testkit.FailOnError(t, errors.Join(historyErr, driftErr, factsErr, readErr, c.CheckCanMigrate(ctx)))
+	readErr := c.conn.RunReadOnly(ctx, func(context.Context, *pgx.Conn) error { return nil })
+	testkit.FailOnError(t, errors.Join(historyErr, driftErr, factsErr, readErr, c.conn.CheckCanMigrate(ctx)))
 	c.CountRows(ctx, []string{"SELECT length(set_config('work_mem', '77MB', false))", "SELECT 1 / 0"})
 
 	var names string
 	const changedSQL = "SELECT coalesce(string_agg(name, ' '), '') FROM pg_settings WHERE source = 'session'"
-	if err := c.conn.QueryRow(ctx, changedSQL).Scan(&names); err != nil || names != "" || c.conn.PgConn().TxStatus() != 'I' {
+	if err := c.conn.Reader().Conn.QueryRow(ctx, changedSQL).Scan(&names); err != nil || names != "" || c.conn.Reader().Conn.PgConn().TxStatus() != 'I' {
 		t.Errorf("changed settings = %q, %v, want none and no open transaction", names, err)
 	}
 }
@@ -63,7 +71,7 @@ func TestReadsOfPlanLeaveNoSettingInSession(t *testing.T) {
 func TestCountsShareOneTimeoutAndSurviveErrorsOfOthers(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	c := openConn(t, clustertest.NewDatabase(t), migrate.GolangMigrate, 0)
+	c := openReader(t, clustertest.NewDatabase(t), migrate.GolangMigrate)
 	const slow, slower = "SELECT count(*) FROM pg_sleep(600)", "SELECT count(*) FROM pg_sleep(1)"
 	got := c.CountRows(t.Context(), []string{"SELECT 1 / 0", "SELECT 7", "SELECT 1; SELECT 2", "SELECT 1 WHERE false", slow, slower})
 
@@ -71,7 +79,7 @@ func TestCountsShareOneTimeoutAndSurviveErrorsOfOthers(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if _, err := c.ReadHistory(t.Context()); err != nil {
+	if _, err := c.conn.ReadHistory(t.Context()); err != nil {
 		t.Errorf("the next read: %v", err)
 	}
 }
@@ -81,7 +89,7 @@ func TestSmallTableIsCountedUnlessRowSecurityHidesRows(t *testing.T) {
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE tees AS SELECT generate_series(1, 5) AS n", "ALTER TABLE tees ENABLE ROW LEVEL SECURITY")
 
-	facts, err := openConn(t, url, migrate.GolangMigrate, 0).ReadFacts(t.Context(), []string{"tees"})
+	facts, err := openReader(t, url, migrate.GolangMigrate).ReadFacts(t.Context(), []string{"tees"})
 	if got := facts.Tables["public.tees"].Size(); err != nil || got != "5 rows, 8 kB" {
 		t.Errorf("got %q, %v, want 5 rows, 8 kB", got, err)
 	}
@@ -95,7 +103,7 @@ func TestTableActivityReflectsCurrentUseInsteadOfAverage(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE orders (id int)")
-	c := openConn(t, url, migrate.GolangMigrate, 0)
+	c := openReader(t, url, migrate.GolangMigrate)
 	used := func(average float64) float64 {
 		tables := map[string]schema.Table{"public.orders": {ScansPerSecond: average}}
 		c.correctRowsAndUse(t.Context(), tables)
@@ -134,13 +142,13 @@ func TestReadFactsDescribesTablesIndexesPartitionsAndDomains(t *testing.T) {
 	if _, err := holder.Exec(t.Context(), "BEGIN; LOCK TABLE aside IN ACCESS EXCLUSIVE MODE"); err != nil {
 		t.Fatal(err)
 	}
-	c := openConn(t, url, migrate.GolangMigrate, 0)
+	c := openReader(t, url, migrate.GolangMigrate)
 	f, err := c.ReadFacts(t.Context(), nil)
 	for end := time.Now().Add(3 * time.Minute); err == nil && f.Tables["public.orders"].ScansPerSecond == 0 && time.Now().Before(end); {
 		f, err = c.ReadFacts(t.Context(), nil) // PostgreSQL 14 updates its counters a moment later
 	}
 	if err != nil {
-		t.Fatal(formatErrorChain(err))
+		t.Fatal(err)
 	}
 	if f.Version < 13 || !reflect.DeepEqual(f.SearchPath, []string{"public"}) || !f.Superuser || f.ExposesNewTables || len(f.Tables) != 8 {
 		t.Errorf("version %d, path %v, superuser %v, exposes tables %v, %d tables; want >= 13, [public], true, false, 8",
@@ -189,7 +197,7 @@ func TestReadFactsDescribesTablesIndexesPartitionsAndDomains(t *testing.T) {
 	assertFactsIncludeRelatedTables(t, c)
 }
 
-func assertFactsIncludeRelatedTables(t *testing.T, c *Conn) {
+func assertFactsIncludeRelatedTables(t *testing.T, c *Reader) {
 	t.Helper()
 	for _, test := range []struct {
 		names []string

@@ -1,4 +1,4 @@
-package apply
+package livefacts
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ func TestChangedRowsAreEstimatedWithoutRunningStatements(t *testing.T) {
 	unknown := []string{
 		"UPDATE orders SET nothere = 1", "DELETE FROM shut", "UPDATE orders SET total = 1; DROP TABLE kept", "UPDATE orders SET total = 5 WHERE id > sly()", "VACUUM", "UPDATE",
 	}
-	c := openConn(t, url, migrate.GolangMigrate, 0)
+	c := openReader(t, url, migrate.GolangMigrate)
 	statements := unknown
 	for sql := range wanted {
 		statements = append(statements, sql)
@@ -57,7 +57,7 @@ func TestChangedRowsAreEstimatedWithoutRunningStatements(t *testing.T) {
 	if held := clustertest.QueryText(t, url, "SELECT count(*)::text FROM pg_locks l JOIN pg_class ON relation = pg_class.oid WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relname IN ('orders', 'events', 'kept')"); held != "0" {
 		t.Errorf("remaining locks = %s, want 0", held)
 	}
-	c.Close()
+	c.conn.Close()
 	if got := c.EstimateChangedRows(t.Context(), statements); len(got) != 0 {
 		t.Errorf("got %v over a closed connection, want no estimates", got)
 	}
@@ -71,7 +71,7 @@ func TestEstimateChangedRowsLimitsNumberOfStatements(t *testing.T) {
 	for i := range maxExplained + 10 {
 		statements = append(statements, fmt.Sprintf("UPDATE orders SET id = %d", i))
 	}
-	if got := openConn(t, url, migrate.GolangMigrate, 0).EstimateChangedRows(t.Context(), statements); len(got) > maxExplained {
+	if got := openReader(t, url, migrate.GolangMigrate).EstimateChangedRows(t.Context(), statements); len(got) > maxExplained {
 		t.Errorf("got %d estimates, want at most %d", len(got), maxExplained)
 	}
 }
