@@ -71,7 +71,7 @@ type Conn struct {
 
 	historySource  history.Source
 	toolTable      tableName       // the tool's history table
-	lastTables     *existingTables // see findTablesOnce
+	lastTables     *existingTables // of the last search, for example in ReadHistory
 	recordTable    tableName       // where dbbot records its steps
 	recordHasAlias bool            // whether recordTable has the columns alias and history
 
@@ -210,10 +210,7 @@ func (r *run) checkStartAndMoveRecordedSteps(ctx context.Context, steps []Prepar
 	if err != nil {
 		return err
 	}
-	r.existing, err = r.findTablesAndChooseRecord(ctx)
-	if err != nil {
-		return r.ExplainReadError(err)
-	}
+	r.existing = *r.lastTables
 	if len(steps) == 0 {
 		return errors.New("nothing to run")
 	}

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -121,44 +123,18 @@ func (r *request) sendPlan(pipeline *pgconn.Pipeline) {
 }
 
 // sendAll sends the requests in one round trip. A rollback after each request ends its error and releases its locks.
-func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send func(*request, *pgconn.Pipeline)) (err error) {
-	pipeline := conn.StartPipeline(ctx)
-	defer func() { err = errors.Join(err, pipeline.Close()) }()
-
+func sendAll(ctx context.Context, conn *pgconn.PgConn, requests []*request, send func(*request, *pgconn.Pipeline)) error {
+	var parts []func(*pgconn.Pipeline)
 	for _, r := range requests {
-		send(r, pipeline)
-		pipeline.SendPipelineSync()
-		pipeline.SendQueryParams("ROLLBACK TO dbbot", nil, nil, nil, nil)
-		pipeline.SendPipelineSync()
-	}
-	if err := pipeline.Flush(); err != nil {
-		return err
+		parts = append(parts, func(p *pgconn.Pipeline) { send(r, p) }, connect.Queries("ROLLBACK TO dbbot"))
 	}
 
-	for _, r := range requests {
-		if err := r.storeResult(receiveResult(pipeline)); err != nil {
-			return err
-		}
-		if _, err := receiveResult(pipeline); err != nil {
-			return err
-		}
+	outcomes, err := connect.SendEach(ctx, conn, parts)
+	for i, r := range requests {
+		result, rollback := outcomes[2*i], outcomes[2*i+1]
+		err = cmp.Or(err, r.storeResult(result.Description, result.Err), rollback.Err)
 	}
-	return nil
-}
-
-// receiveResult reads the answer to a request and to the Sync after it. The description is nil for a query.
-func receiveResult(pipeline *pgconn.Pipeline) (*pgconn.StatementDescription, error) {
-	result, err := pipeline.GetResults()
-	if rows, isQuery := result.(*pgconn.ResultReader); isQuery && err == nil {
-		_, err = rows.Close()
-	}
-
-	if _, syncErr := pipeline.GetResults(); syncErr != nil {
-		return nil, syncErr
-	}
-
-	description, _ := result.(*pgconn.StatementDescription)
-	return description, err
+	return err
 }
 
 // storeResult returns the error if it says nothing about the statement.

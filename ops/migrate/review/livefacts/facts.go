@@ -8,6 +8,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -166,13 +167,13 @@ const (
 func (r *Reader) EstimateChangedRows(ctx context.Context, statements []string) (rowsByStatement map[string]int64) {
 	statements = statements[:min(len(statements), maxExplained)]
 	outcomes := r.tryEach(ctx, explainTimeout, statements, func(p *pgconn.Pipeline, sql string) {
-		sendQueries(p, r.conn.RoleSearchPathSQL(), "EXPLAIN (FORMAT JSON) "+sql)
+		connect.Queries(r.conn.RoleSearchPathSQL(), "EXPLAIN (FORMAT JSON) "+sql)(p)
 	})
 
 	rows := map[string]int64{}
 	for sql, o := range outcomes {
 		var plans []struct{ Plan planNode }
-		if o.err == nil && json.Unmarshal(o.value, &plans) == nil {
+		if o.Err == nil && json.Unmarshal(o.Value, &plans) == nil {
 			rows[sql] = countWrittenRows(plans)
 		}
 	}
@@ -183,14 +184,14 @@ func (r *Reader) EstimateChangedRows(ctx context.Context, statements []string) (
 // the error, or "" if there is none. It omits queries for which this role lacks a privilege, or which take too long.
 func (r *Reader) AnalyzeQueries(ctx context.Context, queries []string) (errorsByQuery map[string]string) {
 	outcomes := r.tryEach(ctx, explainTimeout, queries, func(p *pgconn.Pipeline, sql string) {
-		sendQueries(p, r.conn.RoleSearchPathSQL(), noRowSecuritySQL)
+		connect.Queries(r.conn.RoleSearchPathSQL(), noRowSecuritySQL)(p)
 		p.SendPrepare("", sql, nil)
 	})
 
 	results := map[string]string{}
 	for sql, o := range outcomes {
-		refusal, isRefused := errors.AsType[*pgconn.PgError](o.err)
-		if o.err == nil {
+		refusal, isRefused := errors.AsType[*pgconn.PgError](o.Err)
+		if o.Err == nil {
 			results[sql] = ""
 		} else if isRefused && isWrongQuery(refusal.Code) {
 			results[sql] = refusal.Message
@@ -216,15 +217,15 @@ const countTimeout = 2 * time.Second
 func (r *Reader) CountRows(ctx context.Context, countQueries []string) (countsByQuery map[string]int64) {
 	outcomes := r.tryEach(ctx, countTimeout, countQueries, func(p *pgconn.Pipeline, sql string) {
 		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
-		sendQueries(p, noRowSecuritySQL, markedSQL)
+		connect.Queries(noRowSecuritySQL, markedSQL)(p)
 	})
 
 	counts := map[string]int64{}
 	for sql, o := range outcomes {
-		n, parseErr := strconv.ParseInt(cmp.Or(string(o.value), "0"), 10, 64) // a query without rows is no error
-		if connect.SQLState(o.err) == pgerrcode.QueryCanceled {
+		n, parseErr := strconv.ParseInt(cmp.Or(string(o.Value), "0"), 10, 64) // a query without rows is no error
+		if connect.SQLState(o.Err) == pgerrcode.QueryCanceled {
 			counts[sql] = lint.CountTimedOut
-		} else if o.err == nil && parseErr == nil {
+		} else if o.Err == nil && parseErr == nil {
 			counts[sql] = n
 		}
 	}
@@ -264,4 +265,39 @@ func (p planNode) writtenRows() (sum float64) {
 		sum += child.writtenRows()
 	}
 	return sum
+}
+
+// remainingTimeSQL gives the next statement what the transaction has left of a number of milliseconds.
+const remainingTimeSQL = `SELECT set_config('statement_timeout',
+	greatest(1, %d - 1000 * extract(epoch FROM clock_timestamp() - now()))::int::text, true)`
+
+// tryEach sends all statements in one round trip and one read-only transaction. A rollback after each of them ends its
+// error and releases its locks. The server enforces the timeout for all together, so that the distance does not count.
+func (r *Reader) tryEach(
+	ctx context.Context, timeout time.Duration, statements []string, send func(*pgconn.Pipeline, string),
+) map[string]connect.Outcome {
+	if len(statements) == 0 {
+		return nil
+	}
+
+	const undoSQL = "ROLLBACK TO dbbot"
+	session := r.conn.BriefLockReader()
+	parts := []func(*pgconn.Pipeline){connect.Queries("BEGIN READ ONLY", connect.TransactionSettingsSQL(session.Settings), "SAVEPOINT dbbot")}
+	for _, sql := range statements {
+		parts = append(parts, func(p *pgconn.Pipeline) {
+			connect.Queries(undoSQL, fmt.Sprintf(remainingTimeSQL, timeout.Milliseconds()))(p)
+			send(p, sql)
+		})
+	}
+	parts = append(parts, connect.Queries(undoSQL), connect.Queries("ROLLBACK")) // the last timeout may cancel the first of these
+	outcomes, err := connect.SendEach(ctx, session.Conn.PgConn(), parts)
+	if err != nil {
+		return nil
+	}
+
+	outcomesBySQL := map[string]connect.Outcome{}
+	for i, sql := range statements {
+		outcomesBySQL[sql] = outcomes[i+1]
+	}
+	return outcomesBySQL
 }

@@ -50,13 +50,13 @@ type Rehearser struct {
 	lifetime    context.Context
 	endLifetime context.CancelCauseFunc
 	running     sync.WaitGroup
+	endsByKey   sync.Map // a channel for each rehearsal that runs; it is closed when the result is stored
 
 	sizeCheckInterval time.Duration // like maxWrittenBytes, a field for tests
 	maxWrittenBytes   int64
 
 	mu           sync.Mutex
-	endsByKey    map[string]chan struct{} // of the rehearsals that run; each is closed when its result is stored
-	cachedTraces []cachedTrace            // oldest first
+	cachedTraces []cachedTrace // oldest first
 }
 
 // cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
@@ -67,7 +67,7 @@ type cachedTrace struct {
 
 func New(log *slog.Logger) *Rehearser {
 	r := &Rehearser{
-		log: log, slots: make(chan struct{}, maxParallelRehearsals), endsByKey: map[string]chan struct{}{},
+		log: log, slots: make(chan struct{}, maxParallelRehearsals),
 		sizeCheckInterval: time.Second, maxWrittenBytes: maxWrittenBytes,
 	}
 	r.lifetime, r.endLifetime = context.WithCancelCause(context.Background())
@@ -141,24 +141,14 @@ func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work 
 // claimKey waits until no other rehearsal has the key.
 func (r *Rehearser) claimKey(ctx context.Context, key string) (release func(), _ error) {
 	for {
-		r.mu.Lock()
-		ended, isClaimed := r.endsByKey[key]
+		ended := make(chan struct{})
+		otherEnded, isClaimed := r.endsByKey.LoadOrStore(key, ended)
 		if !isClaimed {
-			ended = make(chan struct{})
-			r.endsByKey[key] = ended
+			return func() { r.endsByKey.Delete(key); close(ended) }, nil
 		}
-		r.mu.Unlock()
 
-		if !isClaimed {
-			return func() {
-				r.mu.Lock()
-				defer r.mu.Unlock()
-				delete(r.endsByKey, key)
-				close(ended)
-			}, nil
-		}
 		select {
-		case <-ended:
+		case <-otherEnded.(chan struct{}):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
