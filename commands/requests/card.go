@@ -119,6 +119,10 @@ func (s storedViews) formatTitle() string {
 		return s.resultTitle()
 	case r.IsOpenSeries():
 		return "Open: " + s.shortPlan().Title
+	case r.FailedCheck() != "" && r.State == approval.Approved:
+		return "Waiting: " + s.shortPlan().Title
+	case r.FailedCheck() != "":
+		return "Not run: " + s.shortPlan().Title
 	}
 	return statePrefixes[r.State] + s.shortPlan().Title
 }
@@ -178,7 +182,11 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 		card.AddParagraph(ops.NoSeverity, askForDecision(r, approvers)...)
 		card.Notification = describeRequestForApprovers(r, approvers)
 	case approval.Approved:
-		card.AddParagraph(ops.NoSeverity, describeStart(r))
+		severity := ops.NoSeverity
+		if r.FailedCheck() != "" {
+			severity = ops.Warning
+		}
+		card.AddParagraph(severity, describeStart(r))
 	}
 
 	card.Notes = joinFirstNotes(describeNumberAndPeople(r), plan.Notes)

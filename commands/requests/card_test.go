@@ -52,6 +52,16 @@ var cardCases = []struct {
 	}}},
 	{"agreed", []func(*approval.Request){MarkApproved}},
 	{"agreed, and another one runs", []func(*approval.Request){MarkApproved, func(r *approval.Request) { r.WaitsFor = 41 }}},
+	{"approved, and its check fails", []func(*approval.Request){MarkApproved, func(r *approval.Request) {
+		r.Fence = 1
+		waiting, _ := r.RecordFailedCheck(r.Fence, "orders refused dbbot's password.")
+		*r = waiting.After
+	}}},
+	{"its checks kept failing", []func(*approval.Request){MarkApproved, func(r *approval.Request) {
+		r.Fence = 1
+		ended, _ := r.GiveUpChecking(r.Fence, "orders refused dbbot's password.", Noon)
+		*r = ended.After
+	}}},
 	{"alone", []func(*approval.Request){MarkApproved, func(r *approval.Request) { r.RequiredApprovals.RequesterSuffices, r.Votes = true, nil }}},
 	{"nobody has to agree", []func(*approval.Request){MarkApproved, func(r *approval.Request) { r.RequiredApprovals, r.Votes = approval.RequiredApprovals{}, nil }}},
 	{"broken glass", []func(*approval.Request){MarkApproved, func(r *approval.Request) {

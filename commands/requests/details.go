@@ -162,6 +162,8 @@ func describeNotRun(r approval.Request, reason answer.Text) answer.Text {
 		return answer.Textf("%v withdrew this.", answer.MentionSpan(r.DecidedBy))
 	case r.State == approval.Expired:
 		return answer.Textf("Expired with %d of %d approvals.", r.CountApprovals(), r.RequiredApprovals.Count)
+	case r.FailedCheck() != "":
+		return reason
 	}
 	return answer.JoinTexts(" ", answer.PlainText("No longer valid."), reason)
 }
@@ -191,7 +193,7 @@ func describeStart(r approval.Request) answer.Text {
 		return answer.Textf("Waiting for %s, which is running on the same database.", r.WaitsFor)
 	}
 	if reason := r.FailedCheck(); reason != "" {
-		return answer.Textf("Waiting, because dbbot cannot check it before the run. %v", answer.StoredText(reason))
+		return answer.Textf("It is approved, but dbbot cannot check it before the run. %v", answer.StoredText(reason))
 	}
 	return answer.PlainText("It starts soon, once dbbot has checked the plan again.")
 }
