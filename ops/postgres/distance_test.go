@@ -91,3 +91,18 @@ func TestRoundTripIsThatOfTheNetwork(t *testing.T) {
 		t.Errorf("down = %v, round trip = %s of %s, want it without the cold start", s.Down, s.RoundTrip, s.Took)
 	}
 }
+
+func TestColdStartIsNoRestartUnlessTheTeamHasSetItsOwnLimit(t *testing.T) {
+	t.Parallel()
+	url, own := ops.Secret(clustertest.NewDatabase(t)), DefaultThresholds()
+	own.RestartWarning = time.Hour
+	for want, d := range map[time.Duration]Database{
+		10 * time.Minute: {URL: url},
+		0:                {URL: url, SuspendsWhenIdle: true},
+		time.Hour:        {URL: url, SuspendsWhenIdle: true, Thresholds: own},
+	} {
+		if got := readStatus(t, newTestReader(t, d)).Thresholds.RestartWarning; got != want {
+			t.Errorf("a start is a warning for %s, want %s", got, want)
+		}
+	}
+}

@@ -74,6 +74,9 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 	if d.Thresholds == (Thresholds{}) {
 		d.Thresholds = DefaultThresholds()
 	}
+	if d.SuspendsWhenIdle && d.Thresholds.RestartWarning == DefaultThresholds().RestartWarning {
+		d.Thresholds.RestartWarning = 0 // every cold start is a restart
+	}
 	return &database{Database: d, conns: conns, statusQueries: append(queries, riskQueries...)}, nil
 }
 
