@@ -53,12 +53,12 @@ var cardCases = []struct {
 	{"agreed", []func(*approval.Request){MarkApproved}},
 	{"agreed, and another one runs", []func(*approval.Request){MarkApproved, func(r *approval.Request) { r.WaitsFor = 41 }}},
 	{"approved, and its check fails", []func(*approval.Request){MarkApproved, func(r *approval.Request) {
-		r.Fence = 1
+		r.Fence, r.WorkerID = 1, 1
 		waiting, _ := r.RecordFailedCheck(r.Fence, "orders refused dbbot's password.")
 		*r = waiting.After
 	}}},
 	{"its checks kept failing", []func(*approval.Request){MarkApproved, func(r *approval.Request) {
-		r.Fence = 1
+		r.Fence, r.WorkerID = 1, 1
 		ended, _ := r.GiveUpChecking(r.Fence, "orders refused dbbot's password.", Noon)
 		*r = ended.After
 	}}},

@@ -94,14 +94,14 @@ func TestRoundTripIsThatOfTheNetwork(t *testing.T) {
 
 func TestColdStartIsNoRestartUnlessTheTeamHasSetItsOwnLimit(t *testing.T) {
 	t.Parallel()
-	url, own := ops.Secret(clustertest.NewDatabase(t)), DefaultThresholds()
+	url, own := ops.Secret(clustertest.NewDatabase(t)), postgres.DefaultThresholds()
 	own.RestartWarning = time.Hour
-	for want, d := range map[time.Duration]Database{
+	for want, d := range map[time.Duration]postgres.Database{
 		10 * time.Minute: {URL: url},
 		0:                {URL: url, SuspendsWhenIdle: true},
 		time.Hour:        {URL: url, SuspendsWhenIdle: true, Thresholds: own},
 	} {
-		if got := readStatus(t, newTestReader(t, d)).Thresholds.RestartWarning; got != want {
+		if got := openReader(t, d).Status(t.Context(), "").Thresholds.RestartWarning; got != want {
 			t.Errorf("a start is a warning for %s, want %s", got, want)
 		}
 	}
