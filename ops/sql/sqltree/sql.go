@@ -39,7 +39,8 @@ func isReservedKeyword(name string) bool {
 	if err != nil || len(scan.GetTokens()) != 1 {
 		return false
 	}
-	isReserved := scan.GetTokens()[0].GetKeywordKind() == pg.KeywordKind_RESERVED_KEYWORD
+	kind := scan.GetTokens()[0].GetKeywordKind()
+	isReserved := kind == pg.KeywordKind_RESERVED_KEYWORD || kind == pg.KeywordKind_TYPE_FUNC_NAME_KEYWORD
 	return isReserved && name == strings.ToLower(name)
 }
 

@@ -1,0 +1,19 @@
+package sqltree
+
+import (
+	"testing"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+)
+
+func TestQuotedIdentifierIsAValidColumnName(t *testing.T) {
+	for name, want := range map[string]string{
+		"email": "email", "name": "name", "time": "time", "user": `"user"`, "createdAt": `"createdAt"`,
+		"authorization": `"authorization"`, "left": `"left"`, "binary": `"binary"`, "like": `"like"`,
+	} {
+		got := QuoteIdentifier(name)
+		if _, err := pg.Parse("GRANT SELECT (" + got + ") ON orders TO reader"); err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", name, got, err, want)
+		}
+	}
+}
