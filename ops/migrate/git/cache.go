@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// readTimeout applies to a new read of the repository, which normally takes one or two seconds.
-	readTimeout = 20 * time.Second
+	// readTimeout applies to a new read of the repository, which normally takes one or two seconds. It needs several
+	// requests, so a host that is silent is noticed sooner (environment).
+	readTimeout = time.Minute
 	// maxOtherRevisions is the number of folders at other revisions than the branch in memory. Teams ask for the revisions of
 	// their builds.
 	maxOtherRevisions = 16

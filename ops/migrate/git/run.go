@@ -81,6 +81,7 @@ func (s scratchRepository) environment() []string {
 	env := []string{
 		"HOME=" + s.dir, "GIT_CONFIG_GLOBAL=" + filepath.Join(s.dir, "config"), "GIT_CONFIG_NOSYSTEM=1",
 		"GIT_TERMINAL_PROMPT=0", "GIT_ASKPASS=true", "GIT_ALLOW_PROTOCOL=https:ssh:file", "GIT_PROTOCOL_FROM_USER=0",
+		"GIT_HTTP_LOW_SPEED_LIMIT=1", "GIT_HTTP_LOW_SPEED_TIME=20", // ends a request after 20 seconds of silence
 	}
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"} { // dbbot itself uses these, too
 		if value, isSet := os.LookupEnv(name); isSet {
