@@ -20,8 +20,10 @@ import (
 )
 
 const (
-	// lockTimeout limits one attempt to connect and lock.
-	lockTimeout = 3 * time.Second
+	// The limit of one attempt to connect and lock doubles from minLockTimeout to maxLockTimeout. A short first attempt
+	// leaves time for another one before the lease ends, but a distant server needs longer.
+	minLockTimeout = 3 * time.Second
+	maxLockTimeout = 12 * time.Second
 	// The delay between two attempts doubles from minReconnectDelay to maxReconnectDelay.
 	minReconnectDelay = 50 * time.Millisecond
 	maxReconnectDelay = 2 * time.Second
@@ -88,7 +90,7 @@ func (l *lease) maintain(ctx context.Context, worker int64) {
 	troubles := troubleLog{log: l.log}
 	retry := 0
 	for ctx.Err() == nil {
-		conn, err := l.acquire(ctx, worker)
+		conn, err := l.acquire(ctx, worker, ops.Backoff(minLockTimeout, maxLockTimeout, retry))
 		if err == nil {
 			troubles.reset()
 			retry = 0
@@ -115,8 +117,8 @@ func (l *lease) release() {
 }
 
 // acquire connects, locks and subscribes to notifications.
-func (l *lease) acquire(ctx context.Context, worker int64) (*pgx.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+func (l *lease) acquire(ctx context.Context, worker int64, timeout time.Duration) (*pgx.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := connect.Open(ctx, connect.Options{
 		URL: l.url, DisplayName: "The state database", URLSetting: "state.url",

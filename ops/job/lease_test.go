@@ -122,7 +122,7 @@ func TestWorkerLeaseRejectsDirectURLOfAnotherDatabase(t *testing.T) {
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, err := r.lease.acquire(t.Context(), r.WorkerID())
+	_, err := r.lease.acquire(t.Context(), r.WorkerID(), minLockTimeout)
 	shown, ok := errors.AsType[*ops.Error](err)
 	if !ok || shown.Message != "The direct connection to the state database leads to another database." {
 		t.Fatalf("got %v, want an error about another database", err)
@@ -142,7 +142,7 @@ func TestWorkerLeaseIgnoresOwnersSearchPath(t *testing.T) {
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	conn, err := r.lease.acquire(t.Context(), r.WorkerID())
+	conn, err := r.lease.acquire(t.Context(), r.WorkerID(), minLockTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,14 +156,14 @@ func TestAcquireLeaseEndsStaleSessionOfSameWorker(t *testing.T) {
 	if err := r.registerWorker(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	orphaned, err := r.lease.acquire(t.Context(), r.WorkerID())
+	orphaned, err := r.lease.acquire(t.Context(), r.WorkerID(), minLockTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer connect.Close(orphaned)
 	var conn *pgx.Conn
 	h.waitUntil("the new session has the lock", func() bool {
-		conn, err = r.lease.acquire(t.Context(), r.WorkerID())
+		conn, err = r.lease.acquire(t.Context(), r.WorkerID(), minLockTimeout)
 		return err == nil
 	})
 	defer connect.Close(conn)

@@ -156,7 +156,7 @@ func (e *environment) startStalledRun(server string) (r *instance, lease *pgx.Co
 	if err := r.registerWorker(e.Context()); err != nil {
 		e.Fatal(err)
 	}
-	lease, err := r.lease.acquire(e.Context(), r.WorkerID())
+	lease, err := r.lease.acquire(e.Context(), r.WorkerID(), minLockTimeout)
 	if err != nil {
 		e.Fatal(err)
 	}

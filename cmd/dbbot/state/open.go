@@ -139,8 +139,9 @@ const (
 	stateOpenTimeout = 25 * time.Second
 	// retryDelay is the time between two such attempts.
 	retryDelay = 2 * time.Second
-	// firstStateOpenTimeout is how long the connection to Slack waits for the first attempt.
-	firstStateOpenTimeout = 5 * time.Second
+	// firstStateOpenTimeout is how long the connection to Slack waits for the first attempt. Creating the tables on a
+	// distant server takes some seconds. A server that is down fails sooner.
+	firstStateOpenTimeout = 20 * time.Second
 	// shutdownGracePeriod is the time that running changes get to finish when the program is asked to stop. The
 	// service, the container and the pod allow a minute, of which the rest is for cancelling and recording.
 	shutdownGracePeriod = 45 * time.Second

@@ -144,7 +144,7 @@ func (s *Service) runQueueAndOwnServer(ctx context.Context, o *storeWithQueue) e
 }
 
 // WaitForFirstOpenAttempt gives the state database a moment to open, so that dbbot does not refuse a change that somebody types
-// right after a deployment. The timeout is short, because questions do not need that database.
+// right after a deployment. Questions do not need that database, so the wait has a limit.
 func (s *Service) WaitForFirstOpenAttempt(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstStateOpenTimeout)
 	defer cancel()
