@@ -46,11 +46,13 @@ func (s *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, s
 			Name: "merges", Database: target.Database,
 			Activity: "Announcing merges for " + target.Database, Consequence: "Merged migrations get no card for " + target.Database,
 		}
-		s.runTask(task, func() error {
-			if listErr != nil {
-				return listErr
-			}
-			return s.requestAndAnnounceMergedMigrations(ctx, state, target, open)
+		s.longTasks.run(ctx, task.Name+" "+task.Database, func(ctx context.Context) {
+			s.runTask(task, func() error {
+				if listErr != nil {
+					return listErr
+				}
+				return s.requestAndAnnounceMergedMigrations(ctx, state, target, open)
+			})
 		})
 	})
 }

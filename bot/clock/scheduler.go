@@ -95,6 +95,7 @@ type Scheduler struct {
 	outage               outage   // outage of dbbot's own database
 	queuedRehearsals     chan approval.RequestID
 	taskResults          taskResults
+	longTasks            longTasks
 	hasDownDatabase      atomic.Bool // in the last check
 }
 
@@ -130,7 +131,8 @@ func (s *Scheduler) Tick(ctx context.Context) error {
 		wg.Go(func() { runTasks(ctx, state) })
 	}
 	for _, task := range s.RegularTasks {
-		wg.Go(func() { s.runTask(task.Task, func() error { return task.Run(ctx) }) })
+		run := func(ctx context.Context) { s.runTask(task.Task, func() error { return task.Run(ctx) }) }
+		wg.Go(func() { s.longTasks.run(ctx, task.Task.Name+" "+task.Task.Database, run) })
 	}
 	wg.Wait()
 	return s.storeTaskResults(ctx, s.taskResults.take())

@@ -46,7 +46,7 @@ const (
 	minRecheckDelay = time.Second
 	maxRecheckDelay = 5 * time.Second
 	// checkTimeout limits one check of people, policy and a new plan. The first plan had the same time.
-	checkTimeout = 2 * time.Minute
+	checkTimeout = 5 * time.Minute
 	// inspectTimeout leaves time to record the result within thirty seconds after a crash, as dbbot promises.
 	inspectTimeout = 10 * time.Second
 	// runTimeout ends runs that would never end. A restore of a terabyte takes hours.

@@ -123,6 +123,7 @@ func (a *App) Serve(ctx context.Context, listener net.Listener) error {
 	ended := make(chan error, 1)
 	go func() {
 		err := group.Wait()
+		a.Scheduler.Close()
 		a.Close()
 		ended <- err
 	}()
