@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// AnswerTimeout is the only deadline of a question or a plan. Slack needs just the ack within three seconds.
-	AnswerTimeout = 2 * time.Minute
+	// AnswerTimeout is the only deadline of a question or a plan. Slack needs just the ack within three seconds. The rehearsal
+	// of 300 tables at a distance of 150 ms takes over two minutes with the programs of PostgreSQL 15.
+	AnswerTimeout = 5 * time.Minute
 	// abandonDelay follows the deadline. Work that respects its context returns what it knows within this time.
 	abandonDelay = time.Second
 	// waitingDelay is how long people wait for an answer before they see what dbbot has, or what it is doing.
@@ -107,27 +108,32 @@ func runWithDeadline[T any](i *interaction, timeoutText string, run func() (T, e
 
 // replyPrivately replaces the waiting message if there is one that Slack can replace. Otherwise it sends a new message.
 func (i *interaction) replyPrivately(ctx context.Context, who ops.PersonID, to Location, post Post) error {
-	if i.waitingMessage != nil {
-		return i.bot.Responder.ReplaceMessage(ctx, who, *i.waitingMessage, post)
+	if i.waitingMessage == nil {
+		return i.bot.Responder.ReplyPrivately(ctx, who, to, post)
 	}
-	return i.bot.Responder.ReplyPrivately(ctx, who, to, post)
+
+	isStoredBySlack := i.waitingMessage.ResponseURL == ""
+	if post.View.HasSecret && isStoredBySlack && to.ResponseURL != "" { // the reply to a command stays out of Slack's history
+		return i.bot.Responder.ReplyPrivately(ctx, who, to, post)
+	}
+	return i.bot.Responder.ReplaceMessage(ctx, who, *i.waitingMessage, post)
 }
 
-// replyWhileWaiting sends the waiting message of a command, and remembers how to replace it. Slack cannot replace the
-// private reply to a mention. After a click, it would replace the message with the button.
+// replyWhileWaiting sends the waiting message of a command, and remembers how to replace it. In direct messages with dbbot
+// it is a normal message. Elsewhere, Slack cannot replace the private reply to a mention, and after a click it would
+// replace the message with the button.
 func (i *interaction) replyWhileWaiting(ctx context.Context, who ops.PersonID, to Location, post Post) error {
-	isWrittenToBot := to.IsDirectMessage && to.ResponseURL == "" && i.bot.Messenger != nil
-	if isWrittenToBot && i.waitingMessage == nil {
-		destination := Destination{Channel: who.User, Thread: to.Thread}
-		posted, err := i.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), post)
-		if err == nil {
+	if to.IsDirectMessage && i.waitingMessage == nil && i.bot.Messenger != nil {
+		posted, err := i.bot.Messenger.PostMessage(ctx, Destination{Channel: to.Channel, Thread: to.Thread}, ops.NewReference(), post)
+		if err == nil { // it fails in a conversation between two people
 			i.waitingMessage = &Location{Team: to.Team, Channel: posted.Channel, MessageTimestamp: posted.Timestamp}
+			return nil
 		}
-		return err
 	}
 
 	err := i.replyPrivately(ctx, who, to, post)
-	if isSlashCommand := to.ResponseURL != "" && to.MessageTimestamp == ""; isSlashCommand {
+	isSlashCommand := to.ResponseURL != "" && to.MessageTimestamp == ""
+	if isSlashCommand && i.waitingMessage == nil {
 		i.waitingMessage = &to // where Slack ignores replace_original for a command, the answer appears below
 	}
 	return err

@@ -56,7 +56,7 @@ func TestPeopleSeeWhatDbbotHasAfterTwoSecondsAndThenTheAnswer(t *testing.T) {
 		"one hangs":                 {0, 15 * second, []string{partialReply, completeReply}},
 		"both start cold":           {5 * second, 6 * second, []string{readingReply, completeReply}},
 		"one starts, and one hangs": {5 * second, 15 * second, []string{readingReply, partialReply, completeReply}},
-		"nearly too late":           {119 * second, 119 * second, []string{readingReply, completeReply}},
+		"nearly too late":           {AnswerTimeout - second, AnswerTimeout - second, []string{readingReply, completeReply}},
 		"too late":                  {time.Hour, time.Hour, []string{readingReply, "“status” did not answer in time."}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -138,4 +138,37 @@ func TestTerminalAndAgentGetOnlyTheCompleteAnswer(t *testing.T) {
 		expectEqual(t, "agent", view.FormatText(), "read: orders and reporting")
 		expectEqual(t, "messages", w.responder.takeMessages(), "")
 	})
+}
+
+func TestWaitingMessageInDirectMessagesIsReplacedExceptByRows(t *testing.T) {
+	slash := Location{Channel: "D0ANA", IsDirectMessage: true, ResponseURL: "hook"}
+	for name, tt := range map[string]struct {
+		location  Location
+		hasSecret bool
+		postErr   error
+		want      []string
+	}{
+		"written to dbbot":   {Location{Channel: "D0ANA", IsDirectMessage: true}, false, nil, []string{"message 1.9: done"}},
+		"slash command":      {slash, false, nil, []string{"message 1.9: done"}},
+		"rows":               {slash, true, nil, []string{"only U0ANA: done"}},
+		"between two people": {slash, false, ErrDestinationGone, []string{"only U0ANA: " + readingReply, "message : done"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newBotFixture(t, func(o *Options) { o.Messenger = &fakeMessenger{err: tt.postErr} })
+				w.answerAfter(5*time.Second, answer.View{Lead: answer.PlainText("done"), HasSecret: tt.hasSecret})
+				w.AnswerQuestionPrivately(t.Context(), Invocation{
+					IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", Location: tt.location, ReceivedAt: time.Now(),
+				})
+				expectLines(t, w.responder.takeMessages(), tt.want...)
+			})
+		})
+	}
+}
+
+func (b *botFixture) answerAfter(delay time.Duration, view answer.View) {
+	b.answer = func(ctx context.Context, _ command.Asker, _ []ops.Target) (answer.View, error) {
+		ops.Sleep(ctx, delay)
+		return view, nil
+	}
 }
