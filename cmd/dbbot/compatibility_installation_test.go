@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -67,7 +68,7 @@ func newInstallation(t *testing.T) *installation {
 	i := &installation{t: t, dir: t.TempDir(), databaseURL: url, httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t))}
 	i.store = "file://" + filepath.Join(i.dir, "store")
 	i.env = append(os.Environ(),
-		programtest.AsProgramVariable+"=yes", "DBBOT_MIN_TIMEOUT=1m", "CACHE_DIRECTORY="+t.TempDir(),
+		programtest.AsProgramVariable+"=yes", "CACHE_DIRECTORY="+t.TempDir(),
 		"DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+url)
 
 	i.writeFile("dbbot.yml", fmt.Sprintf(configTemplate, url, i.store, clustertest.NewDatabase(t), i.httpAddress))
@@ -111,6 +112,9 @@ func (i *installation) writeFile(name, text string) {
 func (i *installation) newCommand(program string, args ...string) *exec.Cmd {
 	command := exec.CommandContext(i.t.Context(), program, args...)
 	command.Dir, command.Env = i.dir, i.env
+	if program != thisVersion { // earlier releases give up after two seconds, which a busy machine can need
+		command.Env = append(slices.Clone(i.env), "DBBOT_MIN_TIMEOUT=1m")
+	}
 	return command
 }
 

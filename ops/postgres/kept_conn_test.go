@@ -257,8 +257,7 @@ func (h *haltingConn) Read(b []byte) (int, error) {
 // A server that answers only the first queries is down. Its first facts are no status.
 func TestServerThatAnswersOnlyFirstQueriesIsDown(t *testing.T) {
 	testkit.SkipIfShort(t)
-	const aboveDrainTimeout = 11 * time.Second // DBBOT_MIN_TIMEOUT can be that long
-	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: aboveDrainTimeout})
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t))), AnswerTimeout: shortAnswerTimeout})
 	pgtest.WrapConnections(r.databases["orders"].conns.Reader.Driver,
 		func(conn net.Conn) net.Conn { return &haltingConn{Conn: conn, remaining: 3000} })
 	if s := r.Status(t.Context(), "orders"); s.Down == nil || !strings.HasPrefix(s.Down.Message, "orders stopped answering") {
