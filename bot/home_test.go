@@ -22,6 +22,7 @@ import (
 // fakeHomeStore is a fakeOutbox that also stores the open home tabs.
 type fakeHomeStore struct {
 	*fakeOutbox
+	tabsMu   sync.Mutex // tabs are redrawn in parallel
 	openTabs []statedb.HomeTab
 }
 
@@ -36,6 +37,8 @@ func (f *fakeHomeStore) RecordHomeOpened(_ context.Context, who ops.PersonID) er
 }
 
 func (f *fakeHomeStore) RecordHomeShown(_ context.Context, who ops.PersonID, digest string) error {
+	f.tabsMu.Lock()
+	defer f.tabsMu.Unlock()
 	for i, h := range f.openTabs {
 		if h.Who == who {
 			f.openTabs[i].Digest = digest
@@ -45,6 +48,8 @@ func (f *fakeHomeStore) RecordHomeShown(_ context.Context, who ops.PersonID, dig
 }
 
 func (f *fakeHomeStore) EnsureHomeButtonTokens(_ context.Context, who ops.PersonID, ids []approval.RequestID) (map[approval.RequestID]string, error) {
+	f.tabsMu.Lock()
+	defer f.tabsMu.Unlock()
 	if err := f.injectedError("tokens"); err != nil {
 		return nil, err
 	}

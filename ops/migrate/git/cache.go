@@ -69,8 +69,9 @@ func (r *Repository) ReadFolderOrLastKnown(dir, revision string, maxWait time.Du
 			return nil, migrate.Commit{}, &ops.Error{Message: unreachableReason, Cause: ops.ErrUnavailable}
 		}
 	}
-	last.commit.UnreachableReason = unreachableReason
-	return last.openFiles()
+	outdated := last // a copy, because the fetch may still read last
+	outdated.commit.UnreachableReason = unreachableReason
+	return outdated.openFiles()
 }
 
 func (f folderSnapshot) openFiles() (fs.FS, migrate.Commit, error) {
