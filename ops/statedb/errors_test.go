@@ -162,13 +162,11 @@ func TestStateDatabaseCommitIsNotSentWithoutTimeForReply(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	r := mustCreate(t, s)
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := s.runTransaction(ctx, func(ctx context.Context, tx *transaction) error {
 		tx.roundTripTime = time.Hour
-		soon, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		_, err := tx.applyAndCommitTransition(soon, r, approval.ButtonPress{}, time.Now(), approveBy(lee))
+		_, err := tx.applyAndCommitTransition(ctx, r, approval.ButtonPress{}, time.Now(), approveBy(lee))
 		return err
 	})
 	if !errors.Is(err, errNoTimeToCommit) {
