@@ -74,7 +74,7 @@ func (t Tools) databaseProbe(target ops.Target) probe {
 			role = "replica"
 		}
 
-		section.Summary = answer.Textf("%s round trip, PostgreSQL %s, %s", ops.FormatMilliseconds(reply.RoundTrip), reply.Version, role)
+		section.Summary = answer.Textf("round trip %s, PostgreSQL %s, %s", ops.FormatMilliseconds(reply.RoundTrip), reply.Version, role)
 		if reply.IsDistant() {
 			section.Lines = answer.NonEmptyLines(postgres.DistanceAdvice)
 		}

@@ -102,7 +102,7 @@ func TestPingAdvisesANearerRegionOnceAndStaysOK(t *testing.T) {
 	for roundTrip, wantCount := range map[time.Duration]int{30 * time.Millisecond: 0, 31 * time.Millisecond: 1, time.Second: 1} {
 		view := Ask(t, Tools{Targets: ShopTargets, Reader: distantPostgres(roundTrip)}, Ana, "ping").FirstAnswer()
 		text := view.FormatText()
-		hasRoundTrip := strings.Contains(text, ops.FormatMilliseconds(roundTrip)+" round trip")
+		hasRoundTrip := strings.Contains(text, "round trip "+ops.FormatMilliseconds(roundTrip))
 		if view.Severity != ops.OK || !hasRoundTrip || strings.Count(text, postgres.DistanceAdvice) != wantCount {
 			t.Errorf("%s: got\n%s\nwant OK, the round trip, and the advice %d times", roundTrip, text, wantCount)
 		}
