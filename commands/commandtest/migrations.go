@@ -66,27 +66,29 @@ func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migra
 
 func (f *FakeMigrator) NewSession(string) service.Session { return fakeSession{f} }
 
-type fakeSession struct{ f *FakeMigrator }
+type fakeSession struct{ migrator *FakeMigrator }
 
-func (s fakeSession) ReadHistory(ctx context.Context) (apply.Server, migrate.History, error) {
-	return s.f.ReadHistory(ctx, "")
+func (f fakeSession) ReadHistory(ctx context.Context) (apply.Server, migrate.History, error) {
+	return f.migrator.ReadHistory(ctx, "")
 }
 
-func (s fakeSession) ReadDrift(context.Context) (migrate.Drift, error) {
-	return s.f.Drift, s.f.DriftErr
+func (f fakeSession) ReadDrift(context.Context) (migrate.Drift, error) {
+	return f.migrator.Drift, f.migrator.DriftErr
 }
 
-func (s fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
-	s.f.FactNames, s.f.FactSteps = names, steps
-	return s.f.Facts, s.f.FactsErr
+func (f fakeSession) ReadFacts(_ context.Context, names []string, steps []lint.ParsedStep) (schema.Facts, error) {
+	f.migrator.FactNames, f.migrator.FactSteps = names, steps
+	return f.migrator.Facts, f.migrator.FactsErr
 }
 
 // RunReadOnly has no rows to read.
-func (s fakeSession) RunReadOnly(context.Context, tablerows.TxFunc) (apply.Server, error) {
-	return s.f.Server, nil
+func (f fakeSession) RunReadOnly(context.Context, tablerows.TxFunc) (apply.Server, error) {
+	return f.migrator.Server, nil
 }
 
-func (s fakeSession) Rehearse(context.Context, []lint.ParsedStep) rehearse.Trace { return s.f.Trace }
+func (f fakeSession) Rehearse(context.Context, []lint.ParsedStep) rehearse.Trace {
+	return f.migrator.Trace
+}
 
 func (fakeSession) Close() {}
 
@@ -114,26 +116,26 @@ func (f *FakeMigrator) EditHistory(
 	return do(ctx, fakeHistoryWriter{f})
 }
 
-type fakeHistoryWriter struct{ f *FakeMigrator }
+type fakeHistoryWriter struct{ migrator *FakeMigrator }
 
 func (f fakeHistoryWriter) ReadHistory(context.Context) (migrate.History, error) {
-	return f.f.History, nil
+	return f.migrator.History, nil
 }
 
 func (f fakeHistoryWriter) AcceptDifferences(_ context.Context, all []migrate.Migration) error {
-	f.f.HistoryWrites = append(f.f.HistoryWrites, "accept "+strings.Join(migrate.Names(all), " "))
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "accept "+strings.Join(migrate.Names(all), " "))
 	for _, m := range all {
 		a := migrate.AcceptedDifference{Name: m.Name}
 		if m.Up != nil {
 			a.Sum = m.Up.Sum
 		}
-		f.f.History.Accepted = append(f.f.History.Accepted, a)
+		f.migrator.History.Accepted = append(f.migrator.History.Accepted, a)
 	}
 	return nil
 }
 
 func (f fakeHistoryWriter) ForceVersion(_ context.Context, version string) error {
-	f.f.HistoryWrites = append(f.f.HistoryWrites, "force "+version)
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "force "+version)
 	return nil
 }
 
@@ -142,12 +144,12 @@ func (f fakeHistoryWriter) MarkAppliedOrRolledBack(_ context.Context, m migrate.
 	if applied {
 		how = "applied"
 	}
-	f.f.HistoryWrites = append(f.f.HistoryWrites, m.Name+" "+how)
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, m.Name+" "+how)
 	return nil
 }
 
 func (f fakeHistoryWriter) BaselineMigrations(_ context.Context, all []migrate.Migration) error {
-	f.f.HistoryWrites = append(f.f.HistoryWrites, "baseline "+strings.Join(migrate.Names(all), " "))
+	f.migrator.HistoryWrites = append(f.migrator.HistoryWrites, "baseline "+strings.Join(migrate.Names(all), " "))
 	return nil
 }
 

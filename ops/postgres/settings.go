@@ -75,8 +75,8 @@ type SettingLine struct {
 	RunningValue *string `json:"runs"`
 }
 
-func (l SettingLine) DiffersFromServer() bool {
-	return l.FileValue != nil && l.RunningValue != nil && !isSameSetting(*l.FileValue, *l.RunningValue, l.Kind, l.Unit)
+func (s SettingLine) DiffersFromServer() bool {
+	return s.FileValue != nil && s.RunningValue != nil && !isSameSetting(*s.FileValue, *s.RunningValue, s.Kind, s.Unit)
 }
 
 // Settings reads the settings of a server, in one round trip. Like Status, it never fails.

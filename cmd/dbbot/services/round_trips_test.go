@@ -47,36 +47,36 @@ func newDistantShop(t *testing.T, roundTripTime time.Duration) distantShop {
 }
 
 // count waits until the work in the background has ended too, such as dropping a scratch database.
-func (s distantShop) count(t *testing.T, work func()) (roundTrips, connections int) {
+func (d distantShop) count(t *testing.T, work func()) (roundTrips, connections int) {
 	t.Helper()
-	roundTrips, connections = s.network.RoundTrips(), s.network.Connections()
+	roundTrips, connections = d.network.RoundTrips(), d.network.Connections()
 	work()
 	clustertest.WaitUntil(t, "all sessions have ended", func() bool {
-		return clustertest.QueryText(t, s.directURL, "SELECT count(*)::text FROM pg_stat_activity WHERE application_name LIKE 'dbbot %'") == "0"
+		return clustertest.QueryText(t, d.directURL, "SELECT count(*)::text FROM pg_stat_activity WHERE application_name LIKE 'dbbot %'") == "0"
 	})
-	return s.network.RoundTrips() - roundTrips, s.network.Connections() - connections
+	return d.network.RoundTrips() - roundTrips, d.network.Connections() - connections
 }
 
-func (s distantShop) askForPlan(t *testing.T) string {
+func (d distantShop) askForPlan(t *testing.T) string {
 	t.Helper()
-	return commandtest.Ask(t, s.Tools, command.UnrestrictedAsker, "migrate plan orders").FormatText()
+	return commandtest.Ask(t, d.Tools, command.UnrestrictedAsker, "migrate plan orders").FormatText()
 }
 
-func (s distantShop) createTables(t *testing.T, count int) {
+func (d distantShop) createTables(t *testing.T, count int) {
 	t.Helper()
 	var sql strings.Builder
 	for i := range count {
 		fmt.Fprintf(&sql, "CREATE TABLE t%d (id serial PRIMARY KEY, note text, parent int REFERENCES t0);\n", i)
 	}
-	s.WriteFile(t, "1_init/migration.sql", sql.String())
-	s.migrateUp(t, 1)
+	d.WriteFile(t, "1_init/migration.sql", sql.String())
+	d.migrateUp(t, 1)
 }
 
-func (s distantShop) migrateUp(t *testing.T, id approval.RequestID) {
+func (d distantShop) migrateUp(t *testing.T, id approval.RequestID) {
 	t.Helper()
-	planned := s.Plan(t, "migrate up orders")
+	planned := d.Plan(t, "migrate up orders")
 	request := approval.Request{ID: id, RequestedAt: time.Now(), Plan: planned.Plan}
-	_, err := s.ParseChange(t, "migrate up orders").Run(t.Context(), request, planned.Plan, func(string, int64, int64) {})
+	_, err := d.ParseChange(t, "migrate up orders").Run(t.Context(), request, planned.Plan, func(string, int64, int64) {})
 	testkit.FailOnError(t, err)
 }
 

@@ -45,17 +45,17 @@ type databaseServer struct {
 
 // waitForTurn waits for a slot as long as the server answers other reads. If none ends within timeout, the read goes on
 // without a slot, so that databases that hang do not hide the state of the others.
-func (s *databaseServer) waitForTurn(ctx context.Context, timeout time.Duration) (release func()) {
+func (d *databaseServer) waitForTurn(ctx context.Context, timeout time.Duration) (release func()) {
 	for {
-		finishedBefore := s.finishedReads.Load()
+		finishedBefore := d.finishedReads.Load()
 		waitCtx, cancel := context.WithTimeout(ctx, timeout)
-		err := s.readSlots.Acquire(waitCtx, 1)
+		err := d.readSlots.Acquire(waitCtx, 1)
 		cancel()
 
 		switch {
 		case err == nil:
-			return func() { s.readSlots.Release(1) }
-		case ctx.Err() != nil, s.finishedReads.Load() == finishedBefore:
+			return func() { d.readSlots.Release(1) }
+		case ctx.Err() != nil, d.finishedReads.Load() == finishedBefore:
 			return func() {}
 		}
 	}
