@@ -49,13 +49,23 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 	}
 
 	d := databaseSetup{Database: s.findConfiguredDatabase(address), ownerURL: dsn, owner: address}
-	if d.Name == "" {
+	switch {
+	case d.Name != "":
+		d.Database, err = s.applyNameAndEnvironmentFlags(d.Database)
+	case s.Name != "" && s.cfg.Database(s.Name).Name != "":
+		d.Database = s.cfg.Database(s.Name)
+		d.Database, err = s.moveDatabase(ctx, d)
+	default:
 		d.Environment = s.chooseEnvironment()
 		d.Name = s.Name
 		if d.Name == "" {
 			d.Name = s.askForName(config.SuggestDatabaseName(dsn))
 		}
-	} else if d.Database, err = s.applyNameAndEnvironmentFlags(d.Database); err != nil {
+		if s.cfg.Database(d.Name).Name != "" {
+			err = terminal.NewUsageError(describeTakenName(d.Name), "To add this database, choose another name with --name.")
+		}
+	}
+	if err != nil {
 		return err
 	}
 
@@ -77,7 +87,7 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 
 func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) error {
 	settings := s.missingSettings(d)
-	mayLackRoles := !isFileMissing(s.pathInConfigFolder(rolesFile))
+	mayLackRoles := !isFileMissing(s.pathInConfigFolder(rolesFile)) && s.remainingTask == ""
 	if settings == "" && !mayLackRoles {
 		s.databases = append(s.databases, d)
 		return nil

@@ -61,9 +61,13 @@ func (s *setupRun) findNameProblem(name string) string {
 	case !config.IsTypeableName(name):
 		return nameRule
 	case s.cfg.Database(name).Name != "":
-		return "Another database is called " + name + "."
+		return describeTakenName(name)
 	}
 	return ""
+}
+
+func describeTakenName(name string) string {
+	return "Another database is called " + name + ". If it has moved to this address, run dbbot init --name " + name + "."
 }
 
 // applyNameAndEnvironmentFlags renames a configured database, or says why the flags have no effect. It asks first, because the same

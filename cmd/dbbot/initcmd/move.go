@@ -1,0 +1,133 @@
+package initcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// moveDatabase gives a configured database a new address, for example after a restore on a new server. dbbot's roles keep their
+// names and passwords, because the backups have their privileges. It returns the database as it is configured afterwards.
+func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Database, error) {
+	old, err := parseOwnerAddress(d.URL)
+	if err != nil {
+		return d.Database, err
+	}
+	secrets, err := s.planMovedAddresses(d, old)
+	if err != nil {
+		return d.Database, err
+	}
+	if err := tryOwnerAddress(ctx, d.ownerURL); err != nil {
+		return d.Database, err
+	}
+
+	question := fmt.Sprintf("%s is at %s.\nUse %s for it from now on? No data is copied.", d.Name, describeAddress(old), describeAddress(d.owner))
+	if !s.prompt.askNoYes(question) {
+		return d.Database, terminal.NewUsageError(d.Name+" keeps its address.", "To add another database, choose another name with --name.")
+	}
+	if err := s.writeConfig(s.configText, secrets); err != nil {
+		return d.Database, err
+	}
+
+	d.Database = s.cfg.Database(d.Name)
+	fmt.Fprintln(s.process.Stderr, d.Name+" has its new address. If dbbot is running, restart it.")
+	if d.Provider != "" {
+		fmt.Fprintln(s.process.Stderr, "If the project or branch is new, correct provider in "+s.pathInConfigFolder(config.DefaultFile)+".")
+	}
+	return d.Database, s.createRolesOnNewServer(ctx, d)
+}
+
+// planMovedAddresses returns the new secrets by variable name. An address on a third server, such as one for restores, stays.
+func (s *setupRun) planMovedAddresses(d databaseSetup, old *connect.Address) (map[string]string, error) {
+	secrets := map[string]string{}
+	for _, url := range []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL} {
+		address, fault := connect.ParseAddress(url)
+		if url == "" || fault != nil || config.ServerKey(address) != config.ServerKey(old) {
+			continue
+		}
+
+		variables := s.findVariablesWithValue(url)
+		if len(variables) == 0 {
+			return nil, terminal.NewUsageError("dbbot cannot move "+d.Name+", because its addresses are not all in the folder "+config.CredentialsDir+".",
+				"Change them where you have set them. Then run dbbot check.")
+		}
+
+		role, password := address.RoleName(), address.Password()
+		if !strings.HasPrefix(role, "dbbot") { // the login of the earlier owner
+			role, password = d.owner.RoleName(), d.owner.Password()
+		}
+		for _, variable := range variables {
+			secrets[variable] = d.urlForRole(role, password)
+		}
+	}
+	return secrets, nil
+}
+
+func (s *setupRun) findVariablesWithValue(value ops.Secret) (names []string) {
+	folder := s.pathInConfigFolder(config.CredentialsDir)
+	entries, _ := os.ReadDir(folder) // without the folder, there are none
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(folder, entry.Name()))
+		if err == nil && strings.TrimSpace(string(content)) == value.Reveal() {
+			names = append(names, entry.Name())
+		}
+	}
+	return names
+}
+
+// createRolesOnNewServer also gives a login to those of dbbot's roles that a restore has created without one.
+func (s *setupRun) createRolesOnNewServer(ctx context.Context, d databaseSetup) error {
+	roles, err := s.chooseRoles(ctx, d)
+	if err != nil {
+		return err
+	}
+	missing, err := s.findMissingRights(ctx, d, roles)
+	if err != nil {
+		return err
+	}
+	plan, err := s.planRoles(d, roles, missing)
+	if err != nil {
+		return err
+	}
+
+	withoutLogin, err := listRolesWithoutLogin(ctx, d)
+	if err != nil {
+		return err
+	}
+	for _, role := range withoutLogin {
+		if password := s.findConfiguredPassword(d.owner, role); password != "" {
+			plan.required = slices.Insert(plan.required, 0, "ALTER ROLE "+pgx.Identifier{role}.Sanitize()+" LOGIN;", setPasswordSQL(role, password))
+		}
+	}
+	if len(plan.required)+len(plan.grants) > 0 {
+		if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil {
+			return err
+		}
+	}
+
+	if d.QueryURL == "" || s.remainingTask != "" {
+		return nil
+	}
+	return s.createQueryRole(ctx, d, roles["query"])
+}
+
+func listRolesWithoutLogin(ctx context.Context, d databaseSetup) ([]string, error) {
+	conn, err := d.openAsOwner(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer connect.Close(conn)
+
+	rows, _ := conn.Query(ctx, "SELECT rolname::pg_catalog.text FROM pg_catalog.pg_roles WHERE rolname LIKE 'dbbot%' AND NOT rolcanlogin")
+	return pgx.CollectRows(rows, pgx.RowTo[string])
+}

@@ -1,0 +1,47 @@
+package initcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/hosted"
+)
+
+func TestInitMovesDatabaseToNewAddress(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	for name, restoredRoles := range map[string]string{
+		"empty server":    "SELECT",
+		"after a restore": "CREATE ROLE dbbot NOLOGIN; CREATE ROLE dbbot_backup NOLOGIN",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old, moved := hosted.StartNeon(t), hosted.StartNeon(t)
+			in, _ := newInstaller(t, old.OwnerURL())
+			in.runInit(t, "\n", "name", "shop", "backups", t.TempDir())
+			configBefore, urlBefore := in.readFile(t, "dbbot.yml"), in.readFile(t, "credentials/DATABASE_URL")
+			clustertest.Exec(t, moved.OwnerURL(), restoredRoles)
+			in.vars["DIRECT_URL"] = moved.OwnerURL()
+
+			expectParts(t, in.runInit(t, "\n", "name", "shop"), "shop keeps its address")
+			if in.readFile(t, "credentials/DATABASE_URL") != urlBefore {
+				t.Fatal("the address has changed without a yes")
+			}
+
+			expectParts(t, in.runInit(t, "y\n\n", "name", "shop"), "shop has its new address")
+			in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
+			const serverSQL = "SELECT current_setting('port')"
+			for _, variable := range []string{"DATABASE_URL", "MIGRATE_URL", "BACKUP_URL", "RESTORE_URL"} {
+				url := strings.TrimSpace(in.readFile(t, "credentials/"+variable))
+				if got, want := clustertest.QueryText(t, url, serverSQL), clustertest.QueryText(t, moved.OwnerURL(), serverSQL); got != want {
+					t.Errorf("%s leads to the port %s, want %s", variable, got, want)
+				}
+			}
+			if got := in.readFile(t, "dbbot.yml"); got != configBefore {
+				t.Errorf("dbbot.yml =\n%s\nwant it unchanged", got)
+			}
+		})
+	}
+}
