@@ -38,22 +38,37 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 	return b
 }
 
-// requireRecoveryPointForLoss adds a backup to a plan that loses data, unless the policy decides that itself. Without a store, it
-// adds the provider's restore point. A backup comes first because it stays for weeks, and a provider's history may end after hours.
+// maxBytesForBackupFirst is the size above which a dump delays a release too much, and takes too much space for 35 days.
+const maxBytesForBackupFirst = 5 << 30
+
+// requireRecoveryPointForLoss adds a backup to a plan that loses data, unless the policy decides that itself. Without a store, or for
+// a large database, it adds the provider's restore point. Otherwise a backup comes first because it stays for weeks, and a provider's
+// history may end after hours.
 func (t Tools) requireRecoveryPointForLoss(ctx context.Context, target ops.Target, b *backupRequirement) {
 	if b.rule.Backup != "" || b.rule.RestorePoint != "" {
 		return
 	}
-	if b.hasStore {
-		b.rule.Backup, b.isOnlyForLoss = policy.BeforeMigration, true
-		return
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
-	if provider := t.Backups.ReadProviderBackups(ctx, target); provider != nil {
-		b.restorePoint = *provider
+
+	hasProvider := t.Databases[target.Database].Provider != nil
+	if hasProvider && (!b.hasStore || t.isTooLargeForBackupFirst(ctx, target.Database)) {
+		provider := t.Backups.ReadProviderBackups(ctx, target)
+		hasPoint := provider.Fault == nil && provider.Past.NewPointKind != restorepoint.NoPoint
+		if hasPoint || !b.hasStore {
+			b.restorePoint = *provider
+			return
+		}
 	}
+	if b.hasStore {
+		b.rule.Backup, b.isOnlyForLoss = policy.BeforeMigration, true
+	}
+}
+
+// isTooLargeForBackupFirst is false if the size cannot be read.
+func (t Tools) isTooLargeForBackupFirst(ctx context.Context, database string) bool {
+	_, size := postgres.QueryFile[struct{ Bytes int64 }](ctx, t.Reader, database, "size")
+	return size.Value.Bytes > maxBytesForBackupFirst
 }
 
 // plannedBackup returns policy.BeforeMigration if dbbot takes a backup first, and otherwise nothing.

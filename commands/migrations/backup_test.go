@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 )
 
@@ -109,8 +111,22 @@ func TestPlanThatLosesDataHasBackupOrRestorePointByDefault(t *testing.T) {
 		line                  string
 		rule                  policy.Rule
 		hasStore, hasProvider bool
+		gigabytes             int
+		changeProvider        func(*FakeProvider)
 		wantBackup, wantPoint bool
 	}{
+		"5 GB":                {line: lossy, hasStore: true, hasProvider: true, gigabytes: 5, wantBackup: true},
+		"6 GB":                {line: lossy, hasStore: true, hasProvider: true, gigabytes: 6, wantPoint: true},
+		"6 GB, no provider":   {line: lossy, hasStore: true, gigabytes: 6, wantBackup: true},
+		"6 GB, by the policy": {line: lossy, rule: policy.Rule{Backup: policy.BeforeMigration}, hasStore: true, hasProvider: true, gigabytes: 6, wantBackup: true},
+		"6 GB, a plan without restore points": {
+			line: lossy, hasStore: true, hasProvider: true, gigabytes: 6, wantBackup: true,
+			changeProvider: func(p *FakeProvider) { p.History.NewPointKind = restorepoint.NoPoint },
+		},
+		"6 GB, the provider is down": {
+			line: lossy, hasStore: true, hasProvider: true, gigabytes: 6, wantBackup: true,
+			changeProvider: func(p *FakeProvider) { p.ReadErr = &ops.Error{Message: "Neon could not be reached."} },
+		},
 		"store":                {line: lossy, hasStore: true, wantBackup: true},
 		"store and provider":   {line: lossy, hasStore: true, hasProvider: true, wantBackup: true},
 		"provider":             {line: lossy, hasProvider: true, wantPoint: true},
@@ -122,7 +138,12 @@ func TestPlanThatLosesDataHasBackupOrRestorePointByDefault(t *testing.T) {
 	} {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
 		if tt.hasProvider {
-			s.WithProvider(NewFakeNeon(), nil)
+			neon := NewFakeNeon()
+			if tt.changeProvider != nil {
+				tt.changeProvider(neon)
+			}
+			s.WithProvider(neon, nil)
+			s.Tools.Reader = FakeJSONQuerier{"orders": fmt.Sprintf(`{"bytes": %d}`, tt.gigabytes<<30)}
 		}
 		s.WithPolicy(tt.rule, &FakeRequiredBackups{HasNoStore: !tt.hasStore, Newest: backupOfAge(time.Minute)})
 
