@@ -72,6 +72,7 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	var stateFindings []ops.Finding
 	if cfg.ChangesDisabledError() == nil {
 		cfg = state.UseTablesOfEarlierVersion(ctx, cfg)
+		stateFindings = state.CheckForLostTables(ctx, cfg)
 		server, err := state.StartOrWaitForPrivateServer(ctx, cfg)
 		if err != nil {
 			checkReport{"state", &stateFindings}.addError(err)

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// stateBackupName is the name of dbbot's own database in a backup store.
-	stateBackupName = "dbbot"
+	// BackupName is the name of dbbot's own database in a backup store.
+	BackupName = "dbbot"
 	// stateBackupInterval limits how much of the record is lost together with a machine.
 	stateBackupInterval = time.Hour
 	stateBackupTimeout  = 50 * time.Second // less than a minute, because the scheduler tries again every minute
@@ -28,9 +28,10 @@ func BackupSettings(cfg config.Config) (d service.Database, isConfigured bool) {
 	for _, database := range cfg.Databases {
 		if database.Backup != nil && database.Backup.Store != "" {
 			d = services.BackupDatabase(config.Database{
-				Name: stateBackupName, Environment: database.Environment, URL: cfg.StateURL(), Backup: database.Backup,
+				Name: BackupName, Environment: database.Environment, URL: cfg.StateURL(), Backup: database.Backup,
 			})
 			d.Retention = backup.RetentionRules{Last: 24, Daily: 7}
+			d.VerifyPolicy = "never" // reading is enough for the retention rules, and needs no second database
 			return d, true
 		}
 	}
@@ -58,8 +59,14 @@ func (s *Service) BackUpIfDue(ctx context.Context) error {
 	}
 	store := service.New(nil, d)
 	defer store.Close()
+	if s.lastBackup.at.IsZero() {
+		if err := s.reportLostTables(ctx, store, lastSeq); err != nil {
+			return err
+		}
+	}
+
 	origin := service.Origin{By: "schedule", Why: "dbbot's own tables", RequestedAt: time.Now().UTC()}
-	if _, err = store.TakeBackup(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
+	if _, err = store.TakeAndVerify(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
 		return err
 	}
 	s.lastBackup.at, s.lastBackup.seq = time.Now(), lastSeq

@@ -29,13 +29,16 @@ func newDestination(cfg config.Config) *destination {
 		return &destination{url: cfg.State.URL}
 	}
 
-	d := &destination{serverDir: cfg.PrivateServerDir()}
-	if !privateserver.HasServerData(d.serverDir) {
-		d.draft = newDraftFolder(d.serverDir)
-		d.serverDir = d.draft.dir
+	if dir := cfg.PrivateServerDir(); privateserver.HasServerData(dir) {
+		return &destination{url: privateserver.PersistentURL(dir), serverDir: dir}
 	}
-	d.url = privateserver.PersistentURL(d.serverDir)
-	return d
+	return newPrivateDestination(cfg)
+}
+
+// newPrivateDestination chooses a new private server, even if there is one.
+func newPrivateDestination(cfg config.Config) *destination {
+	draft := newDraftFolder(cfg.PrivateServerDir())
+	return &destination{url: privateserver.PersistentURL(draft.dir), serverDir: draft.dir, draft: draft}
 }
 
 // open opens the database, and creates its server and its tables if necessary. The caller must call close, also after an error.

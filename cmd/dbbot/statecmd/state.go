@@ -8,23 +8,19 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
 type StateCommand struct {
 	Move    stateMoveCommand    `cmd:"" help:"Move dbbot's own tables to a server that several instances share, or back to this machine."`
-	Restore stateRestoreCommand `cmd:"" help:"Restore dbbot's own tables from their backup on a new machine."`
+	Restore stateRestoreCommand `cmd:"" help:"Restore dbbot's own tables from their backup after they were lost."`
 }
 
 type stateMoveCommand struct {
@@ -135,78 +131,4 @@ func (s stateMoveCommand) writeStateURL(configDir string, url ops.Secret) (file 
 		return "", err
 	}
 	return file, terminal.ChownToFolderOwner(configDir, secretsDir, file)
-}
-
-type stateRestoreCommand struct{ terminal.ConfigFlag }
-
-func (stateRestoreCommand) Help() string {
-	return "Run this on a new machine before you start dbbot for the first time. " +
-		"It restores the latest backup from the store of the first database that has one. " +
-		"DBBOT_AUDIT_KEY must be the key of the old machine."
-}
-
-// Run restores the newest backup into a temporary database on the same server, and moves its tables from there.
-func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
-	cfg, err := config.Load(s.Config, p.Env, config.Need{})
-	if err != nil {
-		return err
-	}
-	key, err := audit.NewKey(cfg.Audit.Key)
-	if err != nil {
-		return err
-	}
-	settings, isConfigured := state.BackupSettings(cfg)
-	if !isConfigured {
-		return terminal.NewUsageError("No store has backups of dbbot's own tables.",
-			"dbbot takes these backups only without state.url, and if a database has a backup.store.")
-	}
-
-	to := newDestination(cfg)
-	settings.LiveURL, settings.BackupURL, settings.RestoreURL = to.url, to.url, to.url
-	backups := service.New(nil, settings)
-	defer backups.Close()
-	stored, _, err := backups.List(ctx, settings.Name)
-	if err != nil {
-		return err
-	}
-	if len(stored) == 0 {
-		return terminal.NewUsageError("There is no backup of dbbot's own tables in "+settings.StoreURL+".", "Check backup.store.")
-	}
-
-	defer to.close()
-	if err := to.open(ctx, cfg, key); err != nil {
-		return err
-	}
-	if err := restoreTemporaryDatabase(ctx, p, backups, settings.Name, stored[0].ID); err != nil {
-		return err
-	}
-	if err := moveRestoredTables(ctx, p, cfg, to, key); err != nil {
-		return err
-	}
-	return to.publish(ctx)
-}
-
-// restoredDatabase is the temporary database into which a backup is restored.
-const restoredDatabase = "restored"
-
-func restoreTemporaryDatabase(ctx context.Context, p *terminal.Process, backups *service.Service, name string, id backup.ID) error {
-	progress := p.NewProgressPrinter()
-	defer progress.RemoveProgressLine()
-
-	into := service.Destination{Name: restoredDatabase}
-	_, err := backups.Restore(ctx, name, id, into, services.NewTerminalOrigin(""), progress.Update)
-	return terminal.AdaptError(ctx, err)
-}
-
-// moveRestoredTables moves the tables out of the temporary database, and drops that database.
-func moveRestoredTables(ctx context.Context, p *terminal.Process, cfg config.Config, to *destination, key audit.Key) error {
-	defer to.store.Pool().Exec(context.WithoutCancel(ctx), "DROP DATABASE "+restoredDatabase+" WITH (FORCE)")
-
-	cfg.State.URL = ops.Secret(strings.Replace(to.url.Reveal(), "/postgres?", "/"+restoredDatabase+"?", 1))
-	from, err := state.OpenOn(ctx, nil, cfg, statedb.Options{AuditKey: key})
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	return from.Relocate(ctx, to.store, func() error { return verifyCopy(ctx, p, to.store, key) })
 }

@@ -1,7 +1,6 @@
 package statecmd
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -88,17 +87,7 @@ func TestStateMoveKeepsAuditLogInBothDirections(t *testing.T) {
 func newAfterLostMachine(t *testing.T) *installation {
 	t.Helper()
 	a := newWithPrivateServer(t)
-	cfg, store := a.openState(t)
-	a.store = store
-	a.recordEvents(t, "one", "two")
-	store.Close()
-	service := state.NewService(cfg, nil, nil)
-	service.IsAtTerminal = true // Ping opens the database
-	err := errors.Join(service.Ping(t.Context()), service.BackUpIfDue(t.Context()))
-	service.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
+	a.runFirstTick(t, "one", "two")
 	if err := os.RemoveAll(filepath.Join(a.dir, "postgres")); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,182 @@
+package statecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+type stateRestoreCommand struct {
+	terminal.ConfigFlag
+	Backup string `arg:"" optional:"" help:"The id of another backup. To list them: dbbot backup list dbbot --store URL"`
+}
+
+func (stateRestoreCommand) Help() string {
+	return "Stop dbbot first. This restores the backup with the longest audit log, from the store of the first database that has one. " +
+		"If dbbot has begun new tables since the loss, their folder stays under another name. " +
+		"DBBOT_AUDIT_KEY must be the key of the lost tables."
+}
+
+// Run restores a backup into a temporary database on a new server, and moves its tables from there.
+func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
+	cfg, err := config.Load(s.Config, p.Env, config.Need{})
+	if err != nil {
+		return err
+	}
+	key, err := audit.NewKey(cfg.Audit.Key)
+	if err != nil {
+		return err
+	}
+	settings, isConfigured := state.BackupSettings(cfg)
+	if !isConfigured {
+		return terminal.NewUsageError("No store has backups of dbbot's own tables.",
+			"dbbot takes these backups only without state.url, and if a database has a backup.store.")
+	}
+
+	to := newPrivateDestination(cfg)
+	settings.LiveURL, settings.BackupURL, settings.RestoreURL = to.url, to.url, to.url
+	backups := service.New(nil, settings)
+	defer backups.Close()
+	chosen, err := s.chooseBackup(ctx, backups, settings)
+	if err != nil {
+		return err
+	}
+
+	current, err := openCurrentTables(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer current.close()
+	if s.Backup == "" && current.entryCount > 0 && current.entryCount >= state.CountAuditEntries(chosen) {
+		return terminal.NewUsageError("dbbot has its own tables, and no backup has a longer audit log. Nothing was changed.",
+			"To replace them anyway, add the id of a backup, such as "+string(chosen.ID)+".")
+	}
+
+	defer to.close()
+	if err := to.open(ctx, cfg, key); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.Stdout, "Restoring the backup "+string(chosen.ID)+".")
+	if err := restoreTemporaryDatabase(ctx, p, backups, settings.Name, chosen.ID); err != nil {
+		return err
+	}
+	if err := moveRestoredTables(ctx, p, cfg, to, key); err != nil {
+		return err
+	}
+	if err := current.setAside(p); err != nil {
+		return err
+	}
+	return to.publish(ctx)
+}
+
+func (s stateRestoreCommand) chooseBackup(ctx context.Context, backups *service.Service, settings service.Database) (backup.Backup, error) {
+	if s.Backup != "" {
+		return backups.Get(ctx, settings.Name, backup.ID(s.Backup))
+	}
+
+	fullest, err := state.FindFullestBackup(ctx, backups)
+	if err == nil && fullest.ID == "" {
+		err = terminal.NewUsageError("There is no backup of dbbot's own tables in "+settings.StoreURL+".", "Check backup.store.")
+	}
+	return fullest, err
+}
+
+// currentTables are the tables that a restore replaces. Their server runs meanwhile, so that no dbbot can start with them.
+type currentTables struct {
+	serverDir  string
+	server     *privateserver.Cluster // nil if it does not run
+	entryCount int64
+}
+
+// openCurrentTables treats damaged tables like empty ones, because they need a restore most.
+func openCurrentTables(ctx context.Context, cfg config.Config) (*currentTables, error) {
+	current := &currentTables{serverDir: cfg.PrivateServerDir()}
+	if !privateserver.HasServerData(current.serverDir) {
+		return current, nil
+	}
+
+	server, err := privateserver.StartOrCreatePersistent(ctx, current.serverDir)
+	if errors.Is(err, privateserver.ErrInUse) {
+		return nil, terminal.NewUsageError("dbbot is running and uses its own tables.", "Stop it first. Nothing was changed.")
+	}
+	if err == nil {
+		current.server = server
+		current.entryCount = readAuditEntryCount(ctx, cfg)
+	}
+	return current, nil
+}
+
+// readAuditEntryCount returns 0 if the audit log cannot be read.
+func readAuditEntryCount(ctx context.Context, cfg config.Config) (count int64) {
+	conn, err := connect.Open(ctx, connect.Options{URL: cfg.StateURL()})
+	if err != nil {
+		return 0
+	}
+	defer connect.Close(conn)
+
+	_ = conn.QueryRow(ctx, "SELECT seq FROM dbbot.audit_head").Scan(&count)
+	return count
+}
+
+func (c *currentTables) close() {
+	if c.server != nil {
+		_ = c.server.StopAndRemoveIfTemporary()
+		c.server = nil
+	}
+}
+
+// setAside renames the folder of the data, which may have requests from after the loss.
+func (c *currentTables) setAside(p *terminal.Process) error {
+	c.close()
+	if !privateserver.HasServerData(c.serverDir) {
+		return nil
+	}
+
+	kept := filepath.Join(c.serverDir, "replaced-"+time.Now().UTC().Format("20060102-150405"))
+	if err := os.Rename(filepath.Join(c.serverDir, "data"), kept); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.Stdout, "The replaced tables stay in "+kept+". You can delete that folder.")
+	return nil
+}
+
+// restoredDatabase is the temporary database into which a backup is restored.
+const restoredDatabase = "restored"
+
+func restoreTemporaryDatabase(ctx context.Context, p *terminal.Process, backups *service.Service, name string, id backup.ID) error {
+	progress := p.NewProgressPrinter()
+	defer progress.RemoveProgressLine()
+
+	into := service.Destination{Name: restoredDatabase}
+	_, err := backups.Restore(ctx, name, id, into, services.NewTerminalOrigin(""), progress.Update)
+	return terminal.AdaptError(ctx, err)
+}
+
+// moveRestoredTables moves the tables out of the temporary database, and drops that database.
+func moveRestoredTables(ctx context.Context, p *terminal.Process, cfg config.Config, to *destination, key audit.Key) error {
+	defer to.store.Pool().Exec(context.WithoutCancel(ctx), "DROP DATABASE "+restoredDatabase+" WITH (FORCE)")
+
+	cfg.State.URL = ops.Secret(strings.Replace(to.url.Reveal(), "/postgres?", "/"+restoredDatabase+"?", 1))
+	from, err := state.OpenOn(ctx, nil, cfg, statedb.Options{AuditKey: key})
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	return from.Relocate(ctx, to.store, func() error { return verifyCopy(ctx, p, to.store, key) })
+}

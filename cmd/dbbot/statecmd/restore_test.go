@@ -1,0 +1,62 @@
+package statecmd
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// runFirstTick records events in dbbot's own tables and takes their backup, as a start does. It returns the log.
+func (in *installation) runFirstTick(t *testing.T, events ...string) string {
+	t.Helper()
+	cfg, store := in.openState(t)
+	in.store = store
+	in.recordEvents(t, events...)
+	store.Close()
+
+	var log strings.Builder
+	service := state.NewService(cfg, slog.New(slog.NewTextHandler(&log, nil)), nil)
+	service.IsAtTerminal = true // Ping opens the database
+	defer service.Close()
+	testkit.FailOnError(t, errors.Join(service.Ping(t.Context()), service.BackUpIfDue(t.Context())))
+	return log.String()
+}
+
+func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	a := newAfterLostMachine(t)
+	if log := a.runFirstTick(t, "after the loss"); !strings.Contains(log, "dbbot state restore") {
+		t.Errorf("log = %q, want the advice to restore", log)
+	}
+
+	_, store := a.openState(t)
+	a.expectRun(t, 2, "dbbot is running", "state", "restore")
+	store.Close()
+
+	a.vars["DBBOT_AUDIT_KEY"] = "another key of 32 bytes or more!"
+	a.expectRun(t, 2, "No entry matches this key", "state", "restore")
+	a.vars["DBBOT_AUDIT_KEY"] = programtest.AuditKey
+	a.expectRun(t, 0, "OK: entries 1 to 1", "audit", "verify")
+
+	a.expectRun(t, 0, "OK: entries 1 to 2", "state", "restore")
+	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
+	if kept, _ := filepath.Glob(filepath.Join(a.dir, "postgres", "replaced-*")); len(kept) != 1 {
+		t.Errorf("folders of replaced tables = %q, want one", kept)
+	}
+
+	if log := a.runFirstTick(t, "three"); log != "" {
+		t.Errorf("log after the restore = %q, want none", log)
+	}
+	a.expectRun(t, 2, "no backup has a longer audit log", "state", "restore")
+
+	testkit.FailOnError(t, os.RemoveAll(filepath.Join(a.dir, "postgres")))
+	a.expectRun(t, 0, "OK: entries 1 to 3", "state", "restore")
+}
