@@ -225,7 +225,7 @@ func describeUnusualBackups(database string, stored []backup.Backup) string {
 		sentences = append(sentences, "Until backups are normal again, none is deleted automatically.")
 	}
 	for _, b := range stored {
-		if isKeptForLostData(b) {
+		if b.IsKeptForLoss() {
 			sentences = append(sentences, fmt.Sprintf("Data of %s may be lost: %s. dbbot keeps the last backup that has it. "+
 				"If the deletion was intended, type /db backup release %s.", database, ops.RedactedExcerpt(b.KeepReason.Why), b.ID))
 		}
@@ -236,18 +236,17 @@ func describeUnusualBackups(database string, stored []backup.Backup) string {
 	return strings.Join(sentences, " ")
 }
 
-func isKeptForLostData(b backup.Backup) bool {
-	return b.KeepReason != nil && b.KeepReason.By == ops.DbbotUser
-}
-
 // suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.
 func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
-	i := slices.IndexFunc(bc.backups, isKeptForLostData)
-	if i < 0 {
+	if len(bc.backups) == 0 {
+		return nil
+	}
+	offered, loss := backup.ChooseBackupToOffer(bc.backups)
+	if loss == "" {
 		return nil
 	}
 
-	look := command.RewindLookInfo.Call(string(bc.backups[i].ID), bc.Target.Database)
+	look := command.RewindLookInfo.Call(string(offered.ID), bc.Target.Database)
 	return &ops.Suggestion{Name: backups.ViewPastDataButtonName, Call: look}
 }
 

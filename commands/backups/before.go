@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -57,12 +58,11 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 		line := answer.Textf("%v: %v", formatTargetHeading(targets[i]), summary)
 		paragraph := short.AddParagraph(ops.NoSeverity, append([]answer.Text{line}, state.Lines...)...)
 		if len(state.Buttons) > 0 {
-			look := state.Buttons[0]
+			paragraph.Buttons = append(slices.Clone(state.Buttons), listBackupsButton(targets[i].Database))
 			if hasEarlierData { // only one button is green
-				look.Style = answer.Ordinary
+				paragraph.Buttons[0].Style = answer.Ordinary
 			}
 			hasEarlierData = true
-			paragraph.Buttons = []answer.Button{look, listBackupsButton(targets[i].Database)}
 		}
 	}
 
@@ -90,10 +90,11 @@ const maxTimeUncertainty = 15 * time.Minute
 func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
 	loss, _, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
+	var stored databaseBackups
 	var b backup.Backup
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil
 	if hasStore && err == nil {
-		b, err = t.findBackupBeforeOrOldest(ctx, wanted)
+		stored, b, err = t.findBackupBeforeOrOldest(ctx, wanted)
 	}
 	at, point := b.Started, string(b.ID)
 	if err == nil && (!hasStore || at.After(loss)) {
@@ -114,5 +115,19 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
 	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: look}}
+	if earlier, lostData := backup.FindBackupBeforeLoss(stored.Backups, b.ID); lostData != "" {
+		offerEarlierBackupFirst(&section, wanted.Target, earlier, lostData)
+	}
 	return section
+}
+
+// offerEarlierBackupFirst keeps the later data as a second choice, because people may have lost something else.
+func offerEarlierBackupFirst(section *answer.Section, target ops.Target, earlier backup.Backup, loss string) {
+	later := section.Buttons[0]
+	later.Name, later.Style = "Restore later data to a copy", answer.Ordinary
+	look := command.RewindLookInfo.Call(string(earlier.ID), target.Database)
+
+	section.Lines = []answer.Text{answer.Textf("This is the last backup before a loss: %s. There is also later %v.", loss, section.Summary)}
+	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(earlier.Started)}
+	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: look}, later}
 }

@@ -17,7 +17,8 @@ func (t Tools) FindDatabaseOfBackup(id string) (ops.Target, error) {
 }
 
 func (t Tools) FindBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint) (backup.Backup, error) {
-	return t.findBackupBeforeOrOldest(ctx, wanted)
+	_, b, err := t.findBackupBeforeOrOldest(ctx, wanted)
+	return b, err
 }
 
 func (t Tools) StateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {

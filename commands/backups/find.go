@@ -145,12 +145,12 @@ func backupIDs(backups []backup.Backup) []string {
 }
 
 // findBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
-func (t Tools) findBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint) (backup.Backup, error) {
+func (t Tools) findBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint) (databaseBackups, backup.Backup, error) {
 	backups, b, err := t.findBackup(ctx, wanted.Target, strings.ToLower(wanted.TypedPoint))
 	if errors.Is(err, errNoBackupBefore) {
-		return t.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
+		b, err = t.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
 	}
-	return b, err
+	return backups, b, err
 }
 
 var errNoBackupBefore = errors.New("all backups are younger")

@@ -27,8 +27,7 @@ func describeBackups(_ context.Context, k databaseBackups, isOnly bool) (databas
 	sections := []*answer.Section{new(k.backupHealthSection())}
 	if isOnly && len(k.Backups) > 0 {
 		newest := k.listSection(maxListedBackups)
-		look := command.RewindLookInfo.Call(command.Latest, k.Target.Database)
-		newest.Buttons = append(newest.Buttons, answer.Button{Name: ViewPastDataButtonName, Call: look})
+		newest.Buttons = append(newest.Buttons, k.offerCopyButton())
 		sections = append(sections, newest)
 	}
 	return k.summarizeBackups(), sections

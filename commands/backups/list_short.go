@@ -17,8 +17,8 @@ func (d databaseBackups) summarizeBackups() databaseSummary {
 	d.addStoreProblems(short)
 
 	if len(d.Backups) > 0 {
-		look := command.RewindLookInfo.Call(command.Latest, d.Target.Database)
-		short.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Call: look}}
+		d.addLoss(short)
+		short.Buttons = []answer.Button{d.offerCopyButton()}
 	}
 
 	stored := answer.Textf("%s, %s", ops.FormatCount(len(d.Backups), "backup"), answer.FormatBytes(d.totalBytes()))

@@ -82,13 +82,16 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 	if err = cmp.Or(err, preview.FaultsError()); err != nil {
 		return command.PlannedChange[RestorePlan]{}, err
 	}
+
+	view := backups.restorePlanView(b, preview, exactPoint)
+	backups.warnIfAfterLoss(&view, b)
 	return command.PlannedChange[RestorePlan]{
 		Plan: RestorePlan{
 			Alias: wanted.target.Database, Location: backups.Rules.StoreLocation, ID: b.ID, ArchiveSum: b.Archive.SHA256,
 			ReplacesLive: wanted.replacesLive(), SystemID: preview.SystemID, DatabaseName: preview.Name,
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
 		},
-		View:             backups.restorePlanView(b, preview, exactPoint),
+		View:             view,
 		DatabaseIdentity: approval.DatabaseIdentity{System: preview.SystemID, Database: preview.Name},
 	}, nil
 }

@@ -26,7 +26,7 @@ func RewindLiveCommand(t Tools) command.Command {
 
 func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
 	if t.meansDbbotBackup(wanted) {
-		b, err := t.findBackupBeforeOrOldest(ctx, wanted)
+		_, b, err := t.findBackupBeforeOrOldest(ctx, wanted)
 		if err != nil {
 			return command.PlannedChange[rewindPlan]{}, err
 		}

@@ -72,7 +72,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (comma
 // planTemporaryCopyOfBackup plans a restore into a new database. Its name comes from the id of the backup, so that a second copy of the
 // same backup is refused.
 func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
-	b, err := t.findBackupBeforeOrOldest(ctx, wanted)
+	_, b, err := t.findBackupBeforeOrOldest(ctx, wanted)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}

@@ -109,7 +109,7 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 		name := t.Schema + "." + t.Name
 		tables[name] = t
 		surplus[removeDigits(name)]++
-		isEmpty = isEmpty && t.Rows == 0
+		isEmpty = isEmpty && (t.Rows == 0 || t.isMigrationHistory())
 	}
 	usualRows := medianRowCounts(before)
 	for name := range usualRows {
@@ -129,6 +129,11 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 		}
 	}
 	return lost, shrunk
+}
+
+// isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.
+func (t Table) isMigrationHistory() bool {
+	return strings.HasSuffix(t.Name, "_migrations") || t.Schema == "dbbot_migrations"
 }
 
 // tablesAndLargeObjects returns the tables of b. It adds pg_largeobject, whose rows are the large objects.

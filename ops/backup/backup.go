@@ -119,26 +119,6 @@ type Lease struct {
 	Until time.Time
 }
 
-// LatestRestorable returns the backup that "latest" means in a restore: the newest one that did not fail its
-// verification, or the newest of all if every backup failed. note names the newer backups that it skipped. backups are
-// newest first.
-func LatestRestorable(backups []Backup) (latest Backup, note string) {
-	skipped := slices.IndexFunc(backups, func(b Backup) bool { return !b.FailedVerification() })
-	newest := backups[0]
-	if skipped <= 0 {
-		return newest, ""
-	}
-	latest = backups[skipped]
-	gap := ops.Duration(newest.Started.Sub(latest.Started))
-	if skipped == 1 {
-		note = fmt.Sprintf("%s is not the latest backup: %s is %s newer, but failed verification.", latest.ID, newest.ID, gap)
-	} else {
-		note = fmt.Sprintf("%s is not the latest backup: %d newer ones up to %s (%s newer) failed verification.",
-			latest.ID, skipped, newest.ID, gap)
-	}
-	return latest, note + " To restore such a backup anyway, type its id instead of latest."
-}
-
 // DescribeMissingData returns a sentence for each kind of data that the backup does not contain or that could not be counted.
 func (b Backup) DescribeMissingData() []string {
 	sentences := []string{b.Contents.DescribeUncountedTables(), b.DescribeExcludedExtensionRows()}

@@ -3,6 +3,8 @@ package backup
 import (
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 func TestLatestRestorableSkipsFailedBackupsWithNote(t *testing.T) {
@@ -29,5 +31,64 @@ func TestLatestRestorableSkipsFailedBackupsWithNote(t *testing.T) {
 				t.Errorf("note = %q, want the IDs of both backups", note)
 			}
 		})
+	}
+}
+
+func TestOfferedBackupIsTheLastOneBeforeALoss(t *testing.T) {
+	byDbbot := &KeepReason{By: ops.DbbotUser, Why: LossPrefix + "public.customers"}
+	byPerson := &KeepReason{By: "U0LEE", Why: "before the release"}
+	for name, tt := range map[string]struct {
+		emptyCount int // of the newest backups
+		kept       map[int]*KeepReason
+		failed     []int
+		want       int
+		wantsLoss  bool
+	}{
+		"no loss":                            {},
+		"the newest one failed":              {failed: []int{0}, want: 1},
+		"one empty backup":                   {emptyCount: 1, kept: map[int]*KeepReason{1: byDbbot}, want: 1, wantsLoss: true},
+		"three empty backups":                {emptyCount: 3, kept: map[int]*KeepReason{3: byDbbot}, want: 3, wantsLoss: true},
+		"the later of two losses":            {emptyCount: 1, kept: map[int]*KeepReason{1: byDbbot, 3: byDbbot}, want: 1, wantsLoss: true},
+		"somebody has confirmed the loss":    {emptyCount: 1},
+		"a person kept it before the loss":   {emptyCount: 2, kept: map[int]*KeepReason{2: byPerson}, want: 2, wantsLoss: true},
+		"a person keeps one without a loss":  {kept: map[int]*KeepReason{2: byPerson}},
+		"the kept one is damaged since then": {emptyCount: 1, kept: map[int]*KeepReason{1: byDbbot}, failed: []int{1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := nightlyBackups(5)
+			for i := range all {
+				all[i].KeepReason = tt.kept[i]
+				all[i].Contents.Tables = []Table{{Schema: "public", Name: "customers", Rows: 500}}
+				if i < tt.emptyCount {
+					all[i].Contents.Tables[0].Rows = 0
+				}
+			}
+			for _, i := range tt.failed {
+				markFailed(&all[i])
+			}
+
+			offered, loss := ChooseBackupToOffer(all)
+			if offered.ID != all[tt.want].ID || strings.Contains(loss, "public.customers") != tt.wantsLoss {
+				t.Errorf("ChooseBackupToOffer = %s, %q; want %s, with a loss: %t", offered.ID, loss, all[tt.want].ID, tt.wantsLoss)
+			}
+			if _, loss := FindBackupBeforeLoss(all, all[0].ID); (loss != "") != tt.wantsLoss {
+				t.Errorf("the warning about the newest backup is %q, want one: %t", loss, tt.wantsLoss)
+			}
+			if _, loss := FindBackupBeforeLoss(all, offered.ID); loss != "" {
+				t.Errorf("the warning about the offered backup is %q, want none", loss)
+			}
+		})
+	}
+}
+
+func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
+	for _, history := range []string{"_prisma_migrations", "__drizzle_migrations", "schema_migrations"} {
+		all := nightlyBackups(2)
+		for i, rows := range []int64{0, 12} {
+			all[i].Contents.Tables = []Table{{Schema: "public", Name: "customers", Rows: rows}, {Schema: "public", Name: history, Rows: 1}}
+		}
+		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != "public.customers (0, and 12 before)" {
+			t.Errorf("with %s, lost = %q, want the customers", history, lost)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -156,6 +157,10 @@ func printBackupStoreError(ctx context.Context, p *terminal.Process, err error) 
 // listBackups returns the newest backups first. If there are neither backups nor faults, the error has the cause errNoBackups.
 func (bss *backupStoreSession) listBackups(ctx context.Context) (found []backup.Backup, faults []string, err error) {
 	found, faults, err = bss.List(ctx, bss.database.Name)
+	// dbbot's own tables share the store of a database. People who name no database do not mean them.
+	if ofTeam := ops.Filter(found, func(b backup.Backup) bool { return b.Database != state.BackupName }); len(ofTeam) > 0 {
+		found = ofTeam
+	}
 	if err != nil || len(found)+len(faults) > 0 {
 		return found, faults, err
 	}
@@ -231,6 +236,7 @@ func (bss *backupStoreSession) findBackup(ctx context.Context, idOrLatest string
 const latestBackup = "latest"
 
 // findBackupToRestore is findBackup, except that latest skips backups whose verification failed, and prints a note about them.
+// It also warns if the latest backup is from after a loss.
 func (bss *backupStoreSession) findBackupToRestore(ctx context.Context, p *terminal.Process, idOrLatest string) (backup.Backup, error) {
 	if idOrLatest != latestBackup {
 		return bss.findBackup(ctx, idOrLatest)
@@ -242,6 +248,10 @@ func (bss *backupStoreSession) findBackupToRestore(ctx context.Context, p *termi
 	b, note := backup.LatestRestorable(all)
 	if note != "" {
 		fmt.Fprintln(p.Stderr, "dbbot:", note)
+	}
+	if earlier, loss := backup.FindBackupBeforeLoss(all, b.ID); loss != "" {
+		fmt.Fprintf(p.Stderr, "dbbot: Warning: %s may lack the data that you want. %s is the last backup before a loss: %s. "+
+			"To restore that one, type its id instead of latest.\n", b.ID, earlier.ID, loss)
 	}
 	return b, nil
 }

@@ -9,7 +9,10 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // A database can be named by an argument, by a backup's id and by --database. dbbot refuses two different names, and shows both.
@@ -51,18 +54,7 @@ func TestBackupShowPrintsTextOrJSON(t *testing.T) {
 	t.Parallel()
 	const id = "orders-20261101-030000-7f3a"
 	store := t.TempDir()
-	manifest, err := json.Marshal(backup.Manifest{Format: backup.ManifestFormat, ID: id, Database: "orders", Archive: backup.File{Name: "archive.dump", Size: 7}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(filepath.Join(store, "orders", id), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for name, content := range map[string]string{"archive.dump": "archive", backup.ManifestFile: string(manifest)} {
-		if err := os.WriteFile(filepath.Join(store, "orders", id, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	writeBackup(t, store, id, nil)
 	code, out, errs := programtest.Run(t, nil, "backup", "show", "--store", store)
 	if code != 1 || !strings.Contains(out, id) || json.Valid([]byte(out)) { // 1: it was never verified
 		t.Errorf("exit %d, want 1 and the backup as text:\n%s%s", code, out, errs)
@@ -71,5 +63,54 @@ func TestBackupShowPrintsTextOrJSON(t *testing.T) {
 	code, out, errs = programtest.Run(t, nil, "backup", "show", "--store", store, "--json")
 	if err := json.Unmarshal([]byte(out), &shown); err != nil || code != 1 || shown.ID != id {
 		t.Errorf("exit %d, %v, want 1 and the backup as JSON:\n%s%s", code, err, out, errs)
+	}
+}
+
+// writeBackup writes a backup whose archive cannot be restored.
+func writeBackup(t *testing.T, store string, id backup.ID, kept *backup.KeepReason) {
+	t.Helper()
+	folder := filepath.Join(store, id.Database(), string(id))
+	testkit.FailOnError(t, os.MkdirAll(folder, 0o700))
+	testkit.FailOnError(t, os.WriteFile(filepath.Join(folder, "archive.dump"), []byte("archive"), 0o600))
+
+	files := map[string]any{backup.ManifestFile: backup.Manifest{
+		Format: backup.ManifestFormat, ID: id, Database: id.Database(), Archive: backup.File{Name: "archive.dump", Size: 7},
+	}}
+	if kept != nil {
+		files[backup.KeepReasonFile] = kept
+	}
+	for name, value := range files {
+		content, err := json.Marshal(value)
+		testkit.FailOnError(t, err)
+		testkit.FailOnError(t, os.WriteFile(filepath.Join(folder, name), content, 0o600))
+	}
+}
+
+func TestBackupsOfDbbotsOwnTablesCountOnlyIfTheyAreNamed(t *testing.T) {
+	t.Parallel()
+	const ofTeam, ofDbbot = "orders-20261101-030000-7f3a", "dbbot-20261101-040000-7f3a"
+	store := t.TempDir()
+	writeBackup(t, store, ofTeam, nil)
+	writeBackup(t, store, ofDbbot, nil)
+
+	for line, want := range map[string]string{"backup list": ofTeam, "backup show latest": ofTeam, "backup list dbbot": ofDbbot} {
+		_, out, errs := programtest.Run(t, nil, append(strings.Fields(line), "--store", store, "--json")...)
+		if !strings.Contains(out, want) || strings.Contains(out, ofTeam) == strings.Contains(out, ofDbbot) {
+			t.Errorf("%s: got\n%s%s\nwant only %s", line, out, errs, want)
+		}
+	}
+}
+
+func TestRestoreOfLatestWarnsAfterLoss(t *testing.T) {
+	t.Parallel()
+	const before, after = "orders-20261101-030000-7f3a", "orders-20261102-030000-7f3a"
+	store := t.TempDir()
+	writeBackup(t, store, before, &backup.KeepReason{By: ops.DbbotUser, Why: backup.LossPrefix + "public.orders"})
+	writeBackup(t, store, after, nil)
+
+	vars := map[string]string{"DBBOT_SERVER_URL": clustertest.NewDatabase(t)}
+	_, _, errs := programtest.Run(t, vars, "restore", "latest", "into", "copy", "--store", store)
+	if !strings.Contains(errs, after+" may lack the data that you want. "+before+" is the last backup before a loss") {
+		t.Errorf("got\n%s\nwant a warning that names both backups", errs)
 	}
 }

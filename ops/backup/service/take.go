@@ -63,7 +63,7 @@ func (s *Service) keepLastBackupUntilLossEnds(ctx context.Context, database stri
 		return err
 	}
 	for _, b := range backups[1:] {
-		if b.KeepReason == nil || b.KeepReason.By != ops.DbbotUser {
+		if !b.IsKeptForLoss() {
 			continue
 		}
 		b, err = o.Get(ctx, b.ID)
@@ -81,7 +81,7 @@ func (s *Service) keepLastBackupUntilLossEnds(ctx context.Context, database stri
 	if lost == "" || last.KeepReason != nil {
 		return nil
 	}
-	return o.Keep(ctx, last.ID, backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: "newer backups lack " + lost})
+	return o.Keep(ctx, last.ID, backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lost})
 }
 
 // ErrOtherDatabase means that a backup is not from the database that people approved. It is kept, but not verified.

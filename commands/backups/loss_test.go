@@ -1,0 +1,70 @@
+package backups_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// backupsAfterLoss has two backups without the orders, and before them the one that dbbot keeps.
+func backupsAfterLoss() (contents service.StoreContents, kept backup.ID) {
+	contents.ReadAt = BackupsReadAt
+	for days := range 4 {
+		contents.Backups = append(contents.Backups, BackupDaysAgo(days, VerificationDaysAgo(days)))
+	}
+	contents.Backups[2].KeepReason = &backup.KeepReason{By: ops.DbbotUser, Why: backup.LossPrefix + "public.orders (0, and 500 before)"}
+	return contents, contents.Backups[2].ID
+}
+
+func listButtons(view answer.View) (buttons []answer.Button) {
+	for _, part := range view.Parts {
+		if part.Section != nil {
+			buttons = append(buttons, part.Section.Buttons...)
+		}
+	}
+	return append(buttons, view.Buttons...)
+}
+
+func TestFirstButtonAfterLossRestoresTheBackupFromBeforeIt(t *testing.T) {
+	contents, kept := backupsAfterLoss()
+	for _, line := range []string{"restore orders", "restore 2h orders", "backup list orders"} {
+		short := Ask(t, BackupTools(contents), Ana, line).FirstAnswer()
+		text, first := short.FormatText(), command.FormatCall(listButtons(short)[0].Call)
+		if !strings.Contains(text, "public.orders (0, and 500 before)") || !strings.Contains(first, string(kept)) {
+			t.Errorf("%s: got\n%s\nwith the first button %q, want the loss and %s", line, text, first, kept)
+		}
+	}
+}
+
+func TestLatestBackupStaysAChoiceAfterLoss(t *testing.T) {
+	contents, _ := backupsAfterLoss()
+	buttons := listButtons(Ask(t, BackupTools(contents), Ana, "restore orders").FirstAnswer())
+	if second := command.FormatCall(buttons[1].Call); !strings.Contains(second, string(contents.Backups[0].ID)) {
+		t.Errorf("second button = %q, want the latest backup", second)
+	}
+}
+
+func TestRestoreCardWarnsOnlyOfBackupFromAfterLoss(t *testing.T) {
+	contents, kept := backupsAfterLoss()
+	_, _, tools := restoreTools(contents)
+	for line, wantsWarning := range map[string]bool{
+		"restore latest over orders":                                  true,
+		"restore copy latest orders":                                  true,
+		"restore " + string(contents.Backups[1].ID) + " into orders2": true,
+		"restore " + string(kept) + " over orders":                    false,
+		"restore " + string(contents.Backups[3].ID) + " over orders":  false,
+	} {
+		planned, err := ParseChange(t, tools, line).Plan(t.Context())
+		testkit.FailOnError(t, err)
+		if card := planned.View.Short.FormatText(); strings.Contains(card, "use its id: "+string(kept)) != wantsWarning {
+			t.Errorf("%s: got\n%s\nwant a warning that names %s: %t", line, card, kept, wantsWarning)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// LatestRestorable returns the backup that "latest" means in a restore: the newest one that did not fail its
+// verification, or the newest of all if every backup failed. note names the newer backups that it skipped. backups are
+// newest first.
+func LatestRestorable(backups []Backup) (latest Backup, note string) {
+	skipped := slices.IndexFunc(backups, func(b Backup) bool { return !b.FailedVerification() })
+	newest := backups[0]
+	if skipped <= 0 {
+		return newest, ""
+	}
+	latest = backups[skipped]
+	gap := ops.Duration(newest.Started.Sub(latest.Started))
+	if skipped == 1 {
+		note = fmt.Sprintf("%s is not the latest backup: %s is %s newer, but failed verification.", latest.ID, newest.ID, gap)
+	} else {
+		note = fmt.Sprintf("%s is not the latest backup: %d newer ones up to %s (%s newer) failed verification.",
+			latest.ID, skipped, newest.ID, gap)
+	}
+	return latest, note + " To restore such a backup anyway, type its id instead of latest."
+}
+
+// ChooseBackupToOffer returns the backup for people who have lost data. That is the latest restorable one, unless an earlier one is
+// kept and has data that newer ones lack. loss then names that data, as part of a sentence. backups are newest first, and not empty.
+func ChooseBackupToOffer(backups []Backup) (offered Backup, loss string) {
+	for i, b := range backups {
+		switch {
+		case b.KeepReason == nil || b.FailedVerification():
+		case b.IsKeptForLoss():
+			return b, ops.RedactedExcerpt(b.KeepReason.Why)
+		case i > 0 && backups[i-1].DescribeLossesSince(b) != "" && backups[0].DescribeLossesSince(b) != "":
+			// A person had already kept it, so dbbot has recorded no loss.
+			return b, ops.RedactedExcerpt(LossPrefix + backups[0].DescribeLossesSince(b))
+		}
+	}
+
+	offered, _ = LatestRestorable(backups)
+	return offered, ""
+}
+
+// LossPrefix begins the description of a loss. The names of the tables follow.
+const LossPrefix = "newer backups lack "
+
+// IsKeptForLoss reports whether dbbot keeps the backup because newer ones lack its data.
+func (b Backup) IsKeptForLoss() bool {
+	return b.KeepReason != nil && b.KeepReason.By == ops.DbbotUser
+}
+
+// FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is from after a
+// loss. If it is not, loss is empty. backups are newest first.
+func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, loss string) {
+	i := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
+	if i < 0 {
+		return Backup{}, ""
+	}
+
+	earlier, loss = ChooseBackupToOffer(backups[i:])
+	if loss == "" || earlier.ID == chosen {
+		return Backup{}, ""
+	}
+	return earlier, loss
+}
