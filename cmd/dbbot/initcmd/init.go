@@ -28,7 +28,7 @@ import (
 // Command creates the configuration, or adds to it. It neither asks for nor changes what is there already.
 type Command struct {
 	Dir         string `arg:"" optional:""`
-	Name        string `placeholder:"NAME" help:"The name that people type after /db status. This also offers to rename a configured database, or to change its address."`
+	Name        string `placeholder:"NAME" help:"The name that people type after /db status. This can also rename or move a configured database."`
 	Environment string `placeholder:"NAME" help:"The database's environment, which selects the policy. Without a terminal, the default is production."`
 	App         string `default:"dbbot" help:"The name of the app in Slack."`
 	Migrations  string `placeholder:"FOLDER"`
