@@ -117,6 +117,24 @@ type Inventory struct {
 	ObjectDigests map[string]string `json:"Digests"`
 	LargeObjects  int64
 	ListingError  string `json:"Unlisted,omitempty"` // PostgreSQL's reason why only tables and large objects are known
+
+	ObjectAccess []ObjectAccess `json:",omitempty"` // nil in the manifests of older versions
+}
+
+// ObjectAccess says who may use an object of the application, or which policies another table has.
+type ObjectAccess struct {
+	Name          string // as in GRANT: "TABLE public.orders", or "TABLES" for default privileges
+	DefaultsOf    string `json:",omitempty"` // as in ALTER DEFAULT PRIVILEGES: "FOR ROLE app IN SCHEMA public"
+	Schema, Table string `json:",omitempty"`
+	Owner         string `json:",omitempty"`
+
+	// Privileges has the roles whose privileges are not PostgreSQL's default: "INSERT, UPDATE (name)". PUBLIC is "public".
+	Privileges   map[string]string `json:",omitempty"`
+	GrantOptions map[string]string `json:",omitempty"` // the privileges that a role may grant to others
+
+	HasRowSecurity, ForcesRowSecurity bool              `json:",omitempty"`
+	Policies                          map[string]string `json:",omitempty"` // digests of their definitions, by name
+	IsOutsideApplication              bool              `json:",omitempty"` // only its policies are compared
 }
 
 type Table struct {

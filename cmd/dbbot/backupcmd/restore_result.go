@@ -48,7 +48,7 @@ func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r res
 	}
 	file, err := writeRepairScript(r)
 	if err == nil {
-		fmt.Fprintln(p.Stdout, "The SQL to create them later is in "+file+".")
+		fmt.Fprintln(p.Stdout, "The SQL to repair them is in "+file+".")
 	}
 	return err
 }

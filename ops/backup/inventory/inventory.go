@@ -14,14 +14,31 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/ownership"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/text/encoding/charmap"
 )
 
-//go:embed inventory.sql
-var inventorySQL string
+var (
+	//go:embed inventory.sql
+	inventoryTemplate string
+	//go:embed access.sql
+	accessTemplate string
+)
+
+// plainDefinitionSQL is the column def without casts, brackets, spaces and quotes. Digests omit them, because PostgreSQL
+// writes an expression differently after a restore. Dollar quotes do not depend on `standard_conforming_strings`.
+const plainDefinitionSQL = `regexp_replace(regexp_replace(def,
+	$$::(?:"[^"]+"|[\w.])+(?: varying| precision)?(?:\(\d+(?:,-?\d+)?\))?(?: with(?:out)? time zone)?(?:\[\])*$$, '', 'g'),
+	$$[()\s'"]$$, '', 'g')`
+
+var (
+	accessSQL = "WITH provider_role AS (" + ownership.ProviderRolesSQL + "), application_schema AS (" + ownership.SchemasSQL + "),\n" +
+		strings.ReplaceAll(accessTemplate, ":plain_def", plainDefinitionSQL)
+	inventorySQL = strings.NewReplacer(":plain_def", plainDefinitionSQL, ":access", accessSQL).Replace(inventoryTemplate)
+)
 
 // canonicalSettingsSQL makes results independent of the settings of role and database. Names include their schema,
 // values have one format for hashes, and a row-level security policy causes an error instead of hiding rows.
@@ -66,15 +83,20 @@ func queryJSON(ctx context.Context, tx pgx.Tx, sql string, result any) error {
 	return json.Unmarshal([]byte(ToUTF8(text)), result)
 }
 
-// applyCanonicalSettings applies canonicalSettingsSQL to the rest of tx. From a database in SQL_ASCII, which has no
-// real encoding, text must be read without conversion.
+// applyCanonicalSettings applies canonicalSettingsSQL to the rest of tx.
 func applyCanonicalSettings(ctx context.Context, tx pgx.Tx) error {
-	pg, settings := tx.Conn().PgConn(), canonicalSettingsSQL
-	if pg.ParameterStatus("server_encoding") == "SQL_ASCII" {
-		settings += "; SET LOCAL client_encoding = SQL_ASCII"
-	}
-	_, err := pg.Exec(ctx, settings).ReadAll()
+	pg := tx.Conn().PgConn()
+	_, err := pg.Exec(ctx, buildCanonicalSettingsSQL(pg)).ReadAll()
 	return err
+}
+
+// buildCanonicalSettingsSQL adds the encoding. From a database in SQL_ASCII, which has no real encoding, text must be read
+// without conversion.
+func buildCanonicalSettingsSQL(pg *pgconn.PgConn) string {
+	if pg.ParameterStatus("server_encoding") == "SQL_ASCII" {
+		return canonicalSettingsSQL + "; SET LOCAL client_encoding = SQL_ASCII"
+	}
+	return canonicalSettingsSQL + "; SET LOCAL client_encoding = UTF8"
 }
 
 // runReleasingLocks runs do in a savepoint, which it always rolls back. If the error is a *pgconn.PgError, tx can go on.
@@ -161,4 +183,20 @@ func ReadDatabaseProperties(ctx context.Context, tx pgx.Tx) (backup.DatabaseProp
 		return tx.QueryRow(ctx, positionSQL).Scan(&properties.LSN)
 	})
 	return properties, err
+}
+
+// ReadAccessAndProperties reads Inventory.ObjectAccess and the properties of the database in one round trip. If conn has an
+// open transaction, it changes settings for the rest of it, like Read.
+func ReadAccessAndProperties(ctx context.Context, conn *pgx.Conn) ([]backup.ObjectAccess, backup.DatabaseProperties, error) {
+	var found struct {
+		Access     []backup.ObjectAccess
+		Properties backup.DatabaseProperties
+	}
+	query := "SELECT json_build_object('Access', (" + accessSQL + "), 'Properties', (" + databasePropertiesSQL + "))"
+	results, err := conn.PgConn().Exec(ctx, buildCanonicalSettingsSQL(conn.PgConn())+"; "+query).ReadAll()
+	if err == nil {
+		text := string(results[len(results)-1].Rows[0][0])
+		err = json.Unmarshal([]byte(ToUTF8(text)), &found)
+	}
+	return found.Access, found.Properties, err
 }

@@ -82,10 +82,7 @@ object (kind, def) AS (
 		UNION ALL SELECT 'access method', 'pg_am'::regclass, oid, amname FROM pg_am
 	) k (kind, class, oid, name) WHERE k.oid >= 16384 AND NOT EXISTS (SELECT FROM member WHERE (classid, objid) = (k.class, k.oid))
 ),
--- PostgreSQL writes an expression differently after a restore: brackets and casts change. So they are removed.
-plain AS (SELECT kind, encode(sha256(convert_to(regexp_replace(regexp_replace(def,
-		'::(?:"[^"]+"|[\w.])+(?: varying| precision)?(?:\(\d+(?:,-?\d+)?\))?(?: with(?:out)? time zone)?(?:\[\])*', '', 'g'),
-		'[()\s''"]', '', 'g'), getdatabaseencoding())), 'hex') AS sum FROM object),
+plain AS (SELECT kind, encode(sha256(convert_to(:plain_def, getdatabaseencoding())), 'hex') AS sum FROM object),
 -- In older manifests the roles of a policy were not sorted. The prefix gives new digests another length, so that they are not compared with those.
 digest AS (SELECT kind, count(*) AS number, CASE kind WHEN 'policy' THEN '2:' ELSE '' END || encode(sha256(convert_to(string_agg(sum, '' ORDER BY sum COLLATE "C"), 'UTF8')), 'hex') AS sum
 	FROM plain GROUP BY kind)
@@ -107,4 +104,5 @@ SELECT json_build_object(
 		ORDER BY extname COLLATE "C"), '[]') FROM pg_extension),
 	'Objects', (SELECT coalesce(json_object_agg(kind, number), '{}') FROM digest),
 	'Digests', (SELECT coalesce(json_object_agg(kind, sum), '{}') FROM digest),
+	'ObjectAccess', (:access),
 	'LargeObjects', (SELECT count(*) FROM pg_largeobject_metadata))

@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,40 +16,81 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// applyProperties gives the scratch database the properties of the backed-up or live database: settings, privileges and
-// connection limit. notes name what dbbot's role may not set, with the SQL to set it later.
-func (s *scratchDatabase) applyProperties(ctx context.Context, properties backup.DatabaseProperties) (notes []string, err error) {
-	name := connect.QuoteIdent(s.name)
-	useFinalName := func(text string) string { return strings.ReplaceAll(text, name, connect.QuoteIdent(s.target.Name)) }
-	addNote := func(note string) { notes = append(notes, useFinalName(note)) }
-	try := func(subject, sql, manualSQL string) {
-		failure := s.exec(ctx, queryTimeout, sql)
-		if failure == nil || ctx.Err() != nil {
-			return
+// applyProperties gives the scratch database its settings, privileges and connection limit. It returns what dbbot's role may
+// not set, with the SQL to set it later.
+func (s *scratchDatabase) applyProperties(ctx context.Context, properties backup.DatabaseProperties) (refused []backup.IncompleteObject, err error) {
+	name, finalName := connect.QuoteIdent(s.name), connect.QuoteIdent(s.target.Name)
+	try := func(object, sql string) {
+		if failure := s.exec(ctx, queryTimeout, sql); failure != nil {
+			refused = append(refused, newIncompleteObject(object, stateNotSet, strings.ReplaceAll(sql, name, finalName)+";", failure))
 		}
-		notes = append(notes, subject+" could not be set: "+formatReason(failure)+". To set it: "+useFinalName(cmp.Or(manualSQL, sql))+";")
 	}
+
 	// Remove the temporary settings of applySourceSettings.
 	err = s.exec(ctx, queryTimeout, "ALTER ROLE CURRENT_USER IN DATABASE "+name+" RESET ALL")
 	if err != nil {
 		return nil, explainServerError(err)
 	}
-	s.applySettings(ctx, "Setting of the database", "DATABASE "+name, properties.Settings, try, addNote)
+	refused = s.applySettings(ctx, "", properties.Settings)
 	for _, role := range slices.Sorted(maps.Keys(properties.RoleSettings)) {
-		subject := "Setting of the role " + ops.PrintableName(role)
-		s.applySettings(ctx, subject, "ROLE "+connect.QuoteIdent(role)+" IN DATABASE "+name, properties.RoleSettings[role], try, addNote)
+		refused = append(refused, s.applySettings(ctx, role, properties.RoleSettings[role])...)
 	}
+
 	if properties.Privileges != nil {
 		grants, err := s.buildGrantSQL(ctx, properties.Privileges)
 		if err != nil {
-			return notes, explainServerError(err)
+			return nil, explainServerError(err)
 		}
-		try("Privileges", grants, "")
+		try("access to database "+finalName, grants)
 	}
 	if properties.ConnectionLimit >= 0 {
-		try("The connection limit", fmt.Sprintf("ALTER DATABASE %s CONNECTION LIMIT %d", name, properties.ConnectionLimit), "")
+		try(connectionLimitObject, fmt.Sprintf("ALTER DATABASE %s CONNECTION LIMIT %d", name, properties.ConnectionLimit))
 	}
-	return notes, ctx.Err()
+	return refused, ctx.Err()
+}
+
+// stateNotSet is the state of a property of the database that PostgreSQL has refused.
+const stateNotSet = "not set"
+
+// mergeProperties returns the properties for a database that replaces the live one. It gets the settings of the backup, and
+// keeps what somebody has added to the live database or changed about its access. A live database that was created anew has
+// no such history, so the owner is the backup's if dbbot's role can restore it.
+func (p *Preview) mergeProperties(saved, live backup.DatabaseProperties, isNewDatabase bool) backup.DatabaseProperties {
+	merged := live
+	merged.Settings = p.mergeSettings(settingScope{}, saved.Settings, live.Settings)
+	merged.RoleSettings = map[string][]string{}
+	for _, role := range listKeysOfBoth(saved.RoleSettings, live.RoleSettings) {
+		merged.RoleSettings[role] = p.mergeSettings(settingScope{role: role}, saved.RoleSettings[role], live.RoleSettings[role])
+	}
+
+	if live.Privileges == nil {
+		merged.Privileges = saved.Privileges
+	}
+	if live.ConnectionLimit < 0 {
+		merged.ConnectionLimit = saved.ConnectionLimit
+	}
+	if isNewDatabase && !slices.Contains(p.foreignOwners, saved.Owner) {
+		merged.Owner = saved.Owner
+	}
+	return merged
+}
+
+// mergeSettings adds a note about each live value that it replaces.
+func (p *Preview) mergeSettings(scope settingScope, saved, live []string) []string {
+	merged := slices.Clone(live)
+	for _, setting := range saved {
+		key := settingKey(setting)
+		i := slices.IndexFunc(merged, func(other string) bool { return settingKey(other) == key })
+		switch {
+		case scope.isProviders(key):
+		case i < 0:
+			merged = append(merged, setting)
+		case merged[i] != setting:
+			merged[i] = setting
+			p.addLastingNote("%s gets the value of the backup again.", capitalize(scope.describe(key)))
+		}
+	}
+	return merged
 }
 
 // buildGrantSQL returns statements that set exactly the given privileges. They have the format of PostgreSQL's

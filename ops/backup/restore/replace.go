@@ -156,6 +156,8 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 			s.compareApplicationTables(b.Contents, contents, counted, loss, preview)
 		} else {
 			loss.compareTablesWithBackup(b.Contents, contents, counted)
+			isNewDatabase := b.Server.SystemID != s.SystemID || len(contents.Tables) == 0
+			replaced.properties = preview.mergeProperties(b.DatabaseProperties, replaced.properties, isNewDatabase)
 		}
 		if err != nil {
 			return err

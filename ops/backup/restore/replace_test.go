@@ -48,6 +48,9 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	if err != nil || r.Name != db || r.RetainedName != preview.ReplacedDatabase.RetainedName || len(r.Notes) > 0 {
 		t.Fatalf("restore = %+v, %v; want the names of the preview and no notes", r, err)
 	}
+	if script := backup.FormatRepairScript(r.IncompleteObjects); len(r.IncompleteObjects) != 1 || !strings.Contains(script, `RESET "work_mem";`) {
+		t.Errorf("differences = %s, want only the setting that is newer than the backup", script)
+	}
 	if visitor.Ping(t.Context()) == nil {
 		t.Error("a session of the old database still works, want it ended")
 	}

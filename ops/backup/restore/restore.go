@@ -54,6 +54,9 @@ func (s Source) parseIdentities() ([]age.Identity, error) {
 // lacksIdentity reports whether there is no key for an encrypted backup, so that only its checksum can be verified.
 func (s Source) lacksIdentity() bool { return s.Backup.Archive.IsEncrypted && s.Identity == "" }
 
+// isCopy reports whether people only read the new database for a while.
+func (t Target) isCopy() bool { return !t.DropAt.IsZero() }
+
 func (t Target) applicationName(id backup.ID) string {
 	name := "dbbot restore " + string(id)
 	return name[:min(len(name), 63)] // PostgreSQL's limit

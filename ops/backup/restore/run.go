@@ -57,8 +57,8 @@ func connectLockAndCleanUp(ctx context.Context, t Target, id backup.ID) (*server
 // By default it makes a new database with the settings, owner and privileges of the original. The database gets its
 // name only when everything else has succeeded.
 //
-// If t.ReplacesLive is set, the result replaces the live database and gets the live database's settings, owner and
-// privileges. Restore ends the sessions and renames both databases in one transaction. The old database stays closed
+// If t.ReplacesLive is set, the result replaces the live database and gets the properties of mergeProperties.
+// Restore ends the sessions and renames both databases in one transaction. The old database stays closed
 // under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back. At Supabase,
 // only the rows of the application's tables are replaced (replace_rows.go).
 func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r Report, err error) {
@@ -145,11 +145,11 @@ func (s *scratchDatabase) fillAndConfigure(
 	if err != nil {
 		state := "owned by " + ops.PrintableName(s.Role)
 		repairSQL := "ALTER DATABASE " + finalName + " OWNER TO " + owner + ";"
-		report.IncompleteObjects = append(report.IncompleteObjects, newIncompleteObject("the database itself", state, repairSQL, err))
+		report.IncompleteObjects = append(report.IncompleteObjects, newIncompleteObject(databaseObject, state, repairSQL, err))
 	}
 	if s.tablespace != properties.Tablespace {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{
-			Object:    "the database itself",
+			Object:    databaseObject,
 			State:     "not in the tablespace " + ops.PrintableName(properties.Tablespace) + ", which " + ops.PrintableName(s.Role) + " cannot use",
 			RepairSQL: "ALTER DATABASE " + finalName + " SET TABLESPACE " + connect.QuoteIdent(properties.Tablespace) + ";",
 		})
@@ -173,12 +173,26 @@ func (s *scratchDatabase) fillAndConfigure(
 	for _, difference := range outcome.differences {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{Object: strings.TrimSuffix(difference, ".")})
 	}
-	s.mark.IncompleteCount = len(report.IncompleteTables) + len(report.IncompleteObjects)
 	ops.MarkCrashPoint(ctx, "compared")
-	notes, err := s.applyProperties(ctx, properties)
-	report.Notes = append(report.Notes, notes...)
+	err = s.applyAndCompareProperties(ctx, a, properties, report)
+	s.mark.IncompleteCount = len(report.IncompleteTables) + len(report.IncompleteObjects)
 	ops.MarkCrashPoint(ctx, "framed")
 	return err
+}
+
+func (s *scratchDatabase) applyAndCompareProperties(ctx context.Context, a *archive, properties backup.DatabaseProperties, report *Report) error {
+	conn, err := s.openSession(ctx, s.name) // first, because the properties may keep dbbot's role out
+	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+
+	refused, err := s.applyProperties(ctx, properties)
+	if err != nil {
+		return err
+	}
+	report.IncompleteObjects = append(report.IncompleteObjects, refused...)
+	return s.compareAccessAndSettings(ctx, conn, a, report)
 }
 
 // recordAndExplainDamage adds the damage of the backup to the report and returns an error that explains it. It returns any other

@@ -1,8 +1,8 @@
 package restore
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -106,23 +106,28 @@ func buildSetSQL(subject, setting string) (sql, manualSQL string) {
 	return setSQL, alter + " TO " + value
 }
 
-// applySettings applies the settings of the database, or of a role in it, with try. owner begins the description of
-// each setting, and subject is the object of ALTER. addNote receives a note about missing libraries.
-func (s *scratchDatabase) applySettings(
-	ctx context.Context, owner, subject string, settings []string, try func(description, sql, manualSQL string), addNote func(string),
-) {
+// applySettings applies the settings of the database, or of a role in it. It returns those that are not set completely.
+func (s *scratchDatabase) applySettings(ctx context.Context, role string, settings []string) (incomplete []backup.IncompleteObject) {
+	scope, finalScope := settingScope{database: s.name, role: role}, settingScope{database: s.target.Name, role: role}
 	for _, setting := range settings {
-		name, _, _ := strings.Cut(setting, "=")
-		description := fmt.Sprintf("%s, %s", owner, ops.PrintableName(name))
+		var failure error
 		remaining, missing := s.omitMissingLibraries(ctx, setting)
-		if len(missing) > 0 {
-			_, manualSQL := buildSetSQL(subject, setting)
-			addNote(fmt.Sprintf("%s was set without %s, which this server lacks, because otherwise nobody could connect. Install it, then run: %s;",
-				description, ops.Printable(strings.Join(missing, ", "), maxMessageLength), manualSQL))
-		}
 		if remaining != "" {
-			sql, manualSQL := buildSetSQL(subject, remaining)
-			try(description, sql, manualSQL)
+			sql, _ := buildSetSQL(scope.subjectSQL(), remaining)
+			failure = s.exec(ctx, queryTimeout, sql)
 		}
+		if failure == nil && len(missing) == 0 || !scope.isCompared(settingKey(setting), s.target.isCopy()) {
+			continue
+		}
+
+		name, _, _ := strings.Cut(setting, "=")
+		sql, manualSQL := buildSetSQL(finalScope.subjectSQL(), setting)
+		object := newIncompleteObject(scope.describe(name), stateNotSet, cmp.Or(manualSQL, sql)+";", failure)
+		if failure == nil {
+			object.State = "set without " + ops.Printable(strings.Join(missing, ", "), maxMessageLength)
+			object.Why = "this server lacks it, so nobody could connect. Install it first"
+		}
+		incomplete = append(incomplete, object)
 	}
+	return incomplete
 }

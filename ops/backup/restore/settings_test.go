@@ -35,9 +35,9 @@ func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 		t.Errorf("verification = %+v, %v; want no problems and no incomplete objects", v, err)
 	}
 	r, err := restoreInto(t.Context(), s, newTarget(url, "back"), ignoreProgress)
-	text := strings.Join(r.Notes, " ")
-	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects) > 0 || !strings.Contains(text, "lacks the locale es_XX.UTF-8") || !strings.Contains(text, "without not_there") {
-		t.Fatalf("restore = %+v, %v; want it complete, with notes about the locale and the library", r, err)
+	text := strings.Join(r.Notes, " ") + backup.FormatRepairScript(r.IncompleteObjects)
+	if err != nil || len(r.IncompleteTables) > 0 || len(r.IncompleteObjects) != 1 || !strings.Contains(text, "lacks the locale es_XX.UTF-8") || !strings.Contains(text, "without not_there") {
+		t.Fatalf("restore = %+v, %v; want a note about the locale, and only the library as a difference", r, err)
 	}
 	want := `{a,NULL}9seak"$user", public t Ask Ana. app.key=k app.salt=sea,array_nulls=off,session_preload_libraries=auto_explain`
 	if got := queryText(t, urlForDatabase(t, url, "back"), `SELECT concat_ws(' ', max(name::text) || max(token), (SELECT relrowsecurity FROM pg_class WHERE relname = 'account'),
@@ -74,7 +74,7 @@ func TestPublicSchemaGetsOwnerAndRightsOfDumpVersion(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE ROLE landlord", "ALTER SCHEMA public OWNER TO landlord")
 	s, rights := takeBackup(t, url, backupFormat{}), "SELECT nspowner::regrole || has_schema_privilege('pg_monitor', oid, 'CREATE')::text FROM pg_namespace WHERE nspname = 'public'"
 	for client, want := range map[string]string{"pg_dump (PostgreSQL) 14.18": "landlordtrue", "pg_dump (PostgreSQL) 15.18": "landlordfalse"} {
-		s.Backup.DumpProgram = client
+		s.Backup.DumpProgram, s.Backup.Contents.ObjectAccess = client, nil // the list is that of another version
 		r, err := restoreInto(t.Context(), s, newTarget(url, "let"), ignoreProgress)
 		if got := queryText(t, urlForDatabase(t, url, "let"), rights); got != want || err != nil || len(r.IncompleteObjects) > 0 {
 			t.Errorf("%s: owner and right = %s, want %s; restore = %+v, %v", client, got, want, r, err)

@@ -1,0 +1,266 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/ownership"
+)
+
+// stateDifferent is the state of an object that a comparison has found.
+const stateDifferent = "not as in the backup"
+
+// compareAccessAndSettings is the last step of every restore. It compares privileges, row security and settings in the
+// database of conn with the backup, in one round trip, and adds the differences that the report lacks. It compares only the
+// application's objects that both sides have, and the policies of all tables. conn may have an open transaction.
+func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a *archive, report *Report) error {
+	restored, properties, err := inventory.ReadAccessAndProperties(ctx, conn)
+	if err != nil {
+		return explainServerError(err)
+	}
+
+	b := a.source.Backup
+	c := accessComparison{
+		archive: a, report: report, isSameMajor: s.Major == b.Server.Major,
+		isCopy: s.target.isCopy(), hasPrivileges: b.Contents.ObjectAccess != nil,
+	}
+	saved := b.Contents.ObjectAccess
+	if !c.hasPrivileges {
+		saved = a.listRowSecurity()
+		report.Notes = append(report.Notes, "This backup has no list of privileges, so dbbot restored them without a comparison.")
+	}
+
+	c.compareObjects(saved, restored)
+	c.compareProperties(s.target.Name, b.DatabaseProperties, properties)
+	return nil
+}
+
+type accessComparison struct {
+	archive       *archive
+	report        *Report
+	isSameMajor   bool // otherwise, PostgreSQL may write the same policy differently
+	isCopy        bool
+	hasPrivileges bool // the manifest lists them
+}
+
+// addDifference adds nothing if the report has the object already, with the reason why PostgreSQL refused it.
+func (c accessComparison) addDifference(object, why, repairSQL string) {
+	object = ops.Printable(object, maxMessageLength)
+	if slices.ContainsFunc(c.report.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.Object == object }) {
+		return
+	}
+	c.report.IncompleteObjects = append(c.report.IncompleteObjects, backup.IncompleteObject{
+		Object: object, State: stateDifferent, Why: ops.Printable(why, maxMessageLength), RepairSQL: repairSQL,
+	})
+}
+
+func (c accessComparison) compareObjects(saved, restored []backup.ObjectAccess) {
+	want, got := indexAccess(saved), indexAccess(restored)
+	applicationSchemas := map[string]bool{"": true}
+	for _, object := range saved {
+		applicationSchemas[object.Schema] = applicationSchemas[object.Schema] || !object.IsOutsideApplication
+	}
+
+	for _, key := range listKeysOfBoth(want, got) {
+		w, isSaved := want[key]
+		g, isRestored := got[key]
+		switch {
+		case w.DefaultsOf != "" || g.DefaultsOf != "": // PostgreSQL has no row for unchanged default privileges
+			if !isSaved {
+				w = backup.ObjectAccess{Name: g.Name, DefaultsOf: g.DefaultsOf, Schema: g.Schema, Owner: g.Owner}
+			}
+			g.Owner = w.Owner
+			if applicationSchemas[w.Schema] && !c.isCopy { // nobody creates objects in a copy
+				c.comparePrivileges(w, g)
+			}
+		case isSaved && isRestored:
+			if !w.IsOutsideApplication && !g.IsOutsideApplication {
+				c.comparePrivileges(w, g)
+				c.compareRowSecurity(w, g)
+			}
+			c.comparePolicies(w, g)
+		}
+	}
+}
+
+func indexAccess(objects []backup.ObjectAccess) map[string]backup.ObjectAccess {
+	index := map[string]backup.ObjectAccess{}
+	for _, object := range objects {
+		index[object.Name+" "+object.DefaultsOf] = object
+	}
+	return index
+}
+
+func listKeysOfBoth[V any](a, b map[string]V) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+func (c accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
+	kind, name, _ := strings.Cut(want.Name, " ")
+	object, prefix := "access to "+strings.ToLower(kind)+" "+name, ""
+	if want.DefaultsOf != "" {
+		object = "access to new " + strings.ToLower(want.Name) + " (" + want.DefaultsOf + ")"
+		prefix = "ALTER DEFAULT PRIVILEGES " + want.DefaultsOf + " "
+	}
+
+	var reasons, repairs []string
+	roles := append(listKeysOfBoth(want.Privileges, got.Privileges), listKeysOfBoth(want.GrantOptions, got.GrantOptions)...)
+	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+		w, g := c.findGrant(role, want, got), c.findGrant(role, got, want)
+		ownsOneSide := (role == want.Owner) != (role == got.Owner) // the report names a wrong owner
+		if w == g || ownsOneSide {
+			continue
+		}
+
+		reasons = append(reasons, fmt.Sprintf("%s has %s instead of %s", role, g, w))
+		repairs = append(repairs, w.buildRepairSQL(prefix, want.Name, role)...)
+	}
+
+	if len(reasons) > 0 && (c.hasPrivileges || kind == "DATABASE") && !c.hasRefusedGrant(want) {
+		c.addDifference(object, strings.Join(reasons, ". "), strings.Join(repairs, "\n"))
+	}
+}
+
+// hasRefusedGrant reports whether the report has a statement for the object's privileges already.
+func (c accessComparison) hasRefusedGrant(object backup.ObjectAccess) bool {
+	name, _, isRoutine := strings.Cut(object.Name, "(") // the archive also has the names of the arguments
+	return slices.ContainsFunc(c.report.IncompleteObjects, func(o backup.IncompleteObject) bool {
+		namesObject := strings.Contains(o.RepairSQL, " ON "+name+" ") || isRoutine && strings.Contains(o.RepairSQL, " ON "+name+"(")
+		return o.SQLState != "" && namesObject && strings.Contains(o.RepairSQL, object.DefaultsOf)
+	})
+}
+
+// grant has the privileges of one role on one object.
+type grant struct{ privileges, grantable string }
+
+// findGrant returns the privileges of a role on one side. By default a role has none or all. Only in the second case can
+// the other side list it without privileges.
+func (c accessComparison) findGrant(role string, side, other backup.ObjectAccess) grant {
+	privileges, isListed := side.Privileges[role]
+	otherPrivileges, isListedByOther := other.Privileges[role]
+	if !isListed && (role == side.Owner || isListedByOther && otherPrivileges == "") {
+		privileges = "ALL"
+	}
+
+	found := grant{privileges, side.GrantOptions[role]}
+	if !c.isSameMajor { // ALL includes this privilege since PostgreSQL 17
+		found.privileges = strings.Replace(found.privileges, " MAINTAIN,", "", 1)
+		found.grantable = strings.Replace(found.grantable, " MAINTAIN,", "", 1)
+	}
+	return found
+}
+
+func (g grant) String() string {
+	if g.grantable != "" {
+		return g.privileges + " (may grant " + g.grantable + ")"
+	}
+	return cmp.Or(g.privileges, "no privileges")
+}
+
+// buildRepairSQL returns the statements that give the role exactly these privileges. Each begins with prefix.
+func (g grant) buildRepairSQL(prefix, object, role string) []string {
+	role = connect.QuoteIdent(role)
+	statements := []string{fmt.Sprintf("%sREVOKE ALL ON %s FROM %s;", prefix, object, role)}
+	if g.privileges != "" {
+		statements = append(statements, fmt.Sprintf("%sGRANT %s ON %s TO %s;", prefix, g.privileges, object, role))
+	}
+	if g.grantable != "" {
+		statements = append(statements, fmt.Sprintf("%sGRANT %s ON %s TO %s WITH GRANT OPTION;", prefix, g.grantable, object, role))
+	}
+	return statements
+}
+
+func (c accessComparison) compareRowSecurity(want, got backup.ObjectAccess) {
+	if want.HasRowSecurity == got.HasRowSecurity && want.ForcesRowSecurity == got.ForcesRowSecurity {
+		return
+	}
+
+	wanted, actions := describeRowSecurity(want)
+	found, _ := describeRowSecurity(got)
+	c.addDifference("row level security of "+want.Schema+"."+want.Table, "it is "+found+" instead of "+wanted, "ALTER "+want.Name+" "+actions+";")
+}
+
+// describeRowSecurity returns the state for people, and the actions of ALTER TABLE that set it.
+func describeRowSecurity(table backup.ObjectAccess) (state, actions string) {
+	state, actions = "off", "DISABLE ROW LEVEL SECURITY"
+	if table.HasRowSecurity {
+		state, actions = "on", "ENABLE ROW LEVEL SECURITY"
+	}
+	if table.ForcesRowSecurity {
+		return state + " and forced", actions + ", FORCE ROW LEVEL SECURITY"
+	}
+	return state, actions + ", NO FORCE ROW LEVEL SECURITY"
+}
+
+func (c accessComparison) comparePolicies(want, got backup.ObjectAccess) {
+	for _, name := range listKeysOfBoth(want.Policies, got.Policies) {
+		object := "policy " + name + " of " + want.Schema + "." + want.Table
+		dropSQL := "DROP POLICY " + connect.QuoteIdent(name) + " ON " + strings.TrimPrefix(want.Name, "TABLE ") + ";"
+
+		wantDigest, isSaved := want.Policies[name]
+		gotDigest, isRestored := got.Policies[name]
+		switch {
+		case !isSaved:
+			c.addDifference(object, "the backup has no such policy", dropSQL)
+		case !isRestored:
+			c.addDifference(object, "it is missing", c.archive.findPolicySQL(want, name))
+		case c.isSameMajor && wantDigest != "" && wantDigest != gotDigest:
+			c.addDifference(object, "it has another definition", dropSQL+"\n"+c.archive.findPolicySQL(want, name))
+		}
+	}
+}
+
+// decodeText converts a text of the archive to the encoding of the manifest.
+func (a *archive) decodeText(text string) string {
+	return inventory.DecodeName(text, a.source.Backup.Server.Encoding)
+}
+
+func (a *archive) findPolicySQL(table backup.ObjectAccess, policy string) string {
+	for _, e := range a.Entries {
+		if e.Kind == "POLICY" && a.decodeText(e.Schema) == table.Schema && a.decodeText(e.Name) == table.Table+" "+policy {
+			return a.decodeText(strings.TrimSpace(e.CreateSQL))
+		}
+	}
+	return ""
+}
+
+// listRowSecurity lists the tables of the archive with their row security and the names of their policies, for a manifest
+// without Inventory.ObjectAccess.
+func (a *archive) listRowSecurity() (tables []backup.ObjectAccess) {
+	dependents := map[int][]*dumpfile.Entry{}
+	for _, e := range a.Entries {
+		for _, id := range e.Dependencies {
+			dependents[id] = append(dependents[id], e)
+		}
+	}
+
+	for _, e := range ops.Filter(a.Entries, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" }) {
+		table := backup.ObjectAccess{
+			Name:   a.decodeText(strings.TrimSuffix(strings.TrimPrefix(e.DropSQL, "DROP "), ";\n")),
+			Schema: a.decodeText(e.Schema), Table: a.decodeText(e.Name), Policies: map[string]string{},
+			ForcesRowSecurity:    strings.Contains(e.CreateSQL, " FORCE ROW LEVEL SECURITY;\n"),
+			IsOutsideApplication: !ownership.IsApplicationObject(e.Schema, "", e.Owner),
+		}
+		for _, part := range dependents[e.ID] {
+			table.HasRowSecurity = table.HasRowSecurity || part.Kind == "ROW SECURITY"
+			if policy, isOfTable := strings.CutPrefix(part.Name, e.Name+" "); part.Kind == "POLICY" && part.Schema == e.Schema && isOfTable {
+				table.Policies[a.decodeText(policy)] = ""
+			}
+		}
+		tables = append(tables, table)
+	}
+	return tables
+}
