@@ -14,6 +14,8 @@ import (
 const (
 	// BackupName is the name of dbbot's own database in a backup store.
 	BackupName = "dbbot"
+	// backupMaker takes these backups, and keeps the last one before a loss.
+	backupMaker = "schedule"
 	// stateBackupInterval limits how much of the record is lost together with a machine.
 	stateBackupInterval = time.Hour
 	stateBackupTimeout  = 50 * time.Second // less than a minute, because the scheduler tries again every minute
@@ -53,19 +55,19 @@ func (s *Service) BackUpIfDue(ctx context.Context) error {
 		return err
 	}
 	var lastSeq int64
-	err = state.BackgroundPool().QueryRow(ctx, "SELECT seq FROM dbbot.audit_head").Scan(&lastSeq)
+	var firstEntryAt time.Time
+	const sql = "SELECT seq, coalesce((SELECT at FROM dbbot.audit ORDER BY seq LIMIT 1), now()) FROM dbbot.audit_head"
+	err = state.BackgroundPool().QueryRow(ctx, sql).Scan(&lastSeq, &firstEntryAt)
 	if err != nil || lastSeq == s.lastBackup.seq {
 		return err
 	}
 	store := service.New(nil, d)
 	defer store.Close()
-	if s.lastBackup.at.IsZero() {
-		if err := s.reportLostTables(ctx, store, lastSeq); err != nil {
-			return err
-		}
+	if err := s.reportLostTables(ctx, store, firstEntryAt); err != nil {
+		return err
 	}
 
-	origin := service.Origin{By: "schedule", Why: "dbbot's own tables", RequestedAt: time.Now().UTC()}
+	origin := service.Origin{By: backupMaker, Why: "dbbot's own tables", RequestedAt: time.Now().UTC()}
 	if _, err = store.TakeAndVerify(ctx, d.Name, origin, func(string, int64, int64) {}); err != nil {
 		return err
 	}

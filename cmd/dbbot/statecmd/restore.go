@@ -28,7 +28,7 @@ type stateRestoreCommand struct {
 }
 
 func (stateRestoreCommand) Help() string {
-	return "Stop dbbot first. This restores the backup with the longest audit log, from the store of the first database that has one. " +
+	return "Stop dbbot first. This restores the last backup before the loss, from the store of the first database that has one. " +
 		"If dbbot has begun new tables since the loss, their folder stays under another name. " +
 		"DBBOT_AUDIT_KEY must be the key of the lost tables."
 }
@@ -63,7 +63,8 @@ func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error
 		return err
 	}
 	defer current.close()
-	if s.Backup == "" && current.entryCount > 0 && current.entryCount >= state.CountAuditEntries(chosen) {
+	isLost := state.IsFromBeforeRecentLoss(chosen) || state.CountAuditEntries(chosen) > current.entryCount
+	if s.Backup == "" && !isLost {
 		return terminal.NewUsageError("dbbot has its own tables, and no backup has a longer audit log. Nothing was changed.",
 			"To replace them anyway, add the id of a backup, such as "+string(chosen.ID)+".")
 	}
@@ -82,7 +83,25 @@ func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error
 	if err := current.setAside(p); err != nil {
 		return err
 	}
-	return to.publish(ctx)
+	if err := to.publish(ctx); err != nil {
+		return err
+	}
+	return forgetLosses(ctx, backups)
+}
+
+// forgetLosses keeps a later restore from choosing a backup that is older than the restored tables.
+func forgetLosses(ctx context.Context, backups *service.Service) error {
+	stored, _, err := backups.List(ctx, state.BackupName)
+	for _, b := range ops.Filter(stored, state.IsFromBeforeRecentLoss) {
+		err = errors.Join(err, backups.StopKeeping(ctx, state.BackupName, b.ID))
+	}
+	if err != nil {
+		return &ops.Error{
+			Message: "dbbot's own tables are restored, but dbbot could not note that in the backup store.",
+			Hint:    "Start dbbot. Then check the store: dbbot check", Cause: err,
+		}
+	}
+	return nil
 }
 
 func (s stateRestoreCommand) chooseBackup(ctx context.Context, backups *service.Service, settings service.Database) (backup.Backup, error) {
@@ -90,11 +109,11 @@ func (s stateRestoreCommand) chooseBackup(ctx context.Context, backups *service.
 		return backups.Get(ctx, settings.Name, backup.ID(s.Backup))
 	}
 
-	fullest, err := state.FindFullestBackup(ctx, backups)
-	if err == nil && fullest.ID == "" {
+	chosen, err := state.ChooseBackupToRestore(ctx, backups)
+	if err == nil && chosen.ID == "" {
 		err = terminal.NewUsageError("There is no backup of dbbot's own tables in "+settings.StoreURL+".", "Check backup.store.")
 	}
-	return fullest, err
+	return chosen, err
 }
 
 // currentTables are the tables that a restore replaces. Their server runs meanwhile, so that no dbbot can start with them.

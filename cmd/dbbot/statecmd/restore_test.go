@@ -33,7 +33,7 @@ func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T)
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	a := newAfterLostMachine(t)
-	if log := a.runFirstTick(t, "after the loss"); !strings.Contains(log, "dbbot state restore") {
+	if log := a.runFirstTick(t, "new", "tables", "with", "more"); !strings.Contains(log, "dbbot state restore") {
 		t.Errorf("log = %q, want the advice to restore", log)
 	}
 
@@ -44,7 +44,7 @@ func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T)
 	a.vars["DBBOT_AUDIT_KEY"] = "another key of 32 bytes or more!"
 	a.expectRun(t, 2, "No entry matches this key", "state", "restore")
 	a.vars["DBBOT_AUDIT_KEY"] = programtest.AuditKey
-	a.expectRun(t, 0, "OK: entries 1 to 1", "audit", "verify")
+	a.expectRun(t, 0, "OK: entries 1 to 4", "audit", "verify")
 
 	a.expectRun(t, 0, "OK: entries 1 to 2", "state", "restore")
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
@@ -52,11 +52,11 @@ func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T)
 		t.Errorf("folders of replaced tables = %q, want one", kept)
 	}
 
-	if log := a.runFirstTick(t, "three"); log != "" {
+	if log := a.runFirstTick(t, "three", "four", "five"); log != "" {
 		t.Errorf("log after the restore = %q, want none", log)
 	}
 	a.expectRun(t, 2, "no backup has a longer audit log", "state", "restore")
 
 	testkit.FailOnError(t, os.RemoveAll(filepath.Join(a.dir, "postgres")))
-	a.expectRun(t, 0, "OK: entries 1 to 3", "state", "restore")
+	a.expectRun(t, 0, "OK: entries 1 to 5", "state", "restore")
 }
