@@ -1,6 +1,8 @@
 package backups
 
 import (
+	"slices"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -45,5 +47,6 @@ func (d databaseBackups) warnIfAfterLoss(view *answer.View, chosen backup.Backup
 		answer.Textf("To restore that one, use its id: %v", LiteralBackupID(earlier.ID)),
 	}
 	view.AddSection(answer.Section{ID: "after_loss", Title: "Taken after a loss", Severity: ops.Warning, Lines: lines})
-	view.Short.AddProblem(ops.Warning, lines...)
+	view.Short.Severity = max(view.Short.Severity, ops.Warning)
+	view.Short.Parts = slices.Insert(view.Short.Parts, 0, answer.Part{Section: answer.Paragraph(ops.Warning, lines...)})
 }

@@ -169,6 +169,8 @@ func verificationSeverity(b backup.Backup) ops.Severity {
 
 func describeRetention(b backup.Backup, decision backup.RetentionDecision) string {
 	switch {
+	case b.IsKeptForLoss():
+		return ops.RedactedExcerpt(b.KeepReason.Why)
 	case b.KeepReason != nil && b.KeepReason.Why != "":
 		return "by someone, because “" + ops.Printable(b.KeepReason.Why, answer.MaxNameRunes) + "”"
 	case b.KeepReason != nil:
