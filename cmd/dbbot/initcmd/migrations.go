@@ -67,7 +67,8 @@ func isInOwnSource(dir string) bool {
 
 func (s *setupRun) needsMigrations() bool {
 	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
-	return len(s.cfg.Databases) == 0 || s.Name != "" || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
+	isNamedWithoutMigrations := s.Name != "" && lacksMigrations(s.cfg.Database(s.Name))
+	return len(s.cfg.Databases) == 0 || isNamedWithoutMigrations || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
 }
 
 // chooseMigrations returns the only folder, or the one that somebody chooses for the database.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -104,7 +105,7 @@ func (s *setupRun) createRolesOnNewServer(ctx context.Context, d databaseSetup) 
 	if err != nil {
 		return err
 	}
-	for _, role := range withoutLogin {
+	for _, role := range slices.Concat(withoutLogin, s.askForRolesThatNeedPasswords(ctx, d, roles, withoutLogin)) {
 		if password := s.findConfiguredPassword(d.owner, role); password != "" {
 			plan.required = slices.Insert(plan.required, 0, "ALTER ROLE "+pgx.Identifier{role}.Sanitize()+" LOGIN;", setPasswordSQL(role, password))
 		}
@@ -119,6 +120,29 @@ func (s *setupRun) createRolesOnNewServer(ctx context.Context, d databaseSetup) 
 		return nil
 	}
 	return s.createQueryRole(ctx, d, roles["query"])
+}
+
+// askForRolesThatNeedPasswords finds the roles that refuse their configured passwords. An unencrypted backup restores roles without
+// passwords. The roles may also belong to another installation, so it returns them only after a yes.
+func (s *setupRun) askForRolesThatNeedPasswords(ctx context.Context, d databaseSetup, roles ownRoles, withoutLogin []string) []string {
+	var refusing []string
+	for _, role := range roles {
+		if !role.exists || slices.Contains(withoutLogin, role.name) {
+			continue
+		}
+		err := connect.TryLogin(ctx, connect.Options{URL: ops.Secret(d.urlForRole(role.name, role.password))})
+		if connect.RefusalCode(err) == pgerrcode.InvalidPassword {
+			refusing = append(refusing, role.name)
+		}
+	}
+	slices.Sort(refusing)
+
+	question := "These roles exist there, but refuse dbbot's passwords: " + strings.Join(refusing, ", ") + ".\n" +
+		"Set their passwords? Answer yes after a restore, and no if another dbbot uses them."
+	if len(refusing) == 0 || !s.prompt.askNoYes(question) {
+		return nil
+	}
+	return refusing
 }
 
 func listRolesWithoutLogin(ctx context.Context, d databaseSetup) ([]string, error) {

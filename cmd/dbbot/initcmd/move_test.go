@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -41,6 +43,29 @@ func TestInitMovesDatabaseToNewAddress(t *testing.T) {
 			}
 			if got := in.readFile(t, "dbbot.yml"); got != configBefore {
 				t.Errorf("dbbot.yml =\n%s\nwant it unchanged", got)
+			}
+		})
+	}
+}
+
+func TestInitSetsPasswordOfRoleOnNewServerOnlyAfterYes(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	for answer, wantsLogin := range map[string]bool{"y": true, "": false} {
+		t.Run("answer="+answer, func(t *testing.T) {
+			t.Parallel()
+			old, moved := hosted.StartNeon(t), hosted.StartNeon(t)
+			in, _ := newInstaller(t, old.OwnerURL())
+			in.runInit(t, "\n", "name", "shop", "backups", t.TempDir())
+			clustertest.Exec(t, moved.OwnerURL(), "CREATE ROLE dbbot LOGIN")
+			in.vars["DIRECT_URL"] = moved.OwnerURL()
+
+			expectParts(t, in.runInit(t, "y\n"+answer+"\n\n", "name", "shop"), "refuse dbbot's passwords: dbbot.")
+
+			url := strings.TrimSpace(in.readFile(t, "credentials/DATABASE_URL"))
+			err := connect.TryLogin(t.Context(), connect.Options{URL: ops.Secret(url)})
+			if (err == nil) != wantsLogin {
+				t.Errorf("error of the login = %v, want a login: %v", err, wantsLogin)
 			}
 		})
 	}
