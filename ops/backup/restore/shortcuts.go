@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -13,8 +14,10 @@ import (
 
 const createTable = "CREATE TABLE "
 
-// knownMethod matches the index methods of PostgreSQL and pgvector. Others may not support unlogged tables or conditions.
-const knownMethod = ` USING (btree|hash|gin|gist|spgist|brin|hnsw|ivfflat) \(`
+// knownMethod matches the index methods of PostgreSQL and pgvector. Others may not support unlogged tables.
+const knownMethod = ` USING (` + builtInMethods + `|hnsw|ivfflat) \(`
+
+const builtInMethods = "btree|hash|gin|gist|spgist|brin"
 
 // applyShortcuts returns the entry with the SQL that this run uses for it.
 func (r *restoreRun) applyShortcuts(e *dumpfile.Entry) *dumpfile.Entry {
@@ -30,16 +33,27 @@ func (r *restoreRun) applyShortcuts(e *dumpfile.Entry) *dumpfile.Entry {
 	return &changed
 }
 
-// plainIndexPattern matches the one statement of an index that is not unique, and has neither expressions nor a condition.
-var plainIndexPattern = lazyregexp.New(`^CREATE INDEX [^;]*` + knownMethod + `[^();]*\)( INCLUDE \([^();]*\))?( WITH \([^();]*\))?;\s*$`)
+// plainIndexPattern matches the one statement of an index with a built-in method that is not unique, and has neither expressions nor
+// a condition.
+var plainIndexPattern = lazyregexp.New(
+	`^CREATE INDEX [^;]* USING (` + builtInMethods + `) \([^();]*\)( INCLUDE \([^();]*\))?( WITH \([^();]*\))?;\s*$`)
 
-// chooseEmptyIndexes returns the indexes that a verification creates without their rows, by entry ID. Only an index that is unique or
-// computes something can refuse rows. Those of partitions must match their parent's, and materialized views may need any index to be
-// filled in time.
+// changedCompressionPattern matches a table whose values may be compressed otherwise after a restore, and then not fit into an index.
+var changedCompressionPattern = lazyregexp.New(` SET (STORAGE|COMPRESSION) `)
+
+// chooseEmptyIndexes returns the indexes that a verification creates without their rows, by entry ID. No row may be able to make them
+// fail, so they must depend only on their table: the code of an extension or an operator class can refuse rows, or need more memory for
+// them. Indexes of partitions must match their parent's, and materialized views may need any index to be filled in time.
 func (a *archive) chooseEmptyIndexes() map[int]bool {
+	isPlainTable := map[int]bool{}
+	for _, e := range a.Entries {
+		isPlainTable[e.ID] = e.Kind == "TABLE" && !changedCompressionPattern.MatchString(e.CreateSQL)
+	}
+
 	isEmpty := map[int]bool{}
 	for _, e := range a.Entries {
-		isEmpty[e.ID] = e.Kind == "INDEX" && plainIndexPattern.MatchString(e.CreateSQL)
+		canRefuseRows := slices.ContainsFunc(e.Dependencies, func(id int) bool { return !isPlainTable[id] })
+		isEmpty[e.ID] = e.Kind == "INDEX" && plainIndexPattern.MatchString(e.CreateSQL) && !canRefuseRows
 	}
 
 	for _, e := range a.Entries {

@@ -1,8 +1,10 @@
 package restore
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
@@ -53,7 +55,10 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 		CREATE INDEX plain ON t (name DESC, id); COMMENT ON INDEX plain IS 'for lists'; CREATE INDEX search ON t USING gin (body jsonb_path_ops);
 		CREATE INDEX covering ON t (name) INCLUDE (id) WITH (fillfactor = 70); CREATE UNIQUE INDEX once ON t (name);
 		CREATE INDEX computed ON t (lower(name)); CREATE INDEX partial ON t (id) WHERE id > 0; CREATE INDEX sorted ON t (id); CLUSTER t USING sorted;
-		CREATE TABLE parted (id int) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT; CREATE INDEX ON parted (id)`)
+		CREATE TABLE parted (id int) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT; CREATE INDEX ON parted (id);
+		CREATE EXTENSION pg_trgm; CREATE INDEX trigrams ON t USING gin (name gin_trgm_ops);
+		CREATE EXTENSION bloom; CREATE INDEX other_method ON t USING bloom (id);
+		CREATE EXTENSION citext; CREATE TABLE mails (address citext); CREATE INDEX default_class ON mails (address)`)
 	s := takeBackup(t, url, backupFormat{zstd: true})
 
 	a, err := s.startFetchingArchive(t.Context(), ignoreProgress)
@@ -75,5 +80,29 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 	const partialSQL = "SELECT string_agg(indexrelid::regclass::text, ' ') FROM pg_index WHERE indpred IS NOT NULL"
 	if got := queryText(t, urlForDatabase(t, url, "indexed"), partialSQL); got != "partial" {
 		t.Errorf("indexes with a condition after a restore = %q, want only partial", got)
+	}
+}
+
+// The source has each of these indexes, but a restore cannot build it from the rows.
+func TestVerificationNamesIndexesThatRestoreLeavesOut(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := newExclusiveDatabase(t)
+	clustertest.Exec(t, url, `CREATE TABLE texts (body text); CREATE INDEX too_long ON texts (body); INSERT INTO texts VALUES (repeat('a', 5000));
+		ALTER TABLE texts ALTER body SET STORAGE EXTERNAL;
+		CREATE FUNCTION helper(int, int) RETURNS int LANGUAGE sql AS 'SELECT btint4cmp($1, $2)';
+		CREATE FUNCTION compare(int, int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN helper($1, $2); END';
+		CREATE OPERATOR CLASS own_ops FOR TYPE int USING btree AS OPERATOR 1 <, OPERATOR 3 =, FUNCTION 1 compare(int, int);
+		CREATE TABLE numbers AS SELECT generate_series(1, 3) n; CREATE INDEX own_class ON numbers (n own_ops);
+		DROP FUNCTION helper`)
+	s := takeBackup(t, url, backupFormat{zstd: true})
+
+	v, err := Verify(t.Context(), s, Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, ignoreProgress)
+	must(t, err)
+	result := fmt.Sprint(v.Problems, v.IncompleteObjects)
+	for _, index := range []string{"too_long", "own_class"} {
+		if !strings.Contains(result, index) {
+			t.Errorf("verification = %+v, want it to name %s", v, index)
+		}
 	}
 }
