@@ -30,3 +30,26 @@ func TestSetupNeedsNoSuperuserForBypassingRowSecurityAtSupabase(t *testing.T) {
 		}
 	}
 }
+
+// The first table with row security must not stop the backups.
+func TestSetupLetsOnlyBackupRoleBypassFutureRowSecurity(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	ownerURL, _ := clustertest.CreateManagedRoles(t, url)
+	owner := clustertest.QueryText(t, ownerURL, "SELECT current_user::text")
+
+	for name, test := range map[string]struct {
+		url, role string
+		want      bool
+	}{
+		"a superuser can grant it":          {url, "future_keeper", true},
+		"the application may use the owner": {url, owner, false},
+		"the owner cannot grant it":         {ownerURL, "future_keeper", false},
+	} {
+		r := newTestReader(t, Database{URL: ops.Secret(test.url)})
+		steps := readMissingSetup(t, r, []Duty{{Name: "backup", Role: test.role}}).Steps
+		if got := slices.ContainsFunc(steps, func(s SetupStep) bool { return strings.HasSuffix(s.SQL, "BYPASSRLS") }); got != test.want {
+			t.Errorf("%s: steps = %+v, want BYPASSRLS: %t", name, steps, test.want)
+		}
+	}
+}

@@ -118,8 +118,12 @@ step AS (
       AND (a.oid IS NULL OR a.oid NOT IN (SELECT datdba FROM here) OR EXISTS (
         SELECT FROM relation JOIN owner o ON o.oid = relowner WHERE relowner <> a.oid AND (o.rolsuper OR NOT EXISTS (SELECT FROM admin))))
   UNION ALL SELECT 51, duty, format('ALTER ROLE %I BYPASSRLS', name) FROM account a
-    WHERE duty = 'backup' AND NOT coalesce(rolbypassrls, false) AND EXISTS (
+    WHERE duty = 'backup' AND NOT coalesce(rolbypassrls, false) AND (EXISTS (
       SELECT FROM relation WHERE relrowsecurity AND (relforcerowsecurity OR relowner IS DISTINCT FROM a.oid AND NOT EXISTS (SELECT FROM admin)))
+      -- For future tables, if this session may grant it. An owner gets none, because the application may use that role.
+      OR name NOT IN (SELECT rolname FROM owner UNION SELECT name FROM account WHERE duty NOT IN ('backup', 'restore')) AND EXISTS (
+        SELECT FROM pg_roles me WHERE me.rolname = current_user AND (me.rolsuper OR me.rolcreaterole AND me.rolbypassrls
+          AND current_setting('server_version_num')::int >= 160000 AND coalesce(pg_has_role(a.oid, 'MEMBER WITH ADMIN OPTION'), true))))
   UNION ALL SELECT 52, duty, format('ALTER ROLE %I IN DATABASE %I SET lo_compat_privileges = on', name, datname) FROM account a, here
     WHERE duty = 'backup' AND NOT EXISTS (SELECT FROM admin) AND EXISTS (SELECT FROM pg_largeobject_metadata WHERE NOT coalesce(pg_has_role(a.oid, lomowner, 'USAGE'), false))
       AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setdatabase IN (0, here.oid) AND setrole = a.oid AND 'lo_compat_privileges=on' = ANY (setconfig))
