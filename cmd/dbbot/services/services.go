@@ -49,6 +49,7 @@ func BackupDatabase(d config.Database) service.Database {
 
 		LiveURL:    d.URL,
 		BackupURL:  cmp.Or(d.BackupURL, d.MigrateURL, d.URL),
+		OwnerURL:   d.MigrateURL,
 		RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 
 		StoreURL:     b.Store,

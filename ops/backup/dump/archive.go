@@ -57,6 +57,9 @@ func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (content
 	ops.RunParallel(func() {
 		dumpErr = dump(ctx, addCrashPoint(ctx, pipeWriter), u.markServerActive)
 		b.releaseSnapshot()
+		if dumpErr == nil {
+			b.markTablesLocked()
+		}
 		pipeWriter.CloseWithError(dumpErr)
 	}, func() {
 		contents, readErr = dumpfile.ReadContents(io.TeeReader(pipeReader, u), b.startReadingRows)
@@ -85,11 +88,19 @@ func (b *backupRun) runSingleDump(ctx context.Context, w io.Writer, onMessage fu
 	c.Stdout = w
 	c.OnStderrLine = func(line string) {
 		onMessage()
+		b.markIfTablesLocked(line)
 		if strings.Contains(line, "last built-in OID is ") { // the first message after pg_dump has imported the snapshot
 			b.releaseSnapshot()
 		}
 	}
 	return pgtools.Run(ctx, c)
+}
+
+// markIfTablesLocked recognizes the first message after pg_dump has locked its tables.
+func (b *backupRun) markIfTablesLocked(message string) {
+	if strings.HasSuffix(message, "reading user-defined functions") {
+		b.markTablesLocked()
+	}
 }
 
 // damagedArchiveError means that the archive is damaged or incomplete, although pg_dump reported success.

@@ -22,8 +22,9 @@ import (
 )
 
 type Options struct {
-	URL              ops.Secret // a direct connection, not through a pooler; its role must be able to read everything
-	Database         string     // as in dbbot.yml
+	URL              ops.Secret   // a direct connection, not through a pooler; its role must be able to read everything
+	OwnerURLs        []ops.Secret // replace URL if row security hides rows from its role; they may be empty, or lead elsewhere
+	Database         string       // as in dbbot.yml
 	Environment      string
 	Store            backup.Store
 	Catalogue        *catalogue.Catalogue // the store's catalogue, with its cache; nil: a new one
@@ -42,6 +43,7 @@ type Options struct {
 type timeouts struct {
 	advisoryLock    time.Duration // for dbbot's own lock and that of a migration tool
 	tableLocks      time.Duration // for the locks on all tables together
+	blocking        time.Duration // for other sessions that wait for the backup's locks
 	storeStall      time.Duration // for a store that accepts no data
 	serverSilence   time.Duration // for a server that sends no data
 	storeCompletion time.Duration // for a store's reply after the last byte
@@ -50,7 +52,7 @@ type timeouts struct {
 }
 
 var defaultTimeouts = timeouts{
-	advisoryLock: time.Minute, tableLocks: time.Minute,
+	advisoryLock: time.Minute, tableLocks: time.Minute, blocking: 30 * time.Second,
 	storeStall:      2 * time.Minute,  // by then the stores' client libraries have retried several times
 	serverSilence:   30 * time.Minute, // a scan of a table with many dead rows sends nothing for a long time
 	storeCompletion: 10 * time.Minute, // S3 needs time to put a large object together
@@ -77,8 +79,8 @@ const (
 )
 
 // TakeBackup takes a backup and returns its manifest as soon as the backup is complete in the store. If TakeBackup fails, it leaves
-// no files, sessions, locks or programs behind. Errors for people are *ops.Error. If ctx ends, TakeBackup returns within
-// seconds.
+// no files, sessions, locks or programs behind. Errors for people are *ops.Error, which wrap ops.ErrUnavailable if a later
+// attempt may succeed. If ctx ends, TakeBackup returns within seconds.
 func TakeBackup(ctx context.Context, o Options, progress ops.Progress) (backup.Manifest, error) {
 	if progress == nil {
 		progress = func(string, int64, int64) {}
@@ -114,10 +116,13 @@ type backupRun struct {
 	id        backup.ID
 	manifest  backup.Manifest
 
-	dumpStarted     time.Time
-	rowHashes       map[uint32]*rowhash.Sum // of the rows in the archive, by the OID of their table
-	lockHolder      string                  // a session that blocked pg_dump
-	releaseSnapshot func()                  // says that pg_dump has imported the snapshot or has ended
+	dumpStarted      time.Time
+	rowHashes        map[uint32]*rowhash.Sum // of the rows in the archive, by the OID of their table
+	lockHolder       string                  // a session that blocked pg_dump
+	releaseSnapshot  func()                  // says that pg_dump has imported the snapshot or has ended
+	markTablesLocked func()                  // says that pg_dump has locked its tables or has ended
+
+	lockSessionMu sync.Mutex // for queries while pg_dump runs
 
 	mu          sync.Mutex
 	storedNames []string // names of files that may exist in the store
@@ -130,6 +135,7 @@ func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
 	if err := b.preflight.combineFaults(b.options); err != nil {
 		return b.manifest, err
 	}
+	b.options.URL = b.preflight.url
 	if err := b.acquireLockAndAwaitMigrations(ctx); err != nil {
 		return b.manifest, err
 	}
@@ -148,6 +154,10 @@ func (b *backupRun) run(ctx context.Context) (backup.Manifest, error) {
 		return b.manifest, err
 	}
 	b.progress(PhaseChecking, 0, 0)
+	lockedLate := ops.Filter(b.snapshot.tables, func(t tableVersion) bool { return t.IsLockedLate })
+	if err := b.checkTablesUnchanged(ctx, lockedLate); err != nil {
+		return b.manifest, err
+	}
 	if err := b.checkArchiveAndCopyRowCounts(ctx, contents); err != nil {
 		return b.manifest, err
 	}
@@ -181,9 +191,12 @@ func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents dumpfil
 	snapshotNeeded, releaseSnapshot := context.WithCancel(ctx)
 	defer releaseSnapshot()
 	b.releaseSnapshot = releaseSnapshot
+	tablesUnlocked, markTablesLocked := context.WithCancel(ctx)
+	defer markTablesLocked()
+	b.markTablesLocked = markTablesLocked
 
 	g.Go(func() error { return b.dumpGlobals(ctx) })
-	g.Go(func() error { return b.reportProgressUntilDumpEnds(ctx, dumpEnded) })
+	g.Go(func() error { return b.watchUntilDumpEnds(ctx, dumpEnded) })
 	g.Go(func() (err error) {
 		if b.manifest.Contents, err = b.snapshot.readInventory(ctx); err != nil {
 			return err
@@ -199,6 +212,11 @@ func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents dumpfil
 		if err := b.snapshot.hashOnServer(ctx, &b.manifest.Contents); err != nil {
 			return err
 		}
+		<-tablesUnlocked.Done()
+		if err := b.checkTablesUnchanged(ctx, b.snapshot.tables); err != nil {
+			return err
+		}
+
 		<-snapshotNeeded.Done()
 		b.snapshot.close() // as early as possible, because an open transaction holds back VACUUM
 		return nil
@@ -217,7 +235,7 @@ func (b *backupRun) closeSessions() {
 }
 
 func (b *backupRun) newCommand(path string, args ...string) pgtools.Command {
-	c := b.preflight.newCommand(b.options, applicationName(b.id))
+	c := b.preflight.newCommand(applicationName(b.id))
 	c.Path, c.Args = path, args
 	return c
 }

@@ -25,7 +25,26 @@ func (b *backupRun) explainFailure(ctx context.Context, err error) error {
 	if len(explained.Message) > 0 && b.preflight != nil && len(b.preflight.faults) == 0 {
 		explained.Message += " " + b.describeLeftovers(err)
 	}
+	if ctx.Err() == nil && b.isTemporary(err) {
+		explained.Cause = errors.Join(ops.ErrUnavailable, explained.Cause)
+	}
 	return explained
+}
+
+// isTemporary reports whether a connection or a lock has ended the backup, so that a later attempt may succeed.
+func (b *backupRun) isTemporary(err error) bool {
+	if failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err); hasProgramFailed {
+		return b.isConflict(err) || b.hasWaitedForLocks() || hasLostConnection(failure)
+	}
+	if faults, isList := errors.AsType[Faults](err); isList {
+		return slices.ContainsFunc(faults, func(fault *ops.Error) bool { return b.isTemporary(fault) })
+	}
+
+	_, hasGivenWay := errors.AsType[blockingError](err)
+	isLocked := errors.Is(err, errLockTimeout) || connect.SQLState(err) == pgerrcode.LockNotAvailable
+	isSilent := errors.Is(err, errServerSilent) || errors.Is(err, errStoreStalled) || errors.Is(err, context.DeadlineExceeded)
+	isLost := errors.Is(err, errLockSessionLost) || IsConnectionLost(err)
+	return hasGivenWay || isLocked || isSilent || isLost || b.isConflict(err)
 }
 
 func (b *backupRun) describeLeftovers(err error) string {
@@ -42,6 +61,8 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 	store, isStoreError := errors.AsType[storeError](err)
 	shown, isExplained := errors.AsType[*ops.Error](err)
 	damage, isDamaged := errors.AsType[damagedArchiveError](err)
+	blocking, hasGivenWay := errors.AsType[blockingError](err)
+	changed, haveTablesChanged := errors.AsType[changedTablesError](err)
 	switch {
 	case errors.Is(err, errStoreStalled):
 		fault.Message = fmt.Sprintf("The backup of %s failed: the store %s accepted no data for %s.",
@@ -57,6 +78,13 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 		fault.Message = "The backup of " + name + " was cancelled."
 		fault.Hint = ""
 		fault.Cause = errors.Join(context.Cause(ctx), err)
+	case hasGivenWay:
+		fault.Message = fmt.Sprintf("The backup of %s gave way, because other sessions waited %s for its locks. The first was %s.",
+			name, ops.Duration(b.timeouts.blocking), blocking.waiter)
+		fault.Hint = "Take backups at a time without TRUNCATE or ALTER TABLE."
+	case haveTablesChanged:
+		fault.Message = "Somebody emptied or changed tables of " + name + " while the backup began: " + changed.Error() + "."
+		fault.Hint = "Take backups at a time without TRUNCATE or ALTER TABLE."
 	case isStoreError:
 		fault.Message = "The store " + b.options.Store.Location() + " refused the backup of " + name + "."
 		return addStoreReason(fault, store.error)
@@ -71,7 +99,7 @@ func (b *backupRun) explainCause(ctx context.Context, err error) *ops.Error {
 		copied := *shown
 		copied.Cause = err
 		return &copied
-	case errors.Is(err, errLockSessionLost), isConnectionLost(err):
+	case errors.Is(err, errLockSessionLost), IsConnectionLost(err):
 		fault.Message = "The connection to " + name + " was lost during the backup."
 		fault.Hint = "Was the server restarted? Try again: /db backup now."
 	}
@@ -110,8 +138,7 @@ func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Fai
 		fault.Message = "Somebody changed or dropped tables of " + b.options.printableName() + " while the backup began. " +
 			failure.Program + ": " + strings.TrimSuffix(ops.RedactedExcerpt(failure.FirstErrorOrLastLine()), ".") + "."
 		fault.Hint = "Try again when the change has ended: /db backup now."
-	case strings.Contains(output, "server closed the connection"), strings.Contains(output, "connection to server was lost"),
-		strings.Contains(output, "terminating connection due to administrator command"):
+	case hasLostConnection(failure):
 		fault.Message = "The connection to " + b.options.printableName() + " was lost during the backup."
 		fault.Hint = "Was the server restarted? Try again: /db backup now."
 	case failure.Signal != 0:
@@ -130,6 +157,18 @@ func (b *backupRun) explainProgramFailure(fault *ops.Error, failure *pgtools.Fai
 	}
 }
 
+// connectionMessages are parts of the messages that the programs show if the server or the network is gone.
+var connectionMessages = []string{
+	"server closed the connection", "connection to server was lost", "terminating connection", "could not receive data from server",
+	"SSL SYSCALL error", "SSL connection has been closed", "unexpected eof while reading",
+	"Is the server running", "the database system is", "timeout expired",
+}
+
+func hasLostConnection(failure *pgtools.Failure) bool {
+	output := strings.Join(failure.StderrTail, "\n")
+	return slices.ContainsFunc(connectionMessages, func(part string) bool { return strings.Contains(output, part) })
+}
+
 // conflictMessages are parts of messages that PostgreSQL does not translate. pg_dump shows them if somebody has dropped or locked something that
 // it was about to read.
 var conflictMessages = []string{
@@ -137,8 +176,11 @@ var conflictMessages = []string{
 	"cache lookup failed", "last_value, is_called",
 }
 
-// isConflict reports whether pg_dump failed because somebody changed or dropped a table at the same time, so that another attempt can succeed.
+// isConflict reports whether the backup failed because somebody changed or dropped a table at the same time, so that another attempt can succeed.
 func (b *backupRun) isConflict(err error) bool {
+	if _, haveTablesChanged := errors.AsType[changedTablesError](err); haveTablesChanged {
+		return true
+	}
 	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
 	if !hasProgramFailed || failure.Signal != 0 || b.hasWaitedForLocks() {
 		return false
@@ -187,8 +229,8 @@ func hintForSQLState(err error) string {
 	return ""
 }
 
-// isConnectionLost reports whether a session ended without a request from dbbot.
-func isConnectionLost(err error) bool {
+// IsConnectionLost reports whether a session ended without a request from dbbot.
+func IsConnectionLost(err error) bool {
 	code := connect.SQLState(err)
 	_, isNetworkError := errors.AsType[*net.OpError](err)
 	isEOF := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

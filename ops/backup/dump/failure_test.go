@@ -101,7 +101,9 @@ func TestStoreFailureIsExplainedAndLeavesNoBackup(t *testing.T) {
 			}
 			test.store.Store = w.Store
 			w.Store = test.store
-			w.expectBackupFails(t, t.Context(), test.wantTexts...)
+			_, err := TakeBackup(t.Context(), w.Options, nil)
+			w.expectCleanFailure(t, err, test.wantTexts...)
+			expectTemporary(t, err, strings.HasPrefix(name, "stalls"))
 		})
 	}
 }

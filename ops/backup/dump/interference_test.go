@@ -141,7 +141,9 @@ func TestTerminatedSessionFailsBackupAsLostConnection(t *testing.T) {
 			result, resume := w.startPausedBackup(t, t.Context())
 			clustertest.Exec(t, url, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'dbbot backup o%' AND datname = current_database() AND "+which)
 			resume()
-			w.expectCleanFailure(t, <-result, "The connection to orders was lost during the backup.", "Nothing was stored.")
+			err := <-result
+			w.expectCleanFailure(t, err, "The connection to orders was lost during the backup.", "Nothing was stored.")
+			expectTemporary(t, err, true)
 		})
 	}
 }
@@ -181,7 +183,9 @@ func TestLockedTableTimesOutBackupAndNamesBlocker(t *testing.T) {
 	url := shopTemplate.NewDatabase(t)
 	w := newFixture(t, url)
 	pid, conn := openSessionWith(t, url, "BEGIN; LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
-	w.expectBackupFails(t, t.Context(), "A table of orders stayed locked for 1s", pid, "/db locks")
+	_, err := TakeBackup(t.Context(), w.Options, nil)
+	w.expectCleanFailure(t, err, "A table of orders stayed locked for 1s", pid, "/db locks")
+	expectTemporary(t, err, true)
 	if _, err := conn.Exec(t.Context(), "ROLLBACK"); err != nil {
 		t.Fatal(err)
 	}
@@ -218,6 +222,7 @@ func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), pid+" ") || len(waited) < 2 || !strings.HasPrefix(waited[0], PhaseWaiting+pid) {
 			t.Errorf("%+v: TakeBackup = %v, phases %q; want it to wait for %s and name it", test, err, waited, pid)
 		}
+		expectTemporary(t, err, true)
 		if leftovers, err := RemoveOrphanedBackupParts(t.Context(), w.Options); err != nil || len(leftovers) != 0 {
 			t.Errorf("removed = %q, %v; want nothing", leftovers, err)
 		}

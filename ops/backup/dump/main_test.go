@@ -288,3 +288,10 @@ func readManifest(tb testing.TB, w *fixture, id backup.ID) (m backup.Manifest) {
 	}
 	return m
 }
+
+func expectTemporary(tb testing.TB, err error, want bool) {
+	tb.Helper()
+	if got := errors.Is(err, ops.ErrUnavailable); got != want {
+		tb.Errorf("%v is temporary: %t, want %t", err, got, want)
+	}
+}

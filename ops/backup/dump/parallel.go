@@ -40,6 +40,7 @@ func (b *backupRun) runParallelDump(ctx context.Context, w io.Writer, onActivity
 	c := b.newCommand(b.preflight.programs.DumpPath, args...)
 	c.OnStderrLine = func(line string) {
 		onActivity()
+		b.markIfTablesLocked(line)
 		if _, item, isFinished := strings.Cut(line, "finished item "); isFinished {
 			number, _, _ := strings.Cut(item, " ")
 			folder.finishedEntries.Store(number, true)

@@ -47,15 +47,15 @@ func (f Faults) Error() string {
 // cause Faults. To test store and server, it writes and deletes a tiny file and lets pg_dump connect.
 func Preflight(ctx context.Context, o Options) (Preview, error) {
 	s := runPreflight(ctx, o, func(p *preflightCheck) error {
-		return p.programs.CheckConnection(ctx, p.newCommand(o, p.applicationName))
+		return p.programs.CheckConnection(ctx, p.newCommand(p.applicationName))
 	})
 	defer s.close()
 	return s.preview, s.combineFaults(o)
 }
 
-func (p *preflightCheck) newCommand(o Options, application string) pgtools.Command {
+func (p *preflightCheck) newCommand(application string) pgtools.Command {
 	return pgtools.Command{
-		URL:             o.URL,
+		URL:             p.url,
 		Endpoint:        p.serverLocation.Endpoint,
 		ApplicationName: application,
 		SessionOptions:  sessionOptions(p.serverLocation.major),
@@ -66,13 +66,16 @@ func (p *preflightCheck) newCommand(o Options, application string) pgtools.Comma
 // preflightCheck is the result of a preflight. The backup continues to use its connection.
 type preflightCheck struct {
 	preview         Preview
-	lockSession     *pgx.Conn // nil if the connection failed
-	applicationName string    // of lockSession
+	url             ops.Secret // Options.URL, or the one of Options.OwnerURLs that replaces it
+	lockSession     *pgx.Conn  // nil if the connection failed
+	applicationName string     // of lockSession
 	serverLocation  serverLocation
 	programs        pgtools.Programs
 	copyProgress    *copyProgress
 	recipients      []age.Recipient
 	faults          Faults
+	hasHiddenRows   bool   // one of the faults is row security
+	runningDatabase string // the start time of the server and the name of the database, which no copy or branch shares
 }
 
 // skipProgramTest is for a backup, whose dump tests the programs anyway.
@@ -80,10 +83,6 @@ func skipProgramTest(*preflightCheck) error { return nil }
 
 // runPreflight calls testPrograms while it reads the catalogue, because both take many round trips.
 func runPreflight(ctx context.Context, o Options, testPrograms func(*preflightCheck) error) *preflightCheck {
-	s := &preflightCheck{applicationName: applicationPrefix + preflightSuffix}
-	s.preview.StoreLocation = o.Store.Location()
-	s.preview.RecipientCount = len(o.Recipients)
-	s.preview.ParallelSessions = max(1, o.ParallelSessions)
 	storeTested := make(chan error, 1)
 	go func() {
 		err := testStore(ctx, o)
@@ -92,11 +91,47 @@ func runPreflight(ctx context.Context, o Options, testPrograms func(*preflightCh
 		}
 		storeTested <- err
 	}()
-	s.parseRecipients(o.Recipients)
-	s.connectAndCheckServer(ctx, o, testPrograms)
+
+	s := checkRole(ctx, o, testPrograms)
+	if s.hasHiddenRows && len(s.faults) == 1 {
+		s = s.switchToOwnerIfPossible(ctx, o, testPrograms)
+	}
+
+	s.preview.StoreLocation = o.Store.Location()
+	s.preview.RecipientCount = len(o.Recipients)
+	s.preview.ParallelSessions = max(1, o.ParallelSessions)
 	s.addFault(<-storeTested)
 	s.addEncryptionNotes()
 	return s
+}
+
+// checkRole checks everything but the store for the role of o.URL.
+func checkRole(ctx context.Context, o Options, testPrograms func(*preflightCheck) error) *preflightCheck {
+	p := &preflightCheck{url: o.URL, applicationName: applicationPrefix + preflightSuffix}
+	p.parseRecipients(o.Recipients)
+	p.connectAndCheckServer(ctx, o, testPrograms)
+	return p
+}
+
+// switchToOwnerIfPossible returns the check of the first of Options.OwnerURLs that reads all rows of the same database, or else p.
+func (p *preflightCheck) switchToOwnerIfPossible(ctx context.Context, o Options, testPrograms func(*preflightCheck) error) *preflightCheck {
+	for _, url := range o.OwnerURLs {
+		if url == "" || url == p.url {
+			continue
+		}
+		o.URL = url
+		owner := checkRole(ctx, o, testPrograms)
+		if len(owner.faults) > 0 || owner.runningDatabase != p.runningDatabase {
+			owner.close()
+			continue
+		}
+
+		p.close()
+		owner.addNote(fmt.Sprintf("Row security hides rows from role %s, so the backup reads as %s.",
+			ops.PrintableName(p.preview.ReadingRole), ops.PrintableName(owner.preview.ReadingRole)))
+		return owner
+	}
+	return p
 }
 
 // addFault adds an error to the faults. If the error is not meant for people, addFault explains it.
@@ -253,7 +288,7 @@ func (p *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) 
 	var deniedNames, hiddenNames []string
 	var hasSubscriptions, isForcedForOwner bool
 	err := tx.QueryRow(ctx, rightsSQL).Scan(
-		&p.preview.ReadingRole, &p.preview.TableCount,
+		&p.preview.ReadingRole, &p.runningDatabase, &p.preview.TableCount,
 		&deniedRelations, &deniedNames, &hiddenTables, &hiddenNames, &isForcedForOwner, &deniedLargeObjects,
 		&p.preview.HasPasswords, &hasSubscriptions, &freeConnections,
 	)
@@ -268,7 +303,8 @@ func (p *preflightCheck) checkRights(ctx context.Context, tx pgx.Tx, o Options) 
 			Hint:    "GRANT pg_read_all_data TO " + role + ". Or grant SELECT, and USAGE of the schema.",
 		})
 	}
-	if hiddenTables > 0 {
+	p.hasHiddenRows = hiddenTables > 0
+	if p.hasHiddenRows {
 		alternative := "Or take backups as the tables' owner."
 		if isForcedForOwner {
 			alternative = "If nobody can grant that: ALTER TABLE … NO FORCE ROW LEVEL SECURITY, and take backups as the tables' owner."

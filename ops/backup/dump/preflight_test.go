@@ -3,6 +3,7 @@ package dump
 import (
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -195,5 +196,32 @@ func TestManagedServiceAdminCanTakeBackupThroughProxy(t *testing.T) {
 	w := newFixture(t, clustertest.StartManagedProxy(t, admin))
 	if m := w.takeBackup(t); m.Globals == nil || len(m.Contents.Tables) != 1 || m.Contents.Tables[0].Rows != 2 {
 		t.Errorf("manifest = %+v, want globals and one table with 2 rows", m)
+	}
+}
+
+func TestBackupReadsAsOwnerIfRowSecurityHidesRows(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	adminURL := newDatabaseOnOwnServer(t, "CREATE TABLE notes AS SELECT generate_series(1, 3) id", "ALTER TABLE notes ENABLE ROW LEVEL SECURITY")
+	ownerURL := createLimitedRole(t, adminURL, "app", "ALTER TABLE notes OWNER TO app")
+	readerURL := createLimitedRole(t, adminURL, "reader", "GRANT pg_read_all_data TO reader")
+	otherDatabase, otherServer := urlForDatabase(adminURL, "postgres"), newDatabaseOnOwnServer(t)
+
+	w := newFixture(t, readerURL)
+	w.OwnerURLs = []ops.Secret{"", ops.Secret(otherDatabase), ops.Secret(otherServer)}
+	w.expectBackupFails(t, t.Context(), "Row security would hide rows of 1 table from role reader")
+
+	w.OwnerURLs = append(w.OwnerURLs, ops.Secret(ownerURL))
+	preview, err := Preflight(t.Context(), w.Options)
+	if err != nil || !slices.Contains(preview.Notes, "Row security hides rows from role reader, so the backup reads as app.") {
+		t.Errorf("notes = %q, %v; want one about the role", preview.Notes, err)
+	}
+	if tables := w.takeBackup(t).Contents.Tables; len(tables) != 1 || tables[0].Rows != 3 {
+		t.Errorf("tables = %+v, want notes with 3 rows", tables)
+	}
+
+	clustertest.Exec(t, adminURL, "ALTER TABLE notes FORCE ROW LEVEL SECURITY")
+	if _, err := TakeBackup(t.Context(), w.Options, nil); err == nil || !strings.Contains(err.Error(), "from role reader") {
+		t.Errorf("error with forced row security = %v, want a refusal", err)
 	}
 }

@@ -55,13 +55,21 @@ func (t tableSize) estimateCopiedBytes(rows, textBytes int64) int64 {
 
 var errLockSessionLost = errors.New("the session that holds the lock was lost")
 
-// reportProgressUntilDumpEnds also records which session blocks pg_dump. Its last query follows the end of the dump: if the lock
-// session was lost, somebody may have migrated the database meanwhile.
-func (b *backupRun) reportProgressUntilDumpEnds(ctx context.Context, dumpEnded <-chan struct{}) error {
+// blockingError means that the backup gave way to a session that waited for its locks.
+type blockingError struct{ waiter string }
+
+func (b blockingError) Error() string { return b.waiter + " waited for the backup" }
+
+// watchUntilDumpEnds reports the progress, and ends a backup that blocks the application. Its last query follows the end of the
+// dump: if the lock session was lost, somebody may have migrated the database meanwhile.
+func (b *backupRun) watchUntilDumpEnds(ctx context.Context, dumpEnded <-chan struct{}) error {
 	copied := b.preflight.copyProgress
 	ticker := time.Tick(b.timeouts.pollInterval)
 	b.progress(PhaseCopying, 0, copied.totalBytes)
+
+	var blockedFor time.Duration
 	for hasEnded := false; !hasEnded; {
+		previousCheck := time.Now()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -71,8 +79,19 @@ func (b *backupRun) reportProgressUntilDumpEnds(ctx context.Context, dumpEnded <
 		case <-ticker:
 		}
 
-		if err := b.recordTableLockHolder(ctx); err != nil && ctx.Err() == nil {
+		waiter, err := b.recordLockHolderAndFindWaiter(ctx)
+		if err != nil && ctx.Err() == nil {
 			return errors.Join(errLockSessionLost, err)
+		}
+
+		// A short pause does not reset the time, because a statement with a timeout may be repeated again and again.
+		if waiter == "" {
+			blockedFor = max(0, blockedFor-time.Since(previousCheck))
+		} else {
+			blockedFor += time.Since(previousCheck)
+		}
+		if blockedFor >= b.timeouts.blocking && !hasEnded {
+			return blockingError{waiter}
 		}
 		b.progress(PhaseCopying, copied.doneBytes.Load(), copied.totalBytes)
 	}
@@ -84,13 +103,27 @@ const blockerSQL = `SELECT a.pid, a.application_name, a.usename::text, host(a.cl
 	FROM pg_stat_activity ours, unnest(pg_blocking_pids(ours.pid)) blocker LEFT JOIN pg_stat_activity a ON a.pid = blocker
 	WHERE ours.application_name = $1 AND ours.datname = current_database() LIMIT 1`
 
-// recordTableLockHolder remembers the session that blocks pg_dump, for the error message if pg_dump gives up.
-func (b *backupRun) recordTableLockHolder(ctx context.Context) error {
+// waiterSQL returns one session that waits to lock a table of the backup exclusively, so that all others queue behind it.
+// CREATE INDEX CONCURRENTLY also waits for the backup, but blocks nobody.
+const waiterSQL = `WITH waiter AS MATERIALIZED (SELECT pid, waitstart FROM pg_locks WHERE NOT granted AND mode = 'AccessExclusiveLock')
+	SELECT pid, application_name, usename::text, host(client_addr), NULL::timestamptz FROM waiter LEFT JOIN pg_stat_activity USING (pid)
+	WHERE pg_blocking_pids(pid) && ARRAY(SELECT pid FROM pg_stat_activity WHERE application_name = $1 AND datname = current_database())
+	ORDER BY waitstart LIMIT 1`
+
+// recordLockHolderAndFindWaiter remembers the session that blocks pg_dump, for the error message if pg_dump gives up. waiter is empty
+// if the backup blocks nobody.
+func (b *backupRun) recordLockHolderAndFindWaiter(ctx context.Context) (waiter string, _ error) {
+	b.lockSessionMu.Lock()
+	defer b.lockSessionMu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+
 	holder, err := findLockHolder(ctx, b.preflight.lockSession, blockerSQL, b.preflight.applicationName)
+	if err != nil {
+		return "", err
+	}
 	b.lockHolder = cmp.Or(holder, b.lockHolder)
-	return err
+	return findLockHolder(ctx, b.preflight.lockSession, waiterSQL, b.preflight.applicationName)
 }
 
 // sizeLockTimeout limits the wait for locks when sizes are read. If it expires, the sizes are estimated.

@@ -10,7 +10,7 @@ rel AS (SELECT c.oid, relkind, relname, relforcerowsecurity AS forced, nspname, 
 denied AS (SELECT name FROM rel
 	WHERE NOT (usable AND CASE relkind WHEN 'S' THEN has_sequence_privilege(oid, 'SELECT') ELSE has_table_privilege(oid, 'SELECT') END)),
 hidden AS (SELECT name, forced FROM rel WHERE relkind IN ('r', 'p') AND row_security_active(oid))
-SELECT current_user::text,
+SELECT current_user::text, concat(extract(epoch FROM pg_postmaster_start_time()), ' ', current_database()),
 	(SELECT count(*) FROM rel WHERE relkind = 'r'),
 	(SELECT count(*) FROM denied), (SELECT array_agg(name) FROM (SELECT name FROM denied ORDER BY name LIMIT 5) d),
 	(SELECT count(*) FROM hidden), (SELECT array_agg(name) FROM (SELECT name FROM hidden ORDER BY name LIMIT 5) h), (SELECT coalesce(bool_or(forced), false) FROM hidden),

@@ -19,8 +19,9 @@ import (
 
 // snapshot is the transaction that exported the snapshot for pg_dump.
 type snapshot struct {
-	conn *pgx.Conn
-	tx   pgx.Tx
+	conn   *pgx.Conn
+	tx     pgx.Tx
+	tables []tableVersion
 	// dumpsCanonicalText means that pg_dump prints values as the hashes need them. Otherwise the server must hash all tables.
 	dumpsCanonicalText bool
 }
@@ -47,6 +48,9 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 	}
 	if err == nil {
 		err = s.tx.QueryRow(ctx, canonicalTextSQL).Scan(&s.dumpsCanonicalText)
+	}
+	if err == nil {
+		s.tables, err = readTableVersions(ctx, conn)
 	}
 	if err == nil { // a backup without the state of the migrations is still a backup
 		_, err = inventory.TryReading(ctx, s.tx, func() (err error) {

@@ -31,6 +31,7 @@ type Database struct {
 
 	LiveURL    ops.Secret // reads the live database
 	BackupURL  ops.Secret // takes backups
+	OwnerURL   ops.Secret // takes backups if row security hides rows from BackupURL; may be empty
 	RestoreURL ops.Secret // creates databases, to restore and to verify
 	// RehearsalURL is another server on which migrations are rehearsed with rows of the backups. It may be empty.
 	RehearsalURL ops.Secret

@@ -16,7 +16,7 @@ import (
 func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
 	d, o, err := s.openStore(ctx, database)
 	return dump.Options{
-		URL: d.BackupURL, Database: d.Name, Environment: d.Environment,
+		URL: d.BackupURL, OwnerURLs: []ops.Secret{d.OwnerURL, d.RestoreURL}, Database: d.Name, Environment: d.Environment,
 		Store: o.store, Catalogue: o.Catalogue, Recipients: d.Recipients, ParallelSessions: d.DumpSessions,
 		History: d.History,
 		By:      origin.By, Why: origin.Why, Request: origin.Request, RequestedAt: origin.RequestedAt,
@@ -109,6 +109,9 @@ func (s *Service) TakeAndVerify(ctx context.Context, database string, origin Ori
 	canDecrypt := config.Identity != "" || len(manifest.Recipients) == 0
 	method := backup.ChooseVerifyMethod(config.VerifyPolicy, backups, canDecrypt, time.Now())
 	verification, err := s.VerifyAndRecord(ctx, database, manifest.ID, method, origin, progress)
+	if dump.IsConnectionLost(err) && ctx.Err() == nil {
+		return taken, fmt.Errorf("%w (%w)", err, ops.ErrUnavailable)
+	}
 	if err != nil {
 		return taken, err
 	}
