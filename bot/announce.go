@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -129,6 +130,7 @@ func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	defaultChannel := t.bot.configuredChannel("")
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
+	case backups.AnnouncesRetry(r) && (channel == "" || r.Conversation.Channel != ""): // nobody must act yet
 	case channel == "": // the database is private, and others read the default channel
 		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
 	case r.Conversation.Channel == "":

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -160,6 +161,9 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 	q.OutcomeView = EncodeView(answer.View{Title: "Taken", Parts: long[:1]})
 	quiet := q
 	quiet.Conversation.Channel = ""
+	retried, quietRetried := q, quiet
+	retried.OutcomeView = EncodeView(backups.WithRetry(answer.View{Title: "No backup"}.WithShortTitle("No backup"), q))
+	quietRetried.OutcomeView = retried.OutcomeView
 	for name, tt := range map[string]struct {
 		q    approval.Request
 		end  approval.State
@@ -168,6 +172,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 		"good": {q, approval.Succeeded, "reply C0ORDERS"}, "failed": {q, approval.Failed, "notice C0ORDERS, reply C0ORDERS"}, "invalidated": {q, approval.Invalidated, "notice C0ORDERS"},
 		"rejected":       {q, approval.Rejected, ""},
 		"quiet and good": {quiet, approval.Succeeded, ""}, "quiet and failed": {quiet, approval.Failed, "card C0ORDERS, reply "},
+		"retried": {retried, approval.Failed, ""}, "quiet and retried": {quietRetried, approval.Failed, "card C0ORDERS"},
 		"quiet and stopped by dbbot": {quiet, approval.Cancelled, "card C0ORDERS, reply "},
 	} {
 		after := tt.q

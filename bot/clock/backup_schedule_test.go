@@ -9,9 +9,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestScheduledBackupIsRequestedOncePerDueTime(t *testing.T) {
@@ -161,30 +167,100 @@ func TestScheduledBackupIsRequestedOnceAfterStateDatabaseFailure(t *testing.T) {
 	}
 }
 
-// If a person has requested the same backup, dbbot uses that request if it is approved. It posts if the request still waits for approvals.
-func TestScheduledBackupDoesNotDuplicateAPersonsOpenRequest(t *testing.T) {
-	for name, required := range map[string]approval.RequiredApprovals{"runs": {}, "waits": {Groups: []string{"leads"}, Count: 1, Timeout: 3 * time.Hour}} {
-		t.Run(name, func(t *testing.T) {
-			n := newSchedulerFixture(t)
-			n.advanceAndTick(t, 0)
-			_, _, err := n.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) {
-				return approval.NewRequest(approval.Request{
-					IdempotencyKey: "typed", Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate, Target: orders, DatabaseIdentity: backupPlan.DatabaseIdentity,
-					Requester: ops.PersonID{Team: testTeam, User: "U0ANA"}, Plan: backupPlan.Plan, Digest: approval.Digest("backup now", backupPlan.DatabaseIdentity, backupPlan.Plan), RequiredApprovals: required,
-				}, now)
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			messages := n.advanceAndTick(t, 91*minute)
-			handledAt := n.lastHandled["backup orders"]
-			if name == "runs" && (messages != "" || handledAt.IsZero()) || name == "waits" && (!strings.Contains(messages, "waits for approval") || !handledAt.IsZero()) {
-				t.Errorf("messages = %q, handled slot = %v, want a message only if it waits, else a handled slot", messages, handledAt)
-			}
-			if got := strings.Count(n.formatRequests(t), "\n"); got != 0 {
-				t.Errorf("requests = %s, want only one", n.formatRequests(t))
-			}
-		})
+func (s *schedulerFixture) requestBackupAsPerson(t *testing.T, required approval.RequiredApprovals) {
+	t.Helper()
+	_, _, err := s.CreateRequest(t.Context(), func(now time.Time) (approval.Transition, error) {
+		return approval.NewRequest(approval.Request{
+			IdempotencyKey: "typed", Command: "backup now", EncodedCall: "backup now orders", Risk: ops.RiskOperate, Target: orders,
+			DatabaseIdentity: backupPlan.DatabaseIdentity, Requester: ops.PersonID{Team: testTeam, User: "U0ANA"}, Plan: backupPlan.Plan,
+			Digest: approval.Digest("backup now", backupPlan.DatabaseIdentity, backupPlan.Plan), RequiredApprovals: required,
+		}, now)
+	})
+	testkit.FailOnError(t, err)
+}
+
+func TestScheduledBackupReplacesUnapprovedRequest(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
+	n.requestBackupAsPerson(t, approval.RequiredApprovals{Groups: []string{"leads"}, Count: 1, Timeout: 3 * time.Hour})
+
+	if messages := n.advanceAndTick(t, 91*minute); messages != "" {
+		t.Errorf("messages = %s, want none", messages)
+	}
+	if got := n.formatRequests(t); !strings.HasPrefix(got, "approved backup now orders by dbbot") {
+		t.Errorf("requests = %s, want the scheduled backup", got)
+	}
+	replaced, err := n.FindRequest(t.Context(), 1)
+	if err != nil || replaced.State != approval.Withdrawn || replaced.StateReason != "Replaced by the scheduled backup." {
+		t.Errorf("the person's request is %s (%q, %v), want it replaced", replaced.State, replaced.StateReason, err)
+	}
+}
+
+func TestScheduledBackupFollowsApprovedRequestThatFails(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 89*minute)
+	n.requestBackupAsPerson(t, approval.RequiredApprovals{})
+
+	if messages := n.advanceAndTick(t, 2*minute); messages != "" || strings.Contains(n.formatRequests(t), "by dbbot") {
+		t.Errorf("messages = %q, requests = %s; want only the person's request", messages, n.formatRequests(t))
+	}
+	n.finishNewestRequest(t, approval.Failed)
+	n.advanceAndTick(t, minute)
+	if got := n.formatRequests(t); !strings.HasPrefix(got, "approved backup now orders by dbbot") {
+		t.Errorf("requests = %s, want the scheduled backup", got)
+	}
+}
+
+// temporaryFailure is the outcome of a backup that has lost its connection.
+func temporaryFailure(r approval.Request) []byte {
+	return bot.EncodeView(backups.WithRetry(answer.View{Title: "No backup"}.WithShortTitle("No backup"), r))
+}
+
+func TestFailedScheduledBackupIsRetriedThreeTimesAcrossRestarts(t *testing.T) {
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.OnlyFailures = true })
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, 91*minute)
+
+	for i, delay := range []time.Duration{2 * minute, 10 * minute, 30 * minute} {
+		n.finishNewestRequestWithOutcome(t, approval.Failed, temporaryFailure)
+		n.Registry = prometheus.NewRegistry()
+		n.Scheduler = New(n.Options)
+
+		n.advanceAndTick(t, delay-minute)
+		if got := n.formatRequests(t); !strings.HasPrefix(got, "failed") {
+			t.Fatalf("requests before %s have passed = %s, want no retry", delay, got)
+		}
+		n.advanceAndTick(t, minute)
+		n.advanceAndTick(t, minute)
+		want := fmt.Sprintf(`approved backup now orders by dbbot in "C0ORDERS": 0 3 * * * Europe/Berlin, attempt %d (`, i+2)
+		if got := n.formatRequests(t); !strings.HasPrefix(got, want) || strings.Count(got, "\n") != i+1 {
+			t.Fatalf("requests after %s = %s, want one more: %s", delay, got, want)
+		}
+	}
+
+	n.finishNewestRequestWithOutcome(t, approval.Failed, temporaryFailure)
+	n.advanceAndTick(t, 12*time.Hour)
+	if got := n.formatRequests(t); !strings.HasPrefix(got, "failed") {
+		t.Errorf("requests = %s, want no fifth attempt", got)
+	}
+	n.advanceAndTick(t, 12*time.Hour)
+	if got, _, _ := strings.Cut(n.formatRequests(t), "\n"); !strings.HasSuffix(got, "(schedule/orders/2026-11-24T02:00:00Z)") {
+		t.Errorf("newest request = %s, want the first attempt of the next night", got)
+	}
+}
+
+func TestScheduledBackupIsRetriedOnlyIfThatMayHelp(t *testing.T) {
+	for state, wantsRetry := range map[approval.State]bool{
+		approval.Succeeded: false, approval.Failed: false, approval.Cancelled: true, approval.Interrupted: true,
+	} {
+		n := newSchedulerFixture(t)
+		n.advanceAndTick(t, 0)
+		n.advanceAndTick(t, 91*minute)
+		n.finishNewestRequest(t, state)
+		n.advanceAndTick(t, 5*minute)
+		if got := n.formatRequests(t); strings.Contains(got, "attempt 2") != wantsRetry {
+			t.Errorf("requests = %s, want a retry: %t", got, wantsRetry)
+		}
 	}
 }
 

@@ -14,10 +14,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
-	"github.com/dbbot/dbbot/ops/statedb"
 )
 
 type BackupSettings struct {
@@ -99,91 +97,6 @@ func (bc *backupCheck) addProblemWithButton(condition alarm.Condition, problem s
 		observation.Suggestion = button
 	}
 	bc.observations = append(bc.observations, observation)
-}
-
-// maxBackupDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
-const maxBackupDelay = 10 * time.Minute
-
-// minTurnTimeout is how long a backup may wait for its turn if the next one is due earlier. If a hundred backups are due at three o'clock,
-// some wait long.
-const minTurnTimeout = 30 * time.Minute
-
-// findDueSlot returns the latest slot of a schedule that is due and not handled, and how many earlier ones were missed. slot.Due is zero if
-// none is due.
-func (bc *backupCheck) findDueSlot(
-	ctx context.Context, key string, schedule backup.Schedule,
-) (slot statedb.ScheduleSlot, missedCount int, err error) {
-	since, now, err := bc.stateDB.RegisterSchedule(ctx, key, schedule.String())
-	if err != nil {
-		return slot, 0, err
-	}
-	bc.now = now
-	due, missedCount := schedule.FindLastMissedRun(since, now)
-	return statedb.ScheduleSlot{Key: key, Due: due}, missedCount, nil
-}
-
-// requestDueBackup requests a backup if one is due. If that fails, the next check tries again, a minute later. When the backup is late,
-// requestDueBackup raises an alarm.
-func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
-	if bc.Schedule == nil {
-		return nil
-	}
-	slot, missedCount, err := bc.findDueSlot(ctx, "backup "+bc.Target.Database, *bc.Schedule)
-	if err != nil {
-		return err
-	}
-	if slot.Due.IsZero() {
-		bc.addObservation(alarm.BackupNotStarted, "")
-		return nil
-	}
-	err = bc.createBackupRequest(ctx, slot, missedCount)
-	if err == nil {
-		return nil // the next check finds no due slot and ends the alarm
-	}
-	if bc.now.Sub(slot.Due) >= maxBackupDelay {
-		bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
-			bc.Target.Database, bot.ErrorMessageWithHint(err)))
-	}
-	return ownAlarmError{err}
-}
-
-// createBackupRequest creates the request for a slot, unless there is one already.
-func (bc *backupCheck) createBackupRequest(ctx context.Context, slot statedb.ScheduleSlot, missedCount int) error {
-	draft, err := bc.clock.Bot.PlanBackup(ctx, bc.Target)
-	if err != nil {
-		return err
-	}
-	ops.MarkCrashPoint(ctx, "due")
-	bc.addScheduleDetails(&draft, slot, missedCount)
-	r, created, err := bc.stateDB.CreateRequestUnlessSlotHandled(ctx, slot, func(now time.Time) (approval.Transition, error) {
-		return approval.NewRequest(draft, now)
-	})
-	if err != nil || created || r.ID == 0 {
-		return err
-	}
-	isPeoplesRequest := r.IdempotencyKey != draft.IdempotencyKey
-	if isPeoplesRequest && r.State == approval.Pending { // nobody may ever approve it, so it does not replace the scheduled backup
-		return &ops.Error{Message: "The same backup is requested in " + r.ID.String() + ", which waits for approval."}
-	}
-	return bc.stateDB.MarkSlotHandled(ctx, slot)
-}
-
-// addScheduleDetails adds the reason and the channel. With OnlyFailures, a backup that runs in time gets no channel, and therefore no card
-// unless it fails.
-func (bc *backupCheck) addScheduleDetails(q *approval.Request, slot statedb.ScheduleSlot, missedCount int) {
-	q.IdempotencyKey = fmt.Sprintf("schedule/%s/%s", bc.Target.Database, slot.Due.UTC().Format(time.RFC3339))
-	q.Reason = bc.Schedule.String()
-	q.RequiredApprovals.Timeout = max(bc.Schedule.Next(bc.now).Sub(bc.now), minTurnTimeout)
-	isLate := bc.now.Sub(slot.Due) >= maxBackupDelay
-	if isLate {
-		q.Reason += ", " + ops.Duration(bc.now.Sub(slot.Due)).String() + " late"
-	}
-	if missedCount > 0 {
-		q.Reason += fmt.Sprintf(", %s before it did not run", ops.FormatCount(missedCount, "time"))
-	}
-	if !bc.OnlyFailures || isLate || missedCount > 0 {
-		q.Conversation.Channel = bc.clock.ChannelOf(bc.Target.Database)
-	}
 }
 
 // readStoreTimeout is for listing the contents of a backup store.

@@ -364,6 +364,11 @@ func (s *schedulerFixture) formatRequests(t testing.TB) string {
 // finishNewestRequest lets the newest request end with the given result.
 func (s *schedulerFixture) finishNewestRequest(t testing.TB, state approval.State) {
 	t.Helper()
+	s.finishNewestRequestWithOutcome(t, state, func(approval.Request) []byte { return nil })
+}
+
+func (s *schedulerFixture) finishNewestRequestWithOutcome(t testing.TB, state approval.State, outcome func(approval.Request) []byte) {
+	t.Helper()
 	all, err := s.ListRequests(t.Context(), approval.Filter{Limit: 1})
 	if err != nil || len(all) == 0 {
 		t.Fatalf("got no request (%v), want one", err)
@@ -374,7 +379,7 @@ func (s *schedulerFixture) finishNewestRequest(t testing.TB, state approval.Stat
 			return q.Start(q.Fence, q.Digest, now)
 		},
 		func(q approval.Request, now time.Time) (approval.Transition, error) {
-			return q.Finish(q.Fence, state, "", nil, now)
+			return q.Finish(q.Fence, state, "", outcome(q), now)
 		},
 	} {
 		if _, err := s.UpdateRequest(t.Context(), all[0].ID, act); err != nil {

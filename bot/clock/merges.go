@@ -165,7 +165,7 @@ func (s *Scheduler) createOrReplaceMigrateUpRequest(
 		mustWithdrawOpen = mustWithdrawOpen && created
 	}
 	if err == nil && mustWithdrawOpen {
-		_, err = state.UpdateRequest(ctx, openRequest.ID, withdrawReplacedRequest)
+		_, err = state.UpdateRequest(ctx, openRequest.ID, withdrawReplacedRequest("Replaced by a request for a later merge."))
 	}
 	if !request.State.IsOpen() {
 		request.ID = 0
@@ -173,12 +173,14 @@ func (s *Scheduler) createOrReplaceMigrateUpRequest(
 	return request.ID, err
 }
 
-// withdrawReplacedRequest withdraws a request in dbbot's own name, because a later merge has replaced it.
-func withdrawReplacedRequest(r approval.Request, now time.Time) (approval.Transition, error) {
-	transition, err := r.Withdraw(approval.Voter{ID: r.Requester}, now)
-	transition.Actor, transition.After.DecidedBy = ops.PersonID{}, ops.PersonID{}
-	transition.After.StateReason = "Replaced by a request for a later merge."
-	return transition, err
+// withdrawReplacedRequest withdraws a request in dbbot's own name, because a newer one replaces it.
+func withdrawReplacedRequest(reason string) approval.TransitionFunc {
+	return func(r approval.Request, now time.Time) (approval.Transition, error) {
+		transition, err := r.Withdraw(approval.Voter{ID: r.Requester}, now)
+		transition.Actor, transition.After.DecidedBy = ops.PersonID{}, ops.PersonID{}
+		transition.After.StateReason = reason
+		return transition, err
+	}
 }
 
 // mergeNotice is the data of the last message about a database.

@@ -26,12 +26,12 @@ const (
 // postDueWeeklyMessage sums up the last week of the database when that is due.
 func (bc *backupCheck) postDueWeeklyMessage(ctx context.Context) error {
 	channel := bc.clock.ChannelOf(bc.Target.Database)
-	slot, _, err := bc.findDueSlot(ctx, "digest "+bc.Target.Database, *bc.DigestSchedule)
+	slot, err := bc.findDueSlot(ctx, "digest "+bc.Target.Database, *bc.DigestSchedule)
 	switch {
 	case err != nil || slot.Due.IsZero():
 		return err
 	case bc.now.Sub(slot.Due) > maxWeeklyMessageDelay || channel == "":
-		return bc.stateDB.MarkSlotHandled(ctx, slot)
+		return bc.stateDB.MarkSlotHandled(ctx, slot.ScheduleSlot)
 	case !bc.isStoreRead: // there is an alarm about the store
 		return nil
 	}
@@ -53,7 +53,7 @@ func (bc *backupCheck) postDueWeeklyMessage(ctx context.Context) error {
 		Kind: statedb.NoticeMessage, Recipient: channel, Body: bot.MessageBody{View: view}.Encode(),
 	}
 	entry := audit.Entry{Event: audit.BackupSummaryPosted, Database: bc.Target.Database, IdempotencyKey: m.Key}
-	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot, m, entry)
+	return bc.stateDB.AddMessageUnlessSlotHandled(ctx, slot.ScheduleSlot, m, entry)
 }
 
 func (bc *backupCheck) readWeek(ctx context.Context, endsAt time.Time) (weekly.Week, error) {

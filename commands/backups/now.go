@@ -148,8 +148,16 @@ func (d databaseBackups) describeDeletedBackups(ids []string) string {
 	return ops.FormatCount(len(ids), "backup") + " that are at least " + age + " old"
 }
 
-// runBackup deletes old backups only after it has verified the new one.
 func (t Tools) runBackup(ctx context.Context, r approval.Request, p BackupPlan, progress ops.Progress) (answer.View, error) {
+	view, err := t.attemptBackup(ctx, r, p, progress)
+	if errors.Is(err, ops.ErrUnavailable) {
+		view = WithRetry(view, r)
+	}
+	return view, err
+}
+
+// attemptBackup deletes old backups only after it has verified the new one.
+func (t Tools) attemptBackup(ctx context.Context, r approval.Request, p BackupPlan, progress ops.Progress) (answer.View, error) {
 	progress = command.WithRemainingTime(progress)
 	origin := service.OriginOf(r)
 	origin.ApprovedDatabase = &approval.DatabaseIdentity{System: p.SystemID, Database: p.Database}
@@ -287,7 +295,7 @@ func (t Tools) cleanUpAndInspectOrphanedBackup(ctx context.Context, r approval.R
 	k, err := t.ReadDatabaseBackups(ctx, ops.Target{Database: p.Alias})
 	taken := k.FindByRequest(r)
 	if taken == nil || err != nil {
-		return command.ChangeNotDone, k.notTakenView("The store has no files of it.").WithNotes(notes...), err
+		return command.ChangeNotDone, WithRetry(k.notTakenView("The store has no files of it."), r).WithNotes(notes...), err
 	}
 	view := answer.View{
 		Title: "The backup exists", Severity: verificationSeverity(*taken), Short: k.takenBackupShort(*taken),

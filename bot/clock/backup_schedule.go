@@ -1,0 +1,144 @@
+package clock
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/statedb"
+)
+
+// maxBackupDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
+const maxBackupDelay = 10 * time.Minute
+
+// minTurnTimeout is how long a backup may wait for its turn if the next one is due earlier. If a hundred backups are due at three o'clock,
+// some wait long.
+const minTurnTimeout = 30 * time.Minute
+
+// dueWork is the latest slot of a schedule that is due and not handled. Due is zero if there is none.
+type dueWork struct {
+	statedb.ScheduleSlot
+	handledUntil time.Time
+	missedCount  int // of the earlier slots
+
+	attempt       int // 1, unless it is the retry of a backup
+	failedRequest approval.RequestID
+}
+
+func (bc *backupCheck) findDueSlot(ctx context.Context, key string, schedule backup.Schedule) (dueWork, error) {
+	since, now, err := bc.stateDB.RegisterSchedule(ctx, key, schedule.String())
+	if err != nil {
+		return dueWork{}, err
+	}
+	bc.now = now
+	due, missedCount := schedule.FindLastMissedRun(since, now)
+	slot := statedb.ScheduleSlot{Key: key, Due: due}
+	return dueWork{ScheduleSlot: slot, handledUntil: since, missedCount: missedCount, attempt: 1}, nil
+}
+
+// findDueBackup also finds the retry of a backup that has failed since the last handled slot. A retry is a slot of the same schedule, so
+// only one instance requests it, and the next regular backup replaces it.
+func (bc *backupCheck) findDueBackup(ctx context.Context) (dueWork, error) {
+	work, err := bc.findDueSlot(ctx, "backup "+bc.Target.Database, *bc.Schedule)
+	if err != nil || !work.Due.IsZero() {
+		return work, err
+	}
+
+	dbbot := ops.PersonID{Team: bc.clock.Bot.Team(), User: ops.DbbotUser}
+	failed, err := bc.stateDB.ListRequests(ctx, approval.Filter{
+		Requester: dbbot, Databases: []string{bc.Target.Database}, Since: work.handledUntil, Limit: 1,
+		States: []approval.State{approval.Failed, approval.Cancelled, approval.Interrupted, approval.Invalidated},
+	})
+	if err != nil || len(failed) == 0 {
+		return work, err
+	}
+
+	if attempt, due := backups.FindRetry(failed[0]); attempt > 0 && !due.After(bc.now) {
+		work.Due, work.attempt, work.failedRequest = due, attempt, failed[0].ID
+	}
+	return work, nil
+}
+
+// requestDueBackup requests a backup if one is due. If that fails, the next check tries again, a minute later. When the backup is late,
+// requestDueBackup raises an alarm.
+func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
+	if bc.Schedule == nil {
+		return nil
+	}
+	work, err := bc.findDueBackup(ctx)
+	if err != nil {
+		return err
+	}
+	if work.Due.IsZero() {
+		bc.addObservation(alarm.BackupNotStarted, "")
+		return nil
+	}
+	err = bc.createBackupRequest(ctx, work)
+	if err == nil {
+		return nil // the next check finds no due slot and ends the alarm
+	}
+	if bc.now.Sub(work.Due) >= maxBackupDelay {
+		bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
+			bc.Target.Database, bot.ErrorMessageWithHint(err)))
+	}
+	return ownAlarmError{err}
+}
+
+// createBackupRequest creates the request for a slot, unless there is one already. It replaces a person's request for the same backup that
+// nobody has approved. An approved one may still fail or be cancelled, so the slot stays due until that request has ended.
+func (bc *backupCheck) createBackupRequest(ctx context.Context, work dueWork) error {
+	draft, err := bc.clock.Bot.PlanBackup(ctx, bc.Target)
+	if err != nil {
+		return err
+	}
+	ops.MarkCrashPoint(ctx, "due")
+	bc.addScheduleDetails(&draft, work)
+
+	newRequest := func(now time.Time) (approval.Transition, error) {
+		transition, err := approval.NewRequest(draft, now)
+		if work.attempt > 2 { // all retries share one card
+			transition.ReplacedRequest = work.failedRequest
+		}
+		return transition, err
+	}
+	r, created, err := bc.stateDB.CreateRequestUnlessSlotHandled(ctx, work.ScheduleSlot, newRequest)
+	if err == nil && r.State == approval.Pending {
+		if _, err := bc.stateDB.UpdateRequest(ctx, r.ID, withdrawReplacedRequest("Replaced by the scheduled backup.")); err != nil {
+			return err
+		}
+		r, created, err = bc.stateDB.CreateRequestUnlessSlotHandled(ctx, work.ScheduleSlot, newRequest)
+	}
+
+	if err != nil || created || !r.Requester.IsDbbot() {
+		return err
+	}
+	return bc.stateDB.MarkSlotHandled(ctx, work.ScheduleSlot)
+}
+
+// addScheduleDetails adds the reason and the channel. With OnlyFailures, a backup that runs in time gets no channel, and therefore no card
+// unless it fails.
+func (bc *backupCheck) addScheduleDetails(q *approval.Request, work dueWork) {
+	q.IdempotencyKey = backups.ScheduledKey(bc.Target.Database, work.Due, work.attempt)
+	q.Reason = bc.Schedule.String()
+	q.RequiredApprovals.Timeout = max(bc.Schedule.Next(bc.now).Sub(bc.now), minTurnTimeout)
+
+	isRetry, isLate := work.attempt > 1, bc.now.Sub(work.Due) >= maxBackupDelay
+	if isRetry {
+		q.Reason += fmt.Sprintf(", attempt %d", work.attempt)
+	}
+	if isLate {
+		q.Reason += ", " + ops.Duration(bc.now.Sub(work.Due)).String() + " late"
+	}
+	if work.missedCount > 0 {
+		q.Reason += fmt.Sprintf(", %s before it did not run", ops.FormatCount(work.missedCount, "time"))
+	}
+	if !bc.OnlyFailures || isRetry || isLate || work.missedCount > 0 {
+		q.Conversation.Channel = bc.clock.ChannelOf(bc.Target.Database)
+	}
+}
