@@ -57,9 +57,12 @@ func DescribeDataLoss(loss restore.DataLoss) (sentences []string) {
 	return sentences
 }
 
-// RowReplacementText says what a restore over a Supabase project does.
-const RowReplacementText = "dbbot replaces the rows of the application's tables, and blocks reads and writes meanwhile. " +
-	"Logins, files and the schema do not change."
+// InPlaceRestoreText says what a restore over a Supabase project does.
+const InPlaceRestoreText = "dbbot replaces the application's schema, rows, privileges and policies, and blocks reads and writes meanwhile. " +
+	"It fills auth and storage only if they are empty."
+
+// InPlaceUndoText says what the undo of such a restore does.
+const InPlaceUndoText = "dbbot brings back what the restore has replaced, and blocks reads and writes meanwhile. It keeps the current data."
 
 // DescribeNewUsers says what happens to those who signed up at Supabase after the backup.
 func DescribeNewUsers(loss restore.DataLoss) string {

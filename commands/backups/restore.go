@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/liverows"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -90,6 +89,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 			Alias: wanted.target.Database, Location: backups.Rules.StoreLocation, ID: b.ID, ArchiveSum: b.Archive.SHA256,
 			ReplacesLive: wanted.replacesLive(), SystemID: preview.SystemID, DatabaseName: preview.Name,
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
+			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsRowsOnly,
 		},
 		View:             view,
 		DatabaseIdentity: approval.DatabaseIdentity{System: preview.SystemID, Database: preview.Name},
@@ -183,7 +183,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 			"The current database will be kept as %s until someone deletes it. %s",
 			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
 		if preview.ReplacedDatabase.IsRowsOnly {
-			view.Lead = answer.Textf("%v %s", describeRowReplacement(*preview.ReplacedDatabase), d.describeLastVerification(backup.VerifyByRestoring))
+			view.Lead = answer.Textf("%v %s", describeInPlaceRestore(*preview.ReplacedDatabase), d.describeLastVerification(backup.VerifyByRestoring))
 		}
 
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
@@ -232,7 +232,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 		Lead: answer.Text{name, {Text: " is restored. It matches the data at backup time."}},
 	}
 	if result.IsRowsOnly {
-		view.Lead = answer.Textf("The application's tables in %v have the rows of the backup.", name)
+		view.Lead = answer.Textf("The application in %v has the schema and rows of the backup.", name)
 	}
 	if len(result.IncompleteObjects) > 0 {
 		view.Title, view.Severity = "Restored, "+backup.SummarizeIncompleteObjects(result.IncompleteObjects), ops.Warning
@@ -265,8 +265,8 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		destination = service.Destination{ReplacesLive: true}
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
-	if errors.Is(err, liverows.ErrCommitUnconfirmed) {
-		return unknownOutcomeView("The rows may be replaced."), err
+	if errors.Is(err, restore.ErrCommitUnconfirmed) {
+		return unknownOutcomeView("The data may be replaced."), err
 	}
 	if err != nil {
 		problems := ops.Map(result.Problems, func(problem string) answer.Part {
@@ -332,7 +332,7 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 
 	kept := answer.Textf("dbbot keeps the replaced database as %v until you delete it.", answer.LiteralName(result.RetainedName))
 	if result.IsRowsOnly {
-		kept = answer.Textf("dbbot keeps the replaced rows in the database %v until you delete it.", answer.LiteralName(result.RetainedName))
+		kept = answer.Textf("dbbot keeps the replaced data in the database %v until you delete it.", answer.LiteralName(result.RetainedName))
 	}
 	view.Short.AddParagraph(ops.NoSeverity, kept).Buttons = section.Buttons
 	return view

@@ -24,6 +24,8 @@ type RestorePlan struct {
 	RestoreProgram string    `json:"client,omitempty"` // only in old plans, when a restore needed PostgreSQL's programs
 	NewRoles       []string  `json:"roles"`            // roles that the restore creates
 	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
+
+	ReplacesSchemaInPlace bool `json:"in_place,omitempty"` // at Supabase; older plans there replaced only rows
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
@@ -38,7 +40,12 @@ func describeRestoreDifference(was, is RestorePlan) string {
 		roles = "The missing roles have changed since the approval."
 	}
 
-	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles)
+	schema := ""
+	if is.ReplacesSchemaInPlace && !was.ReplacesSchemaInPlace {
+		schema = "The approval was only for rows, but this version of dbbot also replaces the schema."
+	}
+
+	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles, schema)
 }
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.

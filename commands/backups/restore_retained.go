@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup/liverows"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -125,7 +125,7 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 		view.Short.AddParagraph(ops.Critical, describeLostChanges(database.Since))
 		effect := "It becomes live again. dbbot keeps the current database."
 		if database.IsRowsOnly {
-			effect = RowReplacementText + " dbbot keeps the current rows."
+			effect = InPlaceUndoText
 		}
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v %s", previous, effect))
 	} else {
@@ -149,8 +149,8 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		}.WithShortTitle(u.doneTitle(plan)), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
-	if errors.Is(err, liverows.ErrCommitUnconfirmed) {
-		return unknownOutcomeView("The rows may be replaced."), err
+	if errors.Is(err, restore.ErrCommitUnconfirmed) {
+		return unknownOutcomeView("The data may be replaced."), err
 	}
 	if err != nil {
 		return nothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
@@ -159,7 +159,13 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		Title: "Restore undone", Severity: ops.OK,
 		Lead: answer.Text{answer.LiteralName(plan.Database), {Text: " now has the data from before the restore."}},
 	}
-	return addUndoRestoreSection(view.WithShortTitle(u.doneTitle(plan)), plan.Alias, result), nil
+	view = view.WithShortTitle(u.doneTitle(plan))
+	if result.IsRowsOnly && len(result.IncompleteObjects) > 0 {
+		view.Severity = ops.Warning
+		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
+		addRestoreGaps(view.Short, result)
+	}
+	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 
 func (u undoRestoreOrDeleteRetained) doneTitle(plan RetainedDatabasePlan) string {

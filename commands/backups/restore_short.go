@@ -25,8 +25,7 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 		loss := *preview.Current.DataLoss
 		lines := append([]answer.Text{describeLostChanges(b.Started)}, firstSentences(DescribeDataLoss(loss), "table")...)
 		if preview.ReplacedDatabase.IsRowsOnly {
-			short.Title = "Replace the rows of " + live + " with a backup"
-			effect = describeRowReplacement(*preview.ReplacedDatabase)
+			effect = describeInPlaceRestore(*preview.ReplacedDatabase)
 		}
 		if loss.NewUsers > 0 {
 			lines = append(lines, answer.PlainText(DescribeNewUsers(loss)))
@@ -52,9 +51,9 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 	return short
 }
 
-func describeRowReplacement(live restore.LiveDatabase) answer.Text {
-	return answer.Textf("%s dbbot keeps the current rows in the database %v, so you can undo this.",
-		RowReplacementText, answer.LiteralName(live.RetainedName))
+func describeInPlaceRestore(live restore.LiveDatabase) answer.Text {
+	return answer.Textf("%s dbbot keeps the current data in the database %v, so you can undo this.",
+		InPlaceRestoreText, answer.LiteralName(live.RetainedName))
 }
 
 func describeLostChanges(since time.Time) answer.Text {
@@ -79,8 +78,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 
 	short.Lead = answer.Textf("%v has the data of the backup.", name)
 	if result.IsRowsOnly {
-		short.Title = "Replaced the rows of " + answer.ShortName(alias) + " with a backup"
-		short.Lead = answer.Textf("The application's tables in %v have the rows of the backup. Logins and files did not change.", name)
+		short.Lead = answer.Textf("The application in %v has the schema and rows of the backup. Files in Storage did not change.", name)
 	}
 	if len(result.IncompleteTables) > 0 {
 		short.Title += ", but rows are missing"

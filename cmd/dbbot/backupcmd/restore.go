@@ -180,7 +180,7 @@ func (r RestoreCommand) previewAndConfirm(
 	case to.ReplacesLive:
 		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
 		if preview.ReplacedDatabase.IsRowsOnly {
-			consequence = backups.RowReplacementText + " The current rows will be kept in " + preview.ReplacedDatabase.RetainedName + "."
+			consequence = backups.InPlaceRestoreText + " The current data will be kept in " + preview.ReplacedDatabase.RetainedName + "."
 		}
 		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
 	}
@@ -242,7 +242,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 	}
 	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
 	if retained.IsRowsOnly {
-		consequence = "The rows in " + retained.Name + " will replace those in " + database + ", which are kept."
+		consequence = retained.Name + " has the earlier data of " + database + ". " + backups.InPlaceUndoText
 	}
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
@@ -257,7 +257,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		return json.NewEncoder(p.Stdout).Encode(report)
 	}
 	fmt.Fprintf(p.Stdout, "%s now has the data from before the restore. The restored data is kept as %s.\n", report.Name, report.RetainedName)
-	return nil
+	return printObjectsAndWriteRepairScript(p, report)
 }
 
 // confirmAndDropRetainedDatabase drops the database that a restore has replaced. retainedName may be empty.

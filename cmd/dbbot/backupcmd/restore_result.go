@@ -25,16 +25,19 @@ func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r res
 	}
 	differences := backup.SummarizeIncompleteObjects(r.IncompleteObjects)
 	switch {
-	case r.IsRowsOnly && len(r.IncompleteTables) == 0:
-		fmt.Fprintf(p.Stdout, "The application's tables in %s have the rows of %s. It took %s.\n", name, b.ID, took)
 	case len(r.IncompleteTables) > 0:
 		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, but rows are missing.\n", name, b.ID, took)
 	case differences != "":
 		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, with all rows: %s.\n", name, b.ID, took, differences)
+	case r.IsRowsOnly:
+		fmt.Fprintf(p.Stdout, "The application in %s has the schema and rows of %s. It took %s.\n", name, b.ID, took)
 	default:
 		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)
-		return nil
 	}
+	return printObjectsAndWriteRepairScript(p, r)
+}
+
+func printObjectsAndWriteRepairScript(p *terminal.Process, r restore.Report) error {
 	for i, object := range r.IncompleteObjects {
 		if i == maxListedObjects {
 			fmt.Fprintf(p.Stdout, "  … and %d more in the file\n", len(r.IncompleteObjects)-maxListedObjects)

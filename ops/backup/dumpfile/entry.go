@@ -18,6 +18,7 @@ type Entry struct {
 	OID                       uint32
 	Dependencies              []int  // IDs of entries that must be restored first
 	DataFile                  string // name of the file with the entry's data in the directory format
+	IsAfterSchema             bool   // the entry has data, or must follow the data
 
 	IsComplete bool  // the entry's data were read completely
 	Rows       int64 // UnknownRows: the data are damaged, or compressed in a way that this package cannot read
@@ -26,6 +27,9 @@ type Entry struct {
 // The kinds of entries that have data.
 const KindTableData, KindLargeObjects = "TABLE DATA", "BLOBS"
 
+// dataSection is the number of the section between the first part of the schema and its indexes.
+const dataSection = 3
+
 func (r *Reader) readEntry() *Entry {
 	e := &Entry{ID: r.readInt()}
 	hasData := r.readInt() == 1
@@ -33,7 +37,7 @@ func (r *Reader) readEntry() *Entry {
 	oid, _ := strconv.ParseUint(r.readText(), 10, 32)
 	e.OID = uint32(oid)
 	e.Name, e.Kind = r.readText(), r.readText()
-	r.readInt() // section
+	e.IsAfterSchema = r.readInt() >= dataSection
 	e.CreateSQL, e.DropSQL, e.CopySQL, e.Schema = r.readText(), r.readText(), r.readText(), r.readText()
 	e.Tablespace, e.AccessMethod = r.readText(), r.readText()
 	if r.version >= 0x110 {

@@ -25,6 +25,10 @@ type omissions struct {
 	isSuperuser       bool
 	isScratch         bool // nobody will use the database, so it needs no owners, privileges and tablespaces, which PostgreSQL could reject
 	omitsPublications bool // a publication has a foreign role as its owner, so all are omitted
+
+	// supabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need their owners
+	// and privileges.
+	supabaseCopy *archiveIndex
 }
 
 // singleDatabaseExtensions are extensions that only one database of a server can have, with the schema of their
@@ -53,6 +57,10 @@ func subjectKind(e *dumpfile.Entry) string {
 }
 
 func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
+	if o.isProviderAccess(e) {
+		return true
+	}
+
 	switch e.Kind {
 	case "DATABASE", "DATABASE PROPERTIES", "ENCODING", "STDSTRINGS", "SEARCHPATH": // applyProperties sets these
 		return true
@@ -78,6 +86,12 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	return false
 }
 
+// isProviderAccess reports whether an entry of a copy at Supabase has privileges on objects outside the application.
+func (o omissions) isProviderAccess(e *dumpfile.Entry) bool {
+	isAccess := e.Kind == "DEFAULT ACL" || e.Kind == "ACL" && (e.Schema != "" || strings.HasPrefix(e.Name, "SCHEMA "))
+	return isAccess && o.supabaseCopy != nil && !o.supabaseCopy.isApplication[e.ID]
+}
+
 func (o omissions) hasForeignOwner(e *dumpfile.Entry) bool {
 	return !o.isSuperuser && slices.Contains(o.foreignRoles, e.Owner)
 }
@@ -90,7 +104,7 @@ func (o *omissions) detectForeignPublications(entries []*dumpfile.Entry) {
 // omissionNotes returns a sentence about each omission that people should know.
 func (o omissions) omissionNotes(entries []*dumpfile.Entry) (notes []string) {
 	for _, e := range entries {
-		if !o.shouldOmit(e) {
+		if !o.shouldOmit(e) || o.isProviderAccess(e) {
 			continue
 		}
 		name := ops.PrintableName(e.Name)

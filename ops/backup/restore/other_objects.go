@@ -57,7 +57,8 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *dumpfile.Entry, fail
 		}
 	}
 
-	if isOwn || isLoss && !r.omissions.isScratch {
+	isUnused := r.omissions.isScratch || r.omissions.supabaseCopy != nil && !slices.Contains(serviceSchemas, e.Schema)
+	if isOwn || isLoss && !isUnused {
 		r.outcome.incompleteTables = append(r.outcome.incompleteTables, sentence)
 		return nil
 	}

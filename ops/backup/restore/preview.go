@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/liverows"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/ownership"
 )
@@ -28,11 +27,11 @@ type Preview struct {
 	Current          CurrentState
 
 	omissions      omissions
-	replacedTables liverows.Selection // only if a restore replaces rows
-	foreignOwners  []string           // owners that dbbot's role is not a member of
-	rolesToJoin    []string           // owners that dbbot's role will make itself a member of
-	lastingNotes   []string           // those of Notes that still apply after the restore
-	databaseExists bool               // on the server, under the name of the target
+	otherSchemas   []string // those that a restore in place leaves as they are
+	foreignOwners  []string // owners that dbbot's role is not a member of
+	rolesToJoin    []string // owners that dbbot's role will make itself a member of
+	lastingNotes   []string // those of Notes that still apply after the restore
+	databaseExists bool     // on the server, under the name of the target
 }
 
 // CurrentState contains values that change by themselves, so plans are compared without them.
@@ -87,12 +86,12 @@ func withContextCause(ctx context.Context, err error) error {
 
 func (s *server) previewRestore(ctx context.Context, source Source) (Preview, error) {
 	preview, err := s.previewWithoutExtensionsOrReplacement(ctx, source)
-	if !s.replacesRowsOnly() {
+	if !s.restoresInPlace() {
 		preview.addExtensionNotes()
 	}
 	switch {
-	case err == nil && s.replacesRowsOnly():
-		err = s.previewRowReplacement(ctx, source, &preview)
+	case err == nil && s.restoresInPlace():
+		err = s.previewInPlace(ctx, source, &preview)
 	case err == nil && s.target.ReplacesLive:
 		err = s.previewReplacement(ctx, source, &preview)
 	case preview.databaseExists:
@@ -129,9 +128,11 @@ func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, sour
 	if err != nil {
 		return preview, err
 	}
-	if s.replacesRowsOnly() {
-		preview.Current.NeededBytes *= rowCopies
-	} else if err := s.checkRoles(ctx, b, &preview); err != nil {
+	if s.restoresInPlace() {
+		preview.Current.NeededBytes *= inPlaceCopies
+		b = omitProviderRoles(b, &preview.omissions)
+	}
+	if err := s.checkRoles(ctx, b, &preview); err != nil {
 		return preview, err
 	}
 	return preview, s.checkCapacity(ctx, &preview)

@@ -18,7 +18,7 @@ import (
 
 type LiveDatabase struct {
 	RetainedName string // the name under which the replaced database stays, closed for connections, until somebody drops it
-	IsRowsOnly   bool   // the database stays, and only its replaced rows are retained
+	IsRowsOnly   bool   // the database stays, and only the replaced application is retained
 	properties   backup.DatabaseProperties
 }
 
@@ -139,7 +139,7 @@ func (s *server) checkCanRenameLive(ctx context.Context, preview *Preview) error
 // readDataLoss compares the live database with the backup, and reads the live database's properties.
 func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Backup, preview *Preview) error {
 	loss := &DataLoss{Since: b.Started, WALBytes: -1}
-	replaced := &LiveDatabase{IsRowsOnly: s.replacesRowsOnly()}
+	replaced := &LiveDatabase{IsRowsOnly: s.restoresInPlace()}
 	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
@@ -153,12 +153,12 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 			counted, err = countSmallEstimateLargeTables(ctx, tx, contents.Tables)
 		}
 		if replaced.IsRowsOnly {
-			s.compareApplicationTables(b.Contents, contents, counted, loss, preview)
+			loss.compareApplicationTables(b.Contents, contents, counted, preview.otherSchemas)
 		} else {
 			loss.compareTablesWithBackup(b.Contents, contents, counted)
-			isNewDatabase := b.Server.SystemID != s.SystemID || len(contents.Tables) == 0
-			replaced.properties = preview.mergeProperties(b.DatabaseProperties, replaced.properties, isNewDatabase)
 		}
+		isNewDatabase := b.Server.SystemID != s.SystemID || len(contents.Tables) == 0
+		replaced.properties = preview.mergeProperties(b.DatabaseProperties, replaced.properties, isNewDatabase)
 		if err != nil {
 			return err
 		}

@@ -116,7 +116,7 @@ func (s *server) checkReplacingLive(ctx context.Context, live string, preview Pr
 	replacement := Preview{foreignOwners: preview.foreignOwners}
 	checkLiveTables := s.checkOwnerChanges
 	if s.isSupabaseProject(live) {
-		checkLiveTables = s.checkRowsReplaceable
+		checkLiveTables = s.checkReplaceableInPlace
 	} else if err := s.checkCanRenameLive(ctx, &replacement); err != nil {
 		return nil, err
 	}

@@ -32,7 +32,6 @@ type Target struct {
 	Sessions     int       // number of parallel sessions; 0: one for a small database, otherwise one per processor, up to 4
 	ReplacesLive bool      // replace the live database with this name
 	DropAt       time.Time // when the new database is dropped again; zero: never
-	HistoryTable string    // the configured table of the migration tool, without its schema; may be empty
 
 	ReadLiveSpace SpaceReader // nil without a provider
 

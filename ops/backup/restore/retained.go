@@ -24,7 +24,7 @@ type RetainedDatabase struct {
 	Since    time.Time
 	Bytes    int64
 	IsUndone bool // the result of a restore that was undone
-	// IsRowsOnly means that it has only the rows that a restore has replaced inside the live database.
+	// IsRowsOnly means that it has only the application that a restore has replaced inside the live database.
 	IsRowsOnly bool
 	DropAt     time.Time // when a copy is dropped automatically; zero for a replaced database
 
@@ -62,7 +62,7 @@ func (s *server) listRetainedDatabases(ctx context.Context) (databases []Retaine
 		}
 		databases = append(databases, RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
-			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneRows, IsRowsOnly: mark.Purpose.isRowsOnly(),
+			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneInPlace, IsRowsOnly: mark.Purpose.isInPlace(),
 			DropAt: mark.DropAt, mark: mark,
 		})
 	}
@@ -153,7 +153,7 @@ func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase,
 	d := &scratchDatabase{server: s, name: retained.Name, mark: retained.mark}
 	d.mark.IncompleteCount = 0
 	if retained.IsRowsOnly {
-		return d.undoRowReplacement(ctx, guard, newName, report, progress)
+		return d.undoInPlace(ctx, guard, newName, report, progress)
 	}
 	oldLivePurpose := purposeUndone
 	if retained.IsUndone {

@@ -24,7 +24,7 @@ type Report struct {
 	Notes             []string                  // one sentence each
 	Leftovers         []string                  `json:"Left"` // what a failed restore could not remove, one sentence each
 	Took              time.Duration
-	IsRowsOnly        bool `json:"RowsOnly,omitempty"` // only the rows of the application's tables were replaced
+	IsRowsOnly        bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
 
 	excludedRows string // the sentence in IncompleteTables about rows that no dump contains
 }
@@ -60,7 +60,7 @@ func connectLockAndCleanUp(ctx context.Context, t Target, id backup.ID) (*server
 // If t.ReplacesLive is set, the result replaces the live database and gets the properties of mergeProperties.
 // Restore ends the sessions and renames both databases in one transaction. The old database stays closed
 // under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back. At Supabase,
-// only the rows of the application's tables are replaced (replace_rows.go).
+// the application is replaced inside the live database (in_place.go).
 func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r Report, err error) {
 	started := time.Now()
 	server, r, err := connectLockAndCleanUp(ctx, t, s.Backup.ID)
@@ -78,8 +78,8 @@ func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r 
 		return r, err
 	}
 	switch {
-	case server.replacesRowsOnly():
-		err = server.replaceLiveRows(ctx, s, preview, &r, progress)
+	case server.restoresInPlace():
+		err = server.restoreInPlace(ctx, s, preview, &r, progress)
 	case t.ReplacesLive:
 		err = server.replaceLiveDatabase(ctx, s, preview, &r, progress)
 	default:
@@ -104,6 +104,9 @@ func (s *server) restoreIntoScratch(
 	}
 	defer a.close()
 	preview.omissions.detectForeignPublications(a.Entries)
+	if s.isSupabaseProject(defaultDatabase) && !s.target.ReplacesLive {
+		preview.omissions.supabaseCopy = new(indexArchive(a.Entries))
+	}
 	report.Notes = append(append(report.Notes, preview.lastingNotes...), a.restoreNotes(preview.omissions)...)
 	if err := s.grantRolesToSelf(ctx, preview.rolesToJoin); err != nil {
 		return err
@@ -169,7 +172,9 @@ func (s *scratchDatabase) fillAndConfigure(
 	if err != nil {
 		return report.recordAndExplainDamage(err)
 	}
-	report.IncompleteObjects = append(report.IncompleteObjects, jobs...)
+	if preview.omissions.supabaseCopy == nil { // otherwise the jobs still run in the live database
+		report.IncompleteObjects = append(report.IncompleteObjects, jobs...)
+	}
 	for _, difference := range outcome.differences {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{Object: strings.TrimSuffix(difference, ".")})
 	}

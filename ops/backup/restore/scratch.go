@@ -48,15 +48,15 @@ const (
 	purposeUndone    purpose = "undone"   // the result of a restore that was undone
 	purposeRole      purpose = "role"     // a role that a restore has created
 
-	// A database with one of these purposes has only rows. Older versions do not know them, and so never make it the live one.
-	purposeReplacedRows purpose = "kept rows"
-	purposeUndoneRows   purpose = "undone rows"
+	// A database with one of these purposes is a savedApplication, and can never become the live one.
+	purposeReplacedInPlace purpose = "kept rows"
+	purposeUndoneInPlace   purpose = "undone rows"
 )
 
-func (p purpose) isRowsOnly() bool { return p == purposeReplacedRows || p == purposeUndoneRows }
+func (p purpose) isInPlace() bool { return p == purposeReplacedInPlace || p == purposeUndoneInPlace }
 
 func (p purpose) isRetained() bool {
-	return p == purposeReplaced || p == purposeUndone || p.isRowsOnly()
+	return p == purposeReplaced || p == purposeUndone || p.isInPlace()
 }
 
 func (t Target) newMark(reason purpose, id backup.ID) databaseMark {

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/ownership"
 )
 
 type entryScript struct {
@@ -22,7 +23,9 @@ func (r *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
 	e = r.applyShortcuts(e)
 	p := entryScript{Entry: e, statements: []string{strings.TrimSpace(e.CreateSQL)}}
 	if !r.omissions.isScratch {
-		p.ownerSQL = e.ChangeOwnerSQL(connect.QuoteIdent(e.Owner))
+		if r.omissions.supabaseCopy == nil || !ownership.IsProviderRole(e.Owner) {
+			p.ownerSQL = e.ChangeOwnerSQL(connect.QuoteIdent(e.Owner))
+		}
 		if e.Tablespace != "" && r.SystemID == r.archive.source.Backup.Server.SystemID {
 			p.placementSQL = "SET LOCAL default_tablespace = " + connect.QuoteIdent(e.Tablespace) + "; "
 		}

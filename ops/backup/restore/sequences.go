@@ -32,6 +32,11 @@ func continueSequences(ctx context.Context, predecessor, successor *pgx.Conn) er
 	if err != nil {
 		return err
 	}
+	return advanceSequences(ctx, successor, issued)
+}
+
+// advanceSequences moves sequences past the issued numbers, which are given by name.
+func advanceSequences(ctx context.Context, successor *pgx.Conn, issued map[string]int64) error {
 	sequences, err := listSequences(ctx, successor)
 	if err != nil {
 		return err

@@ -129,7 +129,7 @@ func (s *Service) leaseBackup(ctx context.Context, database string, id backup.ID
 func (s *Service) restoreTarget(database string, origin Origin) restore.Target {
 	config := s.databases[database]
 	return restore.Target{
-		URL: config.RestoreURL, Sessions: config.RestoreSessions, HistoryTable: config.History.Table.Name,
+		URL: config.RestoreURL, Sessions: config.RestoreSessions,
 		Request: origin.Request, RequestedAt: origin.RequestedAt, By: origin.By, ReadLiveSpace: config.ReadLiveSpace,
 	}
 }

@@ -43,9 +43,6 @@ const RelationsSQL = `SELECT own.oid FROM pg_catalog.pg_class own JOIN pg_catalo
 // historyTables are the default names of the tables in which migration tools and older versions of dbbot record migrations.
 const historyTables = "__drizzle_migrations,_prisma_migrations,schema_migrations,dbbot_migrations"
 
-// DataTablesSQL selects the tables with the application's data, including partitions. It omits migration histories.
-const DataTablesSQL = RelationsSQL + ` AND own.relkind IN ('r', 'p') AND own.relname <> ALL ('{` + historyTables + `}')`
-
 var (
 	providerRole   = lazyregexp.New(providerRolePattern)
 	reservedSchema = lazyregexp.New(reservedSchemaPattern)

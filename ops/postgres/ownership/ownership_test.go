@@ -28,7 +28,6 @@ func TestQueriesSelectObjectsByTheirOwners(t *testing.T) {
 	for _, tt := range []struct{ query, kind, want string }{
 		{SchemasSQL, "regnamespace", "public queues realtime storage"},
 		{RelationsSQL, "regclass", "public._prisma_migrations public.from_dashboard public.orders public.totals storage.shelves"},
-		{DataTablesSQL, "regclass", "public.from_dashboard public.orders storage.shelves"},
 	} {
 		var got string
 		names := `SELECT string_agg(name, ' ' ORDER BY name COLLATE "C") FROM (SELECT oid::` + tt.kind + "::text FROM (" + tt.query + ") o) n (name)"

@@ -8,7 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 )
 
-func TestRestoreCardsAtSupabaseSayThatOnlyRowsAreReplaced(t *testing.T) {
+func TestRestoreCardsAtSupabaseSayWhatIsReplaced(t *testing.T) {
 	restores, _, tools := restoreTools(NightlyBackups())
 	restores.preview.ReplacedDatabase = &restore.LiveDatabase{RetainedName: "postgres_before_20261123", IsRowsOnly: true}
 	restores.preview.MissingRoles, restores.preview.Notes = nil, nil
@@ -16,8 +16,8 @@ func TestRestoreCardsAtSupabaseSayThatOnlyRowsAreReplaced(t *testing.T) {
 	restores.replaced[0].IsRowsOnly = true
 
 	for line, wantTexts := range map[string][]string{
-		"restore latest over orders": {"Replace the rows of orders", "12 users more", "blocks reads and writes", "postgres_before_20261123"},
-		"restore undo orders":        {"blocks reads and writes", "keeps the current rows"},
+		"restore latest over orders": {"schema, rows, privileges and policies", "12 users more", "blocks reads and writes", "postgres_before_20261123"},
+		"restore undo orders":        {"blocks reads and writes", "keeps the current data"},
 	} {
 		planned, err := ParseChange(t, tools, line).Plan(t.Context())
 		if err != nil {

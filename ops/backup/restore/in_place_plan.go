@@ -1,0 +1,142 @@
+package restore
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/postgres/ownership"
+)
+
+var (
+	// serviceSchemas belong to Supabase's services. Applications add triggers and policies to their tables.
+	serviceSchemas = []string{"auth", "storage", "realtime"}
+	// historySchemas have migration histories, which must fit the schema.
+	historySchemas = []string{"supabase_migrations", "dbbot_migrations"}
+	// sharedKinds are created if they are missing, but never dropped, because the provider may use them too.
+	sharedKinds = []string{"EXTENSION", "PUBLICATION", "PUBLICATION TABLES IN SCHEMA", "FOREIGN DATA WRAPPER", "SERVER", "USER MAPPING"}
+)
+
+// queueSchema has the tables of Supabase Queues. A restore leaves them, because their old messages would be processed again.
+const queueSchema = "pgmq"
+
+// archiveIndex knows which entries of an archive are the application's.
+type archiveIndex struct {
+	byID          map[int]*dumpfile.Entry
+	schemas       map[string]bool // those of the application
+	isApplication map[int]bool
+	application   []*dumpfile.Entry // in the archive's order
+}
+
+func indexArchive(entries []*dumpfile.Entry) archiveIndex {
+	index := archiveIndex{byID: map[int]*dumpfile.Entry{}, schemas: map[string]bool{"public": true}, isApplication: map[int]bool{}}
+	providerFunctions := map[int]bool{} // older projects gave them to the role postgres
+	for _, e := range entries {
+		index.byID[e.ID] = e
+		switch {
+		case e.Kind == "SCHEMA" && e.Name != queueSchema:
+			index.schemas[e.Name] = ownership.IsApplicationObject(e.Name, e.Owner, "") || slices.Contains(historySchemas, e.Name)
+		case e.Kind == "EVENT TRIGGER" && ownership.IsProviderRole(e.Owner):
+			for _, function := range index.findDependencies(e) {
+				providerFunctions[function.ID] = function.Schema == "extensions"
+			}
+		}
+	}
+
+	for _, e := range entries {
+		if !providerFunctions[e.ID] && index.belongsToApplication(e) {
+			index.isApplication[e.ID] = true
+			index.application = append(index.application, e)
+		}
+	}
+	return index
+}
+
+// findDependencies omits objects without an entry, such as those of extensions.
+func (a archiveIndex) findDependencies(e *dumpfile.Entry) []*dumpfile.Entry {
+	entries := ops.Map(e.Dependencies, func(id int) *dumpfile.Entry { return a.byID[id] })
+	return ops.Filter(entries, func(dependency *dumpfile.Entry) bool { return dependency != nil })
+}
+
+// belongsToApplication needs the answers for the entries before e.
+func (a archiveIndex) belongsToApplication(e *dumpfile.Entry) bool {
+	isOwnObject := func(d *dumpfile.Entry) bool {
+		return a.isApplication[d.ID] && !slices.Contains(sharedKinds, d.Kind) && !slices.Contains(serviceSchemas, d.Schema)
+	}
+	isServiceFunction := func(d *dumpfile.Entry) bool {
+		return d.Kind == "FUNCTION" && slices.Contains(serviceSchemas, d.Schema) && ownership.IsProviderRole(d.Owner)
+	}
+	isOnServiceTable := slices.Contains(serviceSchemas, e.Schema)
+
+	switch e.Kind {
+	case "SCHEMA":
+		return a.schemas[e.Name]
+	case "EXTENSION", "CAST":
+		return true
+	case "ACL", "COMMENT", "SECURITY LABEL", "EVENT TRIGGER", "SEQUENCE SET", dumpfile.KindTableData:
+		return e.Name == "SCHEMA public" || slices.ContainsFunc(a.findDependencies(e), isOwnObject)
+	case "DEFAULT ACL":
+		return !ownership.IsProviderRole(e.Owner) && (e.Schema == "" || a.schemas[e.Schema])
+	case "POLICY":
+		return isOnServiceTable || a.schemas[e.Schema]
+	case "TRIGGER":
+		return isOnServiceTable && !slices.ContainsFunc(a.findDependencies(e), isServiceFunction) || a.schemas[e.Schema]
+	}
+	isInOwnSchema := a.schemas[e.Schema] || e.Schema == "" && slices.Contains(sharedKinds, e.Kind)
+	return e.Schema == "public" || isInOwnSchema && !ownership.IsProviderRole(e.Owner)
+}
+
+// inPlacePlan is the way from the application in one archive to that in another. Entries have the order of their archive.
+type inPlacePlan struct {
+	current, wanted archiveIndex
+	dropped         []*dumpfile.Entry // of the current archive
+	isDropped       map[int]bool
+	created         []*dumpfile.Entry // of the wanted archive
+	extendedTables  [][2]string       // schema and name of the provider's tables whose triggers, policies or references change
+}
+
+// planInPlace keeps an unchanged object if that is safe and useful. Clients remember the OID of an enum, and a change of a policy or
+// trigger would lock one of the provider's tables.
+func planInPlace(current, wanted []*dumpfile.Entry) inPlacePlan {
+	p := inPlacePlan{current: indexArchive(current), wanted: indexArchive(wanted), isDropped: map[int]bool{}}
+	keyOf := func(e *dumpfile.Entry) [3]string { return [3]string{e.Kind, e.Schema, e.Name} }
+	wantedByKey := map[[3]string]*dumpfile.Entry{}
+	for _, e := range p.wanted.application {
+		wantedByKey[keyOf(e)] = e
+	}
+
+	isKept := map[[3]string]bool{}
+	for _, e := range current {
+		other := wantedByKey[keyOf(e)]
+		isUnchanged := other != nil && other.CreateSQL == e.CreateSQL && other.Owner == e.Owner
+		mayStay := e.Kind == "POLICY" || e.Kind == "TRIGGER" || e.Kind == "TYPE" && strings.Contains(e.CreateSQL, " AS ENUM (")
+		switch {
+		case slices.Contains(sharedKinds, e.Kind), mayStay && isUnchanged && !p.isDroppedByCascade(e):
+			isKept[keyOf(e)] = true
+		case p.current.isApplication[e.ID] && e.Kind != "SCHEMA":
+			p.dropped = append(p.dropped, e)
+			p.isDropped[e.ID] = true
+		}
+	}
+	p.created = ops.Filter(p.wanted.application, func(e *dumpfile.Entry) bool { return !isKept[keyOf(e)] })
+
+	p.extendedTables = slices.Concat(p.current.findExtendedTables(p.dropped), p.wanted.findExtendedTables(p.created))
+	return p
+}
+
+func (i inPlacePlan) isDroppedByCascade(e *dumpfile.Entry) bool {
+	return slices.ContainsFunc(e.Dependencies, func(id int) bool { return i.isDropped[id] })
+}
+
+func (a archiveIndex) findExtendedTables(entries []*dumpfile.Entry) (tables [][2]string) {
+	for _, e := range entries {
+		for _, d := range a.findDependencies(e) {
+			isAttached := e.Kind == "FK CONSTRAINT" || (e.Kind == "TRIGGER" || e.Kind == "POLICY") && e.Schema == d.Schema
+			if isAttached && d.Kind == "TABLE" && !a.isApplication[d.ID] {
+				tables = append(tables, [2]string{d.Schema, d.Name})
+			}
+		}
+	}
+	return tables
+}

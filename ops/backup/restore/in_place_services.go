@@ -1,0 +1,197 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// mainServiceTables say by schema whether a service of Supabase is in use. A restore fills only a service that is not.
+var mainServiceTables = map[string]string{"auth": "auth.users", "storage": "storage.objects"}
+
+// serviceHistories record the version of a service's own schema, which a restore does not change.
+var serviceHistories = []string{"auth.schema_migrations", "storage.migrations"}
+
+// serviceTablesSQL is the condition for the tables of these services whose rows the role may change.
+const serviceTablesSQL = `nspname IN ('auth', 'storage') AND relkind = 'r' AND relname NOT IN ('schema_migrations', 'migrations')
+	AND has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'DELETE') AND NOT row_security_active(c.oid)`
+
+// findDataWithRows returns the data entries outside the application that have rows, in the archive's order.
+func (a *archive) findDataWithRows(ctx context.Context) (entries []*dumpfile.Entry, _ error) {
+	index := indexArchive(a.Entries)
+	for _, e := range a.Entries {
+		if e.Kind != dumpfile.KindTableData || index.isApplication[e.ID] || slices.Contains(serviceHistories, copiedTableName(e.CopySQL)) {
+			continue
+		}
+		hasRows, err := a.hasRows(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		if hasRows {
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
+
+// findTablesInUse returns which of some tables exist and have rows that the role can read, by quoted name.
+func (r *inPlaceRun) findTablesInUse(ctx context.Context, names []string) (map[string]bool, error) {
+	const inUseSQL = `SELECT c.oid::regclass::text, CASE WHEN has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid)
+			THEN query_to_xml(format('SELECT 1 FROM %s LIMIT 1', c.oid::regclass), false, true, '')::text <> '' ELSE false END
+		FROM pg_class c WHERE c.oid::regclass::text = ANY ($1)`
+	rows, _ := r.live.Query(ctx, inUseSQL, names) // CollectMap has the error
+	return connect.CollectMap[string, bool](rows)
+}
+
+// stageServiceRows copies the backup's rows of unused services into temporary tables, before anything is locked. It returns the
+// statements that insert them. It reports the rows outside the application that will still be missing.
+func (r *inPlaceRun) stageServiceRows(ctx context.Context, a *archive) (fillSQL []string, _ error) {
+	entries, err := a.findDataWithRows(ctx)
+	if err != nil {
+		return nil, err
+	}
+	nameOf := func(e *dumpfile.Entry) string { return copiedTableName(e.CopySQL) }
+	isInUse, err := r.findTablesInUse(ctx, append(ops.Map(entries, nameOf), mainServiceTables["auth"], mainServiceTables["storage"]))
+	if err != nil {
+		return nil, err
+	}
+
+	isFilled := map[string]bool{} // by schema
+	for _, e := range entries {
+		mainTable, isService := mainServiceTables[e.Schema]
+		isFilled[e.Schema] = isFilled[e.Schema] || isService && !isInUse[mainTable] && !isInUse[nameOf(e)]
+	}
+	r.changedServiceTables = ops.Filter(r.serviceTables, func(t savedTable) bool { return isFilled[t.Schema] })
+
+	var staging stagedTables
+	for _, t := range r.serviceTables {
+		e, hasRows := ops.Find(entries, func(e *dumpfile.Entry) bool { return nameOf(e) == t.QuotedName })
+		if hasRows && isFilled[t.Schema] {
+			fillSQL = append(fillSQL, staging.add(e, t))
+			isInUse[t.QuotedName] = true
+		} else if hasRows && t.QuotedName == mainServiceTables["auth"] {
+			staging.add(e, t)
+		}
+	}
+	for _, e := range a.Entries {
+		if e.Kind == "SEQUENCE SET" && isFilled[e.Schema] {
+			fillSQL = append(fillSQL, buildServiceSequenceSQL(e))
+		}
+	}
+
+	if err := connect.ExecScript(ctx, r.live, staging.createSQL...); err != nil {
+		return nil, err
+	}
+	if _, err := a.copyData(ctx, r.live, staging.entries); err != nil {
+		return nil, err
+	}
+
+	r.reportMissingRows(ops.Filter(entries, func(e *dumpfile.Entry) bool { return !isInUse[nameOf(e)] }), isFilled)
+	if slices.ContainsFunc(staging.entries, func(e *dumpfile.Entry) bool { return e.Schema == "auth" }) && !isFilled["auth"] {
+		err = r.reportMissingUsers(ctx)
+	}
+	return fillSQL, err
+}
+
+// buildServiceSequenceSQL sets a sequence if this version of the service has it, and if the role may.
+func buildServiceSequenceSQL(e *dumpfile.Entry) string {
+	condition := " WHERE has_sequence_privilege(to_regclass(" + ops.QuoteLiteral(quoteEntryName(e)) + "), 'UPDATE')"
+	return "DO " + ops.QuoteLiteral("BEGIN IF EXISTS (SELECT"+condition+") THEN EXECUTE "+ops.QuoteLiteral(e.CreateSQL)+"; END IF; END")
+}
+
+// stagedTables are temporary tables with the columns of the backup. A newer version of a service may have other columns.
+type stagedTables struct {
+	createSQL []string
+	entries   []*dumpfile.Entry
+}
+
+// add returns the statement that inserts the staged rows into the live table.
+func (s *stagedTables) add(e *dumpfile.Entry, live savedTable) (insertSQL string) {
+	var definitions, common []string
+	_, columns, _ := strings.Cut(e.CopySQL, " (")
+	columns, _, _ = strings.Cut(columns, ") FROM stdin")
+	for column := range strings.SplitSeq(columns, ", ") {
+		if columnType, exists := live.ColumnTypes[column]; exists {
+			definitions, common = append(definitions, column+" "+columnType), append(common, column)
+		} else {
+			definitions = append(definitions, column+" text")
+		}
+	}
+
+	name := "pg_temp." + connect.QuoteIdent(e.Schema+"_"+e.Name)
+	staged := *e
+	staged.CopySQL = "COPY " + name + " FROM stdin;"
+	s.entries = append(s.entries, &staged)
+	s.createSQL = append(s.createSQL, "DROP TABLE IF EXISTS "+name, "CREATE TABLE "+name+" ("+joinSQL(definitions)+")")
+
+	const fillSQL = "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %[2]s FROM %s ON CONFLICT DO NOTHING"
+	return fmt.Sprintf(fillSQL, live.QuotedName, joinSQL(common), name)
+}
+
+// reportMissingRows names tables that have rows only in the backup. Those of a service in use change all the time.
+func (r *inPlaceRun) reportMissingRows(entries []*dumpfile.Entry, isFilled map[string]bool) {
+	var names []string
+	for _, e := range entries {
+		switch {
+		case e.Schema == "vault":
+			r.addRemainingWork("The secrets in Vault are not restored. Enter them again in Supabase's dashboard")
+		case e.Schema == "cron", e.Schema == "dbbot", slices.Contains(serviceSchemas, e.Schema) && !isFilled[e.Schema]:
+		default:
+			names = append(names, e.Schema+"."+e.Name)
+		}
+	}
+	if len(names) > 0 {
+		r.report.Notes = append(r.report.Notes, "Outside the application, the rows of "+ops.JoinNames(names, len(names))+" are not restored.")
+	}
+}
+
+func (r *inPlaceRun) reportMissingUsers(ctx context.Context) error {
+	var missing int
+	const missingSQL = "SELECT count(*) FROM pg_temp.auth_users b WHERE NOT EXISTS (SELECT FROM auth.users u WHERE u.id = b.id)"
+	err := r.live.QueryRow(ctx, missingSQL).Scan(&missing)
+	if missing > 0 {
+		r.addRemainingWork("auth.users lacks " + ops.FormatCount(missing, "user") + " of the backup, because dbbot fills it only if it is empty. " +
+			"To bring them back from a copy, type /db restore in Slack")
+	}
+	return err
+}
+
+func (r *inPlaceRun) addRemainingWork(sentence string) {
+	r.report.IncompleteObjects = append(r.report.IncompleteObjects, backup.IncompleteObject{Object: sentence})
+}
+
+// listRemainingWork reports what else the team must bring back. dbbot starts no cron job, because a job may call the old project.
+func (r *inPlaceRun) listRemainingWork(ctx context.Context, a *archive) error {
+	b := a.source.Backup
+	if b.Server.SystemID != r.SystemID {
+		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage, Edge Functions, or the settings of Auth and the API. "+
+			"Bring them into this project, and give the application its new address and keys.")
+	} else if slices.ContainsFunc(r.changedServiceTables, func(t savedTable) bool { return t.Schema == "storage" }) {
+		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage. Upload those that were deleted.")
+	}
+	if b.Contents.LargeObjects > 0 {
+		r.addRemainingWork("Large objects are not restored")
+	}
+
+	jobs, err := a.listCronJobs(ctx)
+	if len(jobs) == 0 {
+		return err
+	}
+	rows, _ := r.live.Query(ctx, "SELECT jobid::text, coalesce(jobname::text, '') FROM cron.job")
+	var id, name string
+	_, _ = pgx.ForEachRow(rows, []any{&id, &name}, func() error { // without pg_cron, all jobs are missing
+		existing := omittedCronJob(map[string]string{"jobid": id, "jobname": name})
+		jobs = slices.DeleteFunc(jobs, func(job backup.IncompleteObject) bool { return job.Object == existing.Object })
+		return nil
+	})
+	r.report.IncompleteObjects = append(r.report.IncompleteObjects, jobs...)
+	return err
+}

@@ -1,0 +1,244 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/ownership"
+)
+
+// supabaseSearchPath is where the functions of an application find names without a schema.
+const supabaseSearchPath = "public, extensions"
+
+// maxBatchSteps limits what is sent again after a step has failed.
+const maxBatchSteps = 1000
+
+// step is SQL in the transaction of a restore in place. If it fails and has no entry, the restore fails.
+type step struct {
+	sql         string
+	entry       *dumpfile.Entry
+	failedState string // of the entry's object if the step fails; empty: the failure does not matter
+}
+
+func newOptionalStep(sql string) step { return step{sql: sql, entry: &dumpfile.Entry{}} }
+
+const stateNotDropped = "not dropped"
+
+// resetDefaultPrivilegesSQL keeps new objects from getting privileges that they did not have. An archive has only the differences
+// from PostgreSQL's own defaults. The parameter is an array of schemas.
+const resetDefaultPrivilegesSQL = `DECLARE statement text; BEGIN
+	FOR statement IN SELECT format('ALTER DEFAULT PRIVILEGES FOR ROLE %%s %%s %%s ON %%s %%s %%s', defaclrole::regrole,
+			'IN SCHEMA ' || quote_ident(nspname), action,
+			CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES'
+				WHEN 'n' THEN 'SCHEMAS' ELSE 'LARGE OBJECTS' END,
+			preposition, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END)
+		FROM pg_default_acl LEFT JOIN pg_namespace n ON n.oid = defaclnamespace,
+			LATERAL (SELECT 1, 'REVOKE ALL', 'FROM', grantee FROM aclexplode(defaclacl)
+				UNION SELECT 2, 'GRANT ALL', 'TO', grantee FROM aclexplode(acldefault(replace(defaclobjtype::text, 'S', 's')::"char", defaclrole))
+					WHERE nspname IS NULL) changes (place, action, preposition, grantee)
+		WHERE pg_has_role(defaclrole, 'USAGE') AND defaclrole NOT IN (` + ownership.ProviderRolesSQL + `)
+			AND (nspname IS NULL OR nspname = ANY (%s)) ORDER BY place
+	LOOP EXECUTE statement; END LOOP; END`
+
+// resetSchemaPrivilegesSQL leaves an array of schemas with the privileges of new ones.
+const resetSchemaPrivilegesSQL = `DECLARE statement text; BEGIN
+	FOR statement IN SELECT format('REVOKE ALL ON SCHEMA %%I FROM %%s CASCADE; GRANT ALL ON SCHEMA %%1$I TO %%3$s', nspname,
+			CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, nspowner::regrole)
+		FROM pg_namespace, aclexplode(nspacl) WHERE nspname = ANY (%s) AND pg_has_role(nspowner, 'USAGE')
+	LOOP EXECUTE statement; END LOOP; END`
+
+func buildSchemaLoopSQL(body string, schemas []string) string {
+	return "DO " + ops.QuoteLiteral(fmt.Sprintf(body, "ARRAY["+joinSQL(ops.Map(schemas, ops.QuoteLiteral))+"]"))
+}
+
+func (a archiveIndex) listSchemas() []string {
+	return ops.Filter(slices.Sorted(maps.Keys(a.schemas)), func(name string) bool { return a.schemas[name] })
+}
+
+// partKinds are dropped with their table or function. Only its owner could drop them directly.
+var partKinds = []string{"INDEX", "TRIGGER", "POLICY", "RULE", "STATISTICS", "EVENT TRIGGER"}
+
+// buildDropSteps drops objects one by one. Dropping their schemas would take extensions and the provider's objects with them.
+func (r *inPlaceRun) buildDropSteps() (steps []step) {
+	for _, e := range slices.Backward(r.plan.dropped) {
+		name, hasOwnStatement := strings.CutPrefix(strings.TrimSpace(e.DropSQL), "DROP "+e.Kind+" ")
+		if !hasOwnStatement || slices.Contains(partKinds, e.Kind) && r.plan.isDroppedByCascade(e) {
+			continue
+		}
+		name = strings.TrimSuffix(strings.TrimSuffix(name, ";"), " CASCADE")
+		steps = append(steps, step{sql: "DROP " + e.Kind + " IF EXISTS " + name + " CASCADE;", entry: e, failedState: stateNotDropped})
+	}
+
+	currentSchemas := r.plan.current.listSchemas()
+	steps = append(steps, step{sql: buildSchemaLoopSQL(resetDefaultPrivilegesSQL, currentSchemas)})
+	for _, name := range currentSchemas {
+		if !r.plan.wanted.schemas[name] { // it stays if it still has objects of others
+			steps = append(steps, newOptionalStep("DROP SCHEMA "+connect.QuoteIdent(name)))
+		}
+	}
+	return steps
+}
+
+// buildSchemaSteps creates the schemas as an archive expects them. It says nothing about public if that has its defaults.
+func (r *inPlaceRun) buildSchemaSteps() (steps []step) {
+	schemas := r.plan.wanted.listSchemas()
+	for _, name := range schemas {
+		steps = append(steps, step{sql: "CREATE SCHEMA IF NOT EXISTS " + connect.QuoteIdent(name)})
+	}
+
+	publicSQL := "GRANT USAGE ON SCHEMA public TO PUBLIC; ALTER SCHEMA public OWNER TO pg_database_owner"
+	if r.Major < 15 {
+		publicSQL = "GRANT ALL ON SCHEMA public TO PUBLIC"
+	}
+	return append(steps, step{sql: buildSchemaLoopSQL(resetSchemaPrivilegesSQL, schemas)}, newOptionalStep(publicSQL))
+}
+
+// buildCreateSteps lets the provider's event triggers run, because they complete extensions and tell the API about the new schema.
+func (r *inPlaceRun) buildCreateSteps() (beforeRows, afterRows []step) {
+	var phases [phaseCount][]step
+	isAfterRows := false
+	for _, e := range r.plan.created {
+		isAfterRows = isAfterRows || e.IsAfterSchema
+		phase := phaseOf(e, isAfterRows)
+		phases[phase] = append(phases[phase], r.buildEntrySteps(e)...)
+	}
+
+	start := []step{{sql: r.wanted.SessionSQL}, {sql: r.buildSkipTriggersSQL(false)}}
+	startRows := []step{{sql: setSearchPathSQL(supabaseSearchPath) + r.buildSkipTriggersSQL(true)}}
+	beforeRows = slices.Concat(start, r.buildSchemaSteps(), phases[phaseBeforeRows], startRows)
+	end := []step{{sql: "NOTIFY pgrst, 'reload schema'; SET LOCAL search_path = ''"}}
+	return beforeRows, slices.Concat(start, slices.Concat(phases[phaseIndexes:]...), r.buildSettingSteps(), end)
+}
+
+// buildSettingSteps changes the settings of the database and of its roles. The final comparison reports those that fail.
+func (r *inPlaceRun) buildSettingSteps() (steps []step) {
+	addScope := func(role string, current, wanted []string) {
+		scope := settingScope{database: r.target.Name, role: role}
+		have, want := indexSettings(current), indexSettings(wanted)
+		for _, key := range listKeysOfBoth(have, want) {
+			sql, _ := buildSetSQL(scope.subjectSQL(), want[key])
+			if want[key] == "" {
+				sql = "ALTER " + scope.subjectSQL() + " RESET " + connect.QuoteIdent(key)
+			}
+			if have[key] != want[key] && !scope.isProviders(key) {
+				steps = append(steps, newOptionalStep(sql))
+			}
+		}
+	}
+
+	current := r.current.source.Backup.DatabaseProperties
+	addScope("", current.Settings, r.wantedProperties.Settings)
+	for _, role := range listKeysOfBoth(current.RoleSettings, r.wantedProperties.RoleSettings) {
+		addScope(role, current.RoleSettings[role], r.wantedProperties.RoleSettings[role])
+	}
+	return steps
+}
+
+func (r *inPlaceRun) buildEntrySteps(e *dumpfile.Entry) (steps []step) {
+	if e.Kind != "SCHEMA" && e.CreateSQL != "" {
+		sql := strings.TrimSpace(e.CreateSQL)
+		if e.AccessMethod != "" {
+			sql = "SET LOCAL default_table_access_method = " + connect.QuoteIdent(e.AccessMethod) + "; " + sql
+		}
+		steps = append(steps, step{sql: sql, entry: e, failedState: stateLeftOut})
+	}
+
+	needsOwner := (e.Owner != r.Role || e.Kind == "SCHEMA") && !ownership.IsProviderRole(e.Owner)
+	if sql := e.ChangeOwnerSQL(connect.QuoteIdent(e.Owner)); sql != "" && needsOwner {
+		steps = append(steps, step{sql: sql, entry: e, failedState: "owned by " + ops.PrintableName(r.Role)})
+	}
+	return steps
+}
+
+// runSteps sends many steps in one round trip. After a failure, PostgreSQL skips the rest, so no further step waits for a lock.
+func (r *inPlaceRun) runSteps(ctx context.Context, steps []step) error {
+	if err := connect.ExecScript(ctx, r.live, "SAVEPOINT step"); err != nil {
+		return err
+	}
+
+	for len(steps) > 0 {
+		batch := steps[:min(len(steps), maxBatchSteps)]
+		failures, err := execBatch(ctx, r.live, ops.Map(batch, func(s step) string { return s.sql + keepStepSQL }))
+		if err != nil {
+			return err
+		}
+
+		doneCount := len(batch)
+		if i := slices.IndexFunc(failures, func(failure error) bool { return failure != nil }); i >= 0 {
+			doneCount = i + 1
+			if err := r.retryOrReportStep(ctx, batch[i], failures[i]); err != nil {
+				return err
+			}
+		}
+		steps = steps[doneCount:]
+	}
+	return nil
+}
+
+// keepStepSQL follows each step, so that a rollback to the savepoint undoes only the step that failed.
+const keepStepSQL = "\n; RELEASE step; SAVEPOINT step"
+
+// retryOrReportStep returns an error if the application would lack a table or a protection of its data.
+func (r *inPlaceRun) retryOrReportStep(ctx context.Context, s step, failure error) error {
+	if isLockFailure(failure) {
+		return explainLockFailure(failure)
+	}
+	if s.entry == nil || isServerFailure(failure) {
+		return failure
+	}
+
+	script := entryScript{Entry: s.entry}
+	object := newIncompleteObject(script.displayName(), s.failedState, s.sql, failure)
+	fallbackSQL := s.buildFallbackSQL(failure)
+	isRepaired := fallbackSQL != "" && connect.ExecScript(ctx, r.live, "ROLLBACK TO step", fallbackSQL+keepStepSQL) == nil
+	switch {
+	case isRepaired && object.SQLState == pgerrcode.ForeignKeyViolation:
+		object.State, object.RepairSQL = stateNotValidated, validateConstraintSQL(s.sql)
+		r.report.IncompleteObjects = append(r.report.IncompleteObjects, object)
+	case isRepaired, s.failedState == "", script.isConsequenceOfMissingObject(failure):
+	case s.isEssential():
+		return &ops.Error{
+			Message: "dbbot did not replace the live data, because of this difference. " + capitalize(object.String()),
+			Hint:    "Nothing was changed. Correct the cause, and try again.", Cause: failure,
+		}
+	case s.entry.Kind == "EXTENSION": // whatever needs it fails too
+		r.report.Notes = append(r.report.Notes, capitalize(object.String()))
+	default:
+		r.report.IncompleteObjects = append(r.report.IncompleteObjects, object)
+	}
+	return connect.ExecScript(ctx, r.live, "ROLLBACK TO step")
+}
+
+// buildFallbackSQL returns another way to do a step that has failed, or nothing.
+func (s step) buildFallbackSQL(failure error) string {
+	switch code := connect.SQLState(failure); {
+	case slices.Contains(undefinedNameCodes, code):
+		return setSearchPathSQL(supabaseSearchPath) + s.sql + "; SET LOCAL search_path = ''"
+	case code == pgerrcode.ForeignKeyViolation:
+		return strings.TrimSuffix(s.sql, ";") + " NOT VALID"
+	case code == pgerrcode.InsufficientPrivilege && s.sql == s.entry.ChangeOwnerSQL(connect.QuoteIdent(s.entry.Owner)):
+		privilege := " CREATE ON SCHEMA " + connect.QuoteIdent(cmp.Or(s.entry.Schema, s.entry.Name)) // a new owner needs it
+		owner := connect.QuoteIdent(s.entry.Owner)
+		return "GRANT" + privilege + " TO " + owner + "; " + s.sql + " REVOKE" + privilege + " FROM " + owner
+	}
+	return ""
+}
+
+// isEssential reports whether the restore must fail with the step. Without a permissive policy, users of a service can do less
+// than before, but not more.
+func (s step) isEssential() bool {
+	if slices.Contains(serviceSchemas, s.entry.Schema) {
+		return s.failedState == stateLeftOut && strings.Contains(s.sql, " AS RESTRICTIVE ")
+	}
+	protectsOrHasData := s.entry.Kind == "TABLE" || slices.Contains(protectingKinds, s.entry.Kind)
+	return s.failedState == stateNotDropped || s.failedState == stateLeftOut && protectsOrHasData
+}
