@@ -96,7 +96,11 @@ func errorView(err error, reference string) answer.View {
 
 	view := answer.View{Lead: answer.JoinTexts(" ", visible.MessageText(), visible.HintText())}
 	for _, next := range e.Suggestions {
-		view.Buttons = append(view.Buttons, answer.Button{Name: next.Name, Call: next.Call})
+		button := answer.Button{Name: next.Name, Call: next.Call}
+		if next.Warning != "" {
+			button.Style, button.Confirm = answer.Danger, command.NewRequestConfirm(next.Name+"?", next.Warning)
+		}
+		view.Buttons = append(view.Buttons, button)
 	}
 	return view
 }

@@ -45,8 +45,9 @@ var (
 
 // Suggestion is a command that helps instead, with a short name for its button.
 type Suggestion struct {
-	Name string
-	Call CommandCall
+	Name    string
+	Call    CommandCall
+	Warning string // if set, people must confirm it after the press
 }
 
 // Error returns only the message, so that %v cannot reveal the cause.

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
@@ -36,7 +37,8 @@ type copyReference struct {
 type TemporaryCopy struct {
 	copyReference
 	deleteAt     time.Time
-	ProviderHost string // empty if the copy is on the same server as the live database
+	ProviderHost string    // empty if the copy is on the same server as the live database
+	BackupID     backup.ID // empty if the copy is at the provider
 }
 
 // ListTemporaryCopies lists the copies that rewind look has made, on the database's own server and at its provider.
@@ -48,7 +50,7 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 			return nil, err
 		}
 		copies = ops.Map(databases, func(l restore.RetainedDatabase) TemporaryCopy {
-			return TemporaryCopy{copyReference: copyReference{Alias: alias, CopyName: l.Name}, deleteAt: l.DropAt}
+			return TemporaryCopy{copyReference: copyReference{Alias: alias, CopyName: l.Name}, deleteAt: l.DropAt, BackupID: l.BackupID}
 		})
 	}
 	if database.Provider != nil {
@@ -58,7 +60,7 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 		}
 		copies = append(copies, ops.Map(ops.Filter(past.Copies, restorepoint.Copy.IsTemporary), func(c restorepoint.Copy) TemporaryCopy {
 			reference := copyReference{Alias: alias, CopyName: c.Name, Service: past.Service}
-			return TemporaryCopy{reference, c.CreatedAt.Add(restorepoint.TemporaryCopyTTL), c.Host}
+			return TemporaryCopy{copyReference: reference, deleteAt: c.CreatedAt.Add(restorepoint.TemporaryCopyTTL), ProviderHost: c.Host}
 		})...)
 	}
 	return copies, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -49,7 +50,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 			return answer.View{}, err
 		}
 		defer source.Close(context.WithoutCancel(ctx))
-		step.RunInstead = undoTable.RestoreFromCopy(source, plan.selection(), maxRows, &result)
+		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
 	case plan.Series != 0:
@@ -104,11 +105,26 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 	return command.ChangeUnclear, answer.View{Title: "It is not known whether this ran", Lead: answer.PlainText(run.String())}, nil
 }
 
+// copySource is a connection to a copy, and the backup from which dbbot has made it.
+type copySource struct {
+	tablerows.CopyConnection
+	backup backup.Backup // zero for a copy at the provider, or if the backup was deleted since
+}
+
 // connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
-func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (connection tablerows.CopyConnection, err error) {
+func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (source copySource, err error) {
 	found, err := t.Backups.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {
-		return connection, err
+		return source, err
 	}
-	return t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
+	if found.BackupID != "" {
+		source.backup, err = t.Backups.BackupReader.Get(ctx, database, found.BackupID)
+		if errors.Is(err, ops.ErrUnavailable) {
+			return source, err
+		}
+	}
+
+	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
+	source.LastFileNode = source.backup.LastFileNode
+	return source, err
 }

@@ -44,6 +44,8 @@ type rowChangePlan struct {
 	Table     string   `json:"table,omitempty"`   // empty for all tables
 	Columns   []string `json:"columns,omitempty"` // empty for whole rows
 	Condition string   `json:"where,omitempty"`
+
+	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 }
 
 func (r rowChangePlan) selection() tablerows.Selection {
@@ -58,10 +60,12 @@ func (r rowChangePlan) sideTables() []string {
 // maxApprovedRows is how many rows may change after an approval. It allows a tenth more, because others change rows in the meantime.
 func maxApprovedRows(rows int64) int64 { return rows + rows/10 }
 
-// rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows, or that has fewer related tables.
+// rowApprovalCovers accepts a newer plan that differs only slightly in the number of rows, or that has fewer related tables. An upper
+// limit does not say how many rows change, but the run never exceeds the approved number.
 func rowApprovalCovers(approvedPlan, newPlan rowChangePlan) bool {
-	fits := newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount) && len(findNewSideTables(approvedPlan, newPlan)) == 0
-	newPlan.RowCount, newPlan.RelatedTables = approvedPlan.RowCount, approvedPlan.RelatedTables
+	mayFit := newPlan.IsUpperLimit || newPlan.RowCount <= maxApprovedRows(approvedPlan.RowCount)
+	fits := mayFit && len(findNewSideTables(approvedPlan, newPlan)) == 0
+	newPlan.RowCount, newPlan.RelatedTables, newPlan.IsUpperLimit = approvedPlan.RowCount, approvedPlan.RelatedTables, approvedPlan.IsUpperLimit
 	return fits && reflect.DeepEqual(newPlan, approvedPlan)
 }
 
@@ -74,7 +78,7 @@ func describeRowDifference(was, is rowChangePlan) string {
 	switch {
 	case len(newTables) > 0:
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
-	case is.RowCount > maxApprovedRows(was.RowCount):
+	case !is.IsUpperLimit && is.RowCount > maxApprovedRows(was.RowCount):
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
 	case !reflect.DeepEqual(was.Recovery, is.Recovery):
 		return "The plan now has another backup or restore point than at the approval."

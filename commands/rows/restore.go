@@ -3,6 +3,7 @@ package rows
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,11 +53,18 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 
 	var preview tablerows.CopyPreview
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
+	if errors.Is(err, tablerows.ErrReissuedKeys) && source.backup.ID != "" {
+		err = command.WithSuggestions(err, []ops.Suggestion{{
+			Name: backups.RestoreDataButtonName, Call: command.RestoreOverInfo.Call(string(source.backup.ID), plan.Alias),
+			Warning: backups.DataLossWarning(source.backup.Started),
+		}})
+	}
 	if err != nil {
 		return planned, err
 	}
 
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
+	plan.IsUpperLimit = preview.Estimate != nil
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
 	for _, d := range preview.Differences {
 		if d.IsRelated && d.MissingRows > 0 {
@@ -91,9 +99,12 @@ func (r restoreCard) changedTables() []tablerows.ChangedTable {
 
 func (r restoreCard) view() answer.View {
 	rows, copyName := answer.FormatGroupedCount(r.plan.RowCount, "row"), answer.LiteralName(r.plan.CopyName)
+	if r.plan.IsUpperLimit {
+		rows = "up to " + rows
+	}
 	view := answer.View{
 		Title: backups.CopyRowsBackText + " to " + answer.ShortName(r.plan.Alias), Severity: ops.OK,
-		Lead:  answer.Textf("%s %s restored from %v.", rows, ops.Plural(int(r.plan.RowCount), "is", "are"), copyName),
+		Lead:  answer.Textf("%s %s restored from %v.", answer.Capitalize(rows), ops.Plural(int(r.plan.RowCount), "is", "are"), copyName),
 		Short: answer.NewShort(ops.OK, "Restore "+rows+" of "+formatTablesInTitle(namesOfTables(r.Tables))),
 	}
 	if len(r.plan.Columns) > 0 {
@@ -144,6 +155,12 @@ func (r restoreCard) remainingDifferencesSection() *answer.Section {
 func (r restoreCard) describeOverwrittenRows() answer.Text {
 	changed := r.changedTables()
 	switch {
+	case r.Estimate != nil:
+		const text = "Changes to %v since the copy are overwritten. Other columns keep their values. Of the first %s, %s %s. " +
+			"dbbot compares the rest during the restore. Writes to restored rows wait until it ends."
+		differing := tablerows.SumChangedRows(changed)
+		return answer.Textf(text, joinLiteralNames(r.plan.Columns), answer.FormatGroupedCount(r.Estimate.ComparedRows, "row"),
+			answer.GroupThousands(differing), ops.Plural(int(differing), "differs", "differ"))
 	case !r.plan.IncludeChanged || len(changed) == 0:
 		return nil
 	case len(r.plan.Columns) > 0:
@@ -183,6 +200,9 @@ func (r restoreCard) describeDifferences() (lines []answer.Text) {
 		}
 
 		counts := fmt.Sprintf("%s missing, %d changed", answer.FormatGroupedCount(d.MissingRows, "row"), max(d.ChangedRows, d.ClearedRows))
+		if r.Estimate != nil {
+			counts += " among the first " + answer.GroupThousands(r.Estimate.ComparedRows)
+		}
 		if d.ClearedRows > 0 {
 			counts += fmt.Sprintf(", %s to missing rows restored", ops.FormatCount(int(d.ClearedRows), "reference"))
 		}
@@ -246,7 +266,7 @@ func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 				answer.LiteralSpan(formatAddColumns(d)), answer.LiteralSpan("/db "+command.FormatCall(call))))
 		}
 
-		if len(d.DroppedColumns) > 0 && len(d.AddedColumns) > 0 {
+		if d.MayHaveRenamedColumns() {
 			lines = append(lines, answer.Textf("If a column was renamed to %v, copy the values there with an UPDATE afterwards.",
 				answer.LiteralNames(d.AddedColumns)))
 		}
@@ -259,6 +279,16 @@ func formatAddColumns(d tablerows.TableDifference) string {
 		return "ADD COLUMN " + sqltree.QuoteIdentifier(c.Name) + " " + c.Type
 	})
 	return "ALTER TABLE " + d.Table + " " + strings.Join(additions, ", ")
+}
+
+// incompleteRowsSection names the values that restored rows lack, and says how they return. It is nil if there are none.
+func (r rowChangePlan) incompleteRowsSection(tables []tablerows.TableDifference) *answer.Section {
+	lines := ops.Map(tables, func(d tablerows.TableDifference) answer.Text {
+		return answer.Textf("The restored rows of %v lack their values of %v. The copy has no values for %v.",
+			tableNameSpan(d.Table), joinLiteralNames(namesOfDroppedColumns(d)), joinLiteralNames(d.AddedColumns))
+	})
+	steps := restoreCard{plan: r, CopyPreview: tablerows.CopyPreview{Differences: tables}}.describeRecoverySteps()
+	return newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, append(lines, steps...))
 }
 
 // nothingToRestoreError says why no row would change. It calls no table equal that dbbot has not compared completely.

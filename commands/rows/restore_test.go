@@ -1,6 +1,7 @@
 package rows_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
@@ -39,6 +40,23 @@ func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
 		again, err := c.ParseLine(formatted)
 		if formatted != prefix+want || err != nil || command.FormatCall(again.Call) != formatted {
 			t.Errorf("%s: got %s, which reads back as %v, %v; want %s", typed, formatted, again.Call, err, prefix+want)
+		}
+	}
+}
+
+// Version 42a60625 stored the exact number of rows for columns of a large table too.
+func TestApprovalOfExactRowCountCoversPlanWithUpperLimit(t *testing.T) {
+	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
+	bound, err := c.ParseLine("restore rows orders_1 orders users columns=phone")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const plan = `{"alias":"orders","system":"1","database":"orders","rows":%d,"all":true,"copy":"orders_1","table":"users","columns":["phone"]%s}`
+	approved := fmt.Appendf(nil, plan, 100_000, "")
+	for ending, want := range map[string]bool{"": false, `,"at_most":true`: true, `,"where":"id = 1","at_most":true`: false} {
+		if got := bound.Change.ApprovalCovers(approved, fmt.Appendf(nil, plan, 690_000, ending)); got != want {
+			t.Errorf("plan that ends with %q: got covered = %t, want %t", ending, got, want)
 		}
 	}
 }

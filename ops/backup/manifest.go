@@ -32,7 +32,9 @@ type Manifest struct {
 	Recipients   []string // age public keys that the backup is encrypted to; empty if not encrypted
 	// MonetaryLocale is the lc_monetary in which amounts of money are written. Empty: the database's own setting.
 	MonetaryLocale string `json:"Monetary,omitempty"`
-	Contents       Inventory
+	// LastFileNode is the highest `relfilenode` in the snapshot. A sequence with a higher one was created or restarted later.
+	LastFileNode int64 `json:",omitempty"`
+	Contents     Inventory
 	DatabaseProperties
 	Migration *MigrationState // nil where no migration tool is configured
 }

@@ -13,7 +13,15 @@ import (
 )
 
 // CopyConnection is a connection to a copy of the database from an earlier time.
-type CopyConnection struct{ Conn *pgx.Conn }
+type CopyConnection struct {
+	Conn *pgx.Conn
+
+	// LastFileNode is the highest `relfilenode` of the live database at that time. If it is 0, dbbot takes that of the copy, which is
+	// the same for a copy at a provider.
+	LastFileNode int64
+
+	pageRows int // 0 for defaultPageRows
+}
 
 func (c CopyConnection) Close(ctx context.Context) { _ = c.Conn.Close(ctx) }
 
@@ -38,6 +46,9 @@ type CopyPreview struct {
 	// Bypassed has the tables that triggers keep in step with the restored rows. They may have changed with those rows, and a
 	// restore does not change them back.
 	Bypassed TriggerEffect
+
+	// Estimate is set for columns of a large table. All other counts are then those of its first page.
+	Estimate *Estimate
 }
 
 // TableDifference compares a live table with the same table of a copy.
@@ -57,6 +68,11 @@ type TableDifference struct {
 	AddedColumns   []string        // only the live table has them
 }
 
+// MayHaveRenamedColumns reports whether each table has columns that the other lacks. A copy cannot tell a new name from a new column.
+func (t TableDifference) MayHaveRenamedColumns() bool {
+	return len(t.DroppedColumns) > 0 && len(t.AddedColumns) > 0
+}
+
 type DroppedColumn struct{ Name, Type string }
 
 // PreviewRestore returns a function that says what RestoreFromCopy would do.
@@ -71,7 +87,14 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 			return preview, err
 		}
 
-		preview = CopyPreview{WritePreview: plan.preview, Differences: ops.Map(compared.pairs, (*tablePair).summarize)}
+		if compared.hasNextPage() {
+			preview.Estimate, err = compared.estimateAllPages(ctx, plan)
+			if err != nil {
+				return preview, err
+			}
+		}
+
+		preview.WritePreview, preview.Differences = plan.preview, ops.Map(compared.pairs, (*tablePair).summarize)
 		preview.Bypassed, err = findBypassedTables(ctx, plan)
 		return preview, err
 	})
@@ -102,17 +125,42 @@ func (u UndoTable) RestoreFromCopy(from CopyConnection, selection Selection, max
 			return err
 		}
 
-		for _, difference := range ops.Map(compared.pairs, (*tablePair).summarize) {
-			if difference.StillChangedRows > 0 {
-				result.StillChanged = append(result.StillChanged, ChangedTable{difference.Table, difference.StillChangedRows})
+		for {
+			if err := u.writeRows(ctx, live, compared.wantedRows(), maxRows, result); err != nil {
+				return err
+			}
+			compared.addRemainingDifferences(result)
+			if !compared.hasNextPage() {
+				result.mergePages()
+				return nil
+			}
+			if err := compared.compareNextPage(ctx, compared.pairs[0]); err != nil {
+				return err
 			}
 		}
-		return u.writeRows(ctx, live, compared.wantedRows(), maxRows, result)
 	})
+}
+
+// addRemainingDifferences says what is not as in the copy after the write.
+func (c *comparison) addRemainingDifferences(result *ChangeResult) {
+	for _, pair := range c.pairs {
+		difference := pair.summarize()
+		if difference.StillChangedRows > 0 {
+			result.StillChanged = append(result.StillChanged, ChangedTable{difference.Table, difference.StillChangedRows})
+		}
+
+		isWritten := slices.ContainsFunc(result.Tables, func(t ChangedTable) bool { return t.Table == pair.Table })
+		hasWholeRows := len(c.selection.Columns) == 0 && len(pair.missing.ordered)+len(pair.changed.ordered) > 0
+		if isWritten && hasWholeRows && difference.MayHaveRenamedColumns() {
+			result.Incomplete = append(result.Incomplete, difference)
+		}
+	}
 }
 
 // comparison has the differences between a copy and the live database.
 type comparison struct {
+	source       CopyConnection
+	selection    Selection
 	copied, live *catalog
 	pairs        []*tablePair
 }
@@ -138,7 +186,7 @@ func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selectio
 		return nil, err
 	}
 
-	compared := &comparison{copied: newCatalog(c.Conn, maxCopiedRows), live: live}
+	compared := &comparison{source: c, selection: selection, copied: newCatalog(c.Conn, maxCopiedRows), live: live}
 	for _, oid := range oids {
 		pair, err := compared.pairTable(ctx, oid)
 		if err != nil {
@@ -149,11 +197,15 @@ func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selectio
 		if pair.SkipReason != "" {
 			continue
 		}
-		if err := compared.compareRows(ctx, pair, selection); err != nil {
+		if err := compared.compareTable(ctx, pair, len(oids) == 1); err != nil {
 			return nil, err
 		}
 	}
-	return compared, compared.addRelatedRows(ctx)
+
+	if err := compared.addRelatedRows(ctx); err != nil {
+		return nil, err
+	}
+	return compared, compared.checkKeysNotReissued(ctx)
 }
 
 // textSettingsSQL returns SQL that gives another session the settings that influence how this session converts values to text.
@@ -183,7 +235,9 @@ type tablePair struct {
 	cleared      map[string][]string // by key: the columns of cleared references
 	referring    keySet              // missing rows that refer to missing rows, but were not deleted with them
 
-	changedColumns []string
+	changedColumns                     []string
+	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
+	nextPage                           string // the key after which the next page begins; empty if there is none
 }
 
 // keySet has keys in the order in which they were added.
@@ -290,6 +344,12 @@ func (c *comparison) wantedRows() (wanted []wantedRows) {
 		keys.add(slices.Concat(pair.missing.ordered, pair.changed.ordered, slices.Sorted(maps.Keys(pair.cleared)))...)
 
 		rows := wantedRows{table: pair.live, columns: pair.columns, keys: keys.ordered}
+		if len(c.selection.Columns) > 0 {
+			rows.columns, rows.updatedColumns = pair.changedColumns, map[string][]string{}
+			for _, key := range rows.keys {
+				rows.updatedColumns[key] = pair.changedColumns
+			}
+		}
 		rows.readValues = func(ctx context.Context, keys, columns []string) (map[string]rowValues, error) {
 			return pair.readWantedValues(ctx, c.copied.conn, keys, columns)
 		}

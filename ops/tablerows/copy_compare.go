@@ -27,14 +27,20 @@ type digestReader struct {
 	hasRow bool
 }
 
-func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string) *digestReader {
+// openDigests reads the rows with the given keys, or all rows if keys is nil.
+func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string, keys []string) *digestReader {
+	fromSQL, args := of.Name, []any{}
+	if keys != nil {
+		fromSQL, args = fmt.Sprintf("(SELECT t.* FROM %s JOIN %s t ON %s)", givenKeysSQL, of.Name, of.hasKeySQL()), []any{keys}
+	}
+
 	const digestsSQL = `SELECT * FROM (SELECT %s::text, pg_catalog.md5(%s::text), pg_catalog.md5(%s::text), (%s) IS TRUE FROM %s %s)
 		digests (key) ORDER BY key COLLATE "C"`
 	alias := of.BareName // a condition may use it
 	sql := fmt.Sprintf(digestsSQL, of.objectSQL(alias, of.KeyColumns), of.objectSQL(alias, t.changedColumns),
-		of.objectSQL(alias, withoutNames(t.columns, t.changedColumns)), conditionSQL, of.Name, connect.QuoteIdent(alias))
+		of.objectSQL(alias, withoutNames(t.columns, t.changedColumns)), conditionSQL, fromSQL, connect.QuoteIdent(alias))
 
-	rows, _ := conn.Query(ctx, sql) // advance returns the error
+	rows, _ := conn.Query(ctx, sql, args...) // advance returns the error
 	return &digestReader{rows: rows}
 }
 
@@ -59,20 +65,30 @@ func (d *digestReader) seek(key string) (*rowDigest, error) {
 	return &d.row, nil
 }
 
-// compareRows reads both tables in the order of their keys, and sorts the rows that differ into the pair's sets.
-func (c *comparison) compareRows(ctx context.Context, pair *tablePair, selection Selection) (err error) {
-	pair.changedColumns, err = pair.chooseColumns(selection.Columns)
+// compareTable finds the selected rows that differ. Of the only selected table, it may compare just the first page.
+func (c *comparison) compareTable(ctx context.Context, pair *tablePair, isOnlyTable bool) (err error) {
+	pair.changedColumns, err = pair.chooseColumns(c.selection.Columns)
 	if err != nil || len(pair.changedColumns) == 0 {
 		return err
 	}
-	liveConditionSQL, copyConditionSQL, err := c.buildConditions(ctx, pair.Table, selection)
+	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair.Table, c.selection)
 	if err != nil {
 		return err
 	}
 
-	copied := pair.openDigests(ctx, c.copied.conn, pair.copied, copyConditionSQL)
+	isNarrowed := len(c.selection.Columns) > 0 || c.selection.Condition != ""
+	if isOnlyTable && isNarrowed {
+		return c.compareSelectedRows(ctx, pair)
+	}
+	return c.compareRows(ctx, pair, nil)
+}
+
+// compareRows reads both tables in the order of their keys, and sorts the rows that differ into the pair's sets. It reads all rows
+// if keys is nil.
+func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []string) (err error) {
+	copied := pair.openDigests(ctx, c.copied.conn, pair.copied, pair.copyConditionSQL, keys)
 	defer copied.rows.Close()
-	live := pair.openDigests(ctx, c.live.conn, pair.live, liveConditionSQL)
+	live := pair.openDigests(ctx, c.live.conn, pair.live, pair.liveConditionSQL, keys)
 	defer live.rows.Close()
 	if err := live.advance(); err != nil {
 		return err
@@ -84,7 +100,7 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, selection
 		if err != nil {
 			return err
 		}
-		if pair.addRow(copied.row, now, selection) {
+		if pair.addRow(copied.row, now, c.selection) {
 			changedKeys = append(changedKeys, copied.row.key)
 		}
 		if len(pair.missing.ordered)+len(changedKeys) > maxCopiedRows {
@@ -122,7 +138,8 @@ func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (
 func tooManyDifferencesError(table string) error {
 	return &ops.Error{
 		Message: fmt.Sprintf("%s differs in more than %s.", ops.PrintableName(table), ops.FormatCount(maxCopiedRows, "row")),
-		Hint: "pg_dump --data-only --table='" + table + "' <URL of the copy> | " +
+		Hint: "Restore a part at a time, with a condition such as where id <= 1000000. " +
+			"pg_dump --data-only --table='" + table + "' <URL of the copy> | " +
 			"psql <URL of the live database> copies all rows into an empty table.",
 	}
 }

@@ -215,6 +215,9 @@ func TestRestoreFromCopyTakesColumnsAndCondition(t *testing.T) {
 		if d := preview.Differences[0]; fmt.Sprint(d.DroppedColumns, d.AddedColumns) != "[{phone text}] [mobile]" {
 			t.Errorf("got dropped columns %v and added columns %v, want phone and mobile", d.DroppedColumns, d.AddedColumns)
 		}
+		if hasWholeRows := tt.selection.Columns == nil; (len(done.Incomplete) == 1) != hasWholeRows {
+			t.Errorf("%+v: got incomplete rows in %v, want some: %t", tt.selection, done.Incomplete, hasWholeRows)
+		}
 		live.undoLast()
 	}
 

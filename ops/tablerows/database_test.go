@@ -138,7 +138,11 @@ func (o *ownedDatabase) undoLast() (preview tablerows.UndoPreview, done tablerow
 
 func (o *ownedDatabase) restore(copied *ownedDatabase, selection tablerows.Selection) (preview tablerows.CopyPreview, done tablerows.ChangeResult) {
 	o.t.Helper()
-	from := tablerows.CopyConnection{Conn: copied.conn}
+	return o.restoreFrom(tablerows.CopyConnection{Conn: copied.conn}, selection)
+}
+
+func (o *ownedDatabase) restoreFrom(from tablerows.CopyConnection, selection tablerows.Selection) (preview tablerows.CopyPreview, done tablerows.ChangeResult) {
+	o.t.Helper()
 	o.failOnError("preview of the restore", o.read(tablerows.StoreResult(&preview, from.PreviewRestore(selection))))
 	o.failOnError("restore", o.change(func(u tablerows.UndoTable) tablerows.TxFunc {
 		return u.RestoreFromCopy(from, selection, preview.TotalRows(), &done)

@@ -67,15 +67,21 @@ func queryTexts(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([
 
 // queryRowValues runs a query for keys and JSON objects, both as text.
 func queryRowValues(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (map[string]rowValues, error) {
+	_, rows, err := queryOrderedRowValues(ctx, conn, sql, args...)
+	return rows, err
+}
+
+// queryOrderedRowValues also returns the keys in the order of the query.
+func queryOrderedRowValues(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (keys []string, _ map[string]rowValues, _ error) {
 	rows := map[string]rowValues{}
 	found, _ := conn.Query(ctx, sql, args...)
 	var key, object string
 	_, err := pgx.ForEachRow(found, []any{&key, &object}, func() error {
 		values := rowValues{}
-		rows[key] = values
+		keys, rows[key] = append(keys, key), values
 		return json.Unmarshal([]byte(object), &values)
 	})
-	return rows, err
+	return keys, rows, err
 }
 
 // givenKeysSQL is the keys in $1, as the rows k.
@@ -117,8 +123,8 @@ func (t *table) keySQL() string {
 	return t.objectSQL("t", t.KeyColumns)
 }
 
-// rowSQL returns SQL for a JSON object with all writable columns of t.
-func (t *table) rowSQL() string { return t.objectSQL("t", t.writableColumns()) }
+// rowSQL returns SQL for a JSON object with the saved columns of t.
+func (t *table) rowSQL() string { return t.objectSQL("t", t.savedColumns()) }
 
 // currentRowSQL returns a subquery for columns of the row with the key of k. It is NULL if there is no such row.
 func (t *table) currentRowSQL(columns []string) string {

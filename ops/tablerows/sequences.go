@@ -10,7 +10,8 @@ import (
 )
 
 // sequencesSQL lists the sequences that give numbers to columns of a table, with the column.
-const sequencesSQL = `SELECT format('%I.%I', n.nspname, s.relname), attname::text, seqincrement > 0 FROM (
+const sequencesSQL = `SELECT format('%I.%I', n.nspname, s.relname), attname::text, seqincrement > 0,
+		pg_catalog.pg_sequence_last_value(s.oid), s.relfilenode::bigint FROM (
 		SELECT objid, refobjsubid FROM pg_catalog.pg_depend
 			WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_class'::regclass
 			AND refobjid = pg_catalog.to_regclass($1) AND deptype IN ('a', 'i')
@@ -21,14 +22,26 @@ const sequencesSQL = `SELECT format('%I.%I', n.nspname, s.relname), attname::tex
 	JOIN pg_catalog.pg_attribute ON attrelid = pg_catalog.to_regclass($1) AND attnum = number AND atttypid IN (20, 21, 23)
 	WHERE has_sequence_privilege(seqrelid, 'SELECT') AND has_sequence_privilege(seqrelid, 'UPDATE')`
 
+// numberedColumn is a column that gets its numbers from a sequence.
+type numberedColumn struct {
+	Sequence, Name string
+	IsAscending    bool
+	LastNumber     *int64 // nil if the sequence has issued none
+	FileNode       int64  // of the sequence; PostgreSQL gives it a higher one at each restart
+}
+
+func listNumberedColumns(ctx context.Context, conn *pgx.Conn, tableName string) ([]numberedColumn, error) {
+	found, _ := conn.Query(ctx, sequencesSQL, tableName)
+	return pgx.CollectRows(found, pgx.RowToStructByPos[numberedColumn])
+}
+
+func (n numberedColumn) hasYetToIssue(number *int64) bool {
+	return number != nil && *number != *n.LastNumber && (*number > *n.LastNumber) == n.IsAscending
+}
+
 // AdvanceSequences sets the sequences of a table past its rows, so that the next INSERT gets a free number. It never sets one back.
 func AdvanceSequences(ctx context.Context, tx *pgx.Conn, tableName string) error {
-	found, _ := tx.Query(ctx, sequencesSQL, tableName)
-	type numberedColumn struct {
-		Sequence, Column string
-		IsAscending      bool
-	}
-	columns, err := pgx.CollectRows(found, pgx.RowToStructByPos[numberedColumn])
+	columns, err := listNumberedColumns(ctx, tx, tableName)
 	for _, c := range columns {
 		extreme, isBehind := "max", ">"
 		if !c.IsAscending {
@@ -37,7 +50,7 @@ func AdvanceSequences(ctx context.Context, tx *pgx.Conn, tableName string) error
 		const advanceSQL = `SELECT pg_catalog.setval($1::regclass, number)
 			FROM (SELECT pg_catalog.%s(%s) AS number FROM %s) used, %s
 			WHERE number %s last_value OR number = last_value AND NOT is_called`
-		sql := fmt.Sprintf(advanceSQL, extreme, connect.QuoteIdent(c.Column), tableName, c.Sequence, isBehind)
+		sql := fmt.Sprintf(advanceSQL, extreme, connect.QuoteIdent(c.Name), tableName, c.Sequence, isBehind)
 		_, err := tx.Exec(ctx, sql, c.Sequence)
 		if err != nil {
 			return err

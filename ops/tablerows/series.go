@@ -122,6 +122,6 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err != nil {
 			return err
 		}
-		return series.checkAndGrantReading(ctx, newCatalog(tx, MaxRows), limits.Tables)
+		return series.checkAndGrantReading(ctx, newCatalog(tx, MaxRows), limits.Tables, maxUndoBytes)
 	}
 }

@@ -41,6 +41,8 @@ type table struct {
 
 	Triggers         []trigger
 	DefaultFunctions []int64 // the functions that the defaults of its columns call
+
+	onlyChangedColumns []string // set if the request cannot change any other column
 }
 
 type column struct {
@@ -100,17 +102,30 @@ func (t *table) writableColumns() []string {
 	return ops.Map(writable, func(c column) string { return c.Name })
 }
 
+// savedColumns returns the columns whose values dbbot saves before a change.
+func (t *table) savedColumns() []string {
+	if t.onlyChangedColumns != nil {
+		return t.onlyChangedColumns
+	}
+	return t.writableColumns()
+}
+
+// referencedColumns returns the columns to which foreign keys refer.
+func (t *table) referencedColumns() (columns []string) {
+	for _, f := range t.ReferredBy {
+		columns = append(columns, f.ParentColumns...)
+	}
+	return columns
+}
+
 // constrainedColumns returns the writable columns of unique indexes, and of both ends of foreign keys.
 func (t *table) constrainedColumns() []string {
-	var columns []string
+	columns := t.referencedColumns()
 	for _, index := range t.UniqueIndexes {
 		columns = append(columns, index.Columns...)
 	}
 	for _, f := range t.References {
 		columns = append(columns, f.Columns...)
-	}
-	for _, f := range t.ReferredBy {
-		columns = append(columns, f.ParentColumns...)
 	}
 	return ops.Filter(t.writableColumns(), func(name string) bool { return slices.Contains(columns, name) })
 }

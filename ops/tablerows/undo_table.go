@@ -15,8 +15,9 @@ import (
 const (
 	// UndoTTL is how long dbbot keeps saved rows.
 	UndoTTL = 7 * 24 * time.Hour
-	// maxUndoBytes limits the saved rows of one request.
-	maxUndoBytes = 256 << 20
+	// maxUndoBytes limits the saved rows of one request. A restore of very many rows may use maxUndoBytesPerRow for each instead.
+	maxUndoBytes       = 256 << 20
+	maxUndoBytesPerRow = 1 << 10
 
 	undoSchema, undoTablePrefix = "dbbot_migrations", "kept_"
 )
@@ -44,6 +45,8 @@ type ChangeResult struct {
 	AlteredRows    int64           // restored rows that have other values than dbbot gave them
 	Skipped        []SkippedRows   // rows that dbbot could not restore
 	StillChanged   []ChangedTable  // rows that have other values than in the copy
+
+	Incomplete []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
 }
 
 const createUndoTableSQL = `CREATE %s TABLE %s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
@@ -64,7 +67,7 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 		if err := change(ctx, c); err != nil {
 			return err
 		}
-		return u.keepDifferences(ctx, c)
+		return u.keepDifferences(ctx, c, max(maxUndoBytes, result.Rows*maxUndoBytesPerRow))
 	}
 }
 
@@ -116,7 +119,7 @@ const keepDifferencesSQL = `WITH found AS MATERIALIZED (SELECT n, key, was, %s A
 	INSERT INTO %s OVERRIDING SYSTEM VALUE SELECT n, $1, key, was - columns, became - columns FROM found, same`
 
 // keepDifferences replaces the undo table by one with what the change has changed. An UPDATE would not free the space of the rest.
-func (u UndoTable) keepDifferences(ctx context.Context, c *catalog) error {
+func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int64) error {
 	names, err := queryTexts(ctx, c.conn, "SELECT DISTINCT relation FROM "+u.String())
 	if err != nil {
 		return err
@@ -139,7 +142,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog) error {
 		if u.keepsWholeRows {
 			removable = []string{}
 		}
-		sql := fmt.Sprintf(keepDifferencesSQL, t.currentRowSQL(t.writableColumns()), wholeRows, u)
+		sql := fmt.Sprintf(keepDifferencesSQL, t.currentRowSQL(t.savedColumns()), wholeRows, u)
 		if _, err := c.conn.Exec(ctx, sql, name, removable); err != nil {
 			return err
 		}
@@ -148,7 +151,7 @@ func (u UndoTable) keepDifferences(ctx context.Context, c *catalog) error {
 	if err := connect.ExecScript(ctx, c.conn, "DROP TABLE "+wholeRows); err != nil {
 		return err
 	}
-	return u.checkAndGrantReading(ctx, c, names)
+	return u.checkAndGrantReading(ctx, c, names, maxBytes)
 }
 
 // checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a citext column.
@@ -174,7 +177,7 @@ func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog, tableName 
 
 // checkAndGrantReading returns an error if dbbot could not undo the saved rows. Roles that may read all of the tables may then read the
 // saved rows too, because otherwise their backups would fail.
-func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string) error {
+func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string, maxBytes int64) error {
 	for _, name := range tables {
 		if err := u.checkOneKeyPerRow(ctx, c, name); err != nil {
 			return err
@@ -189,9 +192,9 @@ func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables 
 			AND (NOT c.relrowsecurity OR a.grantee IN (SELECT oid FROM pg_roles WHERE rolbypassrls))
 			GROUP BY a.grantee HAVING count(DISTINCT c.oid) = cardinality($2)) may)`
 	err := c.conn.QueryRow(ctx, sizeAndReadersSQL, u.String(), tables).Scan(&bytes, &readers)
-	if err == nil && bytes > maxUndoBytes {
+	if err == nil && bytes > maxBytes {
 		err = &ops.Error{
-			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxUndoBytes)),
+			Message: fmt.Sprintf("The rows are larger than %s, the most that dbbot can undo. Nothing was changed.", ops.Bytes(maxBytes)),
 			Hint:    "Change fewer rows at a time.",
 		}
 	}

@@ -11,18 +11,23 @@ import (
 )
 
 // writeRows gives tables the wanted rows, with foreign keys on and the tables' own triggers off. It saves the current rows first, so
-// that people can undo it. It changes nothing if more than maxRows are affected.
+// that people can undo it. It adds to result, and fails if that has more than maxRows then.
 func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRows, maxRows int64, result *ChangeResult) error {
 	plan, err := planWrite(ctx, c, wanted)
 	if err != nil {
 		return err
 	}
-	result.Rows, result.Skipped = plan.preview.TotalRows(), plan.preview.Skipped
-	result.Tables, result.RemovedRows = plan.preview.Tables, plan.preview.RemovedRows
+	result.Rows += plan.preview.TotalRows()
+	result.RemovedRows += plan.preview.RemovedRows
+	result.Tables, result.Skipped = append(result.Tables, plan.preview.Tables...), append(result.Skipped, plan.preview.Skipped...)
 	if err := checkApprovedRows(result.Rows, maxRows); err != nil {
 		return err
 	}
 
+	lastEarlier, err := u.readLastRowNumber(ctx, c)
+	if err != nil {
+		return err
+	}
 	watch := u.newTriggerWatch(c, plan.preview.TriggerEffect)
 	for _, t := range plan.tables {
 		if err := u.saveWantedRows(ctx, watch, t); err != nil {
@@ -38,22 +43,24 @@ func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRow
 	}
 	ops.MarkCrashPoint(ctx, "rows saved")
 
-	write := savedWrite{writePlan: plan, undoTable: u, lastRowNumber: lastWanted}
-	err = WithoutTriggers(ctx, c.conn, plan.ownedTableNames(), func() (err error) {
+	write := savedWrite{writePlan: plan, undoTable: u, firstRowNumber: lastEarlier + 1, lastRowNumber: lastWanted}
+	err = WithoutTriggers(ctx, c.conn, plan.ownedTableNames(), func() error {
 		if err := watch.start(ctx); err != nil {
 			return err
 		}
 		if err := write.run(ctx); err != nil {
 			return err
 		}
-		result.TriggerChanges, err = watch.finish(ctx)
+		changes, err := watch.finish(ctx)
+		result.TriggerChanges = append(result.TriggerChanges, changes...)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 
-	result.AlteredRows, err = write.countAlteredRows(ctx)
+	altered, err := write.countAlteredRows(ctx)
+	result.AlteredRows += altered
 	return err
 }
 
@@ -99,8 +106,9 @@ func (w *writePlan) ownedTableNames() []string {
 // savedWrite is a plan whose rows are in the undo table.
 type savedWrite struct {
 	*writePlan
-	undoTable     UndoTable
-	lastRowNumber int64 // later rows of the undo table are those that foreign keys change
+	undoTable      UndoTable
+	firstRowNumber int64 // earlier rows of the undo table are those of earlier pages
+	lastRowNumber  int64 // later rows of the undo table are those that foreign keys change
 }
 
 func (s savedWrite) run(ctx context.Context) error {
@@ -196,8 +204,8 @@ func (s savedWrite) buildWriteSQL(plan *tablePlan, kind writeKinds) string {
 
 // wantedRowsSQL returns the planned rows of a table that meet a condition, as k.
 func (s savedWrite) wantedRowsSQL(t *table, condition string) string {
-	const rowsSQL = "(SELECT key, became FROM %s WHERE relation = %s AND n <= %d AND %s ORDER BY n OFFSET 0) k"
-	return fmt.Sprintf(rowsSQL, s.undoTable, ops.QuoteLiteral(t.Name), s.lastRowNumber, condition)
+	const rowsSQL = "(SELECT key, became FROM %s WHERE relation = %s AND n BETWEEN %d AND %d AND %s ORDER BY n OFFSET 0) k"
+	return fmt.Sprintf(rowsSQL, s.undoTable, ops.QuoteLiteral(t.Name), s.firstRowNumber, s.lastRowNumber, condition)
 }
 
 // countAlteredRows counts the rows that do not have the wanted values, for example because a trigger could not be disabled.
@@ -205,7 +213,7 @@ func (s savedWrite) countAlteredRows(ctx context.Context) (altered int64, err er
 	for _, t := range s.tables {
 		const countSQL = `SELECT count(*) FROM (SELECT became, %s AS now FROM %s OFFSET 0) k
 			WHERE NOT coalesce(now @> became, now IS NULL AND became IS NULL)`
-		sql := fmt.Sprintf(countSQL, t.table.currentRowSQL(t.table.writableColumns()), s.wantedRowsSQL(t.table, "true"))
+		sql := fmt.Sprintf(countSQL, t.table.currentRowSQL(t.table.savedColumns()), s.wantedRowsSQL(t.table, "true"))
 
 		var rows int64
 		if err := s.catalog.conn.QueryRow(ctx, sql).Scan(&rows); err != nil {

@@ -82,7 +82,7 @@ type plannedRow struct {
 }
 
 // comparisonTimeout limits each query of a plan that compares rows.
-const comparisonTimeout = 20 * time.Second
+const comparisonTimeout = 2 * time.Minute
 
 // withComparisonTimeout gives a preview more time than counting needs, because no condition can make it faster.
 func withComparisonTimeout[T any](preview func(context.Context, *catalog) (T, error)) func(context.Context, *pgx.Conn) (T, error) {

@@ -133,7 +133,8 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 		{"DROP TABLE payments; CREATE TABLE payments AS SELECT 1", "restore rows dbbot-look-7 shop payments", "5 540 1 120", "payments was not compared|pg_dump"},
 		{
 			"DELETE FROM customers WHERE id = 4; DROP TABLE audit_log", "restore rows dbbot-look-7 shop", "5 540 1 120",
-			"Only the copy has the column phone|Only the copy has the table audit_log|the rows of audit_log back|The copy lacks mobile|payments was not compared",
+			"Only the copy has the column phone|Only the copy has the table audit_log|the rows of audit_log back|The copy lacks mobile|payments was not compared|" +
+				"The restored rows of customers lack their values of phone",
 		},
 		{"", "run CREATE INDEX CONCURRENTLY by_credits ON customers (credits) shop", "5 540 1 120", "Create index|It can be undone|Created index"},
 	} {

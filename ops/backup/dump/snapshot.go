@@ -42,9 +42,10 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 	s := &snapshot{conn: conn}
 	s.tx, err = conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
 	if err == nil {
-		const exportSQL = "SELECT pg_export_snapshot() FROM set_config('lock_timeout', $1::text, true)"
+		const exportSQL = `SELECT pg_export_snapshot(), (SELECT max(relfilenode)::bigint FROM pg_class)
+			FROM set_config('lock_timeout', $1::text, true)`
 		lockTimeout := strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10)
-		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&b.manifest.Snapshot)
+		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&b.manifest.Snapshot, &b.manifest.LastFileNode)
 	}
 	if err == nil {
 		err = s.tx.QueryRow(ctx, canonicalTextSQL).Scan(&s.dumpsCanonicalText)

@@ -1,0 +1,7 @@
+package tablerows
+
+// WithPageRows makes tables with more than this number of rows count as large.
+func (c CopyConnection) WithPageRows(rows int) CopyConnection {
+	c.pageRows = rows
+	return c
+}
