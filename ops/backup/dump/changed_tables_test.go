@@ -3,6 +3,7 @@ package dump
 import (
 	"context"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -74,6 +75,33 @@ func TestBackupFailsIfTableIsReloadedAtEachAttempt(t *testing.T) {
 	_, err := TakeBackup(changeAfterSnapshots(t, url, reloadPricesSQL, maxAttempts, &attempts), w.Options, nil)
 	w.expectCleanFailure(t, err, "Somebody emptied or changed tables of orders while the backup began: shop.prices.")
 	expectTemporary(t, err, true)
+}
+
+// pg_dump holds no lock on a table of an extension until it copies its rows.
+func TestBackupHasAllRowsOfExtensionTableThatIsReloadedMidway(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := largeShopTemplate.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE EXTENSION citext", "CREATE TABLE zones AS SELECT 1 AS id", "ALTER EXTENSION citext ADD TABLE zones",
+		`UPDATE pg_extension SET extconfig = ARRAY['zones'::regclass], extcondition = '{""}' WHERE extname = 'citext'`)
+
+	var once sync.Once
+	ctx := ops.WithCrashPoints(t.Context(), func(step string) {
+		if step == "backup dumping" {
+			once.Do(func() {
+				clustertest.Exec(t, url, "SET lock_timeout = '10s'; TRUNCATE zones; INSERT INTO zones VALUES (1), (2)")
+			})
+		}
+	})
+	w := newFixture(t, url)
+	m, err := TakeBackup(ctx, w.Options, nil)
+	testkit.FailOnError(t, err)
+
+	restored := newDatabase(t, "CREATE TABLE zones (id int)") // a real extension would create it
+	w.restoreInto(t, m, restored)
+	if got, want := digestTables(t, restored, "zones"), digestTables(t, url, "zones"); !slices.Equal(got, want) {
+		t.Errorf("restored rows = %q, want %q", got, want)
+	}
 }
 
 func TestBackupGivesWayOnlyToStatementsThatBlockTheApplication(t *testing.T) {
