@@ -148,7 +148,30 @@ func TestUndoRestoresRowsThatOlderVersionSaved(t *testing.T) {
 	}
 }
 
-// At Supabase, the role may write to auth.users but cannot disable its trigger.
+// At Supabase, the role may write to auth.users but does not own it.
+func TestUndoSkipsTriggerOnTableOfProvider(t *testing.T) {
+	t.Parallel()
+	d := newOwnedDatabase(t)
+	if d.readText("SELECT current_setting('server_version_num')") < "150000" {
+		t.Skip("only since PostgreSQL 15 can a role get the right to change a setting")
+	}
+	clustertest.Exec(t, d.adminURL, "CREATE SCHEMA auth", "CREATE TABLE auth.users (id int PRIMARY KEY)", "GRANT USAGE ON SCHEMA auth TO "+d.role,
+		"GRANT ALL ON auth.users TO "+d.role, "GRANT SET ON PARAMETER session_replication_role TO "+d.role)
+	d.exec(`CREATE TABLE profiles (id int PRIMARY KEY REFERENCES auth.users ON DELETE CASCADE); CREATE TABLE credits (id int PRIMARY KEY);
+		CREATE FUNCTION welcome() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.credits VALUES (new.id); RETURN new; END';
+		CREATE TRIGGER welcome AFTER INSERT ON auth.users FOR EACH ROW EXECUTE FUNCTION welcome();
+		INSERT INTO auth.users VALUES (1), (2); INSERT INTO profiles VALUES (1)`)
+	before := d.readState()
+
+	d.run("DELETE FROM auth.users WHERE id = 1")
+	preview, _ := d.undoLast()
+	d.expectState("after the undo", before)
+	if got := fmt.Sprint(preview.RunningTriggers, preview.DisabledTriggers); got != "[] [welcome]" {
+		t.Errorf("got running and disabled triggers %s, want only welcome disabled", got)
+	}
+	clustertest.Exec(t, d.adminURL, "REVOKE SET ON PARAMETER session_replication_role FROM "+d.role)
+}
+
 func TestUndoOverwritesRowsOfTriggerThatCannotBeDisabled(t *testing.T) {
 	t.Parallel()
 	d := newOwnedDatabase(t)

@@ -112,10 +112,15 @@ type savedWrite struct {
 }
 
 func (s savedWrite) run(ctx context.Context) error {
-	// A trigger that cannot be disabled may create rows that dbbot restores too, such as the profile of a user in Supabase's
-	// auth.users. So such a table gets its rows first, and dbbot then overwrites what the trigger has created.
-	first := ops.Filter(s.tables, s.mustPrecedeOthers)
-	others := ops.Filter(s.tables, func(t *tablePlan) bool { return !slices.Contains(first, t) })
+	remaining, err := s.writeTablesAsReplica(ctx)
+	if err != nil {
+		return err
+	}
+
+	// A trigger that cannot be disabled may create rows that dbbot restores too, such as the profile of a user. So such a table
+	// gets its rows first, and dbbot then overwrites what the trigger has created.
+	first := ops.Filter(remaining, s.mustPrecedeOthers)
+	others := ops.Filter(remaining, func(t *tablePlan) bool { return !slices.Contains(first, t) })
 	if err := s.writeTables(ctx, first, 0); err != nil {
 		return err
 	}

@@ -68,6 +68,8 @@ type tablePlan struct {
 	byKey   map[string]*plannedRow
 	newRows map[referencedValue]*plannedRow // the rows that get values to which others may refer
 	kinds   writeKinds
+
+	isWrittenAsReplica bool // so the triggers do not run, although the role does not own the table
 }
 
 type plannedRow struct {
@@ -279,9 +281,14 @@ func (w *writePlan) tableEvents() []tableEvent {
 }
 
 func (w *writePlan) findTriggers(ctx context.Context) error {
+	if err := w.chooseTablesWrittenAsReplica(ctx); err != nil {
+		return err
+	}
+
 	var withRunningTriggers []tableEvent
 	for _, event := range w.tableEvents() {
-		if !event.table.IsOwned {
+		isReplica := slices.ContainsFunc(w.tables, func(t *tablePlan) bool { return t.isWrittenAsReplica && t.table.OID == event.table.OID })
+		if !event.table.IsOwned && !isReplica {
 			withRunningTriggers = append(withRunningTriggers, event)
 			continue
 		}
