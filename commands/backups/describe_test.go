@@ -42,10 +42,10 @@ func TestIncompleteRestoreIsReportedWithMissingRowsFirst(t *testing.T) {
 
 func TestPreviewShowsMissingRowsOfExtensionUnlessItsTableStays(t *testing.T) {
 	b := backup.Backup{LastVerification: &backup.Verification{IncompleteOtherTables: []string{"The rows of table spatial_ref_sys are missing."}}}
-	for isRowsOnly, want := range map[bool]int{false: 1, true: 0} {
-		preview := restore.Preview{ReplacedDatabase: &restore.LiveDatabase{IsRowsOnly: isRowsOnly}}
+	for isInPlace, want := range map[bool]int{false: 1, true: 0} {
+		preview := restore.Preview{ReplacedDatabase: &restore.LiveDatabase{IsInPlace: isInPlace}}
 		if got := len(incompleteBackupSections(b, preview)); got != want {
-			t.Errorf("only rows are replaced = %t: got %d sections, want %d", isRowsOnly, got, want)
+			t.Errorf("restores in place = %t: got %d sections, want %d", isInPlace, got, want)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 			Alias: wanted.target.Database, Location: backups.Rules.StoreLocation, ID: b.ID, ArchiveSum: b.Archive.SHA256,
 			ReplacesLive: wanted.replacesLive(), SystemID: preview.SystemID, DatabaseName: preview.Name,
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
-			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsRowsOnly,
+			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsInPlace,
 		},
 		View:             view,
 		DatabaseIdentity: approval.DatabaseIdentity{System: preview.SystemID, Database: preview.Name},
@@ -140,7 +140,7 @@ func (d databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) err
 
 // listMissingRows omits the tables outside the application if the restore leaves them as they are.
 func listMissingRows(v backup.Verification, preview restore.Preview) []string {
-	if live := preview.ReplacedDatabase; live != nil && live.IsRowsOnly {
+	if live := preview.ReplacedDatabase; live != nil && live.IsInPlace {
 		return v.IncompleteTables
 	}
 	return v.ListIncompleteTables()
@@ -182,7 +182,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		view.Lead = answer.Textf("dbbot will restore the backup into a new database, compare it, and then replace %s with it. "+
 			"The current database will be kept as %s until someone deletes it. %s",
 			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
-		if preview.ReplacedDatabase.IsRowsOnly {
+		if preview.ReplacedDatabase.IsInPlace {
 			view.Lead = answer.Textf("%v %s", describeInPlaceRestore(*preview.ReplacedDatabase), d.describeLastVerification(backup.VerifyByRestoring))
 		}
 
@@ -231,7 +231,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 		Title: "Restored", Severity: ops.OK,
 		Lead: answer.Text{name, {Text: " is restored. It matches the data at backup time."}},
 	}
-	if result.IsRowsOnly {
+	if result.IsInPlace {
 		view.Lead = answer.Textf("The application in %v has the schema and rows of the backup.", name)
 	}
 	if len(result.IncompleteObjects) > 0 {
@@ -331,7 +331,7 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 	view.AddSection(section)
 
 	kept := answer.Textf("dbbot keeps the replaced database as %v until you delete it.", answer.LiteralName(result.RetainedName))
-	if result.IsRowsOnly {
+	if result.IsInPlace {
 		kept = answer.Textf("dbbot keeps the replaced data in the database %v until you delete it.", answer.LiteralName(result.RetainedName))
 	}
 	view.Short.AddParagraph(ops.NoSeverity, kept).Buttons = section.Buttons

@@ -10,10 +10,10 @@ import (
 
 func TestRestoreCardsAtSupabaseSayWhatIsReplaced(t *testing.T) {
 	restores, _, tools := restoreTools(NightlyBackups())
-	restores.preview.ReplacedDatabase = &restore.LiveDatabase{RetainedName: "postgres_before_20261123", IsRowsOnly: true}
+	restores.preview.ReplacedDatabase = &restore.LiveDatabase{RetainedName: "postgres_before_20261123", IsInPlace: true}
 	restores.preview.MissingRoles, restores.preview.Notes = nil, nil
 	restores.preview.Current.DataLoss.Sessions, restores.preview.Current.DataLoss.NewUsers = nil, 12
-	restores.replaced[0].IsRowsOnly = true
+	restores.replaced[0].IsInPlace = true
 
 	for line, wantTexts := range map[string][]string{
 		"restore latest over orders": {"schema, rows, privileges and policies", "12 users more", "blocks reads and writes", "postgres_before_20261123"},

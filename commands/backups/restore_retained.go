@@ -124,7 +124,7 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 	if u.isUndo {
 		view.Short.AddParagraph(ops.Critical, describeLostChanges(database.Since))
 		effect := "It becomes live again. dbbot keeps the current database."
-		if database.IsRowsOnly {
+		if database.IsInPlace {
 			effect = InPlaceUndoText
 		}
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v %s", previous, effect))
@@ -160,7 +160,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		Lead: answer.Text{answer.LiteralName(plan.Database), {Text: " now has the data from before the restore."}},
 	}
 	view = view.WithShortTitle(u.doneTitle(plan))
-	if result.IsRowsOnly && len(result.IncompleteObjects) > 0 {
+	if result.IsInPlace && len(result.IncompleteObjects) > 0 {
 		view.Severity = ops.Warning
 		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
 		addRestoreGaps(view.Short, result)

@@ -24,7 +24,7 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 
 		loss := *preview.Current.DataLoss
 		lines := append([]answer.Text{describeLostChanges(b.Started)}, firstSentences(DescribeDataLoss(loss), "table")...)
-		if preview.ReplacedDatabase.IsRowsOnly {
+		if preview.ReplacedDatabase.IsInPlace {
 			effect = describeInPlaceRestore(*preview.ReplacedDatabase)
 		}
 		if loss.NewUsers > 0 {
@@ -77,7 +77,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 	}
 
 	short.Lead = answer.Textf("%v has the data of the backup.", name)
-	if result.IsRowsOnly {
+	if result.IsInPlace {
 		short.Lead = answer.Textf("The application in %v has the schema and rows of the backup. Files in Storage did not change.", name)
 	}
 	if len(result.IncompleteTables) > 0 {

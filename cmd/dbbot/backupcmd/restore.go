@@ -179,7 +179,7 @@ func (r RestoreCommand) previewAndConfirm(
 		return true, nil
 	case to.ReplacesLive:
 		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
-		if preview.ReplacedDatabase.IsRowsOnly {
+		if preview.ReplacedDatabase.IsInPlace {
 			consequence = backups.InPlaceRestoreText + " The current data will be kept in " + preview.ReplacedDatabase.RetainedName + "."
 		}
 		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
@@ -241,7 +241,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		return err
 	}
 	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
-	if retained.IsRowsOnly {
+	if retained.IsInPlace {
 		consequence = retained.Name + " has the earlier data of " + database + ". " + backups.InPlaceUndoText
 	}
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {

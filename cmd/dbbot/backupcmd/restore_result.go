@@ -29,7 +29,7 @@ func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r res
 		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, but rows are missing.\n", name, b.ID, took)
 	case differences != "":
 		fmt.Fprintf(p.Stdout, "%s is restored from %s in %s, with all rows: %s.\n", name, b.ID, took, differences)
-	case r.IsRowsOnly:
+	case r.IsInPlace:
 		fmt.Fprintf(p.Stdout, "The application in %s has the schema and rows of %s. It took %s.\n", name, b.ID, took)
 	default:
 		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)

@@ -112,7 +112,7 @@ func (r *inPlaceRun) saveAndReplace(ctx context.Context, retainedName string, re
 		}
 	}
 	ops.MarkCrashPoint(ctx, "swapped")
-	r.report.Name, r.report.RetainedName, r.report.IsRowsOnly = r.target.Name, retainedName, true
+	r.report.Name, r.report.RetainedName, r.report.IsInPlace = r.target.Name, retainedName, true
 
 	r.analyseNewTables(ctx)
 	return nil
@@ -152,12 +152,16 @@ func (r *inPlaceRun) replaceInTransaction(ctx context.Context) error {
 	ops.MarkCrashPoint(ctx, "schema replaced")
 
 	r.progress("copying rows", 0, 0)
-	if err := r.loadRows(); err != nil {
+	checks, err := r.suspendChangingChecks(ctx)
+	if err == nil {
+		err = r.loadRows()
+	}
+	if err != nil {
 		return err
 	}
 
 	r.progress("building indexes and constraints", 0, 0)
-	if err := r.runSteps(ctx, afterRows); err != nil {
+	if err := r.runSteps(ctx, slices.Concat(checks, afterRows)); err != nil {
 		return err
 	}
 	if err := advanceSequences(ctx, r.live, issued); err != nil {

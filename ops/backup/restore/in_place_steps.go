@@ -159,6 +159,30 @@ func (r *inPlaceRun) buildEntrySteps(e *dumpfile.Entry) (steps []step) {
 	return steps
 }
 
+// changingChecksSQL builds statements that drop and add those checks of the tables in $1 whose result can depend on the time or on
+// other rows.
+const changingChecksSQL = `SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', conrelid::regclass, conname),
+		format('ALTER TABLE %s ADD CONSTRAINT %I %s;', conrelid::regclass, conname, pg_get_constraintdef(c.oid))
+	FROM pg_constraint c WHERE contype = 'c' AND coninhcount = 0 AND conrelid = ANY ($1::text[]::regclass[])
+		AND (conbin::text LIKE '%SQLVALUEFUNCTION%' OR EXISTS (SELECT FROM regexp_matches(conbin::text, 'funcid ([0-9]+)', 'g') id
+			JOIN pg_proc p ON p.oid = id[1]::oid WHERE provolatile <> 'i' OR p.oid >= 16384))`
+
+// suspendChangingChecks drops the checks that may refuse rows which they once accepted. It returns the steps that add them again.
+func (r *inPlaceRun) suspendChangingChecks(ctx context.Context) (steps []step, _ error) {
+	tables := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" })
+	rows, _ := r.live.Query(ctx, changingChecksSQL, ops.Map(tables, quoteEntryName)) // CollectMap has the error
+	statements, err := connect.CollectMap[string, string](rows)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, sql := range slices.Sorted(maps.Values(statements)) {
+		entry := &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
+		steps = append(steps, step{sql: sql, entry: entry, failedState: stateLeftOut})
+	}
+	return steps, connect.ExecScript(ctx, r.live, slices.Collect(maps.Keys(statements))...)
+}
+
 // runSteps sends many steps in one round trip. After a failure, PostgreSQL skips the rest, so no further step waits for a lock.
 func (r *inPlaceRun) runSteps(ctx context.Context, steps []step) error {
 	if err := connect.ExecScript(ctx, r.live, "SAVEPOINT step"); err != nil {
@@ -201,7 +225,7 @@ func (r *inPlaceRun) retryOrReportStep(ctx context.Context, s step, failure erro
 	fallbackSQL := s.buildFallbackSQL(failure)
 	isRepaired := fallbackSQL != "" && connect.ExecScript(ctx, r.live, "ROLLBACK TO step", fallbackSQL+keepStepSQL) == nil
 	switch {
-	case isRepaired && object.SQLState == pgerrcode.ForeignKeyViolation:
+	case isRepaired && pgerrcode.IsIntegrityConstraintViolation(object.SQLState):
 		object.State, object.RepairSQL = stateNotValidated, validateConstraintSQL(s.sql)
 		r.report.IncompleteObjects = append(r.report.IncompleteObjects, object)
 	case isRepaired, s.failedState == "", script.isConsequenceOfMissingObject(failure):
@@ -223,7 +247,7 @@ func (s step) buildFallbackSQL(failure error) string {
 	switch code := connect.SQLState(failure); {
 	case slices.Contains(undefinedNameCodes, code):
 		return setSearchPathSQL(supabaseSearchPath) + s.sql + "; SET LOCAL search_path = ''"
-	case code == pgerrcode.ForeignKeyViolation:
+	case code == pgerrcode.ForeignKeyViolation, code == pgerrcode.CheckViolation:
 		return strings.TrimSuffix(s.sql, ";") + " NOT VALID"
 	case code == pgerrcode.InsufficientPrivilege && s.sql == s.entry.ChangeOwnerSQL(connect.QuoteIdent(s.entry.Owner)):
 		privilege := " CREATE ON SCHEMA " + connect.QuoteIdent(cmp.Or(s.entry.Schema, s.entry.Name)) // a new owner needs it

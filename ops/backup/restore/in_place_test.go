@@ -35,6 +35,8 @@ const projectSQL = `CREATE TYPE mood AS ENUM ('good', 'bad'); CREATE EXTENSION c
 	REVOKE CREATE ON SCHEMA private FROM reporter; ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
 	CREATE FUNCTION private.hash(text) RETURNS bytea LANGUAGE sql IMMUTABLE AS $$ SELECT digest($1, 'md5') $$;
 	CREATE TABLE private.hashes (body text CHECK (private.hash(body) <> '')); INSERT INTO private.hashes VALUES ('a');
+	CREATE TABLE private.words AS SELECT 'a' AS word; CREATE FUNCTION is_word(text) RETURNS bool LANGUAGE sql RETURN $1 IN (TABLE private.words);
+	ALTER TABLE private.hashes ADD CHECK (is_word(body));
 	CREATE SCHEMA supabase_migrations; CREATE TABLE supabase_migrations.schema_migrations AS SELECT '1' AS version;
 	INSERT INTO auth.users VALUES (md5('1')::uuid), (md5('2')::uuid); INSERT INTO auth.refresh_tokens (token) VALUES ('a');
 	INSERT INTO storage.buckets VALUES ('avatars', 'avatars'); INSERT INTO storage.objects VALUES (md5('1')::uuid, 'avatars', 'a.png');
@@ -235,8 +237,8 @@ func TestRestoreFillsNewSupabaseProject(t *testing.T) {
 func TestRestoreAtSupabaseRefusesAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	p := newSupabaseProject(t)
-	clustertest.Exec(t, p.url, `CREATE TABLE bookings (day int CHECK (current_setting('app.is_closed', true) IS DISTINCT FROM 'yes'));
-		INSERT INTO bookings VALUES (1)`)
+	clustertest.Exec(t, p.url, `CREATE DOMAIN open_day AS int CHECK (current_setting('app.is_closed', true) IS DISTINCT FROM 'yes');
+		CREATE TABLE bookings AS SELECT 1::open_day`)
 	source, _ := p.backUpApplication()
 	expectRefusal := func(want string) {
 		t.Helper()
@@ -274,15 +276,17 @@ func TestRestoreAtSupabaseRefusesAndChangesNothing(t *testing.T) {
 	expectRefusal("could not lock the tables")
 }
 
-// Without supautils and its replacements, the role can neither switch triggers off nor change the policies of Storage.
-func TestRestoreAtSupabaseReportsPoliciesThatItMayNotChange(t *testing.T) {
+// Without the replacement of supautils, the role cannot change the policies of Storage.
+func TestRestoreAtSupabaseReportsWhatStaysDifferent(t *testing.T) {
 	t.Parallel()
 	p := newSupabaseProject(t)
+	clustertest.Exec(t, p.url, `CREATE TABLE slots (at timestamptz CHECK (at >= now())); INSERT INTO slots VALUES (now())`)
 	source, _ := p.backUpApplication()
 	clustertest.Exec(t, p.url, laterChangesSQL)
 	clustertest.Exec(t, p.adminURL, "REVOKE supabase_storage_admin FROM postgres")
 
-	p.restore(source, "later of storage.objects is not dropped", "members of storage.objects is left out")
+	p.restore(source, "later of storage.objects is not dropped", "slots_at_check of slots is not validated",
+		"members of storage.objects is left out")
 	p.expectWorkingApplication()
 }
 

@@ -18,7 +18,7 @@ import (
 
 type LiveDatabase struct {
 	RetainedName string // the name under which the replaced database stays, closed for connections, until somebody drops it
-	IsRowsOnly   bool   // the database stays, and only the replaced application is retained
+	IsInPlace    bool   // the database stays, and only the replaced application is retained
 	properties   backup.DatabaseProperties
 }
 
@@ -139,7 +139,7 @@ func (s *server) checkCanRenameLive(ctx context.Context, preview *Preview) error
 // readDataLoss compares the live database with the backup, and reads the live database's properties.
 func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Backup, preview *Preview) error {
 	loss := &DataLoss{Since: b.Started, WALBytes: -1}
-	replaced := &LiveDatabase{IsRowsOnly: s.restoresInPlace()}
+	replaced := &LiveDatabase{IsInPlace: s.restoresInPlace()}
 	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
@@ -152,7 +152,7 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 		if err == nil {
 			counted, err = countSmallEstimateLargeTables(ctx, tx, contents.Tables)
 		}
-		if replaced.IsRowsOnly {
+		if replaced.IsInPlace {
 			loss.compareApplicationTables(b.Contents, contents, counted, preview.otherSchemas)
 		} else {
 			loss.compareTablesWithBackup(b.Contents, contents, counted)
@@ -171,7 +171,7 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
 		_ = s.conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).Scan(&loss.WALBytes)
 	}
-	if !replaced.IsRowsOnly {
+	if !replaced.IsInPlace {
 		loss.Sessions, err = s.describeLiveSessionsByRole(ctx)
 	}
 	if err == nil {

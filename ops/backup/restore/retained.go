@@ -24,9 +24,9 @@ type RetainedDatabase struct {
 	Since    time.Time
 	Bytes    int64
 	IsUndone bool // the result of a restore that was undone
-	// IsRowsOnly means that it has only the application that a restore has replaced inside the live database.
-	IsRowsOnly bool
-	DropAt     time.Time // when a copy is dropped automatically; zero for a replaced database
+	// IsInPlace means that it has only the application that a restore has replaced inside the live database.
+	IsInPlace bool
+	DropAt    time.Time // when a copy is dropped automatically; zero for a replaced database
 
 	mark databaseMark
 }
@@ -62,7 +62,7 @@ func (s *server) listRetainedDatabases(ctx context.Context) (databases []Retaine
 		}
 		databases = append(databases, RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
-			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneInPlace, IsRowsOnly: mark.Purpose.isInPlace(),
+			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneInPlace, IsInPlace: mark.Purpose.isInPlace(),
 			DropAt: mark.DropAt, mark: mark,
 		})
 	}
@@ -128,7 +128,7 @@ func UndoReplacement(ctx context.Context, t Target, name string, progress ops.Pr
 }
 
 func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase, report *Report, progress ops.Progress) error {
-	if s.target.Name == s.conn.Config().Database && !retained.IsRowsOnly {
+	if s.target.Name == s.conn.Config().Database && !retained.IsInPlace {
 		return &ops.Error{
 			Message: ops.PrintableName(retained.LiveName) + " cannot be renamed, because restore_url connects to it.",
 			Hint:    "Use another database of the server in restore_url.",
@@ -152,7 +152,7 @@ func (s *server) undoReplacement(ctx context.Context, retained RetainedDatabase,
 	}
 	d := &scratchDatabase{server: s, name: retained.Name, mark: retained.mark}
 	d.mark.IncompleteCount = 0
-	if retained.IsRowsOnly {
+	if retained.IsInPlace {
 		return d.undoInPlace(ctx, guard, newName, report, progress)
 	}
 	oldLivePurpose := purposeUndone

@@ -24,7 +24,7 @@ type Report struct {
 	Notes             []string                  // one sentence each
 	Leftovers         []string                  `json:"Left"` // what a failed restore could not remove, one sentence each
 	Took              time.Duration
-	IsRowsOnly        bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
+	IsInPlace         bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
 
 	excludedRows string // the sentence in IncompleteTables about rows that no dump contains
 }
