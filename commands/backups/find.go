@@ -21,6 +21,8 @@ type wantedBackup struct {
 	target      ops.Target
 	id          string // as typed, or latest if the person named none
 	newDatabase string // the database that a restore creates
+	isCopy      bool
+	tables      []string // of a copy, as typed
 }
 
 // parseBackup finds out which backup a person means, and of which database. If the person names no database, the beginning of the id

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -17,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
 // RestoreIntoCommand restores a backup into a new database.
@@ -76,8 +78,14 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 	if err != nil {
 		return command.PlannedChange[RestorePlan]{}, command.WithSuggestions(err, exactPoint)
 	}
-	destination := service.Destination{Name: wanted.newDatabase, ReplacesLive: wanted.replacesLive()}
+	destination := service.Destination{Name: wanted.newDatabase, ReplacesLive: wanted.replacesLive(), Tables: wanted.tables}
+	if wanted.isCopy {
+		destination.DropAt = time.Now().Add(restorepoint.TemporaryCopyTTL)
+	}
 	preview, err := t.Restores.PreviewRestore(ctx, wanted.target.Database, b.ID, destination)
+	if err == nil && preview.LacksSpace {
+		err = t.lackOfSpaceError(ctx, wanted, b, preview)
+	}
 	if err = cmp.Or(err, preview.FaultsError()); err != nil {
 		return command.PlannedChange[RestorePlan]{}, err
 	}
@@ -90,6 +98,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 			ReplacesLive: wanted.replacesLive(), SystemID: preview.SystemID, DatabaseName: preview.Name,
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
 			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsInPlace,
+			Tables:                wanted.tables,
 		},
 		View:             view,
 		DatabaseIdentity: approval.DatabaseIdentity{System: preview.SystemID, Database: preview.Name},
@@ -217,6 +226,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		})
 	}
 
+	view.AddSections(spaceSection(b, preview))
 	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 	view.Short = d.restorePlanShort(b, preview)
 	return view.WithNotes(ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
@@ -254,7 +264,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 		})
 		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
 	}
-	view.Notes = ops.Map(result.Notes, answer.PlainText)
+	view.Notes = append(describeCopiedTables(result.CopiedTables), ops.Map(result.Notes, answer.PlainText)...)
 	view.Short = restoredShort(alias, result)
 	return view
 }

@@ -25,7 +25,8 @@ type RestorePlan struct {
 	NewRoles       []string  `json:"roles"`            // roles that the restore creates
 	Owner          string    `json:"owner"`            // of all objects; empty if they keep their owners
 
-	ReplacesSchemaInPlace bool `json:"in_place,omitempty"` // at Supabase; older plans there replaced only rows
+	ReplacesSchemaInPlace bool     `json:"in_place,omitempty"` // at Supabase; older plans there replaced only rows
+	Tables                []string `json:"tables,omitempty"`   // of a copy, as typed
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.

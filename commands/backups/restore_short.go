@@ -45,6 +45,10 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 		short.AddProblem(ops.Warning, answer.Textf("Creates the %s %v, without login.", roles, answer.LiteralNames(preview.MissingRoles)))
 	}
 
+	if space := spaceSection(b, preview); space != nil {
+		short.AddProblem(space.Severity, space.Lines...)
+	}
+
 	short.AddParagraph(ops.NoSeverity, effect)
 	addBackupEvidence(short, b)
 	short.Notes = append(short.Notes, answer.PrintableLines(preview.Notes)...)
@@ -85,6 +89,7 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 		short.Lead = answer.Textf("%v does not have all rows of the backup.", name)
 	}
 
+	short.AddParagraph(ops.NoSeverity, describeCopiedTables(result.CopiedTables)...)
 	addRestoreGaps(short, result)
 	return short
 }

@@ -37,6 +37,7 @@ func (f *fakeRestores) PreviewRestore(_ context.Context, _ string, _ backup.ID, 
 	preview := f.preview
 	if !to.ReplacesLive {
 		preview.Name, preview.Current.DataLoss, preview.ReplacedDatabase = to.Name, nil, nil
+		preview.CopiedTables = to.Tables
 	}
 	return preview, f.readErr
 }
@@ -50,7 +51,7 @@ func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID,
 	case !to.DropAt.IsZero():
 		f.calls = append(f.calls, fmt.Sprintf("%s lent as %s", id, to.Name))
 		f.copies = append(f.copies, restore.RetainedDatabase{Name: to.Name, DropAt: BackupsReadAt.Add(24 * time.Hour)})
-		return restore.Report{Name: to.Name}, f.changeErr
+		return restore.Report{Name: to.Name, CopiedTables: to.Tables}, f.changeErr
 	}
 	f.calls = append(f.calls, fmt.Sprintf("%s into %s", id, to.Name))
 	return restore.Report{Name: to.Name, Notes: []string{"The roles shop_app were made."}, Leftovers: f.leftovers}, f.changeErr

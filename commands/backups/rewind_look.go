@@ -18,9 +18,9 @@ import (
 
 // CreateTemporaryCopyCommand makes a copy of earlier data next to the live database. dbbot deletes the copy after a day.
 func CreateTemporaryCopyCommand(t Tools) command.Command {
-	return command.ChangeCommand(command.Change[wantedPoint, rewindPlan]{
+	return command.ChangeCommand(command.Change[wantedCopy, rewindPlan]{
 		CommandInfo: command.RewindLookInfo,
-		Parse:       parseUnambiguousPoint, Plan: t.planTemporaryCopy, DescribeDifference: describeRewindDifference,
+		Parse:       parseCopyRequest, Plan: t.planTemporaryCopy, DescribeDifference: describeRewindDifference,
 		Run: t.createTemporaryCopy, InspectOrphaned: t.cleanUpOrphanedCopyCreation,
 		ApprovalCovers: func(was, is rewindPlan) bool {
 			useBackups := was.RestorePlan != nil && is.RestorePlan != nil
@@ -35,15 +35,16 @@ func copyPlanTitle(target ops.Target) string {
 
 const deletedAfterDayText = "dbbot deletes the copy after a day."
 
-func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
-	if t.meansDbbotBackup(wanted) {
+func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedCopy) (command.PlannedChange[rewindPlan], error) {
+	hasStore := t.Databases[wanted.Target.Database].Backups != nil
+	if t.meansDbbotBackup(wanted.wantedPoint) || hasStore && wanted.tables != nil {
 		return t.planTemporaryCopyOfBackup(ctx, wanted)
 	}
-	past, point, err := t.findProviderPoint(ctx, wanted)
-	hasStore := t.Databases[wanted.Target.Database].Backups != nil
+	past, point, err := t.findProviderPoint(ctx, wanted.wantedPoint)
 	if err == nil && past.NoCopyReason != "" {
 		if hasStore {
-			return t.planTemporaryCopyOfBackup(ctx, wantedPoint{Target: wanted.Target, TypedPoint: point.At.UTC().Format(time.RFC3339)})
+			wanted.TypedPoint = point.At.UTC().Format(time.RFC3339)
+			return t.planTemporaryCopyOfBackup(ctx, wanted)
 		}
 		err = &ops.Error{
 			Message: past.NoCopyReason,
@@ -71,8 +72,8 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedPoint) (comma
 
 // planTemporaryCopyOfBackup plans a restore into a new database. Its name comes from the id of the backup, so that a second copy of the
 // same backup is refused.
-func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
-	_, b, err := t.findBackupBeforeOrOldest(ctx, wanted)
+func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy) (command.PlannedChange[rewindPlan], error) {
+	_, b, err := t.findBackupBeforeOrOldest(ctx, wanted.wantedPoint)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
@@ -86,7 +87,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 			ops.Textf("The data of %s is already in the database %s.", b.ID, copyName),
 			ops.Textf("dbbot deletes this copy %v.", ops.Time(copies[i].DropAt)), nil)
 	}
-	planned, err := t.planRestore(ctx, wantedBackup{target: wanted.Target, id: string(b.ID), newDatabase: copyName})
+	planned, err := t.planRestore(ctx, wantedBackup{target: wanted.Target, id: string(b.ID), newDatabase: copyName, isCopy: true, tables: wanted.tables})
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
@@ -109,13 +110,13 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedPoint
 func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {
 	if plan.RestorePlan != nil {
 		dropAt := time.Now().Add(restorepoint.TemporaryCopyTTL).UTC().Truncate(time.Second)
-		destination := service.Destination{Name: plan.RestorePlan.DatabaseName, DropAt: dropAt}
+		destination := service.Destination{Name: plan.RestorePlan.DatabaseName, DropAt: dropAt, Tables: plan.RestorePlan.Tables}
 		origin, progress := service.OriginOf(request), command.WithRemainingTime(progress)
 		result, err := t.Restores.Restore(ctx, plan.Alias, plan.RestorePlan.ID, destination, origin, progress)
 		if err != nil {
 			return plan.RestorePlan.notRestoredView(result.Leftovers), err
 		}
-		return t.temporaryCopyView(restoredView(plan.Alias, result), plan, result.Name, t.compareWithBackup(ctx, plan)), nil
+		return t.temporaryCopyView(restoredView(plan.Alias, result), plan, result.Name, t.compareWithBackup(ctx, plan, result.CopiedTables)), nil
 	}
 	copyName := restorepoint.TemporaryCopyName(int64(request.ID), request.RequestedAt)
 	if err := t.Databases[plan.Alias].Provider.CreateCopy(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
@@ -127,13 +128,19 @@ func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request
 // maxShownChangedTables is how many tables with changed rows the card names.
 const maxShownChangedTables = 6
 
-// compareWithBackup returns a zero DataLoss if the databases could not be compared.
-func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan) restore.DataLoss {
+// compareWithBackup returns a zero DataLoss if the databases could not be compared. It omits the changes that a partial copy cannot undo.
+func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan, copiedTables []string) restore.DataLoss {
 	preview, err := t.Restores.PreviewRestore(ctx, p.Alias, p.RestorePlan.ID, service.Destination{ReplacesLive: true})
 	if err != nil || preview.Current.DataLoss == nil {
 		return restore.DataLoss{}
 	}
-	return *preview.Current.DataLoss
+
+	loss := *preview.Current.DataLoss
+	isCopied := func(table restore.TableChange) bool {
+		return copiedTables == nil || slices.Contains(copiedTables, table.Name)
+	}
+	loss.ChangedTables = ops.Filter(loss.ChangedTables, isCopied)
+	return loss
 }
 
 // maxTableButtons is how many buttons for one table the card has.

@@ -174,6 +174,9 @@ var RewindLiveInfo = declare(CommandInfo{
 	},
 })
 
+// CopiedTablesArg limits a copy to some tables.
+const CopiedTablesArg = "tables"
+
 var RewindLookInfo = declare(CommandInfo{
 	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
@@ -181,5 +184,9 @@ var RewindLookInfo = declare(CommandInfo{
 	ButtonText: "Restore to a copy",
 	Example:    "restore copy 2026-12-20T14:05Z orders",
 	Aliases:    []string{"look back", "show old data"},
-	Args:       []Arg{RewindPointArg, {Name: "database", Kind: DatabaseArg, Hint: "whose data"}},
+	Args: []Arg{
+		RewindPointArg,
+		{Name: "database", Kind: DatabaseArg, Hint: "whose data"},
+		{Name: CopiedTablesArg, Kind: NamedArg, Optional: true, Hint: "only the rows of these tables from a backup, with commas between them"},
+	},
 })

@@ -147,6 +147,8 @@ type Table struct {
 	Bytes         int64  // pg_table_size on the source
 	Hash          string `json:"TextHash,omitempty"` // of all rows, independent of their order; empty if unknown
 	PartitionRoot string `json:"Root,omitempty"`     // for a partition: the partitioned table that people know, with its schema
+
+	DroppedColumns int `json:",omitempty"` // since the table was created
 }
 
 // UnmarshalJSON also reads manifests of older versions, which have their hash in the field Hash, RowHash or ValueHash. New hashes have a field of

@@ -25,6 +25,7 @@ type tableJSON struct {
 }
 
 func newBackupJSON(b backup.Backup) backupJSON {
+	b.Contents.ObjectAccess = nil // only a restore needs this long list
 	return backupJSON{Backup: b, Contents: contentsJSON{
 		Tables:            ops.Map(b.Contents.Tables, newTableJSON),
 		ExtensionTables:   ops.Map(b.Contents.ExtensionTables, newTableJSON),

@@ -45,6 +45,9 @@ func (b backupServerFlag) applyBackupURL(p *terminal.Process, d *service.Databas
 }
 
 func (b backupServerFlag) applyRestoreURL(p *terminal.Process, d *service.Database) (err error) {
-	d.RestoreURL, err = b.ServerURL(p, d.RestoreURL)
+	url, err := b.ServerURL(p)
+	if url != "" { // a named server is the only one
+		d.RestoreURL, d.ReplaceURL = url, ""
+	}
 	return err
 }

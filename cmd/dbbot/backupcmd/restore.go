@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -171,6 +172,9 @@ func (r RestoreCommand) previewAndConfirm(
 	for _, note := range preview.Notes {
 		printLine("%s", note)
 	}
+	if preview.SpaceWarning != "" {
+		printLine("WARNING: %s", preview.SpaceWarning)
+	}
 	printDataLoss(printLine, preview)
 	switch {
 	case len(preview.Faults) > 0:
@@ -283,28 +287,40 @@ func (r RestoreCommand) findRetained(
 	ctx context.Context, p *terminal.Process, database, retainedName string,
 ) (server restore.Target, retained restore.RetainedDatabase, err error) {
 	url, err := r.ServerURL(p)
+	urls := []ops.Secret{url}
 	if err == nil && url == "" {
-		url, err = r.configuredServerURL(p)
+		urls, err = r.listConfiguredServers(p)
 	}
 	if err != nil {
 		return server, retained, err
 	}
-	server = restore.Target{URL: url, Name: database, By: services.TerminalRequester}
-	retained, err = findRetainedDatabase(ctx, url, database, retainedName)
+
+	for _, url := range urls {
+		server = restore.Target{URL: url, Name: database, By: services.TerminalRequester}
+		retained, err = findRetainedDatabase(ctx, url, database, retainedName)
+		if !errors.Is(err, restore.ErrNotRetained) {
+			break
+		}
+	}
 	return server, retained, terminal.AdaptError(ctx, err)
 }
 
-// configuredServerURL returns the configured server for restores. A store is not needed.
-func (r RestoreCommand) configuredServerURL(p *terminal.Process) (ops.Secret, error) {
+// listConfiguredServers returns the configured servers for restores. A store is not needed.
+func (r RestoreCommand) listConfiguredServers(p *terminal.Process) ([]ops.Secret, error) {
 	cfg, err := config.Load(r.Config, p.Env, config.Need{})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	d, err := r.selectDatabase(cfg)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return r.ServerURL(p, d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL)
+
+	settings := services.BackupDatabase(d)
+	if settings.ReplaceURL == "" {
+		return []ops.Secret{settings.RestoreURL}, nil
+	}
+	return []ops.Secret{settings.RestoreURL, settings.ReplaceURL}, nil
 }
 
 // findRetainedDatabase returns the retained database with this name, or the last one if retainedName is empty.
@@ -321,7 +337,9 @@ func findRetainedDatabase(ctx context.Context, server ops.Secret, database, reta
 		names = append(names, r.Name)
 	}
 	if len(names) == 0 {
-		return restore.RetainedDatabase{}, &ops.Error{Message: "There is no previous database of " + ops.Printable(database, terminal.MaxLineLength) + "."}
+		return restore.RetainedDatabase{}, &ops.Error{
+			Message: "There is no previous database of " + ops.Printable(database, terminal.MaxLineLength) + ".", Cause: restore.ErrNotRetained,
+		}
 	}
 	return restore.RetainedDatabase{}, terminal.NewUsageError("There is no previous database with this name.", "Choose one of: "+strings.Join(names, ", ")+".")
 }

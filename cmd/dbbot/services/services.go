@@ -23,6 +23,7 @@ import (
 	migrateservice "github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/quota"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // NewBackups creates the service for all databases with backups. It opens no store.
@@ -60,6 +61,9 @@ func BackupDatabase(d config.Database) service.Database {
 		Retention:    b.Keep,
 		TimeZone:     b.TimeZone(),
 	}
+	if d.MigrateURL != "" && !isSameServer(s.RestoreURL, d.MigrateURL) {
+		s.ReplaceURL = d.MigrateURL
+	}
 	if b.PgBackRest != nil {
 		s.PgBackRestStanza = b.PgBackRest.Stanza
 	}
@@ -76,7 +80,13 @@ func BackupDatabase(d config.Database) service.Database {
 	return s
 }
 
-// BackupDatabaseAtProvider is BackupDatabase with the storage limit that /db status shows, so that no verification exceeds it.
+func isSameServer(a, b ops.Secret) bool {
+	first, firstFault := connect.ParseAddress(a)
+	second, secondFault := connect.ParseAddress(b)
+	return firstFault == nil && secondFault == nil && config.ServerKey(first) == config.ServerKey(second)
+}
+
+// BackupDatabaseAtProvider is BackupDatabase with the storage limit that /db status shows, so that no restore exceeds it.
 func BackupDatabaseAtProvider(cfg config.Config, d config.Database) service.Database {
 	s := BackupDatabase(d)
 	provider, hasQuotas := command.FindProviderFeature[quota.Reader](cfg.Provider(d))

@@ -65,7 +65,9 @@ func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissi
 		m.entriesByID[e.ID] = e
 	}
 	for _, t := range a.source.Backup.Contents.Tables {
-		m.totalRows += t.Rows
+		if omitted.filledTables == nil || omitted.filledTables.hasTable(t) {
+			m.totalRows += t.Rows
+		}
 		m.savedTables[[2]string{t.Schema, t.Name}] = t
 	}
 	sessions, err := s.chooseSessionCount(ctx, a.source.Backup.Server.Bytes)
@@ -99,7 +101,7 @@ func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissi
 // shouldOmit reports whether an entry is not restored.
 func (r *restoreRun) shouldOmit(e *dumpfile.Entry) bool {
 	isData := e.Kind == dumpfile.KindTableData || e.Kind == dumpfile.KindLargeObjects
-	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.shouldOmit(e)
+	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.shouldOmit(e) || r.needsOmittedRows(e)
 }
 
 // copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a large table

@@ -29,6 +29,8 @@ type omissions struct {
 	// supabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need their owners
 	// and privileges.
 	supabaseCopy *archiveIndex
+
+	filledTables tableSet
 }
 
 // singleDatabaseExtensions are extensions that only one database of a server can have, with the schema of their

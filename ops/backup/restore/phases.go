@@ -225,7 +225,8 @@ func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *archi
 		}
 	}
 	isSameMajor := s.Major == a.source.Backup.Server.Major
-	run.outcome.addDifferences(omitted.expectedInventory(a.source.Backup.Contents, a.Entries, isSameMajor), restored)
+	expected := omitted.expectedInventory(a.source.Backup.Contents, a.Entries, isSameMajor)
+	run.outcome.addDifferences(omitted.filledTables.limitInventory(expected), omitted.filledTables.limitInventory(restored))
 	run.moveOtherObjectsToNote()
 	return run.outcome, nil
 }

@@ -25,7 +25,11 @@ type Preview struct {
 	Faults           []string      // all reasons why the restore is impossible, one sentence each
 	ReplacedDatabase *LiveDatabase // nil if the restore makes a new database
 	Current          CurrentState
+	CopiedTables     []string // the only tables that get their rows, with their schema; nil: all
+	LacksSpace       bool     // one of Faults says so
+	SpaceWarning     string   // why the restore may not fit; may be empty
 
+	room           serverRoom
 	omissions      omissions
 	otherSchemas   []string // those that a restore in place leaves as they are
 	foreignOwners  []string // owners that dbbot's role is not a member of
@@ -96,12 +100,17 @@ func (s *server) previewRestore(ctx context.Context, source Source) (Preview, er
 		err = s.previewReplacement(ctx, source, &preview)
 	case preview.databaseExists:
 		preview.addFault("The database %s already exists. Choose another name.", ops.PrintableName(s.target.Name))
+	case err == nil && s.target.isCopy() && (s.target.Tables != nil || preview.room.isShortOf(preview.Current.NeededBytes)):
+		err = s.previewPartialCopy(ctx, source.Backup, &preview)
+	}
+	if err == nil {
+		preview.addSpaceShortage(s.target.ReplacesLive)
 	}
 	return preview, err
 }
 
-// previewWithoutExtensionsOrReplacement does everything of previewRestore except the notes about extensions and the replacement of a
-// live database. CheckRestorability instead tries whether the role can create the extensions.
+// previewWithoutExtensionsOrReplacement does everything of previewRestore except the notes about extensions and space, and the
+// replacement of a live database. CheckRestorability instead tries whether the role can create the extensions.
 func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, source Source) (preview Preview, err error) {
 	b := source.Backup
 	preview = Preview{
@@ -135,7 +144,7 @@ func (s *server) previewWithoutExtensionsOrReplacement(ctx context.Context, sour
 	if err := s.checkRoles(ctx, b, &preview); err != nil {
 		return preview, err
 	}
-	return preview, s.checkCapacity(ctx, &preview)
+	return preview, s.checkConnectionsAndReadSpace(ctx, b, &preview)
 }
 
 // isRestorableName reports whether a restored database may have this name. It may not be one of the server's own
@@ -255,17 +264,7 @@ func (s *server) grantRolesToSelf(ctx context.Context, roles []string) error {
 	return nil
 }
 
-// checkCapacity checks that the server has enough connections and space.
-func (s *server) checkCapacity(ctx context.Context, preview *Preview) error {
-	err := s.checkConnectionsAndReadSpace(ctx, preview)
-	if space := preview.Current; space.lacksSpace() {
-		preview.addFault("The server has %d MB left, but the database needs about %d MB. Free some space first.",
-			space.FreeBytes>>20, space.neededWithReserve()>>20)
-	}
-	return err
-}
-
-func (s *server) checkConnectionsAndReadSpace(ctx context.Context, preview *Preview) error {
+func (s *server) checkConnectionsAndReadSpace(ctx context.Context, b backup.Backup, preview *Preview) error {
 	err := s.conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)", s.target.Name).Scan(&preview.databaseExists)
 	if err != nil {
 		return explainServerError(err)
@@ -278,7 +277,8 @@ func (s *server) checkConnectionsAndReadSpace(ctx context.Context, preview *Prev
 		preview.addFault("The server has %s left, but a restore needs at least %d. End idle sessions, or raise max_connections.",
 			ops.FormatCount(max(freeConnections, 0), "connection"), extraSessions+1)
 	}
-	preview.Current.FreeBytes, err = s.readFreeBytes(ctx)
+	preview.room, err = s.readRoom(ctx, b)
+	preview.Current.FreeBytes = preview.room.freeBytes
 	return err
 }
 

@@ -31,12 +31,14 @@ func CheckRestorability(ctx context.Context, manifest backup.Manifest, t Target)
 		return nil, withContextCause(ctx, err)
 	}
 	if len(preview.Faults) == 0 {
+		findings = append(findings, s.judgeRoom(preview))
+	}
+	if len(preview.Faults) == 0 && !preview.room.isShortOf(emptyDatabaseBytes) {
 		extensionFindings, err := s.tryCreateRestrictedExtensions(ctx, source.Backup, preview.omissions.extensions)
 		if err != nil {
 			return nil, withContextCause(ctx, err)
 		}
-		success := ops.Finding{Severity: ops.OK, Summary: "can be restored on " + preview.ServerAddress + " as " + ops.PrintableName(s.Role)}
-		findings = append([]ops.Finding{success}, extensionFindings...)
+		findings = append(findings, extensionFindings...)
 	}
 	preview.addExtensionNotes()
 	for _, fault := range preview.Faults {
@@ -54,6 +56,35 @@ func CheckRestorability(ctx context.Context, manifest backup.Manifest, t Target)
 	}
 	replaceFindings, err := s.checkReplacingLive(ctx, manifest.Server.DatabaseName, preview)
 	return append(findings, replaceFindings...), withContextCause(ctx, err)
+}
+
+// judgeRoom finds a full server not critical, because backups still work, and fit on another server or after a loss.
+func (s *server) judgeRoom(preview Preview) ops.Finding {
+	found, reason := preview.room.checkSpace("A second database", preview.Current.NeededBytes)
+	if found < probableShortage {
+		return ops.Finding{Severity: ops.OK, Summary: "can be restored on " + preview.ServerAddress + " as " + ops.PrintableName(s.Role)}
+	}
+	return ops.Finding{
+		Severity: ops.Warning, Summary: reason + " So backups get no test restore, and copies have only some tables",
+		Fix: ops.Words("Free some space, or set restore_url to another server."),
+	}
+}
+
+// CheckReplaceability is CheckRestorability for a connection that only replaces the live database.
+func CheckReplaceability(ctx context.Context, manifest backup.Manifest, t Target) ([]ops.Finding, error) {
+	t.Name, t.ReplacesLive = manifest.Server.DatabaseName, true
+	s, err := connectServer(ctx, t, t.applicationName("foreseen"))
+	if err != nil {
+		return nil, withContextCause(ctx, err)
+	}
+	defer s.close()
+
+	preview, err := s.previewWithoutExtensionsOrReplacement(ctx, Source{Backup: backup.Backup{Manifest: manifest}})
+	if err != nil {
+		return nil, withContextCause(ctx, err)
+	}
+	findings, err := s.checkReplacingLive(ctx, t.Name, preview)
+	return append(warnOfReplacementFaults(preview.Faults), findings...), withContextCause(ctx, err)
 }
 
 // tryCreateRestrictedExtensions tries to create the extensions that PostgreSQL's catalogue reserves for superusers, since managed
@@ -127,8 +158,11 @@ func (s *server) checkReplacingLive(ctx context.Context, live string, preview Pr
 			return nil, err
 		}
 	}
-	for _, fault := range replacement.Faults {
-		findings = append(findings, ops.Finding{Severity: ops.Warning, Summary: "cannot replace the live database: " + fault})
-	}
-	return findings, nil
+	return warnOfReplacementFaults(replacement.Faults), nil
+}
+
+func warnOfReplacementFaults(faults []string) []ops.Finding {
+	return ops.Map(faults, func(fault string) ops.Finding {
+		return ops.Finding{Severity: ops.Warning, Summary: "cannot replace the live database: " + fault}
+	})
 }

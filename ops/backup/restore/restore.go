@@ -32,6 +32,7 @@ type Target struct {
 	Sessions     int       // number of parallel sessions; 0: one for a small database, otherwise one per processor, up to 4
 	ReplacesLive bool      // replace the live database with this name
 	DropAt       time.Time // when the new database is dropped again; zero: never
+	Tables       []string  // a copy gets the rows of only these tables; nil: of all, or of those with losses if not all fit
 
 	ReadLiveSpace SpaceReader // nil without a provider
 

@@ -102,9 +102,12 @@ func (s *server) findRetainedDatabase(ctx context.Context, name string) (Retaine
 	}
 	return RetainedDatabase{}, &ops.Error{
 		Message: fmt.Sprintf("There is no previous database %s.", ops.PrintableName(name)),
-		Hint:    "Someone may have deleted it, or undone the restore.",
+		Hint:    "Someone may have deleted it, or undone the restore.", Cause: ErrNotRetained,
 	}
 }
+
+// ErrNotRetained means that the server has no retained database with that name.
+var ErrNotRetained = errors.New("no such retained database")
 
 // UndoReplacement makes a replaced database the live one again. The database that is live now is closed and retained with
 // everything that was written since. Errors are *ops.Error or the cause of ctx. After an error, nothing has changed.

@@ -25,6 +25,8 @@ type Report struct {
 	Leftovers         []string                  `json:"Left"` // what a failed restore could not remove, one sentence each
 	Took              time.Duration
 	IsInPlace         bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
+	// CopiedTables has the only tables with rows in a partial copy.
+	CopiedTables []string `json:",omitempty"`
 
 	excludedRows string // the sentence in IncompleteTables about rows that no dump contains
 }
@@ -83,6 +85,7 @@ func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r 
 	case t.ReplacesLive:
 		err = server.replaceLiveDatabase(ctx, s, preview, &r, progress)
 	default:
+		r.CopiedTables = preview.CopiedTables
 		finish := func(d *scratchDatabase) error {
 			return d.renameToTargetAndOpen(ctx, originalComment(s.Backup.Comment), &r)
 		}

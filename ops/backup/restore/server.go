@@ -85,13 +85,14 @@ func connectServer(ctx context.Context, t Target, application string) (*server, 
 	return s, nil
 }
 
-// connectToFirstUsable skips databases that do not exist, that the role may not use, or that a restore has closed.
+// unusableDatabaseCodes mean that a database does not exist, that the role may not use it, or that a restore has closed it.
+var unusableDatabaseCodes = []string{pgerrcode.InvalidCatalogName, pgerrcode.InsufficientPrivilege, pgerrcode.ObjectNotInPrerequisiteState}
+
 func (s *server) connectToFirstUsable(ctx context.Context, databases []string) (err error) {
-	unusable := []string{pgerrcode.InvalidCatalogName, pgerrcode.InsufficientPrivilege, pgerrcode.ObjectNotInPrerequisiteState}
 	for _, database := range databases {
 		s.options.Database = database
 		s.conn, err = connect.Open(ctx, s.options)
-		if err == nil || !slices.Contains(unusable, connect.RefusalCode(err)) {
+		if err == nil || !slices.Contains(unusableDatabaseCodes, connect.RefusalCode(err)) {
 			break
 		}
 	}

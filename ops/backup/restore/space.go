@@ -14,8 +14,9 @@ type SpaceReader func(ctx context.Context) (usedBytes, limitBytes int64)
 const (
 	// unknownSpace is the value of CurrentState.FreeBytes if nothing reports the free space.
 	unknownSpace = -1
-	// maxUnseenDiskBytes is the maximum size of a database that is restored for a verification on its own server if the
-	// free space is unknown. Every server without a known limit must have that much.
+	// emptyDatabaseBytes is about the size of PostgreSQL's own tables in a database.
+	emptyDatabaseBytes = 8 << 20
+	// maxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space is unknown.
 	maxUnseenDiskBytes = 1 << 30
 	// supabaseFreePlanBytes is the size of all databases at which Supabase makes a free project read-only, and
 	// minSupabasePaidDiskBytes tells paid projects from it, whose disks begin at 8 GB
@@ -27,29 +28,49 @@ const (
 const allDatabasesSizeSQL = `(SELECT coalesce(sum(pg_database_size(oid)), 0)::bigint FROM pg_database
 	WHERE has_database_privilege(oid, 'CONNECT') OR pg_has_role('pg_read_all_stats', 'USAGE'))`
 
-// spaceSQL returns the data directory and the space below Neon's limit for all databases of a branch. Both may be NULL.
+// spaceSQL returns the data directory, the space below Neon's limit for all databases of a branch, and the size of all
+// databases if $1 is true. Each may be NULL.
 const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE') THEN current_setting('data_directory') END,
-	CASE WHEN most > 0 THEN greatest(0, most - ` + allDatabasesSizeSQL + `) END
+	CASE WHEN most > 0 THEN greatest(0, most - ` + allDatabasesSizeSQL + `) END, CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
 	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
 
-// readFreeBytes returns the free space that the server reports, or that of its disk if it runs on this machine.
-func (s *server) readFreeBytes(ctx context.Context) (int64, error) {
-	var dir *string
-	var belowLimit *int64
-	if err := s.conn.QueryRow(ctx, spaceSQL).Scan(&dir, &belowLimit); err != nil {
-		return unknownSpace, explainServerError(err)
+// serverRoom is the space that a server has for another database. Verifications, copies and restores all judge by it.
+type serverRoom struct {
+	freeBytes     int64 // on the disk, and below the provider's limit; may be unknownSpace
+	freePlanBytes int64 // below the limit of Supabase's free plan, which the project may not have; may be unknownSpace
+	isLiveServer  bool
+}
+
+// readRoom asks the server, the disk if the server runs on this machine, and the provider if it is the live server.
+func (s *server) readRoom(ctx context.Context, b backup.Backup) (serverRoom, error) {
+	room := serverRoom{freeBytes: unknownSpace, freePlanBytes: unknownSpace, isLiveServer: s.SystemID == b.Server.SystemID}
+	var providerUsed, providerLimit int64
+	if room.isLiveServer && s.target.ReadLiveSpace != nil {
+		providerUsed, providerLimit = s.target.ReadLiveSpace(ctx)
+	}
+	if providerLimit > 0 {
+		room.freeBytes = max(0, providerLimit-providerUsed)
 	}
 
-	free := int64(unknownSpace)
+	var dir *string
+	var belowLimit, used *int64
+	mayHaveFreePlan := s.IsSupabase && !s.IsSuperuser && providerLimit < minSupabasePaidDiskBytes
+	if err := s.conn.QueryRow(ctx, spaceSQL, mayHaveFreePlan).Scan(&dir, &belowLimit, &used); err != nil {
+		return room, explainServerError(err)
+	}
+
 	if belowLimit != nil {
-		free = *belowLimit
+		room.freeBytes = chooseLessSpace(room.freeBytes, *belowLimit)
+	}
+	if used != nil && *used < supabaseFreePlanBytes {
+		room.freePlanBytes = supabaseFreePlanBytes - *used
 	}
 	if dir != nil && s.isLocal() {
 		if onDisk := workdir.FreeBytes(*dir); onDisk > 0 {
-			free = chooseLessSpace(free, onDisk)
+			room.freeBytes = chooseLessSpace(room.freeBytes, onDisk)
 		}
 	}
-	return free, nil
+	return room, nil
 }
 
 func chooseLessSpace(a, b int64) int64 {
@@ -59,45 +80,53 @@ func chooseLessSpace(a, b int64) int64 {
 	return min(a, b)
 }
 
-// neededWithReserve adds a fifth for temporary files and for what the application writes meanwhile.
-func (c CurrentState) neededWithReserve() int64 { return c.NeededBytes + c.NeededBytes/5 }
+// shortage says how certain it is that a database does not fit.
+type shortage int
 
-func (c CurrentState) lacksSpace() bool {
-	return c.FreeBytes != unknownSpace && c.FreeBytes < c.neededWithReserve()
+const (
+	noShortage       shortage = iota
+	possibleShortage          // the database is large, and the free space is unknown
+	probableShortage          // it exceeds a limit that dbbot assumes
+	certainShortage
+)
+
+// checkSpace returns the shortage for a database of this size, and a sentence about it that begins with subject.
+func (s serverRoom) checkSpace(subject string, size int64) (shortage, string) {
+	needed := size + size/5 // for temporary files, and for what the application writes meanwhile
+	beginning := subject + " needs about " + ops.Bytes(needed).String()
+	switch {
+	case s.freeBytes != unknownSpace && s.freeBytes < needed:
+		return certainShortage, beginning + ", and the server has " + ops.Bytes(s.freeBytes).String() + " left."
+	case s.freePlanBytes != unknownSpace && s.freePlanBytes < needed:
+		return probableShortage, beginning + ", which would exceed the 500 MB of Supabase's free plan. " +
+			"A free project then becomes read-only. On a paid plan, set provider, so that dbbot sees the disk."
+	case s.freeBytes == unknownSpace && s.isLiveServer && size > maxUnseenDiskBytes:
+		return possibleShortage, beginning + ", and dbbot cannot see the free space of its server."
+	}
+	return noShortage, ""
 }
 
-// describeSpaceObstacle says why a verification must not restore the backup here, or returns nothing. It is stricter than the check
-// before a restore, which people ask for: it also heeds limits that the provider may raise, or that may not apply.
-func (s *server) describeSpaceObstacle(ctx context.Context, b backup.Backup, space CurrentState) (string, error) {
-	const otherServerHint = "To restore it for a verification, set restore_url to another server."
-	isLiveServer := s.SystemID == b.Server.SystemID
+func (s serverRoom) isShortOf(size int64) bool {
+	found, _ := s.checkSpace("", size)
+	return found >= probableShortage
+}
 
-	var providerUsed, providerLimit int64
-	if isLiveServer && s.target.ReadLiveSpace != nil {
-		providerUsed, providerLimit = s.target.ReadLiveSpace(ctx)
-	}
-	if providerLimit > 0 {
-		space.FreeBytes = chooseLessSpace(space.FreeBytes, max(0, providerLimit-providerUsed))
-	}
-
-	needed := ops.Bytes(space.neededWithReserve()).String()
-	if space.lacksSpace() {
-		return "A test restore needs about " + needed + ", and the server has " + ops.Bytes(space.FreeBytes).String() + " left. " + otherServerHint, nil
-	}
-	if space.FreeBytes == unknownSpace && isLiveServer && b.Server.Bytes > maxUnseenDiskBytes {
-		return "The database has " + ops.Bytes(b.Server.Bytes).String() + ", and dbbot cannot see the free space of its server. " + otherServerHint, nil
-	}
-	if !s.IsSupabase || s.IsSuperuser || providerLimit >= minSupabasePaidDiskBytes {
-		return "", nil
+// addSpaceShortage refuses a restore that does not fit. An assumed limit only refuses a second database beside the live one,
+// because a guess must not keep a team from getting its only database back.
+func (p *Preview) addSpaceShortage(replacesLive bool) {
+	subject := "The restore"
+	if p.CopiedTables != nil {
+		subject = "A copy of " + ops.JoinNames(p.CopiedTables, len(p.CopiedTables))
 	}
 
-	var used int64
-	if err := s.conn.QueryRow(ctx, "SELECT "+allDatabasesSizeSQL).Scan(&used); err != nil {
-		return "", explainServerError(err)
+	found, reason := p.room.checkSpace(subject, p.Current.NeededBytes)
+	p.LacksSpace = found == certainShortage || found == probableShortage && p.room.isLiveServer && !replacesLive
+	switch {
+	case !p.LacksSpace:
+		p.SpaceWarning = reason
+	case replacesLive:
+		p.addFault("%s Free some space first.", reason)
+	default:
+		p.addFault("%s Free some space, or set restore_url to another server.", reason)
 	}
-	if used < supabaseFreePlanBytes && used+space.neededWithReserve() > supabaseFreePlanBytes {
-		return "A test restore needs about " + needed + ", which would exceed the 500 MB of Supabase's free plan. " +
-			"On a paid plan, set provider, so that dbbot sees the disk. Otherwise, set restore_url to another server.", nil
-	}
-	return "", nil
 }

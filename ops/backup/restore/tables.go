@@ -147,9 +147,12 @@ func (s *server) checkRoomForTables(ctx context.Context, b backup.Backup, entrie
 			Hint:    "Measure it on a staging database.",
 		}
 	}
-	preview := Preview{Current: CurrentState{NeededBytes: rewriteFactor * size, FreeBytes: -1}}
-	err := s.checkCapacity(ctx, &preview)
-	return errors.Join(err, preview.FaultsError())
+	preview := Preview{Current: CurrentState{NeededBytes: rewriteFactor * size}}
+	if err := s.checkConnectionsAndReadSpace(ctx, b, &preview); err != nil {
+		return err
+	}
+	preview.addSpaceShortage(s.target.ReplacesLive)
+	return preview.FaultsError()
 }
 
 // rewriteFactor is how much space a table may need compared to its size: for itself, its indexes, and a second version of both.

@@ -79,22 +79,21 @@ func (s Source) verifyByRestoring(ctx context.Context, t Target, v *backup.Verif
 // findVerifyObstacles returns the reasons why this server cannot restore the backup for a verification. They say
 // nothing about the backup itself.
 func (s *server) findVerifyObstacles(ctx context.Context, b backup.Backup, omitted omissions) ([]string, error) {
-	preview := Preview{Current: CurrentState{NeededBytes: b.Server.Bytes, FreeBytes: unknownSpace}}
+	var preview Preview
 	if older := s.describeOlderVersion(b); older != "" { // what it cannot create says nothing about the backup
 		preview.addFault("%s", older)
 	}
 	if missing := omitted.missingExtensions(); len(missing) > 0 {
 		preview.addFault("The server has no extension %s.", joinNames(missing))
 	}
-	if err := s.checkConnectionsAndReadSpace(ctx, &preview); err != nil {
+	if err := s.checkConnectionsAndReadSpace(ctx, b, &preview); err != nil {
 		return nil, err
 	}
 
-	obstacle, err := s.describeSpaceObstacle(ctx, b, preview.Current)
-	if obstacle != "" {
-		preview.addFault("%s", obstacle)
+	if found, reason := preview.room.checkSpace("A test restore", b.Server.Bytes); found != noShortage { // nobody has asked for this risk
+		preview.addFault("%s To restore it for a verification, set restore_url to another server.", reason)
 	}
-	return preview.Faults, err
+	return preview.Faults, nil
 }
 
 func addDamageToVerification(v *backup.Verification, err error) (errIfNotDamage error) {

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,7 +56,17 @@ func TestFullNeonBranchIsOnlyReadAndRefusesRestore(t *testing.T) {
 		t.Fatalf("verification = %+v, %v; want it only read, with the reason", v, err)
 	}
 	preview, err := s.PreviewRestore(t.Context(), "shop", taken.ID, Destination{Name: "copy"})
-	if err != nil || len(preview.Faults) != 1 || !strings.Contains(preview.Faults[0], "MB left") {
+	if err != nil || len(preview.Faults) != 1 || !strings.Contains(preview.Faults[0], "0 bytes left") || !preview.LacksSpace {
 		t.Errorf("faults of a restore = %q, %v; want that there is no room", preview.Faults, err)
+	}
+
+	backupPreview, err := s.Preflight(t.Context(), "shop")
+	if err != nil {
+		t.Fatal(err)
+	}
+	findings, err := s.CheckRestorability(t.Context(), "shop", backupPreview)
+	isCritical := func(f ops.Finding) bool { return f.Severity == ops.Critical }
+	if err != nil || findings[0].Severity != ops.Warning || !strings.Contains(findings[0].Summary, "0 bytes left") || slices.ContainsFunc(findings, isCritical) {
+		t.Errorf("findings = %+v, %v; want a warning about the space, and nothing that keeps dbbot from starting", findings, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
@@ -25,6 +26,7 @@ type Destination struct {
 	ReplacesLive bool   // replace the live database: the one with this name, or the configured one if Name is empty
 
 	DropAt time.Time // when a new database is dropped again; zero: never
+	Tables []string  // see restore.Target
 }
 
 func (s *Service) PreviewRestore(ctx context.Context, database string, id backup.ID, destination Destination) (restore.Preview, error) {
@@ -48,14 +50,19 @@ func (s *Service) PreviewRestore(ctx context.Context, database string, id backup
 func (s *Service) CheckRestorability(ctx context.Context, database string, preview dump.Preview) ([]ops.Finding, error) {
 	manifest := backup.Manifest{Database: database, DatabaseProperties: preview.Properties, Contents: backup.Inventory{Extensions: preview.Extensions}}
 	findings, err := restore.CheckRestorability(ctx, manifest, s.restoreTarget(database, Origin{}))
-	replaceError, isRefused := errors.AsType[*ops.Error](s.CheckLiveReplaceable(ctx, database))
-	if isRefused && err == nil {
-		findings = append(findings, ops.Finding{
-			Summary: "cannot replace the live database: " + replaceError.Message,
-			Fix:     replaceError.HintText(),
-		})
+	if err != nil {
+		return findings, err
 	}
-	return findings, err
+
+	live, err := s.resolveRestoreTarget(ctx, database, Origin{}, Destination{ReplacesLive: true})
+	var replaceFindings []ops.Finding
+	if err == nil && live.URL != s.databases[database].RestoreURL {
+		replaceFindings, err = restore.CheckReplaceability(ctx, manifest, live)
+	}
+	if refusal, isRefused := errors.AsType[*ops.Error](err); isRefused {
+		replaceFindings = []ops.Finding{{Summary: "cannot replace the live database: " + refusal.Message, Fix: refusal.HintText()}}
+	}
+	return append(findings, replaceFindings...), nil
 }
 
 func (s *Service) Restore(
@@ -141,7 +148,10 @@ func (s *Service) resolveRestoreTarget(ctx context.Context, database string, ori
 		target := s.restoreTarget(database, origin)
 		target.Name = destination.Name
 		target.ReplacesLive = destination.ReplacesLive
-		target.DropAt = destination.DropAt
+		target.DropAt, target.Tables = destination.DropAt, destination.Tables
+		if target.ReplacesLive && s.isOnlyOnLiveServer(ctx, database, target.Name) {
+			target.URL = s.databases[database].ReplaceURL
+		}
 		return target, nil
 	}
 	target, live, err := s.resolveLiveTarget(ctx, database, origin)
@@ -149,6 +159,25 @@ func (s *Service) resolveRestoreTarget(ctx context.Context, database string, ori
 		err = s.checkNotStateDatabase(ctx, database, live)
 	}
 	return target, err
+}
+
+// isOnlyOnLiveServer reports whether a name means the live database, because the other server of restore_url has no such database.
+func (s *Service) isOnlyOnLiveServer(ctx context.Context, database, name string) bool {
+	config := s.databases[database]
+	if config.ReplaceURL == "" {
+		return false
+	}
+
+	conn, err := connect.Open(ctx, connect.Options{URL: config.RestoreURL, Database: name})
+	if err == nil {
+		connect.Close(conn)
+	}
+	if connect.RefusalCode(err) != pgerrcode.InvalidCatalogName {
+		return false
+	}
+
+	live, err := readDatabaseIdentity(ctx, config.ReplaceURL)
+	return err == nil && live.Database == name
 }
 
 func (s *Service) CheckLiveReplaceable(ctx context.Context, database string) error {
@@ -176,18 +205,40 @@ func (s *Service) UndoRestore(ctx context.Context, database, replaced string, or
 
 // DropRetainedDatabase drops a replaced database, or a copy that was made to inspect a backup.
 func (s *Service) DropRetainedDatabase(ctx context.Context, database, name string) error {
-	if _, _, err := s.openStore(ctx, database); err != nil {
+	config, _, err := s.openStore(ctx, database)
+	if err != nil {
 		return err
 	}
-	_, err := restore.DropRetainedDatabase(ctx, s.restoreTarget(database, Origin{}), name)
+
+	target := s.restoreTarget(database, Origin{})
+	_, err = restore.DropRetainedDatabase(ctx, target, name)
+	if errors.Is(err, restore.ErrNotRetained) && config.ReplaceURL != "" {
+		target.URL = config.ReplaceURL
+		_, err = restore.DropRetainedDatabase(ctx, target, name)
+	}
 	return markRetryableIfUnreachable(err)
 }
 
 func (s *Service) CleanUpAndFindRestoreOutcome(ctx context.Context, database string, origin Origin) (restore.OrphanedRunOutcome, error) {
-	if _, _, err := s.openStore(ctx, database); err != nil {
+	config, _, err := s.openStore(ctx, database)
+	if err != nil {
 		return restore.OrphanedRunOutcome{}, err
 	}
-	run, err := restore.CleanUpAndFindRestoreOutcome(ctx, s.restoreTarget(database, origin))
+
+	var repairs []string
+	target := s.restoreTarget(database, origin)
+	if config.ReplaceURL != "" { // first, because the live database may be closed
+		live := target
+		live.URL = config.ReplaceURL
+		run, err := restore.CleanUpAndFindRestoreOutcome(ctx, live)
+		if run.IsFinished || err != nil {
+			return run, markRetryableIfUnreachable(err)
+		}
+		repairs = run.Repairs
+	}
+
+	run, err := restore.CleanUpAndFindRestoreOutcome(ctx, target)
+	run.Repairs = append(repairs, run.Repairs...)
 	return run, markRetryableIfUnreachable(err)
 }
 
@@ -201,7 +252,7 @@ func (s *Service) ListInspectionCopies(ctx context.Context, database string) ([]
 	return copies, markRetryableIfUnreachable(err)
 }
 
-// resolveLiveTarget returns the live database as a restore target. It must be on the same server as restore_url.
+// resolveLiveTarget returns the live database as a restore target. It uses restore_url if that leads to its server.
 func (s *Service) resolveLiveTarget(
 	ctx context.Context, database string, origin Origin,
 ) (target restore.Target, live approval.DatabaseIdentity, err error) {
@@ -219,13 +270,19 @@ func (s *Service) resolveLiveTarget(
 	if err != nil {
 		return target, live, noAnswerError(database, "its url", err)
 	}
+
+	setting := "restore_url"
+	if restoreErr == nil && live.System != restoreServer.System && config.ReplaceURL != "" {
+		target.URL, setting = config.ReplaceURL, "migrate_url"
+		restoreServer, restoreErr = readDatabaseIdentity(ctx, target.URL)
+	}
 	if restoreErr != nil {
-		return target, live, noAnswerError(database, "its restore_url", restoreErr)
+		return target, live, noAnswerError(database, "its "+setting, restoreErr)
 	}
 	if live.System != restoreServer.System {
 		return target, live, &ops.Error{
-			Message: "restore_url leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
-			Hint:    "Restore into a new database, or set restore_url to the server of the live database.",
+			Message: setting + " leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
+			Hint:    "Restore into a new database, or set migrate_url to the server of the live database.",
 		}
 	}
 	target.Name = live.Database

@@ -33,6 +33,8 @@ type Database struct {
 	BackupURL  ops.Secret // takes backups
 	OwnerURL   ops.Secret // takes backups if row security hides rows from BackupURL; may be empty
 	RestoreURL ops.Secret // creates databases, to restore and to verify
+	// ReplaceURL replaces the live database if RestoreURL leads to another server. It may be empty.
+	ReplaceURL ops.Secret
 	// RehearsalURL is another server on which migrations are rehearsed with rows of the backups. It may be empty.
 	RehearsalURL ops.Secret
 

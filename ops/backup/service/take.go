@@ -151,11 +151,13 @@ func (s *Service) CleanUpOrphanedRestores(ctx context.Context, database string) 
 		return nil, nil
 	}
 	repairs, err := restore.CleanUpOrphanedRestores(ctx, d.RestoreURL)
-	if d.RehearsalURL == "" {
-		return repairs, err
+	for _, url := range []ops.Secret{d.ReplaceURL, d.RehearsalURL} {
+		if url != "" {
+			others, otherErr := restore.CleanUpOrphanedRestores(ctx, url)
+			repairs, err = append(repairs, others...), errors.Join(err, otherErr)
+		}
 	}
-	others, rehearsalErr := restore.CleanUpOrphanedRestores(ctx, d.RehearsalURL)
-	return append(repairs, others...), errors.Join(err, rehearsalErr)
+	return repairs, err
 }
 
 // ErrNotRecorded means that a backup was verified, but the result could not be stored beside it.
