@@ -41,3 +41,18 @@ func TestRestoreWithoutSpaceOffersWhatNeedsLess(t *testing.T) {
 		t.Errorf("refusal = %#v, want a button for a copy, and the command that limits it to some tables", refusal)
 	}
 }
+
+func TestCopyOnAnotherServerSaysWhereItIs(t *testing.T) {
+	restores, _, tools := restoreTools(NightlyBackups())
+	restores.preview.SystemID = "spare"
+	change := ParseChange(t, tools, "restore copy latest orders")
+	planned, err := change.Plan(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	result, err := change.Run(t.Context(), SampleRequest, planned.Plan, IgnoreProgress)
+	if text := result.FormatText(); err != nil || !strings.Contains(text, "on the server of restore_url") {
+		t.Errorf("got %v\n%s\nwant the server of the copy", err, text)
+	}
+}

@@ -102,7 +102,10 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		{Text: ". The live database does not change. " + deletedAfterDayText},
 	}
 	return command.PlannedChange[rewindPlan]{
-		Plan: rewindPlan{Alias: wanted.Target.Database, Point: restorepoint.Point{At: b.Started.UTC()}, RestorePlan: &planned.Plan},
+		Plan: rewindPlan{
+			Alias: wanted.Target.Database, Point: restorepoint.Point{At: b.Started.UTC()}, RestorePlan: &planned.Plan,
+			IsOnOtherServer: planned.Plan.SystemID != b.Server.SystemID,
+		},
 		View: planned.View, DatabaseIdentity: planned.DatabaseIdentity,
 	}, nil
 }
@@ -184,6 +187,9 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	}
 	if t.Databases[p.Alias].HasQueryLogin {
 		access = "To read it: /db query SELECT … " + command.QuoteArg(p.Alias) + " " + command.CopyArg + "=" + copyName + "."
+	}
+	if p.IsOnOtherServer {
+		access = "It is on the server of restore_url."
 	}
 	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralName(copyName))
 	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))

@@ -38,6 +38,8 @@ type rewindPlan struct {
 	Databases   []string           `json:"databases,omitempty"` // all databases that return to the moment
 	CanPutBack  bool               `json:"returns,omitempty"`   // for a copy: the provider could also return the live data to this moment
 	RestorePlan *RestorePlan       `json:"backup,omitempty"`    // restores a backup of dbbot; nil if the provider has the moment
+
+	IsOnOtherServer bool `json:"elsewhere,omitempty"` // for a copy of a backup: it is not on the backup's server
 }
 
 func describeRewindDifference(was, is rewindPlan) string {
