@@ -262,7 +262,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 			Summary: answer.PlainText("the SQL below repairs what it can"),
 			Lines:   answer.PrintableLines(ops.Map(result.IncompleteObjects, backup.IncompleteObject.String)),
 		})
-		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
+		view.AddCode("SQL to repair it", formatRepairSQL(result))
 	}
 	view.Notes = append(describeCopiedTables(result.CopiedTables), ops.Map(result.Notes, answer.PlainText)...)
 	view.Short = restoredShort(alias, result)

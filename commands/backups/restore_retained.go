@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -162,7 +161,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 	view = view.WithShortTitle(u.doneTitle(plan))
 	if result.IsInPlace && len(result.IncompleteObjects) > 0 {
 		view.Severity = ops.Warning
-		view.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
+		view.AddCode("SQL to repair it", formatRepairSQL(result))
 		addRestoreGaps(view.Short, result)
 	}
 	return addUndoRestoreSection(view, plan.Alias, result), nil

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
 // restorePlanShort is the card of a restore. What is lost comes first.
@@ -94,13 +95,18 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 	return short
 }
 
+// formatRepairSQL hides secrets, such as the value of a setting, because everybody in the channel reads the result.
+func formatRepairSQL(result restore.Report) string {
+	return script.Redact(backup.FormatRepairScript(result.IncompleteObjects))
+}
+
 // addRestoreGaps says what a restored database lacks, missing rows first.
 func addRestoreGaps(short *answer.View, result restore.Report) {
 	short.AddProblem(ops.Critical, firstSentences(result.IncompleteTables, "table")...)
 	addListedProblem(short, ops.Warning, "These objects differ from the backup:", describeObjects(result.IncompleteObjects))
 
 	if slices.ContainsFunc(result.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }) {
-		short.AddCode("SQL to repair it", backup.FormatRepairScript(result.IncompleteObjects))
+		short.AddCode("SQL to repair it", formatRepairSQL(result))
 	}
 	short.Notes = append(short.Notes, answer.PrintableLines(result.Notes)...)
 }
