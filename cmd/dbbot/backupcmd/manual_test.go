@@ -29,16 +29,16 @@ const problematicSchemaSQL = `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET 
 	CREATE TABLE person (name text, plain text GENERATED ALWAYS AS (plain(name)) STORED); INSERT INTO person VALUES ('Åsa');
 	SET session_replication_role = replica; DELETE FROM shipment WHERE id = 7`
 
-// TestRestoreCommandsInManualWorkAsWritten types every command of the manual's page about restoring, one after the other. It only replaces the
-// names of servers, files and databases.
+// TestRestoreCommandsInManualWorkAsWritten types every command of the manual's section “Without Slack”, one after the other.
+// It only replaces the names of servers, files and databases.
 func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	_, page, found := strings.Cut(programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/restoring.md")], "\n## The bad day\n")
+	_, page, found := strings.Cut(programtest.ReadManual(t)[filepath.Join(programtest.Root, "cmd/dbbot/docs/restoring.md")], "\n## Without Slack\n")
 	page, _, _ = strings.Cut(page, "\n## ")
-	lines := regexp.MustCompile(`(?m)^ +((?:dbbot|psql) .+)$`).FindAllStringSubmatch(page, -1)
-	if !found || len(lines) != 7 {
-		t.Fatalf("the page has %d commands, want 7", len(lines))
+	lines := regexp.MustCompile(`(?m)^((?:dbbot|psql) .+)$`).FindAllStringSubmatch(page, -1)
+	if !found || len(lines) != 4 {
+		t.Fatalf("the page has %d commands, want 4", len(lines))
 	}
 	d := newBareMachine(t)
 	t.Cleanup(func() { // dbbot writes the SQL of incomplete objects to its current folder
@@ -51,7 +51,7 @@ func TestRestoreCommandsInManualWorkAsWritten(t *testing.T) {
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient, "-i", d.key)
 	d.expectExit(0, "verify", "--store", d.store, "-i", d.key)
 	d.vars["DBBOT_SERVER_URL"] = strings.Replace(d.url, "/"+d.live, "/postgres", 1)
-	here := strings.NewReplacer("s3://backups/shop", d.store, "key.txt", d.key, "orders", d.live, " --server postgres://postgres@localhost/postgres", "")
+	here := strings.NewReplacer("s3://backups/shop", d.store, "key.txt", d.key, "orders", d.live)
 	for _, line := range lines {
 		args := strings.Fields(here.Replace(line[1]))
 		if args[0] == "psql" {

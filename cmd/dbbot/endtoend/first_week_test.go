@@ -58,6 +58,14 @@ func startStaging(t *testing.T, production hosted.Server, start func(testing.TB)
 	return staging
 }
 
+// administratorURL returns the address of the team's role that may create roles.
+func administratorURL(server hosted.Server) string {
+	if server.Owner == "app" {
+		return server.SuperuserURL()
+	}
+	return server.OwnerURL()
+}
+
 // suspendNeonBranches lets the next program of dbbot meet a cold start.
 func suspendNeonBranches(coldStart time.Duration, servers ...hosted.Server) {
 	for _, server := range servers {
@@ -80,10 +88,7 @@ func playAfterInit(t *testing.T, story string, coldStart time.Duration, producti
 	}
 	setUp := func(server hosted.Server, replies []programtest.Reply, flags ...string) {
 		suspendNeonBranches(coldStart, production, staging)
-		vars["DIRECT_URL"] = server.OwnerURL()
-		if server.Owner == "app" { // it may not create roles
-			vars["DIRECT_URL"] = server.SuperuserURL()
-		}
+		vars["DIRECT_URL"] = administratorURL(server)
 		args := append([]string{"init", dir, "--migrations", w.shop.Dir, "--query", "everyone"}, flags...)
 		t.Log(programtest.RunAtTerminal(t, vars, replies, args...))
 		if server.Cluster.Binaries.Major < 16 && server.Superuser == "supabase_admin" { // there, an extension of Supabase allows it
@@ -121,18 +126,24 @@ func playAfterInit(t *testing.T, story string, coldStart time.Duration, producti
 const (
 	firstPrismaName      = "20260101000000_init"
 	firstPrismaMigration = `CREATE TABLE "Customer" ("id" serial PRIMARY KEY, "name" text NOT NULL, "phone" text);`
+
+	prismaHistorySQL = `CREATE TABLE _prisma_migrations (id varchar(36) PRIMARY KEY, checksum varchar(64) NOT NULL,
+		finished_at timestamptz, migration_name varchar(255) NOT NULL, logs text, rolled_back_at timestamptz,
+		started_at timestamptz NOT NULL DEFAULT now(), applied_steps_count int NOT NULL DEFAULT 0)`
 )
+
+// formatPrismaHistoryRow returns the statement with which Prisma records a migration.
+func formatPrismaHistoryRow(name, sql string) string {
+	return fmt.Sprintf("INSERT INTO _prisma_migrations VALUES (gen_random_uuid(), '%x', now(), '%s', NULL, NULL, now(), 1)",
+		sha256.Sum256([]byte(sql)), name)
+}
 
 // createPrismaTables runs the first migration as Prisma does. At Supabase, teams turn row security on for every table.
 func createPrismaTables(t *testing.T, server hosted.Server) {
 	t.Helper()
 	clustertest.Exec(t, server.OwnerURL(), firstPrismaMigration,
 		`INSERT INTO "Customer" (name, phone) SELECT 'Customer ' || n, n::text FROM generate_series(1, 20) n`,
-		`CREATE TABLE _prisma_migrations (id varchar(36) PRIMARY KEY, checksum varchar(64) NOT NULL, finished_at timestamptz,
-			migration_name varchar(255) NOT NULL, logs text, rolled_back_at timestamptz,
-			started_at timestamptz NOT NULL DEFAULT now(), applied_steps_count int NOT NULL DEFAULT 0)`,
-		fmt.Sprintf("INSERT INTO _prisma_migrations VALUES (gen_random_uuid(), '%x', now(), '%s', NULL, NULL, now(), 1)",
-			sha256.Sum256([]byte(firstPrismaMigration)), firstPrismaName))
+		prismaHistorySQL, formatPrismaHistoryRow(firstPrismaName, firstPrismaMigration))
 	if server.Superuser == "supabase_admin" {
 		clustertest.Exec(t, server.OwnerURL(), `ALTER TABLE "Customer" ENABLE ROW LEVEL SECURITY`,
 			"ALTER TABLE _prisma_migrations ENABLE ROW LEVEL SECURITY")

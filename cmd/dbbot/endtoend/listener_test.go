@@ -219,8 +219,8 @@ func (l *listener) waitForNext(t testing.TB, where lane, again bool, line string
 	}
 }
 
-// waitForText waits until a message has the wanted text, however often it changes before.
-func (l *listener) waitForText(t testing.TB, where lane, line, want string) {
+// waitForText waits until a message has the wanted text, however often it changes before. It returns that message.
+func (l *listener) waitForText(t testing.TB, where lane, line, want string) pageEvent {
 	t.Helper()
 	late, last := time.After(programtest.WaitTimeout), "nothing"
 	for {
@@ -231,7 +231,7 @@ func (l *listener) waitForText(t testing.TB, where lane, line, want string) {
 		for i, h := range waiting {
 			if last = h.text(); matchesPattern(last, want) {
 				l.requeueEvents(where, waiting[i+1:])
-				return
+				return h
 			}
 		}
 		select {

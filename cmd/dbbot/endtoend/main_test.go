@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
+	"github.com/dbbot/dbbot/cmd/dbbot/backupcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/check"
 	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
@@ -13,12 +14,14 @@ import (
 
 // commandLine has the sub-commands that these tests run.
 type commandLine struct {
-	Serve app.ServeCommand      `cmd:""`
-	Ask   app.AskCommand        `cmd:""`
-	MCP   app.MCPCommand        `cmd:"" name:"mcp"`
-	Init  initcmd.Command       `cmd:""`
-	Check check.Command         `cmd:""`
-	Audit statecmd.AuditCommand `cmd:""`
+	Serve   app.ServeCommand         `cmd:""`
+	Ask     app.AskCommand           `cmd:""`
+	MCP     app.MCPCommand           `cmd:"" name:"mcp"`
+	Init    initcmd.Command          `cmd:""`
+	Check   check.Command            `cmd:""`
+	Audit   statecmd.AuditCommand    `cmd:""`
+	Backup  backupcmd.BackupCommand  `cmd:""`
+	Restore backupcmd.RestoreCommand `cmd:""`
 }
 
 func TestMain(m *testing.M) {

@@ -12,10 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
@@ -122,21 +124,28 @@ func (w *world) useManagedProxy(t testing.TB) {
 // serve runs the program in this process until the test ends. It returns when the given number of sockets is open.
 func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 	t.Helper()
+	w.serveWithEnvironment(t, w.env, ana, sockets)
+}
+
+// serveWithEnvironment also returns a function that ends the program earlier.
+func (w *world) serveWithEnvironment(t testing.TB, env config.Environment, ana *listener, sockets int) (stop func()) {
+	t.Helper()
 	file, err := filepath.Abs(w.file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan int, 1)
 	go func() {
-		ended <- programtest.Program.Run(ctx, []string{"serve", "--config", file}, w.env, w.log, w.log)
+		ended <- programtest.Program.Run(ctx, []string{"serve", "--config", file}, env, w.log, w.log)
 	}()
-	t.Cleanup(func() {
-		stop()
+	stop = sync.OnceFunc(func() {
+		cancel()
 		if code := <-ended; code != 0 {
 			t.Errorf("serve: exit %d, want 0:\n%s", code, w.log)
 		}
 	})
+	t.Cleanup(stop)
 	for ana.sockets < sockets {
 		select {
 		case code := <-ended:
@@ -149,6 +158,7 @@ func (w *world) serve(t testing.TB, ana *listener, sockets int) {
 		}
 	}
 	clustertest.WaitUntil(t, "the instance can change things", func() bool { return strings.Count(w.log.String(), "msg=working") >= sockets/2 })
+	return stop
 }
 
 // callPage calls the workspace like its web page.
