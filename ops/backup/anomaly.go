@@ -104,12 +104,14 @@ func describeDurationAnomaly(b Backup, before []Backup) []string {
 func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 	tables := map[string]Table{}
 	surplus := map[string]int{} // by name without digits: how many more tables b has than usual
-	isEmpty := true
+	schemasWithRows := map[string]bool{}
 	for _, t := range b.tablesAndLargeObjects() {
 		name := t.Schema + "." + t.Name
 		tables[name] = t
 		surplus[removeDigits(name)]++
-		isEmpty = isEmpty && (t.Rows == 0 || t.isMigrationHistory())
+		if t.Rows != 0 && !t.isMigrationHistory() {
+			schemasWithRows[t.Schema] = true
+		}
 	}
 	usualRows := medianRowCounts(before)
 	for name := range usualRows {
@@ -123,7 +125,9 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 			}
 			continue
 		}
-		isMuchSmaller := float64(table.Rows) < minRowRatio*float64(usual) && (usual-table.Rows >= minRowDifference || isEmpty)
+		// A reset may empty only the schema public. At Supabase, the users in auth stay.
+		isReset := len(schemasWithRows) == 0 || table.Schema == "public" && !schemasWithRows["public"]
+		isMuchSmaller := float64(table.Rows) < minRowRatio*float64(usual) && (usual-table.Rows >= minRowDifference || isReset)
 		if table.CountError == "" && isMuchSmaller {
 			shrunk = append(shrunk, fmt.Sprintf("%s (%d, and %d before)", name, table.Rows, usual))
 		}

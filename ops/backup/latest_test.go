@@ -92,3 +92,28 @@ func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptySchemaPublicIsALossEvenIfOtherSchemasKeepRows(t *testing.T) {
+	buildTables := func(customers, invoices, jobs int64) []Table {
+		return []Table{
+			{Schema: "auth", Name: "users", Rows: 12},
+			{Schema: "queue", Name: "jobs", Rows: jobs},
+			{Schema: "public", Name: "customers", Rows: customers},
+			{Schema: "public", Name: "invoices", Rows: invoices},
+		}
+	}
+	for name, tt := range map[string]struct {
+		after []Table
+		want  string
+	}{
+		"reset":              {buildTables(0, 0, 3), "public.customers (0, and 12 before), public.invoices (0, and 5 before)"},
+		"one small table":    {buildTables(12, 0, 3), ""},
+		"a queue is drained": {buildTables(12, 5, 0), ""},
+	} {
+		all := nightlyBackups(2)
+		all[0].Contents.Tables, all[1].Contents.Tables = tt.after, buildTables(12, 5, 3)
+		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != tt.want {
+			t.Errorf("%s: lost = %q, want %q", name, lost, tt.want)
+		}
+	}
+}
