@@ -28,7 +28,7 @@ func ScheduleCommand(t Tools) command.Command {
 
 func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) (databaseSummary, []*answer.Section) {
 	runs, err := t.listBackupRuns(ctx, k.Target)
-	summary := t.summarizeSchedule(k)
+	summary := t.summarizeSchedule(k, runs)
 	if err != nil {
 		summary.short.AddProblem(ops.Unknown, answer.PlainText("The result of the last backup is unknown. "+answer.ErrorText(err)))
 	}
@@ -46,9 +46,19 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 	return summary, []*answer.Section{t.scheduleSection(k), t.backupOutcomesSection(runs, err), deletedSection}
 }
 
+// findNextBackupTime returns the time of a retry if one comes before the next regular backup. runs are newest first.
+func (d databaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
+	next := d.nextScheduledRun()
+	last, _ := ops.Find(runs, func(r approval.Request) bool { return r.Requester.IsDbbot() })
+	if attempt, due := FindRetry(last); attempt > 0 && due.After(d.ReadAt) && due.Before(next) {
+		return due
+	}
+	return next
+}
+
 // summarizeSchedule answers when the next backup is due.
-func (t Tools) summarizeSchedule(k databaseBackups) databaseSummary {
-	name, next := answer.ShortName(k.Target.Database), k.nextScheduledRun()
+func (t Tools) summarizeSchedule(k databaseBackups, runs []approval.Request) databaseSummary {
+	name, next := answer.ShortName(k.Target.Database), k.findNextBackupTime(runs)
 	short := answer.NewShort(ops.NoSeverity, "No backup of "+name+" is scheduled")
 	short.Notes = answer.NonEmptyLines(command.DatabaseTitle(k.Target))
 	summary := databaseSummary{target: k.Target, short: short, fact: answer.PlainText("No backup is scheduled")}
