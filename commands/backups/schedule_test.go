@@ -27,7 +27,7 @@ func TestScheduleNamesRetryAsNextBackup(t *testing.T) {
 		at := BackupsReadAt.Add(-tt.age)
 		tools := BackupTools(NightlyBackups())
 		tools.Requests = &FakeRequestStore{Requests: []approval.Request{{
-			ID: 1, Command: command.BackupNowInfo.Path, Requester: ops.PersonID{User: tt.user}, State: tt.state, StartedAt: at, EndedAt: at,
+			ID: 1, Command: command.BackupNowInfo.Path, Target: Orders, Requester: ops.PersonID{User: tt.user}, State: tt.state, StartedAt: at, EndedAt: at,
 		}}}
 
 		if got := Ask(t, tools, Ana, "backup schedule orders").FirstAnswer().FormatText(); !strings.Contains(got, tt.want) {
