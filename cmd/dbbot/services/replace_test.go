@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
 
 func TestOnlyRestoreURLOnAnotherServerMakesRestoresUseMigrateURL(t *testing.T) {
@@ -83,5 +84,39 @@ func TestLiveDatabaseIsReplacedAlthoughCopiesGoToAnotherServer(t *testing.T) {
 	})
 	if err != nil || !warns {
 		t.Errorf("findings = %+v, %v; want a warning about the role of migrate_url", findings, err)
+	}
+}
+
+// A branch has the system identifier and the databases of its parent.
+func TestBranchOfRestoreURLIsNeverReplacedInPlaceOfLiveDatabase(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	live := hosted.StartNeon(t)
+	url := live.OwnerURL()
+	clustertest.Exec(t, url, "CREATE TABLE orders AS SELECT 1 AS id")
+	branchURL := live.StartNeonBranch(t, "spare").OwnerURL()
+	cfg := config.Config{Databases: []config.Database{{
+		Name: "shop", URL: ops.Secret(url), MigrateURL: ops.Secret(url), RestoreURL: ops.Secret(branchURL),
+		Backup: &config.Backup{Store: "file://" + t.TempDir()},
+	}}}
+	cfg.State.URL = ops.Secret(clustertest.NewDatabase(t))
+	b := NewBackups(cfg)
+	defer b.Close()
+	manifest, origin := takeBackup(t, b, 1)
+	clustertest.Exec(t, url, "DELETE FROM orders")
+	clustertest.Exec(t, branchURL, "UPDATE orders SET id = 7")
+
+	_, err := b.Restore(t.Context(), "shop", manifest.ID, service.Destination{ReplacesLive: true}, origin, ignoreProgress)
+	testkit.FailOnError(t, err)
+	const sql = "SELECT coalesce(sum(id), 0)::text FROM orders"
+	if inLive, inBranch := clustertest.QueryText(t, url, sql), clustertest.QueryText(t, branchURL, sql); inLive != "1" || inBranch != "7" {
+		t.Errorf("ids = %s in the live database and %s in the branch, want 1 and 7", inLive, inBranch)
+	}
+
+	cfg.Databases[0].MigrateURL = ""
+	withoutOwner := NewBackups(cfg)
+	defer withoutOwner.Close()
+	if err := withoutOwner.CheckLiveReplaceable(t.Context(), "shop"); err == nil || !strings.Contains(err.Error(), "another server") {
+		t.Errorf("without migrate_url: error = %v, want a refusal", err)
 	}
 }

@@ -176,7 +176,7 @@ func (s *Service) isOnlyOnLiveServer(ctx context.Context, database, name string)
 		return false
 	}
 
-	live, err := readDatabaseIdentity(ctx, config.ReplaceURL)
+	live, err := readRunningDatabase(ctx, config.ReplaceURL)
 	return err == nil && live.Database == name
 }
 
@@ -250,88 +250,6 @@ func (s *Service) ListInspectionCopies(ctx context.Context, database string) ([]
 	copies, err := restore.ListRestoredCopies(ctx, s.restoreTarget(database, Origin{}).URL)
 	copies = slices.DeleteFunc(copies, func(c restore.RetainedDatabase) bool { return c.BackupID.Database() != database })
 	return copies, markRetryableIfUnreachable(err)
-}
-
-// resolveLiveTarget returns the live database as a restore target. It uses restore_url if that leads to its server.
-func (s *Service) resolveLiveTarget(
-	ctx context.Context, database string, origin Origin,
-) (target restore.Target, live approval.DatabaseIdentity, err error) {
-	config, _, err := s.openStore(ctx, database)
-	if err != nil {
-		return target, live, err
-	}
-	target = s.restoreTarget(database, origin)
-	var restoreServer approval.DatabaseIdentity
-	var restoreErr error
-	ops.RunParallel(
-		func() { live, err = readDatabaseIdentity(ctx, config.LiveURL) },
-		func() { restoreServer, restoreErr = readDatabaseIdentity(ctx, target.URL) },
-	)
-	if err != nil {
-		return target, live, noAnswerError(database, "its url", err)
-	}
-
-	setting := "restore_url"
-	if restoreErr == nil && live.System != restoreServer.System && config.ReplaceURL != "" {
-		target.URL, setting = config.ReplaceURL, "migrate_url"
-		restoreServer, restoreErr = readDatabaseIdentity(ctx, target.URL)
-	}
-	if restoreErr != nil {
-		return target, live, noAnswerError(database, "its "+setting, restoreErr)
-	}
-	if live.System != restoreServer.System {
-		return target, live, &ops.Error{
-			Message: setting + " leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
-			Hint:    "Restore into a new database, or set migrate_url to the server of the live database.",
-		}
-	}
-	target.Name = live.Database
-	target.ReplacesLive = true
-	return target, live, nil
-}
-
-// checkNotStateDatabase refuses to replace the database with dbbot's own tables. The backup would lack the running
-// request and all recent approvals and records.
-func (s *Service) checkNotStateDatabase(ctx context.Context, database string, live approval.DatabaseIdentity) error {
-	if s.stateURL == nil {
-		return nil
-	}
-	own, err := readDatabaseIdentity(ctx, s.stateURL())
-	if err != nil {
-		return &ops.Error{
-			Message: "The database with dbbot's own tables does not answer.",
-			Hint:    "For details: dbbot check", Cause: err,
-		}
-	}
-	if own != live {
-		return nil
-	}
-	return &ops.Error{
-		Message: ops.PrintableName(database) + " contains dbbot's own tables. A restore would delete this request and the newest audit entries.",
-		Hint:    "Set state.url to another database. Or stop dbbot, and restore at a terminal: dbbot restore --help",
-	}
-}
-
-func noAnswerError(database, setting string, err error) error {
-	return &ops.Error{
-		Message: ops.PrintableName(database) + " does not answer over " + setting + ".",
-		Hint:    "For details: dbbot check", Cause: err,
-	}
-}
-
-// identityTimeout is for runs, which have no short deadline. It includes the login and a cold start.
-const identityTimeout = 30 * time.Second
-
-func readDatabaseIdentity(ctx context.Context, url ops.Secret) (identity approval.DatabaseIdentity, err error) {
-	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
-	defer cancel()
-	conn, err := connect.Open(ctx, connect.Options{URL: url})
-	if err != nil {
-		return identity, err
-	}
-	defer connect.Close(conn)
-	err = conn.QueryRow(ctx, "SELECT system_identifier::text, current_database()::text FROM pg_control_system()").Scan(&identity.System, &identity.Database)
-	return identity, err
 }
 
 // markRetryableIfUnreachable adds ops.ErrUnavailable to an error if a server or store did not answer, since a later attempt may

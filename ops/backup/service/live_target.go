@@ -1,0 +1,112 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// resolveLiveTarget returns the live database as a restore target. It uses restore_url if that leads to its server.
+func (s *Service) resolveLiveTarget(
+	ctx context.Context, database string, origin Origin,
+) (target restore.Target, _ approval.DatabaseIdentity, err error) {
+	config, _, err := s.openStore(ctx, database)
+	if err != nil {
+		return target, approval.DatabaseIdentity{}, err
+	}
+	target = s.restoreTarget(database, origin)
+
+	var live, restoreServer runningDatabase
+	var restoreErr error
+	ops.RunParallel(
+		func() { live, err = readRunningDatabase(ctx, config.LiveURL) },
+		func() { restoreServer, restoreErr = readRunningDatabase(ctx, target.URL) },
+	)
+	if err != nil {
+		return target, live.DatabaseIdentity, noAnswerError(database, "its url", err)
+	}
+
+	setting := "restore_url"
+	if restoreErr == nil && !live.isOnSameServer(restoreServer) && config.ReplaceURL != "" {
+		owner, ownerErr := readRunningDatabase(ctx, config.ReplaceURL)
+		if ownerErr != nil || !owner.isOnSameServer(restoreServer) { // url may lead to a replica
+			target.URL, setting = config.ReplaceURL, "migrate_url"
+			restoreServer, restoreErr = owner, ownerErr
+		}
+	}
+	if restoreErr != nil {
+		return target, live.DatabaseIdentity, noAnswerError(database, "its "+setting, restoreErr)
+	}
+
+	isPrimaryOfLive := live.isReplica && live.System == restoreServer.System
+	if !live.isOnSameServer(restoreServer) && !isPrimaryOfLive {
+		return target, live.DatabaseIdentity, &ops.Error{
+			Message: setting + " leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
+			Hint:    "Restore into a new database, or set migrate_url to the server of the live database.",
+		}
+	}
+	target.Name = live.Database
+	target.ReplacesLive = true
+	return target, live.DatabaseIdentity, nil
+}
+
+// checkNotStateDatabase refuses to replace the database with dbbot's own tables. The backup would lack the running
+// request and all recent approvals and records.
+func (s *Service) checkNotStateDatabase(ctx context.Context, database string, live approval.DatabaseIdentity) error {
+	if s.stateURL == nil {
+		return nil
+	}
+	own, err := readRunningDatabase(ctx, s.stateURL())
+	if err != nil {
+		return &ops.Error{
+			Message: "The database with dbbot's own tables does not answer.",
+			Hint:    "For details: dbbot check", Cause: err,
+		}
+	}
+	if own.DatabaseIdentity != live {
+		return nil
+	}
+	return &ops.Error{
+		Message: ops.PrintableName(database) + " contains dbbot's own tables. A restore would delete this request and the newest audit entries.",
+		Hint:    "Set state.url to another database. Or stop dbbot, and restore at a terminal: dbbot restore --help",
+	}
+}
+
+func noAnswerError(database, setting string, err error) error {
+	return &ops.Error{
+		Message: ops.PrintableName(database) + " does not answer over " + setting + ".",
+		Hint:    "For details: dbbot check", Cause: err,
+	}
+}
+
+// identityTimeout is for runs, which have no short deadline. It includes the login and a cold start.
+const identityTimeout = 30 * time.Second
+
+// runningDatabase has the start time of its server, because a branch or another physical copy has the same system identifier.
+type runningDatabase struct {
+	approval.DatabaseIdentity
+	startedAt time.Time
+	isReplica bool
+}
+
+func (r runningDatabase) isOnSameServer(other runningDatabase) bool {
+	return r.System == other.System && r.startedAt.Equal(other.startedAt)
+}
+
+func readRunningDatabase(ctx context.Context, url ops.Secret) (d runningDatabase, err error) {
+	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
+	defer cancel()
+	conn, err := connect.Open(ctx, connect.Options{URL: url})
+	if err != nil {
+		return d, err
+	}
+	defer connect.Close(conn)
+
+	const sql = "SELECT system_identifier::text, current_database()::text, pg_postmaster_start_time(), pg_is_in_recovery() FROM pg_control_system()"
+	err = conn.QueryRow(ctx, sql).Scan(&d.System, &d.Database, &d.startedAt, &d.isReplica)
+	return d, err
+}
