@@ -50,7 +50,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	if result == nil {
 		addSections(&view, unsavedTriggersSection(request))
 	} else {
-		addSections(&view, r.incompleteRowsSection(result.Incomplete))
+		addSections(&view, lostRowSecuritySection(result.Unprotected), r.incompleteRowsSection(result.Incomplete))
 		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result), r.stillChangedSection(result.StillChanged))
 	}
 

@@ -121,6 +121,7 @@ func (r restoreCard) view() answer.View {
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
+	addSections(&view, lostRowSecuritySection(r.listUnprotectedTables()))
 	gaps := slices.Concat(r.describeDroppedParts(), r.describeRecoverySteps())
 	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
 	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {

@@ -66,6 +66,8 @@ type TableDifference struct {
 	IsDropped      bool            // only the copy has the table
 	DroppedColumns []DroppedColumn // only the copy has them
 	AddedColumns   []string        // only the live table has them
+
+	HasLostRowSecurity bool // it is on only in the copy
 }
 
 // MayHaveRenamedColumns reports whether each table has columns that the other lacks. A copy cannot tell a new name from a new column.
@@ -153,6 +155,9 @@ func (c *comparison) addRemainingDifferences(result *ChangeResult) {
 		hasWholeRows := len(c.selection.Columns) == 0 && len(pair.missing.ordered)+len(pair.changed.ordered) > 0
 		if isWritten && hasWholeRows && difference.MayHaveRenamedColumns() {
 			result.Incomplete = append(result.Incomplete, difference)
+		}
+		if isWritten && difference.HasLostRowSecurity && !slices.Contains(result.Unprotected, pair.Table) {
+			result.Unprotected = append(result.Unprotected, pair.Table)
 		}
 	}
 }
@@ -328,6 +333,7 @@ func (t *tablePair) matchColumns() {
 
 func (t *tablePair) summarize() TableDifference {
 	difference := t.TableDifference
+	difference.HasLostRowSecurity = t.live != nil && t.copied.HasRowSecurity && !t.live.HasRowSecurity
 	difference.MissingRows, difference.ClearedRows = int64(len(t.missing.ordered)), int64(len(t.cleared))
 	for _, isChanged := range t.stillChanged {
 		if isChanged {

@@ -31,6 +31,8 @@ type table struct {
 	CanRead  bool // the role sees all its rows
 	CanWrite bool
 
+	HasRowSecurity bool
+
 	Columns       []column
 	KeyColumns    []string // of the primary key, or of a unique index on NOT NULL columns
 	HasPrimaryKey bool

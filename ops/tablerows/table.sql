@@ -29,6 +29,7 @@ foreign_keys AS (
 SELECT json_build_object(
     'OID', c.oid::bigint, 'Name', format('%I.%I', n.nspname, c.relname), 'BareName', c.relname, 'Kind', c.relkind::text,
     'RootOID', coalesce(pg_catalog.pg_partition_root(c.oid)::oid, c.oid)::bigint,
+    'HasRowSecurity', c.relrowsecurity,
     'HasInheritors', c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid),
     'IsOwned', pg_has_role(c.relowner, 'USAGE'),
     'CanRead', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),

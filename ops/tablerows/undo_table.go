@@ -46,7 +46,8 @@ type ChangeResult struct {
 	Skipped        []SkippedRows   // rows that dbbot could not restore
 	StillChanged   []ChangedTable  // rows that have other values than in the copy
 
-	Incomplete []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
+	Incomplete  []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
+	Unprotected []string          // the restored tables that have row security only in the copy
 }
 
 const createUndoTableSQL = `CREATE %s TABLE %s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
