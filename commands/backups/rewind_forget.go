@@ -39,6 +39,7 @@ type TemporaryCopy struct {
 	deleteAt     time.Time
 	ProviderHost string    // empty if the copy is on the same server as the live database
 	BackupID     backup.ID // empty if the copy is at the provider
+	IsPartial    bool      // it has the rows of only some tables
 }
 
 // ListTemporaryCopies lists the copies that rewind look has made, on the database's own server and at its provider.
@@ -50,7 +51,8 @@ func (t Tools) ListTemporaryCopies(ctx context.Context, alias string) (copies []
 			return nil, err
 		}
 		copies = ops.Map(databases, func(l restore.RetainedDatabase) TemporaryCopy {
-			return TemporaryCopy{copyReference: copyReference{Alias: alias, CopyName: l.Name}, deleteAt: l.DropAt, BackupID: l.BackupID}
+			reference := copyReference{Alias: alias, CopyName: l.Name}
+			return TemporaryCopy{copyReference: reference, deleteAt: l.DropAt, BackupID: l.BackupID, IsPartial: l.IsPartial}
 		})
 	}
 	if database.Provider != nil {

@@ -108,7 +108,8 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 // copySource is a connection to a copy, and the backup from which dbbot has made it.
 type copySource struct {
 	tablerows.CopyConnection
-	backup backup.Backup // zero for a copy at the provider, or if the backup was deleted since
+	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
+	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
 }
 
 // connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
@@ -126,5 +127,8 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 
 	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
 	source.LastFileNode = source.backup.LastFileNode
+	if found.IsPartial {
+		source.partialCopyOf = found.BackupID
+	}
 	return source, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -72,7 +73,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		}
 	}
 
-	card := restoreCard{plan: plan, CopyPreview: preview}
+	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf}
 	if plan.RowCount == 0 {
 		return planned, card.nothingToRestoreError()
 	}
@@ -83,6 +84,8 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 type restoreCard struct {
 	tablerows.CopyPreview
 	plan rowChangePlan
+
+	partialCopyOf backup.ID // empty if the copy has the rows of all tables
 }
 
 // countRows returns the tables for which count is not 0.
@@ -126,6 +129,9 @@ func (r restoreCard) view() answer.View {
 	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
 	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, uncompared...))
+	}
+	if r.partialCopyOf != "" && r.plan.Table == "" {
+		view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(partialCopyText))
 	}
 	addSections(&view, r.remainingDifferencesSection())
 	addWriteEffects(&view, r.WritePreview)
@@ -292,6 +298,8 @@ func (r rowChangePlan) incompleteRowsSection(tables []tablerows.TableDifference)
 	return newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, append(lines, steps...))
 }
 
+const partialCopyText = "The copy has the rows of only some tables, so others may lack rows too."
+
 // nothingToRestoreError says why no row would change. It calls no table equal that dbbot has not compared completely.
 func (r restoreCard) nothingToRestoreError() error {
 	copyName, live := answer.ShortName(r.plan.CopyName), answer.ShortName(r.plan.Alias)
@@ -321,6 +329,10 @@ func (r restoreCard) nothingToRestoreError() error {
 	case gaps != "":
 		const dumpHint = "pg_dump --data-only --table='…' <URL of the copy> | psql <URL of the live database> copies all rows into an empty table."
 		return &ops.Error{Message: gaps + " dbbot found nothing else to restore.", Hint: cmp.Or(steps, dumpHint)}
+	case r.partialCopyOf != "":
+		call := command.RewindLookInfo.Call(string(r.partialCopyOf), r.plan.Alias)
+		refusal.Message = "dbbot found nothing to restore. " + partialCopyText
+		refusal.Hint = "To compare another table, delete the copy, and type /db " + command.FormatCall(call) + " tables=" + cmp.Or(r.plan.Table, "…")
 	case r.plan.Condition != "" || len(r.plan.Columns) > 0:
 		refusal.Message = "The chosen rows and columns have the same values in " + live + " as in " + copyName + "."
 		if r.plan.Condition != "" {

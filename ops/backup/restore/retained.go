@@ -27,6 +27,7 @@ type RetainedDatabase struct {
 	// IsInPlace means that it has only the application that a restore has replaced inside the live database.
 	IsInPlace bool
 	DropAt    time.Time // when a copy is dropped automatically; zero for a replaced database
+	IsPartial bool      // the copy has the rows of only some tables
 
 	mark databaseMark
 }
@@ -63,7 +64,7 @@ func (s *server) listRetainedDatabases(ctx context.Context) (databases []Retaine
 		databases = append(databases, RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
 			IsUndone: mark.Purpose == purposeUndone || mark.Purpose == purposeUndoneInPlace, IsInPlace: mark.Purpose.isInPlace(),
-			DropAt: mark.DropAt, mark: mark,
+			DropAt: mark.DropAt, IsPartial: mark.IsPartial, mark: mark,
 		})
 	}
 	slices.SortFunc(databases, func(a, b RetainedDatabase) int { return cmp.Or(b.Since.Compare(a.Since), cmp.Compare(b.Name, a.Name)) })

@@ -87,6 +87,7 @@ func Restore(ctx context.Context, s Source, t Target, progress ops.Progress) (r 
 	default:
 		r.CopiedTables = preview.CopiedTables
 		finish := func(d *scratchDatabase) error {
+			d.mark.IsPartial = len(preview.CopiedTables) > 0
 			return d.renameToTargetAndOpen(ctx, originalComment(s.Backup.Comment), &r)
 		}
 		err = server.restoreIntoScratch(ctx, s, preview, s.Backup.DatabaseProperties, &r, progress, finish)

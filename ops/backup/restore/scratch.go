@@ -30,11 +30,12 @@ type databaseMark struct {
 	RequestedAt     time.Time `json:"asked,omitzero"`
 	By              string    `json:"by,omitempty"`
 	At              time.Time `json:"at"`
-	LiveName        string    `json:"of,omitempty"`   // the live database
-	OriginalComment string    `json:"was,omitempty"`  // the comment before the mark replaced it
-	IsSwapping      bool      `json:"swap,omitempty"` // the database is about to replace LiveName, which is closed meanwhile
-	IncompleteCount int       `json:"left,omitempty"` // number of incomplete objects and tables
-	DropAt          time.Time `json:"until,omitzero"` // when a copy that was made to inspect a backup is dropped
+	LiveName        string    `json:"of,omitempty"`      // the live database
+	OriginalComment string    `json:"was,omitempty"`     // the comment before the mark replaced it
+	IsSwapping      bool      `json:"swap,omitempty"`    // the database is about to replace LiveName, which is closed meanwhile
+	IncompleteCount int       `json:"left,omitempty"`    // number of incomplete objects and tables
+	DropAt          time.Time `json:"until,omitzero"`    // when a copy that was made to inspect a backup is dropped
+	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
 }
 
 type purpose string

@@ -87,6 +87,9 @@ func TestCopyThatDoesNotFitGetsOnlyNeededTables(t *testing.T) {
 	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects)+len(r.Notes) > 0 || len(r.CopiedTables) != 2 {
 		t.Fatalf("restore = %+v, %v; want two tables and no warning", r, err)
 	}
+	if copies, err := ListRestoredCopies(t.Context(), target.URL); err != nil || len(copies) != 1 || !copies[0].IsPartial {
+		t.Errorf("copies = %+v, %v; want one that is partial", copies, err)
+	}
 	const contentsSQL = `SELECT concat_ws(' ', (SELECT count(*) FROM users), (SELECT count(*) FROM posts), (SELECT count(*) FROM events),
 		(SELECT string_agg(conname, ',') FROM pg_constraint WHERE contype = 'f' AND conparentid = 0))`
 	if got := queryText(t, urlForDatabase(t, url, "part"), contentsSQL); got != "2 2 0 posts_author_fkey" {
