@@ -18,6 +18,7 @@
 -- its table. A restore reads data_directory to find the disk that needs space, if dbbot runs on the same machine. A restore
 -- checks foreign keys by reading the tables, and even their owner may not do that if row security is forced.
 -- lo_compat_privileges allows a backup to read all large objects, future ones included, and does not write anything by itself.
+-- The backup role gets BYPASSRLS for future tables if this session may grant it. An owner does not, because the application may use that role.
 WITH wanted AS MATERIALIZED (SELECT * FROM json_to_recordset($1::json) AS w(duty text, role text, other text, makes text, creates_databases boolean)),
 here AS MATERIALIZED (
   SELECT d.oid, datname, datdba, datacl, rolname AS owner, rolsuper AS of_super FROM pg_database d JOIN pg_roles r ON r.oid = datdba
@@ -120,7 +121,6 @@ step AS (
   UNION ALL SELECT 51, duty, format('ALTER ROLE %I BYPASSRLS', name) FROM account a
     WHERE duty = 'backup' AND NOT coalesce(rolbypassrls, false) AND (EXISTS (
       SELECT FROM relation WHERE relrowsecurity AND (relforcerowsecurity OR relowner IS DISTINCT FROM a.oid AND NOT EXISTS (SELECT FROM admin)))
-      -- For future tables, if this session may grant it. An owner gets none, because the application may use that role.
       OR name NOT IN (SELECT rolname FROM owner UNION SELECT name FROM account WHERE duty NOT IN ('backup', 'restore')) AND EXISTS (
         SELECT FROM pg_roles me WHERE me.rolname = current_user AND (me.rolsuper OR me.rolcreaterole AND me.rolbypassrls
           AND current_setting('server_version_num')::int >= 160000 AND coalesce(pg_has_role(a.oid, 'MEMBER WITH ADMIN OPTION'), true))))
