@@ -55,17 +55,17 @@ type accessComparison struct {
 }
 
 // addDifference adds nothing if the report has the object already, with the reason why PostgreSQL refused it.
-func (c accessComparison) addDifference(object, why, repairSQL string) {
+func (ac accessComparison) addDifference(object, why, repairSQL string) {
 	object = ops.Printable(object, maxMessageLength)
-	if slices.ContainsFunc(c.report.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.Object == object }) {
+	if slices.ContainsFunc(ac.report.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.Object == object }) {
 		return
 	}
-	c.report.IncompleteObjects = append(c.report.IncompleteObjects, backup.IncompleteObject{
+	ac.report.IncompleteObjects = append(ac.report.IncompleteObjects, backup.IncompleteObject{
 		Object: object, State: stateDifferent, Why: ops.Printable(why, maxMessageLength), RepairSQL: repairSQL,
 	})
 }
 
-func (c accessComparison) compareObjects(saved, restored []backup.ObjectAccess) {
+func (ac accessComparison) compareObjects(saved, restored []backup.ObjectAccess) {
 	want, got := indexAccess(saved), indexAccess(restored)
 	applicationSchemas := map[string]bool{"": true}
 	for _, object := range saved {
@@ -81,15 +81,15 @@ func (c accessComparison) compareObjects(saved, restored []backup.ObjectAccess) 
 				w = backup.ObjectAccess{Name: g.Name, DefaultsOf: g.DefaultsOf, Schema: g.Schema, Owner: g.Owner}
 			}
 			g.Owner = w.Owner
-			if applicationSchemas[w.Schema] && !c.isCopy { // nobody creates objects in a copy
-				c.comparePrivileges(w, g)
+			if applicationSchemas[w.Schema] && !ac.isCopy { // nobody creates objects in a copy
+				ac.comparePrivileges(w, g)
 			}
 		case isSaved && isRestored:
 			if !w.IsOutsideApplication && !g.IsOutsideApplication {
-				c.comparePrivileges(w, g)
-				c.compareRowSecurity(w, g)
+				ac.comparePrivileges(w, g)
+				ac.compareRowSecurity(w, g)
 			}
-			c.comparePolicies(w, g)
+			ac.comparePolicies(w, g)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func listKeysOfBoth[V any](a, b map[string]V) []string {
 	return slices.Compact(keys)
 }
 
-func (c accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
+func (ac accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
 	kind, name, _ := strings.Cut(want.Name, " ")
 	object, prefix := "access to "+strings.ToLower(kind)+" "+name, ""
 	if want.DefaultsOf != "" {
@@ -119,7 +119,7 @@ func (c accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
 	var reasons, repairs []string
 	roles := append(listKeysOfBoth(want.Privileges, got.Privileges), listKeysOfBoth(want.GrantOptions, got.GrantOptions)...)
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
-		w, g := c.findGrant(role, want, got), c.findGrant(role, got, want)
+		w, g := ac.findGrant(role, want, got), ac.findGrant(role, got, want)
 		ownsOneSide := (role == want.Owner) != (role == got.Owner) // the report names a wrong owner
 		if w == g || ownsOneSide {
 			continue
@@ -129,15 +129,15 @@ func (c accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
 		repairs = append(repairs, w.buildRepairSQL(prefix, want.Name, role)...)
 	}
 
-	if len(reasons) > 0 && (c.hasPrivileges || kind == "DATABASE") && !c.hasRefusedGrant(want) {
-		c.addDifference(object, strings.Join(reasons, ". "), strings.Join(repairs, "\n"))
+	if len(reasons) > 0 && (ac.hasPrivileges || kind == "DATABASE") && !ac.hasRefusedGrant(want) {
+		ac.addDifference(object, strings.Join(reasons, ". "), strings.Join(repairs, "\n"))
 	}
 }
 
 // hasRefusedGrant reports whether the report has a statement for the object's privileges already.
-func (c accessComparison) hasRefusedGrant(object backup.ObjectAccess) bool {
+func (ac accessComparison) hasRefusedGrant(object backup.ObjectAccess) bool {
 	name, _, isRoutine := strings.Cut(object.Name, "(") // the archive also has the names of the arguments
-	return slices.ContainsFunc(c.report.IncompleteObjects, func(o backup.IncompleteObject) bool {
+	return slices.ContainsFunc(ac.report.IncompleteObjects, func(o backup.IncompleteObject) bool {
 		namesObject := strings.Contains(o.RepairSQL, " ON "+name+" ") || isRoutine && strings.Contains(o.RepairSQL, " ON "+name+"(")
 		return o.SQLState != "" && namesObject && strings.Contains(o.RepairSQL, object.DefaultsOf)
 	})
@@ -148,7 +148,7 @@ type grant struct{ privileges, grantable string }
 
 // findGrant returns the privileges of a role on one side. By default a role has none or all. Only in the second case can
 // the other side list it without privileges.
-func (c accessComparison) findGrant(role string, side, other backup.ObjectAccess) grant {
+func (ac accessComparison) findGrant(role string, side, other backup.ObjectAccess) grant {
 	privileges, isListed := side.Privileges[role]
 	otherPrivileges, isListedByOther := other.Privileges[role]
 	if !isListed && (role == side.Owner || isListedByOther && otherPrivileges == "") {
@@ -156,7 +156,7 @@ func (c accessComparison) findGrant(role string, side, other backup.ObjectAccess
 	}
 
 	found := grant{privileges, side.GrantOptions[role]}
-	if !c.isSameMajor { // ALL includes this privilege since PostgreSQL 17
+	if !ac.isSameMajor { // ALL includes this privilege since PostgreSQL 17
 		found.privileges = strings.Replace(found.privileges, " MAINTAIN,", "", 1)
 		found.grantable = strings.Replace(found.grantable, " MAINTAIN,", "", 1)
 	}
@@ -183,14 +183,14 @@ func (g grant) buildRepairSQL(prefix, object, role string) []string {
 	return statements
 }
 
-func (c accessComparison) compareRowSecurity(want, got backup.ObjectAccess) {
+func (ac accessComparison) compareRowSecurity(want, got backup.ObjectAccess) {
 	if want.HasRowSecurity == got.HasRowSecurity && want.ForcesRowSecurity == got.ForcesRowSecurity {
 		return
 	}
 
 	wanted, actions := describeRowSecurity(want)
 	found, _ := describeRowSecurity(got)
-	c.addDifference("row level security of "+want.Schema+"."+want.Table, "it is "+found+" instead of "+wanted, "ALTER "+want.Name+" "+actions+";")
+	ac.addDifference("row level security of "+want.Schema+"."+want.Table, "it is "+found+" instead of "+wanted, "ALTER "+want.Name+" "+actions+";")
 }
 
 // describeRowSecurity returns the state for people, and the actions of ALTER TABLE that set it.
@@ -205,7 +205,7 @@ func describeRowSecurity(table backup.ObjectAccess) (state, actions string) {
 	return state, actions + ", NO FORCE ROW LEVEL SECURITY"
 }
 
-func (c accessComparison) comparePolicies(want, got backup.ObjectAccess) {
+func (ac accessComparison) comparePolicies(want, got backup.ObjectAccess) {
 	for _, name := range listKeysOfBoth(want.Policies, got.Policies) {
 		object := "policy " + name + " of " + want.Schema + "." + want.Table
 		dropSQL := "DROP POLICY " + connect.QuoteIdent(name) + " ON " + strings.TrimPrefix(want.Name, "TABLE ") + ";"
@@ -214,11 +214,11 @@ func (c accessComparison) comparePolicies(want, got backup.ObjectAccess) {
 		gotDigest, isRestored := got.Policies[name]
 		switch {
 		case !isSaved:
-			c.addDifference(object, "the backup has no such policy", dropSQL)
+			ac.addDifference(object, "the backup has no such policy", dropSQL)
 		case !isRestored:
-			c.addDifference(object, "it is missing", c.archive.findPolicySQL(want, name))
-		case c.isSameMajor && wantDigest != "" && wantDigest != gotDigest:
-			c.addDifference(object, "it has another definition", dropSQL+"\n"+c.archive.findPolicySQL(want, name))
+			ac.addDifference(object, "it is missing", ac.archive.findPolicySQL(want, name))
+		case ac.isSameMajor && wantDigest != "" && wantDigest != gotDigest:
+			ac.addDifference(object, "it has another definition", dropSQL+"\n"+ac.archive.findPolicySQL(want, name))
 		}
 	}
 }

@@ -22,26 +22,26 @@ const (
 )
 
 // compareProperties compares the owner, privileges, connection limit and settings of the database with this name.
-func (c accessComparison) compareProperties(name string, want, got backup.DatabaseProperties) {
+func (ac accessComparison) compareProperties(name string, want, got backup.DatabaseProperties) {
 	database := "DATABASE " + connect.QuoteIdent(name)
 	if want.Owner != got.Owner && !ownership.IsProviderRole(want.Owner) {
 		why := "it belongs to " + got.Owner + " instead of " + want.Owner
-		c.addDifference(databaseObject, why, "ALTER "+database+" OWNER TO "+connect.QuoteIdent(want.Owner)+";")
+		ac.addDifference(databaseObject, why, "ALTER "+database+" OWNER TO "+connect.QuoteIdent(want.Owner)+";")
 	}
 	if want.ConnectionLimit != got.ConnectionLimit {
 		repairSQL := fmt.Sprintf("ALTER %s CONNECTION LIMIT %d;", database, want.ConnectionLimit)
-		c.addDifference(connectionLimitObject, fmt.Sprintf("it is %d instead of %d", got.ConnectionLimit, want.ConnectionLimit), repairSQL)
+		ac.addDifference(connectionLimitObject, fmt.Sprintf("it is %d instead of %d", got.ConnectionLimit, want.ConnectionLimit), repairSQL)
 	}
-	c.comparePrivileges(parseDatabaseAccess(database, want), parseDatabaseAccess(database, got))
+	ac.comparePrivileges(parseDatabaseAccess(database, want), parseDatabaseAccess(database, got))
 
-	c.compareSettings(settingScope{database: name}, want.Settings, got.Settings)
+	ac.compareSettings(settingScope{database: name}, want.Settings, got.Settings)
 	for _, role := range listKeysOfBoth(want.RoleSettings, got.RoleSettings) {
-		c.compareSettings(settingScope{database: name, role: role}, want.RoleSettings[role], got.RoleSettings[role])
+		ac.compareSettings(settingScope{database: name, role: role}, want.RoleSettings[role], got.RoleSettings[role])
 	}
 }
 
 // compareSettings shows values only in the SQL, because a setting can be a secret.
-func (c accessComparison) compareSettings(scope settingScope, wanted, found []string) {
+func (ac accessComparison) compareSettings(scope settingScope, wanted, found []string) {
 	want, got := indexSettings(wanted), indexSettings(found)
 	for _, key := range listKeysOfBoth(want, got) {
 		name, wantValue, isSaved := strings.Cut(want[key], "=")
@@ -49,14 +49,14 @@ func (c accessComparison) compareSettings(scope settingScope, wanted, found []st
 		sql, manualSQL := buildSetSQL(scope.subjectSQL(), want[key])
 
 		switch {
-		case !scope.isCompared(key, c.isCopy):
+		case !scope.isCompared(key, ac.isCopy):
 		case !isSaved:
 			resetSQL := "ALTER " + scope.subjectSQL() + " RESET " + pgx.Identifier(strings.Split(gotName, ".")).Sanitize() + ";"
-			c.addDifference(scope.describe(gotName), "the backup has no such setting", resetSQL)
+			ac.addDifference(scope.describe(gotName), "the backup has no such setting", resetSQL)
 		case !isRestored:
-			c.addDifference(scope.describe(name), "it is missing", cmp.Or(manualSQL, sql)+";")
+			ac.addDifference(scope.describe(name), "it is missing", cmp.Or(manualSQL, sql)+";")
 		case wantValue != gotValue:
-			c.addDifference(scope.describe(name), "it has another value", cmp.Or(manualSQL, sql)+";")
+			ac.addDifference(scope.describe(name), "it has another value", cmp.Or(manualSQL, sql)+";")
 		}
 	}
 }

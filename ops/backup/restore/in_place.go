@@ -115,7 +115,7 @@ func (s *server) restoreInPlace(ctx context.Context, source Source, preview Prev
 		return report.recordAndExplainDamage(err)
 	}
 
-	run, err := s.prepareInPlaceRun(ctx, live, report, progress)
+	run, err := s.prepareReplacementRun(ctx, live, report, progress)
 	if err != nil {
 		return explainServerError(err)
 	}
@@ -176,7 +176,7 @@ func (a *archive) copyData(ctx context.Context, to *pgx.Conn, entries []*dumpfil
 }
 
 // loadArchiveRows fills the application's tables, and compares their numbers of rows with the manifest.
-func (r *inPlaceRun) loadArchiveRows(ctx context.Context, a *archive, fillSQL []string) error {
+func (r *replacementRun) loadArchiveRows(ctx context.Context, a *archive, fillSQL []string) error {
 	if err := connect.ExecScript(ctx, r.live, fillSQL...); err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (s *scratchDatabase) undoInPlace(ctx context.Context, live *pgx.Conn, newNa
 	}
 	defer used.dropOrReport(ctx, report)
 
-	run, err := s.prepareInPlaceRun(ctx, live, report, progress)
+	run, err := s.prepareReplacementRun(ctx, live, report, progress)
 	if err != nil {
 		return explainServerError(err)
 	}

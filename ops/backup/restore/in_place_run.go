@@ -34,8 +34,8 @@ const inPlaceSessionSQL = `SET datestyle = 'ISO, YMD'; SET intervalstyle = postg
 	SET check_function_bodies = off; SET client_min_messages = error; SET jit = off;
 	SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'`
 
-// inPlaceRun is a restore in place, or its undo.
-type inPlaceRun struct {
+// replacementRun is a restore in place, or its undo.
+type replacementRun struct {
 	*server
 	live     *pgx.Conn
 	report   *Report
@@ -56,10 +56,10 @@ type inPlaceRun struct {
 	saved     savedApplication
 }
 
-// prepareInPlaceRun reads the live database's schema. It blocks nobody.
-func (s *server) prepareInPlaceRun(ctx context.Context, live *pgx.Conn, report *Report, progress ops.Progress) (*inPlaceRun, error) {
+// prepareReplacementRun reads the live database's schema. It blocks nobody.
+func (s *server) prepareReplacementRun(ctx context.Context, live *pgx.Conn, report *Report, progress ops.Progress) (*replacementRun, error) {
 	progress("saving the schema", 0, 0)
-	r := &inPlaceRun{server: s, live: live, report: report, progress: progress}
+	r := &replacementRun{server: s, live: live, report: report, progress: progress}
 	if err := r.dumpCurrentSchema(ctx); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (s *server) prepareInPlaceRun(ctx context.Context, live *pgx.Conn, report *
 
 // saveAndReplace saves the live application in a scratch database and replaces it. The transaction that replaces it also gives the
 // scratch database its lasting name. So after a crash, either the application is replaced and can be brought back, or nothing has changed.
-func (r *inPlaceRun) saveAndReplace(ctx context.Context, retainedName string, reason purpose, id backup.ID) error {
+func (r *replacementRun) saveAndReplace(ctx context.Context, retainedName string, reason purpose, id backup.ID) error {
 	r.plan = planInPlace(r.current.Entries, r.wanted.Entries)
 
 	manifest := backup.Manifest{ID: id}
@@ -119,14 +119,14 @@ func (r *inPlaceRun) saveAndReplace(ctx context.Context, retainedName string, re
 }
 
 // finishTransaction sends a commit or rollback even if ctx has ended.
-func (r *inPlaceRun) finishTransaction(ctx context.Context, sql string) error {
+func (r *replacementRun) finishTransaction(ctx context.Context, sql string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
 	defer cancel()
 	return connect.ExecScript(ctx, r.live, sql)
 }
 
 // replaceInTransaction leaves the transaction open. Its number of round trips does not depend on the number of tables.
-func (r *inPlaceRun) replaceInTransaction(ctx context.Context) error {
+func (r *replacementRun) replaceInTransaction(ctx context.Context) error {
 	if err := r.saveSchema(ctx); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (r *inPlaceRun) replaceInTransaction(ctx context.Context) error {
 }
 
 // beginAndLock waits two seconds for all locks together, because the application already waits for those that come first.
-func (r *inPlaceRun) beginAndLock(ctx context.Context) error {
+func (r *replacementRun) beginAndLock(ctx context.Context) error {
 	lockSQL := "DO " + ops.QuoteLiteral("BEGIN "+strings.Join(r.buildLockStatements(), " ")+" END")
 	for attempt := 1; ; attempt++ {
 		err := connect.ExecScript(ctx, r.live, "BEGIN ISOLATION LEVEL READ COMMITTED", "SET LOCAL statement_timeout = '2s'",
@@ -188,7 +188,7 @@ func (r *inPlaceRun) beginAndLock(ctx context.Context) error {
 
 // buildLockStatements locks in the order of the application's statements, to avoid deadlocks: a view before what it reads, and
 // auth.users before the tables that its triggers fill. ALTER locks only the relation itself, and accepts every kind.
-func (r *inPlaceRun) buildLockStatements() []string {
+func (r *replacementRun) buildLockStatements() []string {
 	var views, tables, sequences []string
 	for _, t := range r.serviceTables {
 		if slices.Contains(r.plan.extendedTables, [2]string{t.Schema, t.Name}) || slices.ContainsFunc(r.changedServiceTables, t.isSame) {
@@ -212,7 +212,7 @@ func (r *inPlaceRun) buildLockStatements() []string {
 
 // buildSkipTriggersSQL switches triggers and event triggers off or on. Without the right to do so, only the provider's own
 // triggers fire, because those of the application do not exist while rows are copied.
-func (r *inPlaceRun) buildSkipTriggersSQL(skips bool) string {
+func (r *replacementRun) buildSkipTriggersSQL(skips bool) string {
 	switch {
 	case !r.maySkipTriggers:
 		return ""
@@ -234,7 +234,7 @@ func explainLockFailure(err error) error {
 }
 
 // analyseNewTables runs after the commit, so that the application does not wait for it.
-func (r *inPlaceRun) analyseNewTables(ctx context.Context) {
+func (r *replacementRun) analyseNewTables(ctx context.Context) {
 	tables := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" || e.Kind == "MATERIALIZED VIEW" })
 	if len(tables) == 0 {
 		return

@@ -61,7 +61,7 @@ func readTables(ctx context.Context, conn *pgx.Conn, conditionSQL string) ([]sav
 }
 
 // dumpCurrentSchema asks for two sections, because a dump of only the schema would not fill materialized views.
-func (r *inPlaceRun) dumpCurrentSchema(ctx context.Context) error {
+func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
 	programs, err := pgtools.FindProgramsOrNewer(r.Major)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func openSchemaDump(dump []byte, manifest backup.Manifest) (*archive, error) {
 	return &archive{Reader: reader, source: Source{Backup: backup.Backup{Manifest: manifest}}}, nil
 }
 
-func (r *inPlaceRun) saveSchema(ctx context.Context) error {
+func (r *replacementRun) saveSchema(ctx context.Context) error {
 	err := connect.ExecScript(ctx, r.savedConn, inPlaceSessionSQL, "CREATE SCHEMA dbbot",
 		"CREATE TABLE dbbot.saved_schema (version int, dump bytea, manifest json, sequences text)")
 	if err == nil {
@@ -116,7 +116,7 @@ func (r *inPlaceRun) saveSchema(ctx context.Context) error {
 }
 
 // saveRows saves the rows and sequences that the run replaces. Their tables must be locked.
-func (r *inPlaceRun) saveRows(ctx context.Context) (err error) {
+func (r *replacementRun) saveRows(ctx context.Context) (err error) {
 	tableIDs := ops.Map(r.changedServiceTables, func(t savedTable) string { return ops.QuoteLiteral(t.QuotedName) + "::regclass" })
 	sequences := []string{"''"}
 	for _, e := range r.plan.dropped {
@@ -177,7 +177,7 @@ func readSavedApplication(ctx context.Context, conn *pgx.Conn) (saved savedAppli
 }
 
 // loadSavedRows fills the tables from a retained database.
-func (r *inPlaceRun) loadSavedRows(ctx context.Context, source *pgx.Conn, saved savedApplication) error {
+func (r *replacementRun) loadSavedRows(ctx context.Context, source *pgx.Conn, saved savedApplication) error {
 	if saved.schema == nil {
 		saved.sequencesSQL = r.saved.sequencesSQL
 		if err := r.reloadTablesMissingIn(ctx, saved); err != nil {
@@ -197,7 +197,7 @@ func (r *inPlaceRun) loadSavedRows(ctx context.Context, source *pgx.Conn, saved 
 
 // reloadTablesMissingIn completes a source of version 1. The schema stays as it is, and so do the rows of all tables that the source
 // lacks, such as the migration history.
-func (r *inPlaceRun) reloadTablesMissingIn(ctx context.Context, source savedApplication) error {
+func (r *replacementRun) reloadTablesMissingIn(ctx context.Context, source savedApplication) error {
 	var changed []string
 	for _, t := range source.tables {
 		if current, exists := ops.Find(r.saved.tables, t.isSame); !exists || !maps.Equal(current.ColumnTypes, t.ColumnTypes) {

@@ -43,7 +43,7 @@ func (a *archive) findDataWithRows(ctx context.Context) (entries []*dumpfile.Ent
 }
 
 // findTablesInUse returns which of some tables exist and have rows that the role can read, by quoted name.
-func (r *inPlaceRun) findTablesInUse(ctx context.Context, names []string) (map[string]bool, error) {
+func (r *replacementRun) findTablesInUse(ctx context.Context, names []string) (map[string]bool, error) {
 	const inUseSQL = `SELECT c.oid::regclass::text, CASE WHEN has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid)
 			THEN query_to_xml(format('SELECT 1 FROM %s LIMIT 1', c.oid::regclass), false, true, '')::text <> '' ELSE false END
 		FROM pg_class c WHERE c.oid::regclass::text = ANY ($1)`
@@ -53,7 +53,7 @@ func (r *inPlaceRun) findTablesInUse(ctx context.Context, names []string) (map[s
 
 // stageServiceRows copies the backup's rows of unused services into temporary tables, before anything is locked. It returns the
 // statements that insert them. It reports the rows outside the application that will still be missing.
-func (r *inPlaceRun) stageServiceRows(ctx context.Context, a *archive) (fillSQL []string, _ error) {
+func (r *replacementRun) stageServiceRows(ctx context.Context, a *archive) (fillSQL []string, _ error) {
 	entries, err := a.findDataWithRows(ctx)
 	if err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func (s *stagedTables) add(e *dumpfile.Entry, live savedTable) (insertSQL string
 }
 
 // reportMissingRows names tables that have rows only in the backup. Those of a service in use change all the time.
-func (r *inPlaceRun) reportMissingRows(entries []*dumpfile.Entry, isFilled map[string]bool) {
+func (r *replacementRun) reportMissingRows(entries []*dumpfile.Entry, isFilled map[string]bool) {
 	var names []string
 	for _, e := range entries {
 		switch {
@@ -153,7 +153,7 @@ func (r *inPlaceRun) reportMissingRows(entries []*dumpfile.Entry, isFilled map[s
 	}
 }
 
-func (r *inPlaceRun) reportMissingUsers(ctx context.Context) error {
+func (r *replacementRun) reportMissingUsers(ctx context.Context) error {
 	var missing int
 	const missingSQL = "SELECT count(*) FROM pg_temp.auth_users b WHERE NOT EXISTS (SELECT FROM auth.users u WHERE u.id = b.id)"
 	err := r.live.QueryRow(ctx, missingSQL).Scan(&missing)
@@ -164,12 +164,12 @@ func (r *inPlaceRun) reportMissingUsers(ctx context.Context) error {
 	return err
 }
 
-func (r *inPlaceRun) addRemainingWork(sentence string) {
+func (r *replacementRun) addRemainingWork(sentence string) {
 	r.report.IncompleteObjects = append(r.report.IncompleteObjects, backup.IncompleteObject{Object: sentence})
 }
 
 // listRemainingWork reports what else the team must bring back. dbbot starts no cron job, because a job may call the old project.
-func (r *inPlaceRun) listRemainingWork(ctx context.Context, a *archive) error {
+func (r *replacementRun) listRemainingWork(ctx context.Context, a *archive) error {
 	b := a.source.Backup
 	if b.Server.SystemID != r.SystemID {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage, Edge Functions, or the settings of Auth and the API. "+

@@ -68,7 +68,7 @@ func (a archiveIndex) listSchemas() []string {
 var partKinds = []string{"INDEX", "TRIGGER", "POLICY", "RULE", "STATISTICS", "EVENT TRIGGER"}
 
 // buildDropSteps drops objects one by one. Dropping their schemas would take extensions and the provider's objects with them.
-func (r *inPlaceRun) buildDropSteps() (steps []step) {
+func (r *replacementRun) buildDropSteps() (steps []step) {
 	for _, e := range slices.Backward(r.plan.dropped) {
 		name, hasOwnStatement := strings.CutPrefix(strings.TrimSpace(e.DropSQL), "DROP "+e.Kind+" ")
 		if !hasOwnStatement || slices.Contains(partKinds, e.Kind) && r.plan.isDroppedByCascade(e) {
@@ -89,7 +89,7 @@ func (r *inPlaceRun) buildDropSteps() (steps []step) {
 }
 
 // buildSchemaSteps creates the schemas as an archive expects them. It says nothing about public if that has its defaults.
-func (r *inPlaceRun) buildSchemaSteps() (steps []step) {
+func (r *replacementRun) buildSchemaSteps() (steps []step) {
 	schemas := r.plan.wanted.listSchemas()
 	for _, name := range schemas {
 		steps = append(steps, step{sql: "CREATE SCHEMA IF NOT EXISTS " + connect.QuoteIdent(name)})
@@ -103,7 +103,7 @@ func (r *inPlaceRun) buildSchemaSteps() (steps []step) {
 }
 
 // buildCreateSteps lets the provider's event triggers run, because they complete extensions and tell the API about the new schema.
-func (r *inPlaceRun) buildCreateSteps() (beforeRows, afterRows []step) {
+func (r *replacementRun) buildCreateSteps() (beforeRows, afterRows []step) {
 	var phases [phaseCount][]step
 	isAfterRows := false
 	for _, e := range r.plan.created {
@@ -120,7 +120,7 @@ func (r *inPlaceRun) buildCreateSteps() (beforeRows, afterRows []step) {
 }
 
 // buildSettingSteps changes the settings of the database and of its roles. The final comparison reports those that fail.
-func (r *inPlaceRun) buildSettingSteps() (steps []step) {
+func (r *replacementRun) buildSettingSteps() (steps []step) {
 	addScope := func(role string, current, wanted []string) {
 		scope := settingScope{database: r.target.Name, role: role}
 		have, want := indexSettings(current), indexSettings(wanted)
@@ -143,7 +143,7 @@ func (r *inPlaceRun) buildSettingSteps() (steps []step) {
 	return steps
 }
 
-func (r *inPlaceRun) buildEntrySteps(e *dumpfile.Entry) (steps []step) {
+func (r *replacementRun) buildEntrySteps(e *dumpfile.Entry) (steps []step) {
 	if e.Kind != "SCHEMA" && e.CreateSQL != "" {
 		sql := strings.TrimSpace(e.CreateSQL)
 		if e.AccessMethod != "" {
@@ -168,7 +168,7 @@ const changingChecksSQL = `SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', co
 			JOIN pg_proc p ON p.oid = id[1]::oid WHERE provolatile <> 'i' OR p.oid >= 16384))`
 
 // suspendChangingChecks drops the checks that may refuse rows which they once accepted. It returns the steps that add them again.
-func (r *inPlaceRun) suspendChangingChecks(ctx context.Context) (steps []step, _ error) {
+func (r *replacementRun) suspendChangingChecks(ctx context.Context) (steps []step, _ error) {
 	tables := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" })
 	rows, _ := r.live.Query(ctx, changingChecksSQL, ops.Map(tables, quoteEntryName)) // CollectMap has the error
 	statements, err := connect.CollectMap[string, string](rows)
@@ -184,7 +184,7 @@ func (r *inPlaceRun) suspendChangingChecks(ctx context.Context) (steps []step, _
 }
 
 // runSteps sends many steps in one round trip. After a failure, PostgreSQL skips the rest, so no further step waits for a lock.
-func (r *inPlaceRun) runSteps(ctx context.Context, steps []step) error {
+func (r *replacementRun) runSteps(ctx context.Context, steps []step) error {
 	if err := connect.ExecScript(ctx, r.live, "SAVEPOINT step"); err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (r *inPlaceRun) runSteps(ctx context.Context, steps []step) error {
 const keepStepSQL = "\n; RELEASE step; SAVEPOINT step"
 
 // retryOrReportStep returns an error if the application would lack a table or a protection of its data.
-func (r *inPlaceRun) retryOrReportStep(ctx context.Context, s step, failure error) error {
+func (r *replacementRun) retryOrReportStep(ctx context.Context, s step, failure error) error {
 	if isLockFailure(failure) {
 		return explainLockFailure(failure)
 	}
