@@ -13,7 +13,7 @@ import (
 
 const (
 	// AnswerTimeout is the only deadline of a question or a plan. Slack needs just the ack within three seconds. The rehearsal
-	// of 300 tables at a distance of 150 ms takes over two minutes with the programs of PostgreSQL 15.
+	// of 300 tables at a distance of 150 ms takes 72 seconds with the programs of PostgreSQL 17, and longer with older ones.
 	AnswerTimeout = 5 * time.Minute
 	// abandonDelay follows the deadline. Work that respects its context returns what it knows within this time.
 	abandonDelay = time.Second
