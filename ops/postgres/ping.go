@@ -45,10 +45,10 @@ func (r *Reader) Ping(ctx context.Context, name string) (PingResult, error) {
 	return PingResult{Version: s.Server.Value.Version, Replica: s.Server.Value.Replica, RoundTrip: s.RoundTrip}, nil
 }
 
-// MeasureDistance is Ping with the shortest of several round trips, if the database seems distant.
+// MeasureDistance is Ping with the shortest of several round trips. The first one in a new session also loads its caches.
 func (r *Reader) MeasureDistance(ctx context.Context, name string) (PingResult, error) {
 	result, err := r.Ping(ctx, name)
-	for samples := 1; err == nil && result.IsDistant() && samples < maxRoundTripSamples; samples++ {
+	for samples := 1; err == nil && samples < maxRoundTripSamples; samples++ {
 		var next PingResult
 		next, err = r.Ping(ctx, name)
 		result.RoundTrip = min(result.RoundTrip, next.RoundTrip)
