@@ -25,6 +25,7 @@ type Database struct {
 	Thresholds       Thresholds    // the zero value means DefaultThresholds
 	SuspendsWhenIdle bool          // its service suspends the database when idle, so dbbot keeps no connection
 	AnswerTimeout    time.Duration // a server that is silent for this time is down; 0 means ask.DefaultAnswerTimeout
+	IsShortLived     bool          // see ask.ConnConfig
 }
 
 // Reader reads databases. It keeps one connection to each of them open, so that it can still answer when the server has no
@@ -83,6 +84,7 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 func (d Database) connConfig(url ops.Secret, setting string) ask.ConnConfig {
 	return ask.ConnConfig{
 		Options:          connect.Options{URL: url, DisplayName: d.Target.Database, URLSetting: setting},
+		IsShortLived:     d.IsShortLived,
 		SuspendsWhenIdle: d.SuspendsWhenIdle, AnswerTimeout: d.AnswerTimeout,
 	}
 }

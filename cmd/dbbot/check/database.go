@@ -145,7 +145,7 @@ func (ic installationChecker) checkMigrationAccess(ctx context.Context, report c
 }
 
 func (ic installationChecker) newReader(d config.Database) (*postgres.Reader, error) {
-	database := postgres.Database{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.ServerTimeout()}
+	database := postgres.Database{Target: d.Target(), URL: d.URL, AnswerTimeout: ic.ServerTimeout(), IsShortLived: true}
 	return postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler))
 }
 

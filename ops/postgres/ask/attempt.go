@@ -90,7 +90,7 @@ func (a *attempt) handleAnswer(q Query, answer []byte, err error) {
 		return
 	}
 	a.forgetRequirementsAfter(q, err)
-	if q.ReadsBackendPID {
+	if q.ReadsBackendPID && !a.Config.IsShortLived {
 		a.prepared.detectDirectConn(a.session, answer)
 	}
 	if q.ReadsStatStatements && IsUndefined(err) {

@@ -31,6 +31,7 @@ type ConnConfig struct {
 	connect.Options                // with the database's name, and the configuration field that has the URL: url or migrate_url
 	SuspendsWhenIdle bool          // the service suspends the database when nobody is connected
 	AnswerTimeout    time.Duration // for the login and for each answer; 0 means DefaultAnswerTimeout
+	IsShortLived     bool          // it prepares no statements, because they save time only in many later reads
 }
 
 // Conn is one connection to one database. It is opened when first needed and then kept. Only one read may use it at a time.
