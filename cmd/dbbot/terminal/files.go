@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/dbbot/dbbot/ops"
@@ -50,5 +51,12 @@ func LockConfigFolder(dir string) (unlock func(), isLocked bool) {
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, false
 	}
-	return func() { _ = file.Close() }, true // after another error, such as a missing folder, there is nothing to protect
+	if err != nil { // for example a missing folder, so there is nothing to protect
+		return func() {}, true
+	}
+
+	return sync.OnceFunc(func() {
+		_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN) // closing is not enough while a starting child process shares the file
+		_ = file.Close()
+	}), true
 }
