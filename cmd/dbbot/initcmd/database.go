@@ -97,11 +97,7 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 	if err != nil {
 		return err
 	}
-	missing, err := s.findMissingRights(ctx, d, roles)
-	if err != nil {
-		return err
-	}
-	plan, err := s.planRoles(d, roles, missing)
+	plan, err := s.planRoles(ctx, d, roles)
 	if err != nil {
 		return err
 	}

@@ -92,11 +92,7 @@ func (s *setupRun) createRolesOnNewServer(ctx context.Context, d databaseSetup) 
 	if err != nil {
 		return err
 	}
-	missing, err := s.findMissingRights(ctx, d, roles)
-	if err != nil {
-		return err
-	}
-	plan, err := s.planRoles(d, roles, missing)
+	plan, err := s.planRoles(ctx, d, roles)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,12 @@ type rolePlan struct {
 }
 
 // planRoles sets passwords only for the roles that it creates.
-func (s *setupRun) planRoles(d databaseSetup, roles ownRoles, missing postgres.MissingSetup) (rolePlan, error) {
+func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRoles) (rolePlan, error) {
+	missing, err := s.findMissingRights(ctx, d, roles)
+	if err != nil {
+		return rolePlan{}, err
+	}
+
 	variables := map[string]string{"read": "DATABASE_URL", "migrate": "MIGRATE_URL", "backup": "BACKUP_URL", "restore": "RESTORE_URL"}
 	configured := map[string]ops.Secret{"read": d.URL, "migrate": d.MigrateURL, "backup": d.BackupURL, "restore": d.RestoreURL}
 	plan := rolePlan{secrets: map[string]string{}}
