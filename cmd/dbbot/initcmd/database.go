@@ -25,6 +25,7 @@ type databaseSetup struct {
 	owner         *connect.Address
 	newMigrations *config.Migrations
 	newStore      string // for backups
+	isMoved       bool   // by this run, which has then offered the roles already
 }
 
 // directOwnerURL returns the address with which init creates roles.
@@ -48,12 +49,17 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 		return err
 	}
 
-	d := databaseSetup{Database: s.findConfiguredDatabase(address), ownerURL: dsn, owner: address}
+	d := databaseSetup{ownerURL: dsn, owner: address}
+	if err := s.storeNewPassword(ctx, d); err != nil {
+		return err
+	}
+
+	d.Database = s.findConfiguredDatabase(address)
 	switch {
 	case d.Name != "":
 		d.Database, err = s.applyNameAndEnvironmentFlags(d.Database)
 	case s.Name != "" && s.cfg.Database(s.Name).Name != "":
-		d.Database = s.cfg.Database(s.Name)
+		d.Database, d.isMoved = s.cfg.Database(s.Name), true
 		d.Database, err = s.moveDatabase(ctx, d)
 	default:
 		d.Environment = s.chooseEnvironment()
@@ -85,25 +91,18 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 	return s.addSettingsAndCreateRoles(ctx, d)
 }
 
-func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) error {
-	settings := s.missingSettings(d)
-	mayLackRoles := !isFileMissing(s.pathInConfigFolder(rolesFile)) && s.remainingTask == ""
-	if settings == "" && !mayLackRoles {
+func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) (err error) {
+	if s.missingSettings(d, nil) == "" {
+		if !d.isMoved && s.remainingTask == "" && findRefusedLogin(ctx, d.Database) != nil {
+			err = s.createMissingRoles(ctx, &d)
+		}
 		s.databases = append(s.databases, d)
-		return nil
+		return err
 	}
 
-	roles, err := s.chooseRoles(ctx, d)
+	plan, err := s.chooseAndPlanRoles(ctx, &d)
 	if err != nil {
 		return err
-	}
-	plan, err := s.planRoles(ctx, d, roles)
-	if err != nil {
-		return err
-	}
-	if settings == "" {
-		s.databases = append(s.databases, d)
-		return s.createPostponedRoles(ctx, d, plan)
 	}
 	if s.cfg.Audit.Key == "" {
 		plan.secrets["DBBOT_AUDIT_KEY"], err = s.readAskForOrCreateAuditKey(ctx, d.ownerURL)
@@ -111,7 +110,7 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 			return err
 		}
 	}
-	text := insertDatabaseSettings(s.configText, d.Database, settings)
+	text := insertDatabaseSettings(s.configText, d.Database, s.missingSettings(d, plan.variables))
 	if d.URL == "" {
 		text = addRelaxedPolicyEntry(text, d.Database)
 	}
@@ -121,6 +120,9 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 
 	d.Database = s.cfg.Database(d.Name)
 	s.databases = append(s.databases, d)
+	if role := plan.roles["query"]; !role.exists && s.findConfiguredPassword(d.owner, role.name) != "" { // the server is new
+		return s.restoreRoles(ctx, d, plan)
+	}
 	if len(plan.required)+len(plan.grants) == 0 {
 		return nil
 	}
@@ -166,13 +168,12 @@ func (s *setupRun) secretVariableName(d config.Database, name string) string {
 const rehearsalVariable = "REHEARSAL_URL"
 
 // missingSettings returns the YAML lines that a database still needs, without indentation.
-func (s *setupRun) missingSettings(d databaseSetup) (lines string) {
-	variable := func(name string) string { return s.secretVariableName(d.Database, name) }
+func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]string) (lines string) {
 	if d.URL == "" {
-		lines = fmt.Sprintf("environment: %s\nurl: ${%s}\n", d.Environment, variable("DATABASE_URL"))
+		lines = fmt.Sprintf("environment: %s\nurl: ${%s}\n", d.Environment, variablesByDuty["read"])
 	}
 	if d.MigrateURL == "" && s.needsMigrateRole(d) {
-		lines += "migrate_url: ${" + variable("MIGRATE_URL") + "}\n"
+		lines += "migrate_url: ${" + variablesByDuty["migrate"] + "}\n"
 	}
 	if migrations := d.newMigrations; migrations != nil {
 		rehearsal := ", rehearse: rows"
@@ -191,9 +192,13 @@ func (s *setupRun) missingSettings(d databaseSetup) (lines string) {
 		lines += fmt.Sprintf("migrations: {tool: %s, dir: %q%s}\n", migrations.Tool, migrations.Dir, options)
 	}
 	if d.newStore != "" {
-		lines += fmt.Sprintf("backup_url: ${%s}\nrestore_url: ${%s}\n"+
-			"backup: {store: %q, schedule: \"0 3 * * *\", keep: {daily: 7, weekly: 4}, verify: each, digest: \"0 9 * * 1\"}\n",
-			variable("BACKUP_URL"), variable("RESTORE_URL"), services.StoreURL(d.newStore))
+		for _, duty := range []string{"backup", "restore"} {
+			if variable := variablesByDuty[duty]; variable != "" {
+				lines += duty + "_url: ${" + variable + "}\n"
+			}
+		}
+		lines += fmt.Sprintf("backup: {store: %q, schedule: \"0 3 * * *\", keep: {daily: 7, weekly: 4}, verify: each, digest: \"0 9 * * 1\"}\n",
+			services.StoreURL(d.newStore))
 	}
 	return lines
 }

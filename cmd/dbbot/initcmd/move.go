@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,7 +32,7 @@ func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Da
 	}
 
 	question := fmt.Sprintf("%s is at %s.\nUse %s for it from now on? No data is copied.", d.Name, describeAddress(old), describeAddress(d.owner))
-	if !s.prompt.askNoYes(question) {
+	if !s.isUnattended && !s.prompt.askNoYes(question) {
 		return d.Database, terminal.NewUsageError(d.Name+" keeps its address.", "To add another database, choose another name with --name.")
 	}
 	if err := s.writeConfig(s.configText, secrets); err != nil {
@@ -45,26 +44,26 @@ func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Da
 	if d.Provider != "" {
 		fmt.Fprintln(s.process.Stderr, "If the project or branch is new, correct provider in "+s.pathInConfigFolder(config.DefaultFile)+".")
 	}
-	return d.Database, s.createRolesOnNewServer(ctx, d)
+	return d.Database, s.createMissingRoles(ctx, &d)
 }
 
 // planMovedAddresses returns the new secrets by variable name. An address on a third server, such as one for restores, stays.
 func (s *setupRun) planMovedAddresses(d databaseSetup, old *connect.Address) (map[string]string, error) {
 	secrets := map[string]string{}
-	for _, url := range []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL} {
+	for _, url := range listAddresses(d.Database) {
 		address, fault := connect.ParseAddress(url)
-		if url == "" || fault != nil || config.ServerKey(address) != config.ServerKey(old) {
+		if fault != nil || config.ServerKey(address) != config.ServerKey(old) {
 			continue
 		}
 
-		variables := s.findVariablesWithValue(url)
+		variables := findVariablesWithValue(s.readStoredSecrets(), url.Reveal())
 		if len(variables) == 0 {
 			return nil, terminal.NewUsageError("dbbot cannot move "+d.Name+", because its addresses are not all in the folder "+config.CredentialsDir+".",
 				"Change them where you have set them. Then run dbbot check.")
 		}
 
 		role, password := address.RoleName(), address.Password()
-		if !strings.HasPrefix(role, "dbbot") { // the login of the earlier owner
+		if !isOwnRole(role) { // the login of the earlier owner
 			role, password = d.owner.RoleName(), d.owner.Password()
 		}
 		for _, variable := range variables {
@@ -74,48 +73,63 @@ func (s *setupRun) planMovedAddresses(d databaseSetup, old *connect.Address) (ma
 	return secrets, nil
 }
 
-func (s *setupRun) findVariablesWithValue(value ops.Secret) (names []string) {
-	folder := s.pathInConfigFolder(config.CredentialsDir)
-	entries, _ := os.ReadDir(folder) // without the folder, there are none
-	for _, entry := range entries {
-		content, err := os.ReadFile(filepath.Join(folder, entry.Name()))
-		if err == nil && strings.TrimSpace(string(content)) == value.Reveal() {
-			names = append(names, entry.Name())
+// findRefusedLogin returns the error for the first of dbbot's own roles that the server refuses.
+func findRefusedLogin(ctx context.Context, d config.Database) error {
+	for _, url := range listAddresses(d) {
+		address, fault := connect.ParseAddress(url)
+		if fault != nil || !isOwnRole(address.RoleName()) {
+			continue
+		}
+		err := connect.TryLogin(ctx, connect.Options{URL: url, DisplayName: d.Name})
+		if connect.IsLoginRefused(err) {
+			return err
 		}
 	}
-	return names
+	return nil
 }
 
-// createRolesOnNewServer also gives a login to those of dbbot's roles that a restore has created without one.
-func (s *setupRun) createRolesOnNewServer(ctx context.Context, d databaseSetup) error {
-	roles, err := s.chooseRoles(ctx, d)
-	if err != nil {
-		return err
-	}
-	plan, err := s.planRoles(ctx, d, roles)
-	if err != nil {
-		return err
-	}
+func isOwnRole(name string) bool { return strings.HasPrefix(name, "dbbot") }
 
+func listAddresses(d config.Database) []ops.Secret {
+	all := []ops.Secret{d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL}
+	return slices.Compact(ops.Filter(all, func(url ops.Secret) bool { return url != "" }))
+}
+
+// createMissingRoles is for a new server, and for roles that an earlier run has postponed.
+func (s *setupRun) createMissingRoles(ctx context.Context, d *databaseSetup) error {
+	plan, err := s.chooseAndPlanRoles(ctx, d)
+	if err != nil {
+		return err
+	}
+	return s.restoreRoles(ctx, *d, plan)
+}
+
+// restoreRoles also gives a login to those of dbbot's roles that a restore has created without one.
+func (s *setupRun) restoreRoles(ctx context.Context, d databaseSetup, plan rolePlan) error {
 	withoutLogin, err := listRolesWithoutLogin(ctx, d)
 	if err != nil {
 		return err
 	}
-	for _, role := range slices.Concat(withoutLogin, s.askForRolesThatNeedPasswords(ctx, d, roles, withoutLogin)) {
+	for _, role := range slices.Concat(withoutLogin, s.askForRolesThatNeedPasswords(ctx, d, plan.roles, withoutLogin)) {
 		if password := s.findConfiguredPassword(d.owner, role); password != "" {
 			plan.required = slices.Insert(plan.required, 0, "ALTER ROLE "+pgx.Identifier{role}.Sanitize()+" LOGIN;", setPasswordSQL(role, password))
 		}
 	}
 	if len(plan.required)+len(plan.grants) > 0 {
-		if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil {
+		if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil || s.remainingTask != "" {
 			return err
 		}
+		_ = os.Remove(s.pathInConfigFolder(rolesFile)) // it exists only if the roles were postponed
 	}
 
-	if d.QueryURL == "" || s.remainingTask != "" {
+	if d.QueryURL == "" {
 		return nil
 	}
-	return s.createQueryRole(ctx, d, roles["query"])
+	role := plan.roles["query"]
+	if err := s.createQueryRole(ctx, d, role); err != nil || role.exists {
+		return err
+	}
+	return s.grantColumns(ctx, d)
 }
 
 // askForRolesThatNeedPasswords finds the roles that refuse their configured passwords. An unencrypted backup restores roles without

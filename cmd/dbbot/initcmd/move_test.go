@@ -34,8 +34,9 @@ func TestInitMovesDatabaseToNewAddress(t *testing.T) {
 
 			expectParts(t, in.runInit(t, "y\n\n", "name", "shop"), "shop has its new address")
 			in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
+			expectParts(t, configBefore, "backup_url: ${MIGRATE_URL}", "restore_url: ${MIGRATE_URL}")
 			const serverSQL = "SELECT current_setting('port')"
-			for _, variable := range []string{"DATABASE_URL", "MIGRATE_URL", "BACKUP_URL", "RESTORE_URL"} {
+			for _, variable := range []string{"DATABASE_URL", "MIGRATE_URL"} {
 				url := strings.TrimSpace(in.readFile(t, "credentials/"+variable))
 				if got, want := clustertest.QueryText(t, url, serverSQL), clustertest.QueryText(t, moved.OwnerURL(), serverSQL); got != want {
 					t.Errorf("%s leads to the port %s, want %s", variable, got, want)

@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/neon"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const neonKeyVariable = "NEON_API_KEY"
@@ -57,15 +56,9 @@ func (s *setupRun) offerNeonAPI(ctx context.Context) error {
 
 // readNeonIdentity returns the zero value for a server that does not answer. dbbot check reports that server.
 func readNeonIdentity(ctx context.Context, d databaseSetup) (identity neonIdentity) {
-	conn, err := d.openAsOwner(ctx)
-	if err != nil {
-		return identity
-	}
-	defer connect.Close(conn)
-
 	const sql = `SELECT coalesce(pg_catalog.current_setting('neon.timeline_id', true), '') <> '',
 		coalesce(pg_catalog.current_setting('neon.project_id', true), ''), coalesce(pg_catalog.current_setting('neon.branch_id', true), '')`
-	_ = conn.QueryRow(ctx, sql).Scan(&identity.isNeon, &identity.projectID, &identity.branchID)
+	_ = d.queryRowAsOwner(ctx, sql, &identity.isNeon, &identity.projectID, &identity.branchID)
 	return identity
 }
 

@@ -63,6 +63,9 @@ func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup) error {
 		return err
 	}
 	role := roles["query"]
+	if !role.exists {
+		s.switchToAdministrator(ctx, &d)
+	}
 	secrets := map[string]string{variable: d.urlForRole(role.name, role.password)}
 	if err := s.validateConfig(text, secrets); err != nil {
 		return newManualQuerySetupError(err)

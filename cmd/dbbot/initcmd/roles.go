@@ -54,9 +54,25 @@ func (s *setupRun) findMissingRights(ctx context.Context, d databaseSetup, roles
 // rolePlan says how the roles for the new settings are created.
 type rolePlan struct {
 	roleStatements
-	secrets map[string]string // the addresses with the roles' logins, by variable name
-	created []string
-	ownRole string // the role in the owner's address, if dbbot uses it too
+	secrets   map[string]string // the addresses with the roles' logins, by variable name
+	variables map[string]string // their names, by duty
+	roles     ownRoles
+	created   []string
+	ownRole   string // the role in the owner's address, if dbbot uses it too
+}
+
+// chooseAndPlanRoles may give d the login of an administrator, for whom the server plans other statements.
+func (s *setupRun) chooseAndPlanRoles(ctx context.Context, d *databaseSetup) (rolePlan, error) {
+	roles, err := s.chooseRoles(ctx, *d)
+	if err != nil {
+		return rolePlan{}, err
+	}
+
+	plan, err := s.planRoles(ctx, *d, roles)
+	if err == nil && len(plan.created) > 0 && s.switchToAdministrator(ctx, d) {
+		return s.planRoles(ctx, *d, roles)
+	}
+	return plan, err
 }
 
 // planRoles sets passwords only for the roles that it creates.
@@ -68,7 +84,8 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 
 	variables := map[string]string{"read": "DATABASE_URL", "migrate": "MIGRATE_URL", "backup": "BACKUP_URL", "restore": "RESTORE_URL"}
 	configured := map[string]ops.Secret{"read": d.URL, "migrate": d.MigrateURL, "backup": d.BackupURL, "restore": d.RestoreURL}
-	plan := rolePlan{secrets: map[string]string{}}
+	plan := rolePlan{secrets: map[string]string{}, variables: map[string]string{}, roles: roles}
+	addresses := map[string]string{}
 
 	for _, account := range missing.Accounts {
 		if variables[account.Duty] == "" {
@@ -90,7 +107,19 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 				return plan, newMissingLoginError(account.Role)
 			}
 		}
-		plan.secrets[s.secretVariableName(d.Database, variables[account.Duty])] = d.urlForRole(account.Role, role.password)
+		addresses[account.Duty] = d.urlForRole(account.Role, role.password)
+	}
+
+	// Duties with the same login share one variable, so that a new password has one place.
+	names, stored := map[string]string{}, s.readStoredSecrets()
+	for _, duty := range []string{"read", "migrate", "backup", "restore"} {
+		name := s.secretVariableName(d.Database, variables[duty])
+		if address := addresses[duty]; address != "" {
+			names[address] = cmp.Or(names[address], name)
+			plan.variables[duty], plan.secrets[names[address]] = names[address], address
+		} else if stored[name] == configured[duty].Reveal() {
+			names[stored[name]] = name
+		}
 	}
 
 	plan.grants = ops.Filter(missing.Statements(), func(sql string) bool { return !slices.Contains(plan.required, sql) })
@@ -150,17 +179,4 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, d databaseSetup
 	s.remainingTask = "Ask somebody who can create roles to run " + shellQuote(s.pathInConfigFolder(rolesFile)) + " in the database " + database +
 		", in psql or in your provider's SQL editor. "
 	return os.WriteFile(s.pathInConfigFolder(rolesFile), []byte(content), 0o600)
-}
-
-// createPostponedRoles offers the roles again if nobody has run the script of an earlier run.
-func (s *setupRun) createPostponedRoles(ctx context.Context, d databaseSetup, plan rolePlan) error {
-	isConfigured := func(role string) bool { return s.findConfiguredPassword(d.owner, role) != "" }
-	if !slices.ContainsFunc(plan.created, isConfigured) {
-		return nil
-	}
-
-	if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil || s.remainingTask != "" {
-		return err
-	}
-	return os.Remove(s.pathInConfigFolder(rolesFile))
 }
