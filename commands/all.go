@@ -23,7 +23,7 @@ func NewSet(t Tools, list []command.Command) parse.CommandSet {
 	var set parse.CommandSet
 	help := helpCommand(t, func() []command.CommandInfo { return set.Commands() })
 	withButtons := ops.Map(append([]command.Command{help}, list...), t.Rows.WithStatementButtons)
-	set = parse.NewCommandSet(t.Targets, t.Apps, ops.Map(withButtons, t.Overview.WithComplaintCheck))
+	set = parse.NewCommandSet(t.Targets, t.Apps, ops.Map(withButtons, t.Overview.WithPresentProblems))
 	return set
 }
 

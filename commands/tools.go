@@ -13,6 +13,7 @@
 //	releases    deployments of applications
 //	incidents   alarms, timeline, logs
 //	limits      the limits of providers
+//	problems    the present problems of a database
 //	weekly      the weekly message
 //	overview    the status of everything
 package commands

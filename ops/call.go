@@ -17,6 +17,7 @@ type CommandCall struct {
 	LegacyLine string `json:"typed,omitempty"`  // the typed text, if an earlier version stored this call; then all other fields are empty
 
 	IsComplaint bool `json:"complaint,omitempty"` // the person typed that something does not work, instead of this question
+	IsGuessed   bool `json:"guessed,omitempty"`   // the person typed a sentence, which may mean something else
 }
 
 // Args maps the declared name of an argument to its value: a string, an int, or a []string for several databases.

@@ -102,7 +102,7 @@ func listDependencies(importsByPackage map[string][]string, from string) []strin
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/rows", "commands/releases", "commands/incidents",
-	"commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly", "commands/queries",
+	"commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/problems", "commands/weekly", "commands/queries",
 	"commands/overview", "commands",
 }
 

@@ -32,8 +32,9 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 	if err != nil {
 		summary.short.AddProblem(ops.Unknown, answer.PlainText("The result of the last backup is unknown. "+answer.ErrorText(err)))
 	}
-	if len(runs) > 0 {
-		summary.addLastRun(runs[0])
+	if len(runs) > 0 && backupRunSeverity[runs[0].State] != ops.Critical { // a failure is among the present problems
+		last := answer.Textf("Last backup: %v, %s", answer.MomentSpan(runs[0].StartedAt), describeRunOutcome(runs[0]))
+		summary.short.AddParagraph(ops.NoSeverity, last)
 	}
 
 	deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
@@ -43,7 +44,12 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 		note := answer.Textf("After the next backup, dbbot deletes %s.", k.describeDeletedBackups(deleted))
 		summary.short.Notes = append(summary.short.Notes, note)
 	}
-	return summary, []*answer.Section{t.scheduleSection(k), t.backupOutcomesSection(runs, err), deletedSection}
+
+	outcomes := t.backupOutcomesSection(runs, err)
+	if outcomes.Severity == ops.Critical && IsFailureOver(runs[0], k.Backups) {
+		outcomes.Severity = ops.NoSeverity
+	}
+	return summary, []*answer.Section{t.scheduleSection(k), outcomes, deletedSection}
 }
 
 // findNextBackupTime returns the time of a retry if one comes before the next regular backup. runs are newest first.
@@ -84,15 +90,15 @@ var backupRunSeverity = map[approval.State]ops.Severity{
 	approval.Succeeded: ops.OK, approval.Failed: ops.Critical, approval.Interrupted: ops.Critical,
 }
 
-func (d databaseSummary) addLastRun(r approval.Request) {
-	line := answer.Textf("Last backup: %v, %s", answer.MomentSpan(r.StartedAt), describeRunOutcome(r))
-	if backupRunSeverity[r.State] != ops.Critical {
-		d.short.AddParagraph(ops.NoSeverity, line)
-		return
-	}
-
-	d.short.Title = "The last backup of " + answer.ShortName(d.target.Database) + " did not succeed"
-	d.short.AddProblem(ops.Critical, line).Buttons = []answer.Button{backUpNowButton(d.target.Database)}
+// IsFailureOver reports whether the store has a later backup, which may come from a terminal or a migration. If the failed
+// request has left a backup with a verification, the store says whether that one is good.
+func IsFailureOver(failed approval.Request, stored []backup.Backup) bool {
+	return slices.ContainsFunc(stored, func(b backup.Backup) bool {
+		if b.Request == int64(failed.ID) && b.RequestedAt.Equal(failed.RequestedAt) {
+			return b.LastVerification != nil
+		}
+		return b.Started.After(failed.EndedAt) || b.Finished.After(failed.EndedAt)
+	})
 }
 
 func describeRunOutcome(r approval.Request) string {

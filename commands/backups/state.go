@@ -308,6 +308,9 @@ func (b BackupState) Finding() ops.Finding {
 		command.SetFixCall(&f, command.BackupNowInfo.DatabaseCall(b.Target.Database))
 	case len(b.Faults) > 0:
 		f.Severity, f.Summary = ops.Warning, "in the store: "+strings.TrimSuffix(summarizeFaults(b.Faults), ".")
+	case b.SpaceWarning != "":
+		f.Severity, f.Summary = ops.Warning, strings.TrimSuffix(b.SpaceWarning, ".")
+		f.Fix = ops.Words("Free space there, or keep fewer backups.")
 	case cluster != nil && cluster.Fault != "":
 		f.Severity, f.Summary = ops.Unknown, cluster.Name+" did not answer"
 	case cluster != nil && b.Rules.MaxAge > 0 && b.ReadAt.Sub(cluster.NewestBackupAt) > b.Rules.MaxAge:

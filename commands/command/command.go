@@ -111,6 +111,7 @@ type Asker struct {
 	Person        ops.Person
 	AtTerminal    bool     // works on dbbot's own machine; dbbot did not look the person up in Slack
 	HasComplained bool     // typed that something does not work, instead of a command or a question
+	IsGuessed     bool     // typed a sentence, from which dbbot has guessed the command
 	Groups        []string // the policy's groups to which the person certainly belongs
 	// PartialAnswer takes the reports that are ready before the whole answer. It may be nil.
 	PartialAnswer *PartialAnswer

@@ -20,6 +20,7 @@ type Problem struct {
 	Buttons       []answer.Button
 	Question      string     // the path of the command that tells more; it gets a button if the problem has no other
 	Target        ops.Target // the database that has it; Report.ListProblems sets it
+	IsRecorded    bool       // dbbot knows it from an earlier run, so no finding describes it
 
 	unknownReason string // half a sentence
 }
@@ -47,7 +48,7 @@ func NewProblem(f ops.Finding) Problem {
 // FullText describes the problem where it is not the title.
 func (p Problem) FullText() answer.Text {
 	if p.TitleIsNeeded {
-		return answer.JoinTexts(" ", Sentence(p.Title), p.Headline)
+		return answer.JoinTexts(" ", answer.PlainText(p.Title+"."), p.Headline)
 	}
 	return p.Headline
 }

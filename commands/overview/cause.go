@@ -29,6 +29,7 @@ func ErrorCauseCommand(t Tools) command.Command {
 		},
 		Answer: func(ctx context.Context, asker command.Asker, text pastedText, targets []ops.Target) (answer.View, error) {
 			asker.PartialAnswer = nil // a status without a problem is no answer to an error
+			t := t.withRecords(ctx, targets)
 			pasted, _ := errorcause.Find(text.message)
 			if pasted.Kind == nil {
 				return t.unknownErrorView(ctx, asker, pasted, targets), nil
@@ -145,7 +146,6 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 			}
 		})
 
-	status.Asker = asker
 	report := status.BuildReport()
 	if sizes != nil {
 		databases.AddServerFiles(&report, sizes.ServerFiles, sizes.Thresholds)

@@ -12,35 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// WithComplaintCheck wraps a command so that its answer to a complaint is never green: the problem exists, even if dbbot does
-// not find it.
-func (t Tools) WithComplaintCheck(c command.Command) command.Command {
-	bind := c.Bind
-	c.Bind = func(v command.Values) (command.BoundCall, error) {
-		bound, err := bind(v)
-		response := bound.Answer
-		if response == nil {
-			return bound, err
-		}
-
-		bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (view answer.View, err error) {
-			if !asker.HasComplained {
-				return response(ctx, asker, targets)
-			}
-			var statuses []postgres.Status
-			ops.RunParallel(
-				func() { view, err = response(ctx, asker, targets) },
-				func() { statuses = t.readStatuses(ctx, targets) })
-			if view.Verdict() == ops.OK || c.Path == command.StatusInfo.Path {
-				view = answerComplaint(view, statuses)
-			}
-			return view, err
-		}
-		return bound, err
-	}
-	return c
-}
-
 func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgres.Status {
 	if t.ReadStatus == nil {
 		return nil
@@ -48,6 +19,7 @@ func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgre
 	return ops.MapParallel(targets, func(target ops.Target) postgres.Status { return t.ReadStatus(ctx, target.Database) })
 }
 
+// answerComplaint is never green: the problem exists, even if dbbot does not find it.
 func answerComplaint(view answer.View, statuses []postgres.Status) answer.View {
 	short := view
 	if view.Short != nil {

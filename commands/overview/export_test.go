@@ -19,5 +19,5 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 }
 
 func (t Tools) ReportDbbot(ctx context.Context) command.Report {
-	return t.reportDbbot(ctx, nil)
+	return t.withRecords(ctx, nil).reportDbbot(ctx)
 }

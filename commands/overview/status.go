@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -41,13 +42,14 @@ func StatusCommand(t Tools) command.Command {
 
 // databaseStatusView shows everything about one database, the problems first.
 func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, target ops.Target) answer.View {
+	t = t.withRecords(ctx, []ops.Target{target})
 	var s DatabaseStatus
 	var redis, dbbot command.Report
 	var charts []answer.Part
 	ops.RunParallel(
 		func() { s = t.ReadDatabaseStatus(ctx, asker, target) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
-		func() { dbbot = t.reportDbbot(ctx, []ops.Target{target}) },
+		func() { dbbot = t.reportDbbot(ctx) },
 		func() { // if this panics, the status is still shown
 			_ = ops.CapturePanic(func() { charts = t.Servers.StatusCharts(ctx, asker, target) })
 		})
@@ -63,13 +65,14 @@ func (t Tools) databaseStatusView(ctx context.Context, asker command.Asker, targ
 
 // statusOverview shows all databases. It shows Redis and dbbot itself only if they have a problem.
 func (t Tools) statusOverview(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
+	t = t.withRecords(ctx, targets)
 	var statuses []DatabaseStatus
 	var redis, dbbot command.Report
 	readStatus := func(target ops.Target) DatabaseStatus { return t.ReadDatabaseStatus(ctx, asker, target) }
 	ops.RunParallel(
 		func() { statuses = ops.MapParallel(targets, readStatus) },
 		func() { redis = t.Servers.ReportRedis(ctx) },
-		func() { dbbot = t.reportDbbot(ctx, targets) })
+		func() { dbbot = t.reportDbbot(ctx) })
 
 	view := statusQuestion.ViewOfSeveral("Status", ops.Map(statuses, DatabaseStatus.BuildReport))
 	if len(statuses) == 0 {
@@ -95,11 +98,13 @@ func addServiceProblems(view *answer.View, redis, dbbot command.Report) {
 		prefix   string // of a headline that does not name the service
 	}{{redis, command.RedisInfo, ""}, {dbbot, command.PingInfo, "dbbot, "}} {
 		var sentence answer.Text
-		switch problems := service.ListProblems(); {
+		switch known := service.ListProblems(); {
 		case service.Down != nil:
 			sentence = service.Down.MessageText()
-		case len(problems) > 0:
-			sentence = answer.Textf("%s%v", service.prefix, problems[0].Headline)
+		case len(known) > 0 && known[0].TitleIsNeeded:
+			sentence = known[0].FullText()
+		case len(known) > 0:
+			sentence = answer.Textf("%s%v", service.prefix, known[0].Headline)
 		case service.Severity() == ops.Unknown:
 			sentence = answer.Textf("Not everything about %s could be checked.", service.Title)
 		default:
@@ -122,8 +127,8 @@ func versionNotes(statuses []DatabaseStatus) []answer.Text {
 }
 
 // reportDbbot shows dbbot's version and load, and problems of its state database, its connection to Slack and its
-// background tasks for the targets. Redis has its own report.
-func (t Tools) reportDbbot(ctx context.Context, targets []ops.Target) command.Report {
+// own background tasks. Redis has its own report.
+func (t Tools) reportDbbot(ctx context.Context) command.Report {
 	r := command.Report{ID: "dbbot", Title: "dbbot", Fact: "version " + t.Servers.Version}
 	if t.Self != nil {
 		self := t.Self.ReadProcessState()
@@ -134,17 +139,35 @@ func (t Tools) reportDbbot(ctx context.Context, targets []ops.Target) command.Re
 	runtime.ReadMemStats(&m)
 	r.Fact += fmt.Sprintf(", %s of memory", ops.Bytes(m.Sys))
 	t.Servers.RedisPinger, t.Servers.RedisReader = nil, nil // Redis has its own report
-	for _, s := range databases.RunProbes(ctx, append(t.Servers.BuildConnectionProbes(nil), t.Servers.BuildTaskProbes(targets)...)) {
+	for _, s := range databases.RunProbes(ctx, t.Servers.BuildConnectionProbes(nil)) {
 		if s.Severity >= ops.Warning {
 			headline := command.Sentence(s.Title + ": " + s.Summary.String())
 			r.Problems = append(r.Problems, command.Problem{Severity: s.Severity, Headline: headline, Advice: s.Lines})
 		}
 	}
+
+	records := t.readRecords()
+	if len(r.Problems) == 0 {
+		r.AddUnread(problems.AlarmsTopic, answer.ToOpsError(records.Err, "dbbot's own database did not answer."))
+	}
+	r.Problems = t.Problems.List(ctx, records, problems.Reading{Problems: r.Problems})
 	return r
 }
 
-// addAppFailures inserts the failing applications before everything else in a status.
+// addAppFailures inserts the failing applications before everything else in a status, and says which were not checked.
 func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseStatus) {
+	unchecked := ops.Filter(statuses, func(s DatabaseStatus) bool { return s.Status.Down == nil && !s.isAppChecked() })
+	if len(unchecked) > 0 {
+		subject, advice := "The application", "Set health: in dbbot.yml."
+		if len(unchecked) < len(statuses) {
+			subject += " on " + command.NameDatabases(ops.Map(unchecked, func(s DatabaseStatus) string { return s.Target.Database }))
+		}
+		if len(unchecked[0].appFailure.EndpointAnswers) > 0 {
+			advice = "See /db health."
+		}
+		v.Short.Notes = append(v.Short.Notes, answer.Textf("%s was not checked. %s", subject, advice))
+	}
+
 	for _, status := range slices.Backward(statuses) {
 		if section, fails := status.appFailure.Section(asker); fails {
 			v.Parts = slices.Insert(v.Parts, 0, answer.Part{Section: &section})

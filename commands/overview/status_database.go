@@ -12,7 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
@@ -23,6 +25,7 @@ type DatabaseStatus struct {
 	backups    backups.BackupState
 	Findings   []ops.Finding
 	appFailure incidents.AppFailure // of the application on this database
+	problems   []command.Problem    // all present ones; nil until the records are read
 
 	hasOnlyServer bool // all other fields are not read yet
 }
@@ -31,6 +34,7 @@ var otherServicesTopic = ops.Topic{ID: "other_services", Title: "Migrations, bac
 
 // ReadDatabaseStatus reads in parallel the database, its migration files, its backups, and the state of its application and provider.
 func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, target ops.Target) DatabaseStatus {
+	t = t.withRecords(ctx, []ops.Target{target})
 	s := DatabaseStatus{ServerStatus: databases.ServerStatus{Target: target, Asker: asker}}
 	var files migrations.FolderReading
 	var releases, providerFindings []ops.Finding
@@ -46,6 +50,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 				files = migrations.ReadFolderForStatus(ctx, database.Migrations)
 			}
 		},
+		func() { t.readRecords() },
 		func() { s.appFailure = t.Incidents.CheckEndpointsAndFindCause(ctx, target) },
 		func() { releases = t.Releases.ReleaseFindings(ctx, target) },
 		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
@@ -72,8 +77,61 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		s.Findings = append(s.Findings, secret)
 	}
 
+	now := t.summarizeReading(s)
+	if providerLimits.Fault == nil {
+		now.Checked = append(now.Checked, alarm.LimitNear, alarm.LimitReached)
+	}
+	if slices.ContainsFunc(releases, func(f ops.Finding) bool { return f.ID == "app_release" }) || s.Migrations.Finding().Severity == ops.OK {
+		now.Checked = append(now.Checked, alarm.ReleaseUnmigrated)
+	}
+	s.problems = t.Problems.List(ctx, t.readRecords(), now)
+
 	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
 	return s
+}
+
+// summarizeReading says what the status has found, and about which alarms it knows better.
+func (t Tools) summarizeReading(s DatabaseStatus) problems.Reading {
+	down := s.Status.Down
+	now := problems.Reading{
+		Target: s.Target, Problems: s.BuildReport().Problems, HasComplaint: s.Asker.HasComplained,
+		IsUp: down == nil, IsDown: down != nil && checks.DownSeverity(down) != ops.Unknown,
+	}
+	if now.IsUp {
+		now.ReadMigrations = func() migrations.MigrationState { return s.Migrations }
+	}
+
+	now.SetBackups(s.backups)
+	for _, observation := range t.Incidents.ObserveStatus(s.Status) {
+		now.Checked = append(now.Checked, observation.Condition)
+	}
+	if s.isAppChecked() {
+		now.Checked = append(now.Checked, alarm.EndpointFailing)
+	}
+	return now
+}
+
+func (d DatabaseStatus) isAppChecked() bool {
+	return slices.ContainsFunc(d.appFailure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })
+}
+
+// addRecordedSections puts each recorded problem at the top of its topic's section in the details.
+func addRecordedSections(r *command.Report) {
+	for _, p := range ops.Filter(r.Problems, func(p command.Problem) bool { return p.IsRecorded }) {
+		i := slices.IndexFunc(r.Sections, func(s answer.Section) bool { return s.ID == p.Topic.ID })
+		if i < 0 {
+			r.AddFindings(ops.Finding{Topic: p.Topic})
+			i = len(r.Sections) - 1
+		}
+
+		section := &r.Sections[i]
+		if section.Summary.String() == "" {
+			section.Lines = p.Advice
+		} else {
+			section.Lines = append([]answer.Text{section.Summary}, section.Lines...)
+		}
+		section.Severity, section.Summary = max(section.Severity, p.Severity), p.FullText()
+	}
 }
 
 // buildServerReport is for the time when the database has answered, but another service has not.
@@ -118,6 +176,10 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	}
 	if !d.backups.Configured {
 		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})
+	}
+	if d.problems != nil {
+		r.Problems = slices.Clone(d.problems)
+		addRecordedSections(&r)
 	}
 	d.addFigures(&r)
 	return r

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
@@ -32,6 +33,9 @@ type Tools struct {
 	Releases   releases.Tools
 	Incidents  incidents.Tools
 	Limits     limits.Tools
+	Problems   problems.Tools
+
+	readRecords func() problems.Records // see withRecords
 }
 
 // ProcessReporter returns the state of this dbbot process, without I/O.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
@@ -28,12 +26,6 @@ func takesOrVerifiesBackup(r approval.Request) bool {
 	return r.Command == command.BackupNowInfo.Path || r.Command == command.BackupVerifyInfo.Path
 }
 
-func describeFailure(what string, r approval.Request) answer.Text {
-	return answer.Textf("The last %s (%s) did not succeed, %v: %v",
-		what, r.ID, answer.MomentSpan(r.EndedAt), answer.StoredText(cmp.Or(r.StateReason, string(r.State))))
-}
-
-// describeBackups has no task for a failure that a later backup has made up for, or that an open alarm covers.
 func (w Week) describeBackups() subject {
 	taken := ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
 	failed := ops.Filter(w.Failed, takesOrVerifiesBackup)
@@ -41,19 +33,7 @@ func (w Week) describeBackups() subject {
 	if len(taken) > 0 {
 		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.PassedVerification)), len(taken))
 	}
-	s := newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
-
-	isTooOld := func(a alarm.Alarm) bool { return a.Condition == alarm.BackupTooOld }
-	switch verified := slices.IndexFunc(w.Backups, backup.Backup.PassedVerification); {
-	case slices.ContainsFunc(w.Alarms.OpenAlarms(w.Target.Database), isTooOld):
-	case verified < 0:
-		s.addTask(ops.Critical, answer.PlainText("There is no verified backup.")).Buttons = w.buttons(command.BackupListInfo)
-	case len(failed) > 0 && failed[0].EndedAt.After(w.Backups[verified].Started):
-		s.addTask(ops.Warning, describeFailure("backup", failed[0])).Buttons = w.buttons(command.BackupListInfo)
-	case len(taken) == 0:
-		s.addTask(ops.Warning, answer.PlainText("No backup was taken last week.")).Buttons = w.buttons(command.BackupNowInfo)
-	}
-	return s
+	return newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
 }
 
 func runsMigrations(r approval.Request) bool { return command.EffectOf(r) == command.RunsMigrations }
@@ -86,18 +66,10 @@ func (w Week) describeMigrations() subject {
 		s.addTask(ops.Warning, answer.PlainText("The schema was changed outside migrations."), answer.PlainText(w.Drift)).
 			Buttons = w.buttons(command.MigrateStatusInfo)
 	}
-
-	isRepair := func(r approval.Request) bool {
-		return command.EffectOf(r).ConcernsMigrations() && r.EndedAt.After(failed[0].EndedAt)
-	}
-	if len(failed) > 0 && !slices.ContainsFunc(w.Succeeded, isRepair) {
-		s.addTask(ops.Warning, describeFailure("migration", failed[0])).Buttons = w.buttons(command.MigrateStatusInfo)
-	}
 	return s
 }
 
-// describeAlarms leaves alarms about limits to describeLimits, unless the provider did not answer.
-func (w Week) describeAlarms(providerLimits limits.Report) subject {
+func (w Week) describeAlarms() subject {
 	count, duration := w.Alarms.SumUpAlarms(w.Target.Database, w.beginsAt(), w.EndsAt)
 	figure := "none"
 	if count > 0 {
@@ -106,25 +78,7 @@ func (w Week) describeAlarms(providerLimits limits.Report) subject {
 	if since := w.Alarms.History.Since; since.After(w.beginsAt()) {
 		figure += " (since " + since.In(w.EndsAt.Location()).Format(dayLayout) + ")"
 	}
-	s := newSubject("Alarms", figure)
-
-	for _, a := range w.Alarms.OpenAlarms(w.Target.Database) {
-		isAboutLimit := a.Condition == alarm.LimitNear || a.Condition == alarm.LimitReached
-		if a.GoodSince != nil || isAboutLimit && providerLimits.Fault == nil {
-			continue
-		}
-
-		severity := ops.Warning
-		if a.Condition.IsUrgent() {
-			severity = ops.Critical
-		}
-		problem := answer.StoredText(answer.EndSentenceWithSpace(a.Problem))
-		s.addTask(severity, answer.Textf("An alarm is open since %v: %v", answer.MomentSpan(a.FirstSeenAt), problem))
-	}
-	if len(s.tasks) > 0 {
-		s.tasks[len(s.tasks)-1].Buttons = w.buttons(command.WatchInfo)
-	}
-	return s
+	return newSubject("Alarms", figure)
 }
 
 // minNamedGrowth is the change of a size below which it counts as unchanged.

@@ -12,6 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/problems"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
@@ -22,29 +25,35 @@ import (
 type Tools struct {
 	Trends               databases.TrendReader // nil if nothing stores samples
 	Limits               limits.Tools
+	Problems             problems.Tools
+	Migrations           migrations.Tools
+	Requests             requests.RequestReader // nil without a state database
 	ReadCronJobs         func(ctx context.Context, database string) (cronjobs.Report, *ops.Error)
 	FindSlowerStatements func(
 		ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time,
 	) (view answer.View, found bool)
 }
 
-// BuildView returns the message. It connects to the database only for pg_cron, and to explain slower statements.
+// BuildView returns the message. It wakes a database only for pg_cron, and to explain slower statements.
 func (t Tools) BuildView(ctx context.Context, w Week) answer.View {
 	var sizes trend.History
 	var providerLimits limits.Report
-	var statements, cronJobs subject
+	var present, statements, cronJobs subject
 	ops.RunParallel(
 		func() {
 			if t.Trends != nil {
 				sizes, _ = t.Trends.ReadHistory(ctx, w.Target.Database, trend.Week) // without samples, the size is unknown
 			}
 		},
-		func() { providerLimits = t.Limits.ReadReport(ctx, w.Target) },
+		func() {
+			providerLimits = t.Limits.ReadReport(ctx, w.Target)
+			present = t.readProblemsAndRequests(ctx, w, providerLimits)
+		},
 		func() { statements = t.compareStatements(ctx, w) },
 		func() { cronJobs = t.readCronJobs(ctx, w) })
 
 	return w.buildView(
-		w.describeBackups(), w.describeMigrations(), w.describeAlarms(providerLimits), describeSize(sizes),
+		present, w.describeBackups(), w.describeMigrations(), w.describeAlarms(), describeSize(sizes),
 		w.describeLimits(providerLimits), statements, cronJobs)
 }
 

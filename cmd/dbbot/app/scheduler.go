@@ -32,6 +32,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Weekly: weekly.Tools{
 			Trends: tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
+			Problems:     tools.Overview.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},
 		RegularTasks: append(newCommentTasks(cfg, tools.Migrations), clock.RegularTask{Task: clock.StateBackupTask, Run: a.State.BackUpIfDue}),
 		StateDB:      func() (clock.StateDB, error) { return a.State.CurrentStore() },

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -86,7 +87,8 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
-		Limits: t.Limits,
+		Limits:   t.Limits,
+		Problems: problems.Tools{Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator},
 	}
 	return t
 }
@@ -107,6 +109,7 @@ type optionalTools struct {
 		databases.TrendReader
 		incidents.AlarmReader
 		migrations.StatementReadings
+		problems.FailureReader
 		queries.AuditRecorder
 		requests.AuditReader
 		requests.RequestReader

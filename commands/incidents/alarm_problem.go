@@ -1,0 +1,29 @@
+package incidents
+
+import (
+	"fmt"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+)
+
+// DescribeAlarmAsProblem returns an open alarm as an item of an answer.
+func DescribeAlarmAsProblem(a alarm.Alarm) command.Problem {
+	text, problem := findConditionText(a.Condition), answer.StoredText(command.Sentence(a.Problem).String())
+	p := command.Problem{
+		Severity: ops.Warning, Question: text.helpfulQuestion, IsRecorded: true,
+		Headline: answer.Textf("%v The alarm is open since %v.", problem, answer.MomentSpan(a.FirstSeenAt)),
+		Advice:   answer.NonEmptyLines(a.Fix),
+	}
+	if a.Condition.IsUrgent() {
+		p.Severity = ops.Critical
+	}
+
+	p.Title, p.TitleIsNeeded = fmt.Sprintf(text.headline, answer.ShortName(a.Database)), true
+	if a.Condition == alarm.BackupUnusual { // its problem begins with that headline
+		p.Title = "The backups of " + answer.ShortName(a.Database) + " need attention"
+	}
+	return p
+}

@@ -1,0 +1,75 @@
+package migrations
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+// failedUndoTTL ends the problem of a down migration that changed nothing, because people may decide to keep the migration.
+const failedUndoTTL = 24 * time.Hour
+
+func (t Tools) ReadMigrationState(ctx context.Context, target ops.Target) MigrationState {
+	s, err := t.ReadDatabaseMigrations(ctx, target)
+	return NewMigrationState(s.Set, s.Status, err)
+}
+
+// ReadMigrationStateWithoutWaking reads only the folder of a database that suspends when idle.
+func (t Tools) ReadMigrationStateWithoutWaking(ctx context.Context, target ops.Target) MigrationState {
+	database := t.Databases[target.Database]
+	if !database.SuspendsWhenIdle || !database.HasMigrations() {
+		return t.ReadMigrationState(ctx, target)
+	}
+	files := t.ReadMigrationFiles(ctx, database.Migrations)
+	return NewMigrationState(files.Set, migrate.Status{}, &ops.Error{Message: "dbbot has not woken the database."})
+}
+
+// FindOpenFailure returns the migration at which a request failed. isOpen is false if its file has run, changed or gone
+// since, and if Finding reports the failure. While the migration history is unknown, a failure counts for a week.
+func (m MigrationState) FindOpenFailure(r approval.Request, now time.Time) (name string, isOpen bool) {
+	if m.Status.Running != nil || len(m.Status.Failed) > 0 {
+		return "", false
+	}
+
+	age := now.Sub(r.EndedAt)
+	step, isOpen := ops.Find(listUnfinishedSteps(r), func(step plannedStep) bool {
+		hasName := func(other migrate.Migration) bool { return other.Name == step.Name }
+		current, _ := ops.Find(m.Set.Migrations, hasName)
+		file := migrate.Step{Migration: current, Down: step.Down}.File()
+		switch {
+		case file == nil, file.Sum != step.Sum, step.Down && age > failedUndoTTL:
+			return false
+		case m.fault != nil:
+			return age < trend.Week
+		case step.Down:
+			return m.Status.CurrentVersion == step.From
+		}
+		return slices.ContainsFunc(m.Status.Pending, hasName)
+	})
+	return step.Name, isOpen
+}
+
+// listUnfinishedSteps returns the step that failed. If the run was interrupted, that may be any step.
+func listUnfinishedSteps(r approval.Request) []plannedStep {
+	var plan MigrationPlan
+	_ = json.Unmarshal(r.Plan, &plan) // it has run, so it is valid
+	if r.State == approval.Interrupted {
+		return plan.Steps
+	}
+
+	outcome, _ := answer.ParseView(r.OutcomeView) // empty if no step has begun
+	finished := ops.Filter(outcome.Parts, func(p answer.Part) bool {
+		return p.Section != nil && p.Section.ID == "migration" && p.Section.Severity == ops.OK
+	})
+	if len(finished) >= len(plan.Steps) {
+		return nil
+	}
+	return plan.Steps[len(finished) : len(finished)+1]
+}

@@ -1,0 +1,119 @@
+package overview
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/problems"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// topicsByQuestion has the questions whose answer is never green while a problem on one of these topics is open.
+var topicsByQuestion = map[string][]ops.Topic{
+	command.BackupListInfo.Path:     {backups.BackupsTopic},
+	command.BackupScheduleInfo.Path: {backups.BackupsTopic},
+	command.BackupShowInfo.Path:     {backups.BackupsTopic},
+	command.MigrateStatusInfo.Path:  {migrations.MigrationsTopic},
+	command.MigratePlanInfo.Path:    {migrations.MigrationsTopic},
+	command.CheckInfo.Path:          {backups.BackupsTopic, migrations.MigrationsTopic},
+}
+
+// WithPresentProblems wraps a question so that its answer begins with the present problems of its subject. If dbbot has
+// only guessed the question, the answer begins with all present problems.
+func (t Tools) WithPresentProblems(c command.Command) command.Command {
+	bind := c.Bind
+	c.Bind = func(v command.Values) (command.BoundCall, error) {
+		bound, err := bind(v)
+		if question := bound; bound.Answer != nil {
+			bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+				return t.withRecords(ctx, targets).answerWithProblems(ctx, question, asker, targets)
+			}
+		}
+		return bound, err
+	}
+	return c
+}
+
+// withRecords returns tools for one answer. Its databases share one reading of the state database.
+func (t Tools) withRecords(ctx context.Context, targets []ops.Target) Tools {
+	if t.readRecords == nil {
+		t.readRecords = sync.OnceValue(func() problems.Records { return t.Problems.ReadRecords(ctx, targets...) })
+	}
+	return t
+}
+
+func (t Tools) answerWithProblems(
+	ctx context.Context, question command.BoundCall, asker command.Asker, targets []ops.Target,
+) (view answer.View, err error) {
+	path := question.Path
+	if !asker.IsGuessed && !asker.HasComplained && topicsByQuestion[path] == nil {
+		return question.Answer(ctx, asker, targets)
+	}
+
+	var reports []command.Report
+	var statuses []postgres.Status
+	readReport := func(target ops.Target) (r command.Report) {
+		_ = ops.CapturePanic(func() { r = t.readProblems(ctx, path, asker, target) }) // the answer is useful without them
+		return r
+	}
+	ops.RunParallel(
+		func() { view, err = question.Answer(ctx, asker, targets) },
+		func() { reports = ops.MapParallel(targets, readReport) },
+		func() {
+			if asker.HasComplained {
+				statuses = t.readStatuses(ctx, targets)
+			}
+		})
+
+	switch {
+	case err != nil && asker.HasComplained: // the guess was wrong, or the outage prevents its answer
+		path = command.StatusInfo.Path
+		view = t.statusView(ctx, asker, targets).WithNotes(answer.PlainText(answer.ErrorText(err)))
+	case err != nil:
+		return view, err
+	default:
+		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, topicsByQuestion[path])
+	}
+
+	if asker.HasComplained && (view.Verdict() == ops.OK || path == command.StatusInfo.Path) {
+		view = answerComplaint(view, statuses)
+	}
+	return view, nil
+}
+
+// readProblems returns the problems that belong before the answer to a question. Only a complaint makes it wake a database.
+func (t Tools) readProblems(ctx context.Context, path string, asker command.Asker, target ops.Target) command.Report {
+	switch {
+	case path == command.StatusInfo.Path, path == command.CauseInfo.Path: // they have all problems
+		return command.Report{}
+	case asker.HasComplained, asker.IsGuessed && !t.Databases[target.Database].SuspendsWhenIdle:
+		asker.PartialAnswer = nil // it belongs to the question
+		return t.ReadDatabaseStatus(ctx, asker, target).BuildReport()
+	}
+
+	topics := topicsByQuestion[path]
+	isWanted := func(topic ops.Topic) bool { return asker.IsGuessed || slices.Contains(topics, topic) }
+	now := problems.Reading{Target: target}
+	if slices.Contains(topics, migrations.MigrationsTopic) {
+		now.ReadMigrations = func() migrations.MigrationState { return t.Migrations.ReadMigrationState(ctx, target) }
+	} else if asker.IsGuessed {
+		now.ReadMigrations = func() migrations.MigrationState { return t.Migrations.ReadMigrationStateWithoutWaking(ctx, target) }
+	}
+
+	records := t.readRecords()
+	if isWanted(backups.BackupsTopic) && t.Databases[target.Database].Backups != nil {
+		state := t.Backups.ReadBackupState(ctx, target)
+		now.SetBackups(state)
+		now.AddFinding(state.Finding())
+	}
+
+	r := command.Report{ReportHeader: postgres.ReportHeader{Target: target}}
+	r.Problems = ops.Filter(t.Problems.List(ctx, records, now), func(p command.Problem) bool { return isWanted(p.Topic) })
+	return r
+}

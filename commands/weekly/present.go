@@ -1,0 +1,84 @@
+package weekly
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/problems"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// readProblemsAndRequests has a task for each present problem, and one for the requests that wait for approval.
+func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimits limits.Report) (s subject) {
+	var waiting []approval.Request
+	var err error
+	if t.Requests != nil {
+		waiting, err = t.Requests.ListRequests(ctx, approval.Filter{
+			States: []approval.State{approval.Pending}, Databases: []string{w.Target.Database}, Limit: command.MaxSearchedRequests,
+		})
+	}
+
+	records := t.Problems.ReadRecords(ctx, w.Target)
+	if cmp.Or(err, records.Err) != nil {
+		s.addTask(ops.Unknown, answer.PlainText("dbbot could not read all open problems.")).Buttons = w.buttons(command.StatusInfo)
+	}
+
+	now := t.readPresentState(ctx, w, waiting)
+	if providerLimits.Fault == nil { // describeLimits has them
+		now.Checked = append(now.Checked, alarm.LimitNear, alarm.LimitReached)
+	}
+	for _, p := range t.Problems.List(ctx, records, now) {
+		if len(p.Buttons) == 0 {
+			p.Buttons = w.buttons(command.FindInfo(cmp.Or(p.Question, command.StatusInfo.Path)))
+		}
+		s.addTask(p.Severity, append([]answer.Text{p.FullText()}, p.Advice...)...).Buttons = p.Buttons
+	}
+
+	if count := len(waiting); count > 0 {
+		ids := answer.JoinFewNames(ops.Map(waiting, func(r approval.Request) string { return r.ID.String() }))
+		text := answer.Textf("%s %s for approval: %s.", ops.FormatCount(count, "request"), ops.Plural(count, "waits", "wait"), ids)
+		s.addTask(ops.Warning, text).Buttons = []answer.Button{command.CallButton(command.RequestsInfo.Call())}
+	}
+	return s
+}
+
+// readPresentState leaves the server to its alarms, because the load of one moment says nothing about a week.
+func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.Request) problems.Reading {
+	now := problems.Reading{Target: w.Target, Backups: w.Backups}
+	if f := w.judgeBackups(); f.Severity > ops.OK {
+		now.AddFinding(f, alarm.BackupTooOld)
+	}
+	if !t.Migrations.Databases[w.Target.Database].HasMigrations() {
+		return now
+	}
+
+	state := t.Migrations.ReadMigrationStateWithoutWaking(ctx, w.Target)
+	now.ReadMigrations = func() migrations.MigrationState { return state }
+	if !slices.ContainsFunc(waiting, runsMigrations) { // otherwise the request is the task
+		now.AddFinding(state.Finding(), alarm.MigrationUnfinished)
+	}
+	return now
+}
+
+func (w Week) judgeBackups() ops.Finding {
+	f := ops.Finding{Topic: backups.BackupsTopic}
+	command.SetFixCall(&f, command.BackupListInfo.DatabaseCall(w.Target.Database))
+	switch {
+	case !slices.ContainsFunc(w.Backups, backup.Backup.PassedVerification):
+		f.Severity, f.Summary = ops.Critical, "there is no verified backup"
+	case w.Backups[0].FailedVerification():
+		f.Severity, f.Summary = ops.Critical, "the last backup failed verification"
+	case !w.Backups[0].Started.After(w.beginsAt()):
+		f.Severity, f.Summary = ops.Warning, "no backup was taken last week"
+	}
+	return f
+}

@@ -1,0 +1,21 @@
+package statedb
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+)
+
+// lastFailuresSQL also counts dbbot's own requests that were stopped or never ran, unless a person wanted that.
+const lastFailuresSQL = selectRequestSQL + ` WHERE r.state <> 'succeeded' AND r.id IN (
+	SELECT (SELECT max(e.id) FROM dbbot.requests e WHERE e.database = d.name AND e.command = c.path AND (
+		e.state IN ('succeeded', 'failed', 'interrupted')
+		OR e.state IN ('cancelled', 'invalidated') AND e.requester_user = $3 AND coalesce(e.cancel_user, '') = ''))
+	FROM unnest($1::text[]) d (name), unnest($2::text[]) c (path))
+ORDER BY r.id DESC`
+
+// ListLastFailures returns the last run of each command on each database, if it did not succeed. The newest comes first.
+func (s *Store) ListLastFailures(ctx context.Context, databases, commands []string) ([]approval.Request, error) {
+	return queryAll(ctx, s, collectRequest, lastFailuresSQL, databases, commands, ops.DbbotUser)
+}
