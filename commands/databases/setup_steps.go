@@ -23,6 +23,11 @@ func addRequiredSteps(view *answer.View, target ops.Target, missing postgres.Mis
 	case script != "":
 		short.Title, short.Lead = "dbbot lacks rights in "+name, answer.PlainText(describeScript(missing)+":")
 		view.Lead = answer.PlainText("Rights are missing. " + describeScript(missing) + ". Then run this command again.")
+		if wrongOwners := missing.DescribeWrongOwners(); wrongOwners != "" {
+			short.Title = "Objects in " + name + " have the wrong owner"
+			short.Lead = answer.PlainText(wrongOwners + ". " + describeScript(missing) + ":")
+			view.Lead = short.Lead
+		}
 		view.AddCode("Still to do", script)
 		short.AddCode("", script)
 		for _, level := range []*answer.View{view, short} {

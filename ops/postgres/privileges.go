@@ -165,6 +165,9 @@ type MissingSetup struct {
 	NewOwner      string        `json:"heir"`  // the role that should own the objects of superusers; empty if there are none
 	Schemas       []string      `json:"schemas"`
 
+	ApplicationOwner string   `json:"owner"`    // migrations should run as this role; empty if they run as their login
+	MisownedObjects  NameList `json:"misowned"` // they belong to that login
+
 	UntrustedExtensions  NameList `json:"untrusted"`   // only superusers may create these extensions, so no role can restore them
 	SuperuserObjects     NameList `json:"of_supers"`   // functions, types and schemas of superusers: a restore cannot set such an owner
 	SuperuserOnlyObjects NameList `json:"supers_only"` // other objects that only superusers may create: event triggers, and functions in unrestricted languages
@@ -208,6 +211,15 @@ func (s SetupReport) ExplainFault() *ops.Error {
 
 	message := ops.Textf("dbbot could not read the rights in %s: %v.", ops.PrintableName(s.Target.Database), fault.MessageText())
 	return ops.NewError(message, fault.HintText(), fault.Cause)
+}
+
+// DescribeWrongOwners returns "" if the migrating login owns nothing that should be the application's.
+func (m MissingSetup) DescribeWrongOwners() string {
+	if m.MisownedObjects.Count == 0 {
+		return ""
+	}
+	return ops.PrintableName(m.ApplicationOwner) + " does not own what dbbot creates, so your own migration tool cannot change it: " +
+		m.MisownedObjects.String()
 }
 
 // Statements returns the missing statements that a superuser may run, or the administration role if there is one.

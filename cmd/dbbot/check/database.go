@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -212,9 +213,13 @@ func (ic installationChecker) checkMissingRights(ctx context.Context, report che
 		isChecked := work != "" && account.ConfiguredRole != ""
 		hasOtherRole := account.Role != account.ConfiguredRole
 		if isChecked && (lacksRights || hasOtherRole) {
+			problem := "the role " + ops.PrintableName(account.ConfiguredRole) + " lacks rights for this, or has too many"
+			if account.Duty == "migrate" {
+				problem = cmp.Or(missing.DescribeWrongOwners(), problem)
+			}
+
 			report.title = d.Name + work
-			report.addWarning("the role "+ops.PrintableName(account.ConfiguredRole)+" lacks rights for this, or has too many",
-				"For details and the SQL, run: dbbot ask setup "+d.Name)
+			report.addWarning(problem, "For details and the SQL, run: dbbot ask setup "+d.Name)
 		}
 	}
 }

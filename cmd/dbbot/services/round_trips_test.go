@@ -2,13 +2,11 @@ package services
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -17,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/review"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -37,16 +34,9 @@ func newDistantShop(t *testing.T, roundTripTime time.Duration) distantShop {
 	clustertest.Exec(t, url, "ALTER DATABASE postgres OWNER TO "+owner, "GRANT CREATE ON SCHEMA public TO "+owner)
 	network := clustertest.NewNetwork(t, pgtest.WithSSLMode(ownerURL, "require", ""), roundTripTime)
 
-	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
-	t.Cleanup(rehearser.Close)
-	service := NewMigrations(config.Config{Databases: []config.Database{{
-		Name: "orders", URL: ops.Secret(network.URL), MigrateURL: ops.Secret(network.URL),
-		Migrations: &config.Migrations{Tool: migrate.Prisma, Rehearse: config.RehearseRows},
-	}}}, rehearser, nil, func(approval.Request, answer.View) {})
-
-	fixture := commandtest.NewMigrationFixture(t, migrate.Prisma, nil)
-	fixture.Tools.Migrator, fixture.Tools.Rehearsals = service, service
-	return distantShop{fixture, ownerURL, network}
+	shop := newShopOfLogin(t, network.URL, migrate.Prisma)
+	shop.directURL, shop.network = ownerURL, network
+	return shop
 }
 
 // count waits until the work in the background has ended too, such as dropping a scratch database.

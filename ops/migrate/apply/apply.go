@@ -72,6 +72,7 @@ type Conn struct {
 	sessionOptions connect.Options // for every session of this connection
 	server         Server
 	searchPath     SearchPath
+	ownerRole      string // see applicationOwner; empty if migrations run as the login
 	conn           *pgx.Conn
 	backendPID     uint32           // of the session, as the server numbers it; a proxy tells clients another number
 	warnings       []*pgconn.Notice // since the current step began

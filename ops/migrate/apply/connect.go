@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -126,8 +127,12 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 	var schema *string
 	var isReplica bool
 	var batch pgx.Batch
+	if c.ownerRole != "" {
+		batch.Queue(connect.TransactionSettingsSQL(map[string]string{roleSetting: c.ownerRole, searchPathSetting: c.searchPath.Setting}))
+	}
 	batch.Queue(serverIdentitySQL).QueryRow(connect.ScanInto(&c.backendPID, &c.server.System, &c.server.Database, &schema,
 		&c.server.Role, &c.server.Version, &isReplica, &c.searchPath.Setting, &c.searchPath.Schemas, &c.server.NeonTimeline))
+	owner := queueOwnerRead(&batch)
 	if !c.sessionOptions.IsForReader {
 		batch.Queue(c.settingsSQL())
 		batch.Queue("SET search_path = " + safeSearchPath)
@@ -150,6 +155,11 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 		}
 	}
 	c.server.Schema = *schema
+
+	if slices.Contains(owner.writableSchemas, *schema) {
+		c.ownerRole = owner.name
+		return c.readServerIdentityAndRejectReplica(ctx) // the role decides which schemas the search path has
+	}
 	return nil
 }
 
@@ -205,7 +215,7 @@ func (c *Conn) durableSettingsSQL() string { return c.settingsSQL() + "; " + syn
 
 func (c *Conn) settingsSQL() string { return connect.SessionSettingsSQL(c.sessionSettings()) }
 
-// sessionSettings returns the settings of the URL and the timeouts.
+// sessionSettings returns the settings of the URL, the timeouts and the role.
 func (c *Conn) sessionSettings() map[string]string {
 	settings := maps.Clone(c.sessionOptions.Settings)
 	maps.Copy(settings, map[string]string{
@@ -215,6 +225,9 @@ func (c *Conn) sessionSettings() map[string]string {
 		"standard_conforming_strings":         "on",
 		"client_connection_check_interval":    "1000", // If dbbot dies, its statement ends within a second.
 	})
+	if c.ownerRole != "" {
+		settings[roleSetting] = c.ownerRole
+	}
 	return settings
 }
 

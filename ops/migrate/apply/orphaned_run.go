@@ -268,7 +268,7 @@ func (c *Conn) readRunningMigration(ctx context.Context, h ops.LockHolder, exist
 		return nil, nil
 	}
 	running := &migrate.RunningMigration{Session: h.String()}
-	running.Activity, _ = querySessionActivity(ctx, c.Reader(), uint32(*h.PID)) // optional
+	running.Activity, _ = querySessionActivity(ctx, c.loginReader(), uint32(*h.PID)) // optional
 	if h.Application == nil || !existing.hasRecordedSteps() {
 		return running, nil
 	}

@@ -4,9 +4,10 @@
 -- named: the role for each duty. A configured role with too many rights is replaced: superusers always, and owners of tables
 -- if the role is for reading.
 -- heir: the new owner of everything that belongs to superusers, because no other role should be a member of a superuser.
--- maker: the roles that will create tables and sequences. The owner of the database gets all rights on what another migrating
--- role creates. It would not help if that role became the owner at login: it could not see those of its own sessions that a
--- crash has left behind.
+-- acting: the application's owner, if migrations should run as that role and not as their login.
+-- misowned: what the login owns then. The owner cannot change these objects, so migrations run as the login until it gets them.
+-- worker: the role whose rights a duty uses.
+-- maker: the roles that will create tables and sequences.
 -- other: all other objects with an owner, except those of extensions. To name the built-in functions would take three
 -- quarters of the query's time.
 -- admin: the owner of the database, if it is not a superuser and may create roles. This is the administration role of a
@@ -68,22 +69,28 @@ named AS MATERIALIZED (
     ELSE 'dbbot_' || w.duty END AS role
   FROM wanted w CROSS JOIN here LEFT JOIN pg_roles r ON r.rolname = w.role LEFT JOIN pg_roles o ON o.rolname = w.other AND NOT o.rolsuper),
 account AS MATERIALIZED (SELECT n.duty, n.role AS name, r.* FROM named n LEFT JOIN pg_roles r ON r.rolname = n.role),
-heir AS MATERIALIZED (SELECT CASE WHEN of_super THEN name ELSE owner END AS name FROM here, account WHERE duty = 'migrate'),
+acting AS MATERIALIZED (
+  SELECT duty, r.rolname AS name, r.oid FROM account login JOIN pg_roles r ON r.rolname <> login.name
+  WHERE duty = 'migrate' AND {{has own rights}} IS NOT TRUE AND r.oid = ({{tables' owner}})),
+misowned AS MATERIALIZED (SELECT duty, acting.name, object FROM account login JOIN acting USING (duty), LATERAL ({{owned objects}}) owned),
+worker AS MATERIALIZED (SELECT * FROM acting UNION ALL SELECT duty, name, oid FROM account WHERE duty NOT IN (SELECT duty FROM acting)),
+heir AS MATERIALIZED (
+  SELECT CASE WHEN of_super OR EXISTS (SELECT FROM acting) THEN name ELSE owner END AS name FROM here, worker WHERE duty = 'migrate'),
 maker AS MATERIALIZED (
   SELECT CASE WHEN rolsuper THEN coalesce((SELECT name FROM heir), rolname) ELSE rolname END AS name
   FROM owner WHERE oid IN (SELECT relowner FROM relation WHERE relkind = 'S')
-  UNION SELECT name FROM account WHERE duty = 'migrate'),
+  UNION SELECT name FROM worker WHERE duty = 'migrate'),
 history AS MATERIALIZED (
   SELECT * FROM relation WHERE relname IN ('schema_migrations', '_prisma_migrations', '__drizzle_migrations') AND EXISTS (SELECT FROM wanted WHERE duty = 'migrate' AND role = '')),
 lacking AS MATERIALIZED ({{lacking rights}}),
 step AS (
   SELECT 10 AS place, min(duty) AS duty, format('CREATE ROLE %I LOGIN', name) AS sql FROM account WHERE oid IS NULL GROUP BY name
   UNION ALL SELECT 11, min(duty), format('ALTER ROLE %I LOGIN', name) FROM account WHERE NOT rolcanlogin GROUP BY name
-  UNION ALL SELECT 12, min(duty), format('GRANT %s ON DATABASE %I TO %I', needed, datname, name) FROM account, here, (VALUES ('CONNECT'), ('TEMPORARY')) AS p(needed)
-    WHERE (needed = 'CONNECT' OR duty = 'migrate') AND NOT coalesce(has_database_privilege(account.oid, here.oid, needed), EXISTS (
+  UNION ALL SELECT 12, min(duty), format('GRANT %s ON DATABASE %I TO %I', needed, datname, name) FROM worker, here, (VALUES ('CONNECT'), ('TEMPORARY')) AS p(needed)
+    WHERE (needed = 'CONNECT' OR duty = 'migrate') AND NOT coalesce(has_database_privilege(worker.oid, here.oid, needed), EXISTS (
       SELECT FROM aclexplode(coalesce(datacl, acldefault('d', datdba))) WHERE grantee = 0 AND privilege_type = needed))
     GROUP BY needed, datname, name
-  UNION ALL SELECT 12, duty, format('GRANT CREATE ON DATABASE %I TO %I', datname, a.name) FROM account a JOIN wanted USING (duty), here
+  UNION ALL SELECT 12, duty, format('GRANT CREATE ON DATABASE %I TO %I', datname, a.name) FROM worker a JOIN wanted USING (duty), here
     WHERE makes <> '' AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = makes) AND NOT coalesce(has_database_privilege(a.oid, here.oid, 'CREATE'), false)
   UNION ALL SELECT place, duty, sql FROM lacking WHERE NOT optional
   UNION ALL SELECT 30, duty, format('ALTER DEFAULT PRIVILEGES FOR ROLE %I GRANT SELECT ON SEQUENCES TO %I', maker.name, a.name) FROM account a, maker
@@ -102,18 +109,14 @@ step AS (
     WHERE duty = 'read' AND NOT o.rolsuper AND admin.oid <> o.oid AND NOT pg_has_role(admin.oid, o.oid, 'USAGE')
       AND o.oid NOT IN (SELECT oid FROM unreachable)
       AND o.oid IN (SELECT relowner FROM relation WHERE relkind = 'S' UNION SELECT relowner FROM history)
-  UNION ALL SELECT 41, duty, format('GRANT %I TO %I', heir.name, a.name) FROM account a, here, heir LEFT JOIN pg_roles h ON h.rolname = heir.name
-    WHERE duty = 'restore' AND of_super AND a.name <> heir.name AND NOT coalesce(pg_has_role(a.oid, h.oid, 'USAGE'), false)
   UNION ALL SELECT 41, a.duty, format('GRANT %I TO %I', m.name, a.name) FROM account a, account m, here
-    WHERE a.duty = 'restore' AND m.duty = 'migrate' AND NOT of_super AND m.name NOT IN (a.name, owner) AND NOT coalesce(pg_has_role(a.oid, m.oid, 'USAGE'), false)
-  UNION ALL SELECT 42, duty, format('ALTER DEFAULT PRIVILEGES FOR ROLE %I GRANT ALL ON %s TO %I', name, things, owner)
-    FROM account a, here, (VALUES ('r', 'TABLES'), ('S', 'SEQUENCES')) AS t(kind, things)
-    WHERE duty = 'migrate' AND NOT of_super AND name <> owner AND NOT EXISTS (
-      SELECT FROM pg_default_acl d, aclexplode(defaclacl) x WHERE defaclobjtype = t.kind::"char" AND defaclrole = a.oid AND defaclnamespace = 0 AND x.grantee = datdba)
+    WHERE a.duty = 'restore' AND m.duty = 'migrate' AND m.name NOT IN (a.name, owner) AND NOT coalesce(pg_has_role(a.oid, m.oid, 'USAGE'), false)
   UNION ALL SELECT 43, duty, format('GRANT USAGE, CREATE ON SCHEMA %I TO %I', nspname, heir.name) FROM account a, schema s, heir LEFT JOIN pg_roles h ON h.rolname = heir.name
     WHERE duty = 'migrate' AND (nspname = 'public' OR s.oid IN (SELECT relnamespace FROM relation) AND nspowner NOT IN (SELECT oid FROM unreachable))
       AND NOT EXISTS (SELECT FROM aclexplode(coalesce(nspacl, acldefault('n', nspowner)))
         WHERE privilege_type = 'CREATE' AND grantee <> 0 AND pg_has_role(h.oid, grantee, 'USAGE'))
+  UNION ALL SELECT DISTINCT 44, duty, $$SET lock_timeout = '3s'$$ FROM misowned
+  UNION ALL SELECT CASE WHEN object ~ '^SCHEMA' THEN 45 ELSE 46 END, duty, format('ALTER %s OWNER TO %I', object, name) FROM misowned
   UNION ALL SELECT 50, duty, format('GRANT pg_read_all_data TO %I', name) FROM account a
     WHERE duty = 'backup' AND NOT coalesce(pg_has_role(oid, 'pg_read_all_data', 'USAGE'), false)
       AND (a.oid IS NULL OR a.oid NOT IN (SELECT datdba FROM here) OR EXISTS (
@@ -134,8 +137,8 @@ step AS (
   UNION ALL SELECT 60, duty, format('GRANT pg_read_all_settings TO %I', name) FROM account
     WHERE duty = 'restore' AND coalesce(inet_server_addr() <<= '127.0.0.0/8' OR inet_server_addr() = '::1', true)
       AND NOT coalesce(pg_has_role(oid, 'pg_read_all_settings', 'USAGE'), false)
-  UNION ALL SELECT 61, duty, format('ALTER DATABASE %I OWNER TO %I', datname, coalesce((SELECT name FROM heir), name)) FROM account, here
-    WHERE duty = 'restore' AND of_super),
+  UNION ALL SELECT 61, duty, format('ALTER DATABASE %I OWNER TO %I', datname, coalesce((SELECT name FROM account WHERE duty = 'migrate'), name))
+    FROM account, here WHERE duty = 'restore' AND of_super),
 judged AS (
   SELECT step.*, coalesce(admin.oid IS NOT NULL AND (place IN (14, 31) OR place IN (51, 53) AND NOT (strict AND rolbypassrls OR is_supabase_admin)
     OR strict AND NOT pg_has_role(admin.oid, substring(sql FROM '^GRANT (pg_[a-z_]+) TO '), 'MEMBER WITH ADMIN OPTION')), false) AS super
@@ -143,6 +146,8 @@ judged AS (
 SELECT json_build_object(
   'database', (SELECT datname FROM here),
   'steps', (SELECT coalesce(json_agg(json_build_object('duty', duty, 'sql', sql, 'super', super) ORDER BY place, sql), '[]') FROM judged),
+  'owner', (SELECT name FROM acting),
+  'misowned', (SELECT json_build_object('count', count(*), 'first', (array_agg(object ORDER BY object ~ 'dbbot_migrations', object))[:3]) FROM misowned),
   'admin', (SELECT rolname FROM admin),
   'optional', (SELECT coalesce(json_agg(json_build_object('duty', duty, 'sql', sql, 'brings', brings) ORDER BY place), '[]') FROM lacking WHERE optional),
   'accounts', (SELECT json_agg(json_build_object('duty', duty, 'role', role, 'was', CASE WHEN was = '' AND role = other THEN role ELSE was END, 'new', oid IS NULL)) FROM named JOIN account USING (duty)),

@@ -176,6 +176,7 @@ func (r *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *
 	connect.Close(realRoleConn)
 	r.scratchServer.connectOptions = realRoleOptions
 	r.usesOtherRole = false
+	r.actsAsOwner = r.real.isRoleOfOwner
 	r.tryTransferDatabase(ctx, scratch)
 }
 

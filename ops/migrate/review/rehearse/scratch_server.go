@@ -24,6 +24,7 @@ type realDatabase struct {
 	database       string
 	version        int
 	role           string
+	isRoleOfOwner  bool     // role is not the login
 	canActBeyond   bool     // the role can act outside of the database
 	currentSchemas string   // the existing schemas of the role's search path, as SET accepts them
 	searchPath     string   // the setting itself, which may contain "$user"
@@ -37,7 +38,7 @@ type realDatabase struct {
 	providerSchemas []string // and the others that are not the application's
 }
 
-const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = current_user),
+const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = session_user),
 	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
 	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text
 	FROM pg_database WHERE datname = current_database()`
@@ -46,7 +47,7 @@ const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me
 func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, error) {
 	server, path := live.Server(), live.SearchPath()
 	r := &realDatabase{
-		Reader: live.Reader(), database: server.Database, version: server.Version, role: server.Role,
+		Reader: live.Reader(), database: server.Database, version: server.Version, role: server.Role, isRoleOfOwner: live.ActsAsOwner(),
 		searchPath: path.Setting, schemaNames: path.Schemas, currentSchemas: strings.Join(ops.Map(path.Schemas, connect.QuoteIdent), ", "),
 	}
 	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
