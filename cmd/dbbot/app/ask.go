@@ -20,7 +20,7 @@ type AskCommand struct {
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
-	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true})
+	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true, needsMigrations: isAboutMigrations(a.Words)})
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,8 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 
 // terminalUse says what the questions at a terminal may need.
 type terminalUse struct {
-	mayRehearse bool // a rehearsal runs SQL that nobody has approved, so an agent gets none
+	mayRehearse     bool // a rehearsal runs SQL that nobody has approved, so an agent gets none
+	needsMigrations bool // without a configuration file, dbbot looks for them in the current folder
 }
 
 // newTerminalAppForAnswers creates the program for questions at a terminal.
@@ -52,6 +53,11 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, use termin
 	cfg, err := config.Load(configPath, p.Env, config.Need{})
 	if err != nil {
 		return nil, err
+	}
+	if cfg.Path == "" && use.needsMigrations {
+		if err := addLocalMigrations(&cfg.Databases[0], p); err != nil {
+			return nil, err
+		}
 	}
 	if cfg.Log.Level != "debug" { // the answer itself says everything that a warning would, also in mails from cron
 		cfg.Log.Level = "error"
@@ -66,6 +72,7 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, use termin
 
 func (AskCommand) Help() string {
 	return "For example: dbbot ask status orders. This needs no Slack tokens. " +
+		"In an application's folder, it needs no configuration either: dbbot ask --env-file .env migrate plan. " +
 		"Exit codes: 0 OK, 1 warning or critical, 2 unknown or not understood."
 }
 
