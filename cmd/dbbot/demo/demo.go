@@ -170,6 +170,7 @@ func (d *Demo) printNextSteps() {
 	steps := fmt.Sprintf("Open %s and type /db status in #orders.\n", d.slack.pageURL)
 	if dir := d.shop.repositoryDir; dir != "" {
 		steps += fmt.Sprintf("When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
+		steps += fmt.Sprintf("After its release, merge a mistake: git -C %s merge %s\n", dir, renameStock.name)
 		steps += "dbbot's comments on the open pull requests: " + d.pullRequestsURL + "\n"
 	}
 	fmt.Fprintf(d.process.Stdout, "\n%sCtrl-C stops the demo.\n\n", steps)

@@ -32,18 +32,30 @@ func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
 	lee.pressInMessage("Request #2 · pending", "Approve")
 	ana.waitForMessage("Request #2 · succeeded")
 
-	command := strings.Fields(programtest.WaitForLog(t, log, `merge a migration: (git .*)`))
-	if out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v, want no error:\n%s", command, err, out)
-	}
+	runPrintedCommand(t, log, "merge a migration")
 	programtest.WaitForLog(t, log, `Vercel has built "Gift notes"`)
 
 	ana.pressInMessage("Merged: Add column orders.gift_note", "Request it")
-	lee.saveMessagePicture("Request #3 · pending", "../testdata/migration.png")
 	lee.pressInMessage("Request #3 · pending", "Approve")
 	ana.waitForMessage("The release “Gift notes” of web ")
 	ana.waitForMessage("“Gift notes” is live. Its migrations ran first.")
+
+	runPrintedCommand(t, log, "merge a mistake")
+	ana.pressInMessage("products.stock", "Request it")
+	const mistake = "Request #4 · pending"
+	card := lee.waitForMessage(mistake)
+	lee.waitUntil(`!` + findMessageJS(mistake) + `.innerText.includes("is trying it")`)
+	lee.expectText(card, `Data will be lost`, `1 fails`, `RENAME COLUMN`)
+	lee.saveMessagePicture(mistake, "../testdata/migration.png")
 	interruptDemo(t, demo, log)
+}
+
+func runPrintedCommand(t *testing.T, log *programtest.LockedBuffer, label string) {
+	t.Helper()
+	command := strings.Fields(programtest.WaitForLog(t, log, label+`: (git .*)`))
+	if out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v, want no error:\n%s", command, err, out)
+	}
 }
 
 // findMessageJS returns JavaScript for the newest message with a text.

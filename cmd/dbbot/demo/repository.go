@@ -38,6 +38,9 @@ var (
 	fewerStates = shopCommit{"fewer-states", "Ana", "Fewer states of an order", "000006*", 0} // it finds conflicting rows
 )
 
+// renameStock follows giftNotes. Its migration drops and adds the column, as Prisma's does after a field was renamed.
+var renameStock = shopCommit{"rename-stock", "Ana", "Rename stock to in_stock", "000007*", 0}
+
 // createRepository creates the shop's git repository, with branches that are ready to be merged. Without git, the
 // migrations are a plain folder.
 func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
@@ -66,6 +69,13 @@ func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
 		if err := s.addCommit(ctx, c); err != nil {
 			return err
 		}
+	}
+
+	if _, err := s.runGit(ctx, "switch", "--quiet", "--create", renameStock.name, giftNotes.name); err != nil {
+		return err
+	}
+	if err := s.addCommit(ctx, renameStock); err != nil {
+		return err
 	}
 
 	d.printProgress("the shop's repository, with the branches %s, %s (its table is in use) and %s (rows conflict)",
@@ -100,7 +110,7 @@ func (d *demoShop) addCommit(ctx context.Context, c shopCommit) (err error) {
 
 // copyEmbeddedMigrations writes the embedded migrations whose names match a pattern into dir/migrations.
 func (d *demoShop) copyEmbeddedMigrations(dir, pattern string) error {
-	files, err := fs.Glob(demoFiles, "shop/migrations/"+pattern)
+	files, err := fs.Glob(demoFiles, "shop/*/"+pattern)
 	if err != nil {
 		return err
 	}

@@ -186,7 +186,7 @@ func (d *demoShop) insertSampleRows(ctx context.Context, database string) (rowCo
 		return 0, err
 	}
 	defer connect.Close(conn)
-	settings := "SET session_replication_role = replica; SET ROLE " + d.ownerRole.name + ";"
+	settings := "SET session_replication_role = replica; SET pg_stat_statements.track = none; SET ROLE " + d.ownerRole.name + ";"
 	if _, err := conn.PgConn().Exec(ctx, settings+string(sql)).ReadAll(); err != nil {
 		return 0, err
 	}
