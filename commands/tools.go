@@ -16,6 +16,27 @@
 //	problems    the present problems of a database
 //	weekly      the weekly message
 //	overview    the status of everything
+//
+// To add a question, copy /db extensions:
+//
+//  1. ops/postgres/sql/extensions.sql is one read-only SELECT that returns JSON. ops/postgres/versions.go has the columns
+//     that depend on the version.
+//  2. commands/command/catalog_databases.go declares the command. Build its buttons from this declaration.
+//  3. commands/databases/extensions.go turns the JSON into findings with checks.CheckReading. A command.Report makes the
+//     short answer and the details from them, with one verdict. all.go lists the command.
+//  4. Add its ids to commands/answer/testdata/ids.golden, and write its test.
+//
+// Then read what these commands change:
+//
+//	go test ./commands/... ./bot/blockkit -update
+//	go test ./cmd/dbbot -run Tables -update
+//
+// ops/postgres only reads, and ops/postgres/checks judges. A check that several commands need goes into the file of its
+// subject there, and its topic into topics.go. For the status, list its query in buildStatusQueries and its check in
+// StatusFindings.
+//
+// A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task calls runTask in
+// bot/clock/tasks.go, which reports its failures.
 package commands
 
 import (

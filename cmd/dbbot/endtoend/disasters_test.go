@@ -18,7 +18,7 @@ var disasters = []struct {
 	{"deleted_rows", "Rows were deleted", deleteUsers},
 	{"dropped_column", "A migration dropped a column", dropPhoneColumn},
 	{"reset", "The database was reset", resetLikePrisma},
-	{"lost_server", "The server is lost", loseServer},
+	{"lost_server", "The server or project is lost", loseServer},
 }
 
 // The steps come from the manual, and only the application's own statements judge the result.

@@ -67,6 +67,7 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 			}
 			b.ReportMetric(float64(taken.Archive.Size)/float64(theirs.Size()), "size-ratio")
 		}},
+		{Name: "pg_dump -Fc", ComparedWith: theirBackup, Run: shell(`"$0" -Fc --dbname="$1" -f "$2/default.dump"`)},
 		{Name: theirNight, Run: shell(dump + `; "$3" -e -j2 --dbname="$4" "$2/dump"`)},
 		{Name: "backup and verification", ComparedWith: theirNight, Prepare: reset, Run: func() {
 			taken, err := s.TakeAndVerify(b.Context(), "shop", Origin{}, ignoreProgress)

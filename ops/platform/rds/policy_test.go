@@ -31,13 +31,11 @@ type iamPolicy struct {
 
 func readPolicyOfManual(t *testing.T) (policy iamPolicy) {
 	t.Helper()
-	page, err := os.ReadFile("../../../cmd/dbbot/docs/providers.md")
-	start := bytes.Index(page, []byte(`{"Version": "2012-10-17"`))
-	if err != nil || start < 0 {
-		t.Fatalf("got %v, want a page with a policy", err)
+	text, err := os.ReadFile("../../../.package/hosts/rds-policy.json")
+	if err == nil {
+		err = json.Unmarshal(text, &policy)
 	}
-
-	if err := json.NewDecoder(bytes.NewReader(page[start:])).Decode(&policy); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	return policy
