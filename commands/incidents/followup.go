@@ -42,7 +42,7 @@ type changeEffects struct {
 	request             approval.Request
 	elapsed             time.Duration
 	apps                []appErrors
-	databaseRegressions []string // half sentences, for example "it did not answer for 2 minutes"
+	databaseRegressions []string // half sentences, for example "3 deadlocks, usually 0"
 	alarms              []alarm.Alarm
 	databaseCompared    bool // there are readings from before and after the change
 	schema              releases.SchemaHistory
@@ -80,7 +80,7 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 	for _, incident := range slices.Concat(currentAlarms.RecentlyEnded, currentAlarms.Open) {
 		for _, found := range incident.Alarms {
 			beganAfterStart := found.FirstSeenAt.After(r.StartedAt.Add(t.maxDetectionDelay(found)))
-			if found.Database == r.Target.Database && beganAfterStart {
+			if found.Database == r.Target.Database && beganAfterStart && !found.IsAboutDbbot() {
 				a.alarms = append(a.alarms, found)
 			}
 		}
@@ -88,7 +88,7 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 	if slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 }) {
 		a.schema = t.Releases.ReadSchemaHistory(ctx, r.Target)
 	}
-	if !a.databaseCompared && len(a.apps) == 0 {
+	if !a.databaseCompared && len(a.apps)+len(a.alarms) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
@@ -233,30 +233,14 @@ func (a appErrors) describeErrorCount() string {
 }
 
 // activityTotals sums up the readings of a database over some time.
-type activityTotals struct{ unansweredSamples, samples, transactions, rollbacks, deadlocks int64 }
+type activityTotals struct{ samples, deadlocks int64 }
 
 func (a *activityTotals) addPoint(p trend.Point) {
-	a.samples += p.Looks
-	a.unansweredSamples += p.Looks - p.Up
-	counters := map[*int64]*int64{&a.transactions: p.Transactions, &a.rollbacks: p.Rollbacks, &a.deadlocks: p.Deadlocks}
-	for total, count := range counters {
-		if count != nil {
-			*total += *count
-		}
+	a.samples += p.Up
+	if p.Deadlocks != nil {
+		a.deadlocks += *p.Deadlocks
 	}
 }
-
-func (a activityTotals) rollbackPercent() float64 {
-	return 100 * float64(a.rollbacks) / float64(max(a.transactions, 1))
-}
-
-// A database is worse than before if it exceeds all of these limits. The duration of transactions does not count, because a single
-// large report would look like an effect of the change.
-const (
-	minRollbackFactor  = 3
-	minRollbacks       = 20
-	minRollbackPercent = 5.0
-)
 
 // describeWorseningAfterRun says in half sentences how a database got worse, compared with an equally long time before the change. It
 // ignores the time while the change ran. It returns false if there is no reading from before or after the change.
@@ -270,14 +254,6 @@ func describeWorseningAfterRun(points []trend.Point, r approval.Request) (worse 
 		case !p.At.Before(r.EndedAt.Add(time.Minute)):
 			since.addPoint(p)
 		}
-	}
-	if since.unansweredSamples > before.unansweredSamples {
-		worse = append(worse, "it did not answer for "+ops.FormatCount(int(since.unansweredSamples), "minute"))
-	}
-	percent, usualPercent := since.rollbackPercent(), before.rollbackPercent()
-	hasManyRollbacks := since.rollbacks >= minRollbacks && percent >= minRollbackPercent
-	if hasManyRollbacks && percent > minRollbackFactor*usualPercent {
-		worse = append(worse, fmt.Sprintf("%s%% of transactions fail, usually %s%%", answer.FormatDecimal(percent, 1), answer.FormatDecimal(usualPercent, 1)))
 	}
 	if since.deadlocks > before.deadlocks {
 		worse = append(worse, fmt.Sprintf("%s, usually %d", ops.FormatCount(int(since.deadlocks), "deadlock"), before.deadlocks))

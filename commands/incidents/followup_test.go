@@ -39,6 +39,9 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 	note := sentry.Issue{ID: "WEB-2", Title: "PrismaClientKnownRequestError: P2022 The column `orders.note` does not exist", Culprit: "POST /api/checkout", Level: "error", EventCount: 3, UserCount: 2}
 	before := alarm.Alarm{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "1 session waits"}, FirstSeenAt: Noon.Add(30 * time.Second)}
 	blocked := alarm.Alarm{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}, FirstSeenAt: Noon.Add(2 * time.Minute)}
+	own := []alarm.Alarm{blocked, blocked, blocked}
+	own[0].Condition, own[1].Condition = alarm.TaskFailing, alarm.BackupNotStarted
+	own[2].Condition, own[2].Topic = alarm.Unreachable, alarm.LoginTopic
 	for _, tt := range []struct {
 		name    string
 		issues  FakeIssues
@@ -55,7 +58,8 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 		{"one that everybody meets", FakeIssues{Issues: []sentry.Issue{{Title: "TypeError: cart", Level: "error", EventCount: 212, UserCount: 97}}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "critical, 1 new error, usually 0: TypeError: cart", "212 times, 97 people"},
 		{"as many as usual", FakeIssues{Issues: make([]sentry.Issue, 4), Usual: 5}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
 		{"nobody counts", FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database got no worse", ""},
-		{"transactions fail", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 100, 0)), nil, 10 * time.Minute, "critical, 10% of transactions fail, usually 0.1%", "10% of transactions fail"},
+		{"only rollbacks", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 100, 0)), nil, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
+		{"alarms about dbbot itself", FakeIssues{}, historyAroundNoon(quiet, quiet), own, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"deadlocks", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 1, 1)), nil, 10 * time.Minute, "critical, 9 deadlocks, usually 0", "9 deadlocks"},
 		{"an alarm of something that began before", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"an alarm", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{blocked}, 10 * time.Minute, "critical, 3 sessions wait", "3 sessions wait. Detected"},

@@ -61,7 +61,7 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 
 	switch rule {
 	case alarm.StatementsFailing:
-		condition = "the status has a critical finding that stops customers, such as a read-only database, or far more rollbacks than usual"
+		condition = "the status has a critical finding that stops customers, such as a read-only database"
 	case alarm.Overloaded:
 		condition = fmt.Sprintf("%g sessions are busy for a minute, or %g if an index is missing or that is far above the usual load",
 			t.LoadCritical, t.LoadWarning)

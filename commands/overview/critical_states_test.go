@@ -55,10 +55,6 @@ func simulatedStates(t *testing.T) map[string]Tools {
 	of("damaged pages", func(s *postgres.Status) {
 		s.LatentRisks.Settings.Value.ChecksumFailures = postgres.ChecksumFailures{Count: 3, Databases: []string{"shop"}}
 	})
-	of("failing transactions", func(s *postgres.Status) { // needs 45 seconds of failures
-		failing := postgres.CounterValues{Commits: 100, Rollbacks: 200}
-		s.Counters.Value.Failing = postgres.FailingTransactions{CounterValues: failing, Period: 60 * Seconds}
-	})
 	of("damaged pages that PostgreSQL empties", func(s *postgres.Status) { s.LatentRisks.Settings.Value.ZeroesDamagedPages = true })
 	of("writes that are not safe", func(s *postgres.Status) { s.LatentRisks.Settings.Value.Durable = false }) // the servers of the tests have fsync on their command line
 

@@ -136,6 +136,12 @@ type Observation struct {
 	Task Task `json:",omitzero"` // the task of the condition TaskFailing
 }
 
+// IsAboutDbbot reports whether dbbot cannot do its own work. That says nothing about the application.
+func (o Observation) IsAboutDbbot() bool {
+	ownWork := []Condition{TaskFailing, BackupNotStarted, BackupTooOld, BackupSpaceLow, BackupStoreUnreadable}
+	return o.Topic == LoginTopic || slices.Contains(ownWork, o.Condition)
+}
+
 // Alarm is a problem of a database, now or recently.
 type Alarm struct {
 	Observation

@@ -105,8 +105,8 @@ func causeDeadlock(t *testing.T, url string, key int) {
 	_ = one.Close(t.Context())               // the session reports its counters when it ends
 }
 
-// Each minute has a number of transactions and a share of rollbacks. want has an X for each critical check.
-func TestOnlyLastingRollbacksFarAboveTheUsualShareAreCritical(t *testing.T) {
+// Each minute has a number of transactions and a share of rollbacks. want has an X for each warning.
+func TestOnlyLastingRollbacksFarAboveTheUsualShareAreAWarning(t *testing.T) {
 	for name, tt := range map[string]struct {
 		transactions int64
 		percents     []int64
@@ -132,7 +132,7 @@ func TestOnlyLastingRollbacksFarAboveTheUsualShareAreCritical(t *testing.T) {
 			fillChanges(&status, time.Unix(int64(60*minute), 0))
 
 			f := findFinding(checks.StatusFindings(status, postgres.DefaultThresholds()), checks.ThroughputTopic)
-			got.WriteString(map[bool]string{true: "X", false: "."}[f.Severity == ops.Critical && f.StopsCustomers])
+			got.WriteString(map[bool]string{true: "X", false: "."}[f.Severity == ops.Warning && !f.StopsCustomers])
 		}
 		if got.String() != tt.want {
 			t.Errorf("%s: checks = %s, want %s", name, &got, tt.want)

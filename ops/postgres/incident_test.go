@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -106,10 +107,32 @@ func TestBackupSessionsDoNotCountAsIdleInTransaction(t *testing.T) {
 		pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name="+application), "BEGIN", "SELECT 1")
 	}
 	s := waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool {
-		return len(s.Activity.Value.LongestTransactions) == 2
+		return len(s.Activity.Value.LongestTransactions) == 1
 	})
-	if a := s.Activity.Value; a.IdleInTransaction != 0 || len(a.LongestIdle) != 0 || !a.LongestTransactions[0].IsBackup || !a.LongestTransactions[1].IsBackup {
-		t.Errorf("activity = %+v, want two backups and no session idle in transaction", a)
+	if a := s.Activity.Value; a.IdleInTransaction != 0 || len(a.LongestIdle) != 0 || !a.LongestTransactions[0].IsBackup {
+		t.Errorf("activity = %+v, want only pg_dump, and no session idle in transaction", a)
+	}
+}
+
+func TestOwnSessionsAreReportedOnlyIfTheyBlockOthers(t *testing.T) {
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	clustertest.Exec(t, url, "CREATE TABLE a (); CREATE TABLE b ()")
+	lock := func(application, table string) {
+		conn := clustertest.Connect(t, url+"&application_name="+application).PgConn()
+		conn.Exec(context.Background(), "BEGIN; LOCK "+table) // it does not wait for the answer
+	}
+	pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name=web"), "BEGIN", "LOCK a")
+	backup := clustertest.Connect(t, url+"&application_name=dbbot%20backup%201")
+	pgtest.ExecSQL(t, backup, "BEGIN", "LOCK b IN ACCESS SHARE MODE")
+
+	lock("dbbot%20backup%202", "a")
+	lock("dbbot%20migration%201/a", "b")
+	pgtest.ExecSQL(t, backup, "SET statement_timeout = '1min'",
+		"DO $$ BEGIN WHILE count(*) < 2 FROM pg_locks WHERE NOT granted LOOP PERFORM pg_sleep(0.01); END LOOP; END $$")
+
+	s := waitForStatus(t, newTestReader(t, Database{URL: ops.Secret(url)}), func(s Status) bool { return s.Locks.Value.WaitingSessions > 0 })
+	if locks := s.Locks.Value; locks.WaitingSessions != 1 || !locks.IsBlocker(int(backup.PgConn().PID())) {
+		t.Errorf("locks = %+v, want only the migration, which waits for the backup", locks)
 	}
 }
 

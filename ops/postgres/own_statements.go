@@ -11,3 +11,7 @@ const ownStatementSQL = `(left(query, 100) LIKE '%/* dbbot */%' OR query LIKE '%
     OR query ~ '^SELECT ([$]1 AS n, (concat[(])?count[(][*][)].* FROM ONLY |([$]1 AS n, )?last_value, is_called )'
     OR query ~ '^SELECT [(]?(CASE WHEN )?(pg_catalog[.]|set_config|to_regclass|pg_is_in_recovery|pg_export_snapshot|pg_try_advisory_lock[(])'
     OR query ~ '(FROM|JOIN) (pg_catalog[.])?pg_(?!sleep|timezone)[a-z_]+')`
+
+// ownSessionSQL is the condition for the sessions of dbbot's own work in pg_stat_activity. They are a problem only if they
+// block others. The session of an approved change is not among them, because it runs the team's SQL.
+const ownSessionSQL = `coalesce(application_name ~ '^dbbot(?! migration [0-9])($|[ :/])', false)`

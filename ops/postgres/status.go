@@ -140,7 +140,7 @@ type Session struct {
 	QueryAge       ops.Duration  `json:"query_age"`
 	StateAge       ops.Duration  `json:"state_age"`
 	Query          NormalizedSQL `json:"query"`
-	IsBackup       bool          `json:"backup"` // it belongs to pg_dump or to a backup of dbbot
+	IsBackup       bool          `json:"backup"` // it belongs to the team's own pg_dump
 	// Start of the session, of its open transaction and of its last query. Nil if there is none, or if dbbot's role may not
 	// see it.
 	SessionStart     *time.Time `json:"started"`

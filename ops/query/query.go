@@ -169,6 +169,7 @@ func (s *session) runWatched(ctx context.Context, watchConn *pgx.Conn) (Result, 
 	stopReason, wasStopped := errors.AsType[*ops.Error](context.Cause(ctx))
 	hasTimedOut := errors.Is(ctx.Err(), context.DeadlineExceeded) || !wasStopped && connect.SQLState(err) == queryCanceled
 	s.isFinished = !s.conn.IsClosed() && !s.conn.PgConn().IsBusy()
+	connect.DiscardTransaction(ctx, s.conn, "SELECT pg_catalog.pg_advisory_unlock_all()") // a pooler keeps the session
 	connect.Close(s.conn)
 	stop(nil)
 	<-watchEnded
@@ -185,7 +186,7 @@ func (s *session) runWatched(ctx context.Context, watchConn *pgx.Conn) (Result, 
 	return Result{}, s.explainError(err)
 }
 
-// runInTransaction leaves the transaction open. It is rolled back when the connection closes.
+// runInTransaction leaves the transaction open. runWatched discards it.
 func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 	if _, err := s.conn.PgConn().Exec(ctx, s.beginSQL()).ReadAll(); err != nil {
 		return Result{}, err
@@ -225,6 +226,7 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 // platforms refuse that setting. The search path is safe for dbbot's own queries, and dbbot.path has the login's path.
 func (s *session) beginSQL() string {
 	return fmt.Sprintf(`BEGIN READ ONLY;
+		`+connect.DiscardPointSQL+`;
 		SET LOCAL application_name = %s;
 		SET LOCAL statement_timeout = %d;
 		SET LOCAL idle_in_transaction_session_timeout = %d;

@@ -49,7 +49,8 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 	defer connect.Close(conn)
 
 	var tables []Table
-	_, err = conn.PgConn().Exec(ctx, "BEGIN READ ONLY; "+connect.CatalogSettingsSQL).ReadAll()
+	defer connect.DiscardTransaction(ctx, conn)
+	err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL, connect.CatalogSettingsSQL)
 	if err == nil {
 		err = conn.QueryRow(ctx, roleRightsSQL).Scan(&rights.Role, &rights.HasSessionLimit, &rights.IsPrivileged, &rights.CanWrite)
 	}

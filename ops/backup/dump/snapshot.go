@@ -47,6 +47,9 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 		lockTimeout := strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10)
 		err = s.tx.QueryRow(ctx, exportSQL, lockTimeout).Scan(&b.manifest.Snapshot, &b.manifest.LastFileNode)
 	}
+	if err == nil { // PostgreSQL exports no snapshot behind a savepoint
+		err = connect.ExecScript(ctx, conn, connect.DiscardPointSQL)
+	}
 	if err == nil {
 		err = s.tx.QueryRow(ctx, canonicalTextSQL).Scan(&s.dumpsCanonicalText)
 	}
@@ -106,7 +109,10 @@ func (s *snapshot) hashOnServer(ctx context.Context, contents *backup.Inventory)
 	return nil
 }
 
-func (s *snapshot) close() { connect.Close(s.conn) }
+func (s *snapshot) close() {
+	connect.DiscardTransaction(context.Background(), s.conn)
+	connect.Close(s.conn)
+}
 
 // readMigrationState returns the state that the migration commands would show. It returns nil if no tool is configured,
 // or if its table is missing or unreadable.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -40,7 +39,6 @@ const (
 	savepointSQL           = "SAVEPOINT section"
 	rollbackToSavepointSQL = "ROLLBACK TO SAVEPOINT section"
 	commitSQL              = "COMMIT" // the server counts every ROLLBACK, so a quiet database would seem to fail in every third transaction
-	rollbackSQL            = "ROLLBACK"
 )
 
 // sendQueries sends everything at once, in parts that each end with a sync: the beginning of the transaction, one part for each
@@ -82,11 +80,7 @@ func (c *Conn) sendQueries(p *pgconn.Pipeline, queries []Query) {
 		c.prepared.sendStatement(p, addDbbotComment(statements[last]), args)
 		p.SendPipelineSync()
 	}
-	if slices.ContainsFunc(queries, func(q Query) bool { return q.HasForeignSQL }) {
-		beginPart(rollbackSQL) // nothing of that SQL may remain
-	} else {
-		beginPart(rollbackToSavepointSQL, commitSQL)
-	}
+	beginPart(rollbackToSavepointSQL, commitSQL) // nothing of the queries remains
 	p.SendPipelineSync()
 }
 

@@ -23,7 +23,7 @@ type Query struct {
 
 	Requirements []Condition // in the order in which they are checked
 
-	HasForeignSQL       bool // contains SQL of somebody else: it is never prepared, and its transaction is rolled back
+	HasForeignSQL       bool // contains SQL of somebody else, so it is never prepared
 	ReadsBackendPID     bool // its answer has the process id of the session as "backend"
 	ReadsStatStatements bool // reads pg_stat_statements
 	ReadsWALPosition    bool // reads the WAL position, among other values

@@ -29,13 +29,13 @@ func judgeRollbacks(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) 
 	}
 }
 
+// judgeFailingTransactions only warns: an import that skips duplicates can have the same share as an outage.
 func judgeFailingTransactions(f *ops.Finding, ft postgres.FailingTransactions, limits postgres.Thresholds) {
 	if ft.Transactions() < limits.RollbacksMinTransactions || !ft.HasUnusualRollbacks(ft.UsualPercent) {
 		return
 	}
-	addProblem(f, ops.Critical, ops.Words("The logs of the application and of the server have their errors."),
+	addProblem(f, ops.Warning, ops.Words("The logs of the application and of the server have their errors."),
 		"%.0f%% of the transactions were rolled back in the last %s, usually %.0f%%", ft.RollbackPercent(), ft.Period, ft.UsualPercent)
-	f.StopsCustomers = true
 }
 
 func judgeCache(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {

@@ -7,9 +7,9 @@ WITH session AS MATERIALIZED (
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,
     backend_start AS started, xact_start AS transaction, query_start,
-    left(query, 1000) AS query, application_name ~ '^(pg_dump$|dbbot backup )' AS backup
+    left(query, 1000) AS query, application_name = 'pg_dump' AS backup
   FROM pg_stat_activity
-  WHERE datname = current_database() AND pid <> pg_backend_pid()
+  WHERE datname = current_database() AND pid <> pg_backend_pid() AND NOT {{session of dbbot}}
     AND (backend_type = 'client backend' OR backend_type IS NULL))
 SELECT json_build_object(
   'hidden', count(*) FILTER (WHERE query = '<insufficient privilege>'),

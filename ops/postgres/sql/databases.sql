@@ -3,6 +3,7 @@
 WITH other AS MATERIALIZED (
   SELECT oid, datname AS name, has_database_privilege(oid, 'CONNECT') OR pg_has_role('pg_read_all_stats', 'USAGE') AS visible
   FROM pg_database WHERE NOT datistemplate AND datname <> current_database() AND datname NOT IN (SELECT json_array_elements_text($1::text::json))
+    AND NOT starts_with(datname, 'dbbot_scratch_')
   ORDER BY datname LIMIT 1000),
 measured AS MATERIALIZED (
   SELECT name, visible, CASE WHEN visible AND clock_timestamp() < statement_timestamp() + interval '500 ms' THEN pg_database_size(oid) END AS bytes

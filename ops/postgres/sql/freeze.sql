@@ -20,7 +20,7 @@ holder AS MATERIALIZED (
       'state_age', extract(epoch FROM clock_timestamp() - state_change), 'query', left(query, 1000),
       'started', backend_start, 'transaction', xact_start, 'query_start', query_start) AS session
   FROM pg_stat_activity
-  WHERE coalesce(backend_xid, backend_xmin) IS NOT NULL AND pid <> pg_backend_pid()
+  WHERE coalesce(backend_xid, backend_xmin) IS NOT NULL AND pid <> pg_backend_pid() AND NOT {{session of dbbot}}
     AND (datname IS NOT NULL OR backend_type = 'walsender') AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
   UNION ALL SELECT 'prepared transaction', gid, database, age(transaction), extract(epoch FROM clock_timestamp() - prepared), false, false, NULL
   FROM pg_prepared_xacts

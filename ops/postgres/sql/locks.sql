@@ -6,6 +6,7 @@
 -- A session that waits for a transaction waits for a row, in the table that it is changing. The texts of other databases are
 -- left out: they can have another encoding, and one invalid byte would make the whole query fail. The lock table has room for
 -- two holders of each lock.
+-- A session of dbbot's own work counts as waiting only if another one waits for the same thing.
 -- The session 0 is the oldest prepared transaction that blocks others.
 -- "keeping" are idle sessions with an advisory lock. Another program that wants the same lock may have given up already, as
 -- Prisma does after ten seconds.
@@ -24,7 +25,8 @@ waits AS MATERIALIZED (
   SELECT pid, kind, mode, relation, extract(epoch FROM clock_timestamp() - waitstart) AS waited,
     count(*) OVER (PARTITION BY thing, mode) AS queue, first_value(pid) OVER (PARTITION BY thing, mode ORDER BY waitstart, pid) AS first
   FROM lock JOIN session USING (pid)
-  WHERE NOT granted AND datname = current_database()),
+  WHERE NOT granted AND datname = current_database()
+    AND thing IN (SELECT thing FROM lock JOIN pg_stat_activity USING (pid) WHERE NOT granted AND NOT {{session of dbbot}})),
 waiting AS MATERIALIZED (
   SELECT w.*, coalesce(relation, CASE WHEN kind = 'transactionid' THEN (
       SELECT CASE WHEN count(*) = 1 THEN max(l.relation) END FROM lock l JOIN pg_class c ON c.oid = l.relation AND c.relkind = 'r'

@@ -289,7 +289,8 @@ func (r *Reader) tryEach(
 			send(p, sql)
 		})
 	}
-	parts = append(parts, connect.Queries(undoSQL), connect.Queries("ROLLBACK")) // the last timeout may cancel the first of these
+	// This is connect.DiscardTransaction without its round trip. If the last timeout cancels undoSQL, COMMIT rolls back.
+	parts = append(parts, connect.Queries(undoSQL), connect.Queries("COMMIT"))
 	outcomes, err := connect.SendEach(ctx, session.Conn.PgConn(), parts)
 	if err != nil {
 		return nil

@@ -187,15 +187,12 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 	names := ops.Map(tables, func(t liveTable) string { return t.NameSQL })
 
 	live := r.real.Conn
-	defer func() {
-		if connect.ExecScript(ctx, live, "ROLLBACK") != nil {
-			connect.Close(live) // this releases the locks, and the plan logs in again
-		}
-	}()
+	defer connect.DiscardTransaction(ctx, live)
 
 	// The locks precede the snapshot, in which a table would look empty after a concurrent rewrite.
 	lockSQL := "LOCK TABLE ONLY " + strings.Join(names, ", ONLY ") + " IN ACCESS SHARE MODE"
-	if err := connect.ExecScript(ctx, live, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", copySettingsSQL, lockSQL); err != nil {
+	const beginSQL = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
+	if err := connect.ExecScript(ctx, live, beginSQL, connect.DiscardPointSQL, copySettingsSQL, lockSQL); err != nil {
 		return err
 	}
 	if err := connect.ExecScript(ctx, target, "BEGIN", refreshViewsSQL, copySettingsSQL, "SET LOCAL search_path TO DEFAULT"); err != nil {
