@@ -144,22 +144,20 @@ func (t *transitionMessages) addOutcomeToDatabaseChannel() {
 	t.addMessage("notice", statedb.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
 }
 
-// addNoticeOfFailedDbbotRequest tells the database's channel that a request of dbbot itself failed, because nobody watches its card. A request without a
-// channel has no card yet; it gets one now.
+// addNoticeOfFailedDbbotRequest tells the database's channel that a request of dbbot itself failed, unless it has a card
+// there already.
 func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	r := t.transition.After
 	channel := t.bot.configuredChannel(r.Target.Database)
 	defaultChannel := t.bot.configuredChannel("")
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
-	case backups.AnnouncesRetry(r) && (channel == "" || r.Conversation.Channel != ""): // nobody must act yet
+	case backups.AnnouncesRetry(r) && channel == "": // nobody must act yet
 	case channel == "": // the database is private, and others read the default channel
 		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
 	case r.Conversation.Channel == "":
 		card := statedb.Message{Key: "card " + r.ID.String(), RequestID: r.ID, Kind: statedb.CardMessage, Recipient: channel}
 		t.messages = append(t.messages, card)
-	default:
-		t.addMessage("failed", statedb.NoticeMessage, channel, MessageBody{View: requests.NoticeView(r)})
 	}
 }
 

@@ -28,7 +28,8 @@ func (b *Bot) IncidentMessages(n alarm.IncidentUpdate, now time.Time) []statedb.
 	mainMessage := statedb.Message{Key: i.MessageKey(), Kind: statedb.NoticeMessage, Recipient: i.Channel}
 	mainMessage.Body = b.encodeIncidentBody(i, b.incidentView)
 	isSilent := n.Kind == alarm.IncidentBegan || n.Kind == alarm.IncidentChanged || n.Kind == alarm.IncidentUnwatched
-	if isSilent || n.Kind == alarm.IncidentEnded && i.HasOtherAlarms { // "OK again" would hide the other alarms
+	hasReplies := i.NotifiedAt.After(i.BeganAt) // then the channel's last word would be that the problem lasts
+	if isSilent || n.Kind == alarm.IncidentEnded && !hasReplies {
 		return []statedb.Message{mainMessage}
 	}
 	return []statedb.Message{mainMessage, {

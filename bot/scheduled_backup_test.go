@@ -169,7 +169,7 @@ func TestScheduledBackupMessagesDependOnOutcomeAndChannel(t *testing.T) {
 		end  approval.State
 		want string
 	}{
-		"good": {q, approval.Succeeded, "reply C0ORDERS"}, "failed": {q, approval.Failed, "notice C0ORDERS, reply C0ORDERS"}, "invalidated": {q, approval.Invalidated, "notice C0ORDERS"},
+		"good": {q, approval.Succeeded, "reply C0ORDERS"}, "failed": {q, approval.Failed, "reply C0ORDERS"}, "invalidated": {q, approval.Invalidated, ""},
 		"rejected":       {q, approval.Rejected, ""},
 		"quiet and good": {quiet, approval.Succeeded, ""}, "quiet and failed": {quiet, approval.Failed, "card C0ORDERS, reply "},
 		"retried": {retried, approval.Failed, ""}, "quiet and retried": {quietRetried, approval.Failed, "card C0ORDERS"},

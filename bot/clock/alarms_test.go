@@ -94,7 +94,7 @@ func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
 	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, ": OK") {
 		t.Errorf("messages after one good check = %s, want no OK yet", messages)
 	}
-	if messages := n.advanceAndTick(t, 2*minute); !strings.Contains(messages, "orders is OK again") {
-		t.Errorf("messages = %s, want that orders is OK again", messages)
+	if messages := n.advanceAndTick(t, 2*minute); !strings.Contains(messages, "This alarm on orders is resolved") {
+		t.Errorf("messages = %s, want the end of the alarm", messages)
 	}
 }

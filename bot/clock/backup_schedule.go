@@ -2,11 +2,15 @@ package clock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -21,14 +25,21 @@ const maxBackupDelay = 10 * time.Minute
 // some wait long.
 const minTurnTimeout = 30 * time.Minute
 
+const (
+	// maxReusedCardAge is how long further attempts take over the card of a failed backup. Nobody looks at an older message.
+	maxReusedCardAge = 12 * time.Hour
+	// failedCardTTL is how long that card waits for the news of a later backup. It is enough for a weekly schedule.
+	failedCardTTL = 8 * 24 * time.Hour
+)
+
 // dueWork is the latest slot of a schedule that is due and not handled. Due is zero if there is none.
 type dueWork struct {
 	statedb.ScheduleSlot
 	handledUntil time.Time
 	missedCount  int // of the earlier slots
 
-	attempt       int // 1, unless it is the retry of a backup
-	failedRequest approval.RequestID
+	attempt       int                // 1, unless it is the retry of a backup
+	failedRequest approval.RequestID // whose card the backup takes over; may be 0
 }
 
 func (bc *backupCheck) findDueSlot(ctx context.Context, key string, schedule backup.Schedule) (dueWork, error) {
@@ -46,23 +57,59 @@ func (bc *backupCheck) findDueSlot(ctx context.Context, key string, schedule bac
 // only one instance requests it, and the next regular backup replaces it.
 func (bc *backupCheck) findDueBackup(ctx context.Context) (dueWork, error) {
 	work, err := bc.findDueSlot(ctx, "backup "+bc.Target.Database, *bc.Schedule)
-	if err != nil || !work.Due.IsZero() {
+	if err != nil {
 		return work, err
 	}
 
-	dbbot := ops.PersonID{Team: bc.clock.Bot.Team(), User: ops.DbbotUser}
-	failed, err := bc.stateDB.ListRequests(ctx, approval.Filter{
-		Requester: dbbot, Databases: []string{bc.Target.Database}, Since: work.handledUntil, Limit: 1,
+	failed, err := bc.findLastRequest(ctx, approval.Filter{
+		Requester: ops.PersonID{Team: bc.clock.Bot.Team(), User: ops.DbbotUser}, Since: bc.now.Add(-failedCardTTL),
 		States: []approval.State{approval.Failed, approval.Cancelled, approval.Interrupted, approval.Invalidated},
 	})
-	if err != nil || len(failed) == 0 {
+	if err != nil || failed.ID == 0 {
 		return work, err
 	}
 
-	if attempt, due := backups.FindRetry(failed[0]); attempt > 0 && !due.After(bc.now) {
-		work.Due, work.attempt, work.failedRequest = due, attempt, failed[0].ID
+	attempt, due := backups.FindRetry(failed)
+	hasRetry := attempt > 0 && failed.EndedAt.After(work.handledUntil)
+	if work.Due.IsZero() && hasRetry && !due.After(bc.now) {
+		work.Due, work.attempt = due, attempt
 	}
-	return work, nil
+
+	later, err := bc.findLastRequest(ctx, approval.Filter{States: []approval.State{approval.Succeeded}, Since: failed.EndedAt})
+	switch {
+	case later.ID != 0:
+		err = bc.noteSuccessOnFailedCard(ctx, failed.ID, later)
+	case bc.now.Sub(failed.EndedAt) < maxReusedCardAge:
+		work.failedRequest = failed.ID
+	}
+	return work, err
+}
+
+// findLastRequest returns the zero request if no backup of the database matches.
+func (bc *backupCheck) findLastRequest(ctx context.Context, filter approval.Filter) (approval.Request, error) {
+	filter.Command, filter.Databases, filter.Limit = command.BackupNowInfo.Path, []string{bc.Target.Database}, 1
+	found, err := bc.stateDB.ListRequests(ctx, filter)
+	if len(found) == 0 {
+		return approval.Request{}, err
+	}
+	return found[0], err
+}
+
+// noteSuccessOnFailedCard does nothing if the card has the note already, or if a later attempt has taken the card over.
+func (bc *backupCheck) noteSuccessOnFailedCard(ctx context.Context, failed approval.RequestID, later approval.Request) error {
+	card, err := bc.stateDB.FindCard(ctx, failed)
+	if errors.Is(err, approval.ErrNotFound) {
+		return nil
+	}
+	if err != nil || card.IsGivenUp || bot.ParseCardSupplement(card.Body).CheckCount > 0 {
+		return err
+	}
+
+	section := answer.Section{
+		ID: "follow_up", Title: incidents.FollowUpTitle, Severity: ops.OK,
+		Summary: answer.Textf("a backup succeeded %v", answer.MomentSpan(later.EndedAt)),
+	}
+	return bc.stateDB.SupplementCard(ctx, card, bot.CardSupplement{Section: section, CheckCount: 1}.Encode())
 }
 
 // requestDueBackup requests a backup if one is due. If that fails, the next check tries again, a minute later. When the backup is late,
@@ -84,8 +131,11 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 		return nil // the next check finds no due slot and ends the alarm
 	}
 	if bc.now.Sub(work.Due) >= maxBackupDelay {
-		bc.addObservation(alarm.BackupNotStarted, fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
-			bc.Target.Database, bot.ErrorMessageWithHint(err)))
+		problem := fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
+			bc.Target.Database, bot.ErrorMessageWithHint(err))
+		bc.observations = append(bc.observations, alarm.Observation{
+			Database: bc.Target.Database, Condition: alarm.BackupNotStarted, Problem: problem, Topic: findAlarmTopic(err),
+		})
 	}
 	return ownAlarmError{err}
 }
@@ -102,9 +152,7 @@ func (bc *backupCheck) createBackupRequest(ctx context.Context, work dueWork) er
 
 	newRequest := func(now time.Time) (approval.Transition, error) {
 		transition, err := approval.NewRequest(draft, now)
-		if work.attempt > 2 { // all retries share one card
-			transition.ReplacedRequest = work.failedRequest
-		}
+		transition.ReplacedRequest = work.failedRequest
 		return transition, err
 	}
 	r, created, err := bc.stateDB.CreateRequestUnlessSlotHandled(ctx, work.ScheduleSlot, newRequest)
@@ -131,6 +179,8 @@ func (bc *backupCheck) addScheduleDetails(q *approval.Request, work dueWork) {
 	isRetry, isLate := work.attempt > 1, bc.now.Sub(work.Due) >= maxBackupDelay
 	if isRetry {
 		q.Reason += fmt.Sprintf(", attempt %d", work.attempt)
+	} else if work.failedRequest != 0 {
+		q.Reason += ", after " + work.failedRequest.String() + " failed"
 	}
 	if isLate {
 		q.Reason += ", " + ops.Duration(bc.now.Sub(work.Due)).String() + " late"
@@ -138,7 +188,7 @@ func (bc *backupCheck) addScheduleDetails(q *approval.Request, work dueWork) {
 	if work.missedCount > 0 {
 		q.Reason += fmt.Sprintf(", %s before it did not run", ops.FormatCount(work.missedCount, "time"))
 	}
-	if !bc.OnlyFailures || isRetry || isLate || work.missedCount > 0 {
+	if !bc.OnlyFailures || work.failedRequest != 0 || isLate || work.missedCount > 0 {
 		q.Conversation.Channel = bc.clock.ChannelOf(bc.Target.Database)
 	}
 }

@@ -143,7 +143,7 @@ func TestBackupThatCannotStartRaisesOneAlarmAndIsRetried(t *testing.T) {
 	if messages := n.advanceAndTick(t, minute); messages != "" {
 		t.Errorf("messages when the backup begins = %s, want none", messages)
 	}
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders is OK again: OK / The backup was overdue for 3 min, until 2026-11-23 02:13:00 UTC.") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: This alarm on orders is resolved: OK / The backup was overdue for 3 min, until 2026-11-23 02:13:00 UTC.") {
 		t.Errorf("messages = %s, want that the alarm is resolved", messages)
 	}
 	if messages := n.advanceAndTick(t, minute); messages != "" || n.formatRequests(t) == "" {
@@ -269,5 +269,33 @@ func TestTickReturnsPanicOfBackupCheckAsError(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.ReadStore = nil })
 	if messages := n.advanceAndTick(t, 0); !strings.Contains(messages, "panic") {
 		t.Errorf("result = %s, want an error about the panic", messages)
+	}
+}
+
+func TestFailedBackupKeepsOneCardUntilALaterOneSucceeds(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, 91*minute)
+	n.finishNewestRequestWithOutcome(t, approval.Failed, temporaryFailure)
+	check := backupCheck{clock: n.Scheduler, stateDB: n.fakeStateDB, BackupSettings: n.Backups[0]}
+
+	for _, step := range []struct {
+		later    time.Duration
+		wantCard approval.RequestID
+	}{{2 * minute, 1}, {24 * time.Hour, 0}} {
+		n.now = n.now.Add(step.later)
+		if work, err := check.findDueBackup(t.Context()); err != nil || work.Due.IsZero() || work.failedRequest != step.wantCard {
+			t.Errorf("work after %s = %+v, %v, want a backup with the card of %d", step.later, work, err, step.wantCard)
+		}
+	}
+
+	n.advanceAndTick(t, minute)
+	if note := n.supplements[1]; note != nil {
+		t.Errorf("note while the backup is missing = %s, want none", note)
+	}
+	n.finishNewestRequest(t, approval.Succeeded)
+	n.advanceAndTick(t, minute)
+	if note := string(n.supplements[1]); !strings.Contains(note, "a backup succeeded") {
+		t.Errorf("note on the failed card = %q, want the later backup", note)
 	}
 }

@@ -44,8 +44,7 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 		t.Errorf("messages after an unverified backup = %s, want none", messages)
 	}
 	n.storedBackups[0].LastVerification = &backup.Verification{}
-	want = "C0ORDERS, update: orders is OK again: OK / There was no recent verified backup for 2 min, until 2026-11-24 02:33:00 UTC. / The alarm said: “The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h.”\norders · production\n" +
-		"C0ORDERS, thread reply: orders is OK again: OK / There was no recent verified backup for 2 min, until 2026-11-24 02:33:00 UTC."
+	want = "C0ORDERS, update: This alarm on orders is resolved: OK / There was no recent verified backup for 2 min, until 2026-11-24 02:33:00 UTC. / The alarm said: “The latest verified backup of orders is 1 day 2 h old. The limit is 1 day 2 h.”\norders · production"
 	if messages := n.advanceAndTick(t, minute); messages != want {
 		t.Errorf("messages after a verified backup = %s\nwant\n%s", messages, want)
 	}
@@ -80,7 +79,7 @@ func TestUnusuallySmallBackupRaisesWarningUntilNextNormalOne(t *testing.T) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}
 	n.storedBackups = append([]backup.Backup{newVerifiedBackup(n.now)}, n.storedBackups...)
-	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: orders is OK again: OK / The latest backup was unusual for ") {
+	if messages := n.advanceAndTick(t, minute); !strings.HasPrefix(messages, "C0ORDERS, update: This alarm on orders is resolved: OK / The latest backup was unusual for ") {
 		t.Errorf("messages = %s, want that the alarm is resolved", messages)
 	}
 }
@@ -124,8 +123,8 @@ func TestNearlyFullBackupStoreRaisesAlarmUntilSpaceIsFree(t *testing.T) {
 	}
 	full = ""
 	n.advanceAndTick(t, minute)
-	if messages := n.advanceAndTick(t, 2*minute); !strings.Contains(messages, "orders is OK again") {
-		t.Errorf("messages = %s, want that orders is OK again", messages)
+	if messages := n.advanceAndTick(t, 2*minute); !strings.Contains(messages, "This alarm on orders is resolved") {
+		t.Errorf("messages = %s, want the end of the alarm", messages)
 	}
 }
 
@@ -147,7 +146,7 @@ func TestUnreadableBackupStoreRaisesAlarmAfterTenMinutes(t *testing.T) {
 		t.Errorf("open alarms = %v, want 2", open)
 	}
 	n.storeErr, n.storedBackups = nil, []backup.Backup{newVerifiedBackup(n.now)}
-	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "orders is OK again: OK") || len(n.alarms.Open) != 0 {
+	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "This alarm on orders is resolved: OK") || len(n.alarms.Open) != 0 {
 		t.Errorf("messages = %s, open incidents = %v, want OK and no incident", messages, n.alarms.Open)
 	}
 }

@@ -7,17 +7,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 )
 
+// CheckpointThreadText is the first message of the thread with the checkpoints.
+const CheckpointThreadText = "This thread collects the checkpoints of the audit log. There is nothing to do."
+
 // CheckpointPublisher signs the end of the audit record regularly, and publishes the signature in a file and in a channel.
 // With these checkpoints, anybody can find out whether the last entries were cut off. The next round checks that first.
 type CheckpointPublisher struct {
-	Checkpointer     audit.Checkpointer
-	RecordAuditEntry func(ctx context.Context, entry audit.Entry) error
-	PostView         func(ctx context.Context, view answer.View) error
+	Checkpointer audit.Checkpointer
+	StateDB      StateDB
+	Messenger    bot.Messenger
+	Channel      string // empty if nothing is posted
+	UsesThread   bool   // people read the channel, so all checkpoints go into one thread
 
 	running           sync.Mutex // held during a round, because a retry can overlap with the next round
 	lastReportedFault string
@@ -37,9 +43,47 @@ func (c *CheckpointPublisher) VerifyAuditAndPublishCheckpoint(ctx context.Contex
 	if err != nil || !isNew {
 		return err
 	}
-	err = c.PostView(ctx, checkpointView(checkpoint))
-	entry := audit.Entry{Event: audit.Checkpointed, Detail: fmt.Sprintf("of entry %d", checkpoint.Seq)}
-	return errors.Join(err, c.RecordAuditEntry(ctx, entry))
+
+	entry := audit.Entry{Event: audit.Checkpointed, Detail: fmt.Sprintf("of entry %d", checkpoint.Seq), Channel: c.Channel}
+	if c.UsesThread {
+		entry.Message, err = c.postInThread(ctx, checkpointView(checkpoint))
+	} else {
+		_, err = c.postView(ctx, "", checkpointView(checkpoint))
+	}
+	return errors.Join(err, c.StateDB.RecordAuditEntry(ctx, entry))
+}
+
+// postInThread continues the thread that the audit entry of the last checkpoint names, or begins one. It returns the thread
+// even with an error.
+func (c *CheckpointPublisher) postInThread(ctx context.Context, view answer.View) (thread string, _ error) {
+	last, err := c.StateDB.ListAuditEntries(ctx, audit.Filter{Events: []string{audit.Checkpointed}, Limit: 1})
+	if err != nil {
+		return "", err
+	}
+	if len(last) > 0 && last[0].Channel == c.Channel && last[0].Message != "" {
+		thread = last[0].Message
+		if _, err := c.postView(ctx, thread, view); !errors.Is(err, bot.ErrDestinationGone) {
+			return thread, err
+		}
+	}
+
+	purpose := answer.PlainText(CheckpointThreadText)
+	newThread, err := c.postView(ctx, "", answer.View{Notes: []answer.Text{purpose}, Notification: purpose})
+	if err != nil {
+		return thread, err
+	}
+	_, err = c.postView(ctx, newThread, view)
+	return newThread, err
+}
+
+func (c *CheckpointPublisher) postView(ctx context.Context, thread string, view answer.View) (timestamp string, _ error) {
+	if c.Channel == "" {
+		return "", nil
+	}
+
+	to := bot.Destination{Channel: c.Channel, Thread: thread}
+	location, err := c.Messenger.PostMessage(ctx, to, ops.NewReference(), bot.Post{View: view})
+	return location.Timestamp, err
 }
 
 // checkpointView is only small print, because nobody has to act on it. The notification has the checkpoint too, for
@@ -55,7 +99,7 @@ func (c *CheckpointPublisher) postAndRecordTampering(ctx context.Context, fault 
 	if c.lastReportedFault == fault.Message {
 		return nil
 	}
-	err := c.PostView(ctx, answer.View{
+	_, err := c.postView(ctx, "", answer.View{
 		Title: "The audit was tampered with", Severity: ops.Critical, Lead: answer.PlainText(fault.Message + "."),
 		Parts: []answer.Part{{Section: &answer.Section{
 			ID: "what_to_do", Title: "What to do",
@@ -68,5 +112,5 @@ func (c *CheckpointPublisher) postAndRecordTampering(ctx context.Context, fault 
 		c.lastReportedFault = fault.Message
 	}
 	entry := audit.Entry{Event: audit.CheckpointMismatch, Outcome: string(fault.Kind), Detail: fault.Message}
-	return errors.Join(err, c.RecordAuditEntry(ctx, entry))
+	return errors.Join(err, c.StateDB.RecordAuditEntry(ctx, entry))
 }

@@ -145,12 +145,12 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 		t.Errorf("messages = %q, want that a release is live without its migrations", messages)
 	}
 	findings, fault = nil, ops.ErrUnavailable
-	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, "OK again") {
+	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, "is resolved") {
 		t.Errorf("messages while the releases are unreadable = %s, want no OK", messages)
 	}
 	fault = nil
-	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "OK again") {
-		t.Errorf("messages = %q, want OK again", messages)
+	if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "is resolved") {
+		t.Errorf("messages = %q, want the end of the alarm", messages)
 	}
 }
 

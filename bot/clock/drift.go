@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -49,6 +50,9 @@ func (s *Scheduler) announceAllDrift(ctx context.Context, state StateDB, statuse
 // announceDrift posts one message when the schema begins to differ, and updates it until that ends.
 func (s *Scheduler) announceDrift(ctx context.Context, state StateDB, target ops.Target) error {
 	notice, err := s.Migrations.CheckDrift(ctx, target)
+	if connect.IsLockTimeout(err) { // usually a migration; a lock that lasts has its own alarm
+		return nil
+	}
 	if err != nil || s.ChannelOf(target.Database) == "" {
 		return err
 	}

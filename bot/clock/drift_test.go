@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // lastEntryStore remembers the audit entry of the last message.
@@ -68,5 +69,17 @@ func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
 	}
 	if checkCount != 2 {
 		t.Errorf("%d checks after two migrations, want one for each", checkCount)
+	}
+}
+
+func TestDriftCheckDoesNotFailBecauseOfALock(t *testing.T) {
+	for code, wantsFailure := range map[string]bool{"55P03": false, "42501": true} {
+		n := newSchedulerFixture(t)
+		n.CheckDrift = func(context.Context, ops.Target) (migrations.DriftNotice, error) {
+			return migrations.DriftNotice{}, &ops.Error{Cause: pgtest.NewServerError(code)}
+		}
+		if err := n.announceDrift(t.Context(), n.fakeStateDB, orders); (err != nil) != wantsFailure {
+			t.Errorf("%s: error = %v, want one: %t", code, err, wantsFailure)
+		}
 	}
 }

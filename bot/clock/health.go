@@ -17,7 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -162,15 +161,12 @@ func (h *HealthMonitor) PingDatabase(ctx context.Context, name string) {
 	if ctx.Err() != nil || errors.Is(err, postgres.ErrNotQueried) {
 		return // the program is stopping, or nothing was sent: neither says anything about the database
 	}
-	result := pingResult{isUp: err == nil}
+	result := pingResult{isUp: err == nil, topic: findAlarmTopic(err)}
 	if err != nil {
 		result.problem = ops.ErrorMessage(err, "it did not answer")
 	}
 	if marked, ok := errors.AsType[*ops.Error](err); ok {
 		result.hint = marked.Hint
-	}
-	if connect.IsLoginRefused(err) {
-		result.topic = alarm.LoginTopic
 	}
 	h.mu.Lock()
 	last, wasPinged := h.lastPings[name]

@@ -285,6 +285,8 @@ func (s *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *st
 	if !m.hasTurn {
 		return nil
 	}
-	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageEndKey(channel), bot.Post{View: view})
+
+	onlyThread := bot.Destination{Channel: m.Location.Channel, Thread: m.Location.Timestamp}
+	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, onlyThread, outageEndKey(channel), bot.Post{View: view})
 	return err
 }

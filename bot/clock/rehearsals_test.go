@@ -124,7 +124,7 @@ func TestRowRehearsalThatKeepsFailingRaisesAlarm(t *testing.T) {
 			synctest.Wait()
 		}
 
-		if got := n.takeMessages(); strings.Count(got, "C0: Requests are not rehearsed on real rows") != 1 {
+		if got := n.takeMessages(); strings.Count(got, "C0: Rehearsing on real rows fails") != 1 {
 			t.Errorf("messages = %q, want one alarm about the rehearsals", got)
 		}
 	})

@@ -130,7 +130,16 @@ func newTaskResult(task alarm.Task, err error) alarm.TaskResult {
 
 	_, hasOwnAlarm := errors.AsType[ownAlarmError](err)
 	problem := cmp.Or(reason.Message, task.Activity+" fails.")
-	return alarm.TaskResult{Task: task, Problem: ops.Redact(problem), Fix: ops.Redact(fix), HasOwnAlarm: hasOwnAlarm}
+	return alarm.TaskResult{
+		Task: task, Problem: ops.Redact(problem), Fix: ops.Redact(fix), Topic: findAlarmTopic(err), HasOwnAlarm: hasOwnAlarm,
+	}
+}
+
+func findAlarmTopic(err error) string {
+	if connect.IsLoginRefused(err) {
+		return alarm.LoginTopic
+	}
+	return ""
 }
 
 // ownAlarmError marks an error of a task for which there is a rule with its own name in the configuration.

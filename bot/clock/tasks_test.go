@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // tickEachMinute returns the messages of several ticks, without their errors. Each tick runs in a new process.
@@ -48,7 +49,7 @@ func TestFailingTaskRaisesOneAlarmAfterTenChecksAndEndsIt(t *testing.T) {
 	}
 
 	got := n.tickEachMinute(t, 90)
-	for _, want := range []string{"C0ORDERS: No release of web can go live", "Vercel does not accept the token.", "Create a new one."} {
+	for _, want := range []string{"C0ORDERS: Vercel does not accept the token", "No release of web can go live.", "Create a new one."} {
 		if !strings.Contains(got, want) || strings.Count(got, "C0ORDERS") != 1 {
 			t.Errorf("messages = %q, want one with %q", got, want)
 		}
@@ -136,7 +137,29 @@ func TestPanicOfDbbotsOwnTaskIsReportedInDefaultChannelWithoutItsText(t *testing
 	n.RegularTasks = []RegularTask{{StateBackupTask, func(context.Context) error { panic("password=secret") }}}
 
 	got := n.tickEachMinute(t, 11)
-	if !strings.HasPrefix(got, "C0: dbbot's own tables get no backup") || strings.Contains(got, "secret") {
+	if !strings.HasPrefix(got, "C0: Backing up dbbot's own tables fails") || strings.Contains(got, "secret") {
 		t.Errorf("messages = %q, want an alarm in the default channel, without the text of the panic", got)
+	}
+}
+
+func TestRefusedPasswordIsOneMessageForTasksAndBackup(t *testing.T) {
+	n := newSchedulerFixture(t)
+	n.advanceAndTick(t, 0)
+	n.advanceAndTick(t, 50*minute)
+	n.planErr = &ops.Error{Message: "orders refused dbbot's password.", Cause: pgtest.NewServerError("28P01")}
+
+	var messages string
+	for _, name := range []string{"drift", "merges"} { // the backup is due during the second half hour
+		task := alarm.Task{Name: name, Database: "orders", Consequence: "No " + name}
+		n.RegularTasks = append(n.RegularTasks, RegularTask{task, func(context.Context) error { return n.planErr }})
+		messages += n.tickEachMinute(t, 30)
+	}
+	n.planErr = nil
+	messages += n.tickEachMinute(t, 3)
+
+	for _, want := range []string{"C0ORDERS: orders refused dbbot's password", "No drift. No merges.", "is overdue", "is resolved"} {
+		if !strings.Contains(messages, want) || len(n.messageKeys) != 1 {
+			t.Fatalf("messages = %s\nwant only one, with %q in an update", messages, want)
+		}
 	}
 }

@@ -30,7 +30,10 @@ func WithEndpoints(tools Tools, results FakeEndpoints) Tools {
 
 type FakeRedisReport redis.Report
 
-func (f FakeRedisReport) ReadReport(context.Context) redis.Report { return redis.Report(f) }
+func (f FakeRedisReport) ReadReport(context.Context) redis.Report {
+	f.WithAdvice = f.Findings
+	return redis.Report(f)
+}
 
 // healthyRedis is a Redis without any problem.
 var healthyRedis = FakeRedisReport{

@@ -94,12 +94,13 @@ func (t Tools) hasOwnRedis() bool { return t.RedisPinger != nil }
 // use it stays critical.
 func (t Tools) readRedis(ctx context.Context) redis.Report {
 	state := t.RedisReader.ReadReport(ctx)
-	state.Findings = ops.Map(state.Findings, func(f ops.Finding) ops.Finding {
+	limitSeverity := func(f ops.Finding) ops.Finding {
 		if t.hasOwnRedis() && f.Topic != redis.PasswordTopic && f.Topic != redis.ExposureTopic {
 			f.Severity = min(f.Severity, ops.Warning)
 		}
 		return f
-	})
+	}
+	state.Findings, state.WithAdvice = ops.Map(state.Findings, limitSeverity), ops.Map(state.WithAdvice, limitSeverity)
 	return state
 }
 

@@ -127,13 +127,14 @@ func WithoutDetails(o alarm.Observation) alarm.Observation {
 // alarmGroup is all alarms of an incident with the same condition, for one or several databases.
 type alarmGroup []alarm.Alarm
 
-// groupAlarms groups alarms by condition and kind of task, in the order in which the conditions first appear.
+// groupAlarms groups alarms by condition, and tasks by their kind or their cause, in the order in which the conditions first appear.
 func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 	for _, a := range alarms {
 		i := slices.IndexFunc(groups, func(group alarmGroup) bool {
 			isSameTask := group[0].Task.Name == a.Task.Name && group[0].Task.App == a.Task.App
 			isSameKindOfFailure := (group[0].Topic == alarm.LoginTopic) == (a.Topic == alarm.LoginTopic)
-			return group[0].Condition == a.Condition && isSameTask && isSameKindOfFailure
+			isSameCause := group[0].Problem == a.Problem || a.Topic == alarm.LoginTopic
+			return group[0].Condition == a.Condition && (isSameTask || isSameCause) && isSameKindOfFailure
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -148,20 +149,27 @@ func (ag alarmGroup) texts() conditionText {
 	if len(ag) == 1 && ag[0].Task.Name != "" {
 		texts.past = ag[0].Task.Activity + " failed"
 	}
-	if ag[0].Topic == alarm.LoginTopic {
+	if ag[0].Topic == alarm.LoginTopic && ag[0].Condition != alarm.BackupNotStarted {
 		texts.headline, texts.pluralHeadline, texts.past = "dbbot cannot log in to %s", "", "dbbot could not log in"
 	}
 	return texts
 }
 
-func (ag alarmGroup) databases() []string {
-	return ops.Map(ag, func(a alarm.Alarm) string { return a.Database })
+func (ag alarmGroup) databases() (names []string) {
+	for _, a := range ag {
+		if !slices.Contains(names, a.Database) {
+			names = append(names, a.Database)
+		}
+	}
+	return names
 }
 
 // headline says what is wrong, and where.
 func (ag alarmGroup) headline() string {
-	if task := ag[0].Task; task.Name != "" && len(ag) == 1 {
-		return task.Consequence
+	hasOneCause := !slices.ContainsFunc(ag, func(a alarm.Alarm) bool { return a.Problem != ag[0].Problem })
+	if ag[0].Task.Name != "" && hasOneCause {
+		title, _ := answer.TitleFromSentence(answer.StoredText(ag[0].Problem))
+		return title
 	}
 	if ag[0].Condition == alarm.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
 		title, _ := answer.TitleFromSentence(answer.PlainText(alarmSentence(ag[0])))
@@ -176,21 +184,37 @@ func (ag alarmGroup) headline() string {
 // describe has the figures of the first alarm. It is empty if the headline says everything.
 func (ag alarmGroup) describe() string {
 	var names, problem string
-	if len(ag) > command.MaxNamedDatabases {
+	if len(ag.databases()) > command.MaxNamedDatabases {
 		names = "They are " + strings.Join(ops.Map(ag.databases(), answer.ShortName), ", ") + "."
 	}
 	sentence := alarmSentence(ag[0])
+	if ag[0].Task.Name != "" {
+		return answer.JoinNonEmpty(" ", names, ag.describeTasks())
+	}
+
 	isInHeadline := sentence == ag[:1].headline()+"." || strings.HasPrefix(ag.headline(), strings.TrimSuffix(sentence, ".")+" on ")
 	if !isInHeadline {
 		problem = sentence
-	}
-	if len(ag) > 1 && ag[0].Task.Name != "" {
-		return answer.JoinNonEmpty(" ", names, ag[0].Task.Consequence+".", problem)
 	}
 	if len(ag) > 1 && problem != "" && !strings.HasPrefix(problem, ag[0].Database+" ") {
 		problem = answer.ShortName(ag[0].Database) + ": " + problem
 	}
 	return answer.JoinNonEmpty(" ", names, problem)
+}
+
+// describeTasks has the cause, unless that is the headline, and the consequences. Of many databases, it has only the first.
+func (ag alarmGroup) describeTasks() string {
+	var sentences []string
+	if cause := alarmSentence(ag[0]); answer.StoredText(cause).String() != ag.headline()+"." {
+		sentences = append(sentences, cause)
+	}
+
+	for _, a := range ag {
+		if a.Database == ag[0].Database || len(ag.databases()) <= command.MaxNamedDatabases {
+			sentences = append(sentences, a.Task.Consequence+".")
+		}
+	}
+	return strings.Join(sentences, " ")
 }
 
 // alarmSentence does not capitalize a sentence that begins with the name of the database, or the error of a task.
@@ -204,6 +228,11 @@ func alarmSentence(a alarm.Alarm) string {
 
 func (ag alarmGroup) firstSeenAt() time.Time {
 	return slices.MinFunc(ag, func(a, b alarm.Alarm) int { return a.FirstSeenAt.Compare(b.FirstSeenAt) }).FirstSeenAt
+}
+
+func (ag alarmGroup) beganAt() time.Time {
+	beginnings := ops.Map(ag, func(a alarm.Alarm) time.Time { return cmp.Or(a.BeganAt, a.FirstSeenAt) })
+	return slices.MinFunc(beginnings, time.Time.Compare)
 }
 
 // recoveredAt returns the time since when all databases of the group have been fine again.

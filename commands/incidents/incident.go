@@ -89,7 +89,7 @@ func describePast(group alarmGroup, i alarm.Incident) answer.Text {
 		names = command.NameDatabases(group.databases()) + ": "
 	}
 
-	duration := answer.FormatElapsed(group.recoveredAt(), group.firstSeenAt())
+	duration := answer.FormatElapsed(group.recoveredAt(), group.beganAt())
 	if group[0].Condition == alarm.EndpointFailing { // its errors may have begun long before its endpoint showed them
 		duration = "at least " + duration
 	}
@@ -132,19 +132,17 @@ func recoveredView(i alarm.Incident) answer.View {
 	return *view
 }
 
-// newRecoveryView says what has ended, and how long it lasted.
+// newRecoveryView says what has ended, and how long it lasted. It never calls the database OK, which may have other problems.
 func newRecoveryView(i alarm.Incident) *answer.View {
 	names := i.Databases()
 	severity, warning := findRemainingWarning(i.RecoveredAlarms())
 	_, hasEnded := i.EndedAt()
 
-	view := answer.NewShort(severity, command.NameDatabases(names)+ops.Plural(len(names), " is", " are")+" OK again")
+	view := answer.NewShort(severity, "This alarm on "+command.NameDatabases(names)+" is resolved")
 	switch {
 	case !hasEnded:
 		view.Severity = ops.Warning
 		view.Title = command.NameDatabases(names) + ops.Plural(len(names), " seems", " seem") + " to have recovered"
-	case i.HasOtherAlarms:
-		view.Severity, view.Title = ops.NoSeverity, "This alarm on "+command.NameDatabases(names)+" has ended, but another one is open"
 	case !slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.Task.Name == "" }):
 		view.Title = "dbbot's background tasks work again"
 		if len(i.Alarms) == 1 {
@@ -165,7 +163,11 @@ func newRecoveryView(i alarm.Incident) *answer.View {
 // quoteLastProblems keeps the figures and the cause for people who read the message later.
 func quoteLastProblems(groups []alarmGroup) (notes []answer.Text) {
 	for _, group := range groups {
-		if problem := answer.JoinNonEmpty(" ", group.describe(), group[0].Statement); problem != "" {
+		problem := answer.JoinNonEmpty(" ", group.describe(), group[0].Statement)
+		if group[0].Task.Name != "" {
+			problem = alarmSentence(group[0])
+		}
+		if problem != "" {
 			notes = append(notes, answer.PlainText("The alarm said: "+answer.InCurlyQuotes(problem)))
 		}
 	}

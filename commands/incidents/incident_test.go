@@ -95,14 +95,14 @@ func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 		},
 		"the remaining database recovers": {
 			observationSeries{{0, "orders old"}, {1, "orders -old"}, {6, "orders"}, {1, "+orders"}, {2, "+orders"}},
-			"orders is OK again: OK\n\nThe database did not answer for 8 min", "old",
+			"This alarm on orders is resolved: OK\n\nThe database did not answer for 8 min", "old",
 		},
 		"problem becomes a warning": {
 			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~~orders"}},
-			"Still a warning on orders: 1 session waits.", "OK again",
+			"Still a warning on orders: 1 session waits.", "is resolved",
 		},
 		"problem becomes a warning and ends": {
-			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "orders is OK again: OK\n\nSessions were blocked for 1 min", "Still",
+			observationSeries{{0, "~orders"}, {1, "+~~orders"}, {2, "+~orders"}}, "This alarm on orders is resolved: OK\n\nSessions were blocked for 1 min", "Still",
 		},
 		"the only database is removed": {
 			observationSeries{{0, "old"}, {1, "-old"}, {6, ""}},

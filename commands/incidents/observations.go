@@ -3,6 +3,7 @@ package incidents
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -53,12 +54,28 @@ func (t Tools) ObserveStatus(s postgres.Status) []alarm.Observation {
 		}
 	}
 
+	for i := range observations {
+		observations[i].Age = time.Duration(findProblemAge(s, observations[i].Condition))
+	}
+
 	observations = append(observations, t.observeFailingStatements(s.Target, withoutOwnRule))
 	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
 	if hasHistory && s.MigrationHistory.Fault == nil {
 		observations = append(observations, observeMigrations(s.Target, history))
 	}
 	return observations
+}
+
+// findProblemAge returns 0 if the server does not know since when the condition holds.
+func findProblemAge(s postgres.Status, condition alarm.Condition) ops.Duration {
+	idle, waits := s.Activity.Value.LongestIdle, s.Locks.Value.Waits
+	switch {
+	case condition == alarm.IdleInTransaction && len(idle) > 0:
+		return idle[0].StateAge
+	case condition == alarm.SessionsBlocked && len(waits) > 0:
+		return waits[0].Waited
+	}
+	return 0
 }
 
 func (t Tools) observeFinding(target ops.Target, condition alarm.Condition, f ops.Finding) alarm.Observation {

@@ -111,3 +111,22 @@ func TestAlarmStaysOpenWhileItsTopicIsUnread(t *testing.T) {
 		t.Errorf("alarms while another topic is unread = %+v, want none", open)
 	}
 }
+
+func TestEndedAlarmCountsTheTimeBeforeItsDetection(t *testing.T) {
+	status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: Orders, Thresholds: postgres.DefaultThresholds()}}
+	status.Activity.Value.LongestIdle = []postgres.Session{{StateAge: 300 * Seconds}}
+
+	var state alarm.State
+	for _, now := range []time.Time{Noon, Noon.Add(time.Minute)} {
+		state = state.Evaluate(alarm.CheckResult{
+			Observations: incidents.Tools{}.ObserveStatus(status),
+			IsWatched:    func(_ string, c alarm.Condition) bool { return c == alarm.IdleInTransaction },
+			ChannelOf:    func(string) string { return "C0" }, NewToken: func() string { return "" },
+		}, now).State
+		status.Activity.Value.LongestIdle = nil
+	}
+
+	if text := incidents.IncidentView(state.Open[0]).FormatText(); !strings.Contains(text, "left open for 6 min") {
+		t.Errorf("message = %s, want 6 min", text)
+	}
+}

@@ -252,6 +252,11 @@ func (s storedViews) buildEndedCard(facts CardFacts) answer.View {
 	}
 
 	card.Notes = append([]answer.Text{describeNumberAndPeople(r)}, outcome.Notes...)
+	if r.Requester.IsDbbot() && r.State == approval.Succeeded { // people get this notice daily, so it has two lines
+		card.Lead = outcome.Lead
+		facts := answer.JoinNonEmpty(" · ", formatNumberAndState(r), r.Target.Environment)
+		card.Notes = joinFirstNotes(answer.PlainText(facts), outcome.Notes)
+	}
 	return *card
 }
 

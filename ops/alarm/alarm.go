@@ -38,7 +38,7 @@ const (
 	TaskFailing           Condition = "task"         // a background task of dbbot keeps failing
 )
 
-// LoginTopic is the topic of the condition Unreachable if the server answers, but refuses dbbot's login.
+// LoginTopic is the topic of an alarm whose cause is that the server answers, but refuses dbbot's login.
 const LoginTopic = "login"
 
 // AffectsCustomers reports whether customers probably cannot use an application while the condition holds.
@@ -133,6 +133,8 @@ type Observation struct {
 	Culprit    string        `json:",omitempty"`
 	RaiseDelay time.Duration `json:"-"`
 
+	Age time.Duration `json:"-"` // how long the problem has existed, if the server knows that
+
 	Task Task `json:",omitzero"` // the task of the condition TaskFailing
 }
 
@@ -147,6 +149,7 @@ type Alarm struct {
 	Observation
 	ShownProblem string     `json:"Told"` // the Problem that the message shows
 	FirstSeenAt  time.Time  `json:"Since"`
+	BeganAt      time.Time  `json:",omitzero"` // zero unless the problem is older than FirstSeenAt
 	LastSeenAt   time.Time  `json:"Last,omitzero"`
 	WatchedAt    time.Time  `json:"Kept,omitzero"`  // time of the last check by a process whose configuration watches this condition
 	GoodSince    *time.Time `json:"Good,omitempty"` // since when the condition is absent; nil while it holds
@@ -168,8 +171,6 @@ type Incident struct {
 	RemindAt         time.Time `json:"Again,omitzero"`    // time of the next reminder; zero if there is none
 	ReminderCount    int       `json:"Times,omitempty"`   // automatic reminders since the last notification
 	RecurrenceCount  int       `json:"Back,omitempty"`    // how often the incident came back after its end
-	// HasOtherAlarms means that one of its databases has an open alarm of another incident, so all is not well when this one ends.
-	HasOtherAlarms bool `json:"Others,omitempty"`
 }
 
 // Response is a person's answer to an incident.

@@ -3,6 +3,8 @@ package alarm
 import (
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 const (
@@ -103,7 +105,6 @@ type evaluator struct {
 	CheckResult
 	now         time.Time
 	updateKinds map[int64]UpdateKind // by the id of the incident
-	allOpen     []Incident           // before buildEvaluation closes those that are over
 
 	raised, cleared []Alarm
 }
@@ -206,6 +207,10 @@ func (e *evaluator) raiseAlarmIfDue(observation Observation) {
 		}
 		e.Pending = slices.Delete(e.Pending, i, i+1)
 	}
+	if observation.Age > e.now.Sub(a.FirstSeenAt) {
+		a.BeganAt = e.now.Add(-observation.Age)
+	}
+
 	switch {
 	case observation.Problem == "":
 	case e.now.Sub(a.FirstSeenAt) < max(findRule(observation.Condition).RaiseDelay, observation.RaiseDelay):
@@ -221,6 +226,13 @@ func (e *evaluator) raiseAlarmIfDue(observation Observation) {
 func (e *evaluator) assignToIncident(a Alarm) {
 	channel := e.ChannelOf(a.Database)
 	e.raised = append(e.raised, a)
+	hasCause := func(i Incident) bool { return i.Channel == channel && i.hasCauseOf(a) }
+	if open := slices.IndexFunc(e.Open, hasCause); open >= 0 { // people know the cause, so they get no notification
+		e.markIncidentChanged(e.Open[open].ID)
+		e.Open[open].addAlarm(a)
+		return
+	}
+
 	canInclude := func(i Incident) bool { return i.Channel == channel && i.canIncludeAlarm(a, e.now) }
 	if open := slices.IndexFunc(e.Open, canInclude); open >= 0 {
 		e.addToIncident(&e.Open[open], a)
@@ -261,7 +273,6 @@ func (e *evaluator) addToIncident(i *Incident, a Alarm) {
 // in force.
 func (e *evaluator) reopenIncident(i Incident, a Alarm) {
 	i.RecurrenceCount++
-	i.HasOtherAlarms = false
 	e.updateKinds[i.ID] = IncidentChanged
 	mustNotify := !i.isSnoozed(e.now) || i.mustNotifyAgain(a, e.now)
 	i.Alarms = slices.Clone(i.Alarms)
@@ -317,10 +328,8 @@ func (a Alarm) isSameProblem(b Alarm) bool {
 // canReopenFor reports whether the alarm belongs to this ended incident: the incident had the same alarm, or somebody works on the database
 // and has snoozed it.
 func (i Incident) canReopenFor(a Alarm, now time.Time) bool {
-	if i.isAboutTasks() != (a.Condition == TaskFailing) {
-		return false
-	}
-	return slices.ContainsFunc(i.Alarms, func(b Alarm) bool { return a.isSameProblem(b) || i.isSnoozed(now) && b.Database == a.Database })
+	isSnoozed := i.isSnoozed(now) && slices.ContainsFunc(i.Alarms, a.isSameKind)
+	return slices.ContainsFunc(i.Alarms, func(b Alarm) bool { return a.isSameProblem(b) || isSnoozed && b.Database == a.Database })
 }
 
 // canIncludeAlarm reports whether the alarm belongs to this open incident.
@@ -328,7 +337,7 @@ func (i Incident) canIncludeAlarm(a Alarm, now time.Time) bool {
 	// A response covers only the databases of the incident. The person may have no rights on others.
 	hasResponse := i.AcknowledgedBy != nil || i.isSnoozed(now)
 	isRelated := func(b Alarm) bool { return b.Database == a.Database || b.Condition == a.Condition && !hasResponse }
-	if !slices.ContainsFunc(i.Alarms, isRelated) || i.isAboutTasks() != (a.Condition == TaskFailing) {
+	if !slices.ContainsFunc(ops.Filter(i.Alarms, a.isSameKind), isRelated) {
 		return false
 	}
 	// During a snooze somebody works on the database, and all its problems belong to that work.
@@ -341,14 +350,10 @@ func (i Incident) canIncludeAlarm(a Alarm, now time.Time) bool {
 // buildEvaluation closes incidents that are over, and decides which incidents need a message.
 func (e *evaluator) buildEvaluation() Evaluation {
 	var updates []IncidentUpdate
-	e.allOpen = slices.Clone(e.Open)
 	open := e.Open[:0]
 	for _, i := range e.Open {
 		i.removeUnwatched()
 		kind := e.decideUpdateAndScheduleReminder(&i)
-		if kind == IncidentEnded {
-			i.HasOtherAlarms = e.hasOtherOpenAlarm(i)
-		}
 		if kind != "" {
 			e.refreshRemarks(&i)
 			i.markMessageUpdated(e.now)
@@ -365,14 +370,6 @@ func (e *evaluator) buildEvaluation() Evaluation {
 	e.Open = open
 	e.History = e.History.add(e.cleared, e.now)
 	return Evaluation{e.State, updates, e.raised, e.cleared}
-}
-
-// hasOtherOpenAlarm reports whether one of the incident's databases has an open alarm of another incident.
-func (e *evaluator) hasOtherOpenAlarm(ended Incident) bool {
-	return slices.ContainsFunc(e.allOpen, func(i Incident) bool {
-		isComparable := i.ID != ended.ID && i.isAboutTasks() == ended.isAboutTasks()
-		return isComparable && slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return slices.Contains(ended.Databases(), a.Database) })
-	})
 }
 
 // removeUnwatched removes alarms that no process watches any more, unless there are no others. Otherwise the message would list them as

@@ -11,7 +11,7 @@ type Task struct {
 	Database string `json:",omitempty"` // empty if the work is for dbbot itself
 	App      string `json:",omitempty"`
 	Activity string // the subject of a sentence: "Releasing web"
-	// Consequence is the title of the alarm: "No release of web can go live".
+	// Consequence says what a failure means: "No release of web can go live".
 	Consequence string
 	// IsSecondary means that the task needs the same services as other tasks of its database. It raises no alarm while one
 	// of those fails, so that one cause is one alarm.
@@ -27,7 +27,8 @@ type TaskResult struct {
 	Task
 	Problem     string // empty after a success
 	Fix         string
-	HasOwnAlarm bool // another condition reports the problem
+	Topic       string // LoginTopic or empty
+	HasOwnAlarm bool   // another condition reports the problem
 }
 
 // TaskRecord says how the runs of a task have ended.
@@ -73,7 +74,7 @@ func (e *evaluator) recordTaskResults() (observations []Observation) {
 
 		observation := Observation{Database: result.Database, Condition: TaskFailing, Task: result.Task}
 		if record.NeedsPerson {
-			observation.Problem, observation.Fix = result.Problem, result.Fix
+			observation.Problem, observation.Fix, observation.Topic = result.Problem, result.Fix, result.Topic
 		}
 		observations = append(observations, observation)
 	}
@@ -106,8 +107,23 @@ func (e *evaluator) hasOtherCause(task Task) bool {
 	})
 }
 
-// isAboutTasks reports whether the incident has the alarms of tasks. They share no message with the problems of a database,
-// where nobody would notice them.
-func (i Incident) isAboutTasks() bool {
-	return slices.ContainsFunc(i.Alarms, func(a Alarm) bool { return a.Condition == TaskFailing })
+// hasCauseOf reports whether an active alarm of the incident explains why more of dbbot's work fails. Tasks and backups run
+// at different intervals, so they may notice one cause hours apart.
+func (i Incident) hasCauseOf(a Alarm) bool {
+	return slices.ContainsFunc(i.ActiveAlarms(), func(known Alarm) bool {
+		switch {
+		case known.Database != a.Database:
+			return false
+		case a.Topic == LoginTopic && known.Topic == LoginTopic:
+			return true
+		case a.Condition == BackupNotStarted, a.Condition == BackupTooOld:
+			return known.Condition == Unreachable || known.Condition == BackupNotStarted
+		}
+		return a.Condition == TaskFailing && a.Problem == known.Problem
+	})
+}
+
+// isSameKind separates the alarms of tasks from unrelated problems of a database, among which nobody would notice them.
+func (a Alarm) isSameKind(b Alarm) bool {
+	return (a.Condition == TaskFailing) == (b.Condition == TaskFailing)
 }

@@ -97,23 +97,6 @@ func TestLongRunningIncidentDoesNotAbsorbNewAlarm(t *testing.T) {
 	}
 }
 
-// People hear "OK again" only if their database has no other open alarm.
-func TestEndedIncidentIsFlaggedIfDatabaseHasOtherOpenAlarms(t *testing.T) {
-	w := newAlarmTest()
-	w.evaluate(withProblem("orders", BackupTooOld))
-	w.now = w.now.Add(time.Hour)
-	if got := w.evaluate(withProblem("orders", Unreachable)); got != "began 2: orders unreachable; again 1: orders backup_age" && got != "again 1: orders backup_age; began 2: orders unreachable" {
-		t.Fatalf("updates = %q, want a new incident and a reminder", got)
-	}
-	evaluation := w.state.Evaluate(CheckResult{
-		Observations: []Observation{withoutProblem("orders", BackupTooOld)}, IsWatched: func(string, Condition) bool { return true },
-		ChannelOf: func(string) string { return "" }, NewToken: func() string { return "" },
-	}, w.now)
-	if len(evaluation.Updates) != 1 || evaluation.Updates[0].Kind != IncidentEnded || !evaluation.Updates[0].Incident.HasOtherAlarms {
-		t.Errorf("updates = %+v, want one end with HasOtherAlarms", evaluation.Updates)
-	}
-}
-
 // Customers who cannot use the application are urgent: people hear of them again after ten minutes, also during a snooze.
 func TestFailingEndpointBreaksSnoozeAndRemindsAfterTenMinutes(t *testing.T) {
 	w := newAlarmTest()

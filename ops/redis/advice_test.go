@@ -49,3 +49,16 @@ func TestRedisSlowLogFindingCoversOnlyLastHour(t *testing.T) {
 		t.Errorf("with a recent entry: %+v, want a warning about it", c)
 	}
 }
+
+func TestHarmlessSettingsAreJudgedOnlyInTheChecklist(t *testing.T) {
+	for _, settings := range [][]string{{"--maxmemory", "0"}, {"--appendonly", "no", "--save", ""}, {"--maxmemory-policy", "volatile-lru"}} {
+		address, _ := startServer(t, "", settings...)
+		report := readReport(t, "redis://"+address)
+
+		isProblem := func(f ops.Finding) bool { return f.Severity > ops.OK && f.Topic != ServerTopic && f.Topic != SlowLogTopic }
+		problems, advice := ops.Filter(report.Findings, isProblem), ops.Filter(report.ChecklistFindings(), isProblem)
+		if len(problems) != 0 || len(advice) != 1 {
+			t.Errorf("%q: problems = %+v, checklist = %+v, want only one in the checklist", settings, problems, advice)
+		}
+	}
+}

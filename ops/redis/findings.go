@@ -41,33 +41,6 @@ var (
 	SlowLogTopic     = ops.Topic{ID: "slow_log", Title: "Slow log"}
 )
 
-// checklistTopics has the topics of the checklist before production, where they stand among those of PostgreSQL.
-var checklistTopics = map[ops.Topic]ops.Topic{
-	PasswordTopic:    {ID: "redis_password", Title: "Redis password"},
-	ExposureTopic:    {ID: "redis_exposure", Title: "Redis exposure"},
-	MemoryTopic:      {ID: "redis_memory", Title: "Redis memory"},
-	EvictionTopic:    {ID: "redis_eviction", Title: "Redis eviction"},
-	PersistenceTopic: {ID: "redis_persistence", Title: "Redis persistence"},
-}
-
-// ChecklistFindings returns the findings that decide whether Redis is ready for production.
-func (r Report) ChecklistFindings() (findings []ops.Finding) {
-	if r.Down != nil {
-		return []ops.Finding{{
-			Topic:    ops.Topic{ID: "redis", Title: "Redis"},
-			Severity: ops.Critical, Summary: strings.TrimSuffix(r.Down.Message, "."),
-			Why: "The application may depend on it.", Fix: r.Down.HintText(),
-		}}
-	}
-	for _, f := range r.Findings {
-		if topic, isListed := checklistTopics[f.Topic]; isListed {
-			f.Topic = topic
-			findings = append(findings, f)
-		}
-	}
-	return findings
-}
-
 func (n *node) findings() []ops.Finding {
 	return []ops.Finding{
 		n.infoFinding(ServerTopic, "redis_version", n.judgeServer),
@@ -205,7 +178,7 @@ func (n *node) judgeMemory(c *ops.Finding) {
 		if used > machineMemory/4 { // with a limit below the used memory, Redis would refuse all writes at once
 			fix = "Set maxmemory well above the " + ops.Bytes(used).String() + " it uses, and below what its machine or container has."
 		}
-		raiseSeverity(c, ops.Warning, "Without a limit, it grows until the system ends it or another program.", fix)
+		n.adviseSetting(c, "Without a limit, it grows until the system ends it or another program.", fix)
 	}
 }
 
@@ -227,7 +200,7 @@ func (n *node) judgeEviction(c *ops.Finding) {
 	case evictedKeys > 0 && policy != noEvictionPolicy:
 		raiseSeverity(c, ops.Warning, "The evicted keys may include sessions, queued work or dbbot's limits.", fix)
 	case policy != noEvictionPolicy && n.infoNumber("maxmemory")+n.infoNumber("max_data_size") > 0:
-		raiseSeverity(c, ops.Warning, "When its memory is full, it evicts any keys.", fix)
+		n.adviseSetting(c, "When its memory is full, it evicts any keys.", fix)
 	}
 }
 
@@ -256,9 +229,10 @@ func (n *node) judgePersistence(c *ops.Finding) {
 		c.Summary = fmt.Sprintf("no append-only file, last snapshot %s ago, %s since", sinceSnapshot, changes)
 		unknown := n.unknownFinding(c.Topic, cmp.Or(n.configError, errNotOffered), "+config|get")
 		c.Severity, c.Why, c.Fix = ops.Unknown, "Check its settings for snapshots.", unknown.Fix
+		n.adviceTopics = append(n.adviceTopics, c.Topic)
 	case len(files) == 0:
 		c.Summary = "nothing is saved to disk"
-		raiseSeverity(c, ops.Warning, "A restart deletes everything. That is fine for a cache and for dbbot, but not for queues and sessions.",
+		n.adviseSetting(c, "A restart deletes everything. That is fine for a cache and for dbbot, but not for queues and sessions.",
 			"CONFIG SET appendonly yes, also in its file.")
 	}
 }

@@ -43,6 +43,7 @@ type Report struct {
 	Down         *ops.Error // why Redis could not be read; nil if it answered
 	NodeCount    int        // nodes that were read: 1, or the masters of a cluster
 	Findings     []ops.Finding
+	WithAdvice   []ops.Finding // the same topics, also judged for settings that do no harm now
 	SlowCommands []SlowCommand // the commands with the longest durations
 }
 
@@ -94,13 +95,15 @@ func (r *Reader) ReadReport(ctx context.Context) Report {
 		return report
 	}
 	report.NodeCount = len(nodes)
-	var findingsByNode [][]ops.Finding
+	var findingsByNode, withAdviceByNode [][]ops.Finding
 	for _, n := range nodes {
 		n.anonymousAccess = access
-		findingsByNode = append(findingsByNode, n.findings())
+		findings := n.findings()
+		withAdviceByNode = append(withAdviceByNode, findings)
+		findingsByNode = append(findingsByNode, ops.Map(findings, n.withoutAdvice))
 		report.SlowCommands = append(report.SlowCommands, n.slowCommandsSince(time.Time{})...)
 	}
-	report.Findings = worstPerTopic(nodes, findingsByNode)
+	report.Findings, report.WithAdvice = worstPerTopic(nodes, findingsByNode), worstPerTopic(nodes, withAdviceByNode)
 	report.SlowCommands = longestCommands(report.SlowCommands)
 	return report
 }
@@ -168,6 +171,8 @@ type node struct {
 	configError  error // why CONFIG could not be read
 	slowEntries  []redis.SlowLog
 	slowLogError error
+
+	adviceTopics []ops.Topic // whose finding is only about a setting
 }
 
 // configNames are the settings to read. Each needs a command of its own, because CONFIG GET accepts only one name before Redis

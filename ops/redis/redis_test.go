@@ -87,11 +87,11 @@ func findTopic(t *testing.T, r Report, topic ops.Topic) ops.Finding {
 	if r.Down != nil {
 		t.Fatalf("Redis is down: %s (%v), want a report", r.Down.Message, r.Down.Cause)
 	}
-	i := slices.IndexFunc(r.Findings, func(c ops.Finding) bool { return c.Topic == topic })
+	i := slices.IndexFunc(r.WithAdvice, func(c ops.Finding) bool { return c.Topic == topic })
 	if i < 0 {
 		t.Fatalf("no topic %s in %+v", topic, r.Findings)
 	}
-	return r.Findings[i]
+	return r.WithAdvice[i]
 }
 
 func runCommand(t *testing.T, c *redis.Client, command string) {

@@ -100,7 +100,7 @@ func (f *fleet) expectAnaReceives(where lane, how, want string) {
 }
 
 // If a server with twenty databases stops, there is one message, however many instances notice it and however often, even if
-// dbbot restarts meanwhile. There is one more when the server is back.
+// dbbot restarts meanwhile. It is updated when the server is back.
 func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -124,8 +124,7 @@ func TestOutageOfTwentyDatabasesPostsOneAlarm(t *testing.T) {
 	h.advanceUntilAlarmState(alarmRecovered)
 	h.expectAnaReceives(laneChannel, ", finally", "🟠 20 databases seem to have recovered\n…did not answer for …, until …")
 	h.advanceUntilAlarmState(alarmClosed)
-	h.expectAnaReceives(laneChannel, ", again", "🟢 20 databases are OK again\n…did not answer for …")
-	h.expectAnaReceives(laneThread, "", "🟢 20 databases are OK again\n…did not answer for …")
+	h.expectAnaReceives(laneChannel, ", again", "🟢 This alarm on 20 databases is resolved\n…did not answer for …")
 	h.expectNoMoreMessages()
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 )
@@ -160,6 +161,7 @@ func (l *listener) handleEvent(event, data string) {
 	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
 	case strings.Contains(h.text(), "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
+	case strings.Contains(h.text(), clock.CheckpointThreadText):
 	case strings.Contains(h.text(), bot.WaitingText): // it comes first if the database is distant or the machine is busy
 		if event == "message" {
 			l.waitingMessages.Store(h.Message.TS, true)

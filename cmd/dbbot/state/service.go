@@ -201,9 +201,9 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 // listPeriodicTasks returns the work that one of all instances does in each period. The names are stored.
 func (s *Service) listPeriodicTasks(store *statedb.Store, key audit.Key) []job.PeriodicTask {
 	checkpoints := &clock.CheckpointPublisher{
-		Checkpointer:     audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: store.ReadAuditChain},
-		RecordAuditEntry: store.RecordAuditEntry,
-		PostView:         s.postInAuditChannel,
+		Checkpointer: audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: store.ReadAuditChain},
+		StateDB:      store, Messenger: s.Bot.Messenger,
+		Channel: cmp.Or(s.config.Audit.Channel, s.config.Slack.Channel), UsesThread: s.config.Audit.Channel == "",
 	}
 
 	return []job.PeriodicTask{
@@ -221,16 +221,6 @@ func (s *Service) Close() {
 	if o := s.active.Load(); o != nil {
 		o.Store.Close()
 	}
-}
-
-// postInAuditChannel posts a checkpoint in the configured channel, if there is one.
-func (s *Service) postInAuditChannel(ctx context.Context, view answer.View) error {
-	channel := cmp.Or(s.config.Audit.Channel, s.config.Slack.Channel)
-	if channel == "" {
-		return nil
-	}
-	_, err := s.Bot.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, ops.NewReference(), bot.Post{View: view})
-	return err
 }
 
 // CountLiveInstances returns the number of instances that use the same state database, and 1 if there is no state database.

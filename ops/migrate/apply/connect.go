@@ -317,8 +317,9 @@ const rowReadTimeout = 5 * time.Second
 // RunReadOnly calls read in a read-only transaction with the role's own search path. The transaction waits for a lock
 // only briefly. RunReadOnly returns an *ops.Error.
 func (c *Conn) RunReadOnly(ctx context.Context, read func(ctx context.Context, tx *pgx.Conn) error) error {
-	defer c.rollBack(ctx)
-	err := connect.ExecScript(ctx, c.conn, "BEGIN READ ONLY", connect.TransactionSettingsSQL(c.BriefLockReader().Settings),
+	defer connect.DiscardTransaction(ctx, c.conn)
+	err := connect.ExecScript(ctx, c.conn, "BEGIN READ ONLY", connect.DiscardPointSQL,
+		connect.TransactionSettingsSQL(c.BriefLockReader().Settings),
 		c.RoleSearchPathSQL(), "SET LOCAL row_security = off", "SET LOCAL statement_timeout = "+milliseconds(rowReadTimeout))
 	if err == nil {
 		err = read(ctx, c.conn)

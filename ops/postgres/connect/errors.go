@@ -168,6 +168,8 @@ func IsLoginRefused(err error) bool {
 	}, RefusalCode(err))
 }
 
+func IsLockTimeout(err error) bool { return SQLState(err) == pgerrcode.LockNotAvailable }
+
 // SQLState returns the SQLSTATE of a server's error, and an empty string for any other error.
 func SQLState(err error) string {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {

@@ -1,0 +1,48 @@
+package clock
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops/audit"
+)
+
+// threadRecorder records the thread of each post. The timestamp of a post is its number.
+type threadRecorder struct {
+	bot.Messenger
+	threads []string
+}
+
+func (r *threadRecorder) PostMessage(_ context.Context, to bot.Destination, _ string, _ bot.Post) (bot.MessageLocation, error) {
+	if to.Thread == "deleted" {
+		return bot.MessageLocation{}, bot.ErrDestinationGone
+	}
+	r.threads = append(r.threads, to.Thread)
+	return bot.MessageLocation{Timestamp: strconv.Itoa(len(r.threads))}, nil
+}
+
+func TestCheckpointContinuesTheThreadOfTheLastOne(t *testing.T) {
+	newThread := []string{"", "1"}
+	for name, tt := range map[string]struct {
+		last []audit.Entry
+		want []string
+	}{
+		"the first":                 {nil, newThread},
+		"a later one":               {[]audit.Entry{{Channel: "C0", Message: "7"}}, []string{"7"}},
+		"entry of an older version": {[]audit.Entry{{Detail: "of entry 3"}}, newThread},
+		"another channel":           {[]audit.Entry{{Channel: "C1", Message: "7"}}, newThread},
+		"a deleted thread":          {[]audit.Entry{{Channel: "C0", Message: "deleted"}}, newThread},
+	} {
+		posts := &threadRecorder{}
+		publisher := CheckpointPublisher{StateDB: &lastEntryStore{last: tt.last}, Messenger: posts, Channel: "C0"}
+
+		thread, err := publisher.postInThread(t.Context(), answer.View{})
+		if err != nil || !slices.Equal(posts.threads, tt.want) || thread != tt.want[len(tt.want)-1] {
+			t.Errorf("%s: posts in %q, thread %q, %v, want %q", name, posts.threads, thread, err, tt.want)
+		}
+	}
+}
