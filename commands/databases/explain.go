@@ -127,6 +127,11 @@ func addPlan(view *answer.View, e explain.Report) {
 		view.AddSection(answer.Section{ID: "no_problems", Summary: answer.PlainText(noIndexHelps + ".")})
 		view.Short.AddParagraph(ops.NoSeverity, describeTableReads(e.Plan))
 	}
+	if policies := e.ListOmittedPolicies(); len(policies) > 0 {
+		text := answer.Textf("This plan is without the row policies (%v). If they apply, the index may need their columns too.",
+			answer.TruncatedLiteralNames(policies, maxPlanRemarks))
+		view.AddToBothLevels(answer.Section{ID: "remark", Summary: text})
+	}
 	view.AddCode("Plan", strings.Join(formatQueryPlan(e.Plan), "\n"))
 
 	note := "Nothing was run."
@@ -156,8 +161,8 @@ func formatQueryPlan(plan *explain.PlanNode) []string {
 	return lines
 }
 
-// formatPlanNode returns text like "Seq Scan on orders: 40 rows, cost 12 thousand".
-func formatPlanNode(p *explain.PlanNode) string {
+// NamePlanStep returns text like "Seq Scan on orders".
+func NamePlanStep(p *explain.PlanNode) string {
 	nodeType := p.NodeType
 	if p.Parallel {
 		nodeType = "Parallel " + nodeType
@@ -176,6 +181,12 @@ func formatPlanNode(p *explain.PlanNode) string {
 	if p.Table != "" {
 		text += " on " + p.Table
 	}
+	return text
+}
+
+// formatPlanNode returns text like "Seq Scan on orders: 40 rows, cost 12 thousand".
+func formatPlanNode(p *explain.PlanNode) string {
+	text := NamePlanStep(p)
 	if p.Rows == 0 && p.TotalCost == 0 {
 		return text
 	}

@@ -38,6 +38,8 @@ type Report struct {
 	Plan        *PlanNode        // nil if there is a Fault
 	PlanContext PlanContext
 
+	hasPolicies   bool // the plan includes the row policies of the role that runs the statement
+	offset        pageOffset
 	unusedIndexes []string // the SQL of indexes that the planner has not used in a trial
 }
 
@@ -83,38 +85,7 @@ type statementMatchText struct {
 	StatementMatch
 	Text          string `json:"text"` // may contain values, so it is never shown
 	SearchPathSQL string `json:"path"` // the statement that sets the search path of the role that runs it
-}
-
-// PlanContext describes the tables of a plan, and the code of others that PostgreSQL might run while it makes the plan.
-type PlanContext struct {
-	SearchPathSQL     string      `json:"path"`     // the statement that sets a search path on which more tables are found; may be empty
-	UserCode          []string    `json:"code"`     // functions and other code of the database's users; five at most
-	TrigramSchema     string      `json:"trigrams"` // of the extension pg_trgm, quoted for SQL; empty if it is not installed
-	HypoPGSchema      string      `json:"hypopg"`   // the same for hypopg; also empty if dbbot's role may not use the schema
-	Tables            []PlanTable `json:"tables"`
-	WorkMem           ops.Bytes   `json:"work_mem"`
-	HashMemMultiplier float64     `json:"hash_mem"` // a hash table may use this many times WorkMem
-}
-
-// PlanTable is a table or view that a statement reads, directly or through a view.
-type PlanTable struct {
-	Schema       string            `json:"schema"`
-	Name         string            `json:"name"`
-	SQL          string            `json:"sql"`     // schema and name, quoted for SQL
-	Rows         float64           `json:"rows"`    // as of the last ANALYZE; below 0 if the table was never analysed
-	IsNamed      bool              `json:"named"`   // the statement itself names it
-	MayUseSchema bool              `json:"entered"` // dbbot's role may use the schema
-	MayRead      bool              `json:"read"`    // dbbot's role may read the table
-	ColumnTypes  map[string]string `json:"types"`
-	Indexes      []PlanIndex       `json:"indexes"`
-}
-
-type PlanIndex struct {
-	Name      string   `json:"name"`
-	Columns   []string `json:"columns"` // "" for an expression
-	IsUnique  bool     `json:"unique"`
-	IsGIN     bool     `json:"gin"`
-	IsSpecial bool     `json:"special"` // it is partial, or has an unusual order of NULL values
+	RoleOID       string `json:"role"`
 }
 
 // statementIDPattern matches a queryid as PostgreSQL writes it, or the beginning of its hexadecimal digits.
@@ -155,7 +126,7 @@ func (e *Explainer) Explain(ctx context.Context, databaseName, sqlOrStatementID 
 		report.Fault = fault
 		return report
 	}
-	p.searchPathSQL = matches.Value[0].SearchPathSQL
+	p.searchPathSQL, p.roleOID = matches.Value[0].SearchPathSQL, matches.Value[0].RoleOID
 	report.planAsReaderOrOwner(ctx, e.reader, p)
 	return report
 }
@@ -180,19 +151,19 @@ func (e *Explainer) explainGivenSQL(ctx context.Context, name, sql string) (repo
 	return report
 }
 
-// planAsReaderOrOwner plans a statement as the role of url. If that role may not read the tables, it tries the role of
+// planAsReaderOrOwner plans a statement as the role of url. If that role may not read all rows, it tries the role of
 // migrate_url.
 func (r *Report) planAsReaderOrOwner(ctx context.Context, reader *postgres.Reader, p plannableStatement) {
+	r.offset = p.offset
 	r.planStatement(ctx, reader, ask.AsReader, p)
-	isDenied := r.Fault != nil && connect.SQLState(r.Fault) == pgerrcode.InsufficientPrivilege
-	if !isDenied {
+	if !r.hasFailedWith(pgerrcode.InsufficientPrivilege) && !r.PlanContext.isFiltered() {
 		return
 	}
 	if _, conns, fault := reader.FindDatabase(r.Target.Database); fault != nil || conns.Owner == nil {
 		return
 	}
 
-	r.AsOwner = true
+	r.AsOwner, r.Plan, r.unusedIndexes = true, nil, nil
 	p, r.Fault = p.replaceConstants()
 	if r.Fault == nil {
 		r.planStatement(ctx, reader, ask.AsOwner, p)
@@ -213,8 +184,7 @@ const maxTypeGuesses = 8
 // planStatement tries again with the schema that has it.
 func (r *Report) planStatement(ctx context.Context, reader *postgres.Reader, role ask.Role, p plannableStatement) {
 	r.planOnSearchPath(ctx, reader, role, p)
-	isTableMissing := r.Fault != nil && connect.SQLState(r.Fault) == pgerrcode.UndefinedTable
-	if isTableMissing && r.PlanContext.SearchPathSQL != "" {
+	if r.LacksTable() && r.PlanContext.SearchPathSQL != "" {
 		p.searchPathSQL = r.PlanContext.SearchPathSQL
 		r.planOnSearchPath(ctx, reader, role, p)
 	}
@@ -223,7 +193,7 @@ func (r *Report) planStatement(ctx context.Context, reader *postgres.Reader, rol
 func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, role ask.Role, p plannableStatement) {
 	var planContext postgres.Reading[PlanContext]
 	contextQuery := postgres.QueryInto("reach", &planContext).
-		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes)).
+		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes), p.roleOID).
 		WithPreludes(p.searchPathSQL, sideeffects.SaveSearchPathSQL, "SET LOCAL search_path TO pg_catalog, pg_temp")
 	header := reader.RunQueriesAs(ctx, r.Target.Database, role, contextQuery)
 	r.Took += header.Took
@@ -243,6 +213,9 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 			Message: "To plan this statement, PostgreSQL might run code of this database: " + code +
 				". dbbot runs no such code, so there is no plan.",
 		}
+		if r.PlanContext.isFiltered() {
+			r.Fault.Hint = "If a row policy calls it, dbbot needs a migrate_url whose role has BYPASSRLS."
+		}
 		return
 	}
 	if r.PlanContext.forbidsAllTables() { // the server would log its refusal
@@ -250,6 +223,10 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 		r.Fault = r.explainPlanError(refusal, header.Server.Value.User)
 		return
 	}
+	if r.planUnderPolicies(ctx, reader, role, p) {
+		return
+	}
+
 	for range maxTypeGuesses {
 		var plan postgres.Reading[explainOutput]
 		p.preparedName = "dbbot_plan_" + ops.NewReference()
@@ -270,12 +247,6 @@ func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, 
 		p = p.castParameterToText(parameter)
 	}
 	r.Fault = r.explainPlanError(r.Fault, header.Server.Value.User)
-}
-
-// forbidsAllTables reports whether a statement names tables, and the role may read none of them.
-func (p PlanContext) forbidsAllTables() bool {
-	named := ops.Filter(p.Tables, func(t PlanTable) bool { return t.IsNamed })
-	return len(named) > 0 && !slices.ContainsFunc(named, func(t PlanTable) bool { return t.MayUseSchema && t.MayRead })
 }
 
 // findUntypedParameter returns the parameter, such as $1, whose type PostgreSQL could not determine. It returns an empty string
@@ -300,11 +271,24 @@ func (r *Report) explainPlanError(fault *ops.Error, role string) *ops.Error {
 	case refusal.Code == pgerrcode.LockNotAvailable:
 		fault.Message = "another session locks a table of this statement. dbbot stopped waiting after " + ops.Duration(ask.LockTimeout).String()
 		fault.Hint = "To see who: /db locks"
+	case refusal.Code == pgerrcode.UndefinedColumn, refusal.Code == pgerrcode.UndefinedTable:
+		fault.Message = "PostgreSQL cannot plan it: " + ops.RedactedExcerpt(refusal.Message)
+		fault.Hint = "Check the name, and whether a migration is pending."
 	case isSyntaxOrNameError, refusal.Code == pgerrcode.ObjectNotInPrerequisiteState, refusal.Code == pgerrcode.ReadOnlySQLTransaction:
 		fault.Message = "PostgreSQL cannot plan it without its values: " + ops.RedactedExcerpt(refusal.Message)
 		fault.Hint = "Run EXPLAIN yourself, with values instead of $1, $2 …"
 	}
 	return fault
+}
+
+// LacksColumn reports whether the statement names a column that does not exist.
+func (r Report) LacksColumn() bool { return r.hasFailedWith(pgerrcode.UndefinedColumn) }
+
+// LacksTable reports whether the statement names a table that does not exist.
+func (r Report) LacksTable() bool { return r.hasFailedWith(pgerrcode.UndefinedTable) }
+
+func (r Report) hasFailedWith(code string) bool {
+	return r.Fault != nil && connect.SQLState(r.Fault) == code
 }
 
 func (r *Report) grantReadSQL(role string) ops.Text {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // tableScan is a step that reads a large table.
@@ -16,10 +17,28 @@ type tableScan struct {
 	table  PlanTable
 }
 
-// remark says why the step reads more than it needs, and which index helps. It returns nothing if no index would.
+// isWorthAnIndex reports whether the step does a large part of the work. A plan has the cost of only one pass.
+func (t tableScan) isWorthAnIndex() bool {
+	passes := t.node.estimatePasses()
+	if passes > 1 && !t.node.hasIndexCondition() {
+		return t.table.Rows >= minLargeTableRows || t.table.Rows >= minRepeatedTableRows && t.report.ReadsFarMoreThanItReturns()
+	}
+	return t.table.Rows >= minLargeTableRows && t.node.TotalCost*passes*minCostDivisor >= t.report.Plan.TotalCost
+}
+
+// remark says why the step reads more than it needs. A remark with an index is better than any other.
 func (t tableScan) remark() []PlanRemark {
+	remarks := slices.Concat(t.remarkOnPolicy(), t.remarkOnSearch(), t.remarkOnCount())
+	if best, hasIndex := ops.Find(remarks, func(r PlanRemark) bool { return r.Index.SQL != "" }); hasIndex {
+		return []PlanRemark{best}
+	}
+	return remarks[:min(len(remarks), 1)]
+}
+
+// remarkOnSearch looks for an index that finds or sorts the rows.
+func (t tableScan) remarkOnSearch() []PlanRemark {
 	node := t.node
-	isNarrowed := node.IndexCondition != "" || node.RecheckCondition != "" || node.NodeType != "Seq Scan" && node.Filter == ""
+	isNarrowed := node.hasIndexCondition() || node.NodeType != "Seq Scan" && node.Filter == ""
 	if isNarrowed && !t.report.ReadsFarMoreThanItReturns() {
 		return nil
 	}
@@ -29,6 +48,9 @@ func (t tableScan) remark() []PlanRemark {
 		required = slices.DeleteFunc(required, func(key indexKey) bool { return key.use == rangeKey })
 	}
 	sortKeys := t.findSortKeys(node.findLimitedSort())
+	if t.report.offset.rows >= minDeepOffsetRows || len(required) == 0 && hasLookupForEachRow(t.parsePolicy()) {
+		sortKeys = nil // most rows of an index in this order would be skipped
+	}
 	keptRows := node.countRowsOfAllProcesses()
 	if join := node.findJoin(); join != nil && !t.isSmallPart(keptRows) && t.isSmallPart(join.countRowsOfAllProcesses()) {
 		joinKeys, _ := t.findSearchKeys(join.HashCondition, join.MergeCondition, join.JoinFilter)
@@ -59,12 +81,56 @@ func (t tableScan) remark() []PlanRemark {
 		t.recommend(&r, indexes)
 	case t.isEstimateMissing(indexes[0]):
 		t.recommend(&r, indexes)
-		r.Fix = ops.JoinLines(ops.Words("If the condition selects only a small part of them, this helps:"), r.Fix)
-		r.Index, r.IsIndexUncertain = postgres.IndexAdvice{}, true
+		r.markUncertain("If the condition selects only a small part of them, this helps:")
 	default:
 		return nil
 	}
 	return []PlanRemark{r}
+}
+
+func (p *PlanRemark) markUncertain(condition string) {
+	p.Fix = ops.JoinLines(ops.Words(condition), p.Fix)
+	p.Index, p.IsIndexUncertain = postgres.IndexAdvice{}, true
+}
+
+// remarkOnCount is for a step that counts the rows of each parent, as Prisma's `_count` does. It needs all rows, but an index
+// with all its columns is much smaller than the table.
+func (t tableScan) remarkOnCount() []PlanRemark {
+	group := t.node.findAncestor("Result", "Sort")
+	consumer := group.findAncestor("Aggregate", "Gather", "Gather Merge", "Sort", "Subquery Scan", "Hash", "Materialize", "Result")
+	keys := t.findSortKeys(group.GroupKey)
+	if t.node.NodeType != "Seq Scan" || consumer.JoinType == "" || keys == nil {
+		return nil
+	}
+
+	required, _ := t.findSearchKeys(t.node.Filter)
+	keys = removeRepeatedKeys(append(keys, slices.DeleteFunc(required, indexKey.needsGIN)...))
+	if !coversColumns(keys, append([]Expression{t.node.Filter}, group.Output...)) || t.table.findIndex(keys) != "" {
+		return nil
+	}
+
+	r := PlanRemark{Title: "This statement reads a whole table to count rows"}
+	r.Problem = fmt.Sprintf("It reads all %s rows of %s only to count them.", ops.FormatRounded(t.table.Rows), ops.PrintableName(t.table.Name))
+	t.recommend(&r, [][]indexKey{keys})
+	switch {
+	case r.Index.SQL == "":
+	case t.table.Rows > t.table.Pages*maxWideRowsPerPage:
+		r.markUncertain("The rows are small, so PostgreSQL may still prefer the table to this index:")
+	case !t.table.IsVacuumed:
+		r.markUncertain("This helps after the next VACUUM of the table:")
+	}
+	return []PlanRemark{r}
+}
+
+func coversColumns(keys []indexKey, expressions []Expression) bool {
+	for _, expression := range expressions {
+		for _, column := range sqltree.ReferencedColumns(expression.parse("WHERE").GetWhereClause()) {
+			if !slices.ContainsFunc(keys, func(key indexKey) bool { return key.column == column }) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func (t tableScan) isSmallPart(rows float64) bool {
@@ -84,6 +150,20 @@ func (t tableScan) isEstimateMissing(index []indexKey) bool {
 // chooseIndexes returns the best index that the table lacks, or one for each alternative of an OR. A B-tree has first the
 // equalities, then the sort keys or one range. existing names an index that fits already.
 func (t tableScan) chooseIndexes(required, alternatives, sortKeys []indexKey) (indexes [][]indexKey, existing string) {
+	required = slices.DeleteFunc(required, t.isBlockedByPolicy)
+	if slices.ContainsFunc(alternatives, t.isBlockedByPolicy) {
+		alternatives = nil
+	}
+
+	// A search matches few rows, so an index in the order of the result would be read to its end.
+	isSearch := slices.ContainsFunc(slices.Concat(required, alternatives), indexKey.needsGIN)
+	if isSearch {
+		sortKeys = nil
+	}
+	isNarrowing := func(key indexKey) bool {
+		return key.use <= listKey && t.table.ColumnTypes[key.column] != "bool" && (!isSearch || t.table.hasOnlyRareValues(key.column))
+	}
+
 	selectKeys := func(uses ...keyUse) []indexKey {
 		return ops.Filter(required, func(key indexKey) bool { return slices.Contains(uses, key.use) })
 	}
@@ -98,7 +178,7 @@ func (t tableScan) chooseIndexes(required, alternatives, sortKeys []indexKey) (i
 	asIndex := func(key indexKey) []indexKey { return []indexKey{key} }
 	inverted := ops.Map(selectKeys(containedKey, patternKey), asIndex)
 	choices := [][][]indexKey{inverted[:min(len(inverted), 1)], ops.Map(removeRepeatedKeys(alternatives), asIndex)}
-	switch isNarrowing := func(key indexKey) bool { return key.use <= listKey && t.table.ColumnTypes[key.column] != "bool" }; {
+	switch {
 	case slices.ContainsFunc(btree, isNarrowing):
 		choices = slices.Insert(choices, 0, [][]indexKey{btree})
 	case len(btree) > 0:
@@ -118,6 +198,11 @@ func (t tableScan) chooseIndexes(required, alternatives, sortKeys []indexKey) (i
 		}
 	}
 	return indexes, existing
+}
+
+func (p PlanTable) hasOnlyRareValues(column string) bool {
+	share, isKnown := p.LargestShares[column]
+	return isKnown && share*p.Rows <= maxRareValueRows
 }
 
 func removeRepeatedKeys(keys []indexKey) (unique []indexKey) {
@@ -194,6 +279,24 @@ func (p *PlanNode) countRowsOfAllProcesses() float64 {
 	return p.Rows
 }
 
+func (p *PlanNode) hasIndexCondition() bool {
+	return p.IndexCondition != "" || p.RecheckCondition != ""
+}
+
+// estimatePasses returns how often the step runs.
+func (p *PlanNode) estimatePasses() float64 {
+	switch above := p.parent; {
+	case above == nil, p.NodeType == "Materialize":
+		return 1
+	case p.Relationship == "SubPlan": // in a filter, it also runs for rows that the step above does not return
+		return above.estimatePasses() * max(above.Rows, 2)
+	case p.Relationship == "Inner" && above.NodeType == "Nested Loop":
+		outer := above.Children[slices.Index(above.Children, p)-1]
+		return above.estimatePasses() * max(outer.Rows, 1)
+	}
+	return p.parent.estimatePasses()
+}
+
 // findAncestor returns the first step above this one that has none of these types, or an empty step.
 func (p *PlanNode) findAncestor(skippedTypes ...string) *PlanNode {
 	for above := p.parent; above != nil; above = above.parent {
@@ -206,7 +309,7 @@ func (p *PlanNode) findAncestor(skippedTypes ...string) *PlanNode {
 
 // findJoin returns the join that gets the rows of this step, or nil.
 func (p *PlanNode) findJoin() *PlanNode {
-	if above := p.findAncestor("Hash", "Materialize", "Sort", "Gather", "Append"); above.JoinType != "" {
+	if above := p.findAncestor("Hash", "Materialize", "Sort", "Gather", "Append", "Result"); above.JoinType != "" {
 		return above
 	}
 	return nil

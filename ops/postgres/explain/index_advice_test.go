@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 )
 
 var ormSchema = []string{
+	`SET synchronous_commit = on`, // VACUUM marks only pages whose commits are on disk
 	`CREATE TYPE "Status" AS ENUM ('NEW', 'PAID', 'SENT')`,
 	`CREATE TABLE "User" (id int PRIMARY KEY, email varchar(200), "deletedAt" timestamp, note text)`,
 	`INSERT INTO "User" SELECT n, 'u' || n, NULL, repeat('x', 200) FROM generate_series(1, 20000) n`,
@@ -31,12 +33,19 @@ var ormSchema = []string{
 	`INSERT INTO posts SELECT n, n % 5000, 'S' || n, n % 2 = 0, timestamptz '2026-01-01' + n * 7919 % 20011 * interval '1 min',
 		repeat('x', 300) FROM generate_series(1, 20000) n`,
 	`CREATE VIEW live_posts AS SELECT * FROM posts WHERE published`,
-	`ANALYZE`,
+	`CREATE TABLE contacts (id int PRIMARY KEY, team int, owner int, email text, name text, seen int, note text)`,
+	`INSERT INTO contacts SELECT n, n % 5, n % 4000, left(md5(n::text), 9), right(md5(n::text), 9), n * 7919 % 20011, repeat('x', 300)
+		FROM generate_series(1, 20000) n`,
+	`CREATE INDEX ON contacts (team)`,
+	`CREATE TABLE badges AS SELECT n AS user_id, repeat('x', 200) AS note FROM generate_series(1, 3000) n`,
+	`VACUUM ANALYZE`,
 	`SET synchronize_seqscans = off`,
 }
 
+type adviceCase struct{ sql, want, jsonKey, problem string }
+
 // ormQueries have the forms that Prisma and Drizzle send. want is the recommended index, or "" if none helps.
-var ormQueries = []struct{ sql, want, jsonKey string }{
+var ormQueries = []adviceCase{
 	{sql: `SELECT "public"."Order"."id" FROM "public"."Order" WHERE 1=1 ORDER BY "public"."Order"."createdAt" DESC LIMIT 20 OFFSET 0`, want: `Order (createdAt)`},
 	{sql: `SELECT id FROM "Order" WHERE "Order"."userId" = 7 ORDER BY "Order"."createdAt" DESC LIMIT 20 OFFSET 0`, want: `Order (userId, createdAt)`},
 	{sql: `SELECT id FROM "Order" WHERE status = CAST('PAID'::text AS "Status") ORDER BY "createdAt" DESC LIMIT 20`, want: `Order (status, createdAt)`},
@@ -65,6 +74,29 @@ var ormQueries = []struct{ sql, want, jsonKey string }{
 	{sql: `select id from posts where author_id = (select id from "User" where id = 7)`, want: `posts (author_id)`},
 	{sql: `select id from posts where published = false`},
 	{sql: `select slug from posts where id = 7`},
+
+	{sql: `select u.id, o.data from "User" u left join lateral (select coalesce(json_agg(json_build_array(o.id, o.total)), '[]'::json) as data
+		from "Order" o where o."userId" = u.id) o on true limit 20`, want: `Order (userId)`},
+	{sql: `select u.id, o.data from "User" u left join lateral (select json_agg(json_build_array(o.id, i.data)) as data from "Order" o
+		left join lateral (select json_agg(i.id) as data from "OrderItem" i where i."orderId" = o.id) i on true
+		where o."userId" = u.id) o on true limit 3`, want: `Order (userId), OrderItem (orderId)`},
+	{sql: `select u.id, p.data from "User" u left join lateral (select json_agg(p.id) as data from (select * from posts where author_id = u.id
+		order by published_at desc limit 3) p) p on true limit 10`, want: `posts (author_id, published_at)`},
+	{sql: `select id, (select count(*) from badges where user_id = u.id) from "User" u limit 20`, want: `badges (user_id)`},
+	{sql: `SELECT u.id, o.data FROM "User" u LEFT JOIN LATERAL (SELECT COALESCE(JSONB_AGG(JSONB_BUILD_OBJECT(` + strings.Repeat(`'k', o.total, `, 30) +
+		`'id', o.id)), '[]') AS data FROM "Order" o WHERE u.id = o."userId") o ON true ORDER BY u.id LIMIT 10 OFFSET 0`, want: `Order (userId)`},
+	{sql: `SELECT u.id, COALESCE(a.n, 0) FROM "User" u LEFT JOIN (SELECT "userId", COUNT(*) AS n FROM "Order" WHERE 1=1 GROUP BY "userId") a
+		ON u.id = a."userId" WHERE 1=1 ORDER BY u.id LIMIT 20 OFFSET 0`, want: `Order (userId)`},
+	{sql: `SELECT u.id, a.n FROM "User" u LEFT JOIN (SELECT author_id, COUNT(*) AS n FROM posts WHERE published = true GROUP BY author_id) a
+		ON u.id = a.author_id WHERE u.id IN (1, 2, 3) OFFSET 0`, want: `posts (author_id, published)`},
+	{sql: `SELECT u.id, a.n FROM "User" u LEFT JOIN (SELECT "userId", max(note) AS n FROM "Order" GROUP BY "userId") a ON u.id = a."userId"`},
+	{sql: `SELECT id FROM contacts WHERE team = 1 AND email ILIKE '%c4ca42%' ORDER BY seen DESC LIMIT 20 OFFSET 0`, want: `contacts (email)`},
+	{sql: `SELECT id FROM contacts WHERE team = 1 AND (email LIKE '%c4ca42%' OR name LIKE '%c4ca42%') ORDER BY seen LIMIT 20`, want: `contacts (email or name)`},
+	{sql: `SELECT id FROM contacts WHERE owner = 1 AND email ILIKE '%c%'`, want: `contacts (owner)`},
+	{sql: `SELECT note FROM "Order" WHERE 1=1 ORDER BY id LIMIT 20 OFFSET 15000`, problem: "OFFSET"},
+	{sql: `SELECT o.note, u.email FROM "Order" o LEFT JOIN "User" u ON u.id = o."userId" ORDER BY o.id LIMIT 20 OFFSET 15000`, problem: "OFFSET"},
+	{sql: `SELECT total FROM "Order" WHERE 1=1 ORDER BY id LIMIT 20 OFFSET 0`},
+	{sql: `SELECT total FROM "Order" ORDER BY random() LIMIT 20 OFFSET 0`},
 }
 
 func countBlocks(t *testing.T, app *pgx.Conn, sql string) int {
@@ -89,32 +121,43 @@ func TestRecommendedIndexesMakeORMQueriesReadTenTimesLess(t *testing.T) {
 	installHypoPG(t, url) // so that the trial must confirm each index
 
 	for _, query := range ormQueries {
-		report := runAndExplain(t, app, explainer, query.sql)
-		var indexes, statements []string
-		for _, remark := range report.Remarks() {
-			if remark.Index.SQL != "" {
-				indexes = append(indexes, remark.Index.Table+" ("+remark.Index.Columns+")")
-				statements = append(statements, remark.Fix.Statements()...)
-			}
-		}
-		if got := strings.Join(indexes, ", "); got != query.want || report.Fault != nil {
-			t.Errorf("%s: index = %q, fault = %v, want %q", query.sql, got, report.Fault, query.want)
-		}
-		if statements == nil {
-			continue
-		}
-		if report.IsMeasuredAsCheap() {
-			t.Errorf("%s counts as cheap, want that it reads too much", query.sql)
-		}
-
-		before := countBlocks(t, app, query.sql)
-		pgtest.ExecSQL(t, app, "BEGIN")
-		pgtest.ExecSQL(t, app, ops.Map(statements, strings.NewReplacer(" CONCURRENTLY", "", keyPlaceholder, query.jsonKey).Replace)...)
-		if after := countBlocks(t, app, query.sql); after*10 > before {
-			t.Errorf("%s reads %d blocks after %q, want a tenth of %d", query.sql, after, statements, before)
-		}
-		pgtest.ExecSQL(t, app, "ROLLBACK")
+		expectHelpfulAdvice(t, app, explainer, query)
 	}
+}
+
+// expectHelpfulAdvice builds the indexes as the login of the session, and measures as its default role.
+func expectHelpfulAdvice(t *testing.T, app *pgx.Conn, explainer *Explainer, query adviceCase) {
+	t.Helper()
+	report := runAndExplain(t, app, explainer, query.sql)
+	var indexes, statements []string
+	for _, remark := range report.Remarks() {
+		if remark.Index.SQL != "" {
+			indexes = append(indexes, remark.Index.Table+" ("+remark.Index.Columns+")")
+			statements = append(statements, remark.Fix.Statements()...)
+		}
+	}
+	if got := strings.Join(indexes, ", "); got != query.want || report.Fault != nil {
+		t.Errorf("%s: index = %q, fault = %v, want %q", query.sql, got, report.Fault, query.want)
+	}
+	if got := fmt.Sprint(ops.Map(report.Remarks(), func(r PlanRemark) string { return r.Problem })); !strings.Contains(got, query.problem) ||
+		query.problem == "" && strings.Contains(got, "OFFSET") {
+		t.Errorf("%s: problems = %s, want %q", query.sql, got, query.problem)
+	}
+	if statements == nil {
+		return
+	}
+	if report.IsMeasuredAsCheap() {
+		t.Errorf("%s counts as cheap, want that it reads too much", query.sql)
+	}
+
+	before := countBlocks(t, app, query.sql)
+	pgtest.ExecSQL(t, app, "BEGIN", "SET LOCAL ROLE NONE")
+	pgtest.ExecSQL(t, app, ops.Map(statements, strings.NewReplacer(" CONCURRENTLY", "", keyPlaceholder, query.jsonKey).Replace)...)
+	pgtest.ExecSQL(t, app, "RESET ROLE")
+	if after := countBlocks(t, app, query.sql); after*10 > before {
+		t.Errorf("%s reads %d blocks after %q, want a tenth of %d", query.sql, after, statements, before)
+	}
+	pgtest.ExecSQL(t, app, "ROLLBACK")
 }
 
 func TestIndexIsRecommendedUntilItExistsAndAlsoWithoutRowCounts(t *testing.T) {

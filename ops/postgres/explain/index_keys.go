@@ -43,8 +43,10 @@ var (
 	jsonOperators = []string{"->", "->>", "#>", "#>>"}
 	// immutableCasts are the types to which an index may cast a value from JSON.
 	immutableCasts = []string{"text", "jsonb", "int4", "int8", "numeric", "float8", "bool", "uuid"}
-	// subplanReplacer turns a plan's references to subqueries into names, which the parser accepts.
-	subplanReplacer = strings.NewReplacer("hashed SubPlan ", "subplan_", "SubPlan ", "subplan_", "InitPlan ", "subplan_")
+	// subplanReplacer turns a plan's notation for subqueries and partial aggregates into SQL that the parser accepts.
+	subplanReplacer = strings.NewReplacer(
+		"hashed SubPlan ", "subplan_", "SubPlan ", "subplan_", "InitPlan ", "subplan_", "PARTIAL ", "",
+		"(ANY ", "(", "(ALL ", "(", "EXISTS(SubPlan ", "(subplan_", "ARRAY(SubPlan ", "(subplan_")
 )
 
 // keyPlaceholder stands for a parameter in an expression, such as the key of a JSON path. The server does not keep its value.

@@ -1,9 +1,11 @@
 package explain
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -11,19 +13,20 @@ import (
 
 // PlanNode is one step of PostgreSQL's plan for a statement. Its children produce the rows that it processes.
 type PlanNode struct {
-	NodeType    string  `json:"Node Type"`
-	Operation   string  `json:"Operation"` // only of ModifyTable: Insert, Update …
-	Schema      string  `json:"Schema"`
-	Table       string  `json:"Relation Name"`
-	Alias       string  `json:"Alias"`
-	Index       string  `json:"Index Name"`
-	JoinType    string  `json:"Join Type"`
-	Strategy    string  `json:"Strategy"`
-	SubplanName string  `json:"Subplan Name"`
-	Parallel    bool    `json:"Parallel Aware"` // several processes share the step, and Rows is the share of one
-	TotalCost   float64 `json:"Total Cost"`     // the planner's estimate, in units of one page read sequentially
-	Rows        float64 `json:"Plan Rows"`
-	Width       float64 `json:"Plan Width"` // bytes of a row
+	NodeType     string  `json:"Node Type"`
+	Operation    string  `json:"Operation"` // only of ModifyTable: Insert, Update …
+	Schema       string  `json:"Schema"`
+	Table        string  `json:"Relation Name"`
+	Alias        string  `json:"Alias"`
+	Index        string  `json:"Index Name"`
+	JoinType     string  `json:"Join Type"`
+	Strategy     string  `json:"Strategy"`
+	SubplanName  string  `json:"Subplan Name"`
+	Relationship string  `json:"Parent Relationship"`
+	Parallel     bool    `json:"Parallel Aware"` // several processes share the step, and Rows is the share of one
+	TotalCost    float64 `json:"Total Cost"`     // the planner's estimate, in units of one page read sequentially
+	Rows         float64 `json:"Plan Rows"`
+	Width        float64 `json:"Plan Width"` // bytes of a row
 
 	Filter           Expression   `json:"Filter"`
 	IndexCondition   Expression   `json:"Index Cond"`
@@ -33,6 +36,9 @@ type PlanNode struct {
 	JoinFilter       Expression   `json:"Join Filter"`
 	SortKey          []Expression `json:"Sort Key"`
 	GroupKey         []Expression `json:"Group Key"`
+	Output           []Expression `json:"Output"`
+
+	Measurement
 
 	Workers  float64     `json:"Workers Planned"` // worker processes, besides the process that collects their rows
 	Children []*PlanNode `json:"Plans"`
@@ -40,6 +46,22 @@ type PlanNode struct {
 	parent           *PlanNode
 	sharingProcesses float64 // number of processes among which a parallel step divides its rows; 0 if it is not parallel
 	isLimited        bool    // a LIMIT above the step takes only a few of its rows, and the step knows that
+}
+
+// Measurement is what EXPLAIN ANALYZE adds to a step. Time and blocks include the steps below it.
+type Measurement struct {
+	Passes              float64 `json:"Actual Loops"`
+	MillisecondsPerPass float64 `json:"Actual Total Time"`
+	RowsPerPass         float64 `json:"Actual Rows"`
+	FilteredPerPass     float64 `json:"Rows Removed by Filter"`
+	UnmatchedPerPass    float64 `json:"Rows Removed by Join Filter"`
+	CachedBlocks        int64   `json:"Shared Hit Blocks"`
+	UncachedBlocks      int64   `json:"Shared Read Blocks"`
+	TemporaryBlocks     int64   `json:"Temp Written Blocks"`
+}
+
+func (m Measurement) TotalTime() time.Duration {
+	return time.Duration(m.Passes * m.MillisecondsPerPass * float64(time.Millisecond))
 }
 
 // Expression is a condition or a sort key as the server wrote it. It may contain values, so only Conditions may show it.
@@ -73,6 +95,15 @@ func (p *PlanNode) visitWithParent(parent *PlanNode, visit func(node, parent *Pl
 }
 
 type explainOutput []struct{ Plan *PlanNode }
+
+// ParsePlan reads the output of EXPLAIN (FORMAT JSON).
+func ParsePlan(output []byte) (*PlanNode, error) {
+	var plans explainOutput
+	if err := json.Unmarshal(output, &plans); err != nil || len(plans) != 1 {
+		return nil, &ops.Error{Message: "dbbot cannot read this plan.", Hint: "Try a simpler statement.", Cause: err}
+	}
+	return plans[0].Plan, nil
+}
 
 // Conditions lists the conditions by which the node selects, matches or sorts rows: "filter: total > $1". Columns of its own
 // table have no prefix, and values are removed.
@@ -130,7 +161,7 @@ type PlanRemark struct {
 	Fix     ops.Text             // a statement or a sentence; may be empty
 	Index   postgres.IndexAdvice // if Fix creates one that is known to help
 
-	IsIndexUncertain bool // Fix creates an index that helps only if few rows match
+	IsIndexUncertain bool // Fix creates an index that may not help
 
 	scan tableScan
 	keys []indexKey // of all indexes that Index creates
@@ -144,6 +175,10 @@ const (
 	minJITPercent       = 20 // per cent of the statement's time
 	minCostDivisor      = 10 // a step that costs less than a tenth of the plan is not worth an index
 
+	minRepeatedTableRows = 1000 // of a table that is read again for each row of another one
+	maxRareValueRows     = 200  // so few rows are searched faster one by one than with a GIN index
+	maxWideRowsPerPage   = 80   // with more, the planner expects a whole index to cost as much as its table
+
 	maxIndexSQLLength = 300 // characters of a suggested statement: nobody types an index on so many columns
 
 	misestimateFactor = 100 // the estimate is wrong by this factor; a factor of ten is usual, and often does no harm
@@ -155,14 +190,15 @@ func (r Report) Remarks() []PlanRemark {
 		return nil
 	}
 	r.Plan.linkNodes()
-	var unanalysed, scans, loops, memory []PlanRemark
+	var unanalysed, scans, offsets, loops, memory []PlanRemark
 	r.Plan.VisitNodes(func(node, _ *PlanNode) {
 		table := r.PlanContext.tableOf(node)
-		isExpensive := node.TotalCost*minCostDivisor >= r.Plan.TotalCost
+		scan := tableScan{report: r, node: node, table: table}
 		switch {
-		case table.Rows >= minLargeTableRows && isExpensive:
-			scans = append(scans, tableScan{report: r, node: node, table: table}.remark()...)
-		case node.NodeType == "Nested Loop" && len(node.Children) == 2:
+		case scan.isWorthAnIndex():
+			scans = append(scans, scan.remark()...)
+			offsets = append(offsets, scan.remarkOnOffset()...)
+		case node.NodeType == "Nested Loop" && len(node.Children) == 2 && node.findAncestor("Nested Loop", "Result").NodeType != "Limit":
 			loops = append(loops, r.PlanContext.remarkOnNestedLoop(node)...)
 		}
 		memory = append(memory, r.PlanContext.remarkOnMemory(node)...)
@@ -174,6 +210,9 @@ func (r Report) Remarks() []PlanRemark {
 			})
 		}
 	})
+	if len(scans) == 0 || r.offset.rows >= minDeepOffsetRows {
+		scans = append(offsets, scans...)
+	}
 	if len(r.Matches) == 0 { // there are no statistics about earlier calls
 		return removeDuplicates(slices.Concat(unanalysed, scans, loops, memory))
 	}
@@ -237,7 +276,7 @@ func (p PlanContext) remarkOnNestedLoop(node *PlanNode) []PlanRemark {
 	outer, inner := node.Children[0], node.Children[1]
 	table := p.tableOf(inner)
 	switch {
-	case inner.NodeType == "Seq Scan" && outer.Rows >= 100 && table.Rows >= 1000:
+	case inner.NodeType == "Seq Scan" && outer.Rows >= 100 && table.Rows >= minRepeatedTableRows:
 		name, rows := ops.PrintableName(table.Name), ops.FormatRounded(outer.Rows)
 		return []PlanRemark{{Title: "A join repeats a full read", Problem: fmt.Sprintf("It reads all of %s again for each of %s rows.", name, rows)}}
 	case outer.Rows >= minLargeTableRows:

@@ -23,6 +23,8 @@ type plannableStatement struct {
 	parameterCount int
 	writes         bool
 	searchPathSQL  string // the statement that sets its search path
+	roleOID        string // of the role that runs it; empty if that is unknown
+	offset         pageOffset
 	preparedName   string // the name under which it is prepared
 
 	names          []string // all names in it
@@ -64,6 +66,8 @@ func parsePlannable(text string) (plannableStatement, *ops.Error) {
 	default:
 		return plannableStatement{}, &ops.Error{Message: "Only SELECT, VALUES, INSERT, UPDATE, DELETE and MERGE have a plan."}
 	}
+	p.offset = findPageOffset(n)
+	sqltree.Walk(n, castJSONObjectKeys)
 	p.sql, err = pg_query.Deparse(tree)
 	if err != nil {
 		return plannableStatement{}, &ops.Error{Message: "dbbot could not rewrite it for the planner.", Cause: err}
@@ -71,6 +75,23 @@ func parsePlannable(text string) (plannableStatement, *ops.Error) {
 	p.sql = normalizedExtract.ReplaceAllString(p.sql, `pg_catalog.extract(${1}, `)
 	fault := p.collectNamesAndParameters()
 	return p, fault
+}
+
+// castJSONObjectKeys gives the keys of an object their type. An ORM has one for each column, which are too many to guess in turn.
+func castJSONObjectKeys(n *pg_query.Node) {
+	name, args := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname()), n.GetFuncCall().GetArgs()
+	if name != "json_build_object" && name != "jsonb_build_object" {
+		return
+	}
+	for i := 0; i < len(args); i += 2 {
+		if key := args[i].GetParamRef(); key != nil {
+			args[i] = newTypedParameter(int(key.GetNumber()), "pg_catalog.text")
+		}
+	}
+}
+
+func newTypedParameter(number int, typeSQL string) *pg_query.Node {
+	return sqltree.ParseExpression(fmt.Sprintf("$%d::%s", number, typeSQL))
 }
 
 // normalizedExtract matches extract(epoch FROM …) as pg_stat_statements normalizes it. PostgreSQL itself cannot parse that
@@ -198,19 +219,20 @@ func (p plannableStatement) replaceConstants() (plannableStatement, *ops.Error) 
 		lastParameter++
 		n.Node = &pg_query.Node_ParamRef{ParamRef: &pg_query.ParamRef{Number: lastParameter}}
 		if typeName != "" {
-			n.Node = &pg_query.Node_TypeCast{TypeCast: &pg_query.TypeCast{
-				Arg:      &pg_query.Node{Node: n.Node},
-				TypeName: &pg_query.TypeName{Names: []*pg_query.Node{pg_query.MakeStrNode("pg_catalog"), pg_query.MakeStrNode(typeName)}, Typemod: -1},
-			}}
+			n.Node = newTypedParameter(int(lastParameter), "pg_catalog."+typeName).GetNode()
 		}
 	})
+	return p.withTree(tree)
+}
+
+func (p plannableStatement) withTree(tree *pg_query.ParseResult) (plannableStatement, *ops.Error) {
 	sql, err := pg_query.Deparse(tree)
 	if err != nil {
-		return p, &ops.Error{Message: "dbbot could not remove its values.", Cause: err}
+		return p, &ops.Error{Message: "dbbot could not rewrite it for the planner.", Cause: err}
 	}
-	general, fault := parsePlannable(sql)
-	general.searchPathSQL = p.searchPathSQL
-	return general, fault
+	changed, fault := parsePlannable(sql)
+	changed.searchPathSQL, changed.roleOID = p.searchPathSQL, p.roleOID
+	return changed, fault
 }
 
 // markTypeModifiers finds the numbers in type names, which are lengths and no values.

@@ -3,7 +3,7 @@
 -- counts for everything that it could mean, so that the result has too much code rather than too little.
 -- $1 are all names in the statement, $2 those before a bracket, $3 those after a dot, which can be functions, too. $4 is true
 -- if the statement writes. The setting dbbot.path has the schemas of the statement's search path. This query itself runs with
--- the safe search path (see saveSearchPathSQL).
+-- the safe search path (see saveSearchPathSQL). $5 is the oid of the role that runs the statement, or empty if that is unknown.
 WITH RECURSIVE
 word AS MATERIALIZED (SELECT json_array_elements_text($1::json)::name AS name),
 called AS MATERIALIZED (SELECT json_array_elements_text($2::json)::name AS name),
@@ -42,6 +42,18 @@ domain AS (
   SELECT t.oid, t.typbasetype FROM pg_type t WHERE t.typtype = 'd' AND ($4::boolean OR t.typname IN (SELECT name FROM word))
   UNION
   SELECT t.oid, t.typbasetype FROM domain d JOIN pg_type t ON t.oid = d.typbasetype WHERE t.typtype = 'd'),
+-- The tables with row security, each with the roles that it applies to.
+filtered AS NOT MATERIALIZED (
+  SELECT c.oid, u.oid AS role FROM pg_class c, pg_roles u
+  WHERE c.relrowsecurity AND NOT u.rolsuper AND NOT u.rolbypassrls
+    AND (c.relforcerowsecurity OR NOT pg_has_role(u.oid, c.relowner, 'USAGE'))),
+-- The policies that decide which rows the statement's role reads.
+policy AS MATERIALIZED (
+  SELECT p.oid, polrelid, polname, polpermissive, pg_get_expr(polqual, polrelid) AS condition
+  FROM pg_policy p
+  WHERE polrelid IN (SELECT oid FROM relation) AND polcmd IN ('r', '*') AND polqual IS NOT NULL AND EXISTS (
+    SELECT FROM filtered f, unnest(polroles) grantee
+    WHERE f.oid = polrelid AND $5::text IN ('', f.role::text) AND (grantee = 0 OR pg_has_role(f.role, nullif(grantee, 0), 'USAGE')))),
 expression AS (
   SELECT w.ev_action::text || w.ev_qual::text AS tree FROM relation r JOIN pg_rewrite w ON w.ev_class = r.oid
   UNION ALL
@@ -51,7 +63,9 @@ expression AS (
   SELECT concat(i.indexprs::text, i.indpred::text) FROM relation r JOIN pg_index i ON i.indrelid = r.oid
   UNION ALL
   SELECT concat(p.polqual::text, p.polwithcheck::text) FROM relation r JOIN pg_policy p ON p.polrelid = r.oid
-  WHERE NOT r.named OR row_security_active(r.oid)
+  WHERE row_security_active(r.oid) OR NOT r.named AND EXISTS (
+-- Views and rules read tables as their owner.
+    SELECT FROM relation v JOIN pg_class c ON c.oid = v.oid JOIN filtered f ON f.role = c.relowner WHERE c.relhasrules AND f.oid = r.oid)
   UNION ALL
   SELECT e.stxexprs::text FROM relation r JOIN pg_statistic_ext e ON e.stxrelid = r.oid
   UNION ALL
@@ -82,6 +96,10 @@ SELECT json_build_object(
       AND n.nspname NOT IN ('pg_catalog', 'information_schema', 'pg_toast')
     GROUP BY n.nspname ORDER BY count(*) DESC, sum(c.reltuples) DESC LIMIT 1),
   'code', (SELECT coalesce(json_agg(name), '[]') FROM (SELECT name FROM reached ORDER BY name LIMIT 5) f),
+  'results', (
+    SELECT json_object_agg(n.nspname || '.' || f.proname, format_type(f.prorettype, NULL))
+    FROM policy p JOIN pg_depend d ON d.classid = 'pg_policy'::regclass AND d.objid = p.oid AND d.refclassid = 'pg_proc'::regclass
+    JOIN pg_proc f ON f.oid = d.refobjid JOIN pg_namespace n ON n.oid = f.pronamespace),
   'trigrams', (SELECT extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_trgm'),
   'hypopg', (SELECT extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'hypopg' AND has_schema_privilege(extnamespace, 'USAGE')),
   'work_mem', (SELECT setting::bigint * 1024 FROM pg_settings WHERE name = 'work_mem'),
@@ -89,6 +107,21 @@ SELECT json_build_object(
   'tables', (SELECT coalesce(json_agg(t), '[]') FROM (
     SELECT n.nspname AS schema, c.relname AS name, format('%I.%I', n.nspname, c.relname) AS sql, c.reltuples AS rows, bool_or(r.named) AS named,
       has_schema_privilege(n.oid, 'USAGE') AS entered, has_table_privilege(c.oid, 'SELECT') AS read,
+      c.relpages AS pages, c.relallvisible >= 0.9 * c.relpages AS vacuumed,
+      c.oid IN (SELECT oid FROM visible) AS visible, row_security_active(c.oid) AS filtered,
+      (SELECT pg_get_viewdef(c.oid) FROM pg_options_to_table(c.reloptions)
+       WHERE CASE WHEN option_name = 'security_invoker' THEN option_value::boolean END AND EXISTS (SELECT FROM policy)) AS definition,
+      (SELECT json_build_object('names', json_agg(polname ORDER BY polname),
+        'condition', concat_ws(' AND ',
+          '(' || string_agg(condition, ' OR ') FILTER (WHERE polpermissive) || ')',
+          string_agg(condition, ' AND ') FILTER (WHERE NOT polpermissive)),
+        'leakproof', (
+          SELECT json_agg(a.attname) FROM pg_attribute a WHERE a.attrelid = c.oid AND (a.atttypid = 'varchar'::regtype OR EXISTS (
+            SELECT FROM pg_operator o JOIN pg_proc f ON f.oid = o.oprcode
+            WHERE o.oprname = '=' AND o.oprleft = a.atttypid AND o.oprright = a.atttypid AND f.proleakproof))))
+       FROM policy WHERE polrelid = c.oid HAVING bool_or(NOT polpermissive) OR bool_and(condition <> 'true')) AS policy,
+      (SELECT json_object_agg(attname, greatest(most_common_freqs[1], 1 / nullif(n_distinct, 0), 0))
+       FROM pg_stats WHERE schemaname = n.nspname AND tablename = c.relname) AS shares,
       (SELECT json_object_agg(a.attname, t.typname) FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
        WHERE a.attrelid = c.oid AND a.attnum > 0) AS types,
       (SELECT coalesce(json_agg(json_build_object('name', x.relname, 'unique', i.indisunique,
@@ -101,4 +134,4 @@ SELECT json_build_object(
        FROM pg_index i JOIN pg_class x ON x.oid = i.indexrelid WHERE i.indrelid = c.oid AND i.indisvalid) AS indexes
     FROM relation r JOIN pg_class c ON c.oid = r.oid JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p', 'v', 'm')
-    GROUP BY c.oid, c.relname, c.reltuples, n.oid, n.nspname ORDER BY c.reltuples DESC LIMIT 100) t))
+    GROUP BY c.oid, c.relname, c.reltuples, c.relpages, c.relallvisible, c.reloptions, n.oid, n.nspname ORDER BY c.reltuples DESC LIMIT 100) t))

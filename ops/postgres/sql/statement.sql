@@ -12,7 +12,7 @@ found AS (
     (array_agg(query ORDER BY spent DESC))[1] AS query, (array_agg(userid ORDER BY spent DESC))[1] AS role
   FROM counted GROUP BY queryid)
 SELECT coalesce(json_agg(json_build_object(
-  'id', queryid, 'calls', calls, 'rows', rows, 'blocks', blocks, 'ms', spent, 'jit', jit, 'own', own, 'text', query,
+  'id', queryid, 'calls', calls, 'rows', rows, 'blocks', blocks, 'ms', spent, 'jit', jit, 'own', own, 'text', query, 'role', role::text,
   'path', format('SELECT set_config(%L, %L, true)', 'search_path', replace(
     coalesce(
       (SELECT substr(setting, length('search_path=') + 1)
