@@ -58,7 +58,9 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 
 	result, err := t.Service.Run(ctx, args.target.Database, statement)
 	outcome := "failed"
-	if err == nil {
+	if result.Plan != nil {
+		outcome = "a plan"
+	} else if err == nil {
 		outcome = ops.FormatCount(len(result.Rows), "row")
 	}
 	if args.copyName != "" {
@@ -70,6 +72,9 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 
 	if err != nil {
 		return answer.View{}, err
+	}
+	if result.Plan != nil {
+		return planView(result, args)
 	}
 	return rowsView(result, args.target, args.copyName), nil
 }
@@ -124,6 +129,9 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 }
 
 func explainCall(args queryArgs) ops.CommandCall {
+	if statement, err := query.Parse(args.sql); err == nil {
+		args.sql = statement.WithoutExplain()
+	}
 	return command.ExplainInfo.Call(args.sql, args.target.Database)
 }
 

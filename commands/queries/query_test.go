@@ -209,3 +209,20 @@ func TestQueryWithoutStatementRunsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainAnalyzeShowsPrivatePlanWithoutValues(t *testing.T) {
+	plan := []byte(`[{"Plan": {"Node Type": "Nested Loop", "Plan Rows": 1, "Actual Loops": 1, "Actual Total Time": 120, "Actual Rows": 40,
+		"Shared Hit Blocks": 1000, "Shared Read Blocks": 21, "Plans": [{"Node Type": "Result"},
+		{"Node Type": "Seq Scan", "Relation Name": "orders", "Plan Rows": 2, "Filter": "(note = 'secret'::text)",
+		"Actual Loops": 20, "Actual Total Time": 5, "Actual Rows": 2, "Rows Removed by Filter": 4000}]}}]`)
+
+	const sql = "SELECT * FROM orders WHERE note = 'secret'"
+	for _, line := range []string{"query EXPLAIN ANALYZE " + sql + " orders", "query orders explain (analyze) " + sql, "run EXPLAIN ANALYZE " + sql + " orders"} {
+		service := &fakeService{result: query.Result{Plan: plan}}
+		view, err := askAs(t, newCommands(service, "engineers"), Ana, line)
+		if err != nil || !view.HasSecret || len(service.entries) != 1 || strings.Contains(service.entries[0].Detail, "secret") {
+			t.Fatalf("%s: error = %v, audit = %+v, want a private answer and an entry without values", line, err, service.entries)
+		}
+		ExpectGolden(t, "plan.golden", view.FormatText()+"\n")
+	}
+}

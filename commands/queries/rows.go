@@ -26,14 +26,18 @@ func rowsView(result query.Result, target ops.Target, copyName string) answer.Vi
 	}
 
 	view := answer.NewShort(ops.NoSeverity, count+formatSource(result.Tables))
-	view.HasSecret = true
-	if copyName != "" {
-		view.Title += " in the copy"
-	}
 	if len(result.Columns) > 0 && len(result.Rows) > 0 {
 		view.Parts = append(view.Parts, answer.Part{Table: rowsTable(result)})
 	}
 	addLimitNotes(view, result)
+	return completePrivateView(view, result, target, copyName)
+}
+
+func completePrivateView(view *answer.View, result query.Result, target ops.Target, copyName string) answer.View {
+	view.HasSecret = true
+	if copyName != "" {
+		view.Title += " in the copy"
+	}
 	addTableNotes(view, result.Tables, target)
 
 	note := answer.JoinNonEmpty(" · ", answer.FormatTarget(target), copyName, ops.FormatMilliseconds(result.Took),

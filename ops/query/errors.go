@@ -27,7 +27,6 @@ const (
 	insufficientPrivilege = "42501"
 	undefinedColumn       = "42703"
 	undefinedTable        = "42P01"
-	tooManyConnections    = "53300"
 	lockNotAvailable      = "55P03"
 	queryCanceled         = "57014"
 )
@@ -57,7 +56,7 @@ func (d Database) slowCheckError() *ops.Error {
 
 func (d Database) busyError(cause error) *ops.Error {
 	return &ops.Error{
-		Message: "dbbot runs one query at a time on " + ops.PrintableName(d.Name) + ", and no connection became free.",
+		Message: "dbbot runs one query at a time on " + ops.PrintableName(d.Name) + ", and the earlier ones took too long.",
 		Hint:    "Try again.", Cause: fmt.Errorf("%w: %s", ops.ErrUnavailable, cause.Error()),
 	}
 }

@@ -37,7 +37,7 @@ func newShop(t *testing.T, statements ...string) *shop {
 	s := &shop{adminURL: clustertest.NewDatabase(t)}
 	owner, ownerURL := clustertest.NewRole(t, s.adminURL, "owner", "")
 	_, watchURL := clustertest.NewRole(t, s.adminURL, "watcher", "IN ROLE pg_monitor, pg_signal_backend")
-	s.reader, s.readerURL = clustertest.NewRole(t, s.adminURL, "reader", "CONNECTION LIMIT 1")
+	s.reader, s.readerURL = clustertest.NewRole(t, s.adminURL, "reader", "")
 	s.ownerURL = ownerURL
 
 	database := clustertest.QueryText(t, s.adminURL, "SELECT current_database()")

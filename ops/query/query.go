@@ -113,7 +113,6 @@ func (d Database) openSessions(ctx context.Context, c Copy) (conn, watchConn *pg
 	return nil, nil, cmp.Or(err, watchErr)
 }
 
-// openQuerySession waits while the role's connection limit is reached, because another instance of dbbot runs a query.
 func (d Database) openQuerySession(ctx context.Context, c Copy) (*pgx.Conn, error) {
 	options := connect.Options{
 		URL: d.URL, DisplayName: d.Name, URLSetting: "query_url", Application: "dbbot query", CancelTimeout: cancelTimeout,
@@ -127,19 +126,11 @@ func (d Database) openQuerySession(ctx context.Context, c Copy) (*pgx.Conn, erro
 	}
 	config.MaxProtocolMessageBodyLen = maxMessageBytes
 
-	waitCtx, cancel := context.WithTimeout(ctx, d.timeout()+time.Second)
-	defer cancel()
-	for retry := 0; ; retry++ {
-		conn, err := connect.Dial(ctx, config, false)
-		switch {
-		case err == nil:
-			return conn, nil
-		case connect.SQLState(err) != tooManyConnections:
-			return nil, options.ExplainError(err)
-		case !ops.Sleep(waitCtx, ops.Backoff(20*time.Millisecond, 500*time.Millisecond, retry)):
-			return nil, d.busyError(err)
-		}
+	conn, err := connect.Dial(ctx, config, false)
+	if err != nil {
+		return nil, options.ExplainError(err)
 	}
+	return conn, nil
 }
 
 // session is one query with its connection.
@@ -216,7 +207,11 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout()+cancelTimeout) // a function can catch the server's timeout
 	defer cancel()
 	s.hasStarted = true
-	result, err := readRows(ctx, s.conn.PgConn(), sql)
+	read := readRows
+	if s.statement.explain != nil {
+		read = s.readPlan
+	}
+	result, err := read(ctx, s.conn.PgConn(), sql)
 	result.Tables = s.tables
 	return result, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
 
 // endlessSQL needs neither memory nor temporary files.
@@ -145,7 +146,7 @@ func TestSlowQueryEndsAtTimeLimitEvenIfFunctionCatchesIt(t *testing.T) {
 	clustertest.Exec(t, s.ownerURL, `CREATE POLICY slow ON "User" TO `+s.reader+` USING (never_end())`)
 
 	const want = "The query did not finish within its limit of 1…"
-	s.expectAnswers(t, map[string]string{endlessSQL: want, `SELECT id FROM "User"`: want})
+	s.expectAnswers(t, map[string]string{endlessSQL: want, "EXPLAIN ANALYZE " + endlessSQL: want, `SELECT id FROM "User"`: want})
 	s.waitForSessions(t, "true", "0")
 }
 
@@ -177,17 +178,14 @@ func TestQueryStopsWhenMigrationWaitsForIt(t *testing.T) {
 	}
 }
 
-func TestCancelledQueryLeavesNoSessionAndNextInstanceTakesItsTurn(t *testing.T) {
+func TestCancelledQueryLeavesNoSessionAndDelaysNoOtherInstance(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := s.startEndlessQuery(ctx, t)
 
-	impatient := s.withSettings(func(d *Database) { d.Timeout = time.Millisecond })
-	impatient.expectAnswers(t, map[string]string{"SELECT 1": "dbbot runs one query at a time…"})
-
-	cancel()
 	s.withSettings(func(*Database) {}).expectAnswers(t, map[string]string{"SELECT 1": "1"})
+	cancel()
 	if err := <-ended; err == nil {
 		t.Error("the cancelled query returned no error")
 	}
@@ -199,4 +197,24 @@ func TestQueryWorksBehindPoolerInTransactionMode(t *testing.T) {
 	s := newShop(t)
 	pooled := s.withSettings(func(d *Database) { d.URL = ops.Secret(clustertest.StartPgBouncer(t, s.readerURL, "transaction")) })
 	pooled.expectAnswers(t, map[string]string{`SELECT * FROM "User" WHERE id = 1`: "1,Ana,5", "SELECT 2": "2"})
+}
+
+// The pooler keeps a connection for each role and database after its client has left.
+func TestQueryOfCopyFollowsLiveQueryBehindSupabasesPooler(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	server := hosted.StartSupabase(t)
+	clustertest.Exec(t, server.SuperuserURL(), "CREATE DATABASE restored")
+	clustertest.Exec(t, server.OwnerURL(), CreateRoleSQL("reader", server.Database), "ALTER ROLE reader PASSWORD '"+hosted.Password+"'")
+	readerURL := clustertest.URLForRole(t, server.OwnerURL(), "reader", hosted.Password)
+	service := NewService([]Database{{Name: "shop", URL: ops.Secret(readerURL), WatchURL: ops.Secret(server.OwnerURL()), Timeout: MaxTotalDuration}})
+
+	statement, err := Parse("SELECT current_database()")
+	testkit.FailOnError(t, err)
+	for _, name := range []string{server.Database, "restored", server.Database} {
+		result, err := service.Run(t.Context(), "shop", statement.OnCopy(Copy{Name: name}))
+		if err != nil || *result.Rows[0][0] != name {
+			t.Errorf("%s: error = %v, want its name", name, err)
+		}
+	}
 }

@@ -14,18 +14,17 @@ import (
 
 // RoleRights says how the login for queries differs from one that can only read visible columns.
 type RoleRights struct {
-	Role            string
-	IsPrivileged    bool     // a superuser, a role that creates roles or databases, or a member of another role
-	CanWrite        bool     // to a table
-	ExposedColumns  []string // hidden, but readable; as table.column
-	VisibleCount    int
-	UnusedPatterns  []Pattern // they match no column, so they may have a typo
-	HasSessionLimit bool
-	ClosedTables    []string // granted, but queries are refused because of row security; quoted for SQL
+	Role           string
+	IsPrivileged   bool     // a superuser, a role that creates roles or databases, or a member of another role
+	CanWrite       bool     // to a table
+	ExposedColumns []string // hidden, but readable; as table.column
+	VisibleCount   int
+	UnusedPatterns []Pattern // they match no column, so they may have a typo
+	ClosedTables   []string  // granted, but queries are refused because of row security; quoted for SQL
 }
 
 const roleRightsSQL = `
-SELECT rolname::text, rolconnlimit >= 0 AND NOT rolsuper,
+SELECT rolname::text,
   rolsuper OR rolcreaterole OR rolcreatedb OR rolreplication OR EXISTS (SELECT FROM pg_auth_members WHERE member = r.oid),
   EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^(pg_|information_schema$)' AND has_schema_privilege(n.oid, 'USAGE')
@@ -52,7 +51,7 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 	defer connect.DiscardTransaction(ctx, conn)
 	err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL, connect.CatalogSettingsSQL)
 	if err == nil {
-		err = conn.QueryRow(ctx, roleRightsSQL).Scan(&rights.Role, &rights.HasSessionLimit, &rights.IsPrivileged, &rights.CanWrite)
+		err = conn.QueryRow(ctx, roleRightsSQL).Scan(&rights.Role, &rights.IsPrivileged, &rights.CanWrite)
 	}
 	if err == nil {
 		tables, err = d.readTables(ctx, conn, allTablesSQL)
@@ -91,10 +90,10 @@ func (r *RoleRights) addTable(table Table) {
 	})
 }
 
-// CreateRoleSQL creates a login for queries, without a password. With one connection, the instances of dbbot take
-// turns, and no query can see or end another one.
+// CreateRoleSQL creates a login for queries, without a password. It has no connection limit, because a pooler keeps
+// a connection open for each database after a query.
 func CreateRoleSQL(role, database string) string {
-	return fmt.Sprintf("CREATE ROLE %[1]s LOGIN CONNECTION LIMIT 1;\nGRANT CONNECT ON DATABASE %s TO %[1]s;",
+	return fmt.Sprintf("CREATE ROLE %[1]s LOGIN;\nGRANT CONNECT ON DATABASE %s TO %[1]s;",
 		sqltree.QuoteIdentifier(role), sqltree.QuoteIdentifier(database))
 }
 

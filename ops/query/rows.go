@@ -22,6 +22,7 @@ type Result struct {
 	HasCutValues bool        // a value was longer than MaxValueRunes
 	Tables       []Table     // that the statement names
 	Took         time.Duration
+	Plan         []byte // as JSON; instead of rows, after EXPLAIN
 }
 
 type Column struct {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ type Statement struct {
 	tree *pg.Node
 	kind script.StatementKind
 
+	explain *pg.ExplainStmt // nil unless text begins with EXPLAIN; tree is only the SELECT
+
 	relations      []relationName
 	withNames      []string // of its common table expressions
 	functions      []string // names before a bracket
@@ -38,7 +41,7 @@ type relationName struct {
 
 const changeHint = "To change something, use /db run with the statement."
 
-// Parse accepts one SELECT that neither writes nor locks rows. It does no I/O. Errors are *ops.Error.
+// Parse accepts one SELECT that neither writes nor locks rows, also after EXPLAIN. It does no I/O. Errors are *ops.Error.
 func Parse(sql string) (Statement, error) {
 	if len(sql) > MaxStatementBytes {
 		message := fmt.Sprintf("The statement has %s. The limit is %s.", ops.Bytes(len(sql)), ops.Bytes(MaxStatementBytes))
@@ -54,11 +57,16 @@ func Parse(sql string) (Statement, error) {
 	}
 
 	only := parsed.Statements[0]
-	if only.Node.GetSelectStmt() == nil {
+	explain := only.Node.GetExplainStmt()
+	tree := cmp.Or(explain.GetQuery(), only.Node)
+	if explain != nil && tree.GetSelectStmt() == nil {
+		return Statement{}, statementError("A query can only explain a SELECT.", explainHint)
+	}
+	if tree.GetSelectStmt() == nil {
 		return Statement{}, statementError("A query can only be a SELECT.", changeHint)
 	}
 
-	s := Statement{text: strings.TrimRight(only.Text, "; \t\r\n"), tree: only.Node, kind: only.Kind()}
+	s := Statement{text: strings.TrimRight(only.Text, "; \t\r\n"), tree: tree, kind: only.Kind(), explain: explain}
 	var refusal error
 	sqltree.WalkMessages(s.tree.ProtoReflect(), func(message protoreflect.Message) {
 		s.collectNames(message.Interface())

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// withoutHiddenColumns returns the SQL to run, which is normally the statement as it was sent. PostgreSQL refuses
+// withoutHiddenColumns returns the SELECT to run, which is normally the statement as it was sent. PostgreSQL refuses
 // SELECT * if one column is not granted, so a table whose whole row it needs is replaced by a subquery. The same
 // keeps columns hidden from a login that has too many rights, if the statement may read them.
 func (s Statement) withoutHiddenColumns(tables []Table) (string, error) {
@@ -39,7 +39,7 @@ func (s Statement) withoutHiddenColumns(tables []Table) (string, error) {
 		node.Node = selectVisibleColumns(table, reference)
 		replaced = append(replaced, table)
 	}
-	if len(replaced) == 0 && !isExpanded {
+	if len(replaced) == 0 && !isExpanded && s.explain == nil {
 		return s.text, nil
 	}
 

@@ -7,7 +7,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // checkQueryRole reports nothing for a database without queries.
@@ -52,9 +51,6 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 			requestGrants+" Revoke grants on views, and grants to PUBLIC, yourself.")
 	case rights.VisibleCount == 0:
 		report.addNote("the role "+role+" can read no column yet", requestGrants)
-	case !rights.HasSessionLimit:
-		report.addNote("the role "+role+" has no limit on connections",
-			"ALTER ROLE "+sqltree.QuoteIdentifier(rights.Role)+" CONNECTION LIMIT 1;")
 	default:
 		report.addOK("the role " + role + " can only read " + ops.FormatCount(rights.VisibleCount, "column"))
 	}

@@ -98,7 +98,7 @@ func (w *world) addQueryShop(t *testing.T, databases programtest.Databases) {
 	w.shop.BackupURL, w.shop.Store = databases.BackupURL(w.shop.Database), t.TempDir()
 	role := "query_" + w.shop.Database
 	login := " LOGIN PASSWORD '" + clustertest.SCRAMVerifier(programtest.Password) + "'"
-	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login+" CONNECTION LIMIT 1")
+	clustertest.Exec(t, databases.Server.URL("postgres"), "CREATE ROLE "+role+login)
 	w.shop.QueryURL = clustertest.URLForRole(t, w.shop.URL, role, programtest.Password)
 }
 
