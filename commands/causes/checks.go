@@ -55,6 +55,7 @@ var checkTable = [errorcause.CheckCount]check{
 	errorcause.CheckLengthLimits: {judge: withTable(inquiry.judgeLengthLimits)},
 	errorcause.CheckTable:        {judge: inquiry.judgeTable, topics: schemaTopics},
 	errorcause.CheckColumn:       {judge: inquiry.judgeColumn, topics: schemaTopics},
+	errorcause.CheckStatement:    {judge: inquiry.judgeStatement, isAboutConnecting: true},
 	errorcause.CheckPrivileges:   {judge: inquiry.judgePrivileges},
 	errorcause.CheckPolicies:     {judge: withTable(inquiry.judgePolicies)},
 	errorcause.CheckPolicyCycle:  {judge: withTable(inquiry.judgePolicyCycle)},

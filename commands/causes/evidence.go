@@ -18,7 +18,7 @@ import (
 type Database struct {
 	Status postgres.Status
 	Facts  errorfacts.Report
-	Plan   explain.Report // of the statement in a pasted timeout
+	Plan   explain.Report // of the statement in a pasted error
 
 	// The warnings and critical findings of its status, the worst first.
 	Problems        []command.Problem

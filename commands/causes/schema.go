@@ -24,6 +24,10 @@ func splitQualifiedName(qualified string) (schema, name string) {
 func (i inquiry) describeMissing(w weight, kind, name string) evidence {
 	missing := newEvidence(w, "The %s %v is missing.", kind, literalName(name))
 	missing.title = fmt.Sprintf("%s has no %s %s", i.databaseName(), kind, plainName(name))
+	return i.addMigrationAdvice(missing)
+}
+
+func (i inquiry) addMigrationAdvice(missing evidence) evidence {
 	missing.fix = answer.Textf("Apply the migration that creates it, or deploy code that does not use it.")
 
 	switch {

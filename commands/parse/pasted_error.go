@@ -35,9 +35,10 @@ func (c CommandSet) bindPastedError(line string, words []Word) (bound command.Bo
 	return bound, true, err
 }
 
-// FindSlowStatement returns the statement of a pasted timeout without its values, or "".
+// FindSlowStatement returns the statement of a pasted timeout, or of an error without a cause. It has no values, and may be empty.
 func FindSlowStatement(text string) string {
-	if pasted, _ := errorcause.Find(text); pasted.Kind == nil || pasted.Check != errorcause.CheckBlockers {
+	pasted, _ := errorcause.Find(text)
+	if pasted.Kind == nil || pasted.Check != errorcause.CheckBlockers && pasted.Check != errorcause.CheckStatement {
 		return ""
 	}
 	return postgres.NormalizeSQL(errorcause.FindStatement(text)).WithParameters()

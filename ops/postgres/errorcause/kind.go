@@ -62,6 +62,7 @@ const (
 	CheckLengthLimits
 	CheckTable
 	CheckColumn
+	CheckStatement
 	CheckPrivileges
 	CheckPolicies
 	CheckPolicyCycle

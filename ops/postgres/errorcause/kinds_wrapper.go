@@ -40,7 +40,7 @@ var drizzleWrapper = []Kind{{
 	Title:    "Drizzle names only the statement that failed",
 	Remark:   "The database's error is in the property `cause`, which this text lacks.",
 	Fix:      "Log `error.cause` in the application, and paste that text.",
-	Check:    CheckReachable,
+	Check:    CheckStatement,
 	Question: "logs",
 }}
 
