@@ -268,7 +268,7 @@ func ShellArgsToTypedLine(words []string) string {
 // buttonOnlyArgs matches the arguments that only buttons use, in a line that an earlier version of dbbot stored.
 var buttonOnlyArgs = lazyregexp.New(` "?(?:` + SessionStartArg.Name + `|` + WorkStartArg.Name + `)=\S+`)
 
-// FormatRequestCall formats the command of a request for people. It omits the arguments that only buttons use.
+// FormatRequestCall formats the command of a request as one line. It omits the arguments that only buttons use.
 func FormatRequestCall(r approval.Request) string {
 	call := ops.ParseCommandCall(r.EncodedCall)
 	if call.LegacyLine != "" {
@@ -277,8 +277,15 @@ func FormatRequestCall(r approval.Request) string {
 	maps.DeleteFunc(call.Args, func(name string, _ any) bool {
 		return name == SessionStartArg.Name || name == WorkStartArg.Name
 	})
-	return FormatCall(call)
+
+	text := FormatCall(call)
+	if strings.Contains(text, "--") { // people must see where a comment ends
+		text = strings.ReplaceAll(text, "\n", "\n↵\n")
+	}
+	return lineBreakOrTab.ReplaceAllString(text, " ")
 }
+
+var lineBreakOrTab = lazyregexp.New(`\s*[\r\n\t]\s*`)
 
 // RequesterText names who made a request: a person, a person's coding agent, or dbbot's schedule.
 func RequesterText(r approval.Request) answer.Text {
