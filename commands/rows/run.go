@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -24,7 +22,6 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
@@ -269,29 +266,38 @@ func (t Tools) statementAsMigrationView(ctx context.Context, wanted wantedStatem
 	const maxNameWords = 8
 	words := strings.Fields(wanted.sql)
 	path := files.Set.NewMigrationPath(dir.Dir, strings.Join(words[:min(len(words), maxNameWords)], " "), time.Now())
-	return answer.View{
+	view := answer.View{
 		Title: "A migration for " + answer.ShortName(wanted.target.Database), Buttons: answer.RefreshAndShareButtons()[1:],
 		Lead: append(answer.PlainText("This changes the schema, so it needs a "+string(dir.Tool)+" migration. Nothing was run. "+
 			"Add this file to the repository. After the merge, apply it with "),
 			command.MigrateUpInfo.Literal(wanted.target.Database), answer.Span{Text: "."}),
-		Parts: []answer.Part{{Code: &answer.Code{Title: ops.Printable(path, maxSQLRunes), Text: t.buildMigrationSQL(ctx, wanted)}}},
 		Notes: answer.NonEmptyLines(migrationFileNotes[dir.Tool]),
-	}, nil
+	}
+
+	sql, risks := t.lintAsMigration(ctx, wanted)
+	view.AddWithSeverity(risks)
+	view.AddCode(ops.Printable(path, maxSQLRunes), sql)
+	return view, nil
 }
 
-// buildMigrationSQL returns the statement as a file. If it widens a key, the file also widens the key's sequence.
-func (t Tools) buildMigrationSQL(ctx context.Context, wanted wantedStatement) string {
-	sql := wanted.sql + ";"
-	if !sqltree.HasAlterCommand(wanted.Node, pg.AlterTableType_AT_AlterColumnType) {
-		return sql
-	}
-
+// lintAsMigration returns the statement as a file, and its risks or nil. If it widens a key, the file also widens the key's sequence.
+func (t Tools) lintAsMigration(ctx context.Context, wanted wantedStatement) (sql string, risks *answer.Section) {
+	sql = wanted.sql + ";"
+	var lines []answer.Text
+	severity := ops.Warning
 	for _, f := range lint.Check(t.readTableFacts(ctx, wanted)) {
-		if f.Rule == "sequence-ends-early" {
+		switch {
+		case f.Rule == "sequence-ends-early":
 			sql += "\n" + f.SaferSQL
+		case f.Level == lint.Note, f.PredictsRefusal(), f.Holder != nil: // the schema and the sessions can change before the file runs
+		default:
+			lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
+			if f.Level == lint.Severe {
+				severity = ops.Critical
+			}
 		}
 	}
-	return sql
+	return sql, newSentenceSection("risks", "Risks", severity, lines)
 }
 
 // suggestBatches adds a migration to the refusal of a statement with too many rows. It returns other errors unchanged.
