@@ -23,8 +23,9 @@ type check struct {
 var (
 	lockTopics = []ops.Topic{
 		checks.BlockedTopic, checks.LocksTopic, checks.IdleInTransactionTopic, checks.LongestRunningTopic, checks.LoadTopic,
+		checks.NewSessionsTopic,
 	}
-	connectionTopics = []ops.Topic{checks.ConnectionsTopic}
+	connectionTopics = []ops.Topic{checks.ConnectionsTopic, checks.NewSessionsTopic}
 	schemaTopics     = []ops.Topic{migrations.MigrationsTopic}
 	diskTopics       = []ops.Topic{
 		checks.SizeTopic, checks.WALTopic, checks.ArchivingTopic, checks.ReplicationTopic, databases.TemporaryFilesTopic,

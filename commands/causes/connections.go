@@ -198,7 +198,7 @@ func (i inquiry) judgeReadOnly() evidence {
 			if s.IsLocal {
 				role += " IN DATABASE " + postgres.PrintableIdent(i.Facts.Server.Value.Database)
 			}
-			reset := answer.RecommendedStatement("ALTER ROLE " + role + " RESET default_transaction_read_only;")
+			reset := answer.LiteralSpan("ALTER ROLE " + role + " RESET default_transaction_read_only;")
 			readOnly.fix = answer.Textf("If the application must write with this role: %v", reset)
 		}
 		return readOnly

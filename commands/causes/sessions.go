@@ -88,6 +88,13 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 		return load
 	}
 
+	isFull := func(pool postgres.IdlePool) bool {
+		return checks.PoolFinding(pool, i.Status.Thresholds).Severity >= ops.Warning
+	}
+	if pool, found := i.findProblem(checks.IdleInTransactionTopic); found && slices.ContainsFunc(i.Status.Activity.Value.IdlePools, isFull) {
+		return pool
+	}
+
 	sessions := i.Facts.Sessions.Value
 	index := slices.IndexFunc(sessions.Longest, func(s postgres.BusySession) bool {
 		isOfApplication := s.IsClient() && !strings.HasPrefix(s.Application, ops.DbbotUser) && s.Application != "pg_dump"
@@ -100,6 +107,10 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 		return busy
 	}
 
+	if slow, found := i.findSlowStatement(); found && !i.Plan.GivenAsSQL {
+		return slow
+	}
+
 	switch {
 	case sessions.Hidden > 0:
 		return newEvidence(excluded, "No session is blocked now. dbbot's role may not see what the sessions run.")
@@ -107,6 +118,24 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 		return newEvidence(excluded, "No session is blocked now, no query runs long, and no transaction is left open.")
 	}
 	return newEvidence(excluded, "No session is blocked now, and no query runs long.")
+}
+
+// findSlowStatement looks for a statement that has ended, because people paste a timeout after it has happened.
+func (i inquiry) findSlowStatement() (_ evidence, found bool) {
+	statements := i.Status.Statements.Value
+	long := ops.Filter(statements.Slow, func(s postgres.Statement) bool { return s.MaxTime >= postgres.MinOutlierTime })
+	if _, hasProblem := i.findProblem(lockTopics...); hasProblem || len(long) == 0 {
+		return evidence{}, false
+	}
+
+	longest := slices.MaxFunc(long, func(a, b postgres.Statement) int { return cmp.Compare(a.MaxTime, b.MaxTime) })
+	line, buttons := databases.DescribeSlowStatement(longest, i.Status)
+	slow := newEvidence(fitsError, "No session is blocked now. The slowest statement took %v", line)
+	slow.buttons = buttons
+	if statements.SlowPeriod > recentStartAge { // it may have run long before the error
+		slow.weight = hasNames
+	}
+	return slow, true
 }
 
 func (i inquiry) findBlocker() (_ evidence, found bool) {

@@ -19,6 +19,7 @@ var (
 		Hint: "when the session began. Buttons set this, so that they never end a newer session with the same pid",
 	}
 	WorkStartArg = Arg{Name: "since", Kind: NamedArg}
+	IdleSinceArg = Arg{Name: "idle", Kind: NamedArg, Hint: "also ends its client's sessions that are idle since then. Buttons fill this in"}
 )
 
 // EveryCommand replaces the name of a command in /db help all.

@@ -226,6 +226,7 @@ var TerminateInfo = declare(CommandInfo{
 		{Name: "database", Kind: DatabaseArg, Hint: "the database that the session is connected to"},
 		SessionStartArg,
 		{Name: WorkStartArg.Name, Kind: NamedArg, Hint: "start of its transaction. Buttons fill this in"},
+		IdleSinceArg,
 	},
 })
 

@@ -34,9 +34,10 @@ type Report struct {
 	Notes      []answer.Text
 
 	// These fields are for an answer about several reports.
-	Lines         []answer.Text // the default is the fact
-	OverviewLines []answer.Text // follow Lines in the details
-	Cells         []answer.Text // for ReportQuestion.Columns
+	Lines         []answer.Text   // the default is the fact
+	OverviewLines []answer.Text   // follow Lines in the details
+	LineButtons   []answer.Button // follow Lines in the short answer
+	Cells         []answer.Text   // for ReportQuestion.Columns
 
 	serverName       string // set if the report has the problems that the databases of a server share
 	isDownWithServer bool

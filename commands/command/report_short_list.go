@@ -114,7 +114,7 @@ func (rq ReportQuestion) addDatabases(short *answer.View, reports []Report, maxI
 			continue
 		}
 
-		short.AddParagraph(ops.NoSeverity, append([]answer.Text{r.Heading()}, r.factLines()...)...)
+		short.AddParagraph(ops.NoSeverity, append([]answer.Text{r.Heading()}, r.factLines()...)...).Buttons = r.LineButtons
 		itemCount := min(len(problems), maxItems)
 		for _, p := range problems[:itemCount] {
 			rq.addProblem(short, p)

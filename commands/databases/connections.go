@@ -20,7 +20,7 @@ func ConnectionsCommand(read ReadFunc[postgres.ConnectionReport]) command.Comman
 func reportConnections(asker command.Asker, c postgres.ConnectionReport) command.Report {
 	r := command.Report{ReportHeader: c.ReportHeader, Tables: []answer.Table{clientTable(c.Clients.Value)}}
 	for _, f := range checks.ConnectionFindings(c) {
-		r.AddFinding(f, command.ReadingFacts(c.Connections, connectionFacts))
+		r.AddFinding(f, ServerStatus{Target: c.Target, Asker: asker, Status: c.Status}.connectionFactsWithButton())
 	}
 
 	isScarce := r.Severity() >= ops.Warning

@@ -82,6 +82,7 @@ type wantedSession struct {
 	target                  ops.Target
 	pid                     int
 	sessionStart, workStart *time.Time // nil if typed without them
+	idleSince               *time.Time
 }
 
 // SessionSignalPlan is what people approve. The duration and the number of waiting sessions change while people read, so they are
@@ -96,11 +97,14 @@ type SessionSignalPlan struct {
 	User          string     `json:"user"`
 	Application   string     `json:"application"`
 	ClientAddress string     `json:"client"`
+
+	IdleSince *time.Time `json:"idle,omitempty"` // see backends.SignalTarget
 }
 
 func (s SessionSignalPlan) signalTarget(signal backends.Signal) backends.SignalTarget {
 	return backends.SignalTarget{
 		Signal: signal, SystemID: s.SystemID, Database: s.Database, PID: s.PID, SessionStart: s.SessionStart, WorkStart: s.WorkStart,
+		IdleSince: s.IdleSince,
 	}
 }
 
@@ -113,14 +117,17 @@ func (s sessionSignalChange) newChange(about command.CommandInfo) command.Change
 func parseSession(v command.Values) (w wantedSession, target ops.Target, err error) {
 	w.target = v.Databases()[0]
 	w.pid, _ = v.Number("pid")
-	times := map[string]**time.Time{command.SessionStartArg.Name: &w.sessionStart, command.WorkStartArg.Name: &w.workStart}
+	times := map[string]**time.Time{
+		command.SessionStartArg.Name: &w.sessionStart, command.WorkStartArg.Name: &w.workStart, command.IdleSinceArg.Name: &w.idleSince,
+	}
 	for name, field := range times {
 		text := v.Word(name)
 		if text == "" {
 			continue
 		}
 		start, err := time.Parse(time.RFC3339Nano, text)
-		if err != nil {
+		includesLaterSessions := field == &w.idleSince && time.Until(start) > maxClockDifference
+		if err != nil || includesLaterSessions {
 			return w, w.target, &ops.Error{
 				Message: fmt.Sprintf("“%s=%s” is not a valid time.", name, parse.FormatTypedWords([]parse.Word{{Text: text}})),
 				Hint:    "Buttons fill this in. Leave it out when you type the command.",
@@ -149,7 +156,8 @@ func (s sessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 		return planned, err
 	}
 	target := b.SignalTarget(s.signal)
-	if w.workStart != nil && (target.WorkStart == nil || !w.workStart.Equal(*target.WorkStart)) {
+	hasOtherWork := w.workStart != nil && (target.WorkStart == nil || !w.workStart.Equal(*target.WorkStart))
+	if hasOtherWork || w.idleSince != nil && !isIdleSince(b, *w.idleSince) {
 		return refuse(fmt.Sprintf("Session %d is now doing something else.", w.pid))
 	}
 	planned.Plan = SessionSignalPlan{
@@ -162,6 +170,10 @@ func (s sessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 		User:          b.User,
 		Application:   b.Application,
 		ClientAddress: b.ClientAddress,
+	}
+	if w.idleSince != nil {
+		planned.Plan.IdleSince = w.idleSince
+		s = s.describeAsPool(b, *w.idleSince)
 	}
 	planned.View = s.PlanView(b)
 	planned.DatabaseIdentity = approval.DatabaseIdentity{System: b.SystemID, Database: b.Database}
@@ -179,6 +191,9 @@ func (s sessionSignalChange) run(ctx context.Context, _ approval.Request, p Sess
 	}
 
 	view := answer.View{Title: fmt.Sprintf(s.doneTitles[state], p.PID), Severity: ops.OK, Lead: answer.PlainText(s.doneTexts[state])}
+	if p.IdleSince != nil {
+		view.Title += ", with its client's other idle sessions"
+	}
 	return view.WithShortTitle(view.Title), nil
 }
 

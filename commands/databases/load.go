@@ -105,3 +105,16 @@ func newExplainButtons(s postgres.LoadStatement, database string) []answer.Butto
 	}
 	return []answer.Button{{Name: "Explain statement", Call: command.ExplainInfo.Call(statement, database)}}
 }
+
+// DescribeSlowStatement returns a line like "2.0 s a call, 5 calls in 20 min: SELECT …", and the button for the plan.
+func DescribeSlowStatement(s postgres.Statement, status postgres.Status) (answer.Text, []answer.Button) {
+	const maxRunes = 120
+	cost := s.MeanTime().String() + " a call"
+	if s.MaxTime >= 2*s.MeanTime() {
+		cost += " and up to " + s.MaxTime.String()
+	}
+
+	line := answer.Textf("%s, %s in %s: %v", cost, answer.FormatGroupedCount(s.Calls, "call"), status.Statements.Value.SlowPeriod,
+		answer.LiteralSpan(ops.Printable(s.Query.Abbreviate(), maxRunes)))
+	return line, newExplainButtons(postgres.LoadStatement{ID: s.ID, Query: s.Query}, status.Target.Database)
+}

@@ -29,7 +29,12 @@ func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 
 	var problems []command.Problem
 	rest, hasProblem := s.Status, worstFinding(judge(s.Status)).Severity >= ops.Warning
-	for _, cause := range listSessionCauses(s.Status) {
+	if slices.Contains(topics, checks.IdleInTransactionTopic) {
+		problems, rest = s.takePoolProblems()
+	}
+	rest.Activity.Value.IdlePools = nil
+
+	for _, cause := range listSessionCauses(rest) {
 		own, others := splitSessions(rest, cause)
 		findings := judge(own)
 		if hasProblem && len(problems) < maxSessionCauses && worstFinding(findings).Severity >= ops.Warning {

@@ -142,11 +142,11 @@ func findStatsFault(s postgres.SlowStatementReport) *ops.Error {
 
 const (
 	maxDetailedStatements = 5 // the others have one line each
-	maxRecentStatements   = 3 // since the previous sample
+	maxRecentStatements   = 3 // of the recent period
 	maxExplainButtons     = 2
 )
 
-// reportSlowStatements lists the slow statements since the previous sample, then those since the statistics were reset.
+// reportSlowStatements lists the slow statements of the recent period, then those since the statistics were reset.
 func reportSlowStatements(s postgres.SlowStatementReport) command.Report {
 	r := command.Report{ReportHeader: s.ReportHeader}
 	if fault := findStatsFault(s); fault != nil {
@@ -282,9 +282,6 @@ func (e *explainButtons) buttonOnceFor(s postgres.StatementCost) []answer.Button
 // slowNotes say what is missing in the statistics, and how to change that.
 func slowNotes(s postgres.SlowStatementReport) []answer.Text {
 	var notes []answer.Text
-	if s.Recent == nil {
-		notes = append(notes, answer.PlainText("Refresh in a moment to see what is slow right now."))
-	}
 	if s.TextFault != nil {
 		notes = append(notes, answer.PlainText("Some statement texts could not be read: "+s.TextFault.Message+"."))
 	}

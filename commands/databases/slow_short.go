@@ -16,8 +16,7 @@ import (
 const maxStatementsInOverview = 2 // of each database, in a question about several
 
 const (
-	// minSlowCallTime is the time of one call from which people notice a statement.
-	minSlowCallTime = ops.Duration(100 * time.Millisecond)
+	minSlowCallTime = postgres.MinSlowCallTime
 	// minIndexableCallTime is the time of one call from which dbbot looks for a missing index.
 	minIndexableCallTime = ops.Duration(5 * time.Millisecond)
 	// maxOtherParagraphs is how many other databases get their statement. More are rows of a table.
@@ -52,7 +51,15 @@ func (s *slowStatements) pickWorstStatements(stats postgres.SlowStatementReport)
 		s.period = "last " + costs.Period.String()
 	}
 
-	for _, cost := range costs.Worst[:min(len(costs.Worst), maxStatementsInOverview)] {
+	worst := costs.Worst[:min(len(costs.Worst), maxStatementsInOverview)]
+	isSlow := func(cost postgres.StatementCost) bool {
+		return cost.Calls > 1 && cost.MeanTime() >= minSlowCallTime
+	}
+	if i := slices.IndexFunc(costs.Worst, isSlow); i >= len(worst) && s.order == postgres.ByTotalTime { // fast ones must not hide it
+		worst = []postgres.StatementCost{worst[0], costs.Worst[i]}
+	}
+
+	for _, cost := range worst {
 		statement := postgres.LoadStatement{
 			ID: cost.ID, Query: cost.Query, TimePercent: cost.TimePercent(), MeanTime: cost.MeanTime(),
 		}

@@ -45,7 +45,7 @@ func (s ServerStatus) FindingFacts(f ops.Finding, described DescribedPIDs) comma
 	case checks.LoadTopic:
 		return loadFacts(v.Load, s.Target)
 	case checks.ConnectionsTopic:
-		return command.ReadingFacts(v.Connections, connectionFacts)
+		return s.connectionFactsWithButton()
 	case checks.ReplicationTopic:
 		return command.ReadingFacts(v.Replication, replicationFacts)
 	case checks.ThroughputTopic:
@@ -280,8 +280,7 @@ func statementFacts(s postgres.Statements) command.FindingFacts {
 	f := command.FindingFacts{OkSummary: answer.PlainText(s.TotalTime.String() + " in all" + answer.AgeIfKnown(s.SinceReset, ", counted for "))}
 	for _, t := range s.Top {
 		if share := 100 * float64(t.TotalTime) / max(float64(s.TotalTime), 1); share >= minNotableTimePercent {
-			mean := t.TotalTime / ops.Duration(max(t.Calls, 1))
-			f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%.0f%%, %s of %s: %v", share, ops.FormatCount(int(t.Calls), "call"), mean,
+			f.AlwaysLines = append(f.AlwaysLines, answer.Textf("%.0f%%, %s of %s: %v", share, ops.FormatCount(int(t.Calls), "call"), t.MeanTime(),
 				literalQuery(t.Query)))
 		}
 	}

@@ -53,7 +53,7 @@ func TestAlarmMessagesOfEveryStateMatchGoldenFile(t *testing.T) {
 	recorder.state = state
 	recorder.record(update)
 
-	overloaded.LatentRisks.Defects.Value = postgres.DatabaseDefects{Database: "orders", ReadOnly: "database"}
+	overloaded.LatentRisks.Logins.Value = readOnlyLogins("database")
 	recorder.check(overloaded, 11)
 
 	healthy := HealthyStatus(Orders)
@@ -68,7 +68,7 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 		change func(*postgres.LatentRisks)
 		want   string
 	}{
-		"read-only server":    {func(r *postgres.LatentRisks) { r.Defects.Value.ReadOnly = "server" }, "the server is set to read-only"},
+		"read-only server":    {func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") }, "the server is set to read-only"},
 		"published table":     {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
 		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, "already exists in its table"},
 		"no partition":        {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(true) }, "events has no partition"},
@@ -88,6 +88,11 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 	}
 }
 
+func readOnlyLogins(level string) postgres.Logins {
+	settings := map[string]postgres.LoginSetting{postgres.ReadOnlySetting: {Value: "on", Level: level}}
+	return postgres.Logins{Database: "orders", Roles: []postgres.Login{{Name: "app", Settings: settings}}}
+}
+
 func missingPartition(isNeededNow bool) []postgres.MissingPartition {
 	return []postgres.MissingPartition{{Name: "events", IsCritical: isNeededNow}}
 }
@@ -95,10 +100,10 @@ func missingPartition(isNeededNow bool) []postgres.MissingPartition {
 func TestAlarmStaysOpenWhileItsTopicIsUnread(t *testing.T) {
 	recorder := alarmRecorder{now: Noon}
 	status := HealthyStatus(Orders)
-	status.LatentRisks.Defects.Value.ReadOnly = "database"
+	status.LatentRisks.Logins.Value = readOnlyLogins("database")
 	recorder.check(status, 1)
 
-	status.LatentRisks.Defects = postgres.Reading[postgres.DatabaseDefects]{Fault: &ops.Error{Message: "not read in time"}}
+	status.LatentRisks.Logins = postgres.Reading[postgres.Logins]{Fault: &ops.Error{Message: "not read in time"}}
 	recorder.check(status, 5)
 	if open := recorder.state.OpenAlarms("orders"); len(open) != 1 || open[0].GoodSince != nil {
 		t.Errorf("alarms while the topic is unread = %+v, want an active one", open)

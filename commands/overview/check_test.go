@@ -46,7 +46,7 @@ func TestCheckButtonsRunTheCommandsOfTheFixes(t *testing.T) {
 func TestCheckIsUnknownInsteadOfOKIfOneFindingIsUnknown(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Databases["reporting"].SecretFindings[0].Severity = ops.Unknown
-	if text := AskAsText(t, AllCommands(tools), "check reporting"); !strings.Contains(text, "reporting, staging: unknown") || !strings.Contains(text, "35 of 36 checks passed: unknown") {
+	if text := AskAsText(t, AllCommands(tools), "check reporting"); !strings.Contains(text, "reporting, staging: unknown") || !strings.Contains(text, "36 of 37 checks passed: unknown") {
 		t.Errorf("got %s\nwant severity unknown and one check less", text)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
@@ -74,6 +75,29 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())
 	}
 	r.Cells = []answer.Text{connections, size, answer.PlainText(d.describeBackupAge())}
+	d.addSlowestStatement(r)
+}
+
+// addSlowestStatement adds a figure and no warning, because a report or a batch may have to take long.
+func (d DatabaseStatus) addSlowestStatement(r *command.Report) {
+	slowest, found := d.Status.Statements.Value.FindSlowestRepeated()
+	if !found || d.isOverloaded() {
+		return
+	}
+
+	line, buttons := databases.DescribeSlowStatement(slowest, d.Status)
+	figure := answer.Figure("Slowest query", line)
+	r.Short.AddParagraph(ops.NoSeverity, figure).Buttons = buttons
+	if r.Severity() < ops.Critical { // these lines come before the problems
+		r.Lines, r.LineButtons = append(r.Lines, figure), buttons
+	}
+	r.Sections = append(r.Sections, answer.Section{ID: "slowest_statement", Title: "Slowest query", Summary: line, Buttons: buttons})
+}
+
+// namesSlowStatement reports whether a problem or a figure names a slow statement that may not run at this moment.
+func (d DatabaseStatus) namesSlowStatement() bool {
+	_, found := d.Status.Statements.Value.FindSlowestRepeated()
+	return found || d.isOverloaded()
 }
 
 // describeRoleAndSessions has the figures for which only the details have room.
@@ -123,10 +147,12 @@ func (d DatabaseStatus) describeSlowQueries() string {
 	switch activity := d.Status.Activity.Value; {
 	case checks.RunsSlowQuery(activity):
 		return "longest query " + activity.LongestQueries[0].QueryAge.String()
-	case d.isOverloaded():
+	case d.namesSlowStatement():
 		return ""
 	case !d.seesAllQueries():
 		return "slow queries unknown"
+	case d.Status.Statements.Fault != nil, len(d.Status.Statements.Value.Slow) > 0:
+		return "no slow query now"
 	}
 	return "no slow queries"
 }
@@ -137,7 +163,7 @@ func (d DatabaseStatus) slowQueryFigure() answer.Text {
 		query := activity.LongestQueries[0]
 		statement := answer.LiteralSpan(ops.Printable(string(query.Query), answer.MaxNameRunes))
 		return answer.Figure("Longest query", answer.Textf("%s, session %d: %v", query.QueryAge, query.PID, statement))
-	case d.isOverloaded():
+	case d.namesSlowStatement():
 		return nil
 	case !d.seesAllQueries():
 		return answer.Figure("Slow queries", answer.PlainText("unknown"))

@@ -166,7 +166,7 @@ func (l lockTreeBuilder) addWaiters(k *LockTreeNode) *LockTreeNode {
 const LongIdleTime = ops.Duration(time.Hour)
 
 type ConnectionReport struct {
-	Status  // with Connections
+	Status  // with Connections and Activity
 	Clients Reading[Clients]
 }
 
@@ -194,8 +194,11 @@ type ClientGroup struct {
 // Connections reads who is connected to the server of a database, in one round trip. Like Status, it never fails.
 func (r *Reader) Connections(ctx context.Context, name string) (c ConnectionReport) {
 	longIdleSeconds := strconv.FormatFloat(LongIdleTime.Seconds(), 'f', 0, 64)
-	c.ReportHeader = r.RunQueries(ctx, name,
+	c.ReportHeader = r.RunQueries(ctx, name, QueryInto("activity", &c.Activity),
 		QueryInto("connections", &c.Connections), QueryInto("clients", &c.Clients).WithArgs(longIdleSeconds))
+	if c.Down == nil {
+		r.databases[name].omitQueryRoleLimit(&c.Connections.Value)
+	}
 	return c
 }
 

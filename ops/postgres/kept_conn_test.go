@@ -60,8 +60,7 @@ func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 	if s.BusySessions.Fault != nil {
 		all = append(all, "busy sessions")
 	}
-	const rememberedSequenceChecks = 2
-	if len(all) != len(r.databases["orders"].statusQueries)-rememberedSequenceChecks {
+	if len(all) != len(r.databases["orders"].statusQueries) {
 		t.Errorf("faults = %v, want one for each query", all)
 	}
 	fresh := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(c.URL("postgres"))), AnswerTimeout: shortAnswerTimeout})

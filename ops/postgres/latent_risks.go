@@ -2,10 +2,8 @@ package postgres
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
 // LatentRisks are problems that affect nobody yet, and stay until somebody fixes them. The readiness checklist and every
@@ -21,15 +19,16 @@ type LatentRisks struct {
 	Defects        Reading[DatabaseDefects]
 	Autovacuum     Reading[Autovacuum]
 	Subscriptions  Reading[[]Subscription]
-
-	SequencesCheckedAt time.Time // when an earlier read checked Sequences and NextIDs; zero if this read did
+	Logins         Reading[Logins]
 }
 
 // latentRiskQueries returns the queries that fill in LatentRisks. nextIDs is how many tables' next ids are checked.
-func latentRiskQueries(conns *ask.Database, nextIDs string, risks func(*Status) *LatentRisks) []Query {
-	urlSetsTimeouts := strconv.FormatBool(setsTimeouts(conns.Reader))
+func (d *database) latentRiskQueries(nextIDs string, risks func(*Status) *LatentRisks) []Query {
+	urlSetsTimeouts := strconv.FormatBool(setsTimeouts(d.conns.Reader))
+	ownRoles := ops.Map(append([]ops.Secret{d.URL, d.MigrateURL}, d.BackupURLs...), roleOf)
 	return []Query{
-		statusQuery(sequenceUsageQueryFile, func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
+		statusQuery("logins", func(s *Status) *Reading[Logins] { return &risks(s).Logins }).WithListArgs(ownRoles),
+		statusQuery("ready_sequences", func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
 		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).WithArgs(nextIDs),
 		statusQuery("next_partitions", func(s *Status) *Reading[[]MissingPartition] { return &risks(s).NextPartitions }),
 		statusQuery("hazards", func(s *Status) *Reading[DatabaseDefects] { return &risks(s).Defects }),
@@ -46,7 +45,6 @@ func latentRiskQueries(conns *ask.Database, nextIDs string, risks func(*Status) 
 type DatabaseDefects struct {
 	Database            string       `json:"database"`  // quoted for SQL
 	ChangedCollation    string       `json:"resorted"`  // a collation whose version has changed since the indexes were built
-	ReadOnly            string       `json:"read_only"` // what refuses writes: "server" or "database"
 	PublishedWithoutKey NameList     `json:"keyless"`   // published tables without a key that identifies a row
 	DetachingPartitions FixableNames `json:"detaching"` // partitions whose DETACH was interrupted
 	OutdatedExtensions  NameList     `json:"outdated"`  // extensions older than their files on the server
@@ -56,7 +54,7 @@ type DatabaseDefects struct {
 
 // The numbers of tables whose next id is checked, as query arguments. A status must stay fast.
 const (
-	nextIDsInStatus    = "20"
+	nextIDsInStatus    = "100"
 	nextIDsInChecklist = "500"
 )
 

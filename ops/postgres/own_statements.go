@@ -3,10 +3,12 @@ package postgres
 // ownStatementSQL is the condition for dbbot's own statements in pg_stat_statements, which no report shows. Its lines find:
 //   - the comment after the first word of dbbot's queries, and dbbot's own schemas;
 //   - statements that control a session or a transaction. An application's are lost too, but their counted time is almost zero;
+//   - changes of the schema and of privileges, which migrations and restores make;
 //   - what a backup or a restore sends about a table or a sequence, also through PostgreSQL's own programs, which add no comment;
 //   - their calls of system functions, and queries of the system catalogues. A backup may use the same role as the application.
 const ownStatementSQL = `(left(query, 100) LIKE '%/* dbbot */%' OR query LIKE '% dbbot.%' OR query LIKE '%dbbot\_migrations%'
     OR left(query, 20) ~* '^(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE|SET|RESET)\M'
+    OR left(query, 1000) ~* '^(\s|--[^\n]*\n|/[*][^*]*[*]/)*(CREATE(?!\s+TEMP)|ALTER|DROP|COMMENT|GRANT|REVOKE)\M'
     OR query ~ '^(COPY .+ (TO stdout|FROM stdin)|LOCK TABLE .+ IN ACCESS SHARE MODE)$'
     OR query ~ '^SELECT ([$]1 AS n, (concat[(])?count[(][*][)].* FROM ONLY |([$]1 AS n, )?last_value, is_called )'
     OR query ~ '^SELECT [(]?(CASE WHEN )?(pg_catalog[.]|set_config|to_regclass|pg_is_in_recovery|pg_export_snapshot|pg_try_advisory_lock[(])'

@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,8 +20,10 @@ import (
 // Database is the configuration of one database.
 type Database struct {
 	Target           ops.Target
-	URL              ops.Secret    // a role with pg_monitor is enough
-	MigrateURL       ops.Secret    // optional: reads the migration history if the role of URL may not
+	URL              ops.Secret // a role with pg_monitor is enough
+	MigrateURL       ops.Secret // optional: reads the migration history if the role of URL may not
+	QueryURL         ops.Secret // optional, like BackupURLs: their roles are not taken for the application's
+	BackupURLs       []ops.Secret
 	History          HistoryQuery  // nil if no migration tool is configured
 	Thresholds       Thresholds    // the zero value means DefaultThresholds
 	SuspendsWhenIdle bool          // its service suspends the database when idle, so dbbot keeps no connection
@@ -33,6 +36,9 @@ type Database struct {
 type Reader struct {
 	StatusTTL time.Duration // Status returns the last status if it is no older than this: in an incident a hundred people ask at once
 
+	Readings       StatementReadings                                   // nil without a state database
+	ReadMigrations func(ctx context.Context, database string) []string // the SQL of the newest files; may be nil
+
 	databases map[string]*database
 	client    *ask.Client
 }
@@ -40,12 +46,13 @@ type Reader struct {
 // database is a Database with its connections and what dbbot remembers between reads.
 type database struct {
 	Database
-	conns            *ask.Database
-	statusQueries    []Query
-	statusHistory    statusHistory
-	sizeHistory      sizeHistory
-	statementHistory statementHistory
-	sequenceChecks   sequenceChecks
+	conns          *ask.Database
+	statusQueries  []Query
+	statusHistory  statusHistory
+	sizeHistory    sizeHistory
+	statementCache statementCache
+	loginHistory   loginHistory
+	queryRole      string
 
 	mu            sync.Mutex
 	currentStatus *statusRead // the running status read, or one that has just ended; everybody who asks meanwhile joins it
@@ -70,15 +77,27 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	queries := buildStatusQueries(d)
-	riskQueries := latentRiskQueries(conns, nextIDsInStatus, func(s *Status) *LatentRisks { return &s.LatentRisks })
 	if d.Thresholds == (Thresholds{}) {
 		d.Thresholds = DefaultThresholds()
 	}
 	if d.SuspendsWhenIdle && d.Thresholds.RestartWarning == DefaultThresholds().RestartWarning {
 		d.Thresholds.RestartWarning = 0 // every cold start is a restart
 	}
-	return &database{Database: d, conns: conns, statusQueries: append(queries, riskQueries...)}, nil
+
+	opened := &database{Database: d, conns: conns, queryRole: roleOf(d.QueryURL)}
+	riskQueries := opened.latentRiskQueries(nextIDsInStatus, func(s *Status) *LatentRisks { return &s.LatentRisks })
+	opened.statusQueries = append(buildStatusQueries(d), riskQueries...)
+	return opened, nil
+}
+
+// roleOf returns the role of a URL, without the project that Supabase's pooler needs after a dot. It is empty without a URL.
+func roleOf(url ops.Secret) string {
+	address, fault := connect.ParseAddress(url)
+	if url == "" || fault != nil {
+		return ""
+	}
+	role, _, _ := strings.Cut(address.DriverConfig("").User, ".")
+	return role
 }
 
 func (d Database) connConfig(url ops.Secret, setting string) ask.ConnConfig {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
@@ -113,12 +112,12 @@ func (r *Reader) Readiness(ctx context.Context, name string) (v ReadinessReport)
 		return v
 	}
 	v.Encryption = encryptionOf(d.conns.Reader.Driver)
-	queries := latentRiskQueries(d.conns, nextIDsInChecklist, func(*Status) *LatentRisks { return &v.LatentRisks })
+	queries := d.latentRiskQueries(nextIDsInChecklist, func(*Status) *LatentRisks { return &v.LatentRisks })
 	queries = append(queries,
 		QueryInto("ready_roles", &v.Roles), QueryInto("ready_passwords", &v.Passwords), QueryInto("connections", &v.Connections),
 		QueryInto("freeze", &v.Wraparound), QueryInto("ready_tables", &v.Tables), QueryInto("ready_bypasses", &v.Bypasses))
 	v.ReportHeader = r.RunQueries(ctx, name, queries...)
-	d.sequenceChecks.remember(v.LatentRisks, time.Now())
+	d.keepApplicationRoles(&v.Logins, nil)
 	return v
 }
 

@@ -19,7 +19,7 @@ type SlowStatementReport struct {
 	Order     StatementOrder
 	Stats     Reading[StatementStats]
 	Total     StatementCosts  // since the counters were reset
-	Recent    *StatementCosts // since an earlier read by this process; nil at the first read
+	Recent    *StatementCosts // of the last 15 minutes or more; nil if no stored reading of these counters is that old
 	TextFault *ops.Error      // why texts of statements are missing; nil if none is missing
 }
 
@@ -74,7 +74,7 @@ const (
 	spareTextsFactor = 3
 )
 
-// SlowStatements lists the statements that take the most time, since the counters were reset and since the last call. Like
+// SlowStatements lists the statements that take the most time, since the counters were reset and since a stored reading. Like
 // Status, it never fails, and never takes longer than ctx. It reads the numbers in one round trip. It reads each text once and
 // then remembers it.
 func (r *Reader) SlowStatements(ctx context.Context, name string, order StatementOrder) SlowStatementReport {
@@ -86,21 +86,23 @@ func (r *Reader) SlowStatements(ctx context.Context, name string, order Statemen
 	if s.Down != nil || s.Stats.Fault != nil {
 		return s
 	}
-	m := &r.databases[name].statementHistory
-	before, period := m.rememberAndGetEarlierStats(s.Stats.Value, time.Now())
+
+	d := r.databases[name]
+	cache := &d.statementCache
+	period, isOfMigration := r.findRecentPeriod(ctx, name, s.Stats.Value.ResetAt), r.newMigrationMatcher(ctx, name)
 	for range maxTextReads {
-		unknownIDs := m.fillWorstStatements(&s, before, period)
+		unknownIDs := cache.fillWorstStatements(&s, period, cache.findMatches(s.Stats.Value, isOfMigration))
 		if len(unknownIDs) == 0 {
 			break
 		}
 		var texts Reading[statementTexts]
-		header := r.RunQueries(ctx, name, QueryInto("slow_texts", &texts).WithArgs(formatArray(unknownIDs)))
+		header := r.RunQueries(ctx, name, QueryInto("slow_texts", &texts).WithArgs(formatArray(unknownIDs), d.queryRole))
 		s.Took += header.Took
 		s.TextFault = cmp.Or(header.Down, texts.Fault)
 		if s.TextFault != nil {
 			break
 		}
-		m.rememberTexts(unknownIDs, texts.Value)
+		cache.rememberTexts(unknownIDs, texts.Value)
 	}
 	return s
 }
@@ -120,39 +122,34 @@ func pickWorst(statements []StatementCost, order StatementOrder, maxCount int) (
 	return statements[:min(len(statements), maxCount)], idsOfTextsToRead
 }
 
-const (
-	// minStatsPeriod is the shortest recent period that is reported.
-	minStatsPeriod = 2 * time.Second
-	// maxRememberedTexts limits the remembered texts. Each has at most 1,000 characters.
-	maxRememberedTexts = 500
-)
+// maxRememberedTexts limits the remembered texts. Each has at most 1,000 characters.
+const maxRememberedTexts = 1000
 
-// statementHistory holds what dbbot remembers about statements between reads: 240 kB for 5,000 statements.
-type statementHistory struct {
-	mu       sync.Mutex
-	stats    earlierValues[rememberedStats]
-	texts    map[int64]NormalizedSQL
-	dbbotIDs map[int64]bool
-	groupIDs map[int64]int64 // see statementTexts.GroupIDs
+// statementCache holds what dbbot has learned from the texts of statements, which are expensive to read.
+type statementCache struct {
+	mu         sync.Mutex
+	texts      map[int64]NormalizedSQL
+	dbbotIDs   map[int64]bool
+	queriedIDs []int64
+	groupIDs   map[int64]int64 // see statementTexts.GroupIDs
 }
 
-// rememberedStats has the columns of earlier statistics that are compared with later ones.
-type rememberedStats struct {
-	id, calls  []int64
-	totalTimes []MillisecondDuration
-}
-
-// rememberAndGetEarlierStats remembers the current counters, and returns earlier ones to compare them with. period is 0 if there are none.
-func (s *statementHistory) rememberAndGetEarlierStats(c StatementStats, now time.Time) (before rememberedStats, period ops.Duration) {
+// findMatches returns the ids of the statements that match. isMatch may be slow, so it runs without the lock.
+func (s *statementCache) findMatches(stats StatementStats, isMatch func(Statement) bool) map[int64]bool {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	before, period, _ = s.stats.rememberAndGetEarlier(rememberedStats{c.ID, c.Calls, c.TotalTimes}, now, minStatsPeriod)
-	return before, period
+	texts := maps.Clone(s.texts)
+	s.mu.Unlock()
+
+	matches := map[int64]bool{}
+	for i, id := range stats.ID {
+		matches[id] = isMatch(Statement{Query: texts[id], Calls: stats.Calls[i]})
+	}
+	return matches
 }
 
 // fillWorstStatements fills in the worst statements, without those that dbbot already knows as its own. It returns the ids of
 // statements whose text is still unknown.
-func (s *statementHistory) fillWorstStatements(report *SlowStatementReport, before rememberedStats, period ops.Duration) (unknownIDs []int64) {
+func (s *statementCache) fillWorstStatements(report *SlowStatementReport, period recentPeriod, migrationIDs map[int64]bool) (unknownIDs []int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := report.Stats.Value
@@ -160,12 +157,13 @@ func (s *statementHistory) fillWorstStatements(report *SlowStatementReport, befo
 	totalTime, recentTime := ops.Duration(stats.TotalTime), ops.Duration(0)
 	for i, id := range stats.ID {
 		cost := stats.costAt(i)
-		if s.dbbotIDs[id] {
+		if s.dbbotIDs[id] || migrationIDs[id] || slices.Contains(s.queriedIDs, id) {
 			totalTime -= cost.TotalTime
 			continue
 		}
 		total = append(total, cost)
-		cost.Calls, cost.TotalTime = before.costSince(cost)
+		inPeriod := period.subtractEarlierCalls(Statement{ID: id, Calls: cost.Calls, TotalTime: cost.TotalTime})
+		cost.Calls, cost.TotalTime = inPeriod.Calls, inPeriod.TotalTime
 		if cost.Calls > 0 {
 			recent = append(recent, cost)
 			recentTime += cost.TotalTime
@@ -173,9 +171,9 @@ func (s *statementHistory) fillWorstStatements(report *SlowStatementReport, befo
 	}
 	report.Total = StatementCosts{Period: stats.SinceReset, TotalTime: max(totalTime, 0)}
 	report.Total.Worst, unknownIDs = s.worstWithTexts(s.mergeSimilarStatements(total), report.Order, maxWorstTotal, report.Total.TotalTime)
-	if period > 0 {
+	if period.length > 0 {
 		var unknownRecentIDs []int64
-		report.Recent = &StatementCosts{Period: period, TotalTime: recentTime}
+		report.Recent = &StatementCosts{Period: period.length, TotalTime: recentTime}
 		report.Recent.Worst, unknownRecentIDs = s.worstWithTexts(s.mergeSimilarStatements(recent), report.Order, maxWorstRecent, recentTime)
 		unknownIDs = append(unknownIDs, unknownRecentIDs...)
 	}
@@ -183,7 +181,7 @@ func (s *statementHistory) fillWorstStatements(report *SlowStatementReport, befo
 }
 
 // mergeSimilarStatements adds up statements that differ only in the length of a list, such as IN ($1, $2) and IN ($1, $2, $3).
-func (s *statementHistory) mergeSimilarStatements(statements []StatementCost) []StatementCost {
+func (s *statementCache) mergeSimilarStatements(statements []StatementCost) []StatementCost {
 	positions, merged := map[int64]int{}, statements[:0]
 	for _, cost := range statements {
 		groupID, isInGroup := s.groupIDs[cost.ID]
@@ -215,7 +213,7 @@ func (s *StatementCost) add(o StatementCost) {
 }
 
 // worstWithTexts returns the worst statements with their texts. If a text is unknown, it also returns the ids of the texts to read.
-func (s *statementHistory) worstWithTexts(
+func (s *statementCache) worstWithTexts(
 	statements []StatementCost, order StatementOrder, maxCount int, allStatementsTime ops.Duration,
 ) (worst []StatementCost, unknownIDs []int64) {
 	worst, ids := pickWorst(statements, order, maxCount)
@@ -232,24 +230,17 @@ func (s *statementHistory) worstWithTexts(
 	return worst, nil
 }
 
-// costSince returns what a statement has cost since it was remembered. If its counter is lower than before, the server has
-// dropped the statement and counted it anew.
-func (r rememberedStats) costSince(s StatementCost) (calls int64, totalTime ops.Duration) {
-	i, found := slices.BinarySearch(r.id, s.ID)
-	if !found || r.calls[i] > s.Calls {
-		return s.Calls, s.TotalTime
-	}
-	return s.Calls - r.calls[i], max(s.TotalTime-ops.Duration(r.totalTimes[i]), 0)
-}
-
 // rememberTexts remembers the texts that were read for these ids. A text that the server no longer has is remembered as empty.
-func (s *statementHistory) rememberTexts(ids []int64, t statementTexts) {
+func (s *statementCache) rememberTexts(ids []int64, t statementTexts) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.texts == nil || len(s.texts)+len(ids) > maxRememberedTexts {
 		s.texts = map[int64]NormalizedSQL{}
 	}
-	s.dbbotIDs, s.groupIDs = make(map[int64]bool, len(t.DbbotIDs)), t.GroupIDs
+	if t.GroupIDs != nil { // a status does not read these
+		s.groupIDs, s.queriedIDs = t.GroupIDs, t.QueriedIDs
+	}
+	s.dbbotIDs = make(map[int64]bool, len(t.DbbotIDs))
 	for _, id := range t.DbbotIDs {
 		s.dbbotIDs[id] = true
 	}
@@ -261,6 +252,7 @@ func (s *statementHistory) rememberTexts(ids []int64, t statementTexts) {
 // StatementStats has the statistics of pg_stat_statements for one database.
 type StatementStats struct {
 	SinceReset    ops.Duration        `json:"since"`
+	ResetAt       time.Time           `json:"reset"`
 	EvictionCount int64               `json:"forgotten"` // how often the server has dropped the least used statements to make room
 	MaxStatements int                 `json:"kept"`      // how many statements the server can count
 	TracksIOTime  bool                `json:"times_io"`  // track_io_timing is on
@@ -312,9 +304,10 @@ func (s StatementStats) costAt(i int) StatementCost {
 
 // statementTexts has the texts of some statements, and the ids of all statements that are dbbot's own.
 type statementTexts struct {
-	DbbotIDs []int64                 `json:"own"`
-	GroupIDs map[int64]int64         `json:"alike"` // for statements that differ only in the length of a list: the id of the first one, by id
-	Texts    map[int64]NormalizedSQL `json:"texts"`
+	DbbotIDs   []int64                 `json:"own"`
+	QueriedIDs []int64                 `json:"queried"` // only /db query has run them
+	GroupIDs   map[int64]int64         `json:"alike"`   // for statements that differ only in the length of a list: the id of the first one, by id
+	Texts      map[int64]NormalizedSQL `json:"texts"`
 }
 
 // formatArray writes ids as a PostgreSQL array.
@@ -324,7 +317,7 @@ func formatArray(ids []int64) string {
 }
 
 // skipKnownStatementTexts changes the statements query of a status so that it does not read texts which dbbot remembers.
-func (s *statementHistory) skipKnownStatementTexts(queries []Query) []Query {
+func (s *statementCache) skipKnownStatementTexts(queries []Query, queryRole string) []Query {
 	i := slices.IndexFunc(queries, func(q Query) bool { return q.fileName == "statements" })
 	if i < 0 {
 		return queries
@@ -338,19 +331,20 @@ func (s *statementHistory) skipKnownStatementTexts(queries []Query) []Query {
 			knownIDs = append(knownIDs, id)
 		}
 	}
-	q := queries[i].WithArgs(formatArray(dbbotIDs), formatArray(knownIDs))
+	q := queries[i].WithArgs(formatArray(dbbotIDs), formatArray(knownIDs), queryRole)
 	store := q.storeAnswer
 	q.storeAnswer = func(status *Status, answer []byte, fault *ops.Error) {
 		store(status, answer, fault)
 		if status.Statements.Fault == nil {
 			s.fillAndRememberTexts(status.Statements.Value.Top, answer, texts)
+			s.fillAndRememberTexts(status.Statements.Value.EverSlow, answer, texts)
 		}
 	}
 	return slices.Concat(queries[:i], []Query{q}, queries[i+1:])
 }
 
 // fillAndRememberTexts adds the texts to the statements: those in the answer, and those that were known before.
-func (s *statementHistory) fillAndRememberTexts(top []Statement, answer []byte, knownTexts map[int64]NormalizedSQL) {
+func (s *statementCache) fillAndRememberTexts(top []Statement, answer []byte, knownTexts map[int64]NormalizedSQL) {
 	var received statementTexts
 	if json.Unmarshal(answer, &received) != nil {
 		return // storing the answer has failed already, and the section shows that fault

@@ -64,7 +64,7 @@ func TestSlowStatementsAreRankedByTimeCallsAndRecentCost(t *testing.T) {
 			t.Errorf("by mean time: got %+v, want the pg_sleep", first)
 		}
 
-		ageStatementHistory(r)
+		storeReading(t, r)
 		pgtest.ExecSQL(t, app, "SELECT note, pg_sleep(0.01) FROM orders WHERE id < 3", "SELECT note FROM orders WHERE id < 9")
 		s = readSlowStatements(t, r, ByTotalTime)
 		if s.Recent == nil || s.Recent.Period < ops.Duration(time.Minute) || len(s.Recent.Worst) != 2 {
@@ -101,7 +101,7 @@ func TestStatusCachesStatementTexts(t *testing.T) {
 			}
 			return texts
 		}
-		first, remembered := top(), r.databases["orders"].statementHistory.texts
+		first, remembered := top(), r.databases["orders"].statementCache.texts
 		for id := range first {
 			remembered[id] = "as remembered"
 		}
@@ -115,14 +115,6 @@ func TestStatusCachesStatementTexts(t *testing.T) {
 			t.Errorf("texts = %q, want the new statement among them", now)
 		}
 	})
-}
-
-// ageStatementHistory makes the last read of the statements a minute older.
-func ageStatementHistory(r *Reader) {
-	m := &r.databases["orders"].statementHistory
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stats.newer.readAt = m.stats.newer.readAt.Add(-time.Minute)
 }
 
 // If nothing counts statements, the answer says what is missing, and how to fix that.
@@ -190,24 +182,6 @@ func TestSlowStatementsReportEvictions(t *testing.T) {
 	}
 	if c := readSlowStatements(t, r, ByTotalTime).Stats.Value; c.EvictionCount == 0 {
 		t.Error("evictions = 0, want some")
-	}
-}
-
-func TestStatementCostSinceSubtractsEarlierCounters(t *testing.T) {
-	before := rememberedStats{id: []int64{-5, 2, 9}, calls: []int64{10, 10, 10}, totalTimes: []MillisecondDuration{100, 100, 100}}
-	for name, tt := range map[string]struct {
-		now   StatementCost
-		calls int64
-		spent ops.Duration
-	}{
-		"more":                      {StatementCost{ID: -5, Calls: 12, TotalTime: 150}, 2, 50},
-		"nothing":                   {StatementCost{ID: 2, Calls: 10, TotalTime: 100}, 0, 0},
-		"new":                       {StatementCost{ID: 3, Calls: 4, TotalTime: 7}, 4, 7},
-		"evicted and counted again": {StatementCost{ID: 9, Calls: 4, TotalTime: 7}, 4, 7},
-	} {
-		if calls, spent := before.costSince(tt.now); calls != tt.calls || spent != tt.spent {
-			t.Errorf("%s: got %d calls in %d, want %d in %d", name, calls, spent, tt.calls, tt.spent)
-		}
 	}
 }
 

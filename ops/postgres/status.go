@@ -91,6 +91,7 @@ type Connections struct {
 type ExpiredLogin struct {
 	User       string       `json:"user"`
 	ExpiredFor ops.Duration `json:"since"`
+	IsUnused   bool         `json:"unused"` // it has no session in this database
 }
 
 // ShutOutLogin is a role that has rights or objects in this database, but may not connect. That may be intended.
@@ -126,9 +127,21 @@ type Activity struct {
 	LongestIdle          []Session             `json:"idlers"`
 	PreparedTransactions []PreparedTransaction `json:"prepared"`
 
+	IdlePools []IdlePool `json:"pools"` // up to ten: first those with open transactions, the largest first
+
 	// UnusedFor is the time since the last statement of the application's sessions; zero while one works, nil without any.
 	UnusedFor *ops.Duration `json:"unused_for,omitempty"`
 }
+
+// IdlePool has the sessions of one client that have been idle for some seconds, either all inside or all outside of a transaction.
+type IdlePool struct {
+	Longest   Session   `json:"longest"`
+	PIDs      []int     `json:"pids"`
+	IdleSince time.Time `json:"since"` // all of them
+	Size      int       `json:"size"`  // all sessions of the client
+}
+
+func (p IdlePool) IsInTransaction() bool { return p.Longest.State != "idle" }
 
 type Session struct {
 	PID            int           `json:"pid"`
@@ -234,6 +247,14 @@ type Statements struct {
 	TotalTime  ops.Duration `json:"spent"` // of all statements
 	Hidden     int          `json:"hidden"`
 	Top        []Statement  `json:"top"`
+
+	ResetAt     time.Time        `json:"reset"`
+	CallsByRole map[string]int64 `json:"callers"`
+	EverSlow    []Statement      `json:"slow"` // at least one call was slow
+
+	// Reader.AddSlowStatements fills these in.
+	Slow       []Statement  `json:"-"` // with their calls in SlowPeriod, the slowest first
+	SlowPeriod ops.Duration `json:"-"`
 }
 
 // Statement has the totals of all executions of one normalized statement.
@@ -241,8 +262,11 @@ type Statement struct {
 	ID        int64         `json:"id"` // queryid in pg_stat_statements
 	Calls     int64         `json:"calls"`
 	TotalTime ops.Duration  `json:"spent"`
+	MaxTime   ops.Duration  `json:"longest"`
 	Query     NormalizedSQL `json:"-"` // read separately from the totals, or remembered from an earlier read
 }
+
+func (s Statement) MeanTime() ops.Duration { return s.TotalTime / ops.Duration(max(s.Calls, 1)) }
 
 // NormalizedSQL is a statement without its values: strings and numbers are replaced by "?", comments are removed, and white
 // space is one blank. Decoding normalizes the text, so dbbot never keeps the values.

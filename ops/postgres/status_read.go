@@ -21,8 +21,7 @@ func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
 	defer d.mu.Unlock()
 	if d.currentStatus == nil {
 		s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
-		due := d.sequenceChecks.skipIfRecent(d.statusQueries, &s.LatentRisks, time.Now())
-		queries := d.toAsk(s, d.statementHistory.skipKnownStatementTexts(due))
+		queries := d.toAsk(s, d.statementCache.skipKnownStatementTexts(d.statusQueries, d.queryRole))
 		read := d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
 			if ttl == 0 || outcome.Down != nil { // the next caller tries a server that is down again
 				defer d.clearCurrentStatus()
@@ -30,7 +29,6 @@ func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
 				defer time.AfterFunc(ttl, d.clearCurrentStatus) // deferred, because the next read uses the history, too
 			}
 			d.statusHistory.fillChanges(s, time.Now())
-			d.sequenceChecks.remember(s.LatentRisks, time.Now())
 		})
 		d.currentStatus = &statusRead{Read: read, database: d, status: s}
 	}
@@ -48,7 +46,14 @@ func (d *database) clearCurrentStatus() {
 func (s *statusRead) await(ctx context.Context) (status Status) {
 	outcome := s.Await(ctx, func() { status = *s.status })
 	status.ReportHeader = s.database.header(outcome, status.Server)
+	s.database.keepApplicationRoles(&status.LatentRisks.Logins, status.Statements.Value.CallsByRole)
+	s.database.omitQueryRoleLimit(&status.Connections.Value)
 	return status
+}
+
+// omitQueryRoleLimit is for installations whose query role has the limit 1, which every query reaches.
+func (d *database) omitQueryRoleLimit(c *Connections) {
+	c.RoleLimits = ops.Filter(c.RoleLimits, func(limit RoleLimit) bool { return limit.User != d.queryRole })
 }
 
 func (d *database) header(outcome ask.Outcome, server Reading[Server]) ReportHeader {

@@ -79,6 +79,13 @@ var sqlByVersion = map[string][]struct {
 		{14, `true`},
 		{18, `k.conenforced`},
 	},
+	"idle session of the same client": { // p is idle in the same way as a: inside or outside of a transaction
+		{14, `(p.datid, p.usesysid, p.application_name, p.client_addr) IS NOT DISTINCT FROM (a.datid, a.usesysid, a.application_name, a.client_addr)
+  AND p.pid <> a.pid AND p.backend_type = 'client backend' AND p.state LIKE 'idle%' AND (p.state = 'idle') = (a.state = 'idle')`},
+	},
+	"application's relations": {{14, ownership.RelationsSQL}},
+	"provider's roles":        {{14, ownership.ProviderRolesSQL}},
+
 	"visitors":         {{14, visitorsSQL}},
 	"lacking rights":   {{14, missingPrivilegesQuery()}},
 	"people's schemas": {{14, "n.oid IN (" + ownership.SchemasSQL + ")"}},

@@ -59,6 +59,18 @@ func (s *Store) listStatementReadings(ctx context.Context, database, maxAge stri
 		database, statementReadingFormat, maxAge)
 }
 
+// FindStatementReading returns the newest reading that has at least minAge, and its age. Without one, it returns an error.
+func (s *Store) FindStatementReading(ctx context.Context, database string, minAge time.Duration) (trend.StatementReading, time.Duration, error) {
+	type row struct {
+		Reading trend.StatementReading
+		At, Now time.Time
+	}
+	found, err := queryOne(ctx, s, pgx.RowToStructByPos[row], `SELECT reading::json, at, now() FROM dbbot.statement_readings
+		WHERE database = $1 AND format = $2 AND at <= now() - make_interval(secs => $3) ORDER BY at DESC LIMIT 1`,
+		database, statementReadingFormat, minAge.Seconds())
+	return found.Reading, found.Now.Sub(found.At), err
+}
+
 // FindLastStatementReadings returns the time of the last reading of each database that has one in the last 25 hours.
 func (s *Store) FindLastStatementReadings(ctx context.Context) (map[string]time.Time, error) {
 	return queryMap[string, time.Time](ctx, s, `SELECT database, max(at) FROM dbbot.statement_readings

@@ -28,6 +28,10 @@ func TestOneStatementReadingOfEachDayIsKeptForTwoWeeks(t *testing.T) {
 	if recent, err := s.ListStatementReadings(t.Context(), "orders"); err != nil || len(recent) != 1 {
 		t.Errorf("recent readings = %+v, %v, want 1", recent, err)
 	}
+
+	if _, age, err := s.FindStatementReading(t.Context(), "orders", time.Hour); err != nil || age < 60*time.Hour || age > 90*time.Hour {
+		t.Errorf("age = %s, %v, want the newest reading that is old enough", age, err)
+	}
 }
 
 func TestStatementReadingsRoundTripAndExpireAfterOneDay(t *testing.T) {

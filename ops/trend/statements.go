@@ -25,6 +25,38 @@ type StatementCost struct {
 	Milliseconds float64 `json:"ms"`
 	Rows         int64   `json:"rows"`
 	Blocks       int64   `json:"blocks"` // read from the cache or from the disk
+
+	MaxMilliseconds float64 `json:"longest,omitempty"` // of one call; 0 in readings of older versions
+}
+
+// A reading has the costs and the calls of at most so many statements.
+const (
+	maxStoredCosts = 200
+	maxStoredCalls = 2000
+)
+
+// EstimateCost returns what a statement had cost at this reading, given its cost now. The result is exact for the most
+// expensive statements, and zero for one that is new or that the server has counted anew.
+func (s StatementReading) EstimateCost(id int64, now StatementCost) StatementCost {
+	cost, isStored := s.Statements[id]
+	if !isStored && len(s.Statements) >= maxStoredCosts {
+		limit := now.Milliseconds // it was cheaper than all stored statements
+		for _, stored := range s.Statements {
+			limit = min(limit, stored.Milliseconds)
+		}
+
+		cost.Calls = s.Calls[id]
+		mayBeOld := cost.Calls == 0 && len(s.Calls) >= maxStoredCalls && limit == now.Milliseconds
+		if mayBeOld {
+			return now
+		}
+		cost.Milliseconds = min(limit, now.Milliseconds*float64(cost.Calls)/float64(max(now.Calls, 1)))
+	}
+
+	if cost.Calls > now.Calls || cost.Milliseconds > now.Milliseconds+1 { // stored times are rounded
+		return StatementCost{}
+	}
+	return cost
 }
 
 // UsedIndex is an index that queries have read.

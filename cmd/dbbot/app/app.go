@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
@@ -150,7 +151,29 @@ func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*App, error) {
 		}
 	}
 	a.State = state.NewService(cfg, log, a.Metrics)
+
+	a.reader.ReadMigrations = a.readNewestMigrations
+	if cfg.ChangesDisabledError() == nil {
+		a.reader.Readings = a.State.DeferredStore()
+	}
 	return a, nil
+}
+
+// readNewestMigrations returns the SQL of the files that may have run lately, or nothing if they cannot be read.
+func (a *App) readNewestMigrations(ctx context.Context, name string) (files []string) {
+	const maxMigrations, maxFileBytes = 20, 100_000
+	database := a.databases[name]
+	if !database.HasMigrations() {
+		return nil
+	}
+
+	all := migrations.ReadFolderForStatus(ctx, database.Migrations).Set.Migrations
+	for _, m := range all[max(len(all)-maxMigrations, 0):] {
+		if m.Up != nil {
+			files = append(files, string(m.Up.SQL[:min(len(m.Up.SQL), maxFileBytes)]))
+		}
+	}
+	return files
 }
 
 func (a *App) newHealthMonitor(cfg config.Config) *clock.HealthMonitor {

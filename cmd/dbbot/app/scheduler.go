@@ -78,7 +78,7 @@ func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database 
 	d := clock.Database{
 		Name: name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(settings, rule) },
 		OnlyOnRequest: !incidents.QueriesDatabase(settings), Activity: incidents.FindActivityReader(settings),
-		ReadStatus: func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatus(ctx, name) },
+		ReadStatus: func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatusForAlarms(ctx, name) },
 		ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
 			return tools.Incidents.ObserveAppEndpoints(ctx, target)
 		},

@@ -22,7 +22,7 @@ func (c Config) PostgresDatabases() (databases []postgres.Database) {
 	for _, d := range c.Databases {
 		database := postgres.Database{
 			Target: d.Target(), URL: d.URL, MigrateURL: d.MigrateURL, Thresholds: d.Thresholds, SuspendsWhenIdle: d.SuspendsWhenIdle(),
-			AnswerTimeout: c.ServerTimeout(),
+			AnswerTimeout: c.ServerTimeout(), QueryURL: d.QueryURL, BackupURLs: []ops.Secret{d.BackupURL, d.RestoreURL},
 		}
 		if d.Migrations != nil {
 			dsn := cmp.Or(d.MigrateURL, d.URL)

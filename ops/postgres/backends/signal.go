@@ -47,6 +47,7 @@ type SignalTarget struct {
 	PID          int
 	SessionStart time.Time
 	WorkStart    *time.Time // start of the query to cancel, or of the open transaction of a session to terminate; nil if there is none
+	IdleSince    *time.Time // if set, the client's other sessions that have been idle since then are terminated too
 }
 
 // SignalTarget returns the target for a signal to this session as it is now. Call it only if SignalRefusal returns nil.
@@ -152,16 +153,13 @@ func (s *Signaller) SignalSession(ctx context.Context, name string, target Signa
 // sendSignal sends the signal if the target still runs, and reports whether it does. After an ops.ErrUnavailable, the signal may
 // have been sent or not.
 func sendSignal(ctx context.Context, conn *ask.Conn, target SignalTarget) (isFound bool, err error) {
-	var workStart []byte
-	if target.WorkStart != nil {
-		workStart = []byte(target.WorkStart.Format(time.RFC3339Nano))
-	}
 	var answer postgres.Reading[struct {
 		Found int
 		Sent  bool
 	}]
 	q := postgres.QueryInto("signal", &answer).WithArgs(strconv.Itoa(target.PID), target.SessionStart.Format(time.RFC3339Nano))
-	q = q.WithRawArgs(workStart, []byte(target.Database), []byte(target.SystemID), []byte(target.Signal))
+	q = q.WithRawArgs(formatTimeArg(target.WorkStart), []byte(target.Database), []byte(target.SystemID), []byte(target.Signal),
+		formatTimeArg(target.IdleSince))
 	err = runQueriesOn(ctx, conn, q)
 	switch {
 	case err != nil:
@@ -180,6 +178,13 @@ func sendSignal(ctx context.Context, conn *ask.Conn, target SignalTarget) (isFou
 		}
 	}
 	return answer.Value.Found > 0, nil
+}
+
+func formatTimeArg(t *time.Time) []byte {
+	if t == nil {
+		return nil
+	}
+	return []byte(t.Format(time.RFC3339Nano))
 }
 
 // awaitSignalEffect waits for the effect of a signal that was sent, or may have been. It also does so if ctx is cancelled: the

@@ -57,7 +57,44 @@ func RollbackPreparedSQL(p postgres.PreparedTransaction) string {
 	return "ROLLBACK PREPARED " + ops.QuoteLiteral(p.Name) + ";"
 }
 
+// The server does not know the size of a pool, so dbbot takes the sessions of a client for it. The values are dbbot's own choice.
+const (
+	minFullPoolPercent = 80
+	minSmallPoolSize   = 3 // so few transactions may also belong to workers, so they get more time
+	minPoolSize        = 5
+	usualPoolSize      = 10               // several pools may look like one client, for example behind a pooler
+	poolTimeout        = 10 * time.Second // Prisma's requests wait so long for a connection
+)
+
+// PoolFinding judges whether idle transactions leave a client no connection for its requests.
+func PoolFinding(pool postgres.IdlePool, t postgres.Thresholds) ops.Finding {
+	count := len(pool.PIDs)
+	isFull := ops.Percent(int64(count), int64(pool.Size)) >= minFullPoolPercent
+
+	warning, critical := never, never
+	switch {
+	case !pool.IsInTransaction():
+	case isFull && count >= minPoolSize:
+		warning, critical = 0, poolTimeout
+	case count >= usualPoolSize:
+		warning, critical = 0, t.IdleWarning
+	case isFull && count >= minSmallPoolSize:
+		warning, critical = poolTimeout, t.IdleWarning
+	}
+
+	f := ops.Finding{Topic: IdleInTransactionTopic, Severity: ops.OK}
+	addProblemIfOlder(&f, pool.Longest.StateAge, warning, critical,
+		ops.Words("Requests fail when their pool has no free connection. Find the code that does not end its transaction."),
+		"%d of %d connections of %s%s are idle in a transaction, for up to %s", count, pool.Size,
+		ops.Printable(pool.Longest.User, maxNameLength), wrapName(" via ", pool.Longest.Application, ""), pool.Longest.StateAge)
+	return f
+}
+
 func judgeIdleTransactions(f *ops.Finding, a postgres.Activity, t postgres.Thresholds, grant string) {
+	for _, pool := range a.IdlePools {
+		found := PoolFinding(pool, t)
+		addProblem(f, found.Severity, found.Fix, "%s", found.Summary)
+	}
 	if len(a.LongestIdle) > 0 {
 		i := a.LongestIdle[0]
 		addProblemIfOlder(f, i.StateAge, t.IdleWarning, t.IdleCritical,

@@ -2,6 +2,7 @@ package checks
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -28,8 +29,17 @@ func judgeConnections(f *ops.Finding, c postgres.Connections, t postgres.Thresho
 				"role %s uses %d of its %d connections", ops.Printable(r.User, maxNameLength), r.Sessions, r.Limit)
 		}
 	}
-	judgeExpiredLogins(f, c)
 	judgeHiddenSessions(f, c.Hidden, grantSQL)
+}
+
+// LacksSlotsFor reports whether the sessions of a role count towards a limit that is almost reached.
+func LacksSlotsFor(s postgres.Status, user string) bool {
+	c := s.Connections.Value
+	c.RoleLimits = ops.Filter(c.RoleLimits, func(limit postgres.RoleLimit) bool { return limit.User == user })
+
+	var f ops.Finding
+	judgeConnections(&f, c, s.Thresholds, "")
+	return f.Severity >= ops.Warning
 }
 
 // JudgeNewLogins says in f how many slots are used, and warns if few are left or if some roles cannot log in.
@@ -38,12 +48,19 @@ func JudgeNewLogins(f *ops.Finding, c postgres.Connections, t postgres.Threshold
 	if share := ops.Percent(int64(c.Used), int64(c.UsableSlots())); share >= t.ConnectionsWarning {
 		f.Severity, f.Why, f.Fix = ops.Warning, "When none is free, nobody else can connect.", ops.Words(connect.NoSlotLeftHint)
 	}
-	judgeExpiredLogins(f, c)
+	judgeExpiredLogins(f, c.ExpiredLogins)
 	judgeShutOutLogins(f, c)
 }
 
-func judgeExpiredLogins(f *ops.Finding, c postgres.Connections) {
-	for _, e := range c.ExpiredLogins {
+// findOtherExpiredLogins leaves out unused roles, and those of the application, which have a finding of their own.
+func findOtherExpiredLogins(c postgres.Connections, application postgres.Logins) []postgres.ExpiredLogin {
+	return ops.Filter(c.ExpiredLogins, func(e postgres.ExpiredLogin) bool {
+		return !e.IsUnused && !slices.ContainsFunc(application.Roles, func(role postgres.Login) bool { return role.Name == e.User })
+	})
+}
+
+func judgeExpiredLogins(f *ops.Finding, logins []postgres.ExpiredLogin) {
+	for _, e := range logins {
 		addProblem(f, ops.Warning, ifRoleIsUsed(alterRole(e.User, "VALID UNTIL 'infinity'")),
 			"the password of %s expired %s ago, so its logins fail", ops.Printable(e.User, maxNameLength), e.ExpiredFor)
 	}

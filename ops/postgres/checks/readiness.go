@@ -72,7 +72,8 @@ func defectFindings(l postgres.LatentRisks) (findings []ops.Finding) {
 		findings = append(findings, CheckReading(settingFilesTopic, l.Defects, checkFiles))
 	}
 	return append(findings,
-		CheckReading(WritesTopic, l.Defects, checkWritable),
+		CheckReading(WritesTopic, l.Logins, checkWritable),
+		CheckReading(NewSessionsTopic, l.Logins, checkNewSessions),
 		CheckReading(NextIDsTopic, l.NextIDs, checkNextIDs),
 		CheckReading(NextPartitionsTopic, l.NextPartitions, checkNextPartitions),
 		checkPublishedTables(l.Defects),
@@ -97,21 +98,6 @@ func defectFindings(l postgres.LatentRisks) (findings []ops.Finding) {
 				judgeSubscriptions(f, subscriptions)
 			})
 		}))
-}
-
-func checkWritable(d postgres.DatabaseDefects) ops.Finding {
-	fix := ops.SQL("ALTER DATABASE " + d.Database + " RESET default_transaction_read_only")
-	switch d.ReadOnly {
-	case "":
-		return okFinding("allowed")
-	case "server":
-		fix = ops.Textf("First check whether the disk is full: some providers set this then.\n%v",
-			AlterSystem("default_transaction_read_only = off"))
-	}
-	return ops.Finding{
-		Severity: ops.Critical, StopsCustomers: true,
-		Summary: "the " + d.ReadOnly + " is set to read-only", Why: "Every INSERT, UPDATE and DELETE fails.", Fix: fix,
-	}
 }
 
 func checkNextPartitions(tables []postgres.MissingPartition) ops.Finding {

@@ -7,6 +7,10 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
+// almostFullPercent is a share of the values that a sequence's column can hold. It is dbbot's own choice, below PgHero's 90
+// and the 85 of check_postgres.
+const almostFullPercent = 75.0
+
 // sequenceCriticalPercent is the share of its values from which a sequence that is almost full is critical. It is PgHero's.
 const sequenceCriticalPercent = 90.0
 
@@ -14,7 +18,8 @@ const sequenceCriticalPercent = 90.0
 const maxSequencesRead = 500
 
 func checkSequences(s postgres.SequenceUsage, user string) ops.Finding {
-	if almostFull := s.AlmostFull(); len(almostFull) > 0 {
+	almostFull := ops.Filter(s.Fullest, func(sequence postgres.Sequence) bool { return sequence.UsedPercent >= almostFullPercent })
+	if len(almostFull) > 0 {
 		return joinAlmostFullFindings(almostFull)
 	}
 	if s.Hidden > 0 {

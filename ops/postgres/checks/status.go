@@ -35,6 +35,7 @@ func StatusFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 		}),
 		judgeReading(ConnectionsTopic, s.Connections, func(f *ops.Finding, v postgres.Connections) {
 			judgeConnections(f, v, t, grant)
+			judgeExpiredLogins(f, findOtherExpiredLogins(v, s.LatentRisks.Logins.Value))
 		}),
 		judgeReading(ReplicationTopic, s.Replication, func(f *ops.Finding, v postgres.Replication) {
 			judgeReplication(f, v, t, grant)
@@ -62,7 +63,7 @@ func findingsForTopics(s postgres.Status, topics ...ops.Topic) []ops.Finding {
 // they are critical.
 var warningTopics = []ops.Topic{
 	SequencesTopic, NextPartitionsTopic, CollationTopic, WritesTopic, PublishedTablesTopic, PartitionsTopic, ExtensionVersionsTopic,
-	AutovacuumTopic, SubscriptionsTopic,
+	AutovacuumTopic, SubscriptionsTopic, NewSessionsTopic,
 }
 
 // latentRiskFindings returns the findings of the readiness checklist that a status shows.
@@ -82,7 +83,7 @@ var (
 	}
 	partlyServerTopics = []ops.Topic{
 		ConnectionsTopic, LocksTopic, WritesTopic, superusersTopic, passwordExpiryTopic,
-		passwordHashesTopic,
+		passwordHashesTopic, NewSessionsTopic,
 	}
 )
 

@@ -73,6 +73,7 @@ var (
 	SequencesTopic           = ops.Topic{ID: "sequences", Title: "Sequences"}
 	CollationTopic           = ops.Topic{ID: "collation", Title: "Collation"}
 	WritesTopic              = ops.Topic{ID: "writes", Title: "Writes"}
+	NewSessionsTopic         = ops.Topic{ID: "new_sessions", Title: "New sessions"}
 	PublishedTablesTopic     = ops.Topic{ID: "published_tables", Title: "Published tables"}
 	PartitionsTopic          = ops.Topic{ID: "partitions", Title: "Partitions"}
 	ExtensionVersionsTopic   = ops.Topic{ID: "extension_versions", Title: "Extension versions"}

@@ -43,8 +43,15 @@ func NewMeter(reader *postgres.Reader, history HistoryReader) *Meter {
 	return &Meter{reader: reader, explainer: explain.New(reader), history: history}
 }
 
-// ReadStatus is Reader.Status with the load, and with the rollbacks that are usual at this time of day.
+// ReadStatus is ReadStatusForAlarms with the slow statements.
 func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status {
+	status := m.ReadStatusForAlarms(ctx, database)
+	m.reader.AddSlowStatements(ctx, &status)
+	return status
+}
+
+// ReadStatusForAlarms is Reader.Status with the load, and with the rollbacks that are usual at this time of day.
+func (m *Meter) ReadStatusForAlarms(ctx context.Context, database string) postgres.Status {
 	status := m.reader.Status(ctx, database)
 	status.Load = m.measureIfActive(ctx, status)
 	if failing := &status.Counters.Value.Failing; failing.Period > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -106,4 +107,25 @@ func TestWaitingSessionsAreNoLoad(t *testing.T) {
 			t.Errorf("load = %+v, want a measured load of 0", status.Load)
 		}
 	})
+}
+
+func TestHealthyStatusTakesAtMostThreeRoundTripsOnBothConnections(t *testing.T) {
+	testkit.SkipIfShort(t)
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	clustertest.Exec(t, url, "CREATE TABLE item (id serial PRIMARY KEY)", "SELECT pg_sleep(0.1)", "SELECT pg_sleep(0.1)")
+	_, readerURL := clustertest.NewRole(t, url, "reader", "IN ROLE pg_monitor")
+	database := postgres.Database{URL: ops.Secret(readerURL), MigrateURL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
+	reader := pgtest.Must(postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler)))
+	defer reader.Close()
+
+	_, conns, _ := reader.FindDatabase("")
+	asReader, asOwner := pgtest.CountRoundTrips(conns.Reader.Driver), pgtest.CountRoundTrips(conns.Owner.Driver)
+	meter := NewMeter(reader, nil)
+	meter.ReadStatus(t.Context(), "") // opens the connections
+
+	before := asReader.Load() + asOwner.Load()
+	status := meter.ReadStatus(t.Context(), "")
+	if count := asReader.Load() + asOwner.Load() - before; count > 3 || len(status.Statements.Value.Slow) == 0 {
+		t.Errorf("got %d round trips and %+v, want at most 3 and a slow statement", count, status.Statements)
+	}
 }

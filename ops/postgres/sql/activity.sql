@@ -1,12 +1,14 @@
 -- The work in this database: the oldest transactions, the longest queries, sessions that are idle inside a transaction, and
 -- prepared transactions, which no session owns. Backups are marked because they take long. The first sessions of a parallel
 -- backup only hold its snapshot. "unused_for" leaves out the sessions of dbbot and of Neon's own monitor.
+-- "pools" has the clients with several sessions that have been idle for some seconds, inside or outside of transactions.
 WITH session AS MATERIALIZED (
   SELECT pid, usename AS user, application_name AS application, state, wait_event_type AS wait,
     extract(epoch FROM clock_timestamp() - xact_start) AS transaction_age,
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,
-    backend_start AS started, xact_start AS transaction, query_start,
+    backend_start AS started, xact_start AS transaction, query_start, client_addr, state_change,
+    count(*) OVER (PARTITION BY usename, application_name, client_addr) AS pool_size,
     left(query, 1000) AS query, application_name = 'pg_dump' AS backup
   FROM pg_stat_activity
   WHERE datname = current_database() AND pid <> pg_backend_pid() AND NOT {{session of dbbot}}
@@ -25,6 +27,11 @@ SELECT json_build_object(
     SELECT * FROM session WHERE state = 'active' ORDER BY backup, query_age DESC NULLS LAST LIMIT 3) t),
   'idlers', (SELECT coalesce(json_agg(t), '[]') FROM (
     SELECT * FROM session WHERE state LIKE 'idle in transaction%' AND NOT backup ORDER BY state_age DESC LIMIT 3) t),
+  'pools', (SELECT json_agg(t) FROM (
+    SELECT (array_agg(to_json(s) ORDER BY state_change))[1] AS longest, array_agg(pid) AS pids, max(state_change) AS since, pool_size AS size
+    FROM session s WHERE state LIKE 'idle%' AND state_age >= 3 AND NOT backup
+    GROUP BY s.user, application, client_addr, pool_size, state = 'idle' HAVING count(*) > 1
+    ORDER BY state = 'idle', count(*) DESC, 3 LIMIT 10) t),
   'prepared', (SELECT coalesce(json_agg(t), '[]') FROM (
     SELECT gid AS name, owner AS user, extract(epoch FROM clock_timestamp() - prepared) AS age
     FROM pg_prepared_xacts WHERE database = current_database() ORDER BY prepared LIMIT 3) t))

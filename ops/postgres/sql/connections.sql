@@ -20,7 +20,8 @@ SELECT json_build_object(
     WHERE rolconnlimit >= 0 AND rolcanlogin AND NOT rolsuper
     ORDER BY sessions::float / greatest(rolconnlimit, 1) DESC, 1 LIMIT 20) r),
   'expired', (SELECT coalesce(json_agg(e), '[]') FROM (
-    SELECT rolname AS user, extract(epoch FROM now() - rolvaliduntil) AS since FROM pg_roles
+    SELECT rolname AS user, extract(epoch FROM now() - rolvaliduntil) AS since,
+      NOT EXISTS (SELECT FROM client WHERE usename = rolname AND datname = current_database()) AS unused FROM pg_roles
     WHERE rolcanlogin AND rolvaliduntil BETWEEN now() - interval '7 days' AND now() AND has_database_privilege(oid, current_database(), 'CONNECT')
     ORDER BY rolvaliduntil DESC LIMIT 5) e),
   'shut_out', (SELECT coalesce(json_agg(s), '[]') FROM (

@@ -1,9 +1,8 @@
 -- Defects that cause no error until it is too late: indexes sorted by an older collation version than the server has now,
--- refused writes, published tables whose rows cannot be identified, partitions whose DETACH was interrupted, extensions older
+-- published tables whose rows cannot be identified, partitions whose DETACH was interrupted, extensions older
 -- than their files, and errors in the configuration files that prevent the next start of the server.
--- Only settings of the server and of the database count, because dbbot's own connection may have others. The files are read
--- through query_to_xml, which runs its query only if the role may do that. Without that, the server would log a refusal every
--- minute. The result is hexadecimal, so that XML needs no escapes.
+-- The files are read through query_to_xml, which runs its query only if the role may do that. Without that, the server would
+-- log a refusal every minute. The result is hexadecimal, so that XML needs no escapes.
 WITH here AS MATERIALIZED (SELECT * FROM pg_database WHERE datname = current_database()),
 sorted AS MATERIALIZED (
   SELECT c.oid, c.collname, c.collversion FROM pg_collation c WHERE collversion IS NOT NULL
@@ -17,9 +16,6 @@ published AS MATERIALIZED (
 SELECT json_build_object(
   'database', (SELECT quote_ident(datname) FROM here),
   'resorted', coalesce({{older collation}}, (SELECT min(collname) FROM sorted WHERE collversion <> pg_collation_actual_version(oid)), ''),
-  'read_only', CASE WHEN pg_is_in_recovery() OR current_setting('default_transaction_read_only') = 'off' THEN '' ELSE coalesce((
-    SELECT CASE source WHEN 'database' THEN 'database' ELSE 'server' END FROM pg_settings
-    WHERE name = 'default_transaction_read_only' AND reset_val = 'on' AND source IN ('database', 'configuration file', 'command line')), '') END,
   'keyless', (SELECT json_build_object('count', count(*), 'first', (array_agg(oid::regclass::text ORDER BY oid))[:10]) FROM published),
   'detaching', (SELECT json_build_object('count', count(*), 'first', (array_agg(inhrelid::regclass::text ORDER BY inhrelid))[:10],
     'mends', (array_agg(format('ALTER TABLE %s DETACH PARTITION %s FINALIZE', inhparent::regclass, inhrelid::regclass) ORDER BY inhrelid))[:10])

@@ -15,7 +15,7 @@ WITH lock AS MATERIALIZED (
     (locktype, database, relation, page, tuple, virtualxid, transactionid::text, classid, objid, objsubid)::text AS thing
   FROM pg_locks),
 session AS MATERIALIZED (
-  SELECT pid, datname, usename AS user, application_name AS application, state, wait_event_type AS wait,
+  SELECT pid, datname, coalesce(usename::text, backend_type) AS user, application_name AS application, state, wait_event_type AS wait,
     extract(epoch FROM clock_timestamp() - xact_start) AS transaction_age,
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,

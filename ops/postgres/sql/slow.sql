@@ -1,5 +1,5 @@
 -- What each statement of this database has cost since the counters were reset, with one array for each column. No statement
--- may be missing, because the next read computes the recent costs from these values. The texts are not read here: the
+-- may be missing, because the recent costs are computed from these values. The texts are not read here: the
 -- extension reads all of them from a file, or none. For 5,000 long texts, that takes thirty times as long as the numbers
 -- (measured).
 WITH statement AS MATERIALIZED (
@@ -14,6 +14,7 @@ listed AS MATERIALIZED (
   SELECT * FROM (SELECT * FROM statement WHERE queryid IS NOT NULL ORDER BY spent DESC LIMIT 10000) s ORDER BY queryid)
 SELECT json_build_object(
   'since', (SELECT extract(epoch FROM clock_timestamp() - stats_reset) FROM {{schema of pg_stat_statements}}.pg_stat_statements_info),
+  'reset', (SELECT stats_reset FROM {{schema of pg_stat_statements}}.pg_stat_statements_info),
   'forgotten', (SELECT dealloc FROM {{schema of pg_stat_statements}}.pg_stat_statements_info),
   'kept', current_setting('pg_stat_statements.max', true)::int,
   'times_io', current_setting('track_io_timing')::boolean,

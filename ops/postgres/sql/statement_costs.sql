@@ -7,7 +7,7 @@ WITH recorded AS MATERIALIZED (
 frequent AS (SELECT queryid, sum(calls)::bigint AS calls FROM recorded WHERE toplevel GROUP BY queryid ORDER BY calls DESC LIMIT 2000),
 statement AS MATERIALIZED (
   SELECT queryid, sum(calls)::bigint AS calls, round(sum(total_exec_time)::numeric, 3) AS ms, sum(rows)::bigint AS rows,
-    sum(shared_blks_hit + shared_blks_read)::bigint AS blocks
+    sum(shared_blks_hit + shared_blks_read)::bigint AS blocks, round(max(max_exec_time)::numeric, 3) AS longest
   FROM recorded GROUP BY queryid ORDER BY ms DESC LIMIT 200),
 index AS MATERIALIZED (
   SELECT c.oid, c.relname, i.indrelid, i.indkey[0] AS key FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid
@@ -18,7 +18,7 @@ index AS MATERIALIZED (
 SELECT json_build_object(
   'started', pg_postmaster_start_time(), 'reset', stats_reset, 'evictions', dealloc,
   'counted', extract(epoch FROM clock_timestamp() - stats_reset),
-  'statements', (SELECT coalesce(json_object_agg(queryid, json_build_object('calls', calls, 'ms', ms, 'rows', rows, 'blocks', blocks)), '{}') FROM statement),
+  'statements', (SELECT coalesce(json_object_agg(queryid, json_build_object('calls', calls, 'ms', ms, 'rows', rows, 'blocks', blocks, 'longest', longest)), '{}') FROM statement),
   'calls', (SELECT json_object_agg(queryid, calls) FROM frequent),
   'indexes', (SELECT coalesce(json_agg(json_build_object(
     'name', relname, 'table', indrelid::regclass::text, 'sql', pg_get_indexdef(oid),

@@ -1,27 +1,33 @@
--- The statements that have taken the most time, without dbbot's own; $1 are the known ids of these. The extension reads all
--- texts from a file, or none, which for thousands of long texts costs many times more than the numbers. So the texts are read
--- only if one of the worst three is not in $2, the ids with known texts. The texts are normalized by the extension, and dbbot
--- redacts them again.
-WITH counted AS MATERIALIZED (
-  SELECT queryid, sum(calls) AS calls, sum(total_exec_time) AS spent
-  FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
-  WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database())
-  GROUP BY queryid),
+-- The statements that have taken the most time, and those that ever had a slow call, without dbbot's own. $1 are the known
+-- ids of these, and $3 is dbbot's query role. The extension reads all texts from a file, or none, which for thousands of long
+-- texts costs many times more than the numbers. So the texts are read only if a listed statement is not in $2, the ids with
+-- known texts. The texts are normalized by the extension, and dbbot redacts them again.
+WITH recorded AS MATERIALIZED (
+  SELECT queryid, userid, calls, total_exec_time, max_exec_time FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
+  WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database())),
+counted AS MATERIALIZED (
+  SELECT queryid AS id, sum(calls) AS calls, sum(total_exec_time) / 1000 AS spent, max(max_exec_time) / 1000 AS longest
+  FROM recorded WHERE queryid IS NULL OR queryid <> ALL ($1::bigint[])
+  GROUP BY queryid HAVING bool_or(pg_get_userbyid(userid) <> $3)),
 text AS MATERIALIZED (
-  SELECT queryid, {{statement of dbbot}} AS own, left(query, 1000) AS query
+  SELECT queryid AS id, {{statement of dbbot}} AS own, left(query, 1000) AS query
   FROM {{schema of pg_stat_statements}}.pg_stat_statements
-  WHERE (SELECT bool_or(queryid <> ALL ($2::bigint[])) FROM (
-      SELECT queryid FROM counted WHERE queryid <> ALL ($1::bigint[]) ORDER BY spent DESC LIMIT 3) worst)
+  WHERE (SELECT bool_or(id <> ALL ($2::bigint[])) FROM (
+      (SELECT id FROM counted WHERE id IS NOT NULL ORDER BY spent DESC LIMIT 3)
+      UNION ALL (SELECT id FROM counted WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)) listed)
     AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND queryid IS NOT NULL),
-statement AS MATERIALIZED (
-  SELECT * FROM counted
-  WHERE queryid IS NULL OR queryid <> ALL ($1::bigint[]) AND queryid NOT IN (SELECT queryid FROM text WHERE own)),
-top AS MATERIALIZED (
-  SELECT queryid AS id, calls, spent / 1000 AS spent FROM statement WHERE queryid IS NOT NULL ORDER BY statement.spent DESC LIMIT 3)
+statement AS MATERIALIZED (SELECT * FROM counted WHERE id IS NULL OR id NOT IN (SELECT id FROM text WHERE own)),
+top AS MATERIALIZED (SELECT * FROM statement WHERE id IS NOT NULL ORDER BY spent DESC LIMIT 3),
+slow AS MATERIALIZED (SELECT * FROM statement WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)
 SELECT json_build_object(
-  'since', (SELECT extract(epoch FROM clock_timestamp() - stats_reset) FROM {{schema of pg_stat_statements}}.pg_stat_statements_info),
-  'spent', (SELECT coalesce(sum(spent) / 1000, 0) FROM statement),
-  'hidden', (SELECT count(*) FROM statement WHERE queryid IS NULL),
+  'since', extract(epoch FROM clock_timestamp() - stats_reset), 'reset', stats_reset,
+  'spent', (SELECT coalesce(sum(spent), 0) FROM statement),
+  'hidden', (SELECT count(*) FROM statement WHERE id IS NULL),
   'top', (SELECT coalesce(json_agg(top), '[]') FROM top),
-  'own', (SELECT json_agg(DISTINCT queryid) FROM text WHERE own),
-  'texts', (SELECT json_object_agg(id, query) FROM (SELECT id, min(query) AS query FROM top JOIN text ON queryid = id GROUP BY id) t))
+  'slow', (SELECT json_agg(slow) FROM slow),
+  'callers', (SELECT json_object_agg(pg_get_userbyid(userid), calls) FROM (
+    SELECT userid, sum(r.calls) AS calls FROM recorded r JOIN statement ON id = queryid GROUP BY 1 ORDER BY 2 DESC LIMIT 20) c),
+  'own', (SELECT json_agg(DISTINCT id) FROM text WHERE own),
+  'texts', (SELECT json_object_agg(id, query) FROM (
+    SELECT id, min(query) AS query FROM (TABLE top UNION TABLE slow) listed JOIN text USING (id) GROUP BY id) t))
+FROM {{schema of pg_stat_statements}}.pg_stat_statements_info

@@ -1,0 +1,43 @@
+package backends
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+)
+
+func TestTerminatingAPoolEndsOnlyItsSessionsThatAreStillIdleInTheSameWay(t *testing.T) {
+	testkit.SkipIfShort(t)
+	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
+	open := func(application, sql string) *pgx.Conn {
+		conn := clustertest.Connect(t, url+"&application_name="+application)
+		pgtest.ExecSQL(t, conn, sql)
+		return conn
+	}
+	outside, otherClient := open("web", "SELECT"), open("worker", "BEGIN")
+	first, second, usedAgain := open("web", "BEGIN"), open("web", "BEGIN"), open("web", "BEGIN")
+
+	s := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
+	readPools := func() []postgres.IdlePool { return readStatus(t, s).Activity.Value.IdlePools }
+	pool := pgtest.PollUntil(t, readPools, func(pools []postgres.IdlePool) bool { return len(pools) == 1 && len(pools[0].PIDs) == 3 })[0]
+	if pool.Size != 4 || pool.Longest.PID != pgtest.BackendPID(first) {
+		t.Fatalf("pool = %+v, want 4 sessions, and the first as the longest", pool)
+	}
+
+	pgtest.ExecSQL(t, usedAgain, "SELECT")
+	target := waitForBackend(t, s, pool.Longest.PID, func(b Backend) bool { return len(b.PeersIdleSince) == 2 }).SignalTarget(TerminateSession)
+	target.IdleSince = &pool.IdleSince
+	_, err := s.SignalSession(t.Context(), "orders", target, func() {})
+	testkit.FailOnError(t, err)
+
+	clustertest.WaitUntil(t, "the second session ends", func() bool { return second.Ping(t.Context()) != nil })
+	for _, conn := range []*pgx.Conn{outside, otherClient, usedAgain} {
+		pgtest.ExecSQL(t, conn, "SELECT")
+	}
+}
