@@ -97,6 +97,7 @@ type Options struct {
 	FindPersonByEmail func(ctx context.Context, email string) (ops.PersonID, error)
 	// Now is the clock for the hours and days of the policy; nil means this machine's clock.
 	Now       func() time.Time
+	Operator  string       // the member id of the person who runs dbbot, or ""
 	Databases []ops.Target // all databases of the configuration
 	// AlertGroups returns the policy's groups to mention if something is wrong with a database. For an empty name, it returns the groups
 	// for problems of dbbot itself.

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -26,6 +27,7 @@ type Outbox interface {
 	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
 	FindMessage(ctx context.Context, key string) (statedb.Message, error)
 	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
+	UpdateAlarms(ctx context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error
 }
 
 // Limits of one delivery. The lease is longer than everything that an instance does while it has the lease. So when another instance gets the

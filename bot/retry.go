@@ -6,7 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -88,6 +91,10 @@ func (d *delivery) redirectToNextChannelOrGiveUp(ctx context.Context, reason err
 	if d.message.Timestamp != "" {
 		return true, 0, d.outbox.RedirectMessage(ctx, d.message, d.message.Recipient)
 	}
+	if err := d.notifyOperatorOfChannel(ctx, reason); err != nil {
+		d.logFailure("the operator could not be told about the channel", err)
+	}
+
 	channels := d.possibleChannels()
 	next := slices.Index(channels, d.message.Recipient) + 1
 	switch {
@@ -97,6 +104,36 @@ func (d *delivery) redirectToNextChannelOrGiveUp(ctx context.Context, reason err
 		return false, d.retryDelay(), d.outbox.PostponeMessage(ctx, d.message, errorForLog(reason))
 	}
 	return false, 0, d.outbox.GiveUpMessage(ctx, d.message, errorForLog(reason))
+}
+
+// notifyOperatorOfChannel sends one direct message for each configured channel in which dbbot cannot post. An alarm would go to
+// that same channel.
+func (d *delivery) notifyOperatorOfChannel(ctx context.Context, reason error) error {
+	channel := d.message.Recipient
+	usesChannel := func(t ops.Target) bool { return d.bot.configuredChannel(t.Database) == channel }
+	isConfigured := d.isNoticeWithoutRequest() || d.bot.configuredChannel("") == channel || slices.ContainsFunc(d.bot.Databases, usesChannel)
+	isInThread := d.message.Kind == statedb.ReplyMessage || d.message.Thread != "" // only the thread may be gone
+	if d.bot.Operator == "" || !isConfigured || isInThread || isPersonID(channel) {
+		return nil
+	}
+
+	fix := "Type /invite @dbbot there. If it is archived, unarchive it or configure another channel."
+	if errors.Is(reason, errExternalDestination) {
+		fix = "People from another organisation can read it, so configure another channel."
+	} else if !errors.Is(reason, ErrDestinationGone) {
+		return nil
+	}
+	key := "unwritable channel " + channel
+	if _, err := d.outbox.FindMessage(ctx, key); !errors.Is(err, approval.ErrNotFound) {
+		return err
+	}
+
+	view := answer.NewShort(ops.Warning, "dbbot cannot post in its channel")
+	view.Lead = answer.Textf("Alarms and requests do not reach %v. %v", answer.Span{Kind: answer.Channel, Text: channel}, fix)
+	message := statedb.Message{Key: key, Kind: statedb.DirectMessage, Recipient: d.bot.Operator, Body: MessageBody{View: *view}.Encode()}
+	return d.outbox.UpdateAlarms(ctx, func(alarms alarm.State, _ time.Time) statedb.AlarmUpdate {
+		return statedb.AlarmUpdate{State: alarms, Messages: []statedb.Message{message}}
+	})
 }
 
 // isNoticeWithoutRequest is true for alarms and announcements, which people would find nowhere else.

@@ -1,14 +1,60 @@
 package bot
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
+
+// noticeOutbox knows only the messages that were added to it.
+type noticeOutbox struct{ *fakeOutbox }
+
+func (n noticeOutbox) FindMessage(ctx context.Context, key string) (statedb.Message, error) {
+	m, err := n.fakeOutbox.FindMessage(ctx, key)
+	if m.ID == 0 {
+		err = approval.ErrNotFound
+	}
+	return m, err
+}
+
+func (n noticeOutbox) UpdateAlarms(_ context.Context, update func(alarm.State, time.Time) statedb.AlarmUpdate) error {
+	for _, m := range update(n.alarms, n.Now()).Messages {
+		n.addMessage(m)
+	}
+	return nil
+}
+
+func TestOperatorHearsOnceThatDbbotCannotPostInItsChannel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newDeliveryFixture(t)
+		p.Operator, p.StateDB = "U0MIA", func() (StateDB, error) { return noticeOutbox{p.outbox}, nil }
+		p.workspace.errorFor = func(_, channel string) error {
+			if strings.HasPrefix(channel, "C") {
+				return ErrDestinationGone
+			}
+			return nil
+		}
+
+		p.newRequest(t) // in C0GENERAL, which is not configured
+		p.outbox.addMessage(statedb.Message{Key: "result", RequestID: 1, Kind: statedb.NoticeMessage, Recipient: "C0ORDERS", Body: []byte("{}")})
+		p.Databases = []ops.Target{{Database: "orders"}}
+		p.deliverAll(t)
+		p.deliverAll(t)
+
+		got := p.workspace.formatChannel("U0MIA")
+		if strings.Count(got, "/invite @dbbot") != 1 || !strings.Contains(got, "do not reach #C0ORDERS") {
+			t.Errorf("direct messages = %q, want one about C0ORDERS", got)
+		}
+	})
+}
 
 func TestAlarmThatNoChannelAcceptsArrivesWhenDbbotIsInvited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
