@@ -1,5 +1,6 @@
 # dbbot on Render, as a Blueprint: New, Blueprint, this repository, and this file's path. Render asks for the variables, and the
 # first start sets dbbot up. Without them, type in the service's Shell: dbbot init
+# Each later start applies changed variables, and names in Slack those that do not hold.
 # Render refuses maxShutdownDelaySeconds for a service with a disk: it gives dbbot 30 seconds to end what runs.
 services:
   - type: worker
@@ -30,3 +31,9 @@ services:
       - {key: DBBOT_HIDE, sync: false}            # more columns to hide: users.email
       - {key: DBBOT_NAME, sync: false}            # what people type. Default: the database's own name
       - {key: DBBOT_OPERATOR, sync: false}        # whom people ask for help. Default: the first lead
+      - {key: DBBOT_HEALTH, sync: false}          # https://shop.example.com/api/health
+      - {key: REDIS_URL, sync: false}             # dbbot checks it, and keeps its rate limits there
+      - {key: DBBOT_STATISTICS, sync: false}      # true: create pg_stat_statements
+      - {key: DBBOT_BREAK_GLASS, sync: false}     # true: a lead can approve alone, with a written reason
+      - {key: DBBOT_COMMENTS, sync: false}        # true: comment on pull requests at GitHub
+      - {key: DBBOT_STATUSES, sync: false}        # true: write commit statuses at GitHub

@@ -24,6 +24,13 @@ func (s serveCommand) Run(ctx context.Context, p *terminal.Process) error {
 	if err != nil {
 		return err
 	}
+	if s.Wait && filepath.Base(cfg.Path) == config.DefaultFile {
+		problems := initcmd.ApplyVariables(ctx, p, filepath.Dir(cfg.Path))
+		if cfg, err = s.LoadConfig(p); err != nil {
+			return err
+		}
+		cfg.VariableProblems = problems
+	}
 	return s.RunService(ctx, p, cfg)
 }
 

@@ -115,6 +115,7 @@ func (a *App) Serve(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { a.Health.MonitorDatabases(running); return nil })
 	group.Go(func() error { a.Health.WaitUntilReady(running); return nil })
 	group.Go(func() error { a.reportUnreachableDatabases(running); return nil })
+	group.Go(func() error { a.reportVariables(running); return nil })
 	group.Go(func() error { a.tokenUse.Run(running); return nil })
 	group.Go(func() error { a.Scheduler.RunRowRehearsals(running); return nil })
 	group.Go(func() error { a.deleteOrphanedBranches(running); return nil })

@@ -61,6 +61,8 @@ type Config struct {
 	MinServerTimeout          time.Duration `yaml:"-"` // DBBOT_MIN_TIMEOUT: dbbot waits at least this long for each server
 	AppRedisURL               ops.Secret    `yaml:"-"` // the Redis of an application's file of variables, which dbbot only reads
 	IsStateURLFromEnvironment bool          `yaml:"-"` // the file has no state.url
+
+	VariableProblems []VariableProblem `yaml:"-"` // found at this start
 }
 
 // Slack identifies the workspace. The tokens are never in the file.

@@ -173,6 +173,19 @@ func FindDatabaseAddress(env Environment, folders ...string) (dsn ops.Secret, so
 	return best.dsn, best.source, best.err
 }
 
+// FindVariable looks in the environment, and then in the files of variables in these folders.
+func FindVariable(env Environment, name string, folders ...string) ops.Secret {
+	value, _, _ := env.Get(name)
+	for _, folder := range folders {
+		for _, file := range envFiles {
+			if value == "" {
+				value = parseVariables(ReadTextFile(filepath.Join(folder, file), maxSecretFileBytes), env)[name]
+			}
+		}
+	}
+	return ops.Secret(value)
+}
+
 // findBestAddress returns the best candidate among the named variables, if it is better than the given one.
 func findBestAddress(best addressCandidate, env Environment, names []string, fileSuffix string) addressCandidate {
 	for _, name := range names {

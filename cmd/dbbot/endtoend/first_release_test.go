@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,7 @@ func playFirstRelease(t *testing.T, project firstProject) {
 		{Question: "Start dbbot now", Answer: "no"},
 	}
 	expectGuideToMatch(t, guide, replies)
+	replies = slices.Insert(replies, len(replies)-2, programtest.Reply{Question: "health endpoint"})
 	w.runInitOnEmptyServer(t, replies, vercel.URL, project.initOutput)
 
 	w.startWithStoppedClock(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // insertDatabaseSettings inserts lines below the name of a configured database, or below a new name at the end of the list.
@@ -14,11 +15,11 @@ import (
 func insertDatabaseSettings(text string, d config.Database, settings string) string {
 	lines := strings.SplitAfter(appendSection(text, ""), "\n")
 	start, end := findSection(lines, "databases")
-	indent := "  "
+	indent, hasItem := "  ", false
 	for i := start + 1; i < end; i++ {
 		dash := strings.Index(lines[i], "- ")
-		if dash >= 0 && strings.TrimSpace(lines[i][:dash]) == "" {
-			indent = lines[i][:dash]
+		if dash >= 0 && strings.TrimSpace(lines[i][:dash]) == "" && !hasItem { // later dashes may belong to a list inside a database
+			indent, hasItem = lines[i][:dash], true
 		}
 		withoutComment, _, _ := strings.Cut(lines[i], " #")
 		if d.URL != "" && strings.Trim(withoutComment, " -\n") == "name: "+d.Name {
@@ -52,33 +53,6 @@ func findSection(lines []string, key string) (start, end int) {
 	return start, end
 }
 
-// insertPolicyRule adds a line at the end of an entry of the policy. It returns the same text if the policy is not a list
-// with a dash before each entry.
-func insertPolicyRule(text string, entryIndex int, rule string) string {
-	lines := strings.SplitAfter(appendSection(text, ""), "\n")
-	start, end := findSection(lines, "policy")
-
-	indent, lastLines := "", []int{}
-	for i := start + 1; i < end; i++ {
-		content := strings.TrimSpace(lines[i])
-		if content == "" || content[0] == '#' {
-			continue
-		}
-		if len(lastLines) == 0 {
-			indent, _, _ = strings.Cut(lines[i], "- ")
-		}
-		if strings.HasPrefix(lines[i], indent+"- ") {
-			lastLines = append(lastLines, i)
-		} else if len(lastLines) > 0 {
-			lastLines[len(lastLines)-1] = i
-		}
-	}
-	if entryIndex >= len(lastLines) {
-		return text
-	}
-	return strings.Join(slices.Insert(lines, lastLines[entryIndex]+1, indentLines(rule, indent+"  ")), "")
-}
-
 // renameDatabase changes the name of a database, also where applications refer to it.
 func renameDatabase(text, oldName, newName string) string {
 	lines := strings.SplitAfter(text, "\n")
@@ -92,11 +66,29 @@ func renameDatabase(text, oldName, newName string) string {
 	return strings.Join(lines, "")
 }
 
-// insertPlatformAPI adds the address of a service's API to the section platform, and adds the section if it is missing.
-func insertPlatformAPI(text, service, address string) string {
-	line := fmt.Sprintf("  %s: {api: %q}\n", service, address)
-	if strings.Contains(text, "\nplatform:\n") {
-		return strings.Replace(text, "\nplatform:\n", "\nplatform:\n"+line, 1)
+func (s *setupRun) databasePath(d config.Database) string {
+	return fmt.Sprint("databases.", slices.IndexFunc(s.cfg.Databases, func(other config.Database) bool { return other.Name == d.Name }))
+}
+
+func (s *setupRun) rulePath(d config.Database, risk ops.Risk) string {
+	return fmt.Sprintf("policy.%d.%s", s.cfg.FindPolicyEntry(d), string(risk))
+}
+
+// writeEdit takes the results of a function that edits the text.
+func (s *setupRun) writeEdit(text string, err error) error {
+	if err != nil {
+		return err
 	}
-	return appendSection(text, "platform:\n"+line)
+	return s.writeConfig(text, nil)
+}
+
+// writeSettings gives all paths the same value.
+func (s *setupRun) writeSettings(value string, paths ...string) (err error) {
+	text := s.configText
+	for _, path := range paths {
+		if text, err = setSetting(text, path, value); err != nil {
+			return err
+		}
+	}
+	return s.writeConfig(text, nil)
 }

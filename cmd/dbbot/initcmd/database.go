@@ -75,6 +75,15 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 		return err
 	}
 
+	wasAsked := s.needsMigrations()
+	s.isAddingDatabase = d.URL == ""
+	if folder.Tool == "" && s.isAddingDatabase && !wasAsked && s.process.IsInteractive {
+		if folder, err = s.findMigrations(ctx); err != nil {
+			return err
+		}
+	} else if d.Migrations == nil {
+		folder = s.confirmMigrations(ctx, d.Database, folder)
+	}
 	if folder.Tool != "" && d.Migrations == nil {
 		fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
 		d.newMigrations = s.chooseMigrationSettings(ctx, folder)
@@ -205,7 +214,7 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 
 // needsMigrateRole is also true for /db run, which the policy of init turns on.
 func (s *setupRun) needsMigrateRole(d databaseSetup) bool {
-	hasPolicyOfInit := s.cfg.Policy == nil || strings.Contains(s.configText, defaultPolicyEntry)
+	hasPolicyOfInit := s.cfg.Policy == nil || hasDefaultPolicyEntry(s.configText)
 	return d.Migrations != nil || d.newMigrations != nil || hasPolicyOfInit
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -76,12 +75,11 @@ func (s *setupRun) turnOnGitHubFeature(feature gitHubFeature, repository *gitrep
 		}
 	}
 
-	start, setting := fmt.Sprintf("git: {url: %q", repository.URL), feature.setting+": true"
-	if !strings.Contains(s.configText, start) {
-		return &ops.Error{
-			Message: feature.title + " stay off, because dbbot could not add the setting.",
-			Hint:    "Add " + setting + " under migrations.git.",
+	var paths []string
+	for _, d := range s.cfg.Databases {
+		if d.Migrations != nil && d.Migrations.Git != nil && d.Migrations.Git.URL == repository.URL {
+			paths = append(paths, s.databasePath(d)+".migrations.git."+feature.setting)
 		}
 	}
-	return s.writeConfig(strings.ReplaceAll(s.configText, start, start+", "+setting), nil)
+	return s.writeSettings("true", paths...)
 }

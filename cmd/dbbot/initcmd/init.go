@@ -25,7 +25,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-// Command creates the configuration, or adds to it. It neither asks for nor changes what is there already.
+// Command creates the configuration, or adds to it. It does not ask for what is there already.
 type Command struct {
 	Dir         string `arg:"" optional:""`
 	Name        string `placeholder:"NAME" help:"The name that people type after /db status. This can also rename or move a configured database."`
@@ -42,6 +42,10 @@ type Command struct {
 	Operator    string `placeholder:"NAME" help:"Whom people ask for help with dbbot. Default: the first lead."`
 	Channel     string `placeholder:"NAME" help:"The channel for alarms, backups and merged migrations, for the first setup."`
 	NeonAPI     string `name:"neon-api" placeholder:"URL" help:"Replaces the address of Neon's API."`
+	Health      string `placeholder:"URL" help:"Adds the application's health endpoint."`
+	Statistics  bool   `help:"Creates the extension pg_stat_statements."`
+	Redis       bool   `help:"Uses the Redis in REDIS_URL."`
+	BreakGlass  bool   `name:"break-glass" help:"Lets a lead approve alone, with a written reason."`
 	terminal.EnvFlag
 }
 
@@ -58,7 +62,8 @@ func (Command) Help() string {
 	return "In your application's folder, this finds the database's address, the migrations, their repository and the project at Vercel. " +
 		"Elsewhere, it asks for them. It offers to create dbbot's roles, and to add staging, releases and /db query. " +
 		"It helps you to set up Slack, checks everything and starts dbbot. To add something later, run it again: " +
-		"at a terminal, with --migrations, --backups or --lead, or with --name and another DATABASE_URL."
+		"at a terminal, with --migrations, --backups or --lead, or with --name and another DATABASE_URL. " +
+		"It also takes the owner's new password from DATABASE_URL."
 }
 
 // setupRun holds what one run of init knows and has created so far.
@@ -73,6 +78,7 @@ type setupRun struct {
 	databases         []databaseSetup   // those whose owner's address this run knows; the first one is found, not offered
 	newSecrets        map[string]string // by variable name; they are written with the next configuration
 	isRepositoryTried bool
+	isAddingDatabase  bool // known only after its address
 	buildMigrations   []buildMigration
 
 	isUnattended bool   // nobody can answer, so the variables are the consent
@@ -97,7 +103,10 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	defer s.unlockFolder()
 
 	if s.onlyNamesPeople() {
-		return s.choosePeopleAndChannel(ctx)
+		if err := s.choosePeopleAndChannel(ctx); err != nil {
+			return err
+		}
+		return s.offerBreakGlass(ctx)
 	}
 	if err := s.runSteps(ctx); err != nil {
 		return err
@@ -125,8 +134,10 @@ func (c Command) begin(ctx context.Context, p *terminal.Process) (*setupRun, err
 
 // onlyNamesPeople reports whether the run needs no database.
 func (s *setupRun) onlyNamesPeople() bool {
-	addsMore := cmp.Or(s.Name, s.Environment, s.Migrations, s.Repository, s.Backups, s.Vercel, s.Query) != ""
-	return s.cfg.Policy != nil && s.cfg.Slack.BotToken != "" && cmp.Or(s.Lead, s.Operator) != "" && !addsMore
+	addsMore := cmp.Or(s.Name, s.Environment, s.Migrations, s.Repository, s.Backups, s.Vercel, s.Query, s.Health) != "" ||
+		s.Statistics || s.Redis
+	namesPeople := cmp.Or(s.Lead, s.Operator) != "" || s.BreakGlass
+	return s.cfg.Policy != nil && s.cfg.Slack.BotToken != "" && namesPeople && !addsMore
 }
 
 func (s *setupRun) runSteps(ctx context.Context) error {
@@ -139,8 +150,12 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 		s.offerPullRequestComments,
 		s.askForSlackTokens,
 		s.choosePeopleAndChannel,
+		s.offerBreakGlass,
 		s.offerQueries,
 		s.offerCommitStatuses,
+		s.offerHealthEndpoint,
+		s.offerStatistics,
+		s.offerRedis,
 		s.warnAboutMigratingBuilds,
 	}
 	for _, step := range steps {

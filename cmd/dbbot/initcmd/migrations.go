@@ -68,7 +68,7 @@ func isInOwnSource(dir string) bool {
 func (s *setupRun) needsMigrations() bool {
 	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
 	isNamedWithoutMigrations := s.Name != "" && lacksMigrations(s.cfg.Database(s.Name))
-	return len(s.cfg.Databases) == 0 || isNamedWithoutMigrations || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
+	return s.isAddingDatabase || len(s.cfg.Databases) == 0 || isNamedWithoutMigrations || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
 }
 
 // chooseMigrations returns the only folder, or the one that somebody chooses for the database.
@@ -89,6 +89,24 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 	terminal.PrintError(s.process.Stderr, searchError)
 	fmt.Fprintln(s.process.Stderr, "No migrations are configured. To add them, run: dbbot init --migrations FOLDER")
 	return none
+}
+
+// confirmMigrations asks before a database gets the folder of another one, unless somebody has named the folder. In another
+// environment, it is probably the same application.
+func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, folder migrate.Folder) migrate.Folder {
+	users := ops.Filter(s.cfg.Databases, func(other config.Database) bool { return other.Migrations != nil && other.Migrations.Dir == folder.Dir })
+	if len(users) == 0 || s.Migrations != "" || s.isRepositoryTried || !s.process.IsInteractive {
+		return folder
+	}
+
+	ask := s.prompt.askYesNo
+	if slices.ContainsFunc(users, func(other config.Database) bool { return other.Environment == d.Environment }) {
+		ask = s.prompt.askNoYes
+	}
+	if ask(ops.PrintableName(folder.Dir) + " has the migrations of " + users[0].Name + ". Use them for " + d.Name + " too?") {
+		return folder
+	}
+	return s.chooseMigrations(s.askForRepository(ctx), nil)
 }
 
 // chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.

@@ -40,7 +40,9 @@ func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Da
 	}
 
 	d.Database = s.cfg.Database(d.Name)
-	fmt.Fprintln(s.process.Stderr, d.Name+" has its new address. If dbbot is running, restart it.")
+	if !s.isUnattended {
+		fmt.Fprintln(s.process.Stderr, d.Name+" has its new address. If dbbot is running, restart it.")
+	}
 	if d.Provider != "" {
 		fmt.Fprintln(s.process.Stderr, "If the project or branch is new, correct provider in "+s.pathInConfigFolder(config.DefaultFile)+".")
 	}

@@ -43,10 +43,12 @@ func (s *setupRun) offerNeonAPI(ctx context.Context) error {
 				"To add it, set %s and run dbbot init again.\n", d.Name, neonKeyVariable)
 			return nil
 		}
-		text := insertDatabaseSettings(s.configText, d.Database, fmt.Sprintf("provider: %q\n", provider))
 		if s.NeonAPI != "" && s.cfg.Platform.Neon.API == "" {
-			text = insertPlatformAPI(text, "neon", s.NeonAPI)
+			if err := s.writeSettings(formatValue(s.NeonAPI), "platform.neon.api"); err != nil {
+				return err
+			}
 		}
+		text := insertDatabaseSettings(s.configText, d.Database, fmt.Sprintf("provider: %q\n", provider))
 		if err := s.writeConfig(text, map[string]string{neonKeyVariable: key.Reveal()}); err != nil {
 			return err
 		}

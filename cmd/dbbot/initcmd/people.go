@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
-
-	"go.yaml.in/yaml/v4"
 )
 
-const leadsGroup = "leads"
+const (
+	leadsGroup = "leads"
+	leadsPath  = "groups." + leadsGroup + ".users"
+)
 
 func listNames(people []ops.Person) []string {
 	return ops.Map(people, func(person ops.Person) string { return person.Name })
@@ -62,7 +62,8 @@ func (s *setupRun) chooseLeads(people []ops.Person) ([]ops.Person, error) {
 		if len(leads) != 1 || len(people) == 1 {
 			return leads, nil
 		}
-		if !s.prompt.onlyAtTerminal().askYesNo("Nobody could approve the changes of " + ops.PrintableName(leads[0].Name) + ". Choose again?") {
+		question := "Without break_glass, nobody could approve the changes of " + ops.PrintableName(leads[0].Name) + ". Choose again?"
+		if s.BreakGlass || !s.prompt.onlyAtTerminal().askYesNo(question) {
 			return leads, nil
 		}
 	}
@@ -91,17 +92,24 @@ func (s *setupRun) addNamedPeople(people []ops.Person) error {
 		return err
 	}
 
+	if len(leads) > 0 && len(s.cfg.Groups[leadsGroup].Users) == 0 {
+		return terminal.NewUsageError("The configuration has no list of users for the group leads.",
+			"Add the person to the group's user group in Slack. Or add "+leads[0].ID.User+" to the users of a group in dbbot.yml.")
+	}
+
 	text, report := s.configText, ""
 	for _, lead := range leads {
 		if !slices.Contains(s.cfg.Groups[leadsGroup].Users, lead.ID.User) {
-			if text, err = insertLead(text, lead.ID.User); err != nil {
+			if text, err = prependItem(text, leadsPath, lead.ID.User); err != nil {
 				return err
 			}
 		}
 		report += ops.PrintableName(lead.Name) + " is a lead.\n"
 	}
 	if len(operators) > 0 {
-		text = setOperator(text, operators[0])
+		if text, err = setSetting(text, "operator", operators[0].ID.User); err != nil {
+			return err
+		}
 		report += "People are told to ask " + ops.PrintableName(operators[0].Name) + " for help.\n"
 	}
 
@@ -110,40 +118,4 @@ func (s *setupRun) addNamedPeople(people []ops.Person) error {
 	}
 	fmt.Fprintln(s.process.Stdout, report+"If dbbot is running, restart it.")
 	return nil
-}
-
-// insertLead puts the id before the first one of the leads, and keeps the form of the list.
-func insertLead(text, id string) (string, error) {
-	lines := strings.SplitAfter(text, "\n")
-	start, end := findSection(lines, "groups")
-	var section struct {
-		Groups map[string]struct{ Users yaml.Node }
-	}
-	err := yaml.Unmarshal([]byte(strings.Join(lines[start:end], "")), &section)
-	users := section.Groups[leadsGroup].Users
-	if err != nil || len(users.Content) == 0 {
-		return "", terminal.NewUsageError("The configuration has no list of users for the group leads.",
-			"Add the person to the group's user group in Slack. Or add "+id+" to the users of a group in "+config.DefaultFile+".")
-	}
-
-	first := users.Content[0]
-	line := []rune(lines[start+first.Line-1])
-	before, after := string(line[:first.Column-1]), string(line[first.Column-1:])
-	separator := "\n" + before
-	if users.Style&yaml.FlowStyle != 0 {
-		separator = ", "
-	}
-	lines[start+first.Line-1] = before + id + separator + after
-	return strings.Join(lines, ""), nil
-}
-
-func setOperator(text string, operator ops.Person) string {
-	line := "operator: " + operator.ID.User + "\n"
-	lines := strings.SplitAfter(text, "\n")
-	start, end := findSection(lines, "operator")
-	if end == 0 {
-		return appendSection(text, line)
-	}
-	lines[start] = line
-	return strings.Join(lines, "")
 }

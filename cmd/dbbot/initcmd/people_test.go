@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 )
@@ -42,9 +43,9 @@ func TestInitInsertsLeadIntoEachFormOfList(t *testing.T) {
 		"a: 1\ngroups:\n  leads:\n    users:\n      - U1 # Zoë\n": "a: 1\ngroups:\n  leads:\n    users:\n      - U9\n      - U1 # Zoë\n",
 		`groups: {büro: {users: [U2]}, leads: {users: ["U1"]}}`:   `groups: {büro: {users: [U2]}, leads: {users: [U9, "U1"]}}`,
 		"groups:\r\n  leads: {usergroups: [S1], users: [U1]}\r\n": "groups:\r\n  leads: {usergroups: [S1], users: [U9, U1]}\r\n",
-		"groups:\n  leads: {usergroups: [S1]}\n":                  "",
+		"groups:\n  leads: {usergroups: [S1]}\n":                  "groups:\n  leads: {usergroups: [S1], users: [U9]}\n",
 	} {
-		if got, err := insertLead(text, "U9"); got != want || (err != nil) != (want == "") {
+		if got, err := prependItem(text, leadsPath, "U9"); strings.TrimSpace(got) != strings.TrimSpace(want) || err != nil {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}
 	}
@@ -85,8 +86,10 @@ func TestFirstStartSetsUpFromVariablesOnceAndContinuesAfterMistake(t *testing.T)
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	in, slack := newInstaller(t, "")
+	server := hosted.StartSupabase(t)
+	clustertest.Exec(t, server.OwnerURL(), "CREATE TABLE people (id int, email text)")
 	in.vars = map[string]string{
-		"DATABASE_URL": hosted.StartSupabase(t).OwnerURL(), "STAGING_DATABASE_URL": hosted.StartSupabase(t).OwnerURL(),
+		"DATABASE_URL": server.OwnerURL(), "STAGING_DATABASE_URL": hosted.StartSupabase(t).OwnerURL(),
 		"DBBOT_NAME": "shop", "DBBOT_CHANNEL": "#orders", "DBBOT_QUERY": "leads", "DBBOT_BACKUPS": filepath.Join(in.dir, "backups"),
 		"SLACK_API_URL": slack["SLACK_API_URL"], "SLACK_BOT_TOKEN": slack["SLACK_BOT_TOKEN"], "SLACK_APP_TOKEN": slack["SLACK_APP_TOKEN"],
 	}
@@ -113,4 +116,6 @@ func TestFirstStartSetsUpFromVariablesOnceAndContinuesAfterMistake(t *testing.T)
 	expectParts(t, text, "users: [U0LEE, U0MIA]", "channel: C0ORDERS", "migrate_url: ${MIGRATE_URL}", "name: shop-staging",
 		relaxedPolicyEntry(staging)+"    query: {allow: [leads]}\n", defaultPolicyEntry+"    query: {allow: [leads]}\n")
 	in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
+
+	in.expectChangedVariablesToApply(t, server)
 }

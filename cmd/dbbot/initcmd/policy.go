@@ -38,10 +38,15 @@ func relaxedPolicyEntry(environment string) string {
 // addRelaxedPolicyEntry adds the entry for a database's environment. It leaves a policy alone that somebody has changed.
 func addRelaxedPolicyEntry(text string, d config.Database) string {
 	isForTests := d.Environment == staging || d.Environment == development
-	if !isForTests || strings.Contains(text, "environments: ["+d.Environment+"]") {
+	if !isForTests || !hasDefaultPolicyEntry(text) || strings.Contains(text, "environments: ["+d.Environment+"]") {
 		return text
 	}
-	return strings.Replace(text, defaultPolicyEntry, relaxedPolicyEntry(d.Environment)+defaultPolicyEntry, 1)
+	firstLine, _, _ := strings.Cut(defaultPolicyEntry, "\n")
+	return strings.Replace(text, "\n"+firstLine, "\n"+relaxedPolicyEntry(d.Environment)+firstLine, 1)
+}
+
+func hasDefaultPolicyEntry(text string) bool {
+	return strings.Contains(strings.ReplaceAll(text, ", break_glass: true", ""), defaultPolicyEntry)
 }
 
 // choosePeopleAndChannel writes the first policy. Later, it only applies --lead and --operator.
@@ -77,7 +82,7 @@ func (s *setupRun) writeFirstPolicy(ctx context.Context, client *slack.Client, p
 	}
 
 	if s.cfg.Slack.Channel == "" && !strings.Contains(s.configText, "\nslack:") {
-		channel, err := s.chooseChannel(ctx, client)
+		channel, err := s.chooseChannel(ctx, client, s.Channel)
 		if err != nil {
 			return err
 		}
@@ -90,22 +95,22 @@ func (s *setupRun) writeFirstPolicy(ctx context.Context, client *slack.Client, p
 	if err != nil {
 		return err
 	}
-	return s.writeConfig(setOperator(text, operator), nil)
+	return s.writeEdit(setSetting(text, "operator", operator.ID.User))
 }
 
 // chooseChannel returns a channel's id, or "".
-func (s *setupRun) chooseChannel(ctx context.Context, client *slack.Client) (string, error) {
+func (s *setupRun) chooseChannel(ctx context.Context, client *slack.Client, flag string) (string, error) {
 	channels, err := client.ListChannelIDs(ctx)
 	if err != nil {
 		return "", err
 	}
 
 	names := slices.Sorted(maps.Keys(channels))
-	chosen, problem := matchNames(names, ops.Map(names, func(name string) string { return channels[name] }), s.Channel)
+	chosen, problem := matchNames(names, ops.Map(names, func(name string) string { return channels[name] }), flag)
 	if problem != "" {
 		return "", terminal.NewUsageError(problem+" among the channels.", "Name a public channel, or invite dbbot to a private one.")
 	}
-	if s.Channel == "" {
+	if flag == "" {
 		chosen = s.prompt.chooseFromList("In which channel should dbbot post alarms, backups and merged migrations? (Enter: none)", names)
 	}
 	if len(chosen) == 0 {

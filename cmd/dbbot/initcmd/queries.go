@@ -91,12 +91,12 @@ func newManualQuerySetupError(cause error) error {
 
 // askForQueryRule returns the configuration's text with a rule that lets somebody query the database.
 func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
-	if allowed := s.cfg.EffectivePolicy().Rule(policy.QueryRows, d.Target()).Allow; len(allowed) > 0 {
+	if allowed := s.findRule(d.Database, policy.QueryRows).Allow; len(allowed) > 0 {
 		fmt.Fprintln(s.process.Stderr, "The policy allows queries for "+ops.JoinNames(allowed, len(allowed))+".")
 		return s.configText, nil
 	}
 
-	groups := append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
+	groups := s.listGroups()
 	chosen, problem := parseChosenNames(groups, s.Query)
 	if problem != "" {
 		return "", terminal.NewUsageError(problem+" in --query.", "Name "+policy.JoinWithOr(groups)+".")
@@ -108,13 +108,12 @@ func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
 		return "", &ops.Error{Message: "/db query stays off."}
 	}
 
-	entryIndex := s.cfg.FindPolicyEntry(d.Database)
 	allowed := ops.Map(chosen, func(i int) string { return groups[i] })
-	text := insertPolicyRule(s.configText, entryIndex, "query: {allow: ["+strings.Join(allowed, ", ")+"]}")
-	if text == s.configText {
-		return "", newManualQuerySetupError(nil)
-	}
-	return text, nil
+	return setSetting(s.configText, s.rulePath(d.Database, policy.QueryRows)+".allow", "["+strings.Join(allowed, ", ")+"]")
+}
+
+func (s *setupRun) listGroups() []string {
+	return append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
 }
 
 // askForHiddenColumns returns the setting hide, or "".
@@ -139,8 +138,10 @@ func (s *setupRun) askForHiddenColumns() string {
 
 const columnRule = "Write each column as table.column."
 
+func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+
 func parseColumns(list string) (columns []string, areValid bool) {
-	columns = strings.Fields(strings.ReplaceAll(list, ",", " "))
+	columns = splitList(list)
 	return columns, !slices.ContainsFunc(columns, func(column string) bool {
 		_, isValid := query.ParsePattern(column)
 		return !isValid

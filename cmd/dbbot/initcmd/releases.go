@@ -91,10 +91,12 @@ func (s *setupRun) offerReleases(ctx context.Context) error {
 
 	database := s.databases[index].Database
 	s.askForCommitStatusToken(database)
-	text := appendSection(s.configText, s.formatAppSettings(database, project, projectName))
 	if s.VercelAPI != "" && s.cfg.Platform.Vercel.API == "" {
-		text = insertPlatformAPI(text, "vercel", s.VercelAPI)
+		if err := s.writeSettings(formatValue(s.VercelAPI), "platform.vercel.api"); err != nil {
+			return err
+		}
 	}
+	text := appendSection(s.configText, s.formatAppSettings(database, project, projectName))
 	return s.writeConfig(text, map[string]string{"VERCEL_TOKEN": token.Reveal()})
 }
 

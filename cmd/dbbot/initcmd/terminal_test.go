@@ -3,6 +3,7 @@ package initcmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http/httptest"
 	"os"
@@ -134,7 +135,7 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 		return programtest.RunAtTerminal(t, in.vars, append(skipped, replies(answers...)...), "init", in.dir, "--migrations", in.app)
 	}
 
-	expectParts(t, run("Turn on /db query for orders?", "", "Try the real services", "y", "Who are you", "ben"),
+	expectParts(t, run("Turn on /db query for orders?", "", "health endpoint", "", "Try the real services", "y", "Who are you", "ben"),
 		"a file to ben in Slack", "To start it")
 	roleCount := clustertest.QueryText(t, databases.Server.URL("orders"), "SELECT count(*)::text FROM pg_roles WHERE rolname = 'dbbot_query'")
 	if got := in.readFile(t, "dbbot.yml"); got != before || roleCount != "0" {
@@ -318,10 +319,10 @@ func TestInitInsertsRuleAtEndOfPolicyEntry(t *testing.T) {
 	}{
 		{0, "policy:\n  - environments:\n      - production\n    read: {}\n    x: 1\n\n  # others\n  - environments: [a]\nslack: {}\n"},
 		{1, "policy:\n- environments: [a]\n- environments: [b]\n  x: 1\n# people\ngroups: {}\n"},
-		{0, "policy: [{environments: [a]}]\n"},
+		{0, "policy: [{environments: [a], x: 1}]\n"},
 	} {
-		text := strings.NewReplacer("\n    x: 1", "", "\n  x: 1", "").Replace(test.want)
-		if got := insertPolicyRule(text, test.index, "x: 1"); got != test.want {
+		text := strings.NewReplacer(", x: 1", "", "\n    x: 1", "", "\n  x: 1", "").Replace(test.want)
+		if got, _ := setSetting(text, fmt.Sprintf("policy.%d.x", test.index), "1"); got != test.want {
 			t.Errorf("got:\n%s\nwant:\n%s", got, test.want)
 		}
 	}

@@ -14,6 +14,11 @@ import (
 const (
 	// leadsVariable asks for the setup. Without it, DATABASE_URL and Slack's tokens only let dbbot answer questions.
 	leadsVariable         = "DBBOT_LEADS"
+	operatorVariable      = "DBBOT_OPERATOR"
+	channelVariable       = "DBBOT_CHANNEL"
+	queryVariable         = "DBBOT_QUERY"
+	hideVariable          = "DBBOT_HIDE"
+	productionURLVariable = "DATABASE_URL"
 	stagingURLVariable    = "STAGING_DATABASE_URL"
 	stagingBranchVariable = "DBBOT_STAGING_BRANCH"
 
@@ -22,7 +27,7 @@ const (
 )
 
 // SetUpFromVariables is init for a host without a shell. It does nothing without leadsVariable, or if the folder has a
-// finished configuration.
+// finished configuration. ApplyVariables follows it at every start.
 func SetUpFromVariables(ctx context.Context, p *terminal.Process, dir string) error {
 	read := func(name string) string {
 		value, _ := p.Env(name)
@@ -35,16 +40,14 @@ func SetUpFromVariables(ctx context.Context, p *terminal.Process, dir string) er
 	}
 
 	command := Command{
-		Dir: dir, App: "dbbot", Lead: read(leadsVariable), Operator: read("DBBOT_OPERATOR"), Channel: read("DBBOT_CHANNEL"),
+		Dir: dir, App: "dbbot", Lead: read(leadsVariable), Operator: read(operatorVariable), Channel: read(channelVariable),
 		Name: read("DBBOT_NAME"), Repository: read("DBBOT_REPOSITORY"), Backups: read("DBBOT_BACKUPS"),
-		Vercel: read("DBBOT_VERCEL"), Query: read("DBBOT_QUERY"), Hide: read("DBBOT_HIDE"),
+		Vercel: read("DBBOT_VERCEL"), Query: read(queryVariable), Hide: read(hideVariable),
 	}
 	if err := command.checkFlags(); err != nil {
 		return err
 	}
-	withoutTerminal := *p
-	withoutTerminal.IsInteractive = false
-	s, err := command.begin(ctx, &withoutTerminal)
+	s, err := command.beginUnattended(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -54,14 +57,24 @@ func SetUpFromVariables(ctx context.Context, p *terminal.Process, dir string) er
 		return err
 	}
 	if s.Backups == "" {
-		fmt.Fprintln(p.Stderr, "Warning: dbbot takes no backups, because DBBOT_BACKUPS is not set. To add them, run: dbbot init --backups STORE")
+		fmt.Fprintln(p.Stderr, "Warning: dbbot takes no backups, because DBBOT_BACKUPS is not set.")
 	}
-	fmt.Fprintf(p.Stderr, "Written: %s. Later starts read this file, and do not repeat the setup.\n", s.pathInConfigFolder(config.DefaultFile))
+	fmt.Fprintf(p.Stderr, "Written: %s. In dbbot's channel, type: /invite @dbbot\n", s.pathInConfigFolder(config.DefaultFile))
 	return os.Remove(marker)
 }
 
+func (c Command) beginUnattended(ctx context.Context, p *terminal.Process) (*setupRun, error) {
+	withoutTerminal := *p
+	withoutTerminal.IsInteractive = false
+	s, err := c.begin(ctx, &withoutTerminal)
+	if err == nil {
+		s.isUnattended, s.prompt.isSilent = true, true
+	}
+	return s, err
+}
+
 func (s *setupRun) runUnattended(ctx context.Context, marker string) error {
-	for _, name := range []string{"SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_CHANNEL"} {
+	for _, name := range []string{"SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", channelVariable} {
 		if s.readKnownSecret(name) == "" {
 			return terminal.NewUsageError(leadsVariable+" asks for the setup, but "+name+" is not set.", "Set it, and start dbbot again.")
 		}
@@ -70,14 +83,17 @@ func (s *setupRun) runUnattended(ctx context.Context, marker string) error {
 		return &ops.Error{Message: "dbbot cannot write to " + s.Dir + ".", Hint: "Mount a volume there.", Cause: err}
 	}
 
-	s.isUnattended, s.prompt.isSilent = true, true
-	if err := s.runSteps(ctx); err != nil {
-		return err
-	}
+	return s.runStep(func() error { return s.runSteps(ctx) })
+}
+
+// runStep fails if the step leaves the roles to somebody else, because nobody reads that without a terminal.
+func (s *setupRun) runStep(step func() error) error {
+	err := step()
 	if s.remainingTask != "" {
+		s.remainingTask = ""
 		return terminal.NewUsageError("The setup could not create dbbot's roles.", "Use the address of a role that may create roles.")
 	}
-	return nil
+	return err
 }
 
 // addStagingFromVariable also continues with a database that an unfinished setup has added.

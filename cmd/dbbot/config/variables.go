@@ -1,0 +1,16 @@
+package config
+
+import "strings"
+
+// VariableProblem is a variable of a host that does not hold.
+type VariableProblem struct {
+	Summary, Fix string
+	Reason       string // only for the log, because it may name a private database
+}
+
+// VariableChangesFile has a line for each applied variable, until the audit log has it.
+func (c Config) VariableChangesFile() string { return c.ResolvePath("variables-changed") }
+
+func (c Config) ReadVariableChanges() []string {
+	return strings.FieldsFunc(ReadTextFile(c.VariableChangesFile(), maxFileBytes), func(r rune) bool { return r == '\n' })
+}

@@ -1,0 +1,325 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops"
+	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// variableDatabase applies the variables to production or to staging. Other databases belong to the file alone.
+type variableDatabase struct {
+	*variablesRun
+	name            string
+	addressVariable string // also the scope of its settings, because a database can be renamed
+}
+
+func (v *variablesRun) applyDatabases(ctx context.Context) {
+	first := v.findDatabase(productionURLVariable, v.cfg.Databases[0].Name)
+	first.applyAddress(ctx)
+	first.applyMigrations(ctx)
+	first.applyBackupsAndHealth(ctx)
+	first.applyReleases(ctx)
+	first.applySharedSettings(ctx)
+	if name := v.read("DBBOT_NAME"); name != "" && name != first.name {
+		v.reportThatFileHolds("DBBOT_NAME") // backups and requests are stored under the name
+	}
+
+	second := v.findDatabase(stagingURLVariable, first.name+"-"+staging)
+	if second.addOrRemoveStaging(ctx, first.configured()) {
+		second.applyAddress(ctx)
+		second.applyMigrations(ctx)
+		second.applySharedSettings(ctx)
+	}
+}
+
+// findDatabase returns the database of the last start, else the one with the variable's address, else the one with the usual name.
+func (v *variablesRun) findDatabase(variable, usualName string) variableDatabase {
+	d := variableDatabase{variablesRun: v, addressVariable: variable}
+	d.name = v.cfg.Database(cmp.Or(v.record.Values[variable]...)).Name
+	if setup, err := d.readSetup(); err == nil && d.name == "" {
+		found := v.findConfiguredDatabase(setup.owner)
+		if (found.Environment == staging) == (variable == stagingURLVariable) {
+			d.name = found.Name
+		}
+	}
+	d.name = cmp.Or(d.name, usualName)
+	return d
+}
+
+func (vd variableDatabase) configured() config.Database { return vd.cfg.Database(vd.name) }
+
+func (vd variableDatabase) readSetup() (d databaseSetup, err error) {
+	d.Database, d.ownerURL = vd.configured(), ops.Secret(vd.read(vd.addressVariable))
+	if vd.addressVariable == productionURLVariable {
+		d.ownerURL, _, err = config.FindDatabaseAddress(vd.process.Env)
+	}
+	if err == nil && d.ownerURL == "" {
+		err = &ops.Error{Message: vd.addressVariable + " is not set.", Hint: "Set it to the address with the owner's login."}
+	}
+	if err == nil {
+		d.owner, err = parseOwnerAddress(d.ownerURL)
+	}
+	return d, err
+}
+
+// asOwner returns a function that runs a step of init for this database alone.
+func (vd variableDatabase) asOwner(step func(databaseSetup) error) func() error {
+	return func() error {
+		d, err := vd.readSetup()
+		if err != nil {
+			return err
+		}
+		if vd.findConfiguredDatabase(d.owner).Name != vd.name {
+			return &ops.Error{Message: vd.addressVariable + " is not the address of " + vd.name + "."}
+		}
+		vd.databases = []databaseSetup{d}
+		return step(d)
+	}
+}
+
+func (vd variableDatabase) addOrRemoveStaging(ctx context.Context, first config.Database) (isWantedAndConfigured bool) {
+	setting := variableSetting{
+		variable: stagingURLVariable, path: vd.databasePath(vd.configured()), current: listValue(vd.configured().Name),
+		create: func() error {
+			vd.databases = []databaseSetup{{Database: first}}
+			for key := range vd.record.Values { // an earlier staging has had these settings
+				if strings.Contains(key, stagingURLVariable) {
+					delete(vd.record.Values, key)
+				}
+			}
+			return vd.addStagingFromVariable(ctx)
+		},
+	}
+	if vd.read(stagingURLVariable) != "" {
+		setting.wanted = listValue(vd.name)
+	}
+	vd.applySetting(setting)
+	return setting.wanted != nil && vd.configured().Name != ""
+}
+
+// applyAddress connects only if the address differs from the stored ones, so that a start wakes no database.
+func (vd variableDatabase) applyAddress(ctx context.Context) {
+	variable, key := vd.addressVariable, vd.addressVariable+" without password"
+	vd.record.Values[variable] = listValue(vd.name)
+	d, err := vd.readSetup()
+	if d.ownerURL == "" && err != nil {
+		vd.addProblem(variable+" is not set, and the stored addresses hold", "Set it again.", "")
+		return
+	}
+	if err != nil {
+		vd.reportFailure(variable, err)
+		return
+	}
+
+	checksum := listChecksum(d.urlForRole(d.owner.RoleName(), ""))
+	previous, isRecorded := vd.record.Values[key]
+	nameAtAddress := vd.findConfiguredDatabase(d.owner).Name
+	err = vd.runStep(func() error {
+		switch {
+		case nameAtAddress != "" && nameAtAddress != vd.name:
+			return &ops.Error{Message: variable + " is the address of " + nameAtAddress + ", not of " + vd.name + "."}
+		case isRecorded && !slices.Equal(previous, checksum):
+			return vd.applyMove(ctx, d)
+		case nameAtAddress == "": // somebody may have moved the database with init, and the old server may still answer
+			vd.reportThatFileHolds(variable)
+		case len(vd.planNewPassword(d.owner)) > 0:
+			return vd.applyPassword(ctx, d)
+		case !isFileMissing(vd.pathInConfigFolder(rolesFile)) && findRefusedLogin(ctx, d.Database) != nil:
+			return vd.createMissingRoles(ctx, &d)
+		}
+		return nil
+	})
+	vd.reportFailure(variable, err)
+	if err == nil {
+		vd.record.Values[key], vd.record.Values[variable+" address"] = checksum, listChecksum(d.ownerURL.Reveal())
+	}
+}
+
+// applyMove records the new address even if the roles fail afterwards.
+func (vd variableDatabase) applyMove(ctx context.Context, d databaseSetup) error {
+	moved, err := vd.moveDatabase(ctx, d)
+	if !slices.Equal(listAddresses(moved), listAddresses(d.Database)) {
+		vd.addChange(vd.addressVariable, "new address")
+	}
+	if err != nil {
+		return err
+	}
+	return findRefusedLogin(ctx, moved)
+}
+
+// applyPassword trusts a changed variable if the server does not answer. An unchanged one may be older than the stored password.
+func (vd variableDatabase) applyPassword(ctx context.Context, d databaseSetup) error {
+	previous, isRecorded := vd.record.Values[vd.addressVariable+" address"]
+	hasChanged := isRecorded && !slices.Equal(previous, listChecksum(d.ownerURL.Reveal()))
+	err := connect.TryLogin(ctx, connect.Options{URL: d.ownerURL, DisplayName: d.Name, URLSetting: vd.addressVariable})
+	if connect.IsLoginRefused(err) {
+		return &ops.Error{Message: d.Name + " refused the login in " + vd.addressVariable + ", so the stored password holds."}
+	}
+	if err != nil && !hasChanged {
+		return err
+	}
+
+	if err := vd.writeConfig(vd.configText, vd.planNewPassword(d.owner)); err != nil {
+		return err
+	}
+	vd.addChange(vd.addressVariable, "new password")
+	return nil
+}
+
+func (vd variableDatabase) configuredRepository() config.Git {
+	if migrations := vd.configured().Migrations; migrations != nil && migrations.Git != nil {
+		return *migrations.Git
+	}
+	return config.Git{}
+}
+
+func (vd variableDatabase) applyMigrations(ctx context.Context) {
+	path, scope := vd.databasePath(vd.configured())+".migrations.git.", vd.addressVariable
+	vd.Repository = vd.read("DBBOT_REPOSITORY")
+	address := gitrepo.New(gitrepo.Config{URL: completeRepositoryAddress(vd.Repository)}).Address()
+	vd.applySetting(variableSetting{
+		variable: "DBBOT_REPOSITORY", scope: scope, path: path + "url", mustStay: true,
+		current: listValue(vd.configuredRepository().URL), wanted: listValue(address),
+		create: vd.asOwner(func(d databaseSetup) error {
+			folder, err := vd.findMigrations(ctx)
+			if err != nil {
+				return err
+			}
+			if folder.Tool == "" || d.Migrations != nil {
+				return &ops.Error{Message: "There are several folders with migrations.", Hint: "Choose one in " + config.DefaultFile + "."}
+			}
+			d.newMigrations = vd.chooseMigrationSettings(ctx, folder)
+			return vd.addSettingsAndCreateRoles(ctx, d)
+		}),
+	})
+
+	repository := vd.configuredRepository()
+	vd.applySwitch("DBBOT_COMMENTS", scope, path+"comments", repository.Comments)
+	vd.applySwitch("DBBOT_STATUSES", scope, path+"statuses", repository.Statuses)
+	if scope == stagingURLVariable {
+		vd.applySetting(variableSetting{
+			variable: stagingBranchVariable, scope: scope, path: path + "branch",
+			current: listValue(repository.Branch), wanted: listValue(vd.read(stagingBranchVariable)),
+		})
+	}
+}
+
+func (vd variableDatabase) applyBackupsAndHealth(ctx context.Context) {
+	configured, store := vd.configured(), services.StoreURL(vd.read("DBBOT_BACKUPS"))
+	path := vd.databasePath(configured)
+	vd.applySetting(variableSetting{
+		variable: "DBBOT_BACKUPS", path: path + ".backup.store", mustStay: true,
+		current: listValue(cmp.Or(configured.Backup, &config.Backup{}).Store), wanted: listValue(store),
+		create: vd.asOwner(func(d databaseSetup) error {
+			d.newStore = store
+			return vd.addSettingsAndCreateRoles(ctx, d)
+		}),
+	})
+	vd.applySetting(variableSetting{
+		variable: "DBBOT_HEALTH", kind: plainList, path: path + ".health", current: configured.Health, wanted: splitList(vd.read("DBBOT_HEALTH")),
+	})
+}
+
+// applyReleases keeps an application without the variable, because its builds may wait for dbbot.
+func (vd variableDatabase) applyReleases(ctx context.Context) {
+	const variable = "DBBOT_VERCEL"
+	configured := func() config.VercelProject {
+		if len(vd.cfg.Apps) == 0 || vd.cfg.Apps[0].Vercel == nil {
+			return config.VercelProject{}
+		}
+		return *vd.cfg.Apps[0].Vercel
+	}
+	vd.Vercel = vd.read(variable)
+	wanted := parseVercelProject(vd.Vercel)
+
+	vd.applySetting(variableSetting{
+		variable: variable, path: "apps.0.vercel.project", current: listValue(configured().Project), wanted: listValue(wanted.Project),
+		mustStay: true, create: vd.asOwner(func(databaseSetup) error { return vd.offerReleases(ctx) }),
+	})
+	if wanted.Project != "" && configured().Project == wanted.Project {
+		vd.applySetting(variableSetting{
+			variable: variable, scope: "team", path: "apps.0.vercel.team", current: listValue(configured().Team), wanted: listValue(wanted.Team),
+		})
+	}
+}
+
+func (vd variableDatabase) applySharedSettings(ctx context.Context) {
+	scope := vd.addressVariable
+	vd.applyQueries(ctx)
+	for _, rule := range vd.listBreakGlassRules(vd.configured()) {
+		vd.applySwitch("DBBOT_BREAK_GLASS", scope+" "+string(rule.risk), rule.path, rule.isOn)
+	}
+
+	const statisticsVariable = "DBBOT_STATISTICS"
+	if isOn, _ := vd.readSwitch(statisticsVariable); isOn {
+		vd.runIfChanged(statisticsVariable, scope, vd.asOwner(func(d databaseSetup) error {
+			err := vd.turnOnStatistics(ctx, d)
+			if err == nil {
+				vd.addChange(statisticsVariable, "the extension exists")
+			}
+			return err
+		}))
+	}
+
+	if vd.read(neonKeyVariable) != "" && vd.configured().Provider == "" {
+		vd.runIfChanged(neonKeyVariable, scope, vd.asOwner(func(d databaseSetup) error {
+			if err := vd.offerNeonAPI(ctx); err != nil || vd.configured().Provider != "" {
+				return err
+			}
+			if readNeonIdentity(ctx, d).isNeon {
+				return &ops.Error{Message: "dbbot could not read the project of " + d.Name + " with this key."}
+			}
+			return tryOwnerAddress(ctx, d.ownerURL)
+		}))
+	}
+}
+
+func (vd variableDatabase) applyQueries(ctx context.Context) {
+	d, scope := vd.configured(), vd.addressVariable
+	hidden := splitList(vd.read(hideVariable))
+	vd.applySetting(variableSetting{
+		variable: hideVariable, scope: scope, kind: plainList, path: vd.databasePath(d) + ".hide", current: d.Hide, wanted: hidden,
+	})
+
+	groups := splitNames(vd.read(queryVariable))
+	if chosen, problem := parseChosenNames(vd.listGroups(), vd.read(queryVariable)); problem == "" {
+		groups = ops.Map(chosen, func(i int) string { return vd.listGroups()[i] })
+	}
+	_, areColumnsValid := parseColumns(vd.read(hideVariable))
+	if !areColumnsValid && len(groups) > 0 {
+		groups = nil
+		vd.addProblem(queryVariable+" gives nobody access while "+hideVariable+" is not valid", columnRule, "")
+	}
+	rule := vd.rulePath(d, policy.QueryRows)
+	vd.applySetting(variableSetting{
+		variable: queryVariable, scope: scope, kind: accessList, path: rule + ".allow", offPath: rule,
+		current: vd.findRule(d, policy.QueryRows).Allow, wanted: groups,
+	})
+
+	switch {
+	case d.QueryURL != "" && d.MigrateURL != "":
+		vd.runIfChanged(hideVariable, scope+" grants", func() error { return vd.revokeHiddenColumns(ctx) })
+	case d.QueryURL == "" && len(groups) > 0 && len(vd.findRule(d, policy.QueryRows).Allow) > 0:
+		vd.runIfChanged(queryVariable, scope+" role", vd.asOwner(func(d databaseSetup) error { return vd.turnOnQueries(ctx, d) }))
+	}
+}
+
+// revokeHiddenColumns lets the server enforce what dbbot hides. It grants nothing, because a closed column needs an approval.
+func (vd variableDatabase) revokeHiddenColumns(ctx context.Context) error {
+	service := query.NewService(vd.cfg.QueryDatabases())
+	grants, err := service.PlanGrants(ctx, vd.name)
+	grants.Statements = ops.Filter(grants.Statements, func(sql string) bool { return strings.HasPrefix(sql, "REVOKE SELECT (") })
+	if err != nil || len(grants.Statements) == 0 {
+		return err
+	}
+	return service.ApplyGrants(ctx, vd.name, grants)
+}
