@@ -86,6 +86,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		FindPersonByEmail: a.Slack.FindPersonByEmail,
 		HandleNewRequest:  func(r approval.Request) { a.Scheduler.QueueRowRehearsal(r) },
 		ChannelOf:         cfg.Channel,
+		Operator:          cfg.Operator,
 		AlertGroups:       cfg.AlertGroups,
 		StateDB:           func() (bot.StateDB, error) { return a.State.CurrentStore() },
 		Coordinator:       a.coordinator,
