@@ -81,7 +81,8 @@ func playFirstRelease(t *testing.T, project firstProject) {
 		{Question: "Start dbbot now", Answer: "no"},
 	}
 	expectGuideToMatch(t, guide, replies)
-	replies = slices.Insert(replies, len(replies)-2, programtest.Reply{Question: "health endpoint"})
+	replies = slices.Insert(replies, len(replies)-2, programtest.Reply{Question: "health endpoint"},
+		programtest.Reply{Question: "Turn on pg_stat_statements"}, programtest.Reply{Question: "Turn on pg_stat_statements"})
 	w.runInitOnEmptyServer(t, replies, vercel.URL, project.initOutput)
 
 	w.startWithStoppedClock(t)
