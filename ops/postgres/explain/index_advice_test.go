@@ -88,7 +88,7 @@ var ormQueries = []adviceCase{
 	{sql: `SELECT u.id, COALESCE(a.n, 0) FROM "User" u LEFT JOIN (SELECT "userId", COUNT(*) AS n FROM "Order" WHERE 1=1 GROUP BY "userId") a
 		ON u.id = a."userId" WHERE 1=1 ORDER BY u.id LIMIT 20 OFFSET 0`, want: `Order (userId)`},
 	{sql: `SELECT u.id, a.n FROM "User" u LEFT JOIN (SELECT author_id, COUNT(*) AS n FROM posts WHERE published = true GROUP BY author_id) a
-		ON u.id = a.author_id WHERE u.id IN (1, 2, 3) OFFSET 0`, want: `posts (author_id, published)`},
+		ON u.id = a.author_id WHERE u.id BETWEEN 1 AND 3 OFFSET 0`, want: `posts (author_id, published)`},
 	{sql: `SELECT u.id, a.n FROM "User" u LEFT JOIN (SELECT "userId", max(note) AS n FROM "Order" GROUP BY "userId") a ON u.id = a."userId"`},
 	{sql: `SELECT id FROM contacts WHERE team = 1 AND email ILIKE '%c4ca42%' ORDER BY seen DESC LIMIT 20 OFFSET 0`, want: `contacts (email)`},
 	{sql: `SELECT id FROM contacts WHERE team = 1 AND (email LIKE '%c4ca42%' OR name LIKE '%c4ca42%') ORDER BY seen LIMIT 20`, want: `contacts (email or name)`},

@@ -189,7 +189,8 @@ func (t tableScan) remarkOnPolicy() []PlanRemark {
 		r.Problem = subject + " checks the rows one by one, so it cannot use an index."
 		r.Fix = ops.Words("Write it as column = ANY (ARRAY(SELECT …)), or filter by that column in the statement too. Then index the column.")
 	case isBlocked:
-		r.Problem = subject + " must be checked first, so the condition on " + ops.PrintableName(cmp.Or(blocked.column, "an expression")) + " cannot use an index."
+		key := ops.PrintableName(cmp.Or(blocked.column, "an expression"))
+		r.Problem = subject + " must be checked first, so the condition on " + key + " cannot use an index."
 		r.Fix = ops.Words("Add a plain comparison that selects few rows, or search in a SECURITY DEFINER function that checks the access itself.")
 	default:
 		return nil
