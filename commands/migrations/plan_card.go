@@ -69,7 +69,7 @@ func (m migrationPreview) harmParagraphs(asker command.Asker) []*answer.Section 
 	blockers.Buttons = m.endLockHolderButtons(asker)
 
 	paragraphs := slices.Concat(
-		[]*answer.Section{m.dataLossParagraph()},
+		[]*answer.Section{m.dataLossParagraph(), m.earlierLossParagraph()},
 		m.riskParagraphs(lint.Severe),
 		[]*answer.Section{answer.Paragraph(ops.Critical, answer.NonEmptyLines(m.suggestBaseline())...), blockers},
 		m.riskParagraphs(lint.Warning),
@@ -101,6 +101,13 @@ func (m migrationPreview) dataLossParagraph() *answer.Section {
 	}
 
 	return answer.Paragraph(severity, losses...)
+}
+
+// earlierLossParagraph warns that a down migration restores only the schema.
+func (m migrationPreview) earlierLossParagraph() *answer.Section {
+	return answer.Paragraph(ops.Warning, ops.Map(ops.Filter(m.steps, undoesDeletion), func(s apply.PreparedStep) answer.Text {
+		return answer.Textf("The data that %v deleted stays lost. Only a backup has it.", answer.LiteralName(s.Step.Migration.Name))
+	})...)
 }
 
 // describeLoss adds how many rows a statement without a condition changes, and how to keep the values of a renamed column.

@@ -17,7 +17,7 @@ func formatPlanTitle(steps []apply.PreparedStep) string {
 	if steps[0].Step.Down {
 		verb = "Undo "
 	}
-	return summarizeSteps(steps).Title(verb + ops.FormatCount(len(steps), "migration"))
+	return summarizeSteps(steps).Title(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
 }
 
 // formatOutcomeTitle says what the steps have changed: "Added column orders.gift_note".
@@ -26,7 +26,25 @@ func formatOutcomeTitle(steps []apply.PreparedStep) string {
 	if steps[0].Step.Down {
 		verb = "Undid "
 	}
-	return summarizeSteps(steps).PastTitle(verb + ops.FormatCount(len(steps), "migration"))
+	return summarizeSteps(steps).PastTitle(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+}
+
+func formatLostDataSuffix(steps []apply.PreparedStep) string {
+	if slices.ContainsFunc(steps, undoesDeletion) {
+		return ", without restoring data"
+	}
+	return ""
+}
+
+// undoesDeletion reports whether a step undoes a migration that has deleted data, and writes no rows that could replace it.
+func undoesDeletion(s apply.PreparedStep) bool {
+	up := s.Step.Migration.Up
+	if !s.Step.Down || up == nil {
+		return false
+	}
+
+	writesRows := func(statement script.Statement) bool { return statement.Tag == "UPDATE" || statement.Tag == "INSERT" }
+	return summary.OfScripts(up.Parse()).DeletesData() && !slices.ContainsFunc(s.Script.Statements, writesRows)
 }
 
 // summarizeSteps leaves out the statements that an earlier attempt has applied.

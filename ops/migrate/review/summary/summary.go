@@ -39,6 +39,14 @@ func OfScripts(scripts ...script.Script) Summary {
 	return Summary{changes: c.changes}
 }
 
+// DeletesData reports whether a statement drops a table or a column, or deletes rows.
+func (s Summary) DeletesData() bool {
+	return slices.ContainsFunc(s.changes, func(c change) bool {
+		dropsData := c.action == drop && (c.noun == "table" || c.noun == "column")
+		return dropsData || c.action == truncate || c.action == deleteRows
+	})
+}
+
 // Title names one or two changes: "Drop column customers.phone". It counts more of them after the heading:
 // "Apply 3 migrations: 1 dropped column, 2 new tables".
 func (s Summary) Title(heading string) string {
