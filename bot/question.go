@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -26,10 +27,25 @@ type questionAnswer struct {
 // authoriseAndAnswer runs a question with the databases that the person may read. parseErr is the error of parsing or binding the call.
 func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error) (questionAnswer, error) {
 	authorised, err := i.authoriseQuestion(call, parseErr)
+	if _, isGuess := errors.AsType[parse.RefusedGuess](err); isGuess {
+		return i.answerWithProblemsOrRefuse(err)
+	}
 	if err != nil {
 		return questionAnswer{}, err
 	}
 	return i.answerAuthorisedQuestion(authorised)
+}
+
+// answerWithProblemsOrRefuse puts the status before the refusal of a sentence, if the status has a problem.
+func (i *interaction) answerWithProblemsOrRefuse(refusal error) (questionAnswer, error) {
+	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(statusCall))
+	if err != nil || status.view.Short == nil || status.view.Verdict() < ops.Warning {
+		return questionAnswer{}, refusal
+	}
+
+	reason := errorView(refusal, i.reference)
+	status.view.Short.AddParagraph(ops.NoSeverity, reason.Lead).Buttons = reason.Buttons
+	return status, nil
 }
 
 // answerAuthorisedQuestion runs a question and notes which databases it left out.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -197,9 +198,12 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 		n.storedBackups = append(n.storedBackups, newVerifiedBackup(n.now.AddDate(0, 0, -night).Add(-minute)))
 	}
 	n.storedBackups[2].LastVerification = nil
+	failed, _ := n.ListRequests(t.Context(), approval.Filter{})
+	records := commandtest.FakeRecords{Failures: failed}
+	n.Weekly.Problems = commandtest.Tools{Records: records, Databases: commandtest.DatabasesWithBackups("orders")}.Wire().Overview.Problems
 	messages := n.advanceAndTick(t, 7*time.Hour) // nine o'clock on a Monday
 	for _, want := range []string{
-		"C0ORDERS: Last week: 1 thing to do", "The last backup (#1) did not succeed", "Backups 6 of 7 verified, 1 failed",
+		"C0ORDERS: Last week: 1 thing to do", "The last backup of orders failed. Request #1", "Backups 6 of 7 verified, 1 failed",
 		"10 backups stored, 0.98 GB", "next backup 2026-11-24 02:00",
 	} {
 		if !strings.Contains(messages, want) {

@@ -83,7 +83,11 @@ func TestRequesterInBackupManifestIsNotMentionedWithoutMatchingRequest(t *testin
 
 func TestBackupScheduleShowsNextRunsInItsTimeZone(t *testing.T) {
 	tools := BackupTools(NightlyBackups())
-	tools.Requests = SingleRequestStore{Request: approval.Request{ID: 42, Command: "backup now", State: approval.Failed, StateReason: "The disk is full.", StartedAt: BackupsReadAt.Add(-6 * time.Hour)}}
+	failed := approval.Request{
+		ID: 42, Command: "backup now", Target: Orders, State: approval.Failed, StateReason: "The disk is full.",
+		StartedAt: BackupsReadAt.Add(-6 * time.Hour), EndedAt: BackupsReadAt.Add(-5 * time.Hour),
+	}
+	tools.Requests, tools.Records.Failures = SingleRequestStore{Request: failed}, []approval.Request{failed}
 	ExpectGolden(t, "backup_schedule.golden", AskAsText(t, AllCommands(tools), "backup schedule orders")+"\n")
 	tools.Databases["orders"].Backups.TimeZone = time.FixedZone("CET", 3600)
 	if text := AskAsText(t, AllCommands(tools), "backup schedule orders"); !strings.Contains(text, "2026-11-24 02:00:00 UTC, there Tue 03:00 CET") {

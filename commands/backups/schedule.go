@@ -97,7 +97,7 @@ func IsFailureOver(failed approval.Request, stored []backup.Backup) bool {
 		if b.Request == int64(failed.ID) && b.RequestedAt.Equal(failed.RequestedAt) {
 			return b.LastVerification != nil
 		}
-		return b.Started.After(failed.EndedAt) || b.Finished.After(failed.EndedAt)
+		return b.Finished.After(failed.EndedAt)
 	})
 }
 

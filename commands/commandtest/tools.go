@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/rows"
@@ -26,6 +27,7 @@ import (
 
 // Tools has the configuration and the fakes of one test. A test sets only what it needs.
 type Tools struct {
+	Records   FakeRecords
 	Targets   []ops.Target
 	Databases map[string]command.Database
 	Apps      []command.App
@@ -132,6 +134,7 @@ func (t Tools) Wire() commands.Tools {
 		Databases: t.Databases, Self: t.Self,
 		Servers: w.Servers, Backups: w.Backups, Migrations: w.Migrations, Releases: w.Releases, Incidents: w.Incidents,
 	}
+	w.Overview.Problems = problems.Tools{Databases: t.Databases, Alarms: t.Records, Failures: t.Records, Migrator: t.Migrator}
 	if reader, ok := t.Reader.(statusReader); ok {
 		w.Overview.ReadStatus = reader.Status
 	}

@@ -32,7 +32,7 @@ func (t Tools) WithPresentProblems(c command.Command) command.Command {
 		bound, err := bind(v)
 		if question := bound; bound.Answer != nil {
 			bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
-				return t.withRecords(ctx, targets).answerWithProblems(ctx, question, asker, targets)
+				return t.answerWithProblems(ctx, question, asker, targets)
 			}
 		}
 		return bound, err
@@ -56,6 +56,12 @@ func (t Tools) answerWithProblems(
 		return question.Answer(ctx, asker, targets)
 	}
 
+	checked := targets
+	if len(targets) == 0 && (asker.HasComplained || path != command.HelpInfo.Path && path != command.WhoamiInfo.Path) {
+		checked = ops.Filter(t.Servers.Targets, func(target ops.Target) bool { return asker.IsAllowed(ops.RiskRead, target) })
+	}
+	t = t.withRecords(ctx, checked)
+
 	var reports []command.Report
 	var statuses []postgres.Status
 	readReport := func(target ops.Target) (r command.Report) {
@@ -64,23 +70,27 @@ func (t Tools) answerWithProblems(
 	}
 	ops.RunParallel(
 		func() { view, err = question.Answer(ctx, asker, targets) },
-		func() { reports = ops.MapParallel(targets, readReport) },
+		func() { reports = ops.MapParallel(checked, readReport) },
 		func() {
 			if asker.HasComplained {
-				statuses = t.readStatuses(ctx, targets)
+				statuses = t.readStatuses(ctx, checked)
 			}
 		})
 
+	hasProblem := slices.ContainsFunc(reports, func(r command.Report) bool { return r.Severity() >= ops.Warning })
 	switch {
-	case err != nil && asker.HasComplained: // the guess was wrong, or the outage prevents its answer
+	case err != nil && hasProblem && (asker.HasComplained || asker.IsGuessed): // the guess was wrong, or the outage prevents its answer
 		path = command.StatusInfo.Path
-		view = t.statusView(ctx, asker, targets).WithNotes(answer.PlainText(answer.ErrorText(err)))
+		view = t.statusView(ctx, asker, checked).WithNotes(answer.PlainText(ops.ErrorMessageWithHint(err, "")))
 	case err != nil:
 		return view, err
 	default:
 		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, topicsByQuestion[path])
 	}
 
+	if len(targets) == 0 {
+		view.OtherTargets = append(view.OtherTargets, checked...)
+	}
 	if asker.HasComplained && (view.Verdict() == ops.OK || path == command.StatusInfo.Path) {
 		view = answerComplaint(view, statuses)
 	}

@@ -32,10 +32,7 @@ func (c CommandSet) bindCall(call ops.CommandCall) (command.BoundCall, error) {
 		return command.BoundCall{}, err
 	}
 	bound.Call = ops.CommandCall{Path: call.Path, Args: v.Args, Reason: call.Reason}
-	if call.IsComplaint && bound.Answer != nil {
-		bound = asComplaint(bound)
-	}
-	return bound, nil
+	return markGuess(bound, call), nil
 }
 
 // listUsableDatabases returns the databases on which a command works.

@@ -1,11 +1,9 @@
 package parse
 
 import (
-	"context"
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -48,10 +46,10 @@ var (
 	neutralStartWords = strings.Fields("any anything are check did do does has have how is list show was were what whats which who")
 	// healthWords make a line a question about the state, even without a question mark: "all good".
 	healthWords = strings.Fields("alive cache fine good health healthy load ok okay restart state status up uptime")
-	// failureWords say that something has gone wrong, besides troubleWords and impossibleWords.
-	failureWords = strings.Fields("crash crashed crashes crashing dead denied down exceeded failure failures frozen gateway hang hanging " +
-		"hangs hung invalid isnt laggy lost offline outage piling slow slower sluggish timed timeout timeouts timing unavailable " +
-		"unreachable unresponsive why")
+	// failureWords say that something has gone wrong. They lead to the status unless the sentence has a phrase of a command.
+	failureWords = strings.Fields("crash crashed crashes crashing dead denied down exceeded failure failures froze frozen gateway " +
+		"hang hanging hangs hung invalid laggy lost offline outage piling slow slower sluggish timed timeout timeouts timing " +
+		"unavailable unreachable unresponsive")
 )
 
 // reportsTrouble reports whether a line says that something does not work, in a person's words or in those of an error that
@@ -90,20 +88,9 @@ func plainTexts(words []Word) []string {
 }
 
 func hasFailureWord(texts []string) bool {
-	return containsAny(texts, failureWords) || containsAny(texts, troubleWords) || containsAny(texts, impossibleWords)
+	return containsAny(texts, slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"}))
 }
 
 func containsAny(texts, list []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })
-}
-
-// asComplaint also marks the call, so that the complaint still counts when Refresh runs the call again.
-func asComplaint(bound command.BoundCall) command.BoundCall {
-	response := bound.Answer
-	bound.Call.IsComplaint = true
-	bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
-		asker.HasComplained = true
-		return response(ctx, asker, targets)
-	}
-	return bound
 }

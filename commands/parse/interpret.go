@@ -14,14 +14,15 @@ import (
 
 // interpretWords finds the command that the words mean. It reports a wrong argument only if the person typed the command.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
+	words = c.expandAbbreviation(words)
 	bound, err := c.chooseCommand(words)
 	if refusal, isWrongArg := errors.AsType[unexpectedWord](err); isWrongArg && !c.beginsWithCommand(words, refusal.path) {
-		return command.BoundCall{}, c.unclearWordsError(words)
+		err = c.unclearWordsError(words)
 	}
-	if bound.Answer != nil && c.reportsTrouble(words) {
-		bound = asComplaint(bound)
+	if err != nil {
+		return command.BoundCall{}, c.markRefusedGuess(words, err)
 	}
-	return bound, err
+	return markGuess(bound, ops.CommandCall{IsComplaint: c.reportsTrouble(words), IsGuessed: c.isSentence(words)}), nil
 }
 
 // beginsWithCommand reports whether the words are a command with arguments, and not a sentence. Only names and small talk
@@ -114,16 +115,12 @@ func (c CommandSet) isAboutSomethingElse(words []Word) bool {
 // interpretUnmatched handles words that match no phrase: the number of a request, or a complaint, which the status may explain.
 func (c CommandSet) interpretUnmatched(words []Word) (command.BoundCall, error) {
 	status, unquoted := c.indexOf(command.StatusInfo.Path), splitQuotedTexts(words)
-	isShortCall := len(words) == 1 || c.namesOnlyDatabases(words[1:])
-	if path := c.findShortenedPath(words[0]); path != "" && path != words[0].Text && isShortCall {
-		return c.interpretWords(append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...))
-	}
 	switch {
 	case len(unquoted) > len(words) && c.isQuestion(unquoted): // people quote error messages
 		return c.interpretWords(unquoted)
 	case len(words) == 1 && strings.HasPrefix(words[0].Text, "#") && c.indexOf(command.RequestInfo.Path) >= 0:
 		return c.bindCall(command.RequestInfo.Call(words[0].Text))
-	case status >= 0 && isComplaint(words) && !c.isAboutSomethingElse(words):
+	case status >= 0 && (containsAny(plainTexts(words), failureWords) || isComplaint(words) && !c.isAboutSomethingElse(words)):
 		return c.bindGuessedQuestion(phraseMatch{Command: c.commands[status], typoCount: 1, RemainingWords: words})
 	}
 	return command.BoundCall{}, c.unclearWordsError(words)
@@ -176,7 +173,7 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	}
 	var lines []string
 	for _, r := range candidates {
-		call := ops.CommandCall{Path: r.Path, Args: c.guessArgs(r)}
+		call := ops.CommandCall{Path: r.Path, Args: c.findCertainArgs(r)}
 		line := r.FormatCall(call)
 		if r.ArgInsidePath { // dbbot cannot know which word is the id
 			line = r.Usage()
@@ -192,23 +189,20 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	return err
 }
 
-// stateAliases are words of other tools for the state of a migration, and words for the asker's own requests.
-var stateAliases = map[string]string{
-	command.AppliedWord:    command.AppliedWord,
-	command.RolledBackWord: command.RolledBackWord,
-	"reverted":             command.RolledBackWord,
-	"my":                   command.MyRequests,
-	"last":                 command.MyRequests,
-}
-
-// guessArgs finds arguments among the words before, inside and after a phrase.
-func (c CommandSet) guessArgs(r phraseMatch) ops.Args {
+// findCertainArgs returns the arguments that cannot be ordinary words of the sentence: names, choices, ids and numbers.
+func (c CommandSet) findCertainArgs(r phraseMatch) ops.Args {
 	var rest []Word
 	for _, w := range r.RemainingWords {
-		if state := stateAliases[strings.TrimLeft(strings.ToLower(w.Text), "-")]; r.FindChoiceArg(state) != "" {
+		if state := strings.TrimLeft(w.Text, "-"); r.FindChoiceArg(state) != "" { // a flag of another tool
 			w.Text = state
 		}
-		if !isChatter(w) && !strings.HasPrefix(w.Text, "-") && !strings.Contains(w.Text, "/") {
+		if strings.EqualFold(w.Text, "reverted") { // Supabase's word
+			w.Text = command.RolledBackWord
+		}
+
+		isID := strings.ContainsAny(w.Text, "0123456789_") && !strings.HasPrefix(w.Text, "-") && !strings.Contains(w.Text, "/")
+		isKeyword := r.FindChoiceArg(w.Text) != "" || slices.Contains(command.LatestWords, w.Text) || w.Text == "to"
+		if isID || isKeyword || w.Quoted || c.isName(w) {
 			rest = append(rest, w)
 		}
 	}

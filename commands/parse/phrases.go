@@ -13,18 +13,14 @@ type commandPhrase struct {
 // and command lines of other tools. The words of a phrase match in any order, also with other words between them.
 var commandPhrases = []commandPhrase{
 	{Path: command.StatusInfo.Path, Phrases: []string{
-		"hang", "hung", "stuck", "dying", "dead", "crash", "fail", "outage", "unavailable", "unresponsive", "unhealthy",
-		"inaccessible", "frozen", "through roof", "complain", "offline", "broke", "performance", "degraded", "http-4xx",
-		"http-5xx", "sqlstate-xx", "sqlstate-25", "57p03", "too many requests", "bad request", "request timeout", "exceeded",
-		"can't pay", "cannot pay", "blank", "white screen", "nothing loads", "laggy", "lagging", "iops", "ttfb",
-		"cold start", "pile up", "piling up", "queue backed up", "not log in",
-		"invalid page", "read block", "memory alloc", "checkpoint", "latency", "problem", "read only", "function_invocation_timeout",
-		"time out", "time outs", "timing out", "times out", "timed out", "timeout", "requests time out", "recovery mode",
-		"not load", "can't login", "is it us", "fixed", "solved", "back online", "still broken", "are we up",
-		"is prod ok", "is it database", "anything wrong", "something wrong", "load high", "high load", "high cpu", "cpu 100",
-		"api slow", "app slow", "site slow", "page slow", "page slowly", "request slow", "jobs slow", "queue slow",
-		"checkout slow", "everything slow", "website slow", "error rate", "half requests failing",
-		"most requests failing", "all requests failing", "many requests failing", "jobs not processing",
+		"hang", "stuck", "dying", "crash", "fail", "unhealthy", "inaccessible", "through roof", "complain", "broke",
+		"performance", "degraded", "http-4xx", "http-5xx", "sqlstate-xx", "sqlstate-25", "57p03", "too many requests",
+		"bad request", "request timeout", "blank", "white screen", "lagging", "iops", "ttfb", "cold start", "pile up",
+		"queue backed up", "invalid page", "read block", "memory alloc", "checkpoint", "latency", "problem", "read only",
+		"function_invocation_timeout", "time out", "time outs", "timing out", "timed out", "timeout", "requests time out",
+		"recovery mode", "is it us", "fixed", "solved", "back online", "are we up", "is prod ok", "is it database",
+		"anything wrong", "something wrong", "high load", "high cpu", "cpu 100", "error rate", "half requests failing",
+		"api slow", "app slow", "site slow", "page slow", "request slow", "checkout slow", "everything slow",
 		"queries hang", "migration stuck", "request hang", "wraparound data loss", "not accepting commands",
 		"read-only transaction", "out of shared memory", "max_locks_per_transaction",
 		// an application waits for a connection of its own pool, so the database is busy
@@ -75,7 +71,7 @@ var commandPhrases = []commandPhrase{
 	}},
 	{Path: command.WatchInfo.Path, Phrases: []string{"on call", "oncall", "who to call", "pager"}},
 	{Path: command.HealthInfo.Path, Phrases: []string{"health check", "healthcheck"}},
-	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed"}},
+	{Path: command.WhoamiInfo.Path, Phrases: []string{"allowed to do", "am i allowed", "who can approve"}},
 	{Path: command.ActivityInfo.Path, Phrases: []string{
 		"database doing", "runaway query", "canceling user request", "oom", "oom killed", "53200",
 	}},
@@ -109,7 +105,7 @@ var commandPhrases = []commandPhrase{
 	{Path: command.MigrateUpInfo.Path, Phrases: []string{
 		"migrate", "prisma migrate deploy", "supabase db push", "supabase migration up", "migrate -database up",
 	}},
-	{Path: command.MigrateDownInfo.Path, Phrases: []string{"migrate -database down"}},
+	{Path: command.MigrateDownInfo.Path, Phrases: []string{"migrate -database down", "rollback migration"}},
 	{Path: command.MigrateGotoInfo.Path, Phrases: []string{"migrate -database goto"}},
 	{Path: command.MigrateForceInfo.Path, Phrases: []string{"migrate -database force"}},
 	{Path: command.MigrateResolveInfo.Path, Phrases: []string{"prisma migrate resolve", "supabase migration repair"}},

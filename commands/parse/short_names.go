@@ -6,6 +6,19 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 )
 
+// expandAbbreviation replaces the first word by the path that it stands for, if only databases follow.
+func (c CommandSet) expandAbbreviation(words []Word) []Word {
+	if len(words) == 0 || len(words) > 1 && !c.namesOnlyDatabases(words[1:]) {
+		return words
+	}
+
+	path := c.findShortenedPath(words[0])
+	if path == "" || c.namesOnlyDatabases(words) || len(c.findMatches(words)) > 0 {
+		return words
+	}
+	return append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...)
+}
+
 // findShortenedPath returns the path of the question that a word begins ("con") or misspells ("wach"). The word may also join the words of a path
 // ("backup-list"). The first question in the catalogue wins.
 func (c CommandSet) findShortenedPath(w Word) (path string) {

@@ -8,11 +8,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
@@ -30,6 +32,8 @@ type weekFixture struct {
 	storageLimit int64
 	cron         cronjobs.Report
 	slower       answer.Text
+	waiting      []approval.Request
+	version      string // of the database; its folder ends with version 4
 }
 
 func (wf *weekFixture) ReadQuotas(context.Context) ([]quota.Quota, error) {
@@ -46,14 +50,14 @@ func (growingSizes) ReadHistory(context.Context, string, time.Duration) (history
 }
 
 func newWeekFixture() *weekFixture {
-	wf := &weekFixture{storageLimit: 3000 << 20, Week: Week{
+	wf := &weekFixture{storageLimit: 3000 << 20, version: "4", Week: Week{
 		Target: ops.Target{Database: "orders", Environment: "production"}, EndsAt: monday,
 		Succeeded: []approval.Request{{Command: "migrate up", EndedAt: daysAgo(3), Plan: []byte(`{"steps":[{},{},{}]}`)}},
 	}}
 	wf.Alarms.History.Ended = []alarm.PastAlarm{{Database: "orders", BeganAt: daysAgo(2), EndedAt: daysAgo(2).Add(4 * time.Minute)}}
 	for day := range 7 {
 		b := backup.Backup{LastVerification: &backup.Verification{}}
-		b.Started, b.Archive.Size = daysAgo(day), 40<<20
+		b.Started, b.Finished, b.Archive.Size = daysAgo(day), daysAgo(day), 40<<20
 		b.Contents.Tables = []backup.Table{{Schema: "public", Name: "events", Bytes: int64(200-10*day) << 20}}
 		wf.Backups = append(wf.Backups, b)
 	}
@@ -64,8 +68,20 @@ func newWeekFixture() *weekFixture {
 	return wf
 }
 
-func (wf *weekFixture) buildView(ctx context.Context) answer.View {
+func (wf *weekFixture) buildView(t *testing.T) answer.View {
+	m := commandtest.NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;"})
+	for i := range wf.Failed {
+		wf.Failed[i].Plan = m.Plan(t, "migrate up orders").Plan
+	}
+	m.History.Rows[0].Version = wf.version
+	database := m.Tools.Databases["orders"]
+	database.Backups = commandtest.OrdersBackupRules()
+	m.Tools.Databases["orders"] = database
+	m.Tools.Records = commandtest.FakeRecords{Alarms: wf.Alarms, Failures: wf.Failed}
+
+	wired := m.Tools.Wire()
 	tools := Tools{
+		Problems: wired.Overview.Problems, Migrations: wired.Migrations, Requests: &commandtest.FakeRequestStore{Requests: wf.waiting},
 		Trends:       growingSizes{},
 		ReadCronJobs: func(context.Context, string) (cronjobs.Report, *ops.Error) { return wf.cron, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
@@ -73,12 +89,13 @@ func (wf *weekFixture) buildView(ctx context.Context) answer.View {
 		},
 	}
 	tools.Limits.Trends, tools.Limits.Databases = growingSizes{}, map[string]command.Database{"orders": {Provider: wf}}
-	return tools.BuildView(ctx, wf.Week)
+	return tools.BuildView(t.Context(), wf.Week)
 }
 
 func (wf *weekFixture) fail(command string, days int) {
 	wf.Failed = append(wf.Failed, approval.Request{
-		ID: 9, Command: command, State: approval.Failed, StateReason: "The disk is full.", EndedAt: daysAgo(days).Add(time.Minute),
+		ID: 9, Command: command, Target: wf.Target,
+		State: approval.Failed, StateReason: "The disk is full.", EndedAt: daysAgo(days).Add(time.Minute),
 	})
 }
 
@@ -100,14 +117,19 @@ var weekCases = map[string]struct {
 	"repaired failures": {func(wf *weekFixture) { wf.fail("backup now", 2); wf.fail("migrate up", 4) }, []string{
 		"nothing to do", "7 of 7 verified, 1 failed", "3 applied, 1 failed",
 	}},
-	"remaining failures": {func(wf *weekFixture) { wf.fail("backup now", 0); wf.fail("migrate up", 1) }, []string{
+	"remaining failures": {func(wf *weekFixture) { wf.fail("backup now", 0); wf.fail("migrate up", 1); wf.version = "3" }, []string{
 		"2 things to do", "The last backup", "The disk is full.", "The last migration",
 	}},
 	"worst task first": {func(wf *weekFixture) {
 		wf.fail("migrate up", 1)
+		wf.version = "3"
 		blocked := alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}
 		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Observation: blocked, FirstSeenAt: daysAgo(0)}}}}
 	}, []string{"2 things to do", "3 sessions wait", "The last migration", "Alarms 2"}},
+	"waiting request": {func(wf *weekFixture) { wf.waiting = []approval.Request{commandtest.PendingRequest()} }, []string{
+		"1 thing to do", "1 request waits for approval: #42.",
+	}},
+	"migration without a request": {func(wf *weekFixture) { wf.version = "3" }, []string{"1 thing to do", "1 migration pending"}},
 	"changed schema": {func(wf *weekFixture) { wf.Drift = "1 object. Created: table notes" }, []string{
 		"1 thing to do", "The schema was changed outside migrations.", "Created: table notes", "Backups",
 	}},
@@ -130,7 +152,7 @@ func TestWeeklyMessageBeginsWithTasksAndEndsWithFigures(t *testing.T) {
 	for name, test := range weekCases {
 		wf := newWeekFixture()
 		test.change(wf)
-		text := wf.buildView(t.Context()).FormatText()
+		text := wf.buildView(t).FormatText()
 
 		rest := text
 		for _, want := range test.want {

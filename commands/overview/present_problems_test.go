@@ -1,0 +1,184 @@
+package overview_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/commands"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+)
+
+// expectMentions checks how often the first answer to each line has the text. An answer that has it must not be green.
+func expectMentions(t *testing.T, tools Tools, text string, count int, lines ...string) {
+	t.Helper()
+	for _, line := range lines {
+		view := Ask(t, tools, Ana, line)
+		got := view.FirstAnswer().FormatText()
+		if strings.Count(got, text) != count || count > 0 && view.Verdict() < ops.Warning {
+			t.Errorf("%s: got\n%s\nwant %q %d times", line, got, text, count)
+		}
+	}
+}
+
+func newTwoPendingMigrations(t *testing.T) *MigrationFixture {
+	m := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
+		"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;", "5_c.up.sql": "SELECT 5;",
+	})
+	status := HealthyStatus(Orders)
+	status.MigrationHistory.Value = m.History // shares its rows
+	m.Tools.Targets, m.Tools.Reader = []ops.Target{Orders}, FakeStatus{"orders": status}
+	return m
+}
+
+func newHealthyBackups() Tools {
+	store := NightlyBackups()
+	store.Backups, store.Faults = append(store.Backups[:0], BackupDaysAgo(0, VerificationDaysAgo(0))), nil
+	tools := BackupTools(store)
+	tools.Targets, tools.Reader = []ops.Target{Orders}, FakeStatus{"orders": HealthyStatus(Orders)}
+	tools.Requests = &FakeRequestStore{}
+	return tools
+}
+
+func TestFailedMigrationIsAProblemUntilItsFileRunsChangesOrGoes(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*MigrationFixture)
+		count  int
+	}{
+		"nothing":         {func(*MigrationFixture) {}, 1},
+		"another file":    {func(m *MigrationFixture) { m.WriteFile(t, "5_c.up.sql", "SELECT 6;") }, 1},
+		"corrected":       {func(m *MigrationFixture) { m.WriteFile(t, "4_b.up.sql", "SELECT 6;") }, 0},
+		"reverted":        {func(m *MigrationFixture) { _ = os.Remove(filepath.Join(m.Dir, "4_b.up.sql")) }, 0},
+		"applied by tool": {func(m *MigrationFixture) { m.History.Rows[0].Version = "4" }, 0},
+		"dirty":           {func(m *MigrationFixture) { m.History.Rows[0] = migrate.HistoryRow{Version: "4", Dirty: true} }, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newTwoPendingMigrations(t)
+			m.Tools.Records.Failures = []approval.Request{{
+				ID: 7, Command: "migrate up", Target: Orders, State: approval.Failed, Plan: m.Plan(t, "migrate up orders").Plan,
+			}}
+			test.change(m)
+			expectMentions(t, m.Tools, "Request #7", test.count, "status", "status orders", "migrate status", "why did the migration fail")
+		})
+	}
+}
+
+func TestFailedBackupIsAProblemUntilALaterOneExists(t *testing.T) {
+	for age, count := range map[time.Duration]int{time.Minute: 1, 20 * time.Hour: 0} {
+		tools := newHealthyBackups()
+		tools.Records.Failures = []approval.Request{{
+			ID: 7, Command: "backup now", Target: Orders, State: approval.Failed, EndedAt: BackupsReadAt.Add(-age),
+		}}
+		expectMentions(t, tools, "Request #7", count, "status", "backup list", "backup schedule", "backup show latest")
+	}
+}
+
+func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
+	for condition, count := range map[alarm.Condition]int{
+		alarm.BackupNotStarted: 1, alarm.BackupUnusual: 1, alarm.BackupTooOld: 0, alarm.SessionsBlocked: 0, alarm.Unreachable: 0,
+	} {
+		tools := newHealthyBackups()
+		open := []alarm.Alarm{{Observation: alarm.Observation{Database: "orders", Condition: condition, Problem: "It is bad"}}}
+		tools.Records.Alarms.Open = []alarm.Incident{{Alarms: open}}
+		expectMentions(t, tools, "It is bad", count, "status", "backup list", "backup schedule")
+
+		open[0].GoodSince = new(Noon)
+		expectMentions(t, tools, "It is bad", 0, "status")
+	}
+}
+
+func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testing.T) {
+	m := newTwoPendingMigrations(t)
+	task := alarm.TaskRecord{Task: alarm.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused."}
+	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
+	expectMentions(t, m.Tools, "Refused.", 0, "status")
+
+	m.HistoryErr = &ops.Error{Message: "Refused.", Cause: &pgconn.PgError{Code: "28P01"}}
+	expectMentions(t, m.Tools, "Refused.", 1, "status")
+
+	task.FailureCount = 2
+	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
+	expectMentions(t, m.Tools, "Refused.", 1, "status")
+
+	m.HistoryErr = nil
+	expectMentions(t, m.Tools, "No cards", 1, "status")
+}
+
+func TestStatusAnswersWithoutRecordsButIsNotGreen(t *testing.T) {
+	tools := newHealthyBackups()
+	for want, err := range map[ops.Severity]error{ops.OK: nil, ops.Unknown: context.DeadlineExceeded} {
+		tools.Records.Err = err
+		view := Ask(t, tools, Ana, "status")
+		if text := view.FirstAnswer().FormatText(); view.Verdict() != want || !strings.Contains(text, "application was not checked") {
+			t.Errorf("got %s\nwant %s, and a note about the application", text, want)
+		}
+	}
+}
+
+func TestGuessedQuestionBeginsWithPresentProblemsAlsoAfterRefresh(t *testing.T) {
+	tools := newTwoPendingMigrations(t).Tools
+	tools.Reader = FakeStatus{"orders": IncidentStatus(Orders)}
+	all, title := AllCommands(tools), Ask(t, tools, Ana, "status").FirstAnswer().Title
+
+	for line, isGuessed := range map[string]bool{
+		"the app froze after the migration": true, "did my migration run": true, "are there pending migrations": true,
+		"migrate status": false, "migrate status orders": false, "help": false,
+	} {
+		call, err := all.ParseLine(line)
+		if err == nil {
+			call, err = all.Bind(ops.ParseCommandCall(call.Call.String()))
+		}
+		if err != nil {
+			t.Fatal(line, err)
+		}
+		if view, err := call.Answer(t.Context(), Ana, call.Targets); err != nil || (view.FirstAnswer().Title == title) != isGuessed {
+			t.Errorf("%s: got %s, %v; want the title of the status: %t", line, view.FirstAnswer().FormatText(), err, isGuessed)
+		}
+	}
+}
+
+func TestGuessedQuestionWakesNoDatabase(t *testing.T) {
+	tools := newHealthyBackups()
+	database := tools.Databases["orders"]
+	database.SuspendsWhenIdle = true
+	tools.Databases["orders"] = database
+
+	wired := tools.Wire()
+	wired.Overview.ReadStatus = func(context.Context, string) postgres.Status {
+		t.Error("the question has read the database")
+		return HealthyStatus(Orders)
+	}
+	AskAsText(t, commands.All(wired), "when was the last backup")
+}
+
+func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
+	all := AllCommands(Tools{Targets: ShopTargets})
+	for line, path := range map[string]string{
+		"con": "connections", "vac": "vacuum", "loc orders": "locks", "ext": "extensions", "conn": "connections", "ind": "indexes",
+	} {
+		if call, err := all.ParseLine(line); call.Path != path || call.Call.IsComplaint || call.Call.IsGuessed {
+			t.Errorf("%s: got %s, %v; want plain %s", line, call.Call, err, path)
+		}
+	}
+
+	for line, want := range map[string]bool{
+		"the app froze after the migration": true, "migrate status": false, "status ordrs": false, "thanks a lot": false,
+	} {
+		_, err := all.ParseLine(line)
+		if _, got := errors.AsType[parse.RefusedGuess](err); got != want {
+			t.Errorf("%s: got %v, want a refused guess: %t", line, err, want)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package parse
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// isSentence reports whether the words are more than the path or an alias of a command with its arguments.
+func (c CommandSet) isSentence(words []Word) bool {
+	isCommand := func(m phraseMatch) bool {
+		_, left := c.assignWords(m.CommandInfo, m.RemainingWords)
+		hasOtherWords := slices.ContainsFunc(left, func(w Word) bool { return !c.isName(w) })
+		return (m.isPath || m.text == m.Spelling || slices.Contains(m.Aliases, m.text)) && !hasOtherWords
+	}
+	return len(words) > 1 && !slices.ContainsFunc(c.findMatches(words), isCommand)
+}
+
+// markGuess tells a question how dbbot has chosen it. The call keeps the marks, so that they still count after Refresh.
+func markGuess(bound command.BoundCall, marks ops.CommandCall) command.BoundCall {
+	response := bound.Answer
+	if response == nil || !marks.IsComplaint && !marks.IsGuessed {
+		return bound
+	}
+
+	bound.Call.IsComplaint, bound.Call.IsGuessed = marks.IsComplaint, marks.IsGuessed
+	bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+		asker.HasComplained, asker.IsGuessed = marks.IsComplaint, marks.IsGuessed
+		return response(ctx, asker, targets)
+	}
+	return bound
+}
+
+// RefusedGuess means that a sentence has led to no question that can run. Present problems may be its real answer.
+type RefusedGuess struct{ error }
+
+func (r RefusedGuess) Unwrap() error { return r.error }
+
+// markRefusedGuess leaves the refusal of a typed command as it is, and that of a sentence that asks for a change.
+func (c CommandSet) markRefusedGuess(words []Word, refusal error) error {
+	matches := c.findMatches(words)
+	isTyped := len(matches) > 0 && c.beginsWithCommand(words, matches[0].Path)
+	asksQuestion := len(matches) > 0 && !matches[0].IsChange && matches[0].explanation == "" && !isTyped
+	complains := hasFailureWord(plainTexts(words)) && c.reportsTrouble(words)
+	if c.isSentence(words) && (asksQuestion || complains) {
+		return RefusedGuess{refusal}
+	}
+	return refusal
+}
