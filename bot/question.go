@@ -27,8 +27,8 @@ type questionAnswer struct {
 // authoriseAndAnswer runs a question with the databases that the person may read. parseErr is the error of parsing or binding the call.
 func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error) (questionAnswer, error) {
 	authorised, err := i.authoriseQuestion(call, parseErr)
-	if _, isGuess := errors.AsType[parse.RefusedGuess](err); isGuess {
-		return i.answerWithProblemsOrRefuse(err)
+	if guess, isGuess := errors.AsType[parse.RefusedGuess](err); isGuess {
+		return i.answerWithProblemsOrRefuse(err, guess.MinSeverity)
 	}
 	if err != nil {
 		return questionAnswer{}, err
@@ -37,9 +37,9 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 }
 
 // answerWithProblemsOrRefuse puts the status before the refusal of a sentence, if the status has a problem.
-func (i *interaction) answerWithProblemsOrRefuse(refusal error) (questionAnswer, error) {
+func (i *interaction) answerWithProblemsOrRefuse(refusal error, minSeverity ops.Severity) (questionAnswer, error) {
 	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(statusCall))
-	if err != nil || status.view.Short == nil || status.view.Verdict() < ops.Warning {
+	if err != nil || status.view.Short == nil || status.view.Verdict() < minSeverity {
 		return questionAnswer{}, refusal
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // topicsByQuestion has the questions whose answer is never green while a problem on one of these topics is open.
@@ -104,7 +105,11 @@ func (t Tools) readProblems(ctx context.Context, path string, asker command.Aske
 		return command.Report{}
 	case asker.HasComplained, asker.IsGuessed && !t.Databases[target.Database].SuspendsWhenIdle:
 		asker.PartialAnswer = nil // it belongs to the question
-		return t.ReadDatabaseStatus(ctx, asker, target).BuildReport()
+		r := t.ReadDatabaseStatus(ctx, asker, target).BuildReport()
+		if !asker.HasComplained && !checks.HasCrashed(r.Server.Value) { // a restart is over, but it may explain a complaint
+			r.Problems = ops.Filter(r.Problems, func(p command.Problem) bool { return p.Topic != checks.ServerTopic || p.Severity == ops.Critical })
+		}
+		return r
 	}
 
 	topics := topicsByQuestion[path]

@@ -35,7 +35,10 @@ func markGuess(bound command.BoundCall, marks ops.CommandCall) command.BoundCall
 }
 
 // RefusedGuess means that a sentence has led to no question that can run. Present problems may be its real answer.
-type RefusedGuess struct{ error }
+type RefusedGuess struct {
+	error
+	MinSeverity ops.Severity // of a problem that comes before the refusal
+}
 
 func (r RefusedGuess) Unwrap() error { return r.error }
 
@@ -45,8 +48,12 @@ func (c CommandSet) markRefusedGuess(words []Word, refusal error) error {
 	isTyped := len(matches) > 0 && c.beginsWithCommand(words, matches[0].Path)
 	asksQuestion := len(matches) > 0 && !matches[0].IsChange && matches[0].explanation == "" && !isTyped
 	complains := hasFailureWord(plainTexts(words)) && c.reportsTrouble(words)
-	if c.isSentence(words) && (asksQuestion || complains) {
-		return RefusedGuess{refusal}
+	switch {
+	case !c.isSentence(words):
+	case complains:
+		return RefusedGuess{refusal, ops.Warning}
+	case asksQuestion:
+		return RefusedGuess{refusal, ops.Critical}
 	}
 	return refusal
 }

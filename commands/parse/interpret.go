@@ -189,15 +189,16 @@ func (c CommandSet) ambiguousWordsError(words []Word, candidates []phraseMatch) 
 	return err
 }
 
+// choiceAliases has Supabase's word for the state of a migration, and words for the asker's own requests.
+var choiceAliases = map[string]string{"reverted": command.RolledBackWord, "my": command.MyRequests, "last": command.MyRequests}
+
 // findCertainArgs returns the arguments that cannot be ordinary words of the sentence: names, choices, ids and numbers.
 func (c CommandSet) findCertainArgs(r phraseMatch) ops.Args {
 	var rest []Word
 	for _, w := range r.RemainingWords {
-		if state := strings.TrimLeft(w.Text, "-"); r.FindChoiceArg(state) != "" { // a flag of another tool
-			w.Text = state
-		}
-		if strings.EqualFold(w.Text, "reverted") { // Supabase's word
-			w.Text = command.RolledBackWord
+		text := strings.TrimLeft(strings.ToLower(w.Text), "-")
+		if choice := cmp.Or(choiceAliases[text], text); r.FindChoiceArg(choice) != "" {
+			w.Text = choice
 		}
 
 		isID := strings.ContainsAny(w.Text, "0123456789_") && !strings.HasPrefix(w.Text, "-") && !strings.Contains(w.Text, "/")

@@ -21,6 +21,7 @@ var commandPhrases = []commandPhrase{
 		"recovery mode", "is it us", "fixed", "solved", "back online", "are we up", "is prod ok", "is it database",
 		"anything wrong", "something wrong", "high load", "high cpu", "cpu 100", "error rate", "half requests failing",
 		"api slow", "app slow", "site slow", "page slow", "request slow", "checkout slow", "everything slow",
+		"jobs slow", "queue slow", "times out",
 		"queries hang", "migration stuck", "request hang", "wraparound data loss", "not accepting commands",
 		"read-only transaction", "out of shared memory", "max_locks_per_transaction",
 		// an application waits for a connection of its own pool, so the database is busy
