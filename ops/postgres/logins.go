@@ -189,7 +189,7 @@ func (h *loginHistory) findUsedRoles(roles []Login, callsByRole map[string]int64
 	hasNeverWorked := len(used)+len(working)+len(h.lastWorking) == 0
 	if hasNeverWorked && len(writers) > 0 {
 		busiest := slices.MaxFunc(writers, func(a, b Login) int { return cmp.Compare(callsByRole[a.Name], callsByRole[b.Name]) })
-		used[busiest.Name] = true
+		used[busiest.Name] = !busiest.IsSuperuser // teams lock the first superuser on purpose
 	}
 	return used
 }

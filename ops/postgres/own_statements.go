@@ -8,7 +8,7 @@ package postgres
 //   - their calls of system functions, and queries of the system catalogues. A backup may use the same role as the application.
 const ownStatementSQL = `(left(query, 100) LIKE '%/* dbbot */%' OR query LIKE '% dbbot.%' OR query LIKE '%dbbot\_migrations%'
     OR left(query, 20) ~* '^(BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE|SET|RESET)\M'
-    OR left(query, 1000) ~* '^(\s|--[^\n]*\n|/[*][^*]*[*]/)*(CREATE(?!\s+TEMP)|ALTER|DROP|COMMENT|GRANT|REVOKE)\M'
+    OR left(query, 1000) ~* '^(\s|-{2}[^\n]*\n|/[*][^*]*[*]/)*(CREATE(?!\s+TEMP)|ALTER|DROP|COMMENT|GRANT|REVOKE)\M'
     OR query ~ '^(COPY .+ (TO stdout|FROM stdin)|LOCK TABLE .+ IN ACCESS SHARE MODE)$'
     OR query ~ '^SELECT ([$]1 AS n, (concat[(])?count[(][*][)].* FROM ONLY |([$]1 AS n, )?last_value, is_called )'
     OR query ~ '^SELECT [(]?(CASE WHEN )?(pg_catalog[.]|set_config|to_regclass|pg_is_in_recovery|pg_export_snapshot|pg_try_advisory_lock[(])'

@@ -33,7 +33,8 @@ func checkWritable(l postgres.Logins) ops.Finding {
 }
 
 func checkNewSessions(l postgres.Logins) ops.Finding {
-	return findingFromJudge("no setting of roles or of the database stops them", "", func(f *ops.Finding) {
+	const why = "This affects every new connection, even if open ones still work."
+	return findingFromJudge("no setting of roles or of the database stops them", why, func(f *ops.Finding) {
 		f.StopsCustomers = true
 		alterDatabase := "ALTER DATABASE " + postgres.PrintableIdent(l.Database)
 		if l.IsClosed {
