@@ -23,15 +23,16 @@ func TestScheduleAsRequesterIsNeverMentionedAsSlackUser(t *testing.T) {
 	asker := command.Asker{Person: ops.Person{ID: ops.PersonID{Team: "T0DEMO", User: "U0ANA"}}}
 	fact := requests.EntrySection(audit.Entry{Team: itself.Team, User: itself.User, Event: string(approval.EventApproved), Command: "backup now", Database: "orders"}, asker)
 	card := func(r approval.Request) answer.View { return requests.CardView(r, requests.CardFacts{}) }
-	running := r
-	running.State = approval.Running
+	running, failed := r, r
+	running.State, failed.State = approval.Running, approval.Failed
 	byPerson := approval.Request{State: approval.Pending, Target: r.Target, Requester: asker.Person.ID, Reason: "so"}
 	for name, tt := range map[string]struct {
 		view answer.View
 		want string
 	}{
 		"its open card":   {card(running), "Scheduled for orders (production): 0 3 * * * UTC"},
-		"its ended card":  {card(r), "requested by the schedule"},
+		"its failed card": {card(failed), "requested by the schedule"},
+		"its notice":      {card(r), "Request #7 · succeeded · production"},
 		"who agreed":      {answer.View{Lead: requests.DescribeApprovals(r)}, "not needed (scheduled by the configuration)"},
 		"in the list":     {answer.View{Parts: []answer.Part{{Section: &section}}}, "requested by the schedule"},
 		"in the audit":    {answer.View{Parts: []answer.Part{{Section: &fact}}}, "the schedule"},

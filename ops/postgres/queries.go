@@ -100,7 +100,6 @@ func (q Query) statements(server ask.Server) []string {
 		sql = walPositionRemover.Replace(sql)
 	}
 	sql = strings.ReplaceAll(sql, statStatementsPlaceholder, server.StatStatementsSchema)
-	sql = strings.ReplaceAll(sql, "{{session of dbbot}}", ownSessionSQL)
 	return append(slices.Clone(q.preludes), expandPlaceholders(sql, version))
 }
 

@@ -55,6 +55,7 @@ var sqlByVersion = map[string][]struct {
 		{17, `shared_blk_read_time + shared_blk_write_time`},
 	},
 	"statement of dbbot": {{14, ownStatementSQL}},
+	"session of dbbot":   {{14, ownSessionSQL}},
 	"older collation": { // PostgreSQL 15 stores the collation version of a database
 		{14, `NULL`},
 		{15, `(SELECT datcollate FROM here WHERE datcollversion <> pg_database_collation_actual_version(oid))`},

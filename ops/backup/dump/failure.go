@@ -116,7 +116,8 @@ func addStoreReason(fault *ops.Error, err error) *ops.Error {
 }
 
 func (b *backupRun) explainLockTimeout(fault *ops.Error) {
-	fault.Message = "A table of " + b.options.printableName() + " stayed locked for " + b.timeouts.tableLocks.String() + ", so the backup was ended."
+	fault.Message = "A table of " + b.options.printableName() + " stayed locked for " + ops.Duration(b.timeouts.tableLocks).String() +
+		", so the backup was ended."
 	fault.Hint = "See who holds the lock: /db locks"
 	if b.lockHolder != "" {
 		fault.Message = strings.TrimSuffix(fault.Message, ".") + ": " + b.lockHolder + " has it."

@@ -184,7 +184,7 @@ func TestLockedTableTimesOutBackupAndNamesBlocker(t *testing.T) {
 	w := newFixture(t, url)
 	pid, conn := openSessionWith(t, url, "BEGIN; LOCK TABLE orders IN ACCESS EXCLUSIVE MODE")
 	_, err := TakeBackup(t.Context(), w.Options, nil)
-	w.expectCleanFailure(t, err, "A table of orders stayed locked for 1s", pid, "/db locks")
+	w.expectCleanFailure(t, err, "A table of orders stayed locked for 1 s", pid, "/db locks")
 	expectTemporary(t, err, true)
 	if _, err := conn.Exec(t.Context(), "ROLLBACK"); err != nil {
 		t.Fatal(err)
