@@ -18,6 +18,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // Preview describes a backup before it is taken. Only TableBytes, Server.Bytes and Notes change by themselves.
@@ -42,6 +43,16 @@ type Faults []*ops.Error
 
 func (f Faults) Error() string {
 	return strings.Join(ops.Map(f, (*ops.Error).Error), " ")
+}
+
+// Unwrap returns only the server's refusal of the login, so that its alarm can share a message with others of that cause.
+func (f Faults) Unwrap() error {
+	for _, fault := range f {
+		if refusal, ok := errors.AsType[*pgconn.PgError](fault); ok && connect.IsLoginRefused(refusal) {
+			return refusal
+		}
+	}
+	return nil
 }
 
 // Preflight checks whether a backup can be taken, and reports all faults at once: its error is an *ops.Error with the

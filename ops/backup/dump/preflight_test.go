@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -41,6 +42,21 @@ func createLimitedRole(t *testing.T, adminURL, role string, grants ...string) st
 	t.Helper()
 	clustertest.Exec(t, adminURL, append([]string{"CREATE ROLE " + role + " LOGIN PASSWORD 'swordfish'"}, grants...)...)
 	return clustertest.URLForRole(t, adminURL, role, "swordfish")
+}
+
+func TestPreflightKeepsARefusedLoginAsItsCause(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	w := newFixture(t, url)
+	w.URL = ops.Secret(clustertest.URLForRole(t, url, "nobody", "wrong"))
+	if _, err := Preflight(t.Context(), w.Options); !connect.IsLoginRefused(err) {
+		t.Errorf("error = %v, want a refused login", err)
+	}
+
+	_, err := clustertest.Connect(t, url).Exec(t.Context(), "SET ROLE pg_monitor; TABLE pg_authid")
+	if err == nil || connect.IsLoginRefused(err) {
+		t.Errorf("error = %v, want a denied statement and no refused login", err)
+	}
 }
 
 // The error names all faults at once.

@@ -163,6 +163,12 @@ func RefusalCode(err error) string {
 
 // IsLoginRefused reports whether the server answers, but does not accept dbbot's role. Applications may still work then.
 func IsLoginRefused(err error) bool {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	isDeniedStatement := ok && refusal.Code == pgerrcode.InsufficientPrivilege && refusal.SeverityUnlocalized == "ERROR"
+	if isDeniedStatement {
+		return false
+	}
+
 	return slices.Contains([]string{
 		pgerrcode.InvalidPassword, pgerrcode.InvalidAuthorizationSpecification, pgerrcode.InsufficientPrivilege, errorcause.UnknownRole,
 	}, RefusalCode(err))
