@@ -106,6 +106,9 @@ func withdrawOutdatedRequests(ctx context.Context, state StateDB, m migrations.M
 	for _, r := range pending {
 		reason := m.ExplainOutdated(r)
 		if reason == "" {
+			reason = m.ExplainReplaced(r, pending)
+		}
+		if reason == "" {
 			continue
 		}
 

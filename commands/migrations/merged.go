@@ -168,6 +168,25 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 	return ""
 }
 
+// ExplainReplaced returns "" unless the requester of r has since requested all its files again, and nobody has voted on r.
+// The approval of either card would waste that of the other.
+func (m MergedMigrations) ExplainReplaced(r approval.Request, pending []approval.Request) string {
+	for _, other := range pending {
+		mayReplace := other.ID > r.ID && other.Requester == r.Requester && len(r.Votes) == 0 && m.ExplainOutdated(other) == ""
+		if mayReplace && containsSteps(readUpPlan(other).Steps, readUpPlan(r).Steps) {
+			return "Replaced by " + other.ID.String() + ", which also has these migrations."
+		}
+	}
+	return ""
+}
+
+func containsSteps(all, part []plannedStep) bool {
+	isMissing := func(step plannedStep) bool {
+		return !slices.ContainsFunc(all, func(other plannedStep) bool { return other.Name == step.Name })
+	}
+	return len(part) > 0 && !slices.ContainsFunc(part, isMissing)
+}
+
 // OvertakenView is about merged files that are not pending, although they have not run: their version is too low, or
 // another file has it. subject identifies them, and is empty if there are none.
 func (m MergedMigrations) OvertakenView() (view answer.View, subject string) {

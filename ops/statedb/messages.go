@@ -185,3 +185,11 @@ func ignoreNoRows(err error) error {
 	}
 	return err
 }
+
+// RedrawPendingCards marks the cards of all pending requests as overdue, so that the next search for orphaned work updates
+// them. It sends no notification, which would reach only the instances that have started earlier.
+func (s *Store) RedrawPendingCards(ctx context.Context) error {
+	_, err := s.exec(ctx, `UPDATE dbbot.messages SET wanted = wanted + 1, due = clock_timestamp() - interval '`+sendTimeout+`'
+		WHERE kind = 'card' AND NOT lost AND request IN (SELECT id FROM dbbot.requests WHERE state = 'pending')`)
+	return err
+}

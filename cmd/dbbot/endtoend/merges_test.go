@@ -110,6 +110,40 @@ func TestNumberThatToolItselfHasPassedIsAnnouncedOnce(t *testing.T) {
 	c.expectNoMoreMessages()
 }
 
+func TestLargerRequestReplacesOnlyEarlierOneOfSamePerson(t *testing.T) {
+	t.Parallel()
+	c := startShopConversation(t, 1, func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewPrismaShop(t, w.databases) })
+	for i := range 3 {
+		c.world.shop.WriteFile(t, fmt.Sprintf("2027010100000%d_t/migration.sql", i), fmt.Sprintf("CREATE TABLE t%d (id int);", i))
+	}
+	for _, request := range []string{"ben> /db migrate up 1", "ana> /db migrate up 2", "ana> /db migrate up", "ana> /db migrate up 3"} {
+		c.playSteps(request+" shop", "bot to everyone: ✋ …")
+	}
+
+	c.playSteps("a minute begins", "bot to everyone, finally: … Replaced by #4, …")
+
+	states := clustertest.QueryText(t, c.world.state, "SELECT string_agg(state, ' ' ORDER BY id) FROM dbbot.requests")
+	if want := "pending withdrawn pending pending"; states != want {
+		t.Errorf("states = %s, want %s", states, want)
+	}
+}
+
+func TestPendingCardNamesPresentLeadsAfterNewSettings(t *testing.T) {
+	t.Parallel()
+	c := startShopConversation(t, 0, func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewPrismaShop(t, w.databases) })
+	w := c.world
+	stop := w.serveWithEnvironment(t, w.env, w.openListener(t, "U0ANA"), 2)
+	c.playSteps("ana> /db migrate up shop", "bot to everyone: ✋ … @U0LEE or @U0MIA, …")
+	stop()
+
+	text, err := os.ReadFile(w.file)
+	testkit.FailOnError(t, err)
+	w.file = configtest.WriteFile(t, strings.ReplaceAll(string(text), "U0LEE", "U0BEN"))
+	w.serve(t, w.openListener(t, "U0ANA"), 2)
+
+	c.playSteps("bot to everyone, finally: ✋ … @U0BEN or @U0MIA, …")
+}
+
 func TestOfferOfEarlierVersionBecomesCard(t *testing.T) {
 	t.Parallel()
 	c := startMergeConversation(t, 2, "")

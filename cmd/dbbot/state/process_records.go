@@ -35,6 +35,10 @@ func (s *storeWithQueue) recordProcessStart(ctx context.Context, cfg config.Conf
 	}
 	digest := cfg.PolicyDigest()
 	if last.Seq != 0 && last.PolicyDigest != digest {
+		if err := s.Store.RedrawPendingCards(ctx); err != nil { // they name the approvers
+			return err
+		}
+
 		change := audit.Entry{Event: audit.Reconfigured, Detail: fmt.Sprintf("rules %s, before %s", digest, last.PolicyDigest)}
 		if err := s.Store.RecordAuditEntry(ctx, change); err != nil {
 			return err
