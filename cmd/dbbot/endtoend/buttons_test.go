@@ -80,6 +80,26 @@ func (l *listener) submit(t *testing.T, line, text string) {
 	l.mu.Lock()
 	form := l.form
 	l.mu.Unlock()
+
+	field, state := buildFormState(form, text)
+	if form.ID == "" || field == "" && text != "" {
+		t.Fatalf("%s\nno form with a field is open", line)
+	}
+
+	var answer struct{ Errors map[string]string }
+	l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
+	if fault := answer.Errors[field]; fault != "" {
+		h := pageEvent{event: "view"}
+		h.View.Blocks, _ = json.Marshal([]map[string]string{{"text": fault}}) // strings can always be encoded
+		h.View.ID = form.ID
+		l.mu.Lock()
+		l.queued[laneForm] = append(l.queued[laneForm], h)
+		l.mu.Unlock()
+	}
+}
+
+// buildFormState puts a text into the field of a form. field is the id of its block, or empty if the form has none.
+func buildFormState(form view, text string) (field string, state map[string]any) {
 	var blocks []struct {
 		Type    string
 		BlockID string `json:"block_id"`
@@ -88,29 +108,15 @@ func (l *listener) submit(t *testing.T, line, text string) {
 		}
 	}
 	_ = json.Unmarshal(form.Blocks, &blocks) // without a form, there are no blocks
+
+	values := map[string]any{}
 	for _, b := range blocks {
-		if b.Type != "input" {
-			continue
+		if b.Type == "input" {
+			field = b.BlockID
+			values[field] = map[string]any{b.Element.ActionID: map[string]any{"type": "plain_text_input", "value": text}}
 		}
-		state := map[string]any{"values": map[string]any{b.BlockID: map[string]any{
-			b.Element.ActionID: map[string]any{"type": "plain_text_input", "value": text},
-		}}}
-		var answer struct{ Errors map[string]string }
-		l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
-		if fault := answer.Errors[b.BlockID]; fault != "" {
-			h := pageEvent{event: "view"}
-			h.View.Blocks, _ = json.Marshal([]map[string]string{{"text": fault}}) // strings can always be encoded
-			h.View.ID = form.ID
-			l.mu.Lock()
-			l.queued[laneForm] = append(l.queued[laneForm], h)
-			l.mu.Unlock()
-		}
-		return
 	}
-	if form.ID == "" || text != "" {
-		t.Fatalf("%s\nno form with a field is open", line)
-	}
-	l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": map[string]any{"values": map[string]any{}}}, nil)
+	return field, map[string]any{"values": values}
 }
 
 // deleteCard deletes the newest message with buttons in the channel, as a person could.

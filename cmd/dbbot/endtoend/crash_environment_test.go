@@ -61,22 +61,17 @@ type instance struct {
 func (c *crashEnvironment) startInstance(crash string) *instance {
 	c.t.Helper()
 	before := c.sockets()
-	r := &instance{process: exec.Command(os.Args[0], "serve", "--config", c.file), ended: make(chan struct{})}
+	process := exec.Command(os.Args[0], "serve", "--config", c.file)
 	for _, name := range []string{
 		"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "ORDERS_URL", "REPORTING_URL", "ORDERS_OWNER_URL", "REPORTING_OWNER_URL",
 		"DBBOT_STATE_URL", "REDIS_URL", "DBBOT_AUDIT_KEY", "SHOP_URL", "SHOP_REPOSITORY", "SHOP_QUIET", "VERCEL_API", "VERCEL_TOKEN",
 		"NEON_API", "NEON_API_KEY",
 	} {
 		value, _ := c.world.env(name)
-		r.process.Env = append(r.process.Env, name+"="+value)
+		process.Env = append(process.Env, name+"="+value)
 	}
-	r.process.Env = append(r.process.Env, programtest.AsProgramVariable+"=1", programtest.CrashPointVariable+"="+crash, programtest.StepsFileVariable+"="+c.steps, "PATH="+os.Getenv("PATH"), "TMPDIR="+os.TempDir())
-	r.process.Stdout, r.process.Stderr = c.log, c.log
-	if err := r.process.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	go func() { _ = r.process.Wait(); close(r.ended) }() // the tests check how the process ended
-	c.t.Cleanup(r.kill)
+	process.Env = append(process.Env, programtest.AsProgramVariable+"=1", programtest.CrashPointVariable+"="+crash, programtest.StepsFileVariable+"="+c.steps, "PATH="+os.Getenv("PATH"), "TMPDIR="+os.TempDir())
+	r := startInstanceProcess(c.t, process, c.log)
 	c.waitUntil("an instance is connected", func() bool {
 		for id := range c.sockets() {
 			if !before[id] { // connections of a killed process may still be open for a while
@@ -86,6 +81,19 @@ func (c *crashEnvironment) startInstance(crash string) *instance {
 		return !r.isRunning()
 	})
 	return r
+}
+
+func startInstanceProcess(t *testing.T, process *exec.Cmd, log io.Writer) *instance {
+	t.Helper()
+	process.Stdout, process.Stderr = log, log
+	if err := process.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	started := &instance{process: process, ended: make(chan struct{})}
+	go func() { _ = process.Wait(); close(started.ended) }() // the tests check how the process ended
+	t.Cleanup(started.kill)
+	return started
 }
 
 func (c *crashEnvironment) sockets() map[string]bool {

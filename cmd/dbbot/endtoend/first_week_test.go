@@ -75,6 +75,15 @@ func suspendNeonBranches(coldStart time.Duration, servers ...hosted.Server) {
 	}
 }
 
+// listInitVariables returns the variables that an operator sets before dbbot init.
+func (w *world) listInitVariables() map[string]string {
+	vars := map[string]string{}
+	for _, name := range []string{"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_STATE_URL", "DBBOT_AUDIT_KEY"} {
+		vars[name], _ = w.env(name)
+	}
+	return vars
+}
+
 // playAfterInit sets both databases up with dbbot init, plays a story, and returns what dbbot check prints afterwards.
 func playAfterInit(t *testing.T, story string, coldStart time.Duration, production, staging hosted.Server) string {
 	w, _ := emptyWorld(t, programtest.TakeDatabases(t))
@@ -82,10 +91,7 @@ func playAfterInit(t *testing.T, story string, coldStart time.Duration, producti
 	w.shop = programtest.Shop{Dir: t.TempDir(), URL: production.OwnerURL()}
 	w.shop.WriteFile(t, firstPrismaName+"/migration.sql", firstPrismaMigration)
 
-	dir, vars := t.TempDir(), map[string]string{}
-	for _, name := range []string{"SLACK_API_URL", "SLACK_BOT_TOKEN", "SLACK_APP_TOKEN", "DBBOT_STATE_URL", "DBBOT_AUDIT_KEY"} {
-		vars[name], _ = w.env(name)
-	}
+	dir, vars := t.TempDir(), w.listInitVariables()
 	setUp := func(server hosted.Server, replies []programtest.Reply, flags ...string) {
 		suspendNeonBranches(coldStart, production, staging)
 		vars["DIRECT_URL"] = administratorURL(server)

@@ -58,7 +58,7 @@ func newWorld(t testing.TB, databases programtest.Databases, instances int, with
 }
 
 // emptyWorld returns a world in which dbbot does not run yet, and its workspace.
-func emptyWorld(t testing.TB, databases programtest.Databases) (*world, *workspace.Server) {
+func emptyWorld(t testing.TB, databases programtest.Databases, changes ...func(*workspace.Config)) (*world, *workspace.Server) {
 	t.Helper()
 	manifest, err := os.ReadFile(filepath.Join(programtest.Root, "manifest.yml"))
 	if err != nil {
@@ -71,6 +71,9 @@ func emptyWorld(t testing.TB, databases programtest.Databases) (*world, *workspa
 	cfg.Limits.MessagesPerSecond, cfg.Limits.TiersPerMin = -1, [5]float64{-1, -1, 0, -1, -1} // like Slack, limit how often the members of user groups can be read
 	for _, id := range []string{"S0SUPPORT", "S0FINANCE"} {
 		cfg.Usergroups = append(cfg.Usergroups, workspace.Usergroup{ID: id, Handle: strings.ToLower(id), Name: id, Users: []string{"U0GUS"}})
+	}
+	for _, change := range changes {
+		change(&cfg)
 	}
 	space := workspace.New(cfg)
 	site := httptest.NewServer(space.Handler())

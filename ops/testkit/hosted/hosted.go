@@ -58,7 +58,21 @@ func (s Server) SuperuserURL() string {
 // StartOwn starts a server as a team installs it. The role app owns the database, and has no other rights.
 func StartOwn(tb testing.TB) Server {
 	tb.Helper()
-	s := Server{Cluster: clustertest.Start(tb, addCommonSettings(nil)), Superuser: "admin", Owner: "app", Database: "shop"}
+	return startOwn(tb, nil)
+}
+
+// durableSettings make a server slower, but without them its status is never green.
+var durableSettings = map[string]string{"fsync": "on", "full_page_writes": "on"}
+
+// StartDurableOwn is StartOwn with durableSettings.
+func StartDurableOwn(tb testing.TB) Server {
+	tb.Helper()
+	return startOwn(tb, durableSettings)
+}
+
+func startOwn(tb testing.TB, settings map[string]string) Server {
+	tb.Helper()
+	s := Server{Cluster: clustertest.Start(tb, addCommonSettings(settings)), Superuser: "admin", Owner: "app", Database: "shop"}
 	clustertest.Exec(tb, s.Cluster.URL("postgres"), "CREATE ROLE app LOGIN "+passwordClause(), "CREATE DATABASE shop OWNER app",
 		"CREATE ROLE admin LOGIN SUPERUSER "+passwordClause())
 	s.teamURL = parseURL(tb, s.SuperuserURL())
@@ -126,6 +140,12 @@ func (s Server) SetNeonLimit(tb testing.TB, megabytes int) {
 func StartSupabase(tb testing.TB) Server {
 	tb.Helper()
 	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(nil))).addPooler(tb, supavisorPoolTTL)
+}
+
+// StartDurableSupabase is StartSupabase with durableSettings.
+func StartDurableSupabase(tb testing.TB) Server {
+	tb.Helper()
+	return SetUpSupabase(tb, clustertest.Start(tb, addCommonSettings(durableSettings))).addPooler(tb, supavisorPoolTTL)
 }
 
 // addPooler puts the managed proxy in front of the pooler, for TLS and invented pids.
