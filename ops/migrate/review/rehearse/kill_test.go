@@ -12,6 +12,8 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -70,6 +72,28 @@ func TestScratchDatabaseOfKilledRehearsalIsDropped(t *testing.T) {
 	}
 	if left, err := r.FindAndDropOrphanedDatabases(t.Context(), o); err != nil || len(left) > 0 {
 		t.Errorf("after the removal: got %v, %v, want no orphaned database", left, err)
+	}
+}
+
+func TestOnlySessionsWithClientKeepOrphanedDatabase(t *testing.T) {
+	url := newShopDatabase(t)
+	o, r, name := sameServerOptions(t, url), newTestRehearser(t), scratchPrefix+newID()
+	clustertest.Exec(t, o.SameServerURL.Reveal(), "CREATE DATABASE "+name)
+	session, err := connect.Open(t.Context(), withDatabase(o.scratchServerOptions("psql"), name))
+	testkit.FailOnError(t, err)
+	defer connect.Close(session)
+
+	for _, application := range []string{"psql", "Supavisor - psql", "Supavisor"} {
+		_, err := session.Exec(t.Context(), "SET application_name = "+ops.QuoteLiteral(application))
+		testkit.FailOnError(t, err) // so the earlier names have kept the database
+
+		_, err = r.FindAndDropOrphanedDatabases(t.Context(), o)
+		testkit.FailOnError(t, err)
+		r.running.Wait()
+	}
+
+	if left := listScratchDatabases(t, url); len(left) > 0 {
+		t.Errorf("remaining databases = %v, want none", left)
 	}
 }
 

@@ -223,8 +223,8 @@ func (r *Rehearser) removeOrphanedDatabases(ctx context.Context, o Options, c *p
 		if database.Sessions > 0 {
 			continue
 		}
-		_, dropErr := c.Exec(ctx, "DROP DATABASE IF EXISTS "+connect.QuoteIdent(database.Name))
-		if dropErr != nil { // Somebody has connected, or the database belongs to another role.
+		_, dropErr := c.Exec(ctx, scratchdb.DropSQL(database.Name))
+		if dropErr != nil { // The database or a session belongs to another role.
 			err = fmt.Errorf("%s: %w", database.Name, dropErr)
 		}
 	}
