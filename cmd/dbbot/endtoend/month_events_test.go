@@ -84,7 +84,29 @@ func (m *month) migrateWithTool() {
 	}
 }
 
+// waitForBaseline is needed because ticks of the same second share one status, so the last one may have missed a migration.
+// A new process repeats the check at once, even if it has failed.
+func (m *month) waitForBaseline() {
+	const sql = "SELECT FROM dbbot_migrations.steps WHERE starts_with(objects #>> '{position,version}', $1)"
+	last := monthFile{kind: initialFile}
+	if count := len(m.after.applied); count > 0 {
+		last = m.after.applied[count-1]
+	}
+
+	m.waitUntil("dbbot has recorded the schema", func() bool {
+		found, _ := m.app.Exec(m.t.Context(), sql, last.version()) // the table may not exist yet
+		if found.RowsAffected() == 0 {
+			m.restart()
+			m.tick()
+		}
+		return found.RowsAffected() > 0
+	})
+}
+
 func (m *month) editSchema() {
+	if !m.isSleeping() {
+		m.waitForBaseline()
+	}
 	m.exec(m.app, "ALTER TABLE customers ADD COLUMN by_hand_"+rand.Text()+" text")
 }
 

@@ -124,6 +124,7 @@ func (m monthModel) canRequestBackup() bool { return m.isWorking() && !m.hasBack
 func (m monthModel) canApproveBackup() bool { return m.isWorking() && m.hasBackupRequest }
 func (m monthModel) hasPending() bool       { return len(m.pending) > 0 }
 func (m monthModel) canMerge() bool         { return len(m.pending) < maxPendingFiles }
+
 func (m monthModel) canMergeLossy() bool { return m.canMerge() && m.lossyCount < spareColumnCount }
 
 func (m monthModel) canRequest() bool      { return m.isWorking() && len(m.pending) > m.requestedCount }
