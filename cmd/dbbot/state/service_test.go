@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -29,6 +30,7 @@ func TestStateDatabaseOpensAfterEarlierAttemptFailed(t *testing.T) {
 	}
 	first.Close()
 	c := NewService(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	c.Bot = &bot.Bot{}
 	clustertest.Exec(t, url, "ALTER TABLE dbbot.audit RENAME TO elsewhere")
 	if _, err := c.OpenStoreAndQueue(t.Context()); err == nil {
 		t.Fatal("the database opened without its audit table, want an error")
