@@ -67,6 +67,7 @@ WHERE CASE
   -- Extensions such as citext write some of their pure functions in SQL.
   WHEN p.provolatile = 'i' AND l.lanname = 'sql' AND EXISTS (
     SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e') THEN p.prosecdef
+  -- The application's own functions are refused, because STABLE proves nothing.
   -- Functions of extensions that return a set, such as crosstab, can run SQL from a string.
   ELSE p.provolatile = 'v' OR p.prosecdef OR l.lanname NOT IN ('internal', 'c') OR p.proretset AND p.provolatile <> 'i'
 END

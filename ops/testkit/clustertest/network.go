@@ -29,6 +29,7 @@ type Network struct {
 	roundTripTime atomic.Int64 // a time.Duration
 	roundTrips    atomic.Int64
 	connections   atomic.Int64
+	serverBytes   atomic.Int64
 
 	mu        sync.Mutex
 	awake     context.Context // ends at a suspension, and all connections with it
@@ -81,6 +82,9 @@ func (n *Network) RoundTrips() int { return int(n.roundTrips.Load()) }
 // Connections counts the connections that clients have opened.
 func (n *Network) Connections() int { return int(n.connections.Load()) }
 
+// ServerBytes counts what the server has sent, which providers charge as transfer.
+func (n *Network) ServerBytes() int { return int(n.serverBytes.Load()) }
+
 // Suspend closes all connections. The next one wakes the server, and all clients wait until coldStart has passed.
 func (n *Network) Suspend(coldStart time.Duration) {
 	n.mu.Lock()
@@ -130,7 +134,8 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 
 	var awaitsAnswer atomic.Bool
-	countRoundTrip := func() {
+	countBytes := func(size int) { n.serverBytes.Add(int64(size)) }
+	countRoundTrip := func(int) {
 		if !awaitsAnswer.Swap(true) {
 			n.roundTrips.Add(1)
 		}
@@ -143,7 +148,7 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 	})
 	directions.Go(func() {
 		defer cancel()
-		deliverPackets(ctx, n.readPackets(ctx, server, func() {}), client, func() { awaitsAnswer.Store(false) })
+		deliverPackets(ctx, n.readPackets(ctx, server, countBytes), client, func() { awaitsAnswer.Store(false) })
 	})
 	directions.Wait()
 }
@@ -154,7 +159,7 @@ type packet struct {
 }
 
 // readPackets closes its channel when the connection ends.
-func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func()) <-chan packet {
+func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func(size int)) <-chan packet {
 	packets := make(chan packet, maxPacketsInFlight)
 	go func() {
 		defer close(packets)
@@ -165,7 +170,7 @@ func (n *Network) readPackets(ctx context.Context, from net.Conn, afterRead func
 				return
 			}
 
-			afterRead()
+			afterRead(size)
 			arrivesAt := time.Now().Add(time.Duration(n.roundTripTime.Load()) / 2)
 			select {
 			case packets <- packet{bytes.Clone(buffer[:size]), arrivesAt}:
