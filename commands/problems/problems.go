@@ -1,5 +1,5 @@
 // Package problems makes the one list of a database's present problems. It joins what a caller has just read with what
-// dbbot has recorded: open alarms, failing tasks, and the last failed migration or backup. Begin with Tools.List.
+// dbbot has recorded: open alarms, failing tasks, and the last failed migration or backup. Begin with problems.go.
 package problems
 
 import (

@@ -55,7 +55,9 @@ func TestHarmlessSettingsAreJudgedOnlyInTheChecklist(t *testing.T) {
 		address, _ := startServer(t, "", settings...)
 		report := readReport(t, "redis://"+address)
 
-		isProblem := func(f ops.Finding) bool { return f.Severity > ops.OK && f.Topic != ServerTopic && f.Topic != SlowLogTopic }
+		isProblem := func(f ops.Finding) bool {
+			return f.Severity > ops.OK && f.Topic != ServerTopic && f.Topic != SlowLogTopic
+		}
 		problems, advice := ops.Filter(report.Findings, isProblem), ops.Filter(report.ChecklistFindings(), isProblem)
 		if len(problems) != 0 || len(advice) != 1 {
 			t.Errorf("%q: problems = %+v, checklist = %+v, want only one in the checklist", settings, problems, advice)

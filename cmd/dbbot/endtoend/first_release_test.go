@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -77,12 +76,13 @@ func playFirstRelease(t *testing.T, project firstProject) {
 		{Question: "Whom should people ask for help"},
 		{Question: "Turn on /db query"},
 		{Question: "Turn on /db query"},
+		{Question: "health endpoint"},
+		{Question: "Turn on pg_stat_statements"},
+		{Question: "Turn on pg_stat_statements"},
 		{Question: "Try the real services"},
 		{Question: "Start dbbot now", Answer: "no"},
 	}
 	expectGuideToMatch(t, guide, replies)
-	replies = slices.Insert(replies, len(replies)-2, programtest.Reply{Question: "health endpoint"},
-		programtest.Reply{Question: "Turn on pg_stat_statements"}, programtest.Reply{Question: "Turn on pg_stat_statements"})
 	w.runInitOnEmptyServer(t, replies, vercel.URL, project.initOutput)
 
 	w.startWithStoppedClock(t)
