@@ -32,8 +32,8 @@
 //	go test ./cmd/dbbot -run Tables -update
 //
 // ops/postgres only reads, and ops/postgres/checks judges. A check that several commands need goes into the file of its
-// subject there, and its topic into topics.go. For the status, list its query in buildStatusQueries and its check in
-// StatusFindings.
+// subject there, and its topic into ops/postgres/checks/topics.go. For the status, list its query in buildStatusQueries
+// and its check in StatusFindings.
 //
 // A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task calls runTask in
 // bot/clock/tasks.go, which reports its failures.

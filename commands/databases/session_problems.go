@@ -3,6 +3,7 @@ package databases
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -129,7 +130,8 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 	p.Question, p.Buttons = command.LocksInfo.Path, endBlockerButtons(s.Asker, s.Target, []*postgres.LockTreeNode{cause})
 	isQueue := func(f ops.Finding) bool { return f.Topic == checks.BlockedTopic && f.Fix != nil }
 	queueIndex, best := slices.IndexFunc(findings, isQueue), checks.FindBestSessionToEnd(cause)
-	takeTurns := queueIndex >= 0 && !strings.HasPrefix(session.State, "idle")
+	keepsLock := session.PID == 0 || strings.HasPrefix(session.State, "idle") || hasLongDirectWait(cause)
+	takeTurns := queueIndex >= 0 && !keepsLock
 	if takeTurns {
 		worst = findings[queueIndex]
 	}
@@ -150,6 +152,16 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 		p.Advice = suggestSessionToEnd([]*postgres.LockTreeNode{cause})
 	}
 	return p
+}
+
+// maxLockTurn is far longer than a session holds a lock that many sessions take in turn.
+const maxLockTurn = ops.Duration(10 * time.Second)
+
+// hasLongDirectWait reports whether somebody has waited long for this very transaction.
+func hasLongDirectWait(holder *postgres.LockTreeNode) bool {
+	return slices.ContainsFunc(holder.Waiters, func(w *postgres.LockTreeNode) bool {
+		return w.Wait.LockType == "transactionid" && w.Wait.Waited > maxLockTurn
+	})
 }
 
 func isIdleInTransaction(s postgres.Session) bool {

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/dbbot/dbbot/commands"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -19,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // expectMentions checks how often the first answer to each line has the text. An answer that has it must not be green.
@@ -105,7 +104,7 @@ func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testi
 	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
 	expectMentions(t, m.Tools, "Refused.", 0, "status")
 
-	m.HistoryErr = &ops.Error{Message: "Refused.", Cause: &pgconn.PgError{Code: "28P01"}}
+	m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28P01")}
 	expectMentions(t, m.Tools, "Refused.", 1, "status")
 
 	task.FailureCount = 2

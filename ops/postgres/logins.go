@@ -39,9 +39,21 @@ type Login struct {
 	Schemas       []string                `json:"schemas"`  // in which it may write, the one with the most tables first
 	SchemasOnPath []string                `json:"schemas_on_path"`
 
+	NewestTableOID   int64            `json:"newest_table"`
+	DeniedPrivileges []TablePrivilege `json:"denied"` // the first maxDeniedPrivileges
+	LostPrivileges   []TablePrivilege `json:"-"`      // for retiredRoleTTL only, because teams also revoke on purpose
+
 	HasLostPath  bool `json:"-"` // the first of Schemas was on its previous search path
 	MayBeRetired bool `json:"-"` // it has no session, and another role works
 }
+
+type TablePrivilege struct {
+	OID       int64  `json:"oid"`
+	Table     string `json:"table"` // quoted for SQL
+	Privilege string `json:"privilege"`
+}
+
+const maxDeniedPrivileges = 100 // as in logins.sql
 
 type LoginSetting struct {
 	Value string `json:"value"`
@@ -86,7 +98,7 @@ func (l Login) UnusableTimeouts() map[string]time.Duration {
 
 func (l Login) canWork() bool {
 	isRefused := l.LacksLogin || l.IsExpired || l.HasNoSlots || l.LacksConnect
-	lacksTables := l.LacksWrites || l.LacksUsage || l.HasLostPath
+	lacksTables := l.LacksWrites || l.LacksUsage || l.HasLostPath || len(l.LostPrivileges) > 0
 	return !isRefused && !lacksTables && !l.IsReadOnly() && len(l.UnusableTimeouts()) == 0
 }
 
@@ -95,6 +107,18 @@ func (l Login) hasLostPathSince(earlier Login) bool {
 		return false
 	}
 	return slices.Contains(earlier.SchemasOnPath, l.Schemas[0]) && !slices.Contains(l.SchemasOnPath, l.Schemas[0])
+}
+
+// listLostPrivileges ignores new tables, which may be meant for another role.
+func (l Login) listLostPrivileges(earlier Login) []TablePrivilege {
+	if len(earlier.DeniedPrivileges) == maxDeniedPrivileges {
+		return nil
+	}
+
+	return ops.Filter(l.DeniedPrivileges, func(p TablePrivilege) bool {
+		isSame := func(other TablePrivilege) bool { return other.OID == p.OID && other.Privilege == p.Privilege }
+		return p.OID <= earlier.NewestTableOID && !slices.ContainsFunc(earlier.DeniedPrivileges, isSame)
+	})
 }
 
 // Nobody tells dbbot the role of the application, so it looks at the use of roles. The values are dbbot's own choice.
@@ -137,6 +161,9 @@ func (h *loginHistory) selectRoles(roles []Login, callsByRole map[string]int64, 
 	for _, role := range roles {
 		last, hasWorked := h.lastWorking[role.Name]
 		role.HasLostPath = role.hasLostPathSince(last.value)
+		if now.Sub(last.readAt) <= retiredRoleTTL {
+			role.LostPrivileges = role.listLostPrivileges(last.value)
+		}
 		role.MayBeRetired = role.Sessions == 0 && slices.ContainsFunc(roles, func(other Login) bool {
 			return other.Sessions >= minPoolSessions && other.canWork()
 		})

@@ -38,7 +38,7 @@ func listEmptyTools(tools any) (names []string) {
 		switch field := v.Type().Field(i); {
 		case field.Type.Name() == "Tools":
 			names = append(names, listEmptyTools(v.Field(i).Interface())...)
-		case v.Field(i).IsZero():
+		case field.IsExported() && v.Field(i).IsZero():
 			names = append(names, field.Name)
 		}
 	}
@@ -60,7 +60,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 		"at a terminal":         {fullConfig, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
 		"the least": {configtest.SmallFile, true, []string{
 			"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase",
-			"Operator", "Readings", "Tasks",
+			"Operator", "Readings", "Tasks", "Failures",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

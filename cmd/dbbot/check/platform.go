@@ -39,7 +39,7 @@ func (ic installationChecker) checkRedis(ctx context.Context, report checkReport
 		}
 		return
 	}
-	for i, f := range redisReport.Findings {
+	for i, f := range redisReport.WithAdvice {
 		if i == 0 || f.Severity >= ops.Warning { // the first finding names the server; /db redis shows all of them
 			report.addAsWarnings(f)
 		}

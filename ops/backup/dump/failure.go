@@ -183,7 +183,7 @@ func (b *backupRun) isConflict(err error) bool {
 		return true
 	}
 	failure, hasProgramFailed := errors.AsType[*pgtools.Failure](err)
-	if !hasProgramFailed || failure.Signal != 0 || b.hasWaitedForLocks() {
+	if !hasProgramFailed || failure.Signal != 0 || b.hasWaitedForLocks() || hasLostConnection(failure) {
 		return false
 	}
 	output := strings.Join(failure.StderrTail, "\n")

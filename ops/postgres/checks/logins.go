@@ -73,7 +73,21 @@ func judgeLoginRights(f *ops.Finding, l postgres.Logins, role postgres.Login) {
 	case role.LacksUsage:
 		add("lacks the privilege USAGE on the schema "+ops.Printable(role.Schemas[0], maxNameLength),
 			"GRANT USAGE ON SCHEMA "+postgres.PrintableIdent(role.Schemas[0])+" TO "+name)
+	case len(role.LostPrivileges) > 0:
+		addLostPrivileges(f, role)
 	}
+}
+
+// addLostPrivileges names those of the first table.
+func addLostPrivileges(f *ops.Finding, role postgres.Login) {
+	first := role.LostPrivileges[0]
+	lost := ops.Filter(role.LostPrivileges, func(p postgres.TablePrivilege) bool { return p.OID == first.OID })
+	privileges := strings.Join(ops.Map(lost, func(p postgres.TablePrivilege) string { return p.Privilege }), ", ")
+	table := ops.Printable(first.Table, 2*maxNameLength)
+
+	fix := ops.JoinLines(ops.Words("Open connections fail too. Ignore this if the application needs no such privilege."),
+		adviseAdministrator("GRANT "+privileges+" ON "+table+" TO "+postgres.PrintableIdent(role.Name)))
+	addProblem(f, ops.Warning, fix, "%s has lost %s on %s", nameRole(role), privileges, table)
 }
 
 func judgeLoginSettings(f *ops.Finding, l postgres.Logins, role postgres.Login) {

@@ -87,6 +87,25 @@ func TestStatusNamesWhatStopsTheApplicationUntilItIsRepaired(t *testing.T) {
 			}
 			awaitProblems(t, r, 0)
 		}
+		expectWarningsOfLostPrivileges(t, r, run)
+	}
+}
+
+func expectWarningsOfLostPrivileges(t *testing.T, r *postgres.Reader, run func(script string)) {
+	t.Helper()
+	for _, privileges := range []string{"SELECT", "INSERT", "SELECT, UPDATE"} {
+		run("REVOKE " + privileges + " ON item FROM app")
+		if f := awaitProblems(t, r, 1)[0]; !strings.Contains(f.Summary, "app has lost "+privileges+" on public.item") {
+			t.Errorf("without %s: finding = %+v, want the lost privileges", privileges, f)
+		}
+
+		run("GRANT ALL ON item TO app")
+		awaitProblems(t, r, 0)
+	}
+
+	for _, harmless := range []string{"CREATE TABLE for_others (id int)", "ALTER TABLE for_others RENAME TO archive"} {
+		run(harmless)
+		awaitProblems(t, r, 0)
 	}
 }
 

@@ -37,6 +37,10 @@ var ErrorTexts = ops.ErrorTexts[string]{
 		"refuses dbbot's login",
 		"Check that role {role} has LOGIN, and a line in pg_hba.conf for dbbot's address. Without TLS, try sslmode=require.",
 	},
+	pgerrcode.ObjectNotInPrerequisiteState: {
+		"accepts no connections",
+		"Unless a restore is running, connect to another database and run ALTER DATABASE … ALLOW_CONNECTIONS true.",
+	},
 	pgerrcode.InvalidCatalogName: {
 		"has no database of the configured name",
 		"Correct the name at the end of {url}, or CREATE DATABASE.",

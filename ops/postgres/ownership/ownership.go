@@ -1,6 +1,6 @@
 // Package ownership defines which objects of a database are the application's: all that belong neither to PostgreSQL, the
 // provider, an extension nor dbbot. Its queries ask the server who owns what. Each selects OIDs, for conditions such as
-// "c.oid IN (…)", and works with any search path. The package opens no connection.
+// "c.oid IN (…)", and works with any search path. The package opens no connection. Begin with ownership.go.
 package ownership
 
 import (

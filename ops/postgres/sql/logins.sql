@@ -36,6 +36,10 @@ SELECT json_build_object('database', datname, 'closed', NOT datallowconn, 'no_sl
       'expired', rolvaliduntil < now(), 'no_slots', rolconnlimit = 0 AND NOT rolsuper,
       'no_connect', NOT has_database_privilege(a.oid, here.oid, 'CONNECT'), 'settings', settings,
       'no_writes', names IS NULL AND (NOT owns OR EXISTS (SELECT FROM relation)),
+      'newest_table', (SELECT max(oid)::bigint FROM relation),
+      'denied', (SELECT json_agg(d) FROM (
+        SELECT t.oid::bigint, t.oid::regclass::text AS table, privilege FROM relation t, unnest('{SELECT,INSERT,UPDATE}'::text[]) privilege
+        WHERE names IS NOT NULL AND rolcanlogin AND NOT has_any_column_privilege(acting.oid, t.oid, privilege) ORDER BY 1, 3 LIMIT 100) d),
       'schemas', names, 'schemas_on_path', on_path, 'no_usage', NOT usable[1]) ORDER BY sessions DESC, rolcanlogin DESC, owns DESC, rolname)
     FROM account a,
       LATERAL (SELECT jsonb_object_agg(name, jsonb_build_object('value', value, 'level', level)) AS settings

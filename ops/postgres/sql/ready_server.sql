@@ -11,6 +11,7 @@ worker AS MATERIALIZED (
   SELECT r.oid, quote_ident(r.rolname) AS name FROM pg_roles r, here
   WHERE CASE WHEN r.rolsuper THEN r.oid = datdba AND r.rolname = current_user AND r.oid IN (SELECT oid FROM busy)
     ELSE r.oid = datdba OR r.rolname <> current_user AND r.oid IN (SELECT oid FROM busy)
+      AND r.rolname !~ '^dbbot_' -- a pooler keeps the sessions of these roles under its own name
       AND NOT pg_has_role(r.oid, 'pg_monitor', 'MEMBER') AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'MEMBER') END),
 setting AS MATERIALIZED (
   SELECT name, reset_val, source FROM pg_settings
