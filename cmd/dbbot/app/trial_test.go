@@ -18,7 +18,8 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 	url := strings.TrimSuffix(shop.URL, programtest.PrismaParameters)
 	before := clustertest.QueryText(t, url, objectsSQL)
 
-	for _, tt := range []struct {
+	variables := []string{"DATABASE_URL", "export POSTGRES_URL", "DIRECT_URL", "POSTGRES_PRISMA_URL"}
+	for i, tt := range []struct {
 		files []string
 		code  int
 		want  []string
@@ -29,7 +30,7 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 		{nil, 2, []string{"in your application's folder"}},
 	} {
 		t.Chdir(t.TempDir())
-		programtest.WriteFile(t, ".env", "DATABASE_URL=\""+shop.URL+"\"\r\n")
+		programtest.WriteFile(t, ".env", variables[i]+"=\""+shop.URL+"\"\r\n")
 		for _, file := range tt.files {
 			testkit.FailOnError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 			programtest.WriteFile(t, file, "CREATE TABLE notes (id bigint PRIMARY KEY);")

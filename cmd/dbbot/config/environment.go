@@ -195,6 +195,9 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 func (c *Config) configureFromEnvironment(env Environment, faults *Faults) {
 	faultCount := len(*faults)
 	database := env.readSecret("DATABASE_URL", faults)
+	if other, variable, _ := FindDatabaseAddress(env); database == "" && env.isFromEnvFile(variable) { // such as POSTGRES_URL
+		database = other
+	}
 	if database == "" && len(*faults) == faultCount {
 		faults.addVariableFault("DATABASE_URL", "is not set, and there is no "+DefaultFile+" here",
 			"Set it to postgres://user:password@host:5432/database, or create a file: `dbbot example > dbbot.yml`."+envFileHint("DATABASE_URL"))

@@ -94,7 +94,10 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 // confirmMigrations asks before a database gets the folder of another one, unless somebody has named the folder. In another
 // environment, it is probably the same application.
 func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, folder migrate.Folder) migrate.Folder {
-	users := ops.Filter(s.cfg.Databases, func(other config.Database) bool { return other.Migrations != nil && other.Migrations.Dir == folder.Dir })
+	users := ops.Filter(s.cfg.Databases, func(other config.Database) bool {
+		// One path may be absolute, and the other one start at the repository's root.
+		return other.Migrations != nil && other.Migrations.Tool == folder.Tool && filepath.Base(other.Migrations.Dir) == filepath.Base(folder.Dir)
+	})
 	if len(users) == 0 || s.Migrations != "" || s.isRepositoryTried || !s.process.IsInteractive {
 		return folder
 	}
@@ -106,6 +109,8 @@ func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, fol
 	if ask(ops.PrintableName(folder.Dir) + " has the migrations of " + users[0].Name + ". Use them for " + d.Name + " too?") {
 		return folder
 	}
+
+	fmt.Fprintln(s.process.Stderr, "Name the repository with its migrations, or the full path of their folder.")
 	return s.chooseMigrations(s.askForRepository(ctx), nil)
 }
 
@@ -154,6 +159,10 @@ func (s *setupRun) askForRepository(ctx context.Context) []migrate.Folder {
 		address, _ := s.prompt.readLine("Your application's repository, such as https://github.com/acme/shop.git (Enter: none)")
 		if address == "" {
 			return nil
+		}
+		if folders, _ := migrate.FindFolders(address); len(folders) == 1 && folders[0].Dir == filepath.Clean(address) {
+			folders[0].Dir = terminal.AbsolutePath(address)
+			return folders
 		}
 		if folders := s.searchTypedRepository(ctx, address); len(folders) > 0 {
 			return folders

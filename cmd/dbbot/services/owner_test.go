@@ -80,7 +80,7 @@ func readMissingSetup(t *testing.T, url, login string) postgres.MissingSetup {
 	testkit.FailOnError(t, err)
 	defer reader.Close()
 
-	setup := reader.CheckSetup(t.Context(), "orders", []postgres.Duty{{Name: "migrate", Role: login, CreatesSchema: migrate.DbbotSchema}})
+	setup := reader.CheckSetup(t.Context(), "orders", []postgres.Duty{{Name: "migrate", Role: login}})
 	if fault := setup.ExplainFault(); fault != nil {
 		t.Fatal(fault, fault.Cause)
 	}

@@ -91,7 +91,9 @@ step AS (
       SELECT FROM aclexplode(coalesce(datacl, acldefault('d', datdba))) WHERE grantee = 0 AND privilege_type = needed))
     GROUP BY needed, datname, name
   UNION ALL SELECT 12, duty, format('GRANT CREATE ON DATABASE %I TO %I', datname, a.name) FROM worker a JOIN wanted USING (duty), here
-    WHERE makes <> '' AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = makes) AND NOT coalesce(has_database_privilege(a.oid, here.oid, 'CREATE'), false)
+    WHERE (makes <> '' AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = makes)
+        OR duty IN (SELECT duty FROM acting) AND to_regnamespace('dbbot_migrations') IS NULL) -- Undo keeps rows there
+      AND NOT coalesce(has_database_privilege(a.oid, here.oid, 'CREATE'), false)
   UNION ALL SELECT place, duty, sql FROM lacking WHERE NOT optional
   UNION ALL SELECT 30, duty, format('ALTER DEFAULT PRIVILEGES FOR ROLE %I GRANT SELECT ON SEQUENCES TO %I', maker.name, a.name) FROM account a, maker
     WHERE duty = 'read' AND maker.name NOT IN (SELECT rolname FROM unreachable) AND NOT EXISTS (
