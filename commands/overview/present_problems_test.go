@@ -174,6 +174,7 @@ func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
 
 	for line, want := range map[string]bool{
 		"the app froze after the migration": true, "migrate status": false, "status ordrs": false, "thanks a lot": false,
+		"migrate upp orders": false, "backup noww orders": false, "Migrate dwn orders": false,
 	} {
 		_, err := all.ParseLine(line)
 		if _, got := errors.AsType[parse.RefusedGuess](err); got != want {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -98,7 +99,7 @@ func TestAuditVerifyAcceptsIntactLogAndReportsTampering(t *testing.T) {
 	a.expectRun(t, 2, "There are no entries", "audit", "verify")
 	a.recordEvents(t, "one", "two", "three", "four", "five")
 	a.expectRun(t, 0, "There is no checkpoint", "audit", "verify")
-	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, RecordAuditEntry: a.store.RecordAuditEntry, PostView: discardView}
+	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, StateDB: a.store}
 	if err := publisher.VerifyAuditAndPublishCheckpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -120,10 +121,10 @@ func TestCheckpointRevealsDeletedLastAuditEntries(t *testing.T) {
 	a := newInstallation(t)
 	a.recordEvents(t, "one", "two", "three", "four")
 	var posted []answer.View
-	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, RecordAuditEntry: a.store.RecordAuditEntry, PostView: func(_ context.Context, v answer.View) error {
+	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, StateDB: a.store, Channel: "C0AUDIT", Messenger: viewReceiver{receive: func(_ context.Context, v answer.View) error {
 		posted = append(posted, v)
 		return nil
-	}}
+	}}}
 	for range 3 { // without new entries, there are no new checkpoints
 		if err := publisher.VerifyAuditAndPublishCheckpoint(t.Context()); err != nil {
 			t.Fatal(err)
@@ -162,13 +163,13 @@ func TestOverlappingAuditCheckpointRunsPostOnce(t *testing.T) {
 	a.recordEvents(t, "one")
 	var publisher *clock.CheckpointPublisher
 	postCount := 0
-	publisher = &clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, ReadChain: a.store.ReadAuditChain}, RecordAuditEntry: a.store.RecordAuditEntry, PostView: func(ctx context.Context, _ answer.View) error {
+	publisher = &clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, ReadChain: a.store.ReadAuditChain}, StateDB: a.store, Channel: "C0AUDIT", Messenger: viewReceiver{receive: func(ctx context.Context, _ answer.View) error {
 		if postCount++; postCount > 1 {
 			return nil
 		}
 		a.recordEvents(t, "two") // so that there is a new entry
 		return publisher.VerifyAuditAndPublishCheckpoint(ctx)
-	}}
+	}}}
 	if err := publisher.VerifyAuditAndPublishCheckpoint(t.Context()); err != nil || postCount != 1 {
 		t.Errorf("posted %d times, %v, want once", postCount, err)
 	}
@@ -178,7 +179,7 @@ func TestAuditExportIsVerifiableWithoutDatabase(t *testing.T) {
 	t.Parallel()
 	a := newInstallation(t)
 	a.recordEvents(t, "one", "two", "three")
-	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, RecordAuditEntry: a.store.RecordAuditEntry, PostView: discardView}
+	publisher := clock.CheckpointPublisher{Checkpointer: audit.Checkpointer{Key: a.key, File: a.checkpointFile, ReadChain: a.store.ReadAuditChain}, StateDB: a.store}
 	if err := publisher.VerifyAuditAndPublishCheckpoint(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -328,4 +329,12 @@ func TestAuditCommandsFailOnTamperingWrongKeyOrUnreachableDatabase(t *testing.T)
 	a.expectRun(t, 2, "There is no audit key", "audit", "verify")
 }
 
-func discardView(context.Context, answer.View) error { return nil }
+// viewReceiver is a messenger that can only post.
+type viewReceiver struct {
+	bot.Messenger
+	receive func(context.Context, answer.View) error
+}
+
+func (v viewReceiver) PostMessage(ctx context.Context, _ bot.Destination, _ string, post bot.Post) (location bot.MessageLocation, _ error) {
+	return location, v.receive(ctx, post.View)
+}
