@@ -69,6 +69,7 @@ func expectAdviceMarked(t *testing.T, line string, view answer.View) {
 			continue // a migration shows what it will run, and the title says why there is no button
 		}
 		for _, shown := range part.FormatLines() {
+			shown, _, _ = strings.Cut(shown, "As an administrator, run ") // these words say why there is no button
 			for _, sql := range completeStatement.FindAllString(shown, -1) {
 				isMarked := func(marked string) bool { return strings.Contains(marked, sql) }
 				if !slices.ContainsFunc(part.RecommendedStatements(), isMarked) {
