@@ -1,6 +1,7 @@
 -- Settings of the whole server, and the roles that work in this database without timeouts. $1 is true if dbbot's own
 -- connection sets timeouts, which hide those of the server. Superusers do maintenance, which takes long, so they are left out.
 -- The exception is dbbot's own role, if other programs use it as well.
+-- Its other roles are known by their names, because a pooler keeps their sessions under its own application name.
 WITH here AS MATERIALIZED (SELECT oid, datdba, datname FROM pg_database WHERE datname = current_database()),
 told AS MATERIALIZED (
   SELECT setrole, setdatabase, split_part(line, '=', 1) AS name, substr(line, strpos(line, '=') + 1) AS value
@@ -11,7 +12,7 @@ worker AS MATERIALIZED (
   SELECT r.oid, quote_ident(r.rolname) AS name FROM pg_roles r, here
   WHERE CASE WHEN r.rolsuper THEN r.oid = datdba AND r.rolname = current_user AND r.oid IN (SELECT oid FROM busy)
     ELSE r.oid = datdba OR r.rolname <> current_user AND r.oid IN (SELECT oid FROM busy)
-      AND r.rolname !~ '^dbbot_' -- a pooler keeps the sessions of these roles under its own name
+      AND r.rolname !~ '^dbbot_'
       AND NOT pg_has_role(r.oid, 'pg_monitor', 'MEMBER') AND NOT pg_has_role(r.oid, 'pg_read_all_data', 'MEMBER') END),
 setting AS MATERIALIZED (
   SELECT name, reset_val, source FROM pg_settings

@@ -5,6 +5,7 @@
 -- if the role is for reading.
 -- heir: the new owner of everything that belongs to superusers, because no other role should be a member of a superuser.
 -- acting: the application's owner, if migrations should run as that role and not as their login.
+-- It must be able to create dbbot's schema, in which Undo keeps rows.
 -- misowned: what the login owns then. The owner cannot change these objects, so migrations run as the login until it gets them.
 -- worker: the role whose rights a duty uses.
 -- maker: the roles that will create tables and sequences.
@@ -92,7 +93,7 @@ step AS (
     GROUP BY needed, datname, name
   UNION ALL SELECT 12, duty, format('GRANT CREATE ON DATABASE %I TO %I', datname, a.name) FROM worker a JOIN wanted USING (duty), here
     WHERE (makes <> '' AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = makes)
-        OR duty IN (SELECT duty FROM acting) AND to_regnamespace('dbbot_migrations') IS NULL) -- Undo keeps rows there
+        OR duty IN (SELECT duty FROM acting) AND to_regnamespace('dbbot_migrations') IS NULL)
       AND NOT coalesce(has_database_privilege(a.oid, here.oid, 'CREATE'), false)
   UNION ALL SELECT place, duty, sql FROM lacking WHERE NOT optional
   UNION ALL SELECT 30, duty, format('ALTER DEFAULT PRIVILEGES FOR ROLE %I GRANT SELECT ON SEQUENCES TO %I', maker.name, a.name) FROM account a, maker
