@@ -268,7 +268,7 @@ func ShellArgsToTypedLine(words []string) string {
 // buttonOnlyArgs matches the arguments that only buttons use, in a line that an earlier version of dbbot stored.
 var buttonOnlyArgs = lazyregexp.New(` "?(?:` + SessionStartArg.Name + `|` + WorkStartArg.Name + `)=\S+`)
 
-// FormatRequestCall formats the command of a request as one line. It omits the arguments that only buttons use.
+// FormatRequestCall formats the command of a request for people. It omits the arguments that only buttons use.
 func FormatRequestCall(r approval.Request) string {
 	call := ops.ParseCommandCall(r.EncodedCall)
 	if call.LegacyLine != "" {
@@ -277,8 +277,12 @@ func FormatRequestCall(r approval.Request) string {
 	maps.DeleteFunc(call.Args, func(name string, _ any) bool {
 		return name == SessionStartArg.Name || name == WorkStartArg.Name
 	})
+	return FormatCall(call)
+}
 
-	text := FormatCall(call)
+// FormatRequestLine is FormatRequestCall without line breaks. Titles keep theirs, because scripts select by them.
+func FormatRequestLine(r approval.Request) string {
+	text := FormatRequestCall(r)
 	if strings.Contains(text, "--") { // people must see where a comment ends
 		text = strings.ReplaceAll(text, "\n", "\n↵\n")
 	}

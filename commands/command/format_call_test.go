@@ -34,13 +34,13 @@ func TestFormatRequestCallOmitsButtonOnlyArguments(t *testing.T) {
 	}
 }
 
-func TestFormatRequestCallWritesStatementInOneLine(t *testing.T) {
+func TestFormatRequestLineWritesStatementInOneLine(t *testing.T) {
 	for sql, want := range map[string]string{
 		"UPDATE a\r\n\tSET b = '  ';\nDELETE FROM c": "run UPDATE a SET b = '  '; DELETE FROM c shop",
 		"DELETE FROM a -- old\n  WHERE b":            "run ```DELETE FROM a -- old ↵ WHERE b``` shop",
 	} {
 		request := approval.Request{EncodedCall: command.RunInfo.Call(sql, "shop").String()}
-		if got := command.FormatRequestCall(request); got != want {
+		if got := command.FormatRequestLine(request); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -200,7 +200,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	card.Severity, card.Summary = ops.Critical, answer.PlainText(strings.Join(problems, "; "))
 	thread.Notification = answer.Textf("%s. %v requested that change.",
 		answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(c.request))
-	call := answer.LiteralSpan(ops.Printable(command.FormatRequestCall(c.request), answer.MaxCommandRunes))
+	call := answer.LiteralSpan(ops.Printable(command.FormatRequestLine(c.request), answer.MaxCommandRunes))
 	thread.AddParagraph(ops.NoSeverity, answer.Textf("%v requested that change: %v", command.RequesterText(c.request), call))
 	return FollowUp{CardSection: card, ThreadView: thread}
 }

@@ -73,7 +73,7 @@ func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview)
 func (r rowChangePlan) undoView(request approval.Request, preview tablerows.UndoPreview) answer.View {
 	rows, tables := tablerows.SumChangedRows(preview.Tables), namesOfTables(preview.Tables)
 	count, returns := answer.FormatGroupedCount(rows, "row"), ops.Plural(int(rows), "returns", "return")
-	call := ops.Printable(command.FormatRequestCall(request), maxSQLRunes)
+	call := ops.Printable(command.FormatRequestLine(request), maxSQLRunes)
 	view := answer.View{
 		Title: "Restore the rows of " + request.ID.String(), Severity: ops.OK,
 		Lead:  answer.Textf("%s of %s %s to the state from before “%s”.", count, answer.ShortName(answer.JoinNames(tables)), returns, call),

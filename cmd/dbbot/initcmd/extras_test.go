@@ -28,7 +28,7 @@ func TestInitOffersExtrasAndAsksForMigrationsOfSecondDatabase(t *testing.T) {
 	expectParts(t, in.readFile(t, "dbbot.yml"), "break_glass: true", `health: ["http://127.0.0.1:1/health"]`, "redis: {url: ${REDIS_URL}}")
 
 	in.vars["DIRECT_URL"] = server.URL("reports")
-	programtest.RunAtTerminal(t, in.vars, replies("Which name", "", "Use them for reports too? [y/N]", "", "repository, such as", ""),
+	programtest.RunAtTerminal(t, in.vars, replies("Which name", "", "Use them for reports too? [y/N]", "", "folder of its migrations", ""),
 		"init", in.dir, "--environment", "production")
 	if text := in.readFile(t, "dbbot.yml"); strings.Count(text, "migrations:") != 1 || !strings.Contains(text, "name: reports") {
 		t.Errorf("want a second database without migrations, got:\n%s", text)

@@ -50,7 +50,7 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 		folders, searchError = gitrepo.FindMigrationsInCheckout(".")
 	}
 	if len(folders) == 0 && searchError == nil && s.process.IsInteractive && s.needsMigrations() {
-		folders = s.askForRepository(ctx)
+		folders = s.askForRepository(ctx, "Your application's repository, such as https://github.com/acme/shop.git")
 	}
 	return s.chooseMigrations(folders, searchError), nil
 }
@@ -109,9 +109,7 @@ func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, fol
 	if ask(ops.PrintableName(folder.Dir) + " has the migrations of " + users[0].Name + ". Use them for " + d.Name + " too?") {
 		return folder
 	}
-
-	fmt.Fprintln(s.process.Stderr, "Name the repository with its migrations, or the full path of their folder.")
-	return s.chooseMigrations(s.askForRepository(ctx), nil)
+	return s.chooseMigrations(s.askForRepository(ctx, "Your application's repository, or the folder of its migrations"), nil)
 }
 
 // chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
@@ -154,9 +152,9 @@ func (s *setupRun) addPostponedGitToken(ctx context.Context, repository config.G
 }
 
 // askForRepository is for a machine without a copy of the application.
-func (s *setupRun) askForRepository(ctx context.Context) []migrate.Folder {
+func (s *setupRun) askForRepository(ctx context.Context, question string) []migrate.Folder {
 	for {
-		address, _ := s.prompt.readLine("Your application's repository, such as https://github.com/acme/shop.git (Enter: none)")
+		address, _ := s.prompt.readLine(question + " (Enter: none)")
 		if address == "" {
 			return nil
 		}

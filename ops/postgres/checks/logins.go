@@ -33,7 +33,7 @@ func checkWritable(l postgres.Logins) ops.Finding {
 }
 
 func checkNewSessions(l postgres.Logins) ops.Finding {
-	const why = "This affects every new connection, even if open ones still work."
+	const why = "This affects every new connection."
 	return findingFromJudge("no setting of roles or of the database stops them", why, func(f *ops.Finding) {
 		f.StopsCustomers = true
 		alterDatabase := "ALTER DATABASE " + postgres.PrintableIdent(l.Database)
