@@ -3,6 +3,7 @@ package demo
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +47,10 @@ func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
 	card := lee.waitForMessage(mistake)
 	lee.waitUntil(`!` + findMessageJS(mistake) + `.innerText.includes("is trying it")`)
 	lee.expectText(card, `Data will be lost`, `1 fails`, `RENAME COLUMN`)
+	counts := regexp.MustCompile(`(\d+) of (\d+) live statements`).FindStringSubmatch(lee.readText(card))
+	if counts == nil || counts[1] != counts[2] {
+		t.Errorf("checked statements = %q, want all, and none of dbbot's backups", counts)
+	}
 	lee.saveMessagePicture(mistake, "../testdata/migration.png")
 	interruptDemo(t, demo, log)
 }

@@ -1,5 +1,6 @@
 -- The statements of the application in this database, the most frequent first. $1 limits their number, and $2 the length
--- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own queries.
+-- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own queries,
+-- also those with which backups read sequences.
 WITH /* dbbot */ recorded AS MATERIALIZED (
   SELECT *, sum(calls) OVER (PARTITION BY queryid)::bigint AS calls_of_all_roles FROM {{schema}}.pg_stat_statements
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND toplevel
@@ -9,6 +10,7 @@ WITH /* dbbot */ recorded AS MATERIALIZED (
     AND left(query, 100) !~* '^\s*select\s+((\$\d+(::\w+)?[\s,;]*)+$|pg_|set_config|current_|(version|now)\()'
     AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|_prisma_migrations|schema_migrations|__drizzle_migrations|\minformation_schema\.|\mfrom\s+only\s|\m(from|join)[\s(]+(pg_catalog\.)?pg_'
     AND query !~ '\m(to_regclass|has_[a-z]+_privilege|pg_(try_)?advisory_(un)?lock)\('
+    AND query !~ 'last_value, is_called FROM |\mpg_is_in_recovery\(|^SELECT coalesce\(pg_catalog\.'
 ), listed AS (
   SELECT s.*, greatest(i.stats_reset, (to_jsonb(s) ->> 'stats_since')::timestamptz) AS since -- the column exists from PostgreSQL 17 on
   FROM (SELECT * FROM statements WHERE length(query) <= $2 ORDER BY calls DESC, queryid LIMIT $1) s, {{schema}}.pg_stat_statements_info i
