@@ -17,12 +17,12 @@ type threadRecorder struct {
 	threads []string
 }
 
-func (r *threadRecorder) PostMessage(_ context.Context, to bot.Destination, _ string, _ bot.Post) (bot.MessageLocation, error) {
+func (tr *threadRecorder) PostMessage(_ context.Context, to bot.Destination, _ string, _ bot.Post) (bot.MessageLocation, error) {
 	if to.Thread == "deleted" {
 		return bot.MessageLocation{}, bot.ErrDestinationGone
 	}
-	r.threads = append(r.threads, to.Thread)
-	return bot.MessageLocation{Timestamp: strconv.Itoa(len(r.threads))}, nil
+	tr.threads = append(tr.threads, to.Thread)
+	return bot.MessageLocation{Timestamp: strconv.Itoa(len(tr.threads))}, nil
 }
 
 func TestCheckpointContinuesTheThreadOfTheLastOne(t *testing.T) {

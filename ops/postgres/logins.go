@@ -155,11 +155,11 @@ func (d *database) keepApplicationRoles(reading *Reading[Logins], callsByRole ma
 }
 
 // selectRoles expects the role with the most sessions first.
-func (h *loginHistory) selectRoles(roles []Login, callsByRole map[string]int64, now time.Time) (selected []Login) {
-	used := h.findUsedRoles(roles, callsByRole)
+func (lh *loginHistory) selectRoles(roles []Login, callsByRole map[string]int64, now time.Time) (selected []Login) {
+	used := lh.findUsedRoles(roles, callsByRole)
 	lastWorking := map[string]timedValue[Login]{}
 	for _, role := range roles {
-		last, hasWorked := h.lastWorking[role.Name]
+		last, hasWorked := lh.lastWorking[role.Name]
 		role.HasLostPath = role.hasLostPathSince(last.value)
 		if now.Sub(last.readAt) <= retiredRoleTTL {
 			role.LostPrivileges = role.listLostPrivileges(last.value)
@@ -178,12 +178,12 @@ func (h *loginHistory) selectRoles(roles []Login, callsByRole map[string]int64, 
 		}
 		selected = append(selected, role)
 	}
-	h.lastWorking = lastWorking
+	lh.lastWorking = lastWorking
 	return selected
 }
 
 // findUsedRoles returns the busy roles that may write. If there are none, it assumes the owner.
-func (h *loginHistory) findUsedRoles(roles []Login, callsByRole map[string]int64) map[string]bool {
+func (lh *loginHistory) findUsedRoles(roles []Login, callsByRole map[string]int64) map[string]bool {
 	writers := ops.Filter(roles, func(r Login) bool {
 		isAdministrator := r.IsSuperuser && r.Sessions < minPoolSessions
 		return r.IsOwner || !r.LacksWrites && !isAdministrator
@@ -213,7 +213,7 @@ func (h *loginHistory) findUsedRoles(roles []Login, callsByRole map[string]int64
 		}
 	}
 
-	hasNeverWorked := len(used)+len(working)+len(h.lastWorking) == 0
+	hasNeverWorked := len(used)+len(working)+len(lh.lastWorking) == 0
 	if hasNeverWorked && len(writers) > 0 {
 		busiest := slices.MaxFunc(writers, func(a, b Login) int { return cmp.Compare(callsByRole[a.Name], callsByRole[b.Name]) })
 		used[busiest.Name] = !busiest.IsSuperuser // teams lock the first superuser on purpose

@@ -50,9 +50,9 @@ func (r *Reader) findRecentPeriod(ctx context.Context, database string, counters
 }
 
 // subtractEarlierCalls returns what a statement has cost in the period.
-func (p recentPeriod) subtractEarlierCalls(s Statement) Statement {
+func (rp recentPeriod) subtractEarlierCalls(s Statement) Statement {
 	toDuration := func(milliseconds float64) ops.Duration { return ops.Duration(milliseconds * float64(time.Millisecond)) }
-	earlier := p.start.EstimateCost(s.ID, trend.StatementCost{Calls: s.Calls, Milliseconds: 1000 * s.TotalTime.Seconds()})
+	earlier := rp.start.EstimateCost(s.ID, trend.StatementCost{Calls: s.Calls, Milliseconds: 1000 * s.TotalTime.Seconds()})
 
 	s.Calls -= earlier.Calls
 	s.TotalTime = max(s.TotalTime-toDuration(earlier.Milliseconds), 0)

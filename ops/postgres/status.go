@@ -141,7 +141,7 @@ type IdlePool struct {
 	Size      int       `json:"size"`  // all sessions of the client
 }
 
-func (p IdlePool) IsInTransaction() bool { return p.Longest.State != "idle" }
+func (ip IdlePool) IsInTransaction() bool { return ip.Longest.State != "idle" }
 
 type Session struct {
 	PID            int           `json:"pid"`

@@ -74,8 +74,8 @@ type monthStep struct {
 	before, after monthModel
 }
 
-func (s monthStep) String() string {
-	return fmt.Sprintf("%s (then pending: %v, requested: %d)", s.event.name, s.after.pending, s.after.requestedCount)
+func (ms monthStep) String() string {
+	return fmt.Sprintf("%s (then pending: %v, requested: %d)", ms.event.name, ms.after.pending, ms.after.requestedCount)
 }
 
 // generateMonth draws all events before any is played. The function Repeat of rapid would take seed and length from flags

@@ -68,20 +68,20 @@ type monthFile struct {
 	spareColumn      int // which a lossy file drops
 }
 
-func (f monthFile) String() string  { return fmt.Sprintf("%s_%d_%d", f.kind, f.number, f.revision) }
-func (f monthFile) version() string { return strconv.Itoa(20260101000000 + f.number) }
-func (f monthFile) name() string    { return f.version() + "_change" }
+func (mf monthFile) String() string  { return fmt.Sprintf("%s_%d_%d", mf.kind, mf.number, mf.revision) }
+func (mf monthFile) version() string { return strconv.Itoa(20260101000000 + mf.number) }
+func (mf monthFile) name() string    { return mf.version() + "_change" }
 
 // sql also records each run in the table runs, which is independent of what dbbot and the tool record.
-func (f monthFile) sql() string {
-	recordSQL := fmt.Sprintf("\nINSERT INTO runs (file) VALUES ('%s');", f)
-	switch f.kind {
+func (mf monthFile) sql() string {
+	recordSQL := fmt.Sprintf("\nINSERT INTO runs (file) VALUES ('%s');", mf)
+	switch mf.kind {
 	case harmlessFile:
-		return fmt.Sprintf("CREATE TABLE %s (id serial PRIMARY KEY);\nALTER TABLE %[1]s ENABLE ROW LEVEL SECURITY;", f) + recordSQL
+		return fmt.Sprintf("CREATE TABLE %s (id serial PRIMARY KEY);\nALTER TABLE %[1]s ENABLE ROW LEVEL SECURITY;", mf) + recordSQL
 	case lossyFile:
-		return fmt.Sprintf("ALTER TABLE customers DROP COLUMN spare_%d;", f.spareColumn) + recordSQL
+		return fmt.Sprintf("ALTER TABLE customers DROP COLUMN spare_%d;", mf.spareColumn) + recordSQL
 	case failingFile:
-		return fmt.Sprintf("CREATE UNIQUE INDEX %s ON customers (name);", f) + recordSQL
+		return fmt.Sprintf("CREATE UNIQUE INDEX %s ON customers (name);", mf) + recordSQL
 	}
 
 	columns := "id serial PRIMARY KEY, name text NOT NULL"
