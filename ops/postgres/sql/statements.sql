@@ -8,7 +8,7 @@ WITH recorded AS MATERIALIZED (
 counted AS MATERIALIZED (
   SELECT queryid AS id, sum(calls) AS calls, sum(total_exec_time) / 1000 AS spent, max(max_exec_time) / 1000 AS longest
   FROM recorded WHERE queryid IS NULL OR queryid <> ALL ($1::bigint[])
-  GROUP BY queryid HAVING bool_or(pg_get_userbyid(userid) <> $3)),
+  GROUP BY queryid HAVING bool_or(pg_get_userbyid(userid) <> $3::text)),
 text AS MATERIALIZED (
   SELECT queryid AS id, {{statement of dbbot}} AS own, left(query, 1000) AS query
   FROM {{schema of pg_stat_statements}}.pg_stat_statements
