@@ -83,7 +83,7 @@ func EndSentenceWithSpace(s string) string {
 	switch {
 	case s == "":
 		return ""
-	case strings.ContainsAny(s[len(s)-1:], ".?!"):
+	case strings.ContainsAny(s[len(s)-1:], ".?!;"): // a period after an SQL statement would be copied with it
 		return s + " "
 	}
 	return s + ". "

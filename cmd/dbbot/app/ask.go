@@ -20,12 +20,13 @@ type AskCommand struct {
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
-	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true, needsMigrations: isAboutMigrations(a.Words)})
+	question := command.ShellArgsToTypedLine(a.Words)
+	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true, question: question})
 	if err != nil {
 		return err
 	}
 	defer terminalApp.Close()
-	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), command.ShellArgsToTypedLine(a.Words))
+	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), question)
 	if err != nil {
 		terminal.PrintError(p.Stderr, terminal.AdaptError(ctx, err))
 		return terminal.ExitUnknown
@@ -44,8 +45,8 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 
 // terminalUse says what the questions at a terminal may need.
 type terminalUse struct {
-	mayRehearse     bool // a rehearsal runs SQL that nobody has approved, so an agent gets none
-	needsMigrations bool // without a configuration file, dbbot looks for them in the current folder
+	mayRehearse bool   // a rehearsal runs SQL that nobody has approved, so an agent gets none
+	question    string // without a configuration file, it may need the migrations of the current folder
 }
 
 // newTerminalAppForAnswers creates the program for questions at a terminal.
@@ -53,11 +54,6 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, use termin
 	cfg, err := config.Load(configPath, p.Env, config.Need{})
 	if err != nil {
 		return nil, err
-	}
-	if cfg.Path == "" && use.needsMigrations {
-		if err := addLocalMigrations(&cfg.Databases[0], p); err != nil {
-			return nil, err
-		}
 	}
 	if cfg.Log.Level != "debug" { // the answer itself says everything that a warning would, also in mails from cron
 		cfg.Log.Level = "error"
@@ -67,7 +63,18 @@ func newTerminalAppForAnswers(configPath string, p *terminal.Process, use termin
 			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
 		}
 	}
-	return NewForTerminal(cfg, terminal.NewLog(p.Stderr, cfg.Log))
+
+	log := terminal.NewLog(p.Stderr, cfg.Log)
+	a, err := NewForTerminal(cfg, log)
+	if err != nil || cfg.Path != "" || !a.isAboutMigrations(use.question) {
+		return a, err
+	}
+
+	a.Close()
+	if err := addLocalMigrations(&cfg.Databases[0], p); err != nil {
+		return nil, err
+	}
+	return NewForTerminal(cfg, log)
 }
 
 func (AskCommand) Help() string {

@@ -2,18 +2,21 @@ package app
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // isAboutMigrations keeps other answers independent of the current folder, because scripts rely on their exit codes.
-func isAboutMigrations(words []string) bool {
-	return strings.HasPrefix(strings.ToLower(strings.Join(words, " ")), "mig")
+func (a *App) isAboutMigrations(question string) bool {
+	call, err := a.commands.ParseLine(question)
+	paths := []string{command.MigrateStatusInfo.Path, command.MigratePlanInfo.Path, command.MigrateHistoryInfo.Path}
+	return err == nil && slices.Contains(paths, call.Path)
 }
 
 // addLocalMigrations gives a database without a configuration file the migrations below the current folder. It allows no
@@ -62,9 +65,7 @@ func findDirectURL(url ops.Secret, env config.Environment) ops.Secret {
 	isSame := fault == nil && other.Database == address.Database && other.RoleName() == address.RoleName() &&
 		other.Password() == address.Password() && other.WithoutPooler().Host == address.WithoutPooler().Host
 	if isSame {
-		address = other
+		return other.DirectURL()
 	}
-
-	login := connect.Login{User: address.User, Password: address.Password(), Database: address.Database}
-	return address.WithoutPooler().URLForLogin(login)
+	return address.DirectURL()
 }

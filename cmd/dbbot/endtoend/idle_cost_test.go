@@ -43,13 +43,16 @@ func TestIdleCostStaysWithinFreeTransferOfNeon(t *testing.T) {
 
 func serveAfterInitWithoutDueBackup(t *testing.T, url string) {
 	t.Helper()
-	shop, dir := programtest.Shop{Dir: t.TempDir()}, t.TempDir()
+	repository, dir := t.TempDir(), t.TempDir()
+	shop := programtest.Shop{Repository: repository, Dir: filepath.Join(repository, "prisma/migrations")}
 	shop.WriteFile(t, firstPrismaName+"/migration.sql", firstPrismaMigration)
+	shop.RunGit(t, "init", "--quiet", "--initial-branch=main")
+	shop.Commit(t, "Add the first tables")
 
 	vars, _ := programtest.StartSlack(t, nil)
 	vars["DIRECT_URL"], vars["DBBOT_STATE_URL"] = url, clustertest.NewDatabase(t)
 	programtest.RunAtTerminal(t, vars, []programtest.Reply{{Question: "Create the role"}},
-		"init", dir, "--migrations", shop.Dir, "--query", "everyone", "--name", "shop", "--environment", "production",
+		"init", dir, "--repository", "file://"+repository, "--query", "everyone", "--name", "shop", "--environment", "production",
 		"--backups", t.TempDir(), "--lead", "lee, mia", "--channel", "orders")
 
 	path := filepath.Join(dir, "dbbot.yml")

@@ -28,14 +28,8 @@ type databaseSetup struct {
 	isMoved       bool   // by this run, which has then offered the roles already
 }
 
-// directOwnerURL returns the address with which init creates roles.
-func (ds databaseSetup) directOwnerURL() ops.Secret {
-	login := connect.Login{User: ds.owner.User, Password: ds.owner.Password(), Database: ds.owner.Database}
-	return ds.owner.WithoutPooler().URLForLogin(login)
-}
-
 func (ds databaseSetup) openAsOwner(ctx context.Context) (*pgx.Conn, error) {
-	return openOwnerAddress(ctx, ds.directOwnerURL(), ds.owner)
+	return openOwnerAddress(ctx, ds.owner.DirectURL(), ds.owner)
 }
 
 // configureDatabaseAndCreateRoles finds a database, its migrations and a store for its backups, and adds what is not configured yet.

@@ -170,7 +170,7 @@ func (s *setupRun) grantColumns(ctx context.Context, d databaseSetup) error {
 	databases := s.cfg.QueryDatabases()
 	for i := range databases {
 		if databases[i].Name == d.Name {
-			databases[i].OwnerURL = cmp.Or(d.MigrateURL, d.directOwnerURL())
+			databases[i].OwnerURL = cmp.Or(d.MigrateURL, d.owner.DirectURL())
 		}
 	}
 

@@ -266,6 +266,11 @@ var poolingServices = []struct {
 	{host: ".postgres.database.azure.com", port: 6432},
 }
 
+// DirectURL has the same login and database, and avoids the provider's pooler.
+func (a *Address) DirectURL() ops.Secret {
+	return a.WithoutPooler().URLForLogin(Login{User: a.User, Password: a.Password(), Database: a.Database})
+}
+
 // WithoutPooler returns the address of the same server without the pooler, if the service is known. Otherwise the result is a copy of a.
 func (a *Address) WithoutPooler() *Address {
 	direct := *a
