@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"go.yaml.in/yaml/v4"
@@ -49,6 +50,7 @@ func createRepository(t *testing.T, main, branch map[string]string) (dir string)
 }
 
 func TestLintReportsFindingsAndExitCodeForBranchChanges(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const orders, total, index = "CREATE TABLE orders (id bigint);\n", "ALTER TABLE orders ADD total bigint;\n", "CREATE INDEX by_total ON orders (total);\n"
 	golang := map[string]string{"db/1_orders.up.sql": orders, "db/3_total.up.sql": total}

@@ -10,10 +10,12 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // A container waits for a valid configuration if there is none, if it is incomplete, and while somebody is writing it.
 func TestServeWaitBlocksUntilConfigurationIsValid(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), config.DefaultFile)
 	variables := configtest.ExampleVariables

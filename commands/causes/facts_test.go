@@ -78,6 +78,7 @@ func TestFactsOfTheServerTellCausesApart(t *testing.T) {
 }
 
 func TestAnswerSaysWhichDatabaseHasTheMissingColumn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
 	clustertest.Exec(t, te.stagingURL, `ALTER TABLE "Teacher" ADD "timeZone" text`)
 	clustertest.Exec(t, te.productionURL, `ALTER TABLE "Teacher" ADD bio text`)
@@ -101,6 +102,7 @@ func TestHolderOfMigrationLockGetsButton(t *testing.T) {
 }
 
 func TestBlockedSessionExplainsTimeoutsButNotOtherErrors(t *testing.T) {
+	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
 	blocker := clustertest.Connect(t, te.productionURL)
 	pgtest.ExecSQL(t, blocker, "BEGIN", "UPDATE people SET name = 'secret'")

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 func TestTimeoutOrFailedQueryExplainsItsStatementWithoutValues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	team := newTeam(t, pgtest.TakeServer(t))
 	clustertest.Exec(t, team.productionURL, "CREATE TABLE ticks AS SELECT n AS id, 'a' || n AS code FROM generate_series(1, 20000) n", "ANALYZE ticks")
 

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestMigrationPlanNamesSizeOfDroppedTableOnce(t *testing.T) {
@@ -177,6 +178,7 @@ func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
 
 // Without approvers, dbbot runs larger files, too. The plan is still small enough to be stored, and says what it leaves out.
 func TestPlanOfHugeMigrationFileIsTruncatedWithNote(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0001_rows.up.sql": strings.Repeat("UPDATE orders SET total = 1;\n", 5_000) + "-- " + strings.Repeat("x", migrations.MaxShownSQLBytes)})
 	s.History.Rows = nil
 	planned := s.Plan(t, "migrate up orders")

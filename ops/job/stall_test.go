@@ -121,6 +121,7 @@ func TestRepeatedCheckFailureIsAuditedOnce(t *testing.T) {
 
 // A second notification for a request that runs here waits for its end, and then finds nothing to do.
 func TestDuplicateNotificationDoesNotReclaimRunningRequest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var received atomic.Bool
 	d := &fakeHandler{deliver: func(_ context.Context, id int64) (time.Duration, error) {

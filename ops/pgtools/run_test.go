@@ -104,6 +104,7 @@ func TestClientProgramStderrMasksPasswordsAndRowValues(t *testing.T) {
 
 // Run ends a cancelled program with all its children, and returns the cause.
 func TestCancelledClientProgramEndsWholeProcessGroup(t *testing.T) {
+	testkit.SkipIfShort(t)
 	before := goleak.IgnoreCurrent()
 	t.Cleanup(func() { goleak.VerifyNone(t, before) })
 	for name, text := range map[string]string{

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -96,6 +97,7 @@ func TestDatabaseConnectionFailuresHaveMessageAndHint(t *testing.T) {
 // dbbot distinguishes a server that accepts connections but does not answer from one that cannot be reached, with every
 // sslmode.
 func TestSilentServerIsDistinguishedFromUnreachableOne(t *testing.T) {
+	testkit.SkipIfShort(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts the connections
 	if err != nil {
 		t.Fatal(err)

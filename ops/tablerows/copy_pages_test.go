@@ -7,9 +7,11 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestRestoreFromCopyRestoresColumnsOfLargeTableInPages(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const schema = `CREATE TABLE users (team text, id int, phone text UNIQUE, credits int, PRIMARY KEY (team, id));
 		INSERT INTO users SELECT 't' || n / 20, n, CASE WHEN n > 10 THEN 'p' || n END, n FROM generate_series(1, 35) n;

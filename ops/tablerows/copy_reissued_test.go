@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestRestoreFromCopyRefusesOnlyIfIDsWereIssuedTwice(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const (
 		serial   = "id serial PRIMARY KEY"

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestRestoreFromCopyNamesRestoredTableThatHasLostRowSecurity(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const schema = `CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1), (2); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;
 		CREATE TABLE tags (id int PRIMARY KEY); INSERT INTO tags VALUES (1), (2);`

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -151,6 +152,7 @@ func TestRestoreFromCopyRestoresReferencesAndSkipsOrphans(t *testing.T) {
 }
 
 func TestRestoreFromCopyBringsBackRelatedRowsOnly(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const schema = `CREATE TABLE customers (id int PRIMARY KEY);
 		CREATE TABLE products (id int PRIMARY KEY);

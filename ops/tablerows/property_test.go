@@ -160,6 +160,7 @@ func isRefusedByPostgreSQL(d *ownedDatabase, sql string) bool {
 }
 
 func TestUndoRestoresRandomSchemasExceptForNamedTables(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	forEachRandomSchema(t, statementsPerSchema/2, func(schema *randomSchema, d *ownedDatabase) (checked int) {
 		for range statementsPerSchema {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -102,6 +103,7 @@ func createDatabase(t *testing.T) *pgx.Conn {
 
 // dbbot counts and saves the rows before it changes them, and restores them exactly. It can also undo that restore.
 func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := createDatabase(t)
 	for i, tt := range []struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -31,6 +32,7 @@ INSERT INTO "Post" VALUES (1, 'ana', 'ana', NULL), (2, 'ben', NULL, 1), (3, 'ben
 INSERT INTO "Tag" VALUES (1); INSERT INTO "_PostToTag" VALUES (1, 1), (3, 1); INSERT INTO "Invite" VALUES (1, 'a@x'); INSERT INTO visits VALUES (4)`
 
 func TestStatementOnPrismaSchemaNamesRelatedRowsAndIsUndone(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newOwnedDatabase(t, prismaSchemaSQL)
 	before := d.readState()

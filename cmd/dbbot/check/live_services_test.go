@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
@@ -28,6 +29,7 @@ func serveEmulator(t *testing.T, handler http.Handler) string {
 }
 
 func TestLiveCheckDeletesItsBranchAndReportsNoNamesOrSecrets(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	f := newLiveFixture(t)
 	f.slack.FailCalls(workspace.CallFault{Method: "chat.postMessage", Error: "messages_tab_disabled"})

@@ -8,10 +8,12 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestPlanShowsLiveStatementThatFailsToOperatorButNotToAgent(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"shared_preload_libraries": "pg_stat_statements"})
 	urlOf := func(role string) string { return clustertest.URLForRole(t, server.URL("shop"), role, "k") }

@@ -256,6 +256,7 @@ func (fakeProvider) ReadHistory(context.Context) (restorepoint.History, error) {
 
 // Deleted rows come back from a provider's copy, which only differs in its address.
 func TestDeletedRowsAreRestoredFromProviderCopy(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, then := newStatementRunner(t, statementsSchemaSQL), newStatementRunner(t, statementsSchemaSQL)
 	live, err := pgx.ParseConfig(c.url)

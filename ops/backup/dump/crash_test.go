@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/store"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -61,6 +62,7 @@ func runChildTask(text string) {
 // The process is killed at each step. No incomplete backup may be visible, the server must end all sessions, and the
 // next RemoveOrphanedBackupParts must remove all remains and name them.
 func TestKilledBackupIsInvisibleAndCleanedUpAtEachStep(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for i, test := range []struct {
 		step         string

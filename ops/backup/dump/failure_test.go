@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // faultyStore is a store that behaves differently for one file.
@@ -70,6 +71,7 @@ func stallUntilCancelled(ctx context.Context) error { <-ctx.Done(); return conte
 
 // Whatever the store does, a backup is complete or absent, and the error names the store as the cause.
 func TestStoreFailureIsExplainedAndLeavesNoBackup(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		store     faultyStore
@@ -169,6 +171,7 @@ func (f *fixture) replaceProgramIn(t *testing.T, p pgtools.Programs, program, te
 
 // dbbot checks the archive even if pg_dump reports success.
 func TestIncompleteDumpFailsBackupEvenIfPgDumpSucceeds(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		program, text string
@@ -214,6 +217,7 @@ func TestIncompleteDumpFailsBackupEvenIfPgDumpSucceeds(t *testing.T) {
 
 // A table that was dropped between its listing and its lock stops pg_dump. dbbot begins again.
 func TestBackupRetriesIfTableIsDroppedAtStart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		failures int

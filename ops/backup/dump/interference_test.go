@@ -132,6 +132,7 @@ func TestBackupFailsCleanlyIfPgDumpIsKilled(t *testing.T) {
 
 // Somebody ends the sessions by hand, one kind after another, and then stops the whole server.
 func TestTerminatedSessionFailsBackupAsLostConnection(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, which := range map[string]string{"dump": "query LIKE 'COPY%'", "lock session": "pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory')", "all": "true"} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -19,6 +20,7 @@ const shopSQL = `CREATE SCHEMA shop; CREATE TABLE shop.customers (id int PRIMARY
 
 // Compare names each change and nothing else.
 func TestInventoryCompareNamesEachSchemaAndDataChange(t *testing.T) {
+	testkit.SkipIfShort(t)
 	before := clustertest.NewDatabase(t)
 	clustertest.Exec(t, before, shopSQL)
 	want := readInventory(t, before)

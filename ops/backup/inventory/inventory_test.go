@@ -4,10 +4,12 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestInventoryIsEqualAfterDumpAndRestore(t *testing.T) {
+	testkit.SkipIfShort(t)
 	from := clustertest.NewDatabase(t)
 	clustertest.Exec(t, from, richSchemaSQL)
 	before := readInventory(t, from)

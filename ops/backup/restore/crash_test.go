@@ -91,6 +91,7 @@ func runUntilKilled(tb testing.TB, s Source, task childTask) (folder string) {
 
 // Whatever a killed process was doing, the next CleanUpAndFindRestoreOutcome repairs it and says what it did.
 func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for i, test := range []struct {
 		do, step     string

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -118,6 +119,7 @@ type rejectedObjectCase struct {
 // Whatever objects PostgreSQL rejects, all rows are restored. Each object is either restored or reported with
 // PostgreSQL's reason and the SQL that creates it. A verification predicts the same result.
 func TestAllRowsAreRestoredAndRejectedObjectsReported(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, needsOwnDatabase := range []bool{false, true} {
 		t.Run(fmt.Sprintf("apart: %t", needsOwnDatabase), func(t *testing.T) {
@@ -191,6 +193,7 @@ func TestGeneratedColumnsAreRestoredWithApplicationSearchPath(t *testing.T) {
 
 // If ANALYZE fails for a table, the report says so, and all other tables get their statistics.
 func TestFailedAnalyzeOnlyAddsNoteToRestore(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE share (n int)", "INSERT INTO share VALUES (0)", "CREATE FUNCTION part(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 1 / $1; END'",

@@ -75,6 +75,7 @@ func TestCopyTablesFillsAllTablesOrElseSelectedAndRelatedOnes(t *testing.T) {
 }
 
 func TestRefusedTableCopyLeavesNoScratchDatabase(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, relatedTablesSQL)

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"filippo.io/age"
@@ -112,6 +113,7 @@ func TestServiceRefusesUnknownDatabaseAndRestoreOverStateDatabase(t *testing.T) 
 // After somebody has deleted data by mistake, the rules must not delete the last backup with these data until they are
 // back.
 func TestLastBackupWithLostRowsIsKeptUntilRowsReturn(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newShopDatabase(t)
 	d.VerifyPolicy = "never"

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // An accepted difference is not reported again until the file changes once more. The tools' own tables do not change.
 func TestAcceptedMigrationEditIsNotReportedUntilFileChangesAgain(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for tool, was := range map[migrate.Tool]struct {
 		files       fileContents

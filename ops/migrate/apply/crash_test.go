@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -61,6 +62,7 @@ func panicOnError(err error) {
 }
 
 func TestMigrationRunKilledAtAnyCrashPointIsInspectedAndResumed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	golang := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"}
 	outside := fileContents{"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE INDEX CONCURRENTLY by_total ON orders (total); CREATE TABLE b ();"}

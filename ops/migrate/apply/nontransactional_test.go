@@ -9,6 +9,7 @@ import (
 	migratelib "github.com/golang-migrate/migrate/v4"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -88,6 +89,7 @@ var nontransactionalFiles = map[string]struct {
 }
 
 func TestNontransactionalFileRecordsAppliedStatementsAndDirtyState(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range nontransactionalFiles {
 		t.Run(name, func(t *testing.T) {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // The GRANT statements that a plan suggests work as they are, and then the migration succeeds.
 func TestCheckCanMigrateSuggestsWorkingFixForMissingRights(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range map[string]struct{ setup, wantText string }{
 		"the schema":         {"REVOKE CREATE ON SCHEMA public FROM PUBLIC, %r", "may not create objects in schema public"},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -25,6 +26,7 @@ const olderStepSQL = `INSERT INTO dbbot_migrations (request, asked, step, name, 
 // The older record is readable, and the next run moves it. A program of the previous version can continue to read and
 // write.
 func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, table := range olderRecords {
 		t.Run(name, func(t *testing.T) {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // While an index is built, the tool's table looks as if the migration had failed. dbbot reports that the migration
 // runs, and its progress.
 func TestStatusShowsIndexBuildAsRunningInsteadOfFailed(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for tool, all := range map[migrate.Tool]fileContents{
 		migrate.GolangMigrate: {"1_a.up.sql": "CREATE TABLE a (x int);", "2_b.up.sql": "CREATE INDEX CONCURRENTLY by_x ON a (x);"},

@@ -22,6 +22,7 @@ var errStop = errors.New("stopped by Lee")
 
 // A run that is stopped at any crash point truly reports what is applied, and leaves no lock.
 func TestMigrationCancelledAtAnyCrashPointReportsTrueStateAndUnlocks(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	folders := map[string]fileContents{
 		"transaction": {"0001_first.up.sql": createOrdersSQL, "0002_next.up.sql": "CREATE TABLE a (); CREATE TABLE b ();"},
@@ -101,6 +102,7 @@ func TestCancelledMigrationRollsBackRunningStatementAndKeepsConnection(t *testin
 }
 
 func TestMigrationIsRetriedAfterLockTimeout(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, sql := range map[string]string{
 		"transaction": "ALTER TABLE orders ADD note text;", "alone": "ALTER TABLE orders ADD note text; VACUUM;", "as written": "BEGIN; ALTER TABLE orders ADD note text; COMMIT;",

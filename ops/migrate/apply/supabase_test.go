@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -95,6 +96,7 @@ func TestRunAddsMissingColumnsToOldSupabaseHistoryTable(t *testing.T) {
 
 // The CLI stores nothing about a failed file. dbbot does, stops there, and continues from there or as people decide.
 func TestFailedSupabaseMigrationCanBeResumedOrMarked(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, repair := range map[string]func(t *testing.T, url string, f migrate.Folder){
 		"goes on": func(t *testing.T, url string, f migrate.Folder) {

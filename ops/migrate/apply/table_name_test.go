@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -23,6 +24,7 @@ func readStatus(tb testing.TB, url string, f migrate.Folder) migrate.Status {
 
 // If the first schema of the search path changes, dbbot continues with the table in which it recorded its last step.
 func TestHistoryTableIsFoundAfterSearchPathChanges(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, change := range map[string]string{
 		"a schema named like the role": "CREATE SCHEMA AUTHORIZATION %s",

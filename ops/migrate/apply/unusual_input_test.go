@@ -30,6 +30,7 @@ func TestReadHistoryRefusesSameNamedTableOfAnotherTool(t *testing.T) {
 // Files as people and their editors write them. dbbot runs what a server can run, and refuses everything else before
 // anything runs.
 func TestMigrationsWithUnusualEncodingOrSyntaxRunOrAreRefusedCleanly(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	wide := []byte("\xff\xfe")
 	for _, u := range utf16.Encode([]rune("CREATE TABLE a ();")) {

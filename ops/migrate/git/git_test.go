@@ -272,6 +272,7 @@ func TestGitLoadSupportsSHA256Repositories(t *testing.T) {
 
 // Some servers ignore filters and send all files of each commit, so dbbot searches few commits first.
 func TestGitLoadAndAncestorSearchWorkWithoutServerFilters(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newTestRepository(t)
 	r.runGit("config", "uploadpack.allowFilter", "false")
 	first := r.commit("Orders", "db/1_orders.up.sql")

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/healthy"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -68,6 +69,7 @@ var rowSecurityDefects = []struct {
 }
 
 func TestChecklistFindsEachWayAroundRowSecurity(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		project := healthy.CreateSupabaseProject(t, c)
 		_, monitorURL := clustertest.NewRole(t, project.AdminURL, "only_monitor", "IN ROLE pg_monitor")

@@ -15,6 +15,7 @@ import (
 )
 
 func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		super := clustertest.Connect(t, url)

@@ -69,6 +69,7 @@ func TestUnsafeSettingsAreFoundWithWorkingFixes(t *testing.T) {
 
 // Changed settings that have not taken effect yet.
 func TestSettingsPendingReloadOrRestartAreReported(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
@@ -118,6 +119,7 @@ func TestSettingsPendingReloadOrRestartAreReported(t *testing.T) {
 
 // A database that has outgrown the cache of a new server, and a configuration file with which the server cannot start.
 func TestSettingsReportFlagsSmallCacheAndInvalidConfigFile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"shared_buffers": "2MB", "autovacuum": "on", "wal_level": "minimal", "max_wal_senders": "0"})
 	url := c.URL("postgres")

@@ -64,6 +64,7 @@ func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
 // What keeps dead rows is named, and its end as described frees them. An idle session that has written holds no snapshot, and
 // nevertheless keeps dead rows. Sessions that began while it was running are not the cause.
 func TestVacuumReportNamesTransactionThatKeepsDeadRows(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})

@@ -63,6 +63,7 @@ func forEachSetup(t *testing.T, test func(t *testing.T, url string, hasCounters 
 }
 
 func TestSearchWithoutIndexIsNamedWithItsIndex(t *testing.T) {
+	testkit.SkipIfShort(t)
 	forEachSetup(t, func(t *testing.T, url string, hasCounters bool) {
 		clustertest.Exec(t, url, `CREATE TABLE "Parcel" AS SELECT n AS id, md5(n::text) AS "trackingCode" FROM generate_series(1, 60000) n`, "ANALYZE")
 		repeatInSessions(t, url, 4, `SELECT "public"."Parcel"."id" FROM "public"."Parcel" WHERE "public"."Parcel"."trackingCode" = 'swordfish' LIMIT 1`)
@@ -81,6 +82,7 @@ func TestSearchWithoutIndexIsNamedWithItsIndex(t *testing.T) {
 }
 
 func TestLookupInLoopIsRecognized(t *testing.T) {
+	testkit.SkipIfShort(t)
 	forEachSetup(t, func(t *testing.T, url string, _ bool) {
 		repeatInSessions(t, url, 1, "SELECT note FROM orders WHERE id = 7")
 

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestDirectoryThatIsBeingCreatedIsNoOrphan(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	ctx, stop := context.WithCancel(t.Context())
 	var remover sync.WaitGroup

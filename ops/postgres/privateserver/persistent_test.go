@@ -12,10 +12,13 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // A killed process leaves no server, and the next process finds everything that was committed.
 func TestPersistentServerKeepsDataAfterOwnerIsKilled(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	startTestCluster(t, Options{}) // skips the test if no server is installed
 	dir := filepath.Join(createAccessibleDir(t), "postgres")

@@ -94,6 +94,7 @@ func TestRolesThatCanNoLongerUseTablesAreReported(t *testing.T) {
 }
 
 func TestAnonFailsOnlyOnTablesOfWhichItCouldUseRows(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")
 	const schemaSQL = `CREATE SCHEMA auth; CREATE FUNCTION auth.uid() RETURNS text LANGUAGE plpgsql STABLE AS 'BEGIN RETURN NULL; END';

@@ -144,6 +144,7 @@ func TestGrantOfAllFunctionsNamesThoseThatItOpens(t *testing.T) {
 }
 
 func TestGrantOfSchemaIsWarningOnlyIfItOpensFunctionOfOwner(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const function = "CREATE SCHEMA private; CREATE FUNCTION private.secret() RETURNS text LANGUAGE sql AS 'SELECT current_user' "
@@ -241,6 +242,7 @@ func TestViewThatBypassedRowSecurityBeforeIsJudgedByItsFilter(t *testing.T) {
 }
 
 func TestViewThatKeepsAskingWhoCallsIsNoWarningAtSupabase(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const view = "CREATE OR REPLACE VIEW mine AS SELECT id FROM notes WHERE "

@@ -29,6 +29,7 @@ var otherStatements = []string{
 }
 
 func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := startServer(t)
 	owner, web := connectAs(t, url, "app"), connectAs(t, url, "web")

@@ -73,6 +73,7 @@ var statementsWithSaferSQL = []string{
 
 // TestSaferSQLSuggestedByLintRunsOnServer runs every line of SaferSQL, one after the other, without the original statement.
 func TestSaferSQLSuggestedByLintRunsOnServer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for some := range slices.Chunk(statementsWithSaferSQL, 14) {
 		t.Run(some[0], func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -52,6 +53,7 @@ func TestRehearsalReportsFailureOfFinalCommit(t *testing.T) {
 
 // A real run has one transaction for the statements before the file's COMMIT.
 func TestRehearsalRunsStatementsBeforeCommitInOneTransaction(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, sql := range map[string]string{
 		"a deferred constraint": "INSERT INTO child VALUES (1); INSERT INTO parent VALUES (1);",
 		"a temporary table":     "CREATE TEMP TABLE ids (id int) ON COMMIT DROP; INSERT INTO parent SELECT id FROM ids;",

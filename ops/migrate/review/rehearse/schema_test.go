@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -45,6 +46,7 @@ func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
 }
 
 func TestConstraintOfDomainIsListedOnlyIfDomainStays(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, `CREATE DOMAIN stars AS int CONSTRAINT low CHECK (VALUE < 6);
