@@ -193,7 +193,7 @@ func (d *delivery) postOrUpdate(ctx context.Context) error {
 // isCoveredByCard reports whether a notice can be left out because the request's card is in the same channel.
 func (d *delivery) isCoveredByCard() bool {
 	isPostedInChannel := d.card.Timestamp != "" && d.card.Channel == d.message.Recipient
-	return d.message.Kind == statedb.NoticeMessage && isPostedInChannel
+	return d.message.Kind == statedb.NoticeMessage && isPostedInChannel && !d.request.Requester.IsDbbot()
 }
 
 func (d *delivery) postOrUpdateEarlierPost(ctx context.Context, to Destination, post Post, file *TextFile) error {
