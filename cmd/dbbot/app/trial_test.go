@@ -19,6 +19,7 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 	before := clustertest.QueryText(t, url, objectsSQL)
 
 	variables := []string{"DATABASE_URL", "export POSTGRES_URL", "DIRECT_URL", "POSTGRES_PRISMA_URL"}
+	questions := []string{"migrate plan", "show migration plan", "pending migrations", "migrate history"}
 	for i, tt := range []struct {
 		files []string
 		code  int
@@ -36,7 +37,7 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 			programtest.WriteFile(t, file, "CREATE TABLE notes (id bigint PRIMARY KEY);")
 		}
 
-		code, out, errs := programtest.Run(t, nil, "ask", "--env-file", ".env", "migrate", "plan")
+		code, out, errs := programtest.Run(t, nil, strings.Fields("ask --env-file .env "+questions[i])...)
 		for _, want := range tt.want {
 			if code != tt.code || !strings.Contains(out+errs, want) {
 				t.Errorf("%v: exit %d, want %d and %q:\n%s%s", tt.files, code, tt.code, want, errs, out)

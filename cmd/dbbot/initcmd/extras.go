@@ -71,6 +71,7 @@ func (s *setupRun) offerStatistics(ctx context.Context) error {
 // turnOnStatistics leaves the server's settings alone, because a wrong library would prevent its next start.
 func (s *setupRun) turnOnStatistics(ctx context.Context, d databaseSetup) error {
 	const createSQL = "CREATE EXTENSION IF NOT EXISTS pg_stat_statements;"
+	s.reuseAdministrator(ctx, &d)
 	if err := s.execRoleStatements(ctx, d, roleStatements{required: []string{createSQL}}); err != nil {
 		return &ops.Error{
 			Message: "pg_stat_statements stays off in " + d.Name + ": " + ops.Redact(terminal.InnermostErrorMessage(err)),

@@ -23,6 +23,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // Command creates the configuration, or adds to it. It does not ask for what is there already.
@@ -77,6 +78,7 @@ type setupRun struct {
 
 	databases         []databaseSetup   // those whose owner's address this run knows; the first one is found, not offered
 	newSecrets        map[string]string // by variable name; they are written with the next configuration
+	administrator     *connect.Address  // only if an owner could not create roles
 	isRepositoryTried bool
 	isAddingDatabase  bool // known only after its address
 	buildMigrations   []buildMigration

@@ -31,7 +31,8 @@ func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Da
 		return d.Database, err
 	}
 
-	question := fmt.Sprintf("%s is at %s.\nUse %s for it from now on? No data is copied.", d.Name, describeAddress(old), describeAddress(d.owner))
+	question := fmt.Sprintf("%s is now %s, port %d.\nUse %s, port %d, for it from now on? No data is copied.",
+		d.Name, describeAddress(old), old.Port, describeAddress(d.owner), d.owner.Port)
 	if !s.isUnattended && !s.prompt.askNoYes(question) {
 		return d.Database, terminal.NewUsageError(d.Name+" keeps its address.", "To add another database, choose another name with --name.")
 	}
@@ -117,6 +118,10 @@ func (s *setupRun) restoreRoles(ctx context.Context, d databaseSetup, plan roleP
 			plan.required = slices.Insert(plan.required, 0, "ALTER ROLE "+pgx.Identifier{role}.Sanitize()+" LOGIN;", setPasswordSQL(role, password))
 		}
 	}
+	if len(plan.required) > 0 && !plan.changesRoles() { // otherwise, chooseAndPlanRoles has asked
+		s.switchToAdministrator(ctx, &d)
+	}
+
 	if len(plan.required)+len(plan.grants) > 0 {
 		if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil || s.remainingTask != "" {
 			return err

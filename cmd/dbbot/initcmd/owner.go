@@ -65,6 +65,24 @@ func (s *setupRun) storeNewPassword(ctx context.Context, d databaseSetup) error 
 	return nil
 }
 
+// reuseAdministrator gives d the administrator whom this run has already got for the same server.
+func (s *setupRun) reuseAdministrator(ctx context.Context, d *databaseSetup) {
+	if s.administrator == nil || config.ServerKey(s.administrator) != config.ServerKey(d.owner) {
+		return
+	}
+
+	switched := d.withLogin(s.administrator)
+	if d.lacksRightToCreateRoles(ctx) && tryOwnerAddress(ctx, switched.ownerURL) == nil {
+		*d = switched
+	}
+}
+
+func (ds databaseSetup) withLogin(login *connect.Address) databaseSetup {
+	ds.ownerURL = ops.Secret(ds.urlForRole(login.RoleName(), login.Password()))
+	ds.owner, _ = connect.ParseAddress(ds.ownerURL) // it is made of two valid addresses
+	return ds
+}
+
 // switchToAdministrator asks for another login if the present one cannot create roles. It reports whether d has changed.
 func (s *setupRun) switchToAdministrator(ctx context.Context, d *databaseSetup) (hasSwitched bool) {
 	for s.process.IsInteractive && d.lacksRightToCreateRoles(ctx) {
@@ -79,8 +97,8 @@ func (s *setupRun) switchToAdministrator(ctx context.Context, d *databaseSetup) 
 			continue
 		}
 
-		d.ownerURL = ops.Secret(d.urlForRole(address.RoleName(), address.Password()))
-		d.owner, _ = connect.ParseAddress(d.ownerURL) // it is made of two valid addresses
+		*d = d.withLogin(address)
+		s.administrator = address
 		hasSwitched = true
 	}
 	return hasSwitched

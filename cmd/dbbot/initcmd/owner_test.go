@@ -34,16 +34,44 @@ func TestInitTakesNewPasswordAndCreatesLostRole(t *testing.T) {
 	}
 }
 
-func TestInitAsksForAdministratorIfLoginCannotCreateRoles(t *testing.T) {
+func TestInitAsksForAdministratorIfLoginCannotChangeRoles(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	server := hosted.StartOwn(t)
-	in, _ := newInstaller(t, server.OwnerURL())
+	const question = "An administrator's address"
 
-	programtest.RunAtTerminal(t, in.vars, replies(
-		"An administrator's address", server.OwnerURL(), "An administrator's address", server.Cluster.URL("postgres"), "in shop now", "",
-	), "init", in.dir, "--migrations", in.app, "--name", "shop", "--environment", "production", "--backups", t.TempDir())
+	for _, stagingRun := range []string{"same run", "later run"} {
+		t.Run(stagingRun, func(t *testing.T) {
+			t.Parallel()
+			server := hosted.StartOwn(t)
+			clustertest.Exec(t, server.SuperuserURL(), "CREATE DATABASE trial OWNER app")
+			administrator, staging := server.Cluster.URL("postgres"), server.Cluster.URLWithLogin("app", hosted.Password, "trial")
+			in, _ := newInstaller(t, server.OwnerURL())
+			runInit := func(answers []string, flags ...string) {
+				programtest.RunAtTerminal(t, in.vars, replies(answers...), append([]string{"init", in.dir, "--migrations", in.app}, flags...)...)
+			}
 
-	in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
-	expectParts(t, in.readFile(t, "credentials/MIGRATE_URL"), "//dbbot_migrate:")
+			answers := []string{question, server.OwnerURL(), question, administrator, "in shop now, as postgres", ""}
+			if stagingRun == "same run" {
+				answers = append(answers, "To add staging", staging, "Which name", "", "in trial now, as postgres", "")
+			}
+			runInit(answers, "--name", "shop", "--environment", "production", "--backups", t.TempDir())
+			if stagingRun == "later run" {
+				in.vars["DIRECT_URL"] = staging
+				answers = []string{"store backups", "", question, administrator, "in trial now, as postgres", ""}
+				runInit(answers, "--name", "shop-staging", "--environment", "staging")
+			}
+
+			in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
+			in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop-staging")
+			expectParts(t, in.readFile(t, "credentials/MIGRATE_URL"), "//dbbot_migrate:")
+
+			// An unencrypted backup restores roles in this state.
+			clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE dbbot PASSWORD NULL", "ALTER ROLE dbbot_migrate PASSWORD NULL")
+			in.vars["DIRECT_URL"] = server.OwnerURL()
+			runInit([]string{"Set their passwords", "y", question, administrator, "in shop now, as postgres", ""}, "--name", "shop")
+			for _, variable := range []string{"DATABASE_URL", "MIGRATE_URL"} {
+				clustertest.Exec(t, strings.TrimSpace(in.readFile(t, "credentials/"+variable)), "SELECT")
+			}
+		})
+	}
 }

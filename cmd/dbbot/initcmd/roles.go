@@ -61,15 +61,21 @@ type rolePlan struct {
 	ownRole   string // the role in the owner's address, if dbbot uses it too
 }
 
+func (rp rolePlan) changesRoles() bool {
+	altersRole := func(sql string) bool { return strings.HasPrefix(sql, "ALTER ROLE") }
+	return len(rp.created) > 0 || slices.ContainsFunc(rp.grants, altersRole)
+}
+
 // chooseAndPlanRoles may give d the login of an administrator, for whom the server plans other statements.
 func (s *setupRun) chooseAndPlanRoles(ctx context.Context, d *databaseSetup) (rolePlan, error) {
+	s.reuseAdministrator(ctx, d)
 	roles, err := s.chooseRoles(ctx, *d)
 	if err != nil {
 		return rolePlan{}, err
 	}
 
 	plan, err := s.planRoles(ctx, *d, roles)
-	if err == nil && len(plan.created) > 0 && s.switchToAdministrator(ctx, d) {
+	if err == nil && plan.changesRoles() && s.switchToAdministrator(ctx, d) {
 		return s.planRoles(ctx, *d, roles)
 	}
 	return plan, err
