@@ -35,6 +35,11 @@ func (stateRestoreCommand) Help() string {
 
 // Run restores a backup into a temporary database on a new server, and moves its tables from there.
 func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error {
+	if s.Config == "" && hidesOtherConfig(config.DefaultFile, config.SystemFile) {
+		return terminal.NewUsageError("This folder has a "+config.DefaultFile+", and the service uses another one. Nothing was changed.",
+			"To restore the tables of the service, add --config="+config.SystemFile)
+	}
+
 	cfg, err := config.Load(s.Config, p.Env, config.Need{})
 	if err != nil {
 		return err
@@ -87,6 +92,17 @@ func (s stateRestoreCommand) Run(ctx context.Context, p *terminal.Process) error
 		return err
 	}
 	return forgetLosses(ctx, backups)
+}
+
+// hidesOtherConfig finds a copy of the service's configuration. The folder of the file decides where the tables are.
+func hidesOtherConfig(path, servicePath string) bool {
+	settings, err := os.ReadFile(servicePath)
+	if err != nil || config.IsBlank(settings) {
+		return false
+	}
+
+	_, err = os.Stat(path)
+	return err == nil && terminal.AbsolutePath(path) != servicePath
 }
 
 // forgetLosses keeps a later restore from choosing a backup that is older than the restored tables.

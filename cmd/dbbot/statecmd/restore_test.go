@@ -60,3 +60,22 @@ func TestLostTablesAreReportedAndRestoredAfterDbbotHasBegunNewOnes(t *testing.T)
 	testkit.FailOnError(t, os.RemoveAll(filepath.Join(a.dir, "postgres")))
 	a.expectRun(t, 0, "OK: entries 1 to 5", "state", "restore")
 }
+
+func TestRestoreNoticesCopyOfServiceConfiguration(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"copy": "databases: []", "service": "databases: []", "blank": "# no settings"} {
+		programtest.WriteFile(t, filepath.Join(dir, name), text)
+	}
+
+	for files, want := range map[[2]string]bool{
+		{"copy", "service"}:    true,
+		{"service", "service"}: false,
+		{"missing", "service"}: false,
+		{"copy", "blank"}:      false,
+		{"copy", "missing"}:    false,
+	} {
+		if got := hidesOtherConfig(filepath.Join(dir, files[0]), filepath.Join(dir, files[1])); got != want {
+			t.Errorf("%v: got %t, want %t", files, got, want)
+		}
+	}
+}

@@ -223,7 +223,7 @@ var diskErrorTexts = ops.ErrorTexts[syscall.Errno]{
 	syscall.ENOSPC:  {"The disk of {root} is full.", "Free some space, or use another store. No partial file was left."},
 	syscall.EDQUOT:  {"The quota of {root} is used up.", "Raise the quota, or use another store. No partial file was left."},
 	syscall.EFBIG:   {"A file in {root} has reached the maximum file size.", "Check the limits of the file system and of the process (ulimit -f)."},
-	syscall.EACCES:  {"dbbot may not read or write in {root}.", "The folder must belong to the user that runs dbbot."},
+	syscall.EACCES:  {"dbbot may not read or write in {root}.", "The folder and all its content must belong to the user that runs dbbot."},
 	syscall.EROFS:   {"{root} is mounted read-only.", "Mount it with write access, or use another store."},
 	syscall.ENOTDIR: {"There is a file in {root} in place of a folder.", "Move the file, or use another folder."},
 	syscall.EIO:     {"The disk of {root} has an I/O error.", "Check the system's log, and use another store."},
