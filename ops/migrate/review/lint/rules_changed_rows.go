@@ -20,6 +20,10 @@ func checkMissingWhere(s *judgedStatement) {
 	losesValues := s.overwritesValues(key, s.Node.GetUpdateStmt()) // its count must be queued before that of matchesEveryRow is known
 	switch {
 	case !changesEveryRow(s.Node) && !s.matchesEveryRow(key):
+		if losesValues && s.matchesNearlyEveryRow(key) {
+			f := Finding{Table: key, LosesData: true, Why: "Only a backup has the old values."}
+			s.addRelevantFinding(f.withMessage("UPDATE changes nearly every row of %s.", schema.DisplayName(key)))
+		}
 	case s.Node.GetUpdateStmt() != nil:
 		f := s.withBatchAdvice(Finding{Table: key, LosesData: losesValues})
 		if f.LosesData {
@@ -93,10 +97,22 @@ const minRowsForFullUpdate = 100
 
 // matchesEveryRow reports whether the condition of an UPDATE or DELETE chooses all rows of the table, as counted before the plan.
 func (j *judgedStatement) matchesEveryRow(key string) bool {
+	otherRows, _, isCounted := j.countUnmatchedRows(key)
+	return isCounted && otherRows == 0
+}
+
+// matchesNearlyEveryRow means nine tenths of a small table. checkManyChangedRows judges the larger ones.
+func (j *judgedStatement) matchesNearlyEveryRow(key string) bool {
+	otherRows, rows, isCounted := j.countUnmatchedRows(key)
+	return isCounted && rows < smallTableRows && otherRows <= rows/10
+}
+
+// countUnmatchedRows counts the rows that an UPDATE or DELETE leaves alone. It ignores tables that are too small to judge.
+func (j *judgedStatement) countUnmatchedRows(key string) (otherRows, rows int64, isCounted bool) {
 	n := j.schema.AddSchemasToNames(j.Node)
 	relation := cmp.Or(n.GetUpdateStmt().GetRelation(), n.GetDeleteStmt().GetRelation())
 	if relation == nil || j.schema.TableWithPartitions(key).RowCount() < 2 {
-		return false
+		return 0, 0, false
 	}
 
 	allRows, rows := "SELECT 1 FROM "+fromAndWhereSQL(relation, nil), j.schema.TableWithPartitions(key).RowCount()
@@ -107,8 +123,8 @@ func (j *judgedStatement) matchesEveryRow(key string) bool {
 
 	where, otherTables := sqltree.SearchCondition(n)
 	query := allRows + " WHERE " + matchSQL(otherTables, where) + " IS NOT TRUE"
-	otherRows, isCounted := j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
-	return isCounted && otherRows == 0 && !isTooSmall
+	otherRows, isCounted = j.countRows(rowcheck.Requirement{OffendingRowsSQL: query, Table: key, IsOptional: true})
+	return otherRows, rows, isCounted && otherRows != CountTimedOut && !isTooSmall
 }
 
 // overwritesValues reports whether an UPDATE replaces old values. If it only fills columns that the plan adds, it does not.

@@ -47,6 +47,33 @@ func TestUpdateThatMatchesAllRowsLosesDataUnlessTableIsTiny(t *testing.T) {
 	}
 }
 
+func TestUpdateOfNearlyAllRowsLosesDataIfItOverwritesValues(t *testing.T) {
+	for _, tt := range []struct {
+		sql             string
+		rows, otherRows int64
+		want            bool
+	}{
+		{"UPDATE small SET total = 0 WHERE id > 10", 900, 10, true},
+		{"UPDATE small SET note = NULL WHERE id <> 7", 120, 1, true},
+		{"UPDATE small SET note = 'x' WHERE total < 5 OR id > 3", 9000, 900, true},
+		{"UPDATE small SET note = 'new' WHERE note = 'old'", 900, 91, false},
+		{"UPDATE small SET note = '' WHERE note IS NULL", 900, 10, false},
+		{"UPDATE small SET total = 0 WHERE id > 2", 40, 2, false},
+		{"UPDATE small SET total = 0 WHERE id = 2", 900, CountTimedOut, false},
+	} {
+		facts := factsWithoutCountedRows(tt.rows, tt.sql)
+		for query := range facts.CountedRows {
+			if strings.Contains(query, "IS NOT TRUE") {
+				facts.CountedRows[query] = tt.otherRows
+			}
+		}
+
+		if got := slices.ContainsFunc(checkFiles(facts, tt.sql), func(f Finding) bool { return f.LosesData }); got != tt.want {
+			t.Errorf("%+v: loses data = %t", tt, got)
+		}
+	}
+}
+
 func TestUncheckedWorkIsWarningUnlessTableIsSmall(t *testing.T) {
 	for sql, rule := range map[string]string{
 		"INSERT INTO small (id) SELECT id FROM customers; CREATE UNIQUE INDEX ON small (note)":     "rows-in-the-way",
