@@ -30,12 +30,14 @@ func TestIdleCostStaysWithinFreeTransferOfNeon(t *testing.T) {
 	const statementsSQL = "SELECT sum(calls)::int FROM pg_stat_statements"
 	ops.Sleep(t.Context(), warmUp)
 	statements, bytes, connections := programtest.QueryValue[int](t, admin, statementsSQL), network.ServerBytes(), network.Connections()
+	sentBytes := network.ClientBytes()
 
 	ops.Sleep(t.Context(), period)
 	statements = (programtest.QueryValue[int](t, admin, statementsSQL) - statements) * periodsPerHour
 	bytes, connections = (network.ServerBytes()-bytes)*periodsPerHour, (network.Connections()-connections)*periodsPerHour
+	sentBytes = (network.ClientBytes() - sentBytes) * periodsPerHour
 
-	t.Logf("an hour: %d statements, %d connections, %d bytes from the server", statements, connections, bytes)
+	t.Logf("an hour: %d statements, %d connections, %d bytes from the server, %d to it", statements, connections, bytes, sentBytes)
 	if bytes == 0 || bytes > freeBytesPerHour {
 		t.Errorf("want checks that need at most %d bytes an hour", freeBytesPerHour)
 	}

@@ -30,6 +30,7 @@ type Network struct {
 	roundTrips    atomic.Int64
 	connections   atomic.Int64
 	serverBytes   atomic.Int64
+	clientBytes   atomic.Int64
 
 	mu        sync.Mutex
 	awake     context.Context // ends at a suspension, and all connections with it
@@ -81,6 +82,9 @@ func (n *Network) RoundTrips() int { return int(n.roundTrips.Load()) }
 
 // Connections counts the connections that clients have opened.
 func (n *Network) Connections() int { return int(n.connections.Load()) }
+
+// ClientBytes counts what the server has received.
+func (n *Network) ClientBytes() int { return int(n.clientBytes.Load()) }
 
 // ServerBytes counts what the server has sent, which providers charge as transfer.
 func (n *Network) ServerBytes() int { return int(n.serverBytes.Load()) }
@@ -135,7 +139,8 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 
 	var awaitsAnswer atomic.Bool
 	countBytes := func(size int) { n.serverBytes.Add(int64(size)) }
-	countRoundTrip := func(int) {
+	countRequest := func(size int) {
+		n.clientBytes.Add(int64(size))
 		if !awaitsAnswer.Swap(true) {
 			n.roundTrips.Add(1)
 		}
@@ -144,7 +149,7 @@ func (n *Network) carryConnection(awake context.Context, client net.Conn, awakeA
 	var directions sync.WaitGroup
 	directions.Go(func() {
 		defer cancel()
-		deliverPackets(ctx, n.readPackets(ctx, client, countRoundTrip), server, func() {})
+		deliverPackets(ctx, n.readPackets(ctx, client, countRequest), server, func() {})
 	})
 	directions.Go(func() {
 		defer cancel()
