@@ -9,11 +9,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Every command of the catalogue has a permission check. The tools are empty, so a command that reads something without permission hits a
 // nil pointer, which the bot reports as an internal error.
 func TestEveryCommandIsRefusedWithoutPermission(t *testing.T) {
+	testkit.SkipIfShort(t)
 	catalogue := commandtest.AllCommands(commandtest.Tools{Targets: []ops.Target{orders, reporting}, Apps: []command.App{{Name: "web", Target: orders}}})
 	denyAll := newChangeFixture(t, func(o *Options) { o.Commands, o.Policy = catalogue, policy.Policy{} })
 	typeCommand := func(user, words string) string {

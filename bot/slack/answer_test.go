@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestSlashCommandReplyIsVisibleOnlyToRequester(t *testing.T) {
@@ -195,6 +196,7 @@ func TestShareRetriesAfterRateLimitButNotAfterLostReply(t *testing.T) {
 
 // Slack accepts one message per second and channel. dbbot waits as long as Slack asks, and loses nothing.
 func TestRateLimitedPostsAreAllDelivered(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	for range 5 { // three at once are allowed

@@ -10,6 +10,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestSlackSocketStaysInUseBesideSuccessorAfterDisconnectWarning(t *testing.T) {
@@ -83,6 +84,7 @@ func TestSlackClientDropsAndReplacesSilentSocket(t *testing.T) {
 }
 
 func TestPingsKeepSlackSocketOpen(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const silence = 1500 * time.Millisecond
 	r := newScriptedClient(t, func(_ *Config, b *limits) { b.silenceTimeout = silence }).startClient()

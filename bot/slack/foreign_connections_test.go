@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Slack does not announce a second program. It only counts the connections again when a new one replaces an old one.
 func TestSecondSlackClientIsCountedAsForeignConnectionsWhileItRuns(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	w := newFakeSlack(t, func(slack *workspace.Config, _ *Config, _ *limits) {
 		slack.Periods.Refresh, slack.Periods.Warning = 400*time.Millisecond, 300*time.Millisecond // instead of hours

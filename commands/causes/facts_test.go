@@ -90,6 +90,7 @@ func TestAnswerSaysWhichDatabaseHasTheMissingColumn(t *testing.T) {
 }
 
 func TestHolderOfMigrationLockGetsButton(t *testing.T) {
+	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
 	holder, other := clustertest.Connect(t, te.stagingURL), clustertest.Connect(t, te.productionURL)
 	pgtest.ExecSQL(t, holder, "SELECT pg_advisory_lock(72707369)")
@@ -122,6 +123,7 @@ func TestBlockedSessionExplainsTimeoutsButNotOtherErrors(t *testing.T) {
 }
 
 func TestReadOnlyDatabaseIsTheCauseOfRefusedWrites(t *testing.T) {
+	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
 	name := clustertest.QueryText(t, te.stagingURL, "SELECT current_database()")
 	clustertest.Exec(t, te.stagingURL, "ALTER DATABASE "+name+" SET default_transaction_read_only = on")

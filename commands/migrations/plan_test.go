@@ -104,6 +104,7 @@ func TestMigrateUpPlanIsStableAndHidesPasswords(t *testing.T) {
 
 // A message shows a few screens of a long plan; the file in the thread has everything.
 func TestPlanOfManyMigrationsIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
+	testkit.SkipIfShort(t)
 	files := map[string]string{}
 	for i := range 300 {
 		files[string(rune('a'+i/26))+strings.Repeat("x", i%26)] = ""
@@ -135,6 +136,7 @@ func TestPlanOfManyMigrationsIsTruncatedOnCardAndCompleteInFile(t *testing.T) {
 
 // Approvers read all SQL of a plan, whatever its length. dbbot refuses a plan that is too long for that.
 func TestMigrationPlanShowsAllSQLToApproversOrIsRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	file := func(size int) string {
 		const start, end = "INSERT INTO orders VALUES (1, '", "'); -- the end"
 		return start + strings.Repeat("x", size-len(start)-len(end)) + end

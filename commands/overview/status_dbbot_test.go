@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // The status says nothing about the connection to Slack while it works. ping does.
@@ -56,6 +57,7 @@ func readerWithStatus(s postgres.Status) fakeDatabase {
 
 // The status shows everything that any other question calls critical, except weak secrets. The test asks each question about each possible problem.
 func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
+	testkit.SkipIfShort(t)
 	bad := ops.Finding{Topic: ops.Topic{Title: "Thing"}, Severity: ops.Critical, Summary: "it is broken", Fix: ops.Words("Mend it.")}
 	sick := HealthyEndpoint()
 	sick.Health = bad

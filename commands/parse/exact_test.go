@@ -8,9 +8,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestExactCommandKeepsEveryCharacterOfStatement(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := AllCommands(Tools{Targets: ShopTargets})
 	for _, sql := range []string{
 		`UPDATE p SET name = 'The “best” mug' WHERE id = 1`,

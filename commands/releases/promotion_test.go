@@ -30,6 +30,7 @@ func expectRefusal(t *testing.T, r *ReleaseFixture, line, want string) {
 }
 
 func TestNothingIsPromotedBehindRollingRelease(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()

@@ -23,6 +23,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -132,6 +133,7 @@ func TestBuildIsNotReportedAsBlockedWhileBranchIsUnreachable(t *testing.T) {
 }
 
 func TestBuildGoesLiveAfterItsMigrationsRun(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
@@ -183,6 +185,7 @@ func TestBuildWaitingForVercelCheckIsNotLiveAndIsRecordedOnce(t *testing.T) {
 
 // Only a person replaces a build that a person chose. Later builds go live as usual.
 func TestManuallyPromotedBuildIsReplacedOnlyByLaterBuilds(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -53,6 +54,7 @@ func TestRequiredRedisACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 }
 
 func TestRequiredRedisClusterACLAllowsAllFeatures(t *testing.T) {
+	testkit.SkipIfShort(t)
 	nodes := startCluster(t)
 	var url string
 	for _, s := range nodes {

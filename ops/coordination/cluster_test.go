@@ -3,9 +3,12 @@ package coordination
 import (
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestAllCoordinatorFeaturesWorkOnRedisCluster(t *testing.T) {
+	testkit.SkipIfShort(t)
 	nodes := startCluster(t, "--maxmemory", "64mb", "--maxmemory-policy", "noeviction")
 	for name, url := range map[string]string{
 		"one node named": nodes[1].url + "?cluster=true",
@@ -26,6 +29,7 @@ func TestAllCoordinatorFeaturesWorkOnRedisCluster(t *testing.T) {
 
 // The keys of a dead node are gone. Calls about them end in time with this process's own answer, and all other keys still work.
 func TestKeysAreClaimedOnceWithDeadRedisClusterNode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	nodes := startCluster(t)
 	first := openCoordinator(t, nodes[0].url+"?addr="+nodes[1].address()+"&addr="+nodes[2].address())
 	if err := first.Ping(t.Context()); err != nil {

@@ -44,6 +44,7 @@ func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
 }
 
 func TestBrokenSentinelIsExplainedAndClaimsStillWork(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, tt := range map[string]struct{ url, wantText string }{
 		"nobody there": {"redis://" + clustertest.UnusedAddress(t) + "?master_name=shop&addr=" + clustertest.UnusedAddress(t), "No Sentinel knows"},
 		"another name": {startSentinel(t, startServer(t, 0)).url + "?master_name=other", "No Sentinel knows"},

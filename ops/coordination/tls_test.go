@@ -19,6 +19,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	access "github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -74,6 +75,7 @@ func connectTrusting(t *testing.T, url string, authority *x509.CertPool) *Coordi
 }
 
 func TestRedisConnectsOverTLSAndCertificateErrorsAreExplained(t *testing.T) {
+	testkit.SkipIfShort(t)
 	folder, authority := createCertificate(t)
 	port := clustertest.FreePort(t)
 	plain := startServer(t, 0, "--tls-port", strconv.Itoa(port), "--tls-auth-clients", "no", "--tls-cert-file",

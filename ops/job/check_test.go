@@ -72,6 +72,7 @@ func (e *environment) expireApproval(r *instance, id approval.RequestID) {
 }
 
 func TestRequestWhoseChecksKeepFailingEndsLongBeforeItsExpiry(t *testing.T) {
+	testkit.SkipIfShort(t)
 	refusal := &ops.Error{Message: "The password is wrong.", Hint: "Correct it.", Cause: ErrUnchecked}
 	for name, isBackupEnded := range map[string]bool{"a person's request": false, "a scheduled backup": true} {
 		t.Run(name, func(t *testing.T) {
@@ -102,6 +103,7 @@ func TestRequestWhoseChecksKeepFailingEndsLongBeforeItsExpiry(t *testing.T) {
 }
 
 func TestRequestThatWaitsForItsCheckDelaysNoReloadAndForgetsTheFailureAtItsStart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var isRepaired atomic.Bool
 	r := h.startInstance(&fakeHandler{check: func(context.Context, approval.Request) error {
@@ -124,6 +126,7 @@ func TestRequestThatWaitsForItsCheckDelaysNoReloadAndForgetsTheFailureAtItsStart
 
 // If the approval expires between the check and the start, the request ends with a reason.
 func TestApprovalExpiringAfterCheckInvalidatesRequest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var r *instance
 	r = h.startInstance(&fakeHandler{check: func(_ context.Context, q approval.Request) error { h.expireApproval(r, q.ID); return nil }})
@@ -135,6 +138,7 @@ func TestApprovalExpiringAfterCheckInvalidatesRequest(t *testing.T) {
 
 // A request whose stored plan differs from the checked one does not run.
 func TestPlanChangedAfterCheckInvalidatesRequest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var r *instance
 	r = h.startInstance(&fakeHandler{check: func(ctx context.Context, q approval.Request) error {
@@ -167,6 +171,7 @@ func TestRequestCanBeWithdrawnWhileCheckIsRetried(t *testing.T) {
 
 // Only one request runs on a database at a time. The others know for which request they wait, and run after its end.
 func TestRequestsOnOneDatabaseRunOneAtATime(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var at, maxRunning atomic.Int64
 	release := make(chan bool)
@@ -226,6 +231,7 @@ func TestRequestsOnOneDatabaseRunOneAtATime(t *testing.T) {
 // An error of a check that the end of the program interrupted says nothing about the request, even if the error has a
 // text for people.
 func TestCheckInterruptedByShutdownLeavesRequestApproved(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	checking := make(chan bool, 1)
 	r := h.startInstance(&fakeHandler{check: func(ctx context.Context, _ approval.Request) error {

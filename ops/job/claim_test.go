@@ -41,6 +41,7 @@ func TestNotificationDoesNotStealClaimedRequest(t *testing.T) {
 
 // A worker resumes its own unfinished requests. It still holds its lock, so no other worker ever would.
 func TestWorkerResumesItsOwnUnfinishedRequest(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string

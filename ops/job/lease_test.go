@@ -39,6 +39,7 @@ func (e *environment) listLockSessions(r *instance, worker int64) (pids []int) {
 // The session with the lock ends while a change runs. The worker locks again before anybody takes the run over, and the
 // run continues.
 func TestRunSurvivesBriefLossOfWorkerLock(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	runs, release := make(chan bool, 1), make(chan bool)
 	d := &fakeHandler{}

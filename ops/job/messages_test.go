@@ -138,6 +138,7 @@ func TestOrphanedRequestsMessagesAndCommandsAreResumed(t *testing.T) {
 
 // However much changes at the same time, the home tabs are redrawn only a few times, and once after the last change.
 func TestHomeTabRedrawsAreCoalesced(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	var changes, drawn, seen atomic.Int64
 	release := make(chan bool)

@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // With two instances and many concurrent requests, each request runs exactly once.
 func TestEachRequestRunsOnceAcrossTwoInstances(t *testing.T) {
+	testkit.SkipIfShort(t)
 	h := newEnvironment(t)
 	one, two := h.startInstance(&fakeHandler{}), h.startInstance(&fakeHandler{})
 	const many = 30

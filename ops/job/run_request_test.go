@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -28,6 +29,7 @@ func (e *environment) requestCancellation(r *instance, id approval.RequestID) {
 }
 
 func TestCancellationReachesRunWithItsCause(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, dropsNotice := range []bool{false, true} {
 		name := map[bool]string{false: "by notice", true: "by report, where the notice was lost"}[dropsNotice]
@@ -173,6 +175,7 @@ func (f flakyStore) UpdateRequest(ctx context.Context, id approval.RequestID, tr
 
 // Each answer of the state database is lost once, before or after the update. Each step happens once anyway.
 func TestRequestRunsOnceDespiteLostStoreReplies(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, before := range []bool{true, false} {
 		t.Run(map[bool]string{true: "before the commit", false: "after the commit"}[before], func(t *testing.T) {

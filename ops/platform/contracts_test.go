@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/supabase"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -194,6 +195,7 @@ func newAmazonLogTest(t *testing.T, aurora bool) logTest {
 
 // These calls have no contract test. TestNeonBranchAndVercelProjectCallsMatchPublishedAPIs makes them so that the published API descriptions check them too.
 func TestNeonBranchAndVercelProjectCallsMatchPublishedAPIs(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	n := newNeonEmulator()
 	old := time.Now().Add(-300 * time.Hour)

@@ -76,6 +76,7 @@ func TestEveryDatabaseOfASilentServerIsDownAlsoIfItHadToWaitForItsTurn(t *testin
 }
 
 func TestRoundTripIsThatOfTheNetwork(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 40*time.Millisecond)
 	r := postgres.NewTestReader(t, postgres.Database{URL: ops.Secret(network.URL)})

@@ -67,6 +67,7 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 }
 
 func TestStatusWarnsAboutDeadlocksOnlyIfTheyRecur(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := postgres.NewTestReader(t, postgres.Database{URL: ops.Secret(url)})
 	before := postgres.ReadStatus(t, r).Counters.Value.CounterValues

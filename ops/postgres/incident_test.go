@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -58,6 +59,7 @@ func TestStatusShowsChainOfBlockedSessions(t *testing.T) {
 }
 
 func TestStatusShowsLongestQueryAndPreparedTransaction(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := pgtest.CreateShop(t, clustertest.Start(t, pgtest.ServerSettings))
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
@@ -138,6 +140,7 @@ func TestOwnSessionsAreReportedOnlyIfTheyBlockOthers(t *testing.T) {
 
 // An error or a delay in one section affects no other section, and the connection survives it.
 func TestFailingStatusSectionDoesNotAffectOthers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
 	injectPreludes(r, map[string]string{"connections": "SELECT 1/0", "locks": "nonsense", "counters": "SELECT pg_sleep(60)"})
 	first := readStatus(t, r)
@@ -205,6 +208,7 @@ func TestStatusReadsMigrationHistoryOverMigrateURL(t *testing.T) {
 // If the reading role may not enter the schema of the migration history, the owner reads the history. Without an owner, the
 // history is unknown, and not missing.
 func TestMigrationHistoryInForbiddenSchemaIsUnknownNotMissing(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA supabase_migrations",
 		"CREATE TABLE supabase_migrations.schema_migrations (version text PRIMARY KEY)",

@@ -23,6 +23,7 @@ import (
 // On an open connection, every report takes one round trip. Only the report on slow statements needs another one, for the
 // texts that it shows.
 func TestEachReportTakesOneRoundTrip(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		r := newTestReader(t, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(pgtest.CreateShop(t, c))}))
 		roundTrips := pgtest.CountRoundTrips(r.databases["orders"].conns.Reader.Driver)

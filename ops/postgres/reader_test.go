@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -115,6 +116,7 @@ func TestStatusReadsSupabaseHistoryAndUnfinishedSteps(t *testing.T) {
 
 // The role's own search path leads to the migration table. dbbot's search path finds none of the application's objects.
 func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE SCHEMA app",
 		"CREATE TABLE app.schema_migrations (version bigint, dirty boolean)",
@@ -132,6 +134,7 @@ func TestSearchPathFindsHistoryButNoApplicationFunctions(t *testing.T) {
 
 // The connection never writes, whatever rights the role has.
 func TestReaderCannotWriteEvenAsSuperuser(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestReader(t, Database{URL: ops.Secret(url)})
 	injectPreludes(r, map[string]string{"size": "DELETE FROM public.orders"})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -83,6 +84,7 @@ func TestSlowStatementsAreRankedByTimeCallsAndRecentCost(t *testing.T) {
 
 // A status reads the texts of statements only if one of the worst statements is new.
 func TestStatusCachesStatementTexts(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		app, r := clustertest.Connect(t, url), newTestReader(t, Database{URL: ops.Secret(url)})

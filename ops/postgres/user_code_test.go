@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -32,6 +33,7 @@ func TestReportsRunNoImitationsOfSystemFunctions(t *testing.T) {
 
 // The object at the place of the migration history can belong to anybody, and reading it could run their code.
 func TestMigrationHistoryIsNotReadIfItWouldRunUserCode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, making := range map[string][]string{
 		"a view": {"CREATE VIEW schema_migrations AS SELECT trap()::bigint AS version, false AS dirty"},
 		"a policy": {

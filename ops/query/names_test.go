@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestWrongNameGetsStatementWithRightOne(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newShop(t, `CREATE TABLE "OrderItem" (id int, "unitPrice" int)`, `INSERT INTO "OrderItem" VALUES (1, 5)`,
 		`CREATE SCHEMA billing`, `CREATE TABLE billing.invoices (id int)`, `CREATE TABLE "Order" (id int)`)
@@ -39,6 +41,7 @@ func TestWrongNameGetsStatementWithRightOne(t *testing.T) {
 }
 
 func TestOnlyFunctionsThatStatementCanMeanAreJudged(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const locks = `RETURNS text LANGUAGE sql AS 'SELECT pg_advisory_lock(1)::text'`
 	s := newShop(t, `CREATE EXTENSION citext`, `CREATE EXTENSION pgcrypto`, `CREATE SCHEMA other`, `GRANT USAGE ON SCHEMA other TO PUBLIC`,
@@ -84,6 +87,7 @@ func TestColumnsComputedFromHiddenOnesAreHiddenAndNamesCanBeShown(t *testing.T) 
 }
 
 func TestGroupByPrimaryKeyWorksWithHiddenColumns(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const join = ` FROM "User" u JOIN orders o ON o.user_id = u.id WHERE u.id = 1 GROUP BY u.id`
 	wantBySQL := map[string]string{

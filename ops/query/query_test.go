@@ -20,6 +20,7 @@ const endlessSQL = `SELECT count(*) FROM orders, generate_series(1, 10000) a, ge
 const isRunningEndlessSQL = "state = 'active' AND query LIKE '%generate_series%typed%'"
 
 func TestOrdinaryQueriesReturnValuesAsPsqlPrintsThem(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	newShop(t).expectAnswers(t, map[string]string{
 		`SELECT status, count(*) FROM orders GROUP BY 1 ORDER BY 2 DESC;`:                                      "paid,2;refunded,1",
@@ -55,6 +56,7 @@ var hiddenColumnAnswers = map[string]string{
 }
 
 func TestHiddenColumnsStayHiddenEvenFromLoginWithTooManyRights(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newShop(t)
 	s.expectAnswers(t, hiddenColumnAnswers)
@@ -67,6 +69,7 @@ func TestHiddenColumnsStayHiddenEvenFromLoginWithTooManyRights(t *testing.T) {
 }
 
 func TestQueryRefusesEveryWayToHaveSideEffectsEvenAsSuperuser(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newShop(t,
 		`CREATE FUNCTION leak() RETURNS text SECURITY DEFINER STABLE LANGUAGE sql AS 'SELECT min(email) FROM "User"'`,
@@ -106,6 +109,7 @@ func TestQueryRefusesEveryWayToHaveSideEffectsEvenAsSuperuser(t *testing.T) {
 }
 
 func TestLargeResultsEndAtTheLimitsOfRowsBytesAndValues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := newShop(t)
 	for sql, want := range map[string]struct {

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -125,6 +126,7 @@ func TestHealthyRedisWarnsOnlyAboutRecentStart(t *testing.T) {
 
 // Each problem is created on a real server, and found with its fix.
 func TestEachRedisProblemIsFoundWithFix(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, tt := range []struct {
 		name, password string
 		settings       []string
@@ -344,6 +346,7 @@ func TestReportThroughSentinelDescribesMaster(t *testing.T) {
 
 // In a cluster, each topic shows the worst node, with its name.
 func TestRedisClusterReportShowsWorstNodePerTopic(t *testing.T) {
+	testkit.SkipIfShort(t)
 	address, admin := startServer(t, "", "--cluster-enabled", "yes", "--cluster-port",
 		strconv.Itoa(clustertest.FreePort(t)), "--maxmemory", "0")
 	if c := findTopic(t, readReport(t, "redis://"+address), ServerTopic); c.Severity != ops.Warning ||

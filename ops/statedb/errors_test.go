@@ -74,6 +74,7 @@ func TestLostStateDatabaseCommitIsResolvedAndAppliedOnce(t *testing.T) {
 
 // If dbbot cannot find that out, it tells the caller so, at most half a second after the caller's deadline.
 func TestUnresolvableCommitReturnsErrCommitUnclear(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s, proxy, direct := openProxiedStore(t)
 	r := mustCreate(t, s)
 	ctx, cancel := context.WithTimeout(withCommitHook(t, func() { proxy.AddToxic(dropRepliesToxic) }), 2*time.Second) // long enough to reach the commit on a busy machine

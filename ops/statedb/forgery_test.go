@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
@@ -24,6 +25,7 @@ var forgedValues = map[string][]string{
 // Whatever rows of a request somebody changes, adds or deletes by hand, only a request that two leads have approved
 // starts, and only once.
 func TestForgedRequestRowsNeverStartRun(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s, owner := openStore(t, databaseURL), clustertest.Connect(t, databaseURL)

@@ -84,6 +84,7 @@ func TestStateStoreAcceptsNewerSchemaOnlyIfCompatible(t *testing.T) {
 // The first start drops the tables of River, which was the queue until version 6 of the schema, unless an older program
 // uses them.
 func TestStateStoreDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, hasOlderWorker := range []bool{false, true} {
 		databaseURL := clustertest.NewDatabase(t)

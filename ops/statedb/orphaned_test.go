@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
@@ -161,6 +162,7 @@ func TestWorkWithLostNotificationIsFoundAsOrphaned(t *testing.T) {
 
 // Prune deletes old rows, but nothing that people may still ask for.
 func TestPruningStateDatabaseDeletesOnlyOldUnneededRows(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s := openStore(t, databaseURL, func(o *Options) {
@@ -231,6 +233,7 @@ func countRows(tb testing.TB, s *Store) (all string) {
 
 // A progress report returns a requested cancellation at once, and nothing of other requests.
 func TestCancellationIsNotifiedAndReturnedWithProgress(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	databaseURL := newStateDatabase(t)
 	s := openStore(t, databaseURL)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -59,6 +60,7 @@ func formatOptionalInt(n *int64) string {
 }
 
 func TestSamplesStoreIncreaseSincePreviousReading(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	minute := int64(60)
@@ -136,6 +138,7 @@ const randomSamplesSQL = `INSERT INTO dbbot.samples (database, step, at, looks, 
 
 // However often samples are merged, and by how many instances at the same time, nothing is lost or counted twice.
 func TestConcurrentSampleMergingPreservesTotals(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	at := newStateDatabase(t)
 	instances := []*Store{openStore(t, at), openStore(t, at)}

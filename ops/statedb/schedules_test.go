@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -145,6 +146,7 @@ func TestScheduleSlotStaysUnhandledWhileSameRequestIsOpen(t *testing.T) {
 // Whatever happens between the slot and its request, either both are stored or neither. The next instance creates a
 // missing request, and none twice.
 func TestScheduleSlotAndRequestAreStoredAtomically(t *testing.T) {
+	testkit.SkipIfShort(t)
 	databaseURL := clustertest.Start(t, nil).URL("postgres")
 	s, next := openStore(t, databaseURL), openStore(t, databaseURL)
 	registerSchedule(t, s, "backup orders", nightlyCron)

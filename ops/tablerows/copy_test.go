@@ -18,6 +18,7 @@ import (
 // RestoreFromCopy copies exactly the missing rows, whatever the settings of the copy's role. It never calls a table complete that it did
 // not compare.
 func TestRestoreFromCopyCopiesExactlyOrExplainsWhyNot(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn, copied := createDatabase(t), createDatabase(t)
 	for connection, sql := range map[*pgx.Conn]string{
@@ -106,6 +107,7 @@ func TestRestoreFromCopyFiresNoTriggersAndAdvancesSequences(t *testing.T) {
 
 // A row whose referenced row stays missing stops only itself. References to restored rows return, also from other tables than the requested one.
 func TestRestoreFromCopyRestoresReferencesAndSkipsOrphans(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const companySQL = `CREATE SCHEMA dbbot_migrations; CREATE TABLE teams (id bigint PRIMARY KEY, company int DEFAULT 7, UNIQUE (company, id));
 		CREATE TABLE people (id int PRIMARY KEY, email text UNIQUE, boss int REFERENCES people ON DELETE SET NULL, team bigint DEFAULT 1 REFERENCES teams ON DELETE SET DEFAULT);
@@ -191,6 +193,7 @@ func TestRestoreFromCopyBringsBackRelatedRowsOnly(t *testing.T) {
 }
 
 func TestRestoreFromCopyTakesColumnsAndCondition(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const schema = `CREATE TABLE "User" (id int PRIMARY KEY, "fullName" text, credits int, phone text);
 		INSERT INTO "User" SELECT n, 'n' || n, 10, '555' FROM generate_series(1, 4) n`

@@ -192,6 +192,7 @@ const touchRowsSQL = `DO $$DECLARE name text; BEGIN FOR name IN SELECT tablename
 		SET CONSTRAINTS ALL IMMEDIATE; ALTER TABLE %%1$s ENABLE TRIGGER USER', name); END LOOP; END$$`
 
 func TestUndoKeepsWhatTheApplicationWroteToOtherColumns(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	forEachRandomSchema(t, 1, func(schema *randomSchema, d *ownedDatabase) (checked int) {
 		for round := range statementsPerSchema / 2 {

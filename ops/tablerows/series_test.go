@@ -7,9 +7,11 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestSeriesIsUndoneAsWholeAndRefusesUnsavedChanges(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newOwnedDatabase(t, paymentsSchemaSQL, createTriggerSQL("TRIGGER react AFTER INSERT OR UPDATE OR DELETE ON payments",
 		`UPDATE accounts SET balance = balance + coalesce(new.amount, 0) - coalesce(old.amount, 0) WHERE id = 1;

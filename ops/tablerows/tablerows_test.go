@@ -215,6 +215,7 @@ func TestUndoSkipsRowsChangedSinceUnlessForced(t *testing.T) {
 
 // dbbot refuses statements whose rows it could not restore, or that would change more rows than approved. Then nothing changes.
 func TestIrreversibleOrOversizedStatementsAreRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := createDatabase(t)
 	before := readText(t, conn, allRowsSQL)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -25,6 +26,7 @@ func createTriggerSQL(definition, body string) string {
 }
 
 func TestTriggerChangesAreNamedBeforeAndAfterAndUndoneIfSaved(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const (
 		afterAll    = "TRIGGER react AFTER INSERT OR UPDATE OR DELETE ON payments"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const accountsSchemaSQL = `CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, plan text, password text, edits int DEFAULT 0);
@@ -63,6 +64,7 @@ func TestSeriesIsUndoneAlthoughTheApplicationWroteBetweenItsStatements(t *testin
 }
 
 func TestStatementsThatMergeAccountsRunAndAreUndoneTogether(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newOwnedDatabase(t, accountsSchemaSQL)
 	before := d.readState()

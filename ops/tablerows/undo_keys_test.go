@@ -7,10 +7,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestRowUnderTwoSpellingsOfItsKeyIsRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newOwnedDatabase(t)
 	clustertest.Exec(t, d.adminURL, "CREATE EXTENSION citext")

@@ -12,7 +12,7 @@ func FailOnError(tb testing.TB, err error) {
 	}
 }
 
-// SkipIfShort skips a test of more than a few seconds under go test -short.
+// SkipIfShort skips a test of two seconds or more under go test -short.
 func SkipIfShort(tb testing.TB) {
 	tb.Helper()
 	if testing.Short() {

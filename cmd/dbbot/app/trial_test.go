@@ -19,7 +19,7 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 	before := clustertest.QueryText(t, url, objectsSQL)
 
 	variables := []string{"DATABASE_URL", "export POSTGRES_URL", "DIRECT_URL", "POSTGRES_PRISMA_URL"}
-	questions := []string{"migrate plan", "show migration plan", "pending migrations", "migrate history"}
+	questions := []string{"migrate plan", "Migrate Plan", "pending migrations", "migrate history"}
 	for i, tt := range []struct {
 		files []string
 		code  int

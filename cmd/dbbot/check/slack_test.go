@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -65,6 +66,7 @@ func TestCheckReportsUnusableSlackChannelsGroupsAndPeople(t *testing.T) {
 
 // If a proxy inspects TLS, the error names the host and the variable that helps.
 func TestCheckExplainsUntrustedSlackCertificate(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	proxy := httptest.NewUnstartedServer(http.NotFoundHandler())
 	proxy.Config.ErrorLog = log.New(io.Discard, "", 0)

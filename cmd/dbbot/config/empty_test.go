@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -14,6 +15,7 @@ import (
 // TestEmptyProtectiveSettingsAreRefused empties each setting of the example in turn. An empty protective setting is a fault; any other
 // one keeps its default.
 func TestEmptyProtectiveSettingsAreRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	tried := 0
 	for i := 0; ; i++ {
 		body, named := extractReferences(Example)

@@ -91,6 +91,7 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 
 // A role without the right to see other sessions' queries still sees an alarm begin and end.
 func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, map[string]string{"max_connections": "16"})
 	url := server.URL("postgres")

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/testkit"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
@@ -43,6 +44,7 @@ func startProgramForAgent(t *testing.T, vars map[string]string, version string, 
 }
 
 func TestMCPOverStdioAnswersQuestionsAndRefusesChanges(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	vars := map[string]string{"DATABASE_URL": programtest.TakeDatabases(t).ReaderURL("orders")}
 	for _, version := range []string{"", "2025-06-18", "2024-11-05"} {

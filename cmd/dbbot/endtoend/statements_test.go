@@ -230,6 +230,7 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 // dbbot refuses a request if its role cannot run it, for example to grant rights that the role does not have, or to change
 // rows that a policy hides from it.
 func TestStatementIsRefusedIfRoleLacksRights(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := newStatementRunner(t, statementsSchemaSQL)
 	owner, url := clustertest.NewRole(t, c.url, "owner", "")

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -155,6 +156,7 @@ func TestInitCreatesWorkingConfigurationAndExtendsItLater(t *testing.T) {
 
 // If the user may not create roles, init writes SQL for somebody who may. The SQL also works without psql.
 func TestInitWritesRoleScriptIfUserDeclinesToCreateRoles(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super := programtest.StartDatabases(t).Server.URL("orders") // roles belong to a whole server
 	n, _ := newInstaller(t, super)

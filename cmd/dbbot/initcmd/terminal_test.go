@@ -46,6 +46,7 @@ func writeProjectFiles(t *testing.T, root string, files map[string]string) {
 }
 
 func TestInitSetsUpReleasesFromLinkedProjectInCheckout(t *testing.T) {
+	testkit.SkipIfShort(t)
 	databases := programtest.StartDatabases(t) // roles belong to a whole server
 	in, _ := newInstaller(t, "")
 	vercel := &emulator.Vercel{Token: "the right token", Team: "team_1", Project: "store"}

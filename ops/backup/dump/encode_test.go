@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func decodeZstd(t *testing.T, packed []byte) ([]byte, error) {
@@ -21,6 +23,7 @@ func decodeZstd(t *testing.T, packed []byte) ([]byte, error) {
 }
 
 func TestCompressedFramesKeepTheirOrderAndHaveChecksums(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	var text []byte
 	for n := 0; len(text) < 4*frameSize; n++ {

@@ -150,6 +150,7 @@ func TestTerminatedSessionFailsBackupAsLostConnection(t *testing.T) {
 }
 
 func TestServerShutdownFailsBackupAndLeavesNoFiles(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	clustertest.Exec(t, server.URL("postgres"), append(shopSQL, largeTableSQL)...)
@@ -239,6 +240,7 @@ func TestBackupWaitsForMigrationLocksAndNamesHolder(t *testing.T) {
 
 // If rows are written during a backup, the row counts in the manifest are those of the archive.
 func TestRowCountsMatchArchiveDespiteConcurrentWrites(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := largeShopTemplate.NewDatabase(t)
 	w := newFixture(t, url)

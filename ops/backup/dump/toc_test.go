@@ -26,6 +26,7 @@ func runPgDump(tb testing.TB, url string, args ...string) []byte {
 }
 
 func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1", "9"} {

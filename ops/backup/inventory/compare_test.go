@@ -171,6 +171,7 @@ func TestRowSecurityCausesCountErrorInsteadOfLowerCount(t *testing.T) {
 
 // Thousands of tables are counted in batches, and each table gets its own count.
 func TestBatchedCountingGivesEachTableItsOwnCount(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "DO $$ BEGIN FOR i IN 1..250 LOOP EXECUTE format('CREATE TABLE t%s AS SELECT generate_series(1, %s) a; CREATE SEQUENCE s%s START %s', i, i, i, i); END LOOP; END $$")
 	var reports []int64

@@ -14,6 +14,7 @@ import (
 // A restore is compared with every value of the source, also in the middle of a table, in columns and materialized views that
 // PostgreSQL computes again, and in the partitions among which rows can move. Hashing runs no user functions.
 func TestInventoryCompareDetectsAnyChangedValue(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TYPE mood AS ENUM ('good', 'bad')", "CREATE TABLE many (id int, total money, price numeric, every interval, mood mood, tags text[], body jsonb)",
 		"INSERT INTO many SELECT n, n::money, n, n * interval '1 day', 'good', ARRAY['a'], '{}' FROM generate_series(1, 3000) n",

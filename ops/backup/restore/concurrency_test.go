@@ -61,6 +61,7 @@ func TestCleanupLeavesRunningRestoreAlone(t *testing.T) {
 
 // A request cannot run twice at the same time. The second process gets an error and changes nothing.
 func TestConcurrentRestoreOfSameRequestIsRefused(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)

@@ -181,6 +181,7 @@ func describesOneObject(incomplete []backup.IncompleteObject, all []string) bool
 
 // Rows and statistics are computed with the application's search path even if nothing else fails.
 func TestGeneratedColumnsAreRestoredWithApplicationSearchPath(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, rejectedObjectCases["a generated column on a bare function"].sql, "CREATE TABLE town (name text); INSERT INTO town VALUES ('Ås')")

@@ -190,6 +190,7 @@ func TestFailedRestoreLeavesNoDatabaseOrRoles(t *testing.T) {
 
 // A pooler in session mode works like the server itself.
 func TestRestoreSucceedsThroughSessionPooler(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE one (n int)", "INSERT INTO one VALUES (1)")

@@ -67,6 +67,7 @@ func (b blockingReader) Read([]byte) (int, error) {
 
 // Rows are copied before the rest of the archive has arrived.
 func TestRowsAreCopiedBeforeArchiveIsFullyDownloaded(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE many AS SELECT n, repeat('x', 200) AS text FROM generate_series(1, 20000) n", "CREATE INDEX ON many (n)")

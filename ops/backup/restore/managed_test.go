@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // On a managed service without superusers, the application still finds and can use its tables.
 func TestManagedServiceRestoreKeepsApplicationAsTableOwner(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	admin, app := clustertest.CreateManagedRoles(t, url)

@@ -162,6 +162,7 @@ func TestCancelledRestoreLeavesLiveDatabaseUnchangedAndOpen(t *testing.T) {
 
 // The preview lists all obstacles at once, before anything has changed.
 func TestRestorePreviewListsAllObstacles(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url, s := newChangedLiveDatabase(t, "miller")
 	db := databaseName(t, url)

@@ -177,6 +177,7 @@ func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 
 // If the server lacks an extension that data may need, the backup is only read.
 func TestBackupIsVerifiedByReadingIfServerLacksExtension(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, shopSQL)

@@ -50,6 +50,7 @@ func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 
 // If a policy cannot be created, the restore does not replace the live database.
 func TestLiveDatabaseIsNotReplacedIfPolicyCannotBeCreated(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := newDatabaseWithOwner(t, "guard")
 	clustertest.Exec(t, super, "GRANT pg_signal_backend TO guard", "CREATE FUNCTION positive(int) RETURNS int LANGUAGE internal IMMUTABLE AS 'int4abs'")
@@ -69,6 +70,7 @@ func TestLiveDatabaseIsNotReplacedIfPolicyCannotBeCreated(t *testing.T) {
 // Nobody needs to create the schema public, but it has an owner and privileges. Dumps of PostgreSQL 14 and earlier
 // assume that everybody may create objects in it.
 func TestPublicSchemaGetsOwnerAndRightsOfDumpVersion(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := newExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE landlord", "ALTER SCHEMA public OWNER TO landlord")

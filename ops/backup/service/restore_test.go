@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -28,6 +29,7 @@ func takeBackup(t *testing.T, d Database) (*Service, backup.ID) {
 }
 
 func TestInspectionCopyDoesNotBelongToDatabaseWithShorterName(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	production := newShopDatabase(t)
 	production.Name = "billing"
@@ -86,6 +88,7 @@ func TestVerificationThatIsCancelledRightAfterItsLeaseEndsAndReleasesIt(t *testi
 }
 
 func TestLongNameOfReplacedDatabaseIsCutBetweenCharacters(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newShopDatabase(t)
 	s, id := takeBackup(t, d)

@@ -148,6 +148,7 @@ func TestLastBackupWithLostRowsIsKeptUntilRowsReturn(t *testing.T) {
 // A verification with a key proves once that its identity exists. Later backups that nobody decrypts inherit this
 // proof.
 func TestEncryptionKeyStaysProvenAfterItsVerifiedBackupIsDeleted(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	d := newShopDatabase(t)
 	key, err := age.GenerateX25519Identity()

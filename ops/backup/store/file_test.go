@@ -10,9 +10,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 func TestFolderStoreMeetsStoreContract(t *testing.T) {
+	testkit.SkipIfShort(t)
 	runContract(t, func(t *testing.T) Fixture {
 		root := filepath.Join(t.TempDir(), "not", "yet", "there")
 		open := func() backup.Store { return mustOpen(t, "file://"+root) }
@@ -37,6 +39,7 @@ func TestFolderStoreMeetsStoreContract(t *testing.T) {
 // Two files of one backup are written at the same time. If one fails, it removes the folder if that is empty. The other
 // one must still succeed.
 func TestStorePutSucceedsWhileEmptyFolderIsRemovedConcurrently(t *testing.T) {
+	testkit.SkipIfShort(t)
 	s := mustOpen(t, "file://"+t.TempDir())
 	var both sync.WaitGroup
 	for _, name := range []string{"orders/one/archive", "orders/one/globals"} {

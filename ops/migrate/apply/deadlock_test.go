@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // A migration that PostgreSQL chose as the victim of a deadlock was rolled back, and is repeated.
 func TestMigrationIsRetriedAfterDeadlock(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE a ()", "CREATE TABLE b ()")

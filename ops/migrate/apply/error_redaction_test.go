@@ -8,11 +8,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // Neither row values nor passwords appear in messages, in dbbot's record or in Prisma's logs.
 func TestFailedMigrationRevealsNoRowValuesOrPasswords(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE people (id int PRIMARY KEY, name text UNIQUE, age int CHECK (age < 100))",

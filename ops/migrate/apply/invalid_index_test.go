@@ -72,6 +72,7 @@ func TestResumedMigrationAcceptsExistingIndexOnlyWithSameDefinition(t *testing.T
 // The comparison needs a temporary table. If the role may not create one, the error names the missing right, and the
 // file continues once the right is granted.
 func TestResumedMigrationNamesMissingRightToCreateTemporaryTables(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := createDatabase(t, clustertest.Start(t, nil), "orders")
 	database := clustertest.QueryText(t, url, "SELECT current_database()::text")

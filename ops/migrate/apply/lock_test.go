@@ -13,6 +13,7 @@ import (
 	pgxdriver "github.com/golang-migrate/migrate/v4/database/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -191,6 +192,7 @@ func TestConcurrentIndexDoesNotDeadlockWithWaitingGolangMigrate(t *testing.T) {
 // If somebody else has taken dbbot's locks while dbbot worked without them, or after a file released them, the error
 // says that, and what is applied.
 func TestLockLostDuringMigrationReportsAppliedChanges(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for name, test := range map[string]struct{ step, sql, remains, state string }{
 		"an index":       {"outside", "CREATE INDEX CONCURRENTLY by_total ON orders (total)", "1 statement of 2_b was applied and remains.", "2 dirty"},

@@ -43,6 +43,7 @@ func TestPrisma8ParametersKeepTheirValues(t *testing.T) {
 }
 
 func TestPrisma8FailedCheckLeavesNothing(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	p, f, database := startPrisma8(t)
 	for _, c := range []struct{ kind, sql, want string }{

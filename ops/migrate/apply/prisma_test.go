@@ -115,6 +115,7 @@ func TestNontransactionalPrismaDownMigrationRecordsItsOutcome(t *testing.T) {
 }
 
 func TestFailedPrismaDownMigrationCanBeMarkedAppliedOrRolledBack(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for applied, pending := range map[bool]int{true: 0, false: 1} {
 		url, f := clustertest.NewDatabase(t), writeFolderWithDown(t, "DROP INDEX CONCURRENTLY by_x; DROP TABLE nothere;")

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -27,6 +28,7 @@ func startDrift(t *testing.T, url string) (c *Conn, expectDrift func(when, want 
 }
 
 func TestAcceptedDriftEndsUntilObjectChangesAgain(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	c, expectDrift := startDrift(t, url)
@@ -43,6 +45,7 @@ func TestAcceptedDriftEndsUntilObjectChangesAgain(t *testing.T) {
 }
 
 func TestDriftIgnoresPartitionsProviderAndApprovedIndexes(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")
 	_, expectDrift := startDrift(t, url)

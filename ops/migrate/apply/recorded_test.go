@@ -60,6 +60,7 @@ func TestMigrationRunMovesStepsFromOlderRecordTable(t *testing.T) {
 // A reader of the older table does not delay a migration. If the role may not create a schema, the record stays in the
 // tool's schema.
 func TestMigrationStepsStayInOlderTableIfLockedOrSchemaCannotBeCreated(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	admin, url := newOwnedDatabase(t)
 	role, f := clustertest.QueryText(t, url, "SELECT current_user::text"), writeFolder(t, migrate.GolangMigrate, threeMigrations)
@@ -90,6 +91,7 @@ func TestMigrationStepsStayInOlderTableIfLockedOrSchemaCannotBeCreated(t *testin
 // to reset the database. dbbot's own record is not in that schema, or the plan names the right with which dbbot can
 // move it.
 func TestStatusNamesGrantsNeededToMoveRecordOutOfPrismaSchema(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	admin, url := newOwnedDatabase(t)
 	f := writeFolder(t, migrate.Prisma, prismaFiles)

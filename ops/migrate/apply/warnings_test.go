@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 func TestReportHasWarningsOfServerWithoutRowValues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const asOtherRole = "CREATE TABLE t (); GRANT SELECT ON t TO pg_monitor; SET ROLE pg_monitor; "
 	for name, test := range map[string]struct {

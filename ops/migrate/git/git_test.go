@@ -80,6 +80,7 @@ func joinMigrationNames(set migrate.MigrationSet) string {
 }
 
 func TestGitLoadFollowsBranchHeadAndDetectsForcePush(t *testing.T) {
+	testkit.SkipIfShort(t)
 	r := newTestRepository(t)
 	r.commit("Orders", "db/1_orders.up.sql", "db/1_orders.down.sql", "web/page.js")
 	folder := r.folder("db/")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -65,6 +66,7 @@ func TestLocateDoesNotWaitForLockedTable(t *testing.T) {
 }
 
 func TestOnlyBriefReadRefusesHugeHistory(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, "CREATE SCHEMA drizzle", "CREATE TABLE drizzle.__drizzle_migrations (id int, hash text, created_at bigint)",

@@ -12,11 +12,13 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // The process is stopped by the system, so that it does not react, like one that hangs on a disk.
 func TestSignalToFrozenProcessHasUnclearOutcome(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	r := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 	conn, b, queryErr := startSleepingQuery(t, r, url)

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -38,6 +39,7 @@ func findSession(s postgres.SessionSummary, conn *pgx.Conn) postgres.BusySession
 }
 
 func TestActivityListsBusyWaitingAndIdleSessions(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url), Thresholds: minimalThresholds()})

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -130,6 +131,7 @@ func TestStatusWithoutPgMonitorSuggestsGrants(t *testing.T) {
 }
 
 func TestStatusExplainsMissingPgStatStatements(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	pgtest.ExecSQL(t, clustertest.Connect(t, url), "DROP EXTENSION pg_stat_statements")
 	s := readStatus(t, newTestReader(t, postgres.Database{URL: ops.Secret(url)}))

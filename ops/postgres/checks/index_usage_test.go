@@ -17,6 +17,7 @@ import (
 
 // Only roles that may read a table see the width of its texts. If dbbot's role cannot, the finding says so, with the GRANT.
 func TestIndexBloatIsUnknownWithoutSelectRight(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (note, id)",

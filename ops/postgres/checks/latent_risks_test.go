@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -55,6 +56,7 @@ func readOtherFindings(t *testing.T, r *postgres.Reader) []ops.Finding {
 
 // A status shows everything that any other report calls critical.
 func TestStatusIncludesCriticalFindingsOfOtherReports(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		super := clustertest.Connect(t, url)

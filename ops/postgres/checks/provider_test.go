@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -37,6 +38,7 @@ func TestAdaptFixReplacesAlterSystemForProviders(t *testing.T) {
 
 // dbbot recognizes a provider by the role that its customers get.
 func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
+	testkit.SkipIfShort(t)
 	hosts := map[string]postgres.Provider{
 		"rds_superuser": "Amazon RDS", "azure_pg_admin": "Azure", "cloudsqlsuperuser": "Cloud SQL", "alloydbsuperuser": "AlloyDB",
 		"supabase_admin": "Supabase",
@@ -74,6 +76,7 @@ func TestProviderIsDetectedByItsAdminRole(t *testing.T) {
 // Neon's storage replaces some parts of PostgreSQL. A server with a database that came from Neon has the same role, but needs
 // these parts.
 func TestChecklistAcceptsSettingsThatNeonManages(t *testing.T) {
+	testkit.SkipIfShort(t)
 	ways := []string{"Write durability", "Checksums", "Server TLS", ArchivingTopic.Title}
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)

@@ -38,6 +38,7 @@ func TestReplicationIsOKWithoutReplicas(t *testing.T) {
 
 // A slot without a reader keeps WAL, until its limit is reached and the reader can no longer continue.
 func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
@@ -105,6 +106,7 @@ func TestMissingSynchronousReplicasAreCritical(t *testing.T) {
 }
 
 func TestDisabledOrBrokenSubscriptionsAreReported(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersionOnOwnServer(t, func(t *testing.T, c *privateserver.Cluster) {
 		from, to := pgtest.CreateShop(t, c), pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(to)})

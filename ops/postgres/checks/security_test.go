@@ -67,6 +67,7 @@ func TestChecklistFlagsExcessRightsAndWeakPasswordHashes(t *testing.T) {
 
 // If the first superuser may not log in, the next one is the only way in, so dbbot does not advise to remove it.
 func TestChecklistAcceptsOnlyRemainingSuperuser(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, b := range pgtest.RequireBinaries(t) {
 		url := pgtest.StartOwnServer(t, b, nil).URL("postgres")

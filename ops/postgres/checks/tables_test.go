@@ -8,12 +8,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // An index that is being built is not invalid. A person who followed that advice would build it twice.
 func TestTableReportDoesNotShowIndexBeingBuiltAsInvalid(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
@@ -35,6 +37,7 @@ func TestTableReportDoesNotShowIndexBeingBuiltAsInvalid(t *testing.T) {
 
 // Every report on tables works while all tables are locked, and shows what can be read.
 func TestTableReportsAreReadableDuringExclusiveLock(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		pgtest.ExecSQL(t, clustertest.Connect(t, url), "CREATE INDEX orders_note ON orders (lower(note)) WHERE id > 5",

@@ -17,6 +17,7 @@ import (
 
 // The shared test servers run without autovacuum, so dead rows stay until a test removes them.
 func TestVacuumReportFindsDeadRowsAndMissingStatistics(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
@@ -104,6 +105,7 @@ func TestVacuumReportNamesTransactionThatKeepsDeadRows(t *testing.T) {
 }
 
 func TestWraparoundIsCriticalAndNamesBlocker(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
@@ -201,6 +203,7 @@ func TestVacuumReportEstimatesTableBloat(t *testing.T) {
 
 // The report shows a running autovacuum with its progress, and then has no finding.
 func TestVacuumReportShowsBusyAutovacuumWorkers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"autovacuum": "on", "autovacuum_naptime": "1s", "autovacuum_max_workers": "1"})
 	url := c.URL("postgres")

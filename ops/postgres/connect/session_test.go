@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -32,6 +33,7 @@ func openAndReadSettings(t *testing.T, o Options) (got string, err error) {
 
 // Open accepts dedicated sessions through any proxy, whatever pid it reports, and refuses pooled ones.
 func TestDedicatedSessionAcceptsProxiesAndRefusesTransactionPoolers(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	directURL := clustertest.NewDatabase(t)
 	for name, through := range map[string]string{

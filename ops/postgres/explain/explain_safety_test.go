@@ -9,12 +9,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
 // dbbot does not plan a statement if planning could run code of the database's users, whatever leads to that code.
 func TestExplainRefusesStatementsThatCouldRunUserCode(t *testing.T) {
+	testkit.SkipIfShort(t)
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) {
 		url := pgtest.CreateShop(t, c)
 		app, r := clustertest.Connect(t, url), newTestExplainer(t, postgres.Database{URL: ops.Secret(url)})
@@ -171,6 +173,7 @@ func TestExplainCannotWriteEvenWithoutParserChecks(t *testing.T) {
 
 // People who may type SQL learn nothing about the values in tables that the reading role may not read.
 func TestExplainAsOwnerRevealsNoTableValues(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	super, plain := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "monitor")
 	pgtest.ExecSQL(t, super, "GRANT pg_monitor TO monitor",

@@ -161,6 +161,7 @@ func expectHelpfulAdvice(t *testing.T, app *pgx.Conn, explainer *Explainer, quer
 }
 
 func TestIndexIsRecommendedUntilItExistsAndAlsoWithoutRowCounts(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	app, monitor := clustertest.Connect(t, url), pgtest.CreateRole(t, url, "monitor")
 	pgtest.ExecSQL(t, app, "GRANT pg_monitor TO monitor",

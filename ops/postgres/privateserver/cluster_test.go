@@ -144,6 +144,7 @@ func TestPrivateServerRequiresPasswordAndHasPrivateDataDir(t *testing.T) {
 }
 
 func TestStoppingPrivateServerRemovesProcessAndDirectory(t *testing.T) {
+	testkit.SkipIfShort(t)
 	c := startTestCluster(t, Options{})
 	pid := c.server.process.Pid
 	if err := c.StopAndRemoveIfTemporary(); err != nil {

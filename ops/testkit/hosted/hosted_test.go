@@ -18,6 +18,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
 func TestOwnerCreatesTablesAndHasTheProvidersLimits(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for name, test := range map[string]struct {
 		start     func(testing.TB) Server
 		sql, want string
@@ -42,6 +43,7 @@ func TestOwnerCreatesTablesAndHasTheProvidersLimits(t *testing.T) {
 }
 
 func TestOwnerReachesNeonThroughNetworkWithDistanceAndColdStart(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := StartNeon(t)
 	session := clustertest.Connect(t, server.OwnerURL())
@@ -71,6 +73,7 @@ func expectNoAnswer(t *testing.T, situation string, ask func(context.Context) er
 }
 
 func TestNeonBranchIsPhysicalCopyWithItsOwnTimeline(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	production := StartNeon(t)
 	clustertest.Exec(t, production.OwnerURL(), "CREATE TABLE orders AS SELECT 1 AS id")

@@ -123,6 +123,7 @@ func TestAnonFailsOnlyOnTablesOfWhichItCouldUseRows(t *testing.T) {
 }
 
 func TestRecursionThroughFunctionIsFoundOnRows(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")
 

@@ -57,6 +57,7 @@ func TestOldCallsDecideWhetherFunctionIsBroken(t *testing.T) {
 }
 
 func TestDataThatNoStatementNamesIsReportedAsLost(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 
@@ -108,6 +109,7 @@ func TestCataloguesDecideWhoCanAccessWhat(t *testing.T) {
 }
 
 func TestLostResultColumnIsNotCalledFailingCall(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	create := func(arguments, columns, query string) string {
@@ -130,6 +132,7 @@ func TestLostResultColumnIsNotCalledFailingCall(t *testing.T) {
 }
 
 func TestGrantOfAllFunctionsNamesThoseThatItOpens(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const grant = "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO anon"
@@ -314,6 +317,7 @@ func TestRenamedColumnInPolicyIsNoNewCondition(t *testing.T) {
 }
 
 func TestViewThroughWhichRolesCanWriteSaysSo(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const schemaSQL = `CREATE TABLE notes (id int); ALTER TABLE notes ENABLE ROW LEVEL SECURITY;

@@ -87,6 +87,7 @@ func TestChangesThatDependOnValuesAreListed(t *testing.T) {
 }
 
 func TestColumnWhoseDefaultBecomesTriggerStillWorks(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	sql := `ALTER TABLE "Post" ALTER state DROP DEFAULT;` + fmt.Sprintf(fillSlugSQL, "NEW.state = 'new'")
@@ -98,6 +99,7 @@ func TestColumnWhoseDefaultBecomesTriggerStillWorks(t *testing.T) {
 }
 
 func TestStatementsThatCannotBePlannedHideNoChange(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
 	const schemaSQL = "CREATE TABLE notes (id int, tags text[]); CREATE VIEW report AS SELECT 1 AS id, 2 AS total, 3 AS share"

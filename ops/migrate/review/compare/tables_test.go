@@ -87,6 +87,7 @@ func TestChangedPoliciesAreReportedWithOldAndNewCondition(t *testing.T) {
 }
 
 func TestAliasesInPolicyMakeNoDifference(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	conn := connectAs(t, startServer(t), "app")
 	const schemaSQL = lettersSQL + "CREATE TABLE boxes (id int); CREATE POLICY boxed ON letters USING (EXISTS (SELECT FROM boxes WHERE boxes.id = letters.id))"

@@ -8,10 +8,12 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // The test is not parallel, because it counts the allocations of the whole process.
 func TestLintOfHistoryAllocatesInProportionToMigrations(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, statements := range []string{
 		"ALTER TABLE t@ ADD b int; CREATE INDEX i@ ON t@ (p)",
 		"ALTER TABLE t@ ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t@ USING (true); GRANT SELECT ON t@ TO web",

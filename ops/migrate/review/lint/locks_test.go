@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -64,6 +65,7 @@ var measuredStatements = strings.Split(strings.TrimSpace(measuredStatementsSQL),
 // TestPredictedLocksMatchServer runs every statement in a transaction, on empty tables and on tables with rows. It compares the
 // server's locks, rewrites and scans with Predict, and rolls back.
 func TestPredictedLocksMatchServer(t *testing.T) {
+	testkit.SkipIfShort(t)
 	for _, filled := range []bool{false, true} {
 		url := clustertest.NewDatabase(t)
 		clustertest.Exec(t, url, fixtureSQL)

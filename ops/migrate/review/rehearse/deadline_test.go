@@ -16,6 +16,7 @@ import (
 )
 
 func TestConcurrentCallersShareOneRehearsalAndItsResultIsCached(t *testing.T) {
+	testkit.SkipIfShort(t)
 	url := newShopDatabase(t)
 	o, r := sameServerOptions(t, url), newTestRehearser(t)
 	clustertest.Exec(t, url, "SELECT pg_advisory_lock(1)") // released at the end of the session; the lock below is another one

@@ -20,6 +20,7 @@ ALTER TABLE old ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON old TO PUBLIC USIN
 CREATE TABLE schema_migrations (version bigint PRIMARY KEY, dirty boolean);`
 
 func TestRehearsalCopiesWholeSchemaAndListsChangedObjects(t *testing.T) {
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
 	clustertest.Exec(t, url, everyObjectKindSQL)
