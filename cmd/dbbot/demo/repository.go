@@ -56,6 +56,11 @@ func (d *Demo) createRepository(ctx context.Context, s *demoShop) error {
 	if _, err := s.runGit(ctx, "init", "--quiet", "--initial-branch=main"); err != nil {
 		return err
 	}
+	for setting, value := range map[string]string{"user.name": "Ana", "user.email": "ana@example.com"} { // for merge commits
+		if _, err := s.runGit(ctx, "config", setting, value); err != nil {
+			return err
+		}
+	}
 
 	for _, c := range []shopCommit{outdatedRelease, goodRelease, badRelease, failedBuild} {
 		if err := s.addCommit(ctx, c); err != nil {
