@@ -101,8 +101,9 @@ func hidesOtherConfig(path, servicePath string) bool {
 		return false
 	}
 
-	_, err = os.Stat(path)
-	return err == nil && terminal.AbsolutePath(path) != servicePath
+	local, localErr := os.Stat(path)
+	installed, installedErr := os.Stat(servicePath) // in the container, its folder is a link
+	return localErr == nil && installedErr == nil && !os.SameFile(local, installed)
 }
 
 // forgetLosses keeps a later restore from choosing a backup that is older than the restored tables.

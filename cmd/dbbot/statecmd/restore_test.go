@@ -66,13 +66,15 @@ func TestRestoreNoticesCopyOfServiceConfiguration(t *testing.T) {
 	for name, text := range map[string]string{"copy": "databases: []", "service": "databases: []", "blank": "# no settings"} {
 		programtest.WriteFile(t, filepath.Join(dir, name), text)
 	}
+	testkit.FailOnError(t, os.Symlink(dir, filepath.Join(dir, "link")))
 
 	for files, want := range map[[2]string]bool{
-		{"copy", "service"}:    true,
-		{"service", "service"}: false,
-		{"missing", "service"}: false,
-		{"copy", "blank"}:      false,
-		{"copy", "missing"}:    false,
+		{"copy", "service"}:         true,
+		{"service", "service"}:      false,
+		{"service", "link/service"}: false,
+		{"missing", "service"}:      false,
+		{"copy", "blank"}:           false,
+		{"copy", "missing"}:         false,
 	} {
 		if got := hidesOtherConfig(filepath.Join(dir, files[0]), filepath.Join(dir, files[1])); got != want {
 			t.Errorf("%v: got %t, want %t", files, got, want)
