@@ -23,12 +23,23 @@ func (l *listener) findButton(name string) map[string]any {
 }
 
 // retryMessagePattern matches messages that ask a person to press again. They can appear on a busy machine.
-var retryMessagePattern = regexp.MustCompile(`dbbot's own database does not answer in time|The form came too late`)
+var retryMessagePattern = regexp.MustCompile(`dbbot's own database does not answer in time|The form was too late`)
 
 // pressAgain repeats the last press.
 func (l *listener) pressAgain() {
-	body, _ := json.Marshal(l.pressed.Load()) // it was encoded before
-	if answer, err := http.Post(l.world.base+"/page/action", "application/json", bytes.NewReader(body)); err == nil {
+	l.repeatedText.Store(l.sentText.Load())
+	l.postToPage("action", l.pressed.Load())
+}
+
+// submitAgain sends the form that a repeated press has opened.
+func (l *listener) submitAgain(form view, text string) {
+	_, state := buildFormState(form, text)
+	l.postToPage("view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state})
+}
+
+func (l *listener) postToPage(path string, value any) {
+	body, _ := json.Marshal(value) // it was encoded before
+	if answer, err := http.Post(l.world.base+"/page/"+path, "application/json", bytes.NewReader(body)); err == nil {
 		answer.Body.Close()
 	}
 }
@@ -86,6 +97,7 @@ func (l *listener) submit(t *testing.T, line, text string) {
 		t.Fatalf("%s\nno form with a field is open", line)
 	}
 
+	l.sentText.Store(&text)
 	var answer struct{ Errors map[string]string }
 	l.world.callPage(t, "view", map[string]any{"as": l.user, "view_id": form.ID, "event": "submit", "state": state}, &answer)
 	if fault := answer.Errors[field]; fault != "" {

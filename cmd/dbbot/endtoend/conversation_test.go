@@ -273,6 +273,8 @@ func (c *conversation) clickButton(name, button string, home bool) {
 	}
 	press["as"], press["state"] = userID(name), map[string]any{}
 	c.person(name).pressed.Store(&press)
+	c.person(name).sentText.Store(nil)
+	c.person(name).repeatedText.Store(nil)
 	c.world.callPage(c.t, "action", press, nil)
 }
 

@@ -104,6 +104,9 @@ type listener struct {
 	sockets int
 	pressed atomic.Pointer[map[string]any] // the last press of a button, as the page sent it
 
+	sentText     atomic.Pointer[string] // of the form that was sent after that press
+	repeatedText atomic.Pointer[string] // for the form that a repeated press opens
+
 	waitingMessages sync.Map // their timestamps; an answer that replaces one counts as a new message
 
 	mu      sync.Mutex
@@ -160,6 +163,10 @@ func (l *listener) handleEvent(event, data string) {
 		l.fence <- h.Message.Text
 	case l.pressed.Load() != nil && retryMessagePattern.MatchString(h.text()):
 		go l.pressAgain()
+	case event == "view" && h.Op == "open" && l.repeatedText.Load() != nil:
+		if text := l.repeatedText.Swap(nil); text != nil {
+			go l.submitAgain(h.View, *text)
+		}
 	case strings.Contains(h.text(), "dbbot-checkpoint-v1"): // checkpoints appear at their own time, whatever the conversation is about
 	case strings.Contains(h.text(), clock.CheckpointThreadText):
 	case strings.Contains(h.text(), bot.WaitingText): // it comes first if the database is distant or the machine is busy

@@ -14,7 +14,7 @@ import (
 // A hundred pending files fit on one card, and run once.
 func TestHundredMigrationsFitOnOneCardAndAreApplied(t *testing.T) {
 	testkit.SkipIfShort(t)
-	t.Parallel()
+	// It is not parallel: with the race detector, a decision on this plan needs much of Slack's three seconds.
 	var script strings.Builder
 	script.WriteString("in #orders\nlee hears nothing\n")
 	for n := range 100 {
