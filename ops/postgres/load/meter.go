@@ -5,7 +5,6 @@ package load
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -19,7 +18,9 @@ import (
 )
 
 const (
-	sampleCount    = 5
+	// Each sample costs a round trip, so only a possible problem gets more than minSampleCount.
+	minSampleCount = 3
+	maxSampleCount = 5
 	sampleInterval = 80 * time.Millisecond
 	// historyTimeout is short, because questions must also work while the state database hangs.
 	historyTimeout = 300 * time.Millisecond
@@ -83,7 +84,7 @@ func (m *Meter) measureIfActive(ctx context.Context, status postgres.Status) pos
 // measure returns what it knows when ctx ends.
 func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Load {
 	database := status.Target.Database
-	load := m.sampleSessions(ctx, database, status.BusySessions.Value).summarize()
+	load := m.sampleSessions(ctx, status).summarize()
 	if !checks.MayBeLoadProblem(load, status.Thresholds) {
 		return load
 	}
@@ -100,30 +101,25 @@ func (m *Meter) measure(ctx context.Context, status postgres.Status) postgres.Lo
 	return load
 }
 
-// sampleSessions also reads the counters of the statements, with the first and the last sample that it takes.
-func (m *Meter) sampleSessions(ctx context.Context, database string, first postgres.SessionSample) window {
-	w := window{samples: []postgres.SessionSample{first}}
-	for i := 1; i < sampleCount && ops.Sleep(ctx, sampleInterval); i++ {
+// sampleSessions also reads the counters of the statements, with its first sample and with each that may be its last.
+func (m *Meter) sampleSessions(ctx context.Context, status postgres.Status) window {
+	w := window{samples: []postgres.SessionSample{status.BusySessions.Value}}
+	for !w.hasEnoughSamples(status.Thresholds) && ops.Sleep(ctx, sampleInterval) {
 		var sample postgres.Reading[postgres.SessionSample]
 		var stats postgres.Reading[postgres.StatementStats]
 		queries := []postgres.Query{postgres.QueryInto("busy_sessions", &sample)}
-		readsCounters := i == 1 || i == sampleCount-1
+		readsCounters := len(w.samples) < minSampleCount || len(w.samples) == maxSampleCount-1
 		if readsCounters {
 			queries = append(queries, postgres.QueryInto("slow", &stats))
 		}
 
-		header := m.reader.RunQueries(ctx, database, queries...)
+		header := m.reader.RunQueries(ctx, status.Target.Database, queries...)
 		if header.Down != nil || sample.Fault != nil {
 			break
 		}
 		w.samples = append(w.samples, sample.Value)
 		if readsCounters && stats.Fault == nil {
 			w.counters = append(w.counters, stats.Value)
-		}
-
-		isQuiet := i == 1 && !slices.ContainsFunc(slices.Concat(first.RecentSessions, sample.Value.RecentSessions), isBusyOrJustBegun)
-		if isQuiet {
-			break
 		}
 	}
 	return w

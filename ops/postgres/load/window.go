@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
 // An application that loads the rows of a list one by one calls one statement far more often than all others. The values
@@ -24,7 +25,7 @@ const maxStatements = 2
 // window is what was seen of a database within a fraction of a second.
 type window struct {
 	samples  []postgres.SessionSample
-	counters []postgres.StatementStats // at its beginning and its end; fewer if they could not be read
+	counters []postgres.StatementStats // the oldest first; none without pg_stat_statements
 }
 
 // seenStatement sums up the sessions that had one statement, over all samples.
@@ -37,6 +38,18 @@ type seenStatement struct {
 
 func isBusyOrJustBegun(s postgres.RecentSession) bool {
 	return s.IsBusy || s.QueryAge < maxLoopCallTime
+}
+
+// hasEnoughSamples reports whether the samples show that there is no problem, or are all that a problem gets.
+func (w window) hasEnoughSamples(t postgres.Thresholds) bool {
+	switch len(w.samples) {
+	case 2:
+		return !slices.ContainsFunc(slices.Concat(w.samples[0].RecentSessions, w.samples[1].RecentSessions), isBusyOrJustBegun)
+	case minSampleCount:
+		load := w.summarize()
+		return !checks.MayBeLoadProblem(load, t) && !load.TopStatement().IsLooped
+	}
+	return len(w.samples) == maxSampleCount
 }
 
 // summarize does no I/O, so the result has neither the usual load nor an index.
@@ -114,7 +127,7 @@ func (w window) countCalls() (costs map[int64]postgres.StatementCost, seconds fl
 	if len(w.counters) < 2 {
 		return nil, 0
 	}
-	before, after := w.counters[0], w.counters[1]
+	before, after := w.counters[0], w.counters[len(w.counters)-1]
 	seconds = (after.SinceReset - before.SinceReset).Seconds()
 	if seconds <= 0 { // somebody has reset the counters
 		return nil, 0
@@ -146,7 +159,8 @@ func isCalledFarMoreOften(s *seenStatement, seen []*seenStatement, costs map[int
 // isAlwaysJustBegun recognizes a loop without counters: whenever dbbot looks, a session has just begun this statement, and
 // hardly ever another one.
 func (w window) isAlwaysJustBegun(s *seenStatement, seen []*seenStatement) bool {
-	if !isSelect(s.Query) || len(s.justBegunSamples) < sampleCount || s.LongestRunning >= maxLoopCallTime {
+	isInAllSamples := len(s.justBegunSamples) >= max(len(w.samples), minSampleCount)
+	if !isSelect(s.Query) || !isInAllSamples || s.LongestRunning >= maxLoopCallTime {
 		return false
 	}
 	return !slices.ContainsFunc(seen, func(other *seenStatement) bool {

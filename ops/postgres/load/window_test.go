@@ -19,7 +19,7 @@ const (
 // 1 on, and each takes 0.1 ms. Without calls, the server has no pg_stat_statements.
 func newWindow(sessions []postgres.RecentSession, calls ...int64) window {
 	busy := ops.Filter(sessions, func(s postgres.RecentSession) bool { return s.IsBusy })
-	w := window{samples: slices.Repeat([]postgres.SessionSample{{RecentSessions: sessions, BusyCount: len(busy)}}, sampleCount)}
+	w := window{samples: slices.Repeat([]postgres.SessionSample{{RecentSessions: sessions, BusyCount: len(busy)}}, maxSampleCount)}
 	if calls == nil {
 		return w
 	}
@@ -56,6 +56,35 @@ func TestOnlyDominantFastSelectIsLoop(t *testing.T) {
 	} {
 		if top := test.window.summarize().TopStatement(); top.IsLooped != test.want {
 			t.Errorf("%s: top statement = %+v, want a loop: %t", name, top, test.want)
+		}
+	}
+}
+
+func TestOnlyPossibleProblemGetsMoreThanThreeSamples(t *testing.T) {
+	item := postgres.RecentSession{StatementID: 1, Query: itemQuery, QueryAge: millis}
+	list := postgres.RecentSession{StatementID: 2, Query: listQuery, QueryAge: 2 * millis}
+	earlierList := postgres.RecentSession{StatementID: 2, Query: listQuery, QueryAge: 40 * millis}
+	scan := postgres.RecentSession{StatementID: 2, Query: listQuery, QueryAge: 400 * millis, IsBusy: true}
+	type sessions = []postgres.RecentSession
+
+	for name, test := range map[string]struct {
+		all  window
+		want int
+	}{
+		"few calls":                         {newWindow(sessions{earlierList}), 2},
+		"busy application":                  {newWindow(sessions{item, list}, 1000, 400), 3},
+		"busy application without counters": {newWindow(sessions{item, list}), 3},
+		"one batch":                         {newWindow(sessions{scan}, 0, 2), 3},
+		"several scans":                     {newWindow(sessions{scan, scan}, 0, 4), 5},
+		"loop":                              {newWindow(sessions{item, list}, 1000, 20), 5},
+		"loop without counters":             {newWindow(sessions{item, earlierList}), 5},
+	} {
+		w := window{samples: test.all.samples[:1], counters: test.all.counters}
+		for !w.hasEnoughSamples(postgres.DefaultThresholds()) {
+			w.samples = test.all.samples[:len(w.samples)+1]
+		}
+		if len(w.samples) != test.want {
+			t.Errorf("%s: got %d samples, want %d", name, len(w.samples), test.want)
 		}
 	}
 }
