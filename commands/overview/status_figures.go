@@ -161,7 +161,7 @@ func (d DatabaseStatus) slowQueryFigure() answer.Text {
 	switch activity := d.Status.Activity.Value; {
 	case checks.RunsSlowQuery(activity):
 		query := activity.LongestQueries[0]
-		statement := answer.LiteralSpan(ops.Printable(string(query.Query), answer.MaxNameRunes))
+		statement := answer.LiteralSpan(ops.Printable(query.Query.Abbreviate(), answer.MaxNameRunes))
 		return answer.Figure("Longest query", answer.Textf("%s, session %d: %v", query.QueryAge, query.PID, statement))
 	case d.namesSlowStatement():
 		return nil

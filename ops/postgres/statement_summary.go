@@ -54,25 +54,32 @@ const maxListRunes = 30
 func (n NormalizedSQL) Abbreviate() string {
 	var words []string
 	var table string
-	listStart, depth, tableCount := -1, 0, 0
+	listStarts := map[int]int{} // of the lists of columns that have not ended, by the depth of brackets
+	depth, tableCount, hasReturning := 0, 0, false
 	for _, token := range n.splitTokens() {
-		switch keyword := strings.ToUpper(token); {
+		keyword := strings.ToUpper(token)
+		switch start, isInList := listStarts[depth]; {
 		case token == "(":
 			depth++
 		case token == ")":
+			delete(listStarts, depth)
 			depth--
-		case keyword == "SELECT" && len(words) == 0, keyword == "RETURNING" && depth == 0:
-			listStart = len(words) + 1
-		case keyword == "FROM" && depth == 0 && listStart >= 0:
-			words, listStart = abbreviateList(words, listStart), -1
-			tableCount++
-		case keyword == "FROM", keyword == "JOIN", keyword == "UPDATE" && len(words) == 0:
+		case keyword == "SELECT":
+			listStarts[depth] = len(words) + 1
+		case keyword == "RETURNING" && depth == 0:
+			listStarts[depth], hasReturning = len(words)+1, true
+		case keyword == "FROM" && isInList:
+			words = abbreviateList(words, start)
+			delete(listStarts, depth)
+		}
+
+		if keyword == "FROM" || keyword == "JOIN" || keyword == "UPDATE" && len(words) == 0 {
 			tableCount++
 		}
 		words = append(words, token)
 	}
-	if listStart > 1 { // a SELECT without FROM has nothing but its list
-		words = abbreviateList(words, listStart)
+	if start, isInList := listStarts[0]; isInList && hasReturning { // a SELECT without FROM has nothing but its list
+		words = abbreviateList(words, start)
 	}
 
 	if match := commandAndTable.FindStringSubmatch(string(n)); match != nil && tableCount == 1 {

@@ -42,6 +42,33 @@ func TestAbbreviatedStatementKeepsTableAndCondition(t *testing.T) {
 	}
 }
 
+func TestAbbreviatedStatementKeepsTablesOfItsSubqueries(t *testing.T) {
+	t.Parallel()
+	const list = "customer_id, date_trunc($1, placed_at), sum(total), extract($2 FROM placed_at)"
+	for sql, want := range map[NormalizedSQL]string{
+		"WITH sums AS (SELECT " + list + " FROM orders) SELECT * FROM sums":  "WITH sums AS (SELECT … FROM orders) SELECT * FROM sums",
+		"SELECT count(*) FROM (SELECT " + list + " FROM orders) s":           "SELECT count(*) FROM (SELECT … FROM orders) s",
+		"INSERT INTO sums SELECT " + list + " FROM orders RETURNING " + list: "INSERT INTO sums SELECT … FROM orders RETURNING …",
+		"SELECT id FROM carts UNION SELECT " + list + " FROM orders":         "SELECT id FROM carts UNION SELECT … FROM orders",
+		"SELECT (SELECT $1), (SELECT " + list + " FROM orders)":              "SELECT (SELECT $1), (SELECT … FROM orders)",
+	} {
+		if got := sql.Abbreviate(); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func FuzzAbbreviate(f *testing.F) {
+	f.Add("WITH s AS (SELECT a FROM t) INSERT INTO u SELECT (SELECT 1) FROM s RETURNING a")
+	f.Add("SELECT customer_id, placed_at, total, note RETURNING a FROM t")
+	f.Add(") SELECT ( ) ) SELECT customer_id, placed_at, total, note ( FROM ) FROM")
+	f.Fuzz(func(t *testing.T, sql string) {
+		if got := NormalizedSQL(sql).Abbreviate(); len(got) > len(sql) {
+			t.Errorf("%q became the longer text %q", sql, got)
+		}
+	})
+}
+
 func TestRemovedValuesBecomeNumberedParameters(t *testing.T) {
 	t.Parallel()
 	got := NormalizeSQL(`SELECT "a?" FROM t WHERE a = 'x' AND b = $2 LIMIT 10`).WithParameters()
