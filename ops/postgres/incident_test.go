@@ -116,6 +116,19 @@ func TestBackupSessionsDoNotCountAsIdleInTransaction(t *testing.T) {
 	}
 }
 
+func TestActivityListsApprovedChangesButNoOtherSessionOfDbbot(t *testing.T) {
+	url := clustertest.NewDatabase(t)
+	for _, application := range []string{"dbbot", "dbbot%20backup%201", "dbbot%20query", "dbbot%20migration%201/a", "dbbotics"} {
+		pgtest.ExecSQL(t, clustertest.Connect(t, url+"&application_name="+application), "BEGIN", "SELECT 1")
+	}
+
+	sessions := newTestReader(t, Database{URL: ops.Secret(url)}).Activity(t.Context(), "orders").Sessions.Value
+	clients := ops.Map(ops.Filter(sessions.Longest, BusySession.IsClient), func(s BusySession) string { return s.Application })
+	if want := []string{"dbbot migration 1/a", "dbbotics"}; !slices.Equal(clients, want) || sessions.CountByState["idle in transaction"] != 2 {
+		t.Errorf("sessions = %+v, want only %q", sessions, want)
+	}
+}
+
 func TestOwnSessionsAreReportedOnlyIfTheyBlockOthers(t *testing.T) {
 	url := pgtest.CreateShop(t, pgtest.TakeServer(t))
 	clustertest.Exec(t, url, "CREATE TABLE a (); CREATE TABLE b ()")

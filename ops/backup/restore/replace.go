@@ -187,7 +187,7 @@ func (s *server) readDataLoss(ctx context.Context, live *pgx.Conn, b backup.Back
 func (s *server) describeLiveSessionsByRole(ctx context.Context) (sessions []string, err error) {
 	rows, _ := s.conn.Query(ctx, `SELECT coalesce(usename::text, ''), count(*) FROM pg_stat_activity
 		WHERE datname = $1 AND usesysid IS NOT NULL AND coalesce(backend_type IN ('client backend', 'walsender'), true)
-			AND application_name IS DISTINCT FROM current_setting('application_name')
+			AND coalesce(application_name !~ '^dbbot($|[ :/])', true)
 		GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT $2`, s.target.Name, maxListed) // ForEachRow has its error
 	var role string
 	var n int

@@ -34,6 +34,10 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	db := databaseName(t, url)
 	target := newTarget(url, db)
 	visitor := clustertest.Connect(t, url)
+	for _, name := range []string{"dbbot", "dbbot query", "dbbot/ping"} { // they are not counted
+		_, err := clustertest.Connect(t, url).Exec(t.Context(), "SET application_name = '"+name+"'")
+		testkit.FailOnError(t, err)
+	}
 	clustertest.Exec(t, url, "SELECT pg_stat_force_next_flush()", "ANALYZE")
 	preview, err := previewRestoreOver(t.Context(), s, target)
 	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil || preview.ReplacedDatabase.properties.Owner != "seller" || !strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {

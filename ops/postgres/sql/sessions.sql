@@ -1,6 +1,6 @@
 -- All sessions of this database that run a statement, have an open transaction, or hold an advisory lock, which a session
 -- keeps while it is idle. The other sessions are only counted. Parallel workers count for their leader. Replication has a
--- query of its own.
+-- query of its own. The sessions of dbbot's own work are left out.
 WITH session AS MATERIALIZED (
   SELECT pid, usename AS user, application_name AS application, coalesce(backend_type, '') AS kind, leader_pid AS leader,
     state, wait_event_type AS wait, wait_event AS event,
@@ -9,7 +9,8 @@ WITH session AS MATERIALIZED (
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,
     left(query, 500) AS query, backend_start AS started, xact_start AS transaction, query_start
   FROM pg_stat_activity
-  WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type IS DISTINCT FROM 'walsender'),
+  WHERE datname = current_database() AND pid <> pg_backend_pid() AND NOT {{session of dbbot}}
+    AND backend_type IS DISTINCT FROM 'walsender'),
 keeper AS MATERIALIZED (
   SELECT DISTINCT pid FROM pg_locks WHERE locktype = 'advisory' AND granted),
 busy AS MATERIALIZED (
