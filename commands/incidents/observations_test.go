@@ -18,6 +18,7 @@ type alarmRecorder struct {
 	state    alarm.State
 	now      time.Time
 	messages []string
+	tasks    []alarm.TaskResult
 }
 
 func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
@@ -25,7 +26,7 @@ func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
 		ar.now = ar.now.Add(time.Minute)
 		evaluation := ar.state.Evaluate(alarm.CheckResult{
 			Observations: incidents.Tools{}.ObserveStatus(status), IsWatched: func(string, alarm.Condition) bool { return true },
-			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
+			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" }, TaskResults: ar.tasks,
 		}, ar.now)
 		ar.state = evaluation.State
 		for _, update := range evaluation.Updates {
@@ -95,6 +96,28 @@ func readOnlyLogins(level string) postgres.Logins {
 
 func missingPartition(isNeededNow bool) []postgres.MissingPartition {
 	return []postgres.MissingPartition{{Name: "events", IsCritical: isNeededNow}}
+}
+
+func TestRefusedLoginJoinsTheAlarmOfALockedRole(t *testing.T) {
+	for name, test := range map[string]struct {
+		logins        postgres.Logins
+		wantIncidents int
+	}{
+		"NOLOGIN":          {postgres.Logins{Roles: []postgres.Login{{LacksLogin: true}}}, 1},
+		"expired password": {postgres.Logins{Roles: []postgres.Login{{IsExpired: true}}}, 1},
+		"no CONNECT":       {postgres.Logins{Roles: []postgres.Login{{LacksConnect: true}}}, 1},
+		"another cause":    {readOnlyLogins("database"), 2},
+	} {
+		refusal := alarm.TaskResult{Task: alarm.Task{Name: "drift", Database: "orders"}, Problem: "Refused.", Topic: alarm.LoginTopic}
+		recorder := alarmRecorder{now: Noon, tasks: []alarm.TaskResult{refusal}}
+		status := HealthyStatus(Orders)
+		status.LatentRisks.Logins.Value = test.logins
+		recorder.check(status, 5)
+
+		if open := recorder.state.Open; len(open) != test.wantIncidents || len(recorder.state.OpenAlarms("orders")) != 2 {
+			t.Errorf("%s: incidents = %+v, want %d with both alarms", name, open, test.wantIncidents)
+		}
+	}
 }
 
 func TestAlarmStaysOpenWhileItsTopicIsUnread(t *testing.T) {

@@ -115,6 +115,22 @@ func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testi
 	expectMentions(t, m.Tools, "No cards", 1, "status")
 }
 
+func TestLockedOwnerIsOneProblemOfTheStatus(t *testing.T) {
+	for text, role := range map[string]postgres.Login{
+		"NOLOGIN": {LacksLogin: true}, "has expired": {IsExpired: true}, "privilege CONNECT": {LacksConnect: true},
+	} {
+		m := newTwoPendingMigrations(t)
+		m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28000")}
+		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{Task: alarm.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused."}}
+		status := HealthyStatus(Orders)
+		status.LatentRisks.Logins.Value.Roles = []postgres.Login{role}
+		m.Tools.Reader = FakeStatus{"orders": status}
+
+		expectMentions(t, m.Tools, text, 1, "status orders")
+		expectMentions(t, m.Tools, "Refused.", 0, "status orders")
+	}
+}
+
 func TestStatusAnswersWithoutRecordsButIsNotGreen(t *testing.T) {
 	tools := newHealthyBackups()
 	for want, err := range map[ops.Severity]error{ops.OK: nil, ops.Unknown: context.DeadlineExceeded} {

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -54,7 +55,10 @@ func (t Tools) listFailingTasks(ctx context.Context, records Records, now Readin
 	if (len(failing) > 0 || now.HasComplaint) && now.IsUp && t.Databases[database].HasMigrations() {
 		if _, _, err := t.Migrator.ReadHistory(ctx, database); connect.IsLoginRefused(err) {
 			refusal := answer.ToOpsError(err, "The server refuses the login.")
-			list, reasons = append(list, describeRefusedLogin(database, refusal)), append(reasons, ops.Redact(refusal.Message))
+			reasons = append(reasons, ops.Redact(refusal.Message))
+			if !slices.ContainsFunc(now.Problems, stopsNewSessions) { // that problem has the cause and the fix
+				list = append(list, describeRefusedLogin(database, refusal))
+			}
 		}
 	}
 
@@ -64,6 +68,10 @@ func (t Tools) listFailingTasks(ctx context.Context, records Records, now Readin
 		}
 	}
 	return list
+}
+
+func stopsNewSessions(p command.Problem) bool {
+	return p.Topic == checks.NewSessionsTopic && p.Severity == ops.Critical
 }
 
 // keepsFailing does not wait for the task's alarm. It ignores a single failure, and those that another alarm explains.

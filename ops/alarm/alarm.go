@@ -38,8 +38,12 @@ const (
 	TaskFailing           Condition = "task"         // a background task of dbbot keeps failing
 )
 
-// LoginTopic is the topic of an alarm whose cause is that the server answers, but refuses dbbot's login.
-const LoginTopic = "login"
+const (
+	// LoginTopic is the topic of an alarm whose cause is that the server answers, but refuses dbbot's login.
+	LoginTopic = "login"
+	// NewSessionsTopic is the topic of an alarm about the application's login, which dbbot's migrations often share.
+	NewSessionsTopic = "new_sessions"
+)
 
 // AffectsCustomers reports whether customers probably cannot use an application while the condition holds.
 func (c Condition) AffectsCustomers() bool {

@@ -114,7 +114,7 @@ func (i Incident) hasCauseOf(a Alarm) bool {
 		switch {
 		case known.Database != a.Database:
 			return false
-		case a.Topic == LoginTopic && known.Topic == LoginTopic:
+		case a.Topic == LoginTopic && (known.Topic == LoginTopic || known.Topic == NewSessionsTopic):
 			return true
 		case a.Condition == BackupNotStarted, a.Condition == BackupTooOld:
 			return known.Condition == Unreachable || known.Condition == BackupNotStarted
