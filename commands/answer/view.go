@@ -18,6 +18,8 @@ type View struct {
 	Buttons      []Button
 	HasSecret    bool         `json:"-"` // only the asker may ever see this view, so dbbot does not store it
 	OtherTargets []ops.Target `json:"-"` // databases in the view that the question did not name; the reader needs permission for them too
+	// ProblemTopics are the topics of the problems that the view describes, so that nothing adds them again.
+	ProblemTopics []ops.Topic `json:"-"`
 
 	// Short is the answer that people see first, written by the command (short.go). The view itself then has the
 	// details, which the button Details shows and which scripts read. If Short is nil, people see the view itself.

@@ -61,6 +61,11 @@ func (p Problem) FormatTitle() (title string, replacesHeadline bool) {
 	return answer.TitleFromSentence(p.Headline)
 }
 
+// MarkShownIn records that a view describes the problem.
+func (p Problem) MarkShownIn(view *answer.View) {
+	view.ProblemTopics = append(view.ProblemTopics, p.Topic)
+}
+
 func (p Problem) isKnown() bool { return p.Severity >= ops.Warning }
 
 // SortProblems puts the worst first, and keeps the order otherwise.

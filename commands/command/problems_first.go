@@ -2,7 +2,6 @@ package command
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -11,7 +10,14 @@ import (
 // PutProblemsFirst begins an answer with those problems of the reports that it does not show itself. The question reads
 // the present state of ownTopics.
 func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ownTopics []ops.Topic) answer.View {
-	problems := rq.listMissingProblems(view, reports, ownTopics)
+	shownTopics := slices.Concat(ownTopics, view.ProblemTopics, view.FirstAnswer().ProblemTopics)
+	isShown := func(p Problem) bool {
+		isRead := p.Question == rq.Path || slices.Contains(shownTopics, p.Topic)
+		return isRead && !p.IsRecorded && view.Verdict() >= p.Severity
+	}
+
+	all := listProblemsOfAll(reports)
+	problems := slices.DeleteFunc(slices.Clone(all), isShown)
 	if len(problems) == 0 {
 		return view
 	}
@@ -23,7 +29,7 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 	short := own
 	short.Parts, short.Buttons = nil, nil
 	others := problems
-	takesTitle := problems[0].Severity >= own.Verdict()
+	takesTitle := !isShown(all[0]) && problems[0].Severity >= own.Verdict()
 	if takesTitle {
 		short.Title, _ = problems[0].FormatTitle()
 		short.Severity, short.TitleIsSentence, short.Lead, short.Notification = problems[0].Severity, true, nil, nil
@@ -57,25 +63,18 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 	return view
 }
 
-// listMissingProblems returns the worst first. Among several databases, each problem names its own.
-func (rq ReportQuestion) listMissingProblems(view answer.View, reports []Report, ownTopics []ops.Topic) (missing []Problem) {
-	text := view.FirstAnswer().FormatText()
+// listProblemsOfAll returns the worst first. Among several databases, each problem names its own.
+func listProblemsOfAll(reports []Report) (all []Problem) {
 	for _, r := range groupReports(reports).troubled {
 		for _, p := range r.ListProblems() {
-			isReadByQuestion := !p.IsRecorded && (p.Question == rq.Path || slices.Contains(ownTopics, p.Topic))
-			isShown := isReadByQuestion || strings.Contains(text, strings.TrimSuffix(p.Headline.String(), "."))
-			if isShown && view.Verdict() >= p.Severity {
-				continue
-			}
-
 			if len(reports) > 1 {
 				p = p.withPlace(r)
 			}
-			missing = append(missing, p)
+			all = append(all, p)
 		}
 	}
-	SortProblems(missing)
-	return missing
+	SortProblems(all)
+	return all
 }
 
 // withPlace adds the name of the database or server that has the problem.

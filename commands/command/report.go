@@ -198,6 +198,7 @@ func NewDatabaseView(topic string, header postgres.ReportHeader) answer.View {
 	}
 	if header.Down != nil {
 		view.Severity, view.Lead = checks.DownSeverity(header.Down), answer.PlainText(header.Down.MessageWithHint())
+		view.ProblemTopics = []ops.Topic{connectionTopic}
 		if header.Target.Database != "" {
 			view.Buttons = append([]answer.Button{DiagnoseInfo.Button(header.Target)}, view.Buttons...)
 		}

@@ -85,6 +85,8 @@ func (rq ReportQuestion) answerAboutOne(r Report) *answer.View {
 
 // addWorstProblem adds what the title does not say about its problem.
 func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Problem) {
+	worst.MarkShownIn(short)
+
 	lines := worst.Advice
 	if _, replacesHeadline := worst.FormatTitle(); !replacesHeadline {
 		lines = append([]answer.Text{worst.Headline}, lines...)
@@ -100,6 +102,8 @@ func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Problem) {
 
 // addProblem leaves out the advice in a checklist, and if a button leads to the question that gives it.
 func (rq ReportQuestion) addProblem(short *answer.View, p Problem) {
+	p.MarkShownIn(short)
+
 	buttons, lines := rq.problemButtons(p), []answer.Text{p.FullText()}
 	leadsToQuestion := len(buttons) > len(p.Buttons)
 	if !leadsToQuestion && !rq.IsChecklist || p.Topic == connectionTopic {
@@ -120,6 +124,10 @@ func (rq ReportQuestion) problemButtons(p Problem) []answer.Button {
 
 // addProblemLines gives each problem one line, in one paragraph for each severity.
 func addProblemLines(short *answer.View, problems []Problem) {
+	for _, p := range problems {
+		p.MarkShownIn(short)
+	}
+
 	for _, severity := range []ops.Severity{ops.Critical, ops.Warning} {
 		equal := ops.Filter(problems, func(p Problem) bool { return p.Severity == severity })
 		short.AddParagraph(severity, ops.Map(equal, Problem.FullText)...)

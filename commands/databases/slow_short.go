@@ -152,6 +152,7 @@ func (s slowStatements) title() string {
 
 func (s slowStatements) addFindings(short *answer.View) {
 	if s.Down != nil {
+		command.DownProblem(short.Title, s.Down).MarkShownIn(short)
 		short.Lead = answer.PlainText(s.Down.MessageWithHint())
 		short.Buttons = []answer.Button{command.DiagnoseInfo.Button(s.Target)}
 		return
@@ -161,6 +162,7 @@ func (s slowStatements) addFindings(short *answer.View) {
 		short.Lead = answer.PlainText(answer.Capitalize(checks.DescribeLoad(s.load)) + ".")
 	}
 	for _, problem := range s.running {
+		problem.MarkShownIn(short)
 		short.AddParagraph(problem.Severity, problem.Headline).Buttons = problem.Buttons
 	}
 	if len(s.worst) > 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
@@ -164,6 +165,36 @@ func TestGuessedQuestionBeginsWithPresentProblemsAlsoAfterRefresh(t *testing.T) 
 	}
 }
 
+func TestGuessedQuestionNamesEachProblemOnce(t *testing.T) {
+	later := IncidentStatus(Orders)
+	later.Locks.Value.Waits[0].Waited += ops.Duration(time.Minute)
+
+	for name, test := range map[string]struct {
+		ofStatus, ofQuestion postgres.Status
+		text                 string
+	}{
+		"shown by the question":     {IncidentStatus(Orders), IncidentStatus(Orders), "has left a transaction open"},
+		"read a moment apart":       {IncidentStatus(Orders), later, "has left a transaction open"},
+		"not shown by the question": {IncidentStatus(Orders), IncidentStatus(Orders), "95 of 97 usable connections"},
+		"missed by the question":    {IncidentStatus(Orders), HealthyStatus(Orders), "has left a transaction open"},
+		"down":                      {DownStatus(Orders), DownStatus(Orders), "has no free connections"},
+	} {
+		tools := newHealthyBackups()
+		tools.Reader = FakeStatus{"orders": test.ofQuestion}
+		question := Ask(t, tools, Ana, "locks orders")
+
+		tools.Reader = FakeStatus{"orders": test.ofStatus}
+		status := tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Ana, Orders).BuildReport()
+		view := command.ReportQuestion{Path: command.LocksInfo.Path}.PutProblemsFirst(question, []command.Report{status}, nil)
+		if text := view.FirstAnswer().FormatText(); strings.Count(text, test.text) != 1 {
+			t.Errorf("%s: got\n%s\nwant %q once", name, text, test.text)
+		}
+		if got, want := view.FirstAnswer().Title, Ask(t, tools, Ana, "status orders").FirstAnswer().Title; got != want {
+			t.Errorf("%s: title = %q, want that of the status: %q", name, got, want)
+		}
+	}
+}
+
 func TestGuessedQuestionWakesNoDatabase(t *testing.T) {
 	tools := newHealthyBackups()
 	database := tools.Databases["orders"]
@@ -190,7 +221,9 @@ func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
 
 	for line, want := range map[string]bool{
 		"the app froze after the migration": true, "migrate status": false, "status ordrs": false, "thanks a lot": false,
-		"migrate upp orders": false, "backup noww orders": false, "Migrate dwn orders": false,
+		"did my migration run": true, "did the last migration run": true, "did we run the migrations": true, "was the migration run": true,
+		"run the migration now please": false,
+		"migrate upp orders":           false, "backup noww orders": false, "Migrate dwn orders": false,
 	} {
 		_, err := all.ParseLine(line)
 		if _, got := errors.AsType[parse.RefusedGuess](err); got != want {

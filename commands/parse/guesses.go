@@ -45,7 +45,7 @@ func (r RefusedGuess) Unwrap() error { return r.error }
 
 // markRefusedGuess leaves the refusal of a typed command as it is, and that of a sentence that asks for a change.
 func (c CommandSet) markRefusedGuess(words []Word, refusal error) error {
-	matches := c.findMatches(words)
+	matches := preferQuestions(words, c.findMatches(words))
 	beginsWithGroup := len(matches) > 0 && strings.HasPrefix(matches[0].Path, strings.ToLower(words[0].Text)+" ") // migrate upp
 	isTyped := beginsWithGroup || len(matches) > 0 && c.beginsWithCommand(words, matches[0].Path)
 	asksQuestion := len(matches) > 0 && !matches[0].IsChange && matches[0].explanation == "" && !isTyped

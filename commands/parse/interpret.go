@@ -51,10 +51,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 		}
 		return m.Path == command.RunInfo.Path && !mayHaveStatement(words) // "run the migration"
 	})
-	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
-	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) { // "did my migration run?"
-		matches = questions
-	}
+	matches = preferQuestions(words, matches)
 	exactMatches := ops.Filter(matches, func(m phraseMatch) bool {
 		isPartOfBest := len(matches[0].stems) > len(m.stems) && matches[0].containsWords(m.text) // "tables" in "largest tables"
 		isOnlyChange := m.IsChange && !matches[0].IsChange
@@ -148,6 +145,15 @@ func (c CommandSet) isQuestion(words []Word) bool {
 
 // questionStartWords begin a question. A line that begins with one of them never asks for a change.
 var questionStartWords = strings.Fields("are did does has have is was were when who why")
+
+// preferQuestions leaves out the changes if the words are a question, such as "did my migration run?".
+func preferQuestions(words []Word, matches []phraseMatch) []phraseMatch {
+	questions := ops.Filter(matches, func(m phraseMatch) bool { return !m.IsChange })
+	if len(questions) > 0 && slices.Contains(questionStartWords, strings.ToLower(words[0].Text)) {
+		return questions
+	}
+	return matches
+}
 
 // bestMatches are the matches that are as good as the first one, at most one for each command.
 func (c CommandSet) bestMatches(matches []phraseMatch) (best []phraseMatch) {
