@@ -69,6 +69,20 @@ func TestRunningMigrationsDependsOnNoPartOfTheReview(t *testing.T) {
 	}
 }
 
+func TestConfigDependsOnNoClientOfSlackProvidersOrStores(t *testing.T) {
+	t.Parallel()
+	clients := []string{
+		"ops/backup/store", "ops/platform/neon", "ops/platform/rds", "ops/platform/sentry", "ops/platform/supabase",
+		"ops/platform/vercel",
+	}
+
+	for _, to := range listDependencies(listOwnImports(t), "cmd/dbbot/config") {
+		if layerOf(to) == "bot" || slices.Contains(clients, to) {
+			t.Errorf("config depends on %s, but only reads and validates: create clients in cmd/dbbot/services", to)
+		}
+	}
+}
+
 func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 	t.Parallel()
 	importsByPackage := listOwnImports(t)

@@ -66,7 +66,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
-	slackConfig := cfg.Slack.ClientConfig()
+	slackConfig := services.SlackConfig(cfg.Slack)
 	slackConfig.Sockets, slackConfig.Log, slackConfig.Registry = cfg.Slack.Sockets, log, a.Metrics
 	a.Slack, err = slack.New(slackConfig)
 	if err != nil {

@@ -53,14 +53,14 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 		}
 	}
 
-	tokens := cfg.Slack.ClientConfig()
+	tokens := services.SlackConfig(cfg.Slack)
 	add(tokens, func(ctx context.Context) error { return trySlackTokens(ctx, tokens) })
 	addLogins("The state database", cfg.State.URL)
 	if cfg.Redis.URL != "" {
 		add(cfg.Redis.URL, func(ctx context.Context) error { return a.tryRedis(ctx, cfg.Redis.URL) })
 	}
 
-	folders := cfg.MigrationFolders()
+	folders := services.MigrationFolders(cfg)
 	for _, d := range cfg.Databases {
 		addLogins(d.Name, d.URL, d.MigrateURL, d.BackupURL, d.RestoreURL, d.QueryURL)
 		if d.Migrations != nil {
@@ -69,7 +69,7 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 		if folder := folders[d.Name]; folder.Repository != nil {
 			add([...]any{*d.Migrations.Git, folder.Dir}, func(context.Context) error { return tryRepository(folder) })
 		}
-		if provider := cfg.Provider(d); provider != nil {
+		if provider := services.NewProvider(cfg, d); provider != nil {
 			add([...]any{d.Provider, cfg.Platform.Neon, cfg.Platform.Supabase, cfg.Platform.RDS}, func(ctx context.Context) error {
 				_, err := provider.ReadHistory(ctx)
 				return err
@@ -78,7 +78,7 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 	}
 
 	for _, app := range cfg.Apps {
-		project, issues := cfg.VercelConfig(app), cfg.SentryConfig(app)
+		project, issues := services.VercelConfig(cfg, app), services.SentryConfig(cfg, app)
 		add([...]any{project.APIURL, project.Token, project.Team, project.Project}, func(ctx context.Context) error {
 			_, err := vercel.New(project).ReadProduction(ctx)
 			return err

@@ -164,11 +164,11 @@ func newApps(cfg config.Config) (apps []command.App) {
 			Name:                   a.Name,
 			Target:                 cfg.Database(a.Database).Target(),
 			RequiredVariables:      cfg.RequiredVariables(a),
-			Deployments:            vercel.New(cfg.VercelConfig(a)),
+			Deployments:            vercel.New(services.VercelConfig(cfg, a)),
 			ReleaseAfterMigrations: a.Release == config.ReleaseAfterMigrations,
 		}
 		if a.Sentry != "" {
-			app.Issues = sentry.New(cfg.SentryConfig(a))
+			app.Issues = sentry.New(services.SentryConfig(cfg, a))
 		}
 		apps = append(apps, app)
 	}
@@ -177,12 +177,12 @@ func newApps(cfg config.Config) (apps []command.App) {
 
 // newDatabases returns what commands need to know about each configured database, by its name.
 func newDatabases(cfg config.Config) map[string]command.Database {
-	folders, all := cfg.MigrationFolders(), map[string]command.Database{}
+	folders, all := services.MigrationFolders(cfg), map[string]command.Database{}
 	for _, d := range cfg.Databases {
 		all[d.Name] = command.Database{
 			Migrations:       folders[d.Name],
 			Backups:          services.BackupRules(d),
-			Provider:         cfg.Provider(d),
+			Provider:         services.NewProvider(cfg, d),
 			Duties:           cfg.Duties(d),
 			Endpoints:        d.Health,
 			SecretFindings:   d.SecretFindings(),

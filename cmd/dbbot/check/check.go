@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
@@ -165,7 +166,7 @@ func (ic installationChecker) listChecks() []installationCheck {
 	add := func(title string, try func(context.Context, checkReport)) {
 		checks = append(checks, installationCheck{title, try})
 	}
-	folders := ic.MigrationFolders()
+	folders := services.MigrationFolders(ic.Config)
 	for _, d := range ic.Databases {
 		for _, role := range []struct {
 			setting string
@@ -200,7 +201,7 @@ func (ic installationChecker) listChecks() []installationCheck {
 			report.addAsWarnings(endpoint.Findings(endpoint.NewChecker().CheckAll(ctx, d.Health))...)
 			report.addAsWarnings(d.SecretFindings()...)
 		})
-		if provider := ic.Provider(d); provider != nil {
+		if provider := services.NewProvider(ic.Config, d); provider != nil {
 			add(d.Name, func(ctx context.Context, report checkReport) { checkProvider(ctx, report, provider) })
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -34,7 +35,7 @@ func (lc *liveChecker) checkServices(ctx context.Context) {
 	}
 
 	var checked []*git.Repository
-	folders := lc.config.MigrationFolders()
+	folders := services.MigrationFolders(lc.config)
 	for _, database := range lc.config.Databases {
 		folder := folders[database.Name]
 		if repository, isGit := folder.Repository.(*git.Repository); isGit && !slices.Contains(checked, repository) {
@@ -52,7 +53,7 @@ func (lc *liveChecker) compareLiveBuilds(ctx context.Context, app config.App) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
-	project := vercel.New(lc.config.VercelConfig(app))
+	project := vercel.New(services.VercelConfig(lc.config, app))
 	views, err := project.ReadLiveViews(ctx)
 	var builds []vercel.Deployment
 	if err == nil {
@@ -125,7 +126,7 @@ func (lc *liveChecker) showMerger(ctx context.Context, repository *git.Repositor
 // findNeonDatabase returns the first database whose provider is Neon.
 func findNeonDatabase(cfg config.Config) (name string, _ neon.RowSource, isFound bool) {
 	for _, d := range cfg.Databases {
-		if branch, isNeon := command.FindProviderFeature[*neon.Branch](cfg.Provider(d)); isNeon {
+		if branch, isNeon := command.FindProviderFeature[*neon.Branch](services.NewProvider(cfg, d)); isNeon {
 			return d.Name, neon.RowSource{Branch: branch, LiveURL: cmp.Or(d.MigrateURL, d.URL)}, true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -26,7 +27,7 @@ type liveSlackTest struct {
 
 // newLiveSlackTest only reads. user is @name, a member id, an e-mail address, or empty for the first person in the groups.
 func newLiveSlackTest(ctx context.Context, checker *liveChecker, user string) (*liveSlackTest, error) {
-	settings := checker.config.Slack.ClientConfig()
+	settings := services.SlackConfig(checker.config.Slack)
 	settings.Sockets, settings.DisableFallbacks = 1, true
 	client, err := slack.New(settings)
 	if err != nil {

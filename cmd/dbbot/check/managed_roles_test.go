@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -67,7 +68,7 @@ func (s *setupSession) expectCheckFindings(cfg config.Config, want ...string) {
 	s.Helper()
 	c, d := installationChecker{cfg}, cfg.Database("shop")
 	findings := collectFindings(s.T, func(ctx context.Context, report checkReport) {
-		c.checkMigrationAccess(ctx, report, d, cfg.MigrationFolders()[d.Name])
+		c.checkMigrationAccess(ctx, report, d, services.MigrationFolders(cfg)[d.Name])
 		c.checkCanTakeBackups(ctx, report, d)
 		c.checkMissingRights(ctx, report, d)
 	})

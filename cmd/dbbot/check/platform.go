@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
@@ -64,7 +65,7 @@ func checkProvider(ctx context.Context, report checkReport, provider restorepoin
 
 // checkVercel tries the token of an application, and compares the project's settings with the configuration.
 func (ic installationChecker) checkVercel(ctx context.Context, report checkReport, a config.App) {
-	project := vercel.New(ic.VercelConfig(a))
+	project := vercel.New(services.VercelConfig(ic.Config, a))
 	production, err := project.ReadProduction(ctx)
 	if err != nil {
 		report.addErrorAsWarning("Vercel", err)
@@ -116,7 +117,7 @@ func (ic installationChecker) checkSentry(ctx context.Context, report checkRepor
 	if a.Sentry == "" {
 		return
 	}
-	issues, _, err := sentry.New(ic.SentryConfig(a)).ListNewIssues(ctx, time.Hour)
+	issues, _, err := sentry.New(services.SentryConfig(ic.Config, a)).ListNewIssues(ctx, time.Hour)
 	if err != nil {
 		report.addErrorAsWarning("Sentry", err)
 		return

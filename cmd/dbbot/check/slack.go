@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -24,7 +25,7 @@ func (ic installationChecker) checkSlack(ctx context.Context, report checkReport
 	if ic.Slack.API != "" {
 		report.addNote("SLACK_API_URL is set, so dbbot uses "+ic.Slack.API+", not Slack", "")
 	}
-	client, err := slack.New(ic.Slack.ClientConfig())
+	client, err := slack.New(services.SlackConfig(ic.Slack))
 	if err != nil {
 		report.addError(err)
 		return

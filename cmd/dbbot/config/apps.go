@@ -9,9 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/secrets"
 )
 
@@ -107,7 +105,7 @@ func (c *checker) checkAppsAndSetDatabases() {
 				"Write release: "+ReleaseAfterMigrations+" for this application, or remove the line.")
 		}
 		c.refuseLiteralToken(path+".vercel.token", "WEB_VERCEL_TOKEN")
-		if c.config.vercelToken(a) == "" {
+		if c.config.VercelToken(a) == "" {
 			c.addFault(path+".vercel.token", "is missing, and so is VERCEL_TOKEN",
 				"Create a token for this project in Vercel, and set VERCEL_TOKEN or VERCEL_TOKEN_FILE for dbbot.")
 		}
@@ -125,7 +123,7 @@ func (c *Config) keepOneReleasePerProject() {
 				continue
 			}
 
-			team, project := c.vercelTeamAndProject(a)
+			team, project := c.VercelTeamAndProject(a)
 			releaser, isTaken := releasers[[2]string{team, project}]
 			switch {
 			case !isTaken:
@@ -167,17 +165,10 @@ func (c Config) RequiredVariables(a App) []string {
 	return names
 }
 
-func (c Config) vercelToken(a App) ops.Secret { return cmp.Or(a.Vercel.Token, c.Platform.Vercel.Token) }
+func (c Config) VercelToken(a App) ops.Secret { return cmp.Or(a.Vercel.Token, c.Platform.Vercel.Token) }
 
-func (c Config) SentryConfig(a App) sentry.Config {
-	access := c.Platform.Sentry
-	return sentry.Config{
-		URL: access.URL, Token: access.Token, Organization: access.Organization, Project: a.Sentry, Environments: access.Environments,
-	}
-}
-
-// vercelTeamAndProject also understands the address of the project's page.
-func (c Config) vercelTeamAndProject(a App) (team, project string) {
+// VercelTeamAndProject also understands the address of the project's page.
+func (c Config) VercelTeamAndProject(a App) (team, project string) {
 	team, project = cmp.Or(a.Vercel.Team, c.Platform.Vercel.Team), a.Vercel.Project
 	if page, isAddress := strings.CutPrefix(project, "https://vercel.com/"); isAddress {
 		parts := strings.Split(page, "/")
@@ -186,25 +177,6 @@ func (c Config) vercelTeamAndProject(a App) (team, project string) {
 		}
 	}
 	return team, project
-}
-
-// VercelConfig returns the settings for an application's project.
-func (c Config) VercelConfig(a App) vercel.Config {
-	team, project := c.vercelTeamAndProject(a)
-	repository, _ := c.MigrationFolders()[a.Database].Repository.(vercel.StatusWriter)
-	settings := vercel.Config{
-		APIURL: c.Platform.Vercel.API, Token: c.vercelToken(a), Team: team, Project: project,
-		Repository: repository, IsStaged: a.Vercel.Staged,
-	}
-
-	for _, d := range ops.Filter(c.Databases, func(d Database) bool { return d.Name == a.Database }) {
-		for _, risk := range []ops.Risk{ops.RiskChange, ops.RiskDestroy} {
-			if required := c.EffectivePolicy().Rule(risk, d.Target()).Approve; required != nil {
-				settings.ApprovalTimeout = max(settings.ApprovalTimeout, required.Within)
-			}
-		}
-	}
-	return settings
 }
 
 // variableNamePattern accepts environment variables and the settings of applications.

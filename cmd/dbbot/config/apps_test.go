@@ -9,25 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestAppsGetVercelProjectTeamAndToken(t *testing.T) {
-	t.Parallel()
-	vars := configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all", "WEB_VERCEL_TOKEN", "of-web")
-	text := configtest.SmallFile + `apps:
-  - {name: web, vercel: {project: https://vercel.com/acme/shop-web/settings, token: "${WEB_VERCEL_TOKEN}"}}
-  - {name: admin, database: orders, vercel: {project: prj_2, team: team_2}}
-`
-	c, err := Load(configtest.WriteFile(t, text), configtest.NewEnvironment(vars), Need{})
-	if err != nil || len(c.Apps) != 2 {
-		t.Fatalf("got %d apps, %v, want 2", len(c.Apps), err)
-	}
-	if web := c.VercelConfig(c.Apps[0]); c.Apps[0].Database != "orders" || web.Project != "shop-web" || web.Team != "acme" || web.Token.Reveal() != "of-web" {
-		t.Errorf("web = %+v, want shop-web of acme with its own token", web)
-	}
-	if admin := c.VercelConfig(c.Apps[1]); admin.Project != "prj_2" || admin.Team != "team_2" || admin.Token.Reveal() != "of-all" {
-		t.Errorf("admin = %+v, want prj_2 of team_2 with the shared token", admin)
-	}
-}
-
 func TestInvalidAppSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	vars := configtest.WithVariables(configtest.ExampleVariables, "VERCEL_TOKEN", "of-all")

@@ -8,10 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -46,30 +44,6 @@ func (d Database) WritesCommitStatuses() bool {
 
 // Targets returns all databases in the order of the file.
 func (c Config) Targets() []ops.Target { return ops.Map(c.Databases, Database.Target) }
-
-// MigrationFolders returns the folder of migrations of each database. Databases with the same git settings share one repository.
-func (c Config) MigrationFolders() map[string]migrate.Folder {
-	folders := map[string]migrate.Folder{}
-	repositories := map[git.Config]*git.Repository{}
-	for _, d := range c.Databases {
-		if d.Migrations == nil {
-			continue
-		}
-		folder := migrate.Folder{Tool: d.Migrations.Tool, Dir: c.ResolvePath(d.Migrations.Dir)}
-		if g := d.Migrations.Git; g != nil {
-			settings := git.Config{
-				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,
-				GitHubAPI: g.GitHubAPI,
-			}
-			if repositories[settings] == nil {
-				repositories[settings] = git.New(settings)
-			}
-			folder.Dir, folder.Repository = d.Migrations.Dir, repositories[settings]
-		}
-		folders[d.Name] = folder
-	}
-	return folders
-}
 
 // Channel returns the channel for a database's messages, else the default channel, which also belongs to the empty
 // name. It returns "" for a private database without a channel of its own, because others read the default channel.
@@ -110,11 +84,6 @@ func (h HTTP) AgentURL() string {
 }
 
 const agentPath = "/mcp"
-
-// ClientConfig returns the settings that every client of Slack needs.
-func (s Slack) ClientConfig() slack.Config {
-	return slack.Config{APIURL: s.API, BotToken: s.BotToken, AppToken: s.AppToken, Team: s.Team}
-}
 
 // ServerTimeout is the time after which a silent database counts as down.
 func (c Config) ServerTimeout() time.Duration {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
@@ -26,7 +27,7 @@ func (d *demoShop) holdBuildsForMigrations(ctx context.Context, cfg config.Confi
 	if d.repositoryDir == "" {
 		return nil
 	}
-	return vercel.New(cfg.VercelConfig(cfg.Apps[0])).SetWaitForMigrations(ctx, true)
+	return vercel.New(services.VercelConfig(cfg, cfg.Apps[0])).SetWaitForMigrations(ctx, true)
 }
 
 // keepBuildingPushes lets Vercel build each new commit of the branch main, until ctx ends. After each rollback, Ben merges

@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -63,7 +64,7 @@ func startOutageWorld(t *testing.T, databases programtest.Databases, stores *gat
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := vercel.New(cfg.VercelConfig(cfg.Apps[0])).SetWaitForMigrations(t.Context(), true); err != nil {
+	if err := vercel.New(services.VercelConfig(cfg, cfg.Apps[0])).SetWaitForMigrations(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
@@ -52,7 +53,7 @@ func (s *setupRun) offerGitHubFeature(feature gitHubFeature) {
 		}
 	}
 
-	folders := s.cfg.MigrationFolders()
+	folders := services.MigrationFolders(s.cfg)
 	for _, d := range s.cfg.Databases {
 		repository, isInGit := folders[d.Name].Repository.(*gitrepo.Repository)
 		if !isInGit || repository.GitHubName() == "" || isDecided[repository.URL] {

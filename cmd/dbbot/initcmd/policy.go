@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -55,7 +56,7 @@ func (s *setupRun) choosePeopleAndChannel(ctx context.Context) error {
 	if s.cfg.Policy != nil && !hasFlags || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
 		return nil
 	}
-	client, err := slack.New(s.cfg.Slack.ClientConfig())
+	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
 	if err != nil {
 		return err
 	}

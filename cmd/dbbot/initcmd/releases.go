@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -142,7 +143,7 @@ func parseVercelProject(typed string) config.VercelProject {
 // askForVercelToken returns a token that can read the project, or an empty one. If Vercel does not find the project, somebody can
 // correct it.
 func (s *setupRun) askForVercelToken(ctx context.Context, project *config.VercelProject) (projectName string, _ ops.Secret) {
-	prompt, token := s.prompt.onlyAtTerminal(), s.cfg.VercelConfig(config.App{Vercel: project}).Token
+	prompt, token := s.prompt.onlyAtTerminal(), services.VercelConfig(s.cfg, config.App{Vercel: project}).Token
 	for {
 		if token == "" {
 			token = prompt.readSecret("A Vercel token for this project, from https://vercel.com/account/tokens (Enter: later)")
@@ -151,7 +152,7 @@ func (s *setupRun) askForVercelToken(ctx context.Context, project *config.Vercel
 			return "", ""
 		}
 
-		settings := s.cfg.VercelConfig(config.App{Vercel: project})
+		settings := services.VercelConfig(s.cfg, config.App{Vercel: project})
 		settings.APIURL, settings.Token = cmp.Or(settings.APIURL, s.VercelAPI), token
 		found, err := vercel.New(settings).ReadProduction(ctx)
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/manifest"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 
@@ -56,7 +57,7 @@ Then, on the page of the new app:
 				break
 			}
 			// The client needs two tokens, and only uses the one that is tried.
-			cfg := s.cfg.Slack.ClientConfig()
+			cfg := services.SlackConfig(s.cfg.Slack)
 			cfg.BotToken, cfg.AppToken = answer, "xapp-none"
 			if token.name == "SLACK_APP_TOKEN" {
 				cfg.BotToken, cfg.AppToken = "xoxb-none", answer
@@ -100,7 +101,7 @@ func (s *setupRun) slackAppURL() string {
 
 // askWhoOperates returns the member id of the person at the terminal, or "".
 func (s *setupRun) askWhoOperates(ctx context.Context) (string, error) {
-	client, err := slack.New(s.cfg.Slack.ClientConfig())
+	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
 	if err != nil {
 		return "", err
 	}

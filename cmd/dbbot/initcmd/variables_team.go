@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -43,7 +44,7 @@ func (v *variablesRun) applyTokens() {
 }
 
 func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
-	client, err := slack.New(v.cfg.Slack.ClientConfig())
+	client, err := slack.New(services.SlackConfig(v.cfg.Slack))
 	if err != nil {
 		v.reportFailure(leadsVariable, err)
 		return

@@ -1,4 +1,4 @@
-// Package services creates the services for backups and migrations from the configuration.
+// Package services creates the services for backups, migrations and providers from the configuration.
 package services
 
 import (
@@ -96,7 +96,7 @@ func BackupDatabaseAtProvider(cfg config.Config, d config.Database) service.Data
 
 // newSpaceReader returns nil if no provider reports the storage of the database.
 func newSpaceReader(cfg config.Config, d config.Database) restore.SpaceReader {
-	provider, hasQuotas := command.FindProviderFeature[quota.Reader](cfg.Provider(d))
+	provider, hasQuotas := command.FindProviderFeature[quota.Reader](NewProvider(cfg, d))
 	if !hasQuotas {
 		return nil
 	}
@@ -142,7 +142,7 @@ func NewMigrations(
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
 		}
-		if provider, canRead := command.FindProviderFeature[copyPasswordReader](cfg.Provider(d)); canRead {
+		if provider, canRead := command.FindProviderFeature[copyPasswordReader](NewProvider(cfg, d)); canRead {
 			database.ReadCopyPassword = provider.ReadCopyPassword
 		}
 		if m := d.Migrations; m != nil {
@@ -184,7 +184,7 @@ func FindBranchSource(cfg config.Config, d config.Database) (source neon.RowSour
 		return source, false
 	}
 	source.LiveURL = cmp.Or(d.MigrateURL, d.URL)
-	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](cfg.Provider(d))
+	source.Branch, isNeon = command.FindProviderFeature[*neon.Branch](NewProvider(cfg, d))
 	return source, isNeon
 }
 

@@ -1,0 +1,68 @@
+package services
+
+import (
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+)
+
+// SlackConfig returns the settings that every client of Slack needs.
+func SlackConfig(s config.Slack) slack.Config {
+	return slack.Config{APIURL: s.API, BotToken: s.BotToken, AppToken: s.AppToken, Team: s.Team}
+}
+
+// MigrationFolders returns the folder of migrations of each database. Databases with the same git settings share one
+// repository.
+func MigrationFolders(c config.Config) map[string]migrate.Folder {
+	folders := map[string]migrate.Folder{}
+	repositories := map[git.Config]*git.Repository{}
+	for _, d := range c.Databases {
+		if d.Migrations == nil {
+			continue
+		}
+		folder := migrate.Folder{Tool: d.Migrations.Tool, Dir: c.ResolvePath(d.Migrations.Dir)}
+		if g := d.Migrations.Git; g != nil {
+			settings := git.Config{
+				URL: g.URL, Branch: g.Branch, User: g.User, Token: g.Token, Key: g.Key,
+				GitHubAPI: g.GitHubAPI,
+			}
+			if repositories[settings] == nil {
+				repositories[settings] = git.New(settings)
+			}
+			folder.Dir, folder.Repository = d.Migrations.Dir, repositories[settings]
+		}
+		folders[d.Name] = folder
+	}
+	return folders
+}
+
+func SentryConfig(c config.Config, a config.App) sentry.Config {
+	access := c.Platform.Sentry
+	return sentry.Config{
+		URL: access.URL, Token: access.Token, Organization: access.Organization, Project: a.Sentry,
+		Environments: access.Environments,
+	}
+}
+
+// VercelConfig returns the settings for an application's project.
+func VercelConfig(c config.Config, a config.App) vercel.Config {
+	team, project := c.VercelTeamAndProject(a)
+	repository, _ := MigrationFolders(c)[a.Database].Repository.(vercel.StatusWriter)
+	settings := vercel.Config{
+		APIURL: c.Platform.Vercel.API, Token: c.VercelToken(a), Team: team, Project: project,
+		Repository: repository, IsStaged: a.Vercel.Staged,
+	}
+
+	for _, d := range ops.Filter(c.Databases, func(d config.Database) bool { return d.Name == a.Database }) {
+		for _, risk := range []ops.Risk{ops.RiskChange, ops.RiskDestroy} {
+			if required := c.EffectivePolicy().Rule(risk, d.Target()).Approve; required != nil {
+				settings.ApprovalTimeout = max(settings.ApprovalTimeout, required.Within)
+			}
+		}
+	}
+	return settings
+}

@@ -1,0 +1,100 @@
+package services
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
+	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/platform/rds"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/platform/supabase"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// NewProvider returns the service that can restore a database to an earlier time, or nil if none is configured.
+func NewProvider(c config.Config, d config.Database) restorepoint.Service {
+	address, err := url.Parse(d.Provider)
+	if err != nil {
+		return nil
+	}
+
+	var provider restorepoint.Service
+	switch address.Scheme {
+	case "neon":
+		provider = newNeonService(address, c, d)
+	case "supabase":
+		provider = newSupabaseService(address, c, d)
+	case "rds":
+		provider = newRDSService(address, c, d)
+	default:
+		return nil
+	}
+	return restoreGuard{provider, d.URL, c.StateURL, new(sync.Map)}
+}
+
+func newNeonService(address *url.URL, c config.Config, d config.Database) restorepoint.Service {
+	access := c.Platform.Neon
+	return neon.New(neon.Config{
+		APIURL: access.API, Token: access.Token, ProjectID: address.Host, BranchName: strings.Trim(address.Path, "/"),
+		Host: hostInURL(d.URL), UsedHosts: databaseHosts(c),
+	})
+}
+
+func newSupabaseService(address *url.URL, c config.Config, d config.Database) restorepoint.Service {
+	access := c.Platform.Supabase
+	return supabase.New(supabase.Config{
+		APIURL: access.API, Token: access.Token, ProjectRef: address.Host, Databases: databasesOnServerOf(c, d),
+	})
+}
+
+func newRDSService(address *url.URL, c config.Config, d config.Database) restorepoint.Service {
+	access := c.Platform.RDS
+	login := credentials.NewStaticV4(access.Key, access.Secret.Reveal(), "")
+	if access.Key == "" {
+		login = amazon.NewCredentials()
+	}
+	return rds.New(rds.Config{
+		APIURL: access.API, Region: address.Host, Identifier: strings.Trim(address.Path, "/"), Credentials: login,
+		Databases: databasesOnServerOf(c, d), UsedHost: hostInURL(d.URL),
+	})
+}
+
+func hostInURL(address ops.Secret) string {
+	if a, fault := connect.ParseAddress(address); address != "" && fault == nil {
+		return a.WithoutPooler().Host
+	}
+	return ""
+}
+
+// databaseHosts returns the hosts of all configured databases and of dbbot's own.
+func databaseHosts(c config.Config) []string {
+	all := []string{hostInURL(c.StateURL())}
+	for _, d := range c.Databases {
+		all = append(all, hostInURL(d.URL), hostInURL(d.MigrateURL), hostInURL(d.BackupURL), hostInURL(d.RestoreURL))
+	}
+	return all
+}
+
+// databasesOnServerOf returns the configured databases on the same server, including the given one. The provider can
+// only restore all of them together.
+func databasesOnServerOf(c config.Config, d config.Database) (names []string) {
+	server, err := connect.ParseAddress(d.URL)
+	if err != nil {
+		return nil
+	}
+	for _, other := range c.Databases {
+		address, err := connect.ParseAddress(other.URL)
+		isOnServer := err == nil && config.ServerKey(address) == config.ServerKey(server)
+		if isOnServer && !slices.Contains(names, address.Database) {
+			names = append(names, address.Database)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
