@@ -4,7 +4,8 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=v0.0.0
+# Without VERSION, dbbot shows the number in its source.
+ARG VERSION=
 RUN go build -trimpath -ldflags "-s -w -X main.release=$VERSION" -o /dbbot ./cmd/dbbot
 
 FROM debian:trixie-slim

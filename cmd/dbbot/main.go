@@ -20,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 )
 
-// release is the version of a package build, set with go build -ldflags "-X main.release=v1.2.3".
+// release replaces the version in the source, with go build -ldflags "-X main.release=1.2.3".
 var release string
 
 func main() {

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -60,7 +61,8 @@ func TestExampleAndVersionCommandsPrintTheirTextAndSucceed(t *testing.T) {
 	if code, out, _ := programtest.Run(t, nil, "example"); code != 0 || out != config.Example {
 		t.Errorf("example: exit %d, %q, want 0 and the example file", code, out)
 	}
-	if code, out, _ := programtest.Run(t, nil, "version"); code != 0 || !strings.HasPrefix(out, "dbbot ") || strings.Count(out, "\n") != 1 {
+	if code, out, _ := programtest.Run(t, nil, "version"); code != 0 ||
+		!strings.HasPrefix(out, "dbbot "+version.Number+" ") || strings.Count(out, "\n") != 1 {
 		t.Errorf("version: exit %d, %q, want 0 and one line", code, out)
 	}
 }

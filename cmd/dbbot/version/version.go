@@ -7,28 +7,42 @@ import (
 	"strings"
 )
 
-// Release is the version of a package build, or empty. Only main sets it, before anything else runs.
+// Number is the version of this source. The script .package/version reads this line.
+const Number = "0.8.0"
+
+// Release replaces Number in a build that was given its own version. Only main sets it, before anything else runs.
 var Release string
 
-// String returns the release, else the module's version, else the commit from which the program was built.
+// String returns the version, and the commit if the build knows it: 0.8.0 (28f10298c4d1).
 func String() string {
-	if Release != "" {
-		return Release
+	build, isKnown := debug.ReadBuildInfo()
+	if !isKnown {
+		build = &debug.BuildInfo{}
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "(unknown)"
+	return formatVersion(cmp.Or(Release, Number), build)
+}
+
+func formatVersion(number string, build *debug.BuildInfo) string {
+	// After go install, only the module's version names the commit or its tag.
+	source := cmp.Or(describeCommit(build), strings.TrimPrefix(build.Main.Version, "(devel)"))
+	if source == "" {
+		return number
 	}
+	return number + " (" + source + ")"
+}
+
+// describeCommit returns "" for a build without git.
+func describeCommit(build *debug.BuildInfo) string {
 	settings := map[string]string{}
-	for _, s := range info.Settings {
+	for _, s := range build.Settings {
 		settings[s.Key] = s.Value
 	}
-	revision := settings["vcs.revision"]
+
 	const shortCommitLength = 12
+	revision := settings["vcs.revision"]
 	commit := revision[:min(shortCommitLength, len(revision))]
-	if settings["vcs.modified"] == "true" {
+	if commit != "" && settings["vcs.modified"] == "true" {
 		commit += " with changes"
 	}
-	// go build uses (devel) if the module has no version.
-	return cmp.Or(strings.TrimPrefix(info.Main.Version, "(devel)"), commit, "(development)")
+	return commit
 }
