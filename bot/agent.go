@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -31,7 +32,7 @@ func (b *Bot) NewAgent(token ops.AgentToken, commands ExactBinder) *Agent {
 
 func (a *Agent) newInteraction(ctx context.Context) *interaction {
 	owner := a.token.Owner
-	r := a.bot.newInteraction(ctx, "agent", owner, Location{Team: owner.Team}, time.Now())
+	r := a.bot.newInteraction(ctx, "agent", owner, chat.Location{Team: owner.Team}, time.Now())
 	// The agents of a person have the same limit as people, but a separate one, so that they cannot lock out their owner.
 	r.rateLimitID.User = "agent of " + owner.User
 	return r

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/picture"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -66,10 +67,10 @@ func removeButton(buttons []answer.Button, name string) []answer.Button {
 }
 
 // storeAnswer stores an answer under a token and returns the message that shows it, with the buttons that fit.
-func (i *interaction) storeAnswer(token string, response storedAnswer) Post {
+func (i *interaction) storeAnswer(token string, response storedAnswer) chat.Post {
 	ctx, cancel := i.sendContext()
 	defer cancel()
-	post := Post{SharedBy: response.SharedBy}
+	post := chat.Post{SharedBy: response.SharedBy}
 	view, hasLongTables := answer.TruncateTables(response.View.Details())
 	switch {
 	case response.View.Short == nil:
@@ -116,44 +117,44 @@ func (i *interaction) loadOwnOrSharedAnswer(token string) (storedAnswer, error) 
 
 // refreshAnswer runs the question again, with the permissions of the person who pressed, and replaces the answer. A shared answer keeps its
 // databases.
-func (i *interaction) refreshAnswer(token string, old storedAnswer) (Post, error) {
+func (i *interaction) refreshAnswer(token string, old storedAnswer) (chat.Post, error) {
 	if old.SharedBy != "" {
 		return i.refreshSharedAnswer(token, old)
 	}
 	result, err := i.authoriseAndAnswer(i.bot.Commands.Bind(old.Call))
 	if err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	answer := i.newPrivateAnswer(result, old.Who)
 	answer.IsExpanded = old.IsExpanded
 	return i.storeAnswer(token, answer), nil
 }
 
-func (i *interaction) expandAnswer(token string, answer storedAnswer) (Post, error) {
+func (i *interaction) expandAnswer(token string, answer storedAnswer) (chat.Post, error) {
 	answer.IsExpanded = true
 	return i.showStoredAnswer(token, answer)
 }
 
-func (i *interaction) collapseAnswer(token string, answer storedAnswer) (Post, error) {
+func (i *interaction) collapseAnswer(token string, answer storedAnswer) (chat.Post, error) {
 	answer.IsExpanded = false
 	return i.showStoredAnswer(token, answer)
 }
 
-func (i *interaction) showStoredAnswer(token string, answer storedAnswer) (Post, error) {
+func (i *interaction) showStoredAnswer(token string, answer storedAnswer) (chat.Post, error) {
 	if _, err := i.reauthoriseAnswer(answer); err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	return i.storeAnswer(token, answer), nil
 }
 
-func (i *interaction) refreshSharedAnswer(token string, response storedAnswer) (Post, error) {
+func (i *interaction) refreshSharedAnswer(token string, response storedAnswer) (chat.Post, error) {
 	authorised, err := i.reauthoriseAnswer(response)
 	if err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	result, err := i.answerAuthorisedQuestion(authorised)
 	if err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	response.View, response.Targets = result.view, result.targets
 	response.View.Buttons = removeButton(response.View.Buttons, answer.Share)
@@ -164,37 +165,44 @@ func (i *interaction) refreshSharedAnswer(token string, response storedAnswer) (
 }
 
 // buildSharedPost posts exactly the answer that is shown, if the person may still read everything in it.
-func (i *interaction) buildSharedPost(_ string, response storedAnswer) (Post, error) {
+func (i *interaction) buildSharedPost(_ string, response storedAnswer) (chat.Post, error) {
 	response.SharedBy = i.who.User // so that reauthoriseAnswer checks the channel, too
 	if _, err := i.reauthoriseAnswer(response); err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	if database := i.findPrivateDatabase(response.Targets); database != "" {
-		return Post{}, newOutcomeError(outcomeRefused, "The policy does not allow answers about "+database+" in channels.",
+		return chat.Post{}, newOutcomeError(
+			outcomeRefused,
+			"The policy does not allow answers about "+database+" in channels.",
 			"People with permission can run /db "+command.FormatCall(response.Call))
 	}
 	response.View.Buttons = removeButton(response.View.Buttons, answer.Share)
 	return i.storeAnswer(newToken(), response), nil
 }
 
-func refuseUnknownButton(string, storedAnswer) (Post, error) { return Post{}, errUnknownButton }
+func refuseUnknownButton(string, storedAnswer) (chat.Post, error) {
+	return chat.Post{}, errUnknownButton
+}
 
 // csvUploadTimeout is for the files of one answer. Each file takes three calls to Slack, and they begin when the person has the answer.
 const csvUploadTimeout = 15 * time.Second
 
 // uploadTablesAsCSV uploads the long tables of an answer as they were shown, with all rows. The files of a shared answer go into its
 // thread. A private answer has no thread, so its files go into the person's direct messages with dbbot.
-func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (Post, error) {
+func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (chat.Post, error) {
 	if _, err := i.reauthoriseAnswer(response); err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	tables := answer.LongTableFiles(response.View)
 	if len(tables) == 0 {
-		return Post{}, errUnknownButton
+		return chat.Post{}, errUnknownButton
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(i.baseCtx), csvUploadTimeout)
 	defer cancel()
-	thread := MessageLocation{Channel: i.location.Channel, Timestamp: cmp.Or(i.location.Thread, i.location.MessageTimestamp)}
+	thread := chat.MessageLocation{
+		Channel:   i.location.Channel,
+		Timestamp: cmp.Or(i.location.Thread, i.location.MessageTimestamp),
+	}
 	reply := answer.PlainText("The file is in the thread.")
 	if response.SharedBy == "" {
 		lead := ops.Plural(len(tables), "The complete list is in the thread as a CSV file.", "The complete lists are in the thread as CSV files.")
@@ -202,27 +210,28 @@ func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (Post, 
 		var err error
 		thread, err = i.postToDirectMessages(ctx, notice)
 		if err != nil {
-			return Post{}, fileUploadError(err)
+			return chat.Post{}, fileUploadError(err)
 		}
 		reply = appendMessageLink(answer.PlainText("The file is in your direct messages with dbbot."), thread, "Open it")
 	}
-	files := make([]Attachment, len(tables))
+	files := make([]chat.Attachment, len(tables))
 	for index, table := range tables {
-		files[index] = Attachment{Name: table.Name, Title: table.Title, Content: table.CSV}
+		files[index] = chat.Attachment{Name: table.Name, Title: table.Title, Content: table.CSV}
 	}
 	if err := i.bot.Messenger.AttachFiles(ctx, thread, files...); err != nil {
-		return Post{}, fileUploadError(err)
+		return chat.Post{}, fileUploadError(err)
 	}
-	return Post{View: answer.View{Lead: reply}}, nil
+	return chat.Post{View: answer.View{Lead: reply}}, nil
 }
 
 // postToDirectMessages posts a view in the person's direct messages with dbbot, where it has a thread for files.
-func (i *interaction) postToDirectMessages(ctx context.Context, view answer.View) (MessageLocation, error) {
-	return i.bot.Messenger.PostMessage(ctx, Destination{Channel: i.who.User}, ops.NewReference(), Post{View: view})
+func (i *interaction) postToDirectMessages(ctx context.Context, view answer.View) (chat.MessageLocation, error) {
+	destination := chat.Destination{Channel: i.who.User}
+	return i.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), chat.Post{View: view})
 }
 
 // appendMessageLink adds a link to a posted message, if Slack gave one.
-func appendMessageLink(text answer.Text, message MessageLocation, label string) answer.Text {
+func appendMessageLink(text answer.Text, message chat.MessageLocation, label string) answer.Text {
 	if message.Link == "" {
 		return text
 	}
@@ -247,13 +256,15 @@ type chartUpload struct {
 	*interaction
 	view      answer.View
 	charts    []answer.Chart
-	thread    MessageLocation // empty if no message with a thread was posted
-	isPrivate bool            // only one person sees the answer
+	thread    chat.MessageLocation // empty if no message with a thread was posted
+	isPrivate bool                 // only one person sees the answer
 }
 
 // sendPrivateAnswerBeforeCharts replies privately. In direct messages with dbbot, it posts an answer with charts as a normal message instead,
 // because only a normal message has a thread for the pictures.
-func (c *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+func (c *chartUpload) sendPrivateAnswerBeforeCharts(
+	ctx context.Context, who ops.PersonID, to chat.Location, post chat.Post,
+) error {
 	c.collectCharts(post)
 	if len(c.charts) > 0 && to.IsDirectMessage && c.waitingMessage == nil {
 		directMessages := to
@@ -268,14 +279,16 @@ func (c *chartUpload) sendPrivateAnswerBeforeCharts(ctx context.Context, who ops
 
 // shareAnswerBeforeCharts posts an answer with charts as a normal message, which has a thread for the pictures. If dbbot is no member of the channel,
 // only ShareInChannel works, and the pictures are left out.
-func (c *chartUpload) shareAnswerBeforeCharts(ctx context.Context, _ ops.PersonID, to Location, post Post) error {
+func (c *chartUpload) shareAnswerBeforeCharts(
+	ctx context.Context, _ ops.PersonID, to chat.Location, post chat.Post,
+) error {
 	c.collectCharts(post)
 	if len(c.charts) > 0 {
 		err := c.postAndRememberThread(ctx, to, post)
 		if err == nil {
 			return nil
 		}
-		if errors.Is(err, ErrOutcomeUnknown) {
+		if errors.Is(err, chat.ErrOutcomeUnknown) {
 			c.charts = nil
 			return &ops.Error{
 				Message: "Slack did not say whether the message was posted.", Hint: "Check the channel before you share it again.", Cause: err,
@@ -285,7 +298,7 @@ func (c *chartUpload) shareAnswerBeforeCharts(ctx context.Context, _ ops.PersonI
 	return c.bot.Responder.ShareInChannel(ctx, to, post)
 }
 
-func (c *chartUpload) collectCharts(post Post) {
+func (c *chartUpload) collectCharts(post chat.Post) {
 	view := post.View
 	if post.FullView != nil {
 		view = *post.FullView
@@ -296,8 +309,9 @@ func (c *chartUpload) collectCharts(post Post) {
 	}
 }
 
-func (c *chartUpload) postAndRememberThread(ctx context.Context, to Location, post Post) error {
-	message, err := c.bot.Messenger.PostMessage(ctx, Destination{Channel: to.Channel, Thread: to.Thread}, ops.NewReference(), post)
+func (c *chartUpload) postAndRememberThread(ctx context.Context, to chat.Location, post chat.Post) error {
+	destination := chat.Destination{Channel: to.Channel, Thread: to.Thread}
+	message, err := c.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), post)
 	if err != nil {
 		return err
 	}
@@ -331,10 +345,14 @@ func (c *chartUpload) drawAndUpload(ctx context.Context) (reply answer.Text, err
 	if c.thread.Timestamp == "" && !c.isPrivate {
 		return nil, errNoThread
 	}
-	pictures := make([]Attachment, len(c.charts))
+	pictures := make([]chat.Attachment, len(c.charts))
 	for i, chart := range c.charts {
 		name := strings.ReplaceAll(strings.ToLower(ops.PrintableName(chart.Title)), " ", "-")
-		pictures[i] = Attachment{Name: name + ".png", Title: chart.Title, AltText: chart.Title + ": " + chart.DescribeFirstLine()}
+		pictures[i] = chat.Attachment{
+			Name:    name + ".png",
+			Title:   chart.Title,
+			AltText: chart.Title + ": " + chart.DescribeFirstLine(),
+		}
 		pictures[i].Content, err = picture.Draw(chart)
 		if err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -103,7 +104,7 @@ func (d *delivery) checkRecipient(ctx context.Context, user string) error {
 	person, isRecent := d.bot.people.personCache.getOrFetch(ctx, id)
 	switch {
 	case !isRecent: // Slack did not answer
-		return errors.Join(errRosterUnavailable, ErrOutcomeUnknown)
+		return errors.Join(errRosterUnavailable, chat.ErrOutcomeUnknown)
 	case person.AccountKind == ops.UnknownAccount:
 		return errRosterUnavailable
 	case !policy.AdmitPerson(person, d.bot.Team()).Allowed:

@@ -17,7 +17,7 @@
 //	outcome.go      the outcomes of an interaction: error texts, log words, metrics
 //	agent.go        answers coding agents with the rights of their owners
 //	people.go       looks up people: cached for questions, read anew for decisions
-//	interfaces.go   the data that comes in and goes out, and the interfaces that this package needs
+//	interfaces.go   what users do, the stored messages, and the stores that this package needs
 //
 // From a click on Approve to the end of a migration, the code runs through these 20 files, in this order. Each file names the next one
 // where it calls it:
@@ -43,8 +43,9 @@
 //
 // Before the card, commands/migrations/plan.go asks ops/migrate/review what the files will do.
 //
-// Below this package, picture draws charts, blockkit converts messages, slack connects to Slack, agent serves coding
-// agents, and clock starts work on a schedule. workspace is a local Slack for tests and demos.
+// Below this package, chat has the types of messages and forms, picture draws charts, blockkit converts messages, slack
+// connects to Slack, agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for
+// tests and demos.
 package bot
 
 import (
@@ -57,6 +58,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -81,9 +83,9 @@ type Options struct {
 	Commands    Commands
 	Policy      policy.Policy
 	Team        func() string // id of the only workspace that dbbot serves; empty until Slack has named it
-	Responder   Responder
-	Messenger   Messenger
-	Directory   Directory
+	Responder   chat.Responder
+	Messenger   chat.Messenger
+	Directory   chat.Directory
 	Coordinator Coordinator
 	// StateDB returns the state database, which every Change needs. Its error is an *ops.Error that says what to configure or that the
 	// database does not answer. StateDB is nil at a terminal, which changes nothing.
@@ -142,22 +144,22 @@ func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 	defer charts.postChartsAfterAnswer() // runs after the answer is sent and counted
 	defer r.finishAndLog()
 
-	r.buildAndSend(func() (Post, error) {
+	r.buildAndSend(func() (chat.Post, error) {
 		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
-			return Post{}, err
+			return chat.Post{}, err
 		}
 		return r.buildPrivateAnswer(&in)
 	}, charts.sendPrivateAnswerBeforeCharts, r.replyPrivately)
 }
 
 // buildPrivateAnswer runs a question, and stores its answer for its buttons.
-func (i *interaction) buildPrivateAnswer(in *Invocation) (Post, error) {
+func (i *interaction) buildPrivateAnswer(in *Invocation) (chat.Post, error) {
 	result, err := i.authoriseAndAnswer(i.bot.parseInvocation(in))
 	if err != nil {
-		return Post{}, err
+		return chat.Post{}, err
 	}
 	if result.view.HasSecret {
-		return Post{View: i.withCallTokens(i.ctx, result.view)}, nil
+		return chat.Post{View: i.withCallTokens(i.ctx, result.view)}, nil
 	}
 
 	answer := i.newPrivateAnswer(result, in.Who)
@@ -189,13 +191,13 @@ func (b *Bot) HandleAnswerButton(ctx context.Context, in Click) {
 	case strings.EqualFold(in.Button, answer.CSV):
 		press, send = r.uploadTablesAsCSV, b.Responder.ReplyPrivately
 	}
-	r.buildAndSend(func() (Post, error) {
+	r.buildAndSend(func() (chat.Post, error) {
 		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
-			return Post{}, err
+			return chat.Post{}, err
 		}
 		answer, err := r.loadOwnOrSharedAnswer(in.Token)
 		if err != nil {
-			return Post{}, err
+			return chat.Post{}, err
 		}
 		return press(in.Token, answer)
 	}, send, r.replyPrivately)
@@ -209,7 +211,7 @@ func (b *Bot) AnswerTerminalQuestion(ctx context.Context, person ops.Person, lin
 
 // AnswerTerminalCall is AnswerTerminalQuestion for the call that bind returns.
 func (b *Bot) AnswerTerminalCall(ctx context.Context, person ops.Person, bind func() (command.BoundCall, error)) (answer.View, error) {
-	r := b.newInteraction(ctx, "ask", person.ID, Location{}, time.Now())
+	r := b.newInteraction(ctx, "ask", person.ID, chat.Location{}, time.Now())
 	defer r.finishAndLog()
 
 	view, err := catchPanicWithResult(r.log, func() (answer.View, error) {
@@ -246,7 +248,7 @@ func checkTerminalPermission(risk ops.Risk, _ ops.Target) (allowed bool, reason 
 	return true, ""
 }
 
-func (b *Bot) sendHomeTab(ctx context.Context, who ops.PersonID, _ Location, post Post) error {
+func (b *Bot) sendHomeTab(ctx context.Context, who ops.PersonID, _ chat.Location, post chat.Post) error {
 	return b.Responder.ShowHomeTab(ctx, who, post)
 }
 
@@ -310,7 +312,7 @@ func (b *Bot) AcceptBeforeAck(ctx context.Context, a UserAction) Acceptance {
 	case a.Submission != nil:
 		in := *a.Submission
 		press := in.toButtonPress()
-		location := Location{Team: in.Who.Team, Channel: press.Channel, MessageTimestamp: press.MessageTimestamp}
+		location := chat.Location{Team: in.Who.Team, Channel: press.Channel, MessageTimestamp: press.MessageTimestamp}
 		accept := func(r *interaction) (func(context.Context), error) { return nil, r.acceptDecisionForm(in) }
 		return b.acceptAction(ctx, "form", in.Who, location, in.ReceivedAt, accept)
 	}
@@ -318,7 +320,7 @@ func (b *Bot) AcceptBeforeAck(ctx context.Context, a UserAction) Acceptance {
 }
 
 func (b *Bot) acceptAction(
-	ctx context.Context, kind string, who ops.PersonID, location Location, receivedAt time.Time, accept acceptFunc,
+	ctx context.Context, kind string, who ops.PersonID, location chat.Location, receivedAt time.Time, accept acceptFunc,
 ) Acceptance {
 	r := b.newInteraction(ctx, kind, who, location, receivedAt)
 	defer r.finishAndLog()

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
@@ -164,14 +165,26 @@ func TestAnswerAboutPrivateDatabaseCannotBeShared(t *testing.T) {
 
 func TestAnswerInDirectMessageHasNoShareButton(t *testing.T) {
 	w := newBotFixture(t)
-	w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "status", Location: Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true}, ReceivedAt: time.Now()})
+	w.AnswerQuestionPrivately(t.Context(), Invocation{
+		IdempotencyKey: "1",
+		Who:            personID("U0ANA"),
+		Text:           "status",
+		Location:       chat.Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true},
+		ReceivedAt:     time.Now(),
+	})
 	expectEqual(t, "asks", w.responder.takeMessages(), "only U0ANA: look 1 / orders and reporting [Refresh]")
 }
 
 func TestMentionInThreadIsAnsweredInThatThread(t *testing.T) {
 	w := newBotFixture(t, func(o *Options) { o.Commands = commandtest.AllCommands(commandtest.Tools{}) })
 	for key, words := range map[string]string{"1": "", "2": "help", "3": "<@U0DBBOT> help", "4": "please help me"} {
-		w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: key, Who: personID("U0ANA"), Text: words, Location: Location{Team: testTeam, Channel: "C0ORDERS", Thread: "1.5"}, ReceivedAt: time.Now()})
+		w.AnswerQuestionPrivately(t.Context(), Invocation{
+			IdempotencyKey: key,
+			Who:            personID("U0ANA"),
+			Text:           words,
+			Location:       chat.Location{Team: testTeam, Channel: "C0ORDERS", Thread: "1.5"},
+			ReceivedAt:     time.Now(),
+		})
 		if got := w.responder.takeMessages(); !strings.HasPrefix(got, "only U0ANA in thread 1.5: What dbbot can do") {
 			t.Errorf("reply to %q = %s, want the help in thread 1.5", words, got)
 		}

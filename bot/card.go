@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -15,7 +16,7 @@ import (
 )
 
 // buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
-func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) Post {
+func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) chat.Post {
 	facts := ParseCardSupplement(m.Body).cardFacts()
 	if r.State == approval.Pending {
 		facts.Approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)
@@ -31,7 +32,7 @@ func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approva
 	if m.Recipient != r.Conversation.Channel && r.Conversation.Channel != "" {
 		view.Notes = append(view.Notes, cardInOtherChannelNote(m.Recipient, r.Conversation.Channel))
 	}
-	return Post{View: view, ButtonToken: m.ButtonToken}
+	return chat.Post{View: view, ButtonToken: m.ButtonToken}
 }
 
 // CardSupplement is what has become known since the last transition of a request. Below the card of an ended request, a section shows how the

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -117,10 +118,10 @@ func (c *changeFixture) Bind(call ops.CommandCall) (command.BoundCall, error) {
 
 // requestChangeAs lets a person type a Change in the channel of orders, and returns the reply.
 func (c *changeFixture) requestChangeAs(user, words string) string {
-	return c.requestChangeIn(user, words, Location{Team: testTeam, Channel: "C0ORDERS"})
+	return c.requestChangeIn(user, words, chat.Location{Team: testTeam, Channel: "C0ORDERS"})
 }
 
-func (c *changeFixture) requestChangeIn(user, words string, location Location) string {
+func (c *changeFixture) requestChangeIn(user, words string, location chat.Location) string {
 	c.actionCount++
 	return c.handleAction(UserAction{Invocation: &Invocation{IdempotencyKey: fmt.Sprint("type ", c.actionCount), Who: personID(user), Text: words, Location: location, ReceivedAt: time.Now()}})
 }
@@ -145,10 +146,15 @@ func (c *changeFixture) handleAction(a UserAction) string {
 // pressCardButton lets a person press a button on the card of a request, and returns the reply. If a form opens, it stays open.
 func (c *changeFixture) pressCardButton(user, button string, request approval.RequestID) string {
 	card := c.state.cards[request]
-	return c.pressButtonAt(user, button, card.ButtonToken, Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp, TriggerID: "trigger"})
+	return c.pressButtonAt(
+		user,
+		button,
+		card.ButtonToken,
+		chat.Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp, TriggerID: "trigger"},
+	)
 }
 
-func (c *changeFixture) pressButtonAt(user, button, token string, location Location) string {
+func (c *changeFixture) pressButtonAt(user, button, token string, location chat.Location) string {
 	c.actionCount++
 	return c.handleAction(UserAction{Click: &Click{IdempotencyKey: fmt.Sprint("click ", c.actionCount), Who: personID(user), Button: button, Token: token, Location: location, ReceivedAt: time.Now()}})
 }
@@ -200,41 +206,45 @@ type fakeMessenger struct {
 	posted []string
 	edits  []string
 	keys   map[string]bool
-	forms  []Form
+	forms  []chat.Form
 	err    error
 	panics bool
 }
 
-func (f *fakeMessenger) lastForm() Form {
+func (f *fakeMessenger) lastForm() chat.Form {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.forms) == 0 {
-		return Form{}
+		return chat.Form{}
 	}
 	return f.forms[len(f.forms)-1]
 }
 
-func (f *fakeMessenger) PostMessage(_ context.Context, to Destination, key string, post Post) (MessageLocation, error) {
+func (f *fakeMessenger) PostMessage(
+	_ context.Context, to chat.Destination, key string, post chat.Post,
+) (chat.MessageLocation, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err != nil {
-		return MessageLocation{}, f.err
+		return chat.MessageLocation{}, f.err
 	}
 	if f.keys == nil {
 		f.keys = map[string]bool{}
 	}
 	f.keys[key] = true
 	f.posted = append(f.posted, to.Channel+": "+strings.ReplaceAll(post.View.FormatText(), "\n\n", " / "))
-	return MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.9", len(f.posted))}, nil
+	return chat.MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.9", len(f.posted))}, nil
 }
 
-func (f *fakeMessenger) LocateMessage(_ context.Context, _ Destination, key string, _ time.Time) (MessageLocation, bool, error) {
+func (f *fakeMessenger) LocateMessage(
+	_ context.Context, _ chat.Destination, key string, _ time.Time,
+) (chat.MessageLocation, bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return MessageLocation{}, f.keys[key], f.err
+	return chat.MessageLocation{}, f.keys[key], f.err
 }
 
-func (f *fakeMessenger) OpenForm(_ context.Context, trigger ops.Secret, form Form) error {
+func (f *fakeMessenger) OpenForm(_ context.Context, trigger ops.Secret, form chat.Form) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.panics {
@@ -247,14 +257,14 @@ func (f *fakeMessenger) OpenForm(_ context.Context, trigger ops.Secret, form For
 	return nil
 }
 
-func (f *fakeMessenger) UpdateMessage(_ context.Context, at MessageLocation, post Post) error {
+func (f *fakeMessenger) UpdateMessage(_ context.Context, at chat.MessageLocation, post chat.Post) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.edits = append(f.edits, at.Channel+": "+strings.ReplaceAll(post.View.FormatText(), "\n\n", " / "))
 	return nil
 }
 
-func (f *fakeMessenger) AttachFiles(_ context.Context, to MessageLocation, files ...Attachment) error {
+func (f *fakeMessenger) AttachFiles(_ context.Context, to chat.MessageLocation, files ...chat.Attachment) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, attachment := range files {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -111,7 +112,13 @@ func TestDuplicateChangeRefersToTheOpenRequest(t *testing.T) {
 	w.requestChangeAs("U0ANA", "up orders")
 	expectEqual(t, "ben asks for it too", w.requestChangeAs("U0BEN", "up orders -- please"),
 		"only U0BEN: Already requested: #1 (https://demo.example/1) by @U0ANA. No new request was created.")
-	retry := UserAction{Invocation: &Invocation{IdempotencyKey: "type 1", Who: personID("U0ANA"), Text: "up orders", Location: Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now()}}
+	retry := UserAction{Invocation: &Invocation{
+		IdempotencyKey: "type 1",
+		Who:            personID("U0ANA"),
+		Text:           "up orders",
+		Location:       chat.Location{Team: testTeam, Channel: "C0ORDERS"},
+		ReceivedAt:     time.Now(),
+	}}
 	expectEqual(t, "slack delivers it again", w.handleAction(retry), "fault: dbbot has already received this.")
 	w.pressCardButton("U0ANA", "withdraw", 1)
 	expectEqual(t, "once it is over, it can be asked for again", w.requestChangeAs("U0BEN", "up orders")+w.describeState(2), "pending")
@@ -123,19 +130,37 @@ func TestCardIsPostedWhereTypedOrElseInDatabaseChannel(t *testing.T) {
 	const there = "only U0ANA: Your request #1 is in #C0ORDERS, where others can see it."
 	tests := []struct {
 		name     string
-		location Location
+		location chat.Location
 		change   func(*changeFixture)
 		want     string
 		place    approval.Conversation
 	}{
-		{"in a channel", Location{Channel: "C0GENERAL"}, nil, "", approval.Conversation{Channel: "C0GENERAL"}},
-		{"in a thread", Location{Channel: "C0GENERAL", Thread: "3.3"}, nil, "", approval.Conversation{Channel: "C0GENERAL", Thread: "3.3"}},
-		{"in a direct message", Location{Channel: "D0ANA", IsDirectMessage: true}, nil, there, approval.Conversation{Channel: "C0ORDERS"}},
-		{"in a home tab", Location{}, nil, there, approval.Conversation{Channel: "C0ORDERS"}},
-		{"where slack does not say who reads", Location{Channel: "G0LEADS"}, func(w *changeFixture) { w.directory.hidesChannelInfo = true }, there, approval.Conversation{Channel: "C0ORDERS"}},
+		{"in a channel", chat.Location{Channel: "C0GENERAL"}, nil, "", approval.Conversation{Channel: "C0GENERAL"}},
+		{
+			"in a thread",
+			chat.Location{Channel: "C0GENERAL", Thread: "3.3"},
+			nil,
+			"",
+			approval.Conversation{Channel: "C0GENERAL", Thread: "3.3"},
+		},
+		{
+			"in a direct message",
+			chat.Location{Channel: "D0ANA", IsDirectMessage: true},
+			nil,
+			there,
+			approval.Conversation{Channel: "C0ORDERS"},
+		},
+		{"in a home tab", chat.Location{}, nil, there, approval.Conversation{Channel: "C0ORDERS"}},
+		{
+			"where slack does not say who reads",
+			chat.Location{Channel: "G0LEADS"},
+			func(w *changeFixture) { w.directory.hidesChannelInfo = true },
+			there,
+			approval.Conversation{Channel: "C0ORDERS"},
+		},
 		{
 			"no channel works",
-			Location{},
+			chat.Location{},
 			func(w *changeFixture) { w.ChannelOf = func(string) string { return "" } },
 			"only U0ANA: dbbot found no channel in which others can approve this. Request it in a channel that dbbot is in.",
 			approval.Conversation{},
@@ -286,7 +311,13 @@ func TestShutdownDuringPlanningTellsRequesterToRetry(t *testing.T) {
 		<-ctx.Done()
 		return command.PlannedChange[json.RawMessage]{}, ctx.Err()
 	}
-	acceptance := w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "1", Who: personID("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
+	acceptance := w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{
+		IdempotencyKey: "1",
+		Who:            personID("U0ANA"),
+		Text:           "up orders",
+		Location:       chat.Location{Channel: "C0ORDERS"},
+		ReceivedAt:     time.Now(),
+	}})
 	acceptance.AfterAck(ctx)
 	expectEqual(t, "said", w.responder.takeMessages(), "only U0ANA: dbbot is restarting. Try again in a minute.")
 	expectEqual(t, "settled", w.state.outcomes["1"], "busy up")
@@ -298,7 +329,13 @@ func TestShutdownDuringPlanningTellsRequesterToRetry(t *testing.T) {
 		cancel()
 		return newPlan("to version 7"), nil
 	}
-	acceptance = w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{IdempotencyKey: "2", Who: personID("U0ANA"), Text: "up orders", Location: Location{Channel: "C0ORDERS"}, ReceivedAt: time.Now()}})
+	acceptance = w.AcceptBeforeAck(ctx, UserAction{Invocation: &Invocation{
+		IdempotencyKey: "2",
+		Who:            personID("U0ANA"),
+		Text:           "up orders",
+		Location:       chat.Location{Channel: "C0ORDERS"},
+		ReceivedAt:     time.Now(),
+	}})
 	acceptance.AfterAck(ctx)
 	expectEqual(t, "shutdown while the request is stored", w.responder.takeMessages(), "only U0ANA: dbbot is restarting. Try again in a minute.")
 }
@@ -316,7 +353,8 @@ func TestRequestAndApprovalPassCrashPointsInOrder(t *testing.T) {
 // The inbox stores who typed what and where, without secrets and with a limited length. The audit record has who made the request.
 func TestInboxStoresCommandRedactedAndTruncated(t *testing.T) {
 	w := newChangeFixture(t)
-	w.requestChangeIn("U0ANA", "up orders -- xoxb-1-hunter2", Location{Team: testTeam, Channel: "C0GENERAL", Thread: "3.3"})
+	origin := chat.Location{Team: testTeam, Channel: "C0GENERAL", Thread: "3.3"}
+	w.requestChangeIn("U0ANA", "up orders -- xoxb-1-hunter2", origin)
 	in := w.state.inbox["type 1"]
 	if in.Who != personID("U0ANA") || in.Channel != "C0GENERAL" || in.Thread != "3.3" || in.ReceivedAt.IsZero() || strings.Contains(in.Text, "hunter2") ||
 		in.Text != "up orders -- ***" {
@@ -335,7 +373,7 @@ func TestRequestMetricCountsChangesAndClicksByOutcome(t *testing.T) {
 	w.pressCardButton("U0BEN", "approve", 1)
 	w.pressCardButton("U0LEE", "reject", 1)
 	w.submitForm("U0LEE", "no")
-	w.pressButtonAt("U0LEE", "End 4242", "GONE", Location{Team: testTeam, Channel: "C0ORDERS"})
+	w.pressButtonAt("U0LEE", "End 4242", "GONE", chat.Location{Team: testTeam, Channel: "C0ORDERS"})
 	w.state.callErr = approval.ErrConflict
 	expectEqual(t, "conflicting clicks", w.pressCardButton("U0MIA", "approve", 1), "fault: Your click was not counted, because many people pressed at the same moment. Press again.")
 	w.state.openErr = &ops.Error{Message: "not yet"}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -53,7 +54,13 @@ func TestChartPicturesAreUploadedToThreadOrDirectMessages(t *testing.T) {
 	}
 
 	w.actionCount++
-	w.AnswerQuestionPrivately(t.Context(), Invocation{IdempotencyKey: "direct", Who: personID("U0ANA"), Text: "status orders", Location: Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true}, ReceivedAt: time.Now()})
+	w.AnswerQuestionPrivately(t.Context(), Invocation{
+		IdempotencyKey: "direct",
+		Who:            personID("U0ANA"),
+		Text:           "status orders",
+		Location:       chat.Location{Team: testTeam, Channel: "D0ANA", IsDirectMessage: true},
+		ReceivedAt:     time.Now(),
+	})
 	if got := takePostedMessages(w); w.responder.takeMessages() != "" || !strings.HasPrefix(got, "U0ANA: orders, the last hour / ") || !strings.Contains(got, "\nU0ANA under 1.9") {
 		t.Errorf("direct messages = %q, want the answer with a picture in its thread, and no other reply", got)
 	}

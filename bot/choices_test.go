@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -85,7 +86,8 @@ func TestRetryAndChoiceButtonsOfEndedRequestCreateNewRequests(t *testing.T) {
 func TestRetryPostsNewCardInChannelInsteadOfOldThread(t *testing.T) {
 	w := newEndedRequestFixture(t, approval.Failed)
 	card := w.state.cards[1]
-	at := Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp} // the location that bot/slack decodes for a card with replies
+	// the location that bot/slack decodes for a card with replies
+	at := chat.Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp}
 	expectEqual(t, "below a card with a thread", w.pressButtonAt("U0BEN", "retry", card.ButtonToken, at), "")
 	if q, err := w.state.FindRequest(t.Context(), 2); err != nil || q.Conversation != (approval.Conversation{Channel: card.Channel}) {
 		t.Errorf("conversation = %+v, %v, want channel %s without a thread", q.Conversation, err, card.Channel)
@@ -120,7 +122,7 @@ func TestOutcomeMessagesHaveNoChoiceButtons(t *testing.T) {
 // A message that dbbot sends by itself may have a button that requests a Change. That counts as if the person who presses had typed it.
 func TestLegacyCallButtonRequestsTheChangeInItsName(t *testing.T) {
 	w := newChangeFixture(t)
-	at := Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "17.1"}
+	at := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "17.1"}
 	expectEqual(t, "ana presses", w.pressButtonAt("U0ANA", "up orders", legacyCallToken, at), "")
 	q, err := w.state.FindRequest(t.Context(), 1)
 	if err != nil || q.Requester != personID("U0ANA") || q.State != approval.Pending || command.FormatRequestCall(q) != "up orders" {

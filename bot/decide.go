@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -21,7 +22,7 @@ type decisionButton struct {
 	action string // for approval.Refusal
 	apply  func(q approval.Request, v approval.Voter, input string, now time.Time) (approval.Transition, error)
 	// buildForm returns the form that the person must read or fill in first. It is nil, or returns nil, if no form is needed.
-	buildForm func(q approval.Request) *Form
+	buildForm func(q approval.Request) *chat.Form
 }
 
 var decisionButtons = []decisionButton{
@@ -84,7 +85,7 @@ func (i *interaction) acceptClick(in Click) (afterAck func(context.Context), _ e
 		_, hasOpenedPlan = i.bot.Coordinator.LoadValue(i.ctx, planOpenedKey(in))
 	}
 	approvesWithoutCard := d.name == answer.Approve && in.toButtonPress().MessageTimestamp == ""
-	var form *Form
+	var form *chat.Form
 	err := i.decideRequest(in.toButtonPress(), d, func(q approval.Request, v approval.Voter, now time.Time) (approval.Transition, error) {
 		if d.buildForm != nil {
 			form = d.buildForm(q)
@@ -97,12 +98,12 @@ func (i *interaction) acceptClick(in Click) (afterAck func(context.Context), _ e
 		case approvesWithoutCard:
 			form = approveForm(q, "This is what will run on "+requests.DescribeTarget(q.Target).String()+".")
 		case hasOpenedPlan:
-			form = form.withoutPlan()
+			form = omitPlan(form)
 		}
 		if form == nil {
 			return d.apply(q, v, "", now)
 		}
-		if _, err := d.apply(q, v, form.sampleInput(q), now); err != nil {
+		if _, err := d.apply(q, v, buildSampleInput(form, q), now); err != nil {
 			return approval.Transition{}, err
 		}
 		return approval.Transition{}, errNeedsForm
@@ -244,7 +245,7 @@ func (f FormSubmission) toButtonPress() (p approval.ButtonPress) {
 }
 
 // openForm opens the form for the person who pressed the button. Slack allows this only within three seconds after the click.
-func (b *Bot) openForm(ctx context.Context, in Click, form Form) {
+func (b *Bot) openForm(ctx context.Context, in Click, form chat.Form) {
 	r := b.newInteractionWithTimeout(ctx, sendTimeout, "form", in.Who, in.Location, in.ReceivedAt)
 	r.commandPath = form.Name
 	defer r.finishAndLog()
@@ -263,17 +264,17 @@ func (b *Bot) openForm(ctx context.Context, in Click, form Form) {
 
 // approveFormIfNeeded shows the complete plan if the card leaves out SQL or a risk. It asks for the database's name if the change can lose data in
 // production or has critical risks. It returns nil if neither is needed.
-func approveFormIfNeeded(q approval.Request) *Form {
+func approveFormIfNeeded(q approval.Request) *chat.Form {
 	form := approveForm(q, "The card shows only a part. This is the full plan.")
 	if _, isTruncated := requests.PlanIfTruncatedOnCard(q); isTruncated {
 		return form
 	}
-	return form.withoutPlan()
+	return omitPlan(form)
 }
 
 // approveForm shows the plan. If the person must type the database's name, the reason for that replaces lead.
-func approveForm(q approval.Request, lead string) *Form {
-	form := Form{
+func approveForm(q approval.Request, lead string) *chat.Form {
+	form := chat.Form{
 		Title: formTitle("Approve", q), SubmitLabel: answer.Approve, MaxInputLength: 200,
 		Lead: lead, ViewToRead: new(requests.PlanToApprove(q)),
 	}
@@ -288,8 +289,9 @@ func approveForm(q approval.Request, lead string) *Form {
 	return &form
 }
 
-// withoutPlan is for a person who has seen the complete plan already. It returns nil if the plan was the only reason for the form.
-func (f *Form) withoutPlan() (formOrNil *Form) {
+// omitPlan is for a person who has seen the complete plan already. It returns nil if the plan was the only reason for
+// the form.
+func omitPlan(f *chat.Form) (formOrNil *chat.Form) {
 	if f == nil || f.ViewToRead == nil {
 		return f
 	}
@@ -300,16 +302,16 @@ func (f *Form) withoutPlan() (formOrNil *Form) {
 	return f
 }
 
-func rejectForm(q approval.Request) *Form {
-	return &Form{
+func rejectForm(q approval.Request) *chat.Form {
+	return &chat.Form{
 		Title: formTitle("Reject", q), SubmitLabel: answer.Reject, IsMultiline: true, MaxInputLength: approval.MaxReason,
 		Lead:       fmt.Sprintf("“%s” will not run.", requests.PlanTitle(q)),
 		FieldLabel: "Why", FieldHint: "The requester will read this.",
 	}
 }
 
-func breakGlassForm(q approval.Request) *Form {
-	return &Form{
+func breakGlassForm(q approval.Request) *chat.Form {
+	return &chat.Form{
 		Title: formTitle("Break glass", q), SubmitLabel: answer.BreakGlass, IsMultiline: true, MaxInputLength: approval.MaxReason,
 		Lead:       fmt.Sprintf("“%s” (%s) will run without another approval.", requests.PlanTitle(q), q.Target.Environment),
 		FieldLabel: "Why it cannot wait", FieldHint: "All approvers will read this. The audit log keeps it.",
@@ -321,9 +323,9 @@ func needsTypedName(q approval.Request) bool {
 	return q.NeedsTypedName(plan.Severity == ops.Critical)
 }
 
-// sampleInput returns an input that the form accepts. With it, acceptClick finds out whether the person may decide before it shows the
-// form.
-func (f *Form) sampleInput(q approval.Request) string {
+// buildSampleInput returns an input that the form accepts. With it, acceptClick finds out whether the person may decide
+// before it shows the form.
+func buildSampleInput(f *chat.Form, q approval.Request) string {
 	if needsTypedName(q) {
 		return q.Target.Database
 	}

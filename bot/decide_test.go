@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -233,12 +234,12 @@ func TestForgedOrForwardedApproveButtonIsRefused(t *testing.T) {
 	w := newChangeFixture(t)
 	w.requestChangeAs("U0ANA", "up orders")
 	card := w.state.cards[1]
-	here := Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp}
+	here := chat.Location{Team: testTeam, Channel: card.Channel, MessageTimestamp: card.Timestamp}
 	const unknown = "fault: This button belongs to no request. Use the button on the request's own card. See /db requests."
 	for _, token := range []string{"", "FORGED", "\x00", strings.Repeat("A", 5000), card.ButtonToken + "A", strings.ToLower(card.ButtonToken), "1"} {
 		expectEqual(t, "forged", w.pressButtonAt("U0LEE", "approve", token, here), unknown)
 	}
-	for name, location := range map[string]Location{
+	for name, location := range map[string]chat.Location{
 		"another channel": {Team: testTeam, Channel: "C0GENERAL", MessageTimestamp: card.Timestamp},
 		"another message": {Team: testTeam, Channel: card.Channel, MessageTimestamp: "9.9"},
 		"a home tab":      {Team: testTeam},
@@ -354,7 +355,7 @@ func TestCallButtonRunsCommandAsThePersonWhoPresses(t *testing.T) {
 	if post.View.Buttons[1].Token != "" {
 		t.Errorf("token of Share = %q, want none", post.View.Buttons[1].Token)
 	}
-	at := Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "5.5"}
+	at := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "5.5"}
 	expectEqual(t, "ben, an engineer, presses", w.pressButtonAt("U0BEN", "End 4242", buttons[0].Token, at), "")
 	if q := w.requireFirstRequest(t, approval.Pending); q.Requester != personID("U0BEN") || command.FormatRequestCall(q) != "drop orders" || q.Conversation.Channel != "C0ORDERS" {
 		t.Errorf("request = %+v, want ben's drop orders in C0ORDERS", q)

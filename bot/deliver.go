@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
@@ -196,10 +197,12 @@ func (d *delivery) isCoveredByCard() bool {
 	return d.message.Kind == statedb.NoticeMessage && isPostedInChannel && !d.request.Requester.IsDbbot()
 }
 
-func (d *delivery) postOrUpdateEarlierPost(ctx context.Context, to Destination, post Post, file *TextFile) error {
+func (d *delivery) postOrUpdateEarlierPost(
+	ctx context.Context, to chat.Destination, post chat.Post, file *TextFile,
+) error {
 	location, found, err := d.findEarlierPost(ctx, to, d.message.Key)
 	if err != nil {
-		_, mustWait := errors.AsType[*RetryLaterError](err)
+		_, mustWait := errors.AsType[*chat.RetryLaterError](err)
 		if mustWait || d.message.Attempts < maxFindAttempts {
 			return err
 		}
@@ -228,25 +231,30 @@ func (d *delivery) postOrUpdateEarlierPost(ctx context.Context, to Destination, 
 }
 
 // findEarlierPost looks for a post of an earlier attempt whose result is unknown.
-func (d *delivery) findEarlierPost(ctx context.Context, to Destination, key string) (location MessageLocation, found bool, err error) {
+func (d *delivery) findEarlierPost(
+	ctx context.Context, to chat.Destination, key string,
+) (location chat.MessageLocation, found bool, err error) {
 	if !d.message.MayBePosted {
-		return MessageLocation{}, false, nil
+		return chat.MessageLocation{}, false, nil
 	}
 	return d.bot.Messenger.LocateMessage(ctx, to, key, d.message.CreatedAt.Add(-maxClockSkew))
 }
 
-func (d *delivery) location() MessageLocation {
-	return MessageLocation{Channel: d.message.Channel, Timestamp: d.message.Timestamp, Link: d.message.Link}
+func (d *delivery) location() chat.MessageLocation {
+	return chat.MessageLocation{Channel: d.message.Channel, Timestamp: d.message.Timestamp, Link: d.message.Link}
 }
 
 // attachFileOrAddHint attaches the file in the message's thread. If Slack refuses the file, attachFileOrAddHint adds to the message how to get the complete
 // text.
-func (d *delivery) attachFileOrAddHint(ctx context.Context, to Destination, message MessageLocation, post Post, file *TextFile) error {
+func (d *delivery) attachFileOrAddHint(
+	ctx context.Context, to chat.Destination, message chat.MessageLocation, post chat.Post, file *TextFile,
+) error {
 	if file == nil {
 		return nil
 	}
-	thread := MessageLocation{Channel: message.Channel, Timestamp: cmp.Or(to.Thread, message.Timestamp)}
-	err := d.bot.Messenger.AttachFiles(ctx, thread, Attachment{Name: file.Name, Title: file.Title, Content: []byte(file.Text)})
+	thread := chat.MessageLocation{Channel: message.Channel, Timestamp: cmp.Or(to.Thread, message.Timestamp)}
+	attachment := chat.Attachment{Name: file.Name, Title: file.Title, Content: []byte(file.Text)}
+	err := d.bot.Messenger.AttachFiles(ctx, thread, attachment)
 	canRetry := isTemporary(err) && d.message.Attempts < maxFindAttempts
 	if err == nil || canRetry {
 		return err
@@ -280,19 +288,20 @@ func (d *delivery) postCardLinkInDirectMessage(ctx context.Context) {
 		{Text: ", because dbbot cannot post where you typed it. "},
 	}}
 	view.Lead = append(view.Lead, cardLink(d.message)...)
-	requester := Destination{Channel: d.request.Requester.User}
-	if _, err := d.bot.Messenger.PostMessage(ctx, requester, d.message.Key+"-where", Post{View: view}); err != nil {
+	requester := chat.Destination{Channel: d.request.Requester.User}
+	content := chat.Post{View: view}
+	if _, err := d.bot.Messenger.PostMessage(ctx, requester, d.message.Key+"-where", content); err != nil {
 		d.logFailure("the link to the card could not be sent to the requester", err)
 	}
 }
 
 // chooseDestination returns where to post the message. It refuses a channel that people of another organisation read.
-func (d *delivery) chooseDestination(ctx context.Context) (to Destination, err error) {
+func (d *delivery) chooseDestination(ctx context.Context) (to chat.Destination, err error) {
 	switch {
 	case d.message.Timestamp != "":
-		return Destination{}, nil // posted already: postOrUpdate updates it
+		return chat.Destination{}, nil // posted already: postOrUpdate updates it
 	case isPersonID(d.message.Recipient):
-		return Destination{Channel: d.message.Recipient}, nil
+		return chat.Destination{Channel: d.message.Recipient}, nil
 	case d.message.Kind == statedb.ReplyMessage:
 		to, err = d.threadDestination()
 		if err != nil {
@@ -317,16 +326,23 @@ func (d *delivery) chooseDestination(ctx context.Context) (to Destination, err e
 
 // threadDestination returns the thread of the card. If the request was made in a thread, the card is in that thread, and the replies go
 // there, too.
-func (d *delivery) threadDestination() (Destination, error) {
+func (d *delivery) threadDestination() (chat.Destination, error) {
 	switch {
 	case d.card.Timestamp == "" && d.card.ID != 0 && !d.card.IsGivenUp: // the reply waits as long as its card
-		return Destination{}, errors.Join(errCardNotPosted, &RetryLaterError{Delay: d.retryDelay(), OnlyThisMessage: true})
+		return chat.Destination{}, errors.Join(
+			errCardNotPosted,
+			&chat.RetryLaterError{Delay: d.retryDelay(), OnlyThisMessage: true},
+		)
 	case d.card.Timestamp == "":
-		return Destination{}, errCardNotPosted
+		return chat.Destination{}, errCardNotPosted
 	case d.card.Recipient == d.request.Conversation.Channel && d.request.Conversation.Thread != "":
-		return Destination{Channel: d.card.Channel, Thread: d.request.Conversation.Thread}, nil
+		return chat.Destination{Channel: d.card.Channel, Thread: d.request.Conversation.Thread}, nil
 	}
-	return Destination{Channel: d.card.Channel, Thread: d.card.Timestamp, Broadcast: d.message.RequestID == 0 && !d.isAboutOffer()}, nil
+	return chat.Destination{
+		Channel:   d.card.Channel,
+		Thread:    d.card.Timestamp,
+		Broadcast: d.message.RequestID == 0 && !d.isAboutOffer(),
+	}, nil
 }
 
 func (d *delivery) isAboutOffer() bool {
@@ -334,13 +350,13 @@ func (d *delivery) isAboutOffer() bool {
 }
 
 // buildPost builds a card from the current state of its request. The content of every other message was fixed when it was queued.
-func (d *delivery) buildPost(ctx context.Context) (Post, *TextFile, error) {
+func (d *delivery) buildPost(ctx context.Context) (chat.Post, *TextFile, error) {
 	if d.message.Kind == statedb.CardMessage {
 		return d.hideApproveWithoutPlan(ctx, d.bot.buildRequestCard(ctx, d.message, d.request)), nil, nil
 	}
 	var body MessageBody
 	if err := json.Unmarshal(d.message.Body, &body); err != nil {
-		return Post{}, nil, errInvalidBody
+		return chat.Post{}, nil, errInvalidBody
 	}
 	view := body.View
 	if body.PublicView != nil && cmp.Or(d.card.Channel, d.message.Recipient) != body.IntendedChannel {
@@ -361,7 +377,7 @@ func (d *delivery) buildPost(ctx context.Context) (Post, *TextFile, error) {
 	if body.IntendedChannel != "" && body.IntendedChannel != d.message.Recipient {
 		view.Notes = append(slices.Clone(view.Notes), incidents.UnwritableChannelNote(body.IntendedChannel))
 	}
-	return Post{View: view, ButtonToken: body.ButtonToken}, body.File, nil
+	return chat.Post{View: view, ButtonToken: body.ButtonToken}, body.File, nil
 }
 
 // cardLink returns nil if Slack gave no permalink.

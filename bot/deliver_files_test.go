@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -59,7 +60,7 @@ func TestLongPlanIsAttachedAsFileInCardThread(t *testing.T) {
 		p.workspace.errorFor = func(call, _ string) error {
 			if call == "attach" {
 				if attempts++; attempts < 3 {
-					return &RetryLaterError{Delay: time.Second}
+					return &chat.RetryLaterError{Delay: time.Second}
 				}
 			}
 			return nil

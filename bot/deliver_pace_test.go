@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -99,7 +100,7 @@ func TestSlackRateLimitDelaysAllMessages(t *testing.T) {
 	runDeliveryTest(t, "two cards", func(t *testing.T, p *deliveryFixture) {
 		p.newRequest(t)
 		p.newRequest(t, func(r *approval.Request) { r.Plan = []byte("8") })
-		p.workspace.errorFor = func(string, string) error { return &RetryLaterError{Delay: 10 * time.Second} }
+		p.workspace.errorFor = func(string, string) error { return &chat.RetryLaterError{Delay: 10 * time.Second} }
 		for message := range int64(2) {
 			if retry, err := p.DeliverMessage(t.Context(), message+1); retry != 10*time.Second || err != nil {
 				t.Errorf("DeliverMessage = %s, %v, want 10s and nil", retry, err)
@@ -120,7 +121,7 @@ func TestMissingSlackPermissionDelaysOnlyTheAffectedMessage(t *testing.T) {
 		p.workspace.errorFor = func(string, string) error {
 			if first {
 				first = false
-				return &RetryLaterError{Delay: time.Minute, OnlyThisMessage: true}
+				return &chat.RetryLaterError{Delay: time.Minute, OnlyThisMessage: true}
 			}
 			return nil
 		}

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -107,7 +108,7 @@ func (s scenario) runAndCheck(t *testing.T, rt *rapid.T, found bool, check func(
 		id := p.newRequest(bubbleFailure(""), func(r *approval.Request) { r.RequiredApprovals.Count = s.requiredApprovals })
 		p.workspace.errorFor = func(call, _ string) error {
 			err := popFirst(&s.slackErrors)
-			if _, wait := errors.AsType[*RetryLaterError](err); call == "find" && found && !wait {
+			if _, wait := errors.AsType[*chat.RetryLaterError](err); call == "find" && found && !wait {
 				return nil
 			}
 			return err
@@ -173,7 +174,12 @@ func (d *deliveryFixture) expectCurrentCard(t failureReporter, id approval.Reque
 // are no duplicates.
 func TestCardShowsFinalStateWithoutDuplicatesDespiteRandomFailures(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		drawScenario(rt, nil, nil, nil, ErrOutcomeUnknown, errDoneUnconfirmed, &RetryLaterError{Delay: 3 * time.Second}).runAndCheck(t, rt, true, func(t failureReporter, p *deliveryFixture, id approval.RequestID) {
+		slackErrors := []error{
+			nil, nil, nil, chat.ErrOutcomeUnknown, errDoneUnconfirmed, &chat.RetryLaterError{Delay: 3 * time.Second},
+		}
+		drawn := drawScenario(rt, slackErrors...)
+
+		drawn.runAndCheck(t, rt, true, func(t failureReporter, p *deliveryFixture, id approval.RequestID) {
 			p.expectCurrentCard(t, id)
 			count := map[string]int{}
 			for _, n := range p.workspace.messages {
@@ -194,7 +200,12 @@ func TestCardShowsFinalStateWithoutDuplicatesDespiteRandomFailures(t *testing.T)
 // requester knows the result.
 func TestCardShowsFinalStateDespiteRefusalsAndDeletedChannels(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		drawScenario(rt, nil, nil, ErrOutcomeUnknown, errDoneUnconfirmed, ErrDestinationGone, errors.New("invalid_blocks")).runAndCheck(t, rt, false, func(t failureReporter, p *deliveryFixture, id approval.RequestID) {
+		slackErrors := []error{
+			nil, nil, chat.ErrOutcomeUnknown, errDoneUnconfirmed, chat.ErrDestinationGone, errors.New("invalid_blocks"),
+		}
+		drawn := drawScenario(rt, slackErrors...)
+
+		drawn.runAndCheck(t, rt, false, func(t failureReporter, p *deliveryFixture, id approval.RequestID) {
 			p.expectCurrentCard(t, id)
 			r, _ := p.outbox.FindRequest(context.Background(), id)
 			if ended := !r.State.IsOpen() && r.State != approval.Withdrawn; ended && !strings.Contains(p.workspace.allTextOfChannel("U0ANA"), string(r.State)) && len(p.outbox.abandoned) == 0 {

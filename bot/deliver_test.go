@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -189,7 +190,7 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 		return func(_, channel string) error {
 			for _, c := range channels {
 				if c == channel {
-					return ErrDestinationGone
+					return chat.ErrDestinationGone
 				}
 			}
 			return nil
@@ -219,7 +220,12 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 				t.Errorf("direct messages = %s, want %q in them", got, want)
 			}
 		}
-		expectEqual(t, "what was given up", strings.Join(p.outbox.abandoned, "\n"), "notice to C0ORDERS: "+ErrDestinationGone.Error())
+		expectEqual(
+			t,
+			"what was given up",
+			strings.Join(p.outbox.abandoned, "\n"),
+			"notice to C0ORDERS: "+chat.ErrDestinationGone.Error(),
+		)
 	})
 	runDeliveryTest(t, "an alarm goes to the default channel", func(t *testing.T, p *deliveryFixture) {
 		p.workspace.errorFor = gone("C0ORDERS")
@@ -286,10 +292,10 @@ func TestOutboxMessageIsAbandonedOnlyAfterRepeatedRefusalsOrOneDay(t *testing.T)
 		p.workspace.errorFor = func(call, _ string) error {
 			switch {
 			case call == "find":
-				return ErrOutcomeUnknown // it lacks the scope
+				return chat.ErrOutcomeUnknown // it lacks the scope
 			case call == "post" && first:
 				first = false
-				return ErrOutcomeUnknown
+				return chat.ErrOutcomeUnknown
 			}
 			return nil
 		}
@@ -306,7 +312,7 @@ func TestOutboxMessageIsAbandonedOnlyAfterRepeatedRefusalsOrOneDay(t *testing.T)
 		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "card to U0ANA: account_inactive")
 	})
 	runDeliveryTest(t, "Slack is away for more than a day", func(t *testing.T, p *deliveryFixture) {
-		p.workspace.errorFor = func(string, string) error { return ErrOutcomeUnknown }
+		p.workspace.errorFor = func(string, string) error { return chat.ErrOutcomeUnknown }
 		p.newRequest(t)
 		p.outbox.queueNewMessages()
 		var retry time.Duration
@@ -331,7 +337,10 @@ func TestUpdateOfOldCardIsRetriedForOneDay(t *testing.T) {
 		p.claimAndStart(id)
 		p.deliverAll(t)
 		time.Sleep(3 * maxDeliveryTime)
-		p.workspace.errorFor = func(string, string) error { p.workspace.errorFor = nil; return &RetryLaterError{Delay: time.Second} }
+		p.workspace.errorFor = func(string, string) error {
+			p.workspace.errorFor = nil
+			return &chat.RetryLaterError{Delay: time.Second}
+		}
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
 		p.deliverAll(t)
 		if got := p.workspace.allTextOfChannel("C0GENERAL"); !strings.Contains(got, "succeeded") {
@@ -343,7 +352,7 @@ func TestUpdateOfOldCardIsRetriedForOneDay(t *testing.T) {
 		p.applyTransition(id, voteTransition(lee, true, ""))
 		p.claimAndStart(id)
 		p.deliverAll(t)
-		p.workspace.errorFor = func(string, string) error { return ErrOutcomeUnknown }
+		p.workspace.errorFor = func(string, string) error { return chat.ErrOutcomeUnknown }
 		p.applyTransition(id, finishTransition(approval.Succeeded, "", nil))
 		p.outbox.queueNewMessages()
 		for retry := time.Second; retry > 0; time.Sleep(retry) {

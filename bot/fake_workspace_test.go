@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dbbot/dbbot/bot/chat"
 )
 
 // fakeWorkspace is a Slack workspace in memory in which every call can fail.
@@ -20,7 +22,7 @@ type fakeWorkspace struct {
 
 // postedMessage is a message in the fakeWorkspace.
 type postedMessage struct {
-	Destination
+	chat.Destination
 	key, timestamp, text string
 	buttons              []string
 	token                string
@@ -30,7 +32,7 @@ type postedMessage struct {
 }
 
 // errDoneUnconfirmed is ErrOutcomeUnknown after Slack has done what it was asked.
-var errDoneUnconfirmed = fmt.Errorf("done, but not confirmed: %w", ErrOutcomeUnknown)
+var errDoneUnconfirmed = fmt.Errorf("done, but not confirmed: %w", chat.ErrOutcomeUnknown)
 
 func (f *fakeWorkspace) recordCall(call, channel string) error {
 	f.calls++
@@ -40,17 +42,19 @@ func (f *fakeWorkspace) recordCall(call, channel string) error {
 	return f.errorFor(call, channel)
 }
 
-func (p *postedMessage) setContent(post Post) {
+func (p *postedMessage) setContent(post chat.Post) {
 	p.text, p.token, p.buttons = post.View.FormatText(), post.ButtonToken, nil
 	for _, b := range post.View.Buttons {
 		p.buttons = append(p.buttons, b.Name)
 	}
 }
 
-func (f *fakeWorkspace) PostMessage(_ context.Context, to Destination, key string, post Post) (MessageLocation, error) {
+func (f *fakeWorkspace) PostMessage(
+	_ context.Context, to chat.Destination, key string, post chat.Post,
+) (chat.MessageLocation, error) {
 	err := f.recordCall("post", to.Channel)
 	if err != nil && !errors.Is(err, errDoneUnconfirmed) {
-		return MessageLocation{}, err
+		return chat.MessageLocation{}, err
 	}
 	n := &postedMessage{Destination: to, key: key, timestamp: fmt.Sprintf("%d.0", len(f.messages)+1), postedAt: time.Now().Add(-slackClockLag)}
 	n.setContent(post)
@@ -58,13 +62,17 @@ func (f *fakeWorkspace) PostMessage(_ context.Context, to Destination, key strin
 	return f.locationOf(n), err
 }
 
-func (f *fakeWorkspace) locationOf(n *postedMessage) MessageLocation {
-	return MessageLocation{Channel: n.Channel, Timestamp: n.timestamp, Link: "https://demo.example/" + n.Channel + "/" + n.timestamp}
+func (f *fakeWorkspace) locationOf(n *postedMessage) chat.MessageLocation {
+	return chat.MessageLocation{
+		Channel:   n.Channel,
+		Timestamp: n.timestamp,
+		Link:      "https://demo.example/" + n.Channel + "/" + n.timestamp,
+	}
 }
 
-func (f *fakeWorkspace) UpdateMessage(_ context.Context, at MessageLocation, post Post) error {
+func (f *fakeWorkspace) UpdateMessage(_ context.Context, at chat.MessageLocation, post chat.Post) error {
 	err := f.recordCall("edit", at.Channel)
-	if errors.Is(err, ErrDestinationGone) {
+	if errors.Is(err, chat.ErrDestinationGone) {
 		f.deleteMessage(at)
 	}
 	if err != nil && !errors.Is(err, errDoneUnconfirmed) {
@@ -77,32 +85,34 @@ func (f *fakeWorkspace) UpdateMessage(_ context.Context, at MessageLocation, pos
 			return err
 		}
 	}
-	return ErrDestinationGone
+	return chat.ErrDestinationGone
 }
 
 // slackClockLag is how much Slack's clock is behind in these tests.
 const slackClockLag = 30 * time.Second
 
-func (f *fakeWorkspace) LocateMessage(_ context.Context, to Destination, key string, since time.Time) (MessageLocation, bool, error) {
+func (f *fakeWorkspace) LocateMessage(
+	_ context.Context, to chat.Destination, key string, since time.Time,
+) (chat.MessageLocation, bool, error) {
 	if err := f.recordCall("find", to.Channel); err != nil {
-		return MessageLocation{}, false, err
+		return chat.MessageLocation{}, false, err
 	}
 	for _, n := range slices.Backward(f.messages) { // newest first, as Slack returns a channel
 		if n.Channel == to.Channel && n.key == key && !n.deleted && !n.postedAt.Before(since) {
 			return f.locationOf(n), true, nil
 		}
 	}
-	return MessageLocation{}, false, nil
+	return chat.MessageLocation{}, false, nil
 }
 
 // deleteMessage deletes a message, as a user can do in Slack.
-func (f *fakeWorkspace) deleteMessage(at MessageLocation) {
+func (f *fakeWorkspace) deleteMessage(at chat.MessageLocation) {
 	for _, n := range f.messages {
 		n.deleted = n.deleted || n.Channel == at.Channel && n.timestamp == at.Timestamp
 	}
 }
 
-func (f *fakeWorkspace) AttachFiles(_ context.Context, to MessageLocation, files ...Attachment) error {
+func (f *fakeWorkspace) AttachFiles(_ context.Context, to chat.MessageLocation, files ...chat.Attachment) error {
 	err := f.recordCall("attach", to.Channel)
 	for _, attachment := range files {
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -109,7 +110,16 @@ func (b *botFixture) Bind(call ops.CommandCall) (command.BoundCall, error) {
 // askQuestion lets a person type a command, and returns the reply.
 func (b *botFixture) askQuestion(user, words string) string {
 	b.actionCount++
-	b.AnswerQuestionPrivately(context.Background(), Invocation{IdempotencyKey: fmt.Sprint("type ", b.actionCount), Who: personID(user), Text: words, Location: Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now()})
+	b.AnswerQuestionPrivately(
+		context.Background(),
+		Invocation{
+			IdempotencyKey: fmt.Sprint("type ", b.actionCount),
+			Who:            personID(user),
+			Text:           words,
+			Location:       chat.Location{Team: testTeam, Channel: "C0ORDERS"},
+			ReceivedAt:     time.Now(),
+		},
+	)
 	return b.responder.takeMessages()
 }
 
@@ -120,7 +130,17 @@ func (b *botFixture) pressLastButton(user, button string) string {
 
 func (b *botFixture) pressAnswerButton(user, button, token string) string {
 	b.actionCount++
-	b.HandleAnswerButton(context.Background(), Click{IdempotencyKey: fmt.Sprint("click ", b.actionCount), Who: personID(user), Button: button, Token: token, Location: Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "1.1"}, ReceivedAt: time.Now()})
+	b.HandleAnswerButton(
+		context.Background(),
+		Click{
+			IdempotencyKey: fmt.Sprint("click ", b.actionCount),
+			Who:            personID(user),
+			Button:         button,
+			Token:          token,
+			Location:       chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "1.1"},
+			ReceivedAt:     time.Now(),
+		},
+	)
 	return b.responder.takeMessages()
 }
 
@@ -144,12 +164,12 @@ type fakeResponder struct {
 	mu           sync.Mutex
 	lines        []string
 	lastToken    string // token of the last post with buttons
-	lastPost     Post
+	lastPost     chat.Post
 	failuresLeft int // number of calls that fail before one succeeds
 	panics       bool
 }
 
-func (f *fakeResponder) recordPost(ctx context.Context, where string, p Post) error {
+func (f *fakeResponder) recordPost(ctx context.Context, where string, p chat.Post) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.panics {
@@ -182,22 +202,22 @@ func (f *fakeResponder) takeMessages() string {
 	return strings.Join(f.lines, "\n")
 }
 
-func (f *fakeResponder) ReplyPrivately(ctx context.Context, who ops.PersonID, to Location, p Post) error {
+func (f *fakeResponder) ReplyPrivately(ctx context.Context, who ops.PersonID, to chat.Location, p chat.Post) error {
 	if to.Thread != "" {
 		return f.recordPost(ctx, "only "+who.User+" in thread "+to.Thread, p)
 	}
 	return f.recordPost(ctx, "only "+who.User, p)
 }
 
-func (f *fakeResponder) ReplaceMessage(ctx context.Context, _ ops.PersonID, at Location, p Post) error {
+func (f *fakeResponder) ReplaceMessage(ctx context.Context, _ ops.PersonID, at chat.Location, p chat.Post) error {
 	return f.recordPost(ctx, "message "+at.MessageTimestamp, p)
 }
 
-func (f *fakeResponder) ShareInChannel(ctx context.Context, to Location, p Post) error {
+func (f *fakeResponder) ShareInChannel(ctx context.Context, to chat.Location, p chat.Post) error {
 	return f.recordPost(ctx, to.Channel, p)
 }
 
-func (f *fakeResponder) ShowHomeTab(ctx context.Context, who ops.PersonID, p Post) error {
+func (f *fakeResponder) ShowHomeTab(ctx context.Context, who ops.PersonID, p chat.Post) error {
 	return f.recordPost(ctx, "home of "+who.User, p)
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -27,7 +28,7 @@ func FuzzAcceptBeforeAckNeverPanicsOrCountsVotesOfNonApprovers(f *testing.F) {
 			token = text
 		}
 		who := ops.PersonID{Team: from, User: user}
-		location := Location{Team: testTeam, Channel: channel, MessageTimestamp: message}
+		location := chat.Location{Team: testTeam, Channel: channel, MessageTimestamp: message}
 		actions := []UserAction{
 			{Invocation: &Invocation{IdempotencyKey: "fuzz", Who: who, Text: word, Location: location, ReceivedAt: time.Now()}},
 			{Click: &Click{IdempotencyKey: "fuzz", Who: who, Button: word, Token: token, Location: location, ReceivedAt: time.Now()}},

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -27,21 +28,21 @@ type HomeStore interface {
 var statusCall = ops.CommandCall{Path: command.StatusInfo.Path}
 
 func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
-	r := b.newInteraction(ctx, "home", in.Who, Location{Team: in.Who.Team}, in.ReceivedAt)
+	r := b.newInteraction(ctx, "home", in.Who, chat.Location{Team: in.Who.Team}, in.ReceivedAt)
 	defer r.finishAndLog()
 
 	var requests homeRequests
-	r.buildAndSend(func() (Post, error) {
+	r.buildAndSend(func() (chat.Post, error) {
 		if err := r.checkDuplicateAndRate(in.IdempotencyKey); err != nil {
-			return Post{}, err
+			return chat.Post{}, err
 		}
 		authorised, err := r.authoriseQuestion(r.bot.Commands.Bind(statusCall))
 		if err != nil {
-			return Post{}, err
+			return chat.Post{}, err
 		}
 		var view answer.View
 		view, requests, err = r.readHomeView(authorised, r.recordHomeOpenedAndReadRequests)
-		return Post{View: view}, err
+		return chat.Post{View: view}, err
 	}, b.sendHomeTab, b.sendHomeTab)
 	if r.err == nil && requests.stateDB != nil {
 		r.recordHomeTabAndRedrawIfChanged(requests)
@@ -58,7 +59,7 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 	}()
 
 	hasWaited := false
-	i.sendWaitingMessage = func(ctx context.Context, who ops.PersonID, _ Location, status Post) error {
+	i.sendWaitingMessage = func(ctx context.Context, who ops.PersonID, _ chat.Location, status chat.Post) error {
 		hasWaited = true
 		var known homeRequests
 		select {
@@ -66,7 +67,7 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 			known = requests
 		default:
 		}
-		return i.bot.Responder.ShowHomeTab(ctx, who, Post{View: layOutHomeView(status.View, known)})
+		return i.bot.Responder.ShowHomeTab(ctx, who, chat.Post{View: layOutHomeView(status.View, known)})
 	}
 
 	response, err := i.answerAuthorisedQuestion(authorised)
@@ -219,7 +220,7 @@ func (b *Bot) redrawHomeTabIfChanged(ctx context.Context, state StateDB, home st
 	if wait := b.messageLimiter.tryReserveMessage(time.Now()); wait > 0 {
 		return wait, nil
 	}
-	r := b.newInteraction(ctx, "redraw", home.Who, Location{Team: home.Who.Team}, time.Now())
+	r := b.newInteraction(ctx, "redraw", home.Who, chat.Location{Team: home.Who.Team}, time.Now())
 	defer r.finishAndLog()
 	requests, r.err = r.drawHomeTab(requests, state)
 	if r.err != nil {
@@ -237,7 +238,7 @@ func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) (shown h
 	}
 	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
 	if err != nil {
-		return requests, i.sendPost(i.bot.sendHomeTab, Post{View: errorView(err, i.reference)})
+		return requests, i.sendPost(i.bot.sendHomeTab, chat.Post{View: errorView(err, i.reference)})
 	}
 
 	view, shown, err := i.readHomeView(authorised, func() homeRequests {
@@ -247,5 +248,5 @@ func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) (shown h
 	if err != nil {
 		return shown, err
 	}
-	return shown, i.sendPost(i.bot.sendHomeTab, Post{View: view})
+	return shown, i.sendPost(i.bot.sendHomeTab, chat.Post{View: view})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -70,7 +71,7 @@ type homeTabRecorder struct {
 	err       error
 }
 
-func (h *homeTabRecorder) ShowHomeTab(_ context.Context, who ops.PersonID, p Post) error {
+func (h *homeTabRecorder) ShowHomeTab(_ context.Context, who ops.PersonID, p chat.Post) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err != nil {
@@ -174,10 +175,11 @@ func TestHomeTabButtonsWorkOnlyForTheirOwner(t *testing.T) {
 	l.newRequest(t)
 	l.openTab("U0LEE")
 	token := l.tabs.views["U0LEE"].Parts[1].Section.Buttons[0].Token
-	if got := l.pressButtonAt("U0MIA", "approve", token, Location{Team: testTeam}); !strings.HasPrefix(got, "fault: ") {
+	origin := chat.Location{Team: testTeam}
+	if got := l.pressButtonAt("U0MIA", "approve", token, origin); !strings.HasPrefix(got, "fault: ") {
 		t.Errorf("reply to mia's click on lee's button = %q, want a refusal", got)
 	}
-	expectEqual(t, "lee", l.pressButtonAt("U0LEE", "approve", token, Location{Team: testTeam}), "")
+	expectEqual(t, "lee", l.pressButtonAt("U0LEE", "approve", token, chat.Location{Team: testTeam}), "")
 	expectEqual(t, "state before the form", l.describeState(1), "pending")
 	expectEqual(t, "lee's form", l.submitForm("U0LEE", ""), "")
 	l.redrawTabs(t)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
@@ -255,6 +256,6 @@ func (i *incidentPress) confirmPressOutsideMessage(ctx context.Context) {
 	if err == nil && m.Timestamp == i.press.MessageTimestamp {
 		return
 	}
-	text := appendMessageLink(answer.PlainText(i.confirmation), MessageLocation{Link: m.Link}, "Open alarm")
+	text := appendMessageLink(answer.PlainText(i.confirmation), chat.MessageLocation{Link: m.Link}, "Open alarm")
 	i.sendView(i.bot.Responder.ReplyPrivately, answer.View{Lead: text})
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
@@ -21,7 +22,8 @@ func TestOnlyOperatorsOfTheDatabaseCanAcknowledgeOrSnoozeAlarm(t *testing.T) {
 	n := newBackupFixture(t)
 	const message, elsewhere = "17.1", "18.1" // timestamp of the incident's message in the state database
 	press := func(user, button, at string) string {
-		return n.pressButtonAt(user, button, n.state.alarms.Open[0].ButtonToken, Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: at, IsEphemeral: at == elsewhere})
+		origin := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: at, IsEphemeral: at == elsewhere}
+		return n.pressButtonAt(user, button, n.state.alarms.Open[0].ButtonToken, origin)
 	}
 	n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
 		Observations: []alarm.Observation{{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "1 session is blocked"}},
@@ -61,7 +63,7 @@ func TestAlarmQuestionButtonsWorkWithoutStateDatabase(t *testing.T) {
 	at := slices.IndexFunc(got.View.Buttons, func(b answer.Button) bool { return command.FormatCall(b.Call) == "status orders" })
 	in := Click{
 		IdempotencyKey: "1", Who: ana, Button: strings.ToLower(got.View.Buttons[at].Name), Token: got.View.Buttons[at].Token,
-		Location: Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now(),
+		Location: chat.Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now(),
 	}
 	if n.MustAcceptBeforeAck(UserAction{Click: &in}) {
 		t.Error("MustAcceptBeforeAck = true, want false: a question needs no state database")

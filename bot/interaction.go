@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -30,7 +31,7 @@ type interaction struct {
 	baseCtx     context.Context // parent of ctx, without its deadline
 	who         ops.PersonID
 	rateLimitID ops.PersonID // who, except for agents
-	location    Location
+	location    chat.Location
 	reference   string // in the log and in error messages, so that a user can quote it
 	log         *slog.Logger
 	receivedAt  time.Time // when the event arrived; the deadline counts from here
@@ -38,19 +39,26 @@ type interaction struct {
 	commandPath string    // empty until the command is parsed
 	err         error     // nil if the user got an answer
 
-	sendWaitingMessage sendFunc  // nil for terminals and agents, which simply wait
-	waitingMessage     *Location // the next reply replaces it; nil if none was sent, or if Slack cannot replace it
+	sendWaitingMessage sendFunc       // nil for terminals and agents, which simply wait
+	waitingMessage     *chat.Location // the next reply replaces it; nil if none was sent, or if Slack cannot replace it
 }
 
 // sendFunc is the common signature of the Responder's methods.
-type sendFunc func(ctx context.Context, who ops.PersonID, location Location, post Post) error
+type sendFunc func(ctx context.Context, who ops.PersonID, location chat.Location, post chat.Post) error
 
-func (b *Bot) newInteraction(ctx context.Context, kind string, who ops.PersonID, location Location, receivedAt time.Time) *interaction {
+func (b *Bot) newInteraction(
+	ctx context.Context, kind string, who ops.PersonID, location chat.Location, receivedAt time.Time,
+) *interaction {
 	return b.newInteractionWithTimeout(ctx, AnswerTimeout, kind, who, location, receivedAt)
 }
 
 func (b *Bot) newInteractionWithTimeout(
-	ctx context.Context, timeout time.Duration, kind string, who ops.PersonID, location Location, receivedAt time.Time,
+	ctx context.Context,
+	timeout time.Duration,
+	kind string,
+	who ops.PersonID,
+	location chat.Location,
+	receivedAt time.Time,
 ) *interaction {
 	r := &interaction{
 		bot: b, baseCtx: ctx, who: who, rateLimitID: who, location: location, receivedAt: receivedAt,
@@ -63,7 +71,7 @@ func (b *Bot) newInteractionWithTimeout(
 
 // buildAndSend calls build and sends its post with send. If either fails, buildAndSend explains the error to the user with sendError, and
 // if that fails, too, logs it. A duplicate gets no reply, since the first delivery got one.
-func (i *interaction) buildAndSend(build func() (Post, error), send, sendError sendFunc) {
+func (i *interaction) buildAndSend(build func() (chat.Post, error), send, sendError sendFunc) {
 	post, err := catchPanicWithResult(i.log, build)
 	if err == nil {
 		err = i.sendPost(send, post)
@@ -79,7 +87,7 @@ func (i *interaction) buildAndSend(build func() (Post, error), send, sendError s
 func (i *interaction) sendView(send sendFunc, view answer.View) (sent bool) {
 	ctx, cancel := i.sendContext()
 	defer cancel()
-	err := i.sendPost(send, Post{View: i.withCallTokens(ctx, view)})
+	err := i.sendPost(send, chat.Post{View: i.withCallTokens(ctx, view)})
 	if err != nil {
 		i.log.Error("the answer could not be sent", "error", errorForLog(err))
 	}
@@ -87,7 +95,7 @@ func (i *interaction) sendView(send sendFunc, view answer.View) (sent bool) {
 }
 
 // sendPost has its own timeout and continues while the program stops, because people wait for their answer.
-func (i *interaction) sendPost(send sendFunc, post Post) error {
+func (i *interaction) sendPost(send sendFunc, post chat.Post) error {
 	ctx, cancel := i.sendContext()
 	defer cancel()
 	return CatchPanic(i.log, func() error { return send(ctx, i.who, i.location, post) })

@@ -3,10 +3,9 @@ package bot
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -22,7 +21,7 @@ type Invocation struct {
 	Who            ops.PersonID
 	Text           string          // the words after the command, as they arrived
 	Call           ops.CommandCall // the call of a button; then Text is empty
-	Location       Location
+	Location       chat.Location
 	ReceivedAt     time.Time    // when the envelope arrived
 	TypedAt        time.Time    // when the person sent the message; zero if Slack does not say that
 	ShowAll        bool         // show the complete answer, not only its first screen
@@ -40,7 +39,7 @@ type Click struct {
 	Who            ops.PersonID
 	Button         string // the button's name, as the view declared it
 	Token          string // the button's value
-	Location       Location
+	Location       chat.Location
 	ReceivedAt     time.Time
 }
 
@@ -48,23 +47,6 @@ type HomeVisit struct {
 	IdempotencyKey string
 	Who            ops.PersonID
 	ReceivedAt     time.Time
-}
-
-// Responder answers one person; Messenger posts for everybody. bot/slack implements both and documents each method. The context limits
-// every call. If a call returns an error, nobody has seen the message.
-type Responder interface {
-	ReplyPrivately(ctx context.Context, who ops.PersonID, to Location, post Post) error
-	ReplaceMessage(ctx context.Context, who ops.PersonID, at Location, post Post) error
-	ShareInChannel(ctx context.Context, to Location, post Post) error
-	ShowHomeTab(ctx context.Context, who ops.PersonID, post Post) error
-}
-
-// Directory reads people, user groups and channels from Slack at every call; people.go decides what may be cached.
-type Directory interface {
-	FetchPerson(ctx context.Context, id ops.PersonID) (ops.Person, error)
-	FetchRoster(ctx context.Context, usergroup string) (users []string, err error)
-	IsExternallyShared(ctx context.Context, channel string) (bool, error)
-	ListChannelMembers(ctx context.Context, channel string) (users []string, err error)
 }
 
 // Coordinator shares data among all instances. Its data may be lost, so nothing that must be correct depends on it. See ops/coordination.
@@ -115,20 +97,6 @@ type FormSubmission struct {
 	ReceivedAt     time.Time
 }
 
-// Form is a modal with one input field, or with only a text to read before it is sent. It has no field if FieldLabel is empty.
-type Form struct {
-	Name           string       // comes back in FormSubmission
-	Metadata       string       // comes back in FormSubmission; users cannot change it. At most 2,000 characters
-	Title          string       // at most 24 characters
-	SubmitLabel    string       // label of the button that sends the form
-	Lead           string       // first sentence, plain text
-	ViewToRead     *answer.View // shown completely above the field
-	FieldLabel     string
-	FieldHint      string
-	IsMultiline    bool
-	MaxInputLength int
-}
-
 type Acceptance struct {
 	// Refusal tells the user why the action was not accepted; nothing happens later. Slack shows it in the ack of a command or form; for
 	// other actions, dbbot sends a message.
@@ -136,49 +104,6 @@ type Acceptance struct {
 	// AfterAck does the rest of the work after the ack; nil if nothing is left.
 	AfterAck func(context.Context)
 }
-
-// Destination says where to post a message: in a channel, in a thread, or to a person.
-type Destination struct {
-	Channel   string // or the id of a person, for their direct messages with the bot
-	Thread    string
-	Broadcast bool // Slack shows the reply in the channel, too
-}
-
-type MessageLocation struct {
-	Channel   string
-	Timestamp string `json:"Stamp"`
-	Link      string // permalink for people; empty if Slack gave none
-}
-
-type Attachment struct {
-	Name    string // with its extension, which names the type
-	Title   string
-	AltText string // describes a picture to people who cannot see it
-	Content []byte
-}
-
-// Messenger posts and updates messages for everybody. An error tells the caller what to do: ErrDestinationGone, ErrOutcomeUnknown or a
-// *RetryLaterError. Any other error means that Slack refused and posted nothing.
-type Messenger interface {
-	PostMessage(ctx context.Context, to Destination, key string, post Post) (MessageLocation, error)
-	UpdateMessage(ctx context.Context, at MessageLocation, post Post) error
-	LocateMessage(ctx context.Context, to Destination, key string, since time.Time) (location MessageLocation, found bool, err error)
-	AttachFiles(ctx context.Context, to MessageLocation, files ...Attachment) error
-	OpenForm(ctx context.Context, trigger ops.Secret, form Form) error
-}
-
-// Errors that a Messenger returns besides Slack's refusals.
-var (
-	ErrDestinationGone = errors.New("the message or its channel no longer exists") // deleted, archived, or the bot is no member: post elsewhere
-	ErrOutcomeUnknown  = errors.New("the call was not confirmed by Slack")         // look for the message before posting it again
-)
-
-type RetryLaterError struct {
-	Delay           time.Duration
-	OnlyThisMessage bool // a permission is missing that other messages may not need: they need not wait
-}
-
-func (r *RetryLaterError) Error() string { return fmt.Sprintf("Slack asks to wait %s", r.Delay) }
 
 // MessageBody is the content of a message in the outbox. The transaction that causes the message stores it. dbbot looks up the mentioned
 // people and the link to the card only when it sends the message.
@@ -207,26 +132,4 @@ type TextFile struct {
 func (m MessageBody) Encode() []byte {
 	body, _ := json.Marshal(m) // fails only for a year above 9999; then the message has no content
 	return body
-}
-
-type Post struct {
-	View        answer.View
-	ButtonToken string `json:"Token"` // random; empty if the view has no buttons
-	SharedBy    string `json:"By"`    // id of the person who shared or refreshed it; empty otherwise
-
-	// FullView has the details if View is a short answer. dbbot sends it as text if Slack refuses the blocks, because
-	// there is no button for the details then.
-	FullView *answer.View `json:"Whole,omitempty"`
-}
-
-// Location says where somebody typed a command or pressed a button. dbbot answers there.
-type Location struct {
-	Team             string
-	Channel          string
-	Thread           string     // timestamp of the thread's first message; empty outside threads
-	MessageTimestamp string     // timestamp of the message whose button was pressed; empty for typed commands
-	IsEphemeral      bool       // only one person sees the message whose button was pressed
-	IsDirectMessage  bool       // a direct message with the bot
-	ResponseURL      ops.Secret // Slack's response URL: five uses in thirty minutes; empty for mentions
-	TriggerID        ops.Secret // opens a modal within three seconds; empty for mentions
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -44,8 +45,8 @@ func (d *delivery) sendToUserGroupMembers(ctx context.Context) error {
 
 // notifyMember sends the message to one member, unless an earlier attempt did. It returns only temporary errors: if Slack refuses one
 // member, the others must still get the message.
-func (d *delivery) notifyMember(ctx context.Context, user string, post Post, wasTriedBefore bool) (err error) {
-	to, key, found := Destination{Channel: user}, d.message.Key+"-"+user, false
+func (d *delivery) notifyMember(ctx context.Context, user string, post chat.Post, wasTriedBefore bool) (err error) {
+	to, key, found := chat.Destination{Channel: user}, d.message.Key+"-"+user, false
 	err = d.checkRecipient(ctx, user)
 	if errors.Is(err, errRecipientNotAdmitted) {
 		return nil
@@ -115,7 +116,8 @@ func (d *delivery) notifyAbsentPeople(ctx context.Context, view answer.View) {
 		if d.checkRecipient(ctx, user) != nil {
 			continue
 		}
-		_, err := d.bot.Messenger.PostMessage(ctx, Destination{Channel: user}, d.message.Key+"-absent-"+user, Post{View: notice})
+		destination := chat.Destination{Channel: user}
+		_, err := d.bot.Messenger.PostMessage(ctx, destination, d.message.Key+"-absent-"+user, chat.Post{View: notice})
 		if err != nil {
 			d.logFailure("somebody who is not in the channel could not be notified", err)
 		}

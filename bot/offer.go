@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -142,7 +143,7 @@ func (b *Bot) PlanRequestOnBehalfOf(
 			return q, err
 		}
 	}
-	location := Location{Team: who.Team, Channel: conversation.Channel}
+	location := chat.Location{Team: who.Team, Channel: conversation.Channel}
 	r := b.newInteraction(ctx, "merge", who, location, time.Now())
 	defer r.finishAndLog()
 	c := &changeRequest{interaction: r, invocation: Invocation{Who: who, Call: call}}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -13,7 +14,13 @@ import (
 func newOrphanedCommandFixture(t *testing.T) *changeFixture {
 	t.Helper()
 	w := newChangeFixture(t)
-	in := Invocation{IdempotencyKey: "lost 1", Who: personID("U0ANA"), Text: "up orders -- xoxb-1-secret", Location: Location{Team: testTeam, Channel: "C0ORDERS"}, ReceivedAt: time.Now()}
+	in := Invocation{
+		IdempotencyKey: "lost 1",
+		Who:            personID("U0ANA"),
+		Text:           "up orders -- xoxb-1-secret",
+		Location:       chat.Location{Team: testTeam, Channel: "C0ORDERS"},
+		ReceivedAt:     time.Now(),
+	}
 	if acceptance := w.AcceptBeforeAck(t.Context(), UserAction{Invocation: &in}); acceptance.Refusal != "" || acceptance.AfterAck == nil {
 		t.Fatalf("acceptance = %+v, want work after the ack and no refusal", acceptance)
 	}
@@ -50,10 +57,15 @@ func TestOrphanedCommandNoticeIsDeliveredThroughOutbox(t *testing.T) {
 			"A command was lost / dbbot restarted before it could answer your command: up orders -- ***. Nothing was done. Type it again if you still need it.")
 	})
 	runDeliveryTest(t, "no channel works", func(t *testing.T, p *deliveryFixture) {
-		p.workspace.errorFor = func(string, string) error { return ErrDestinationGone }
+		p.workspace.errorFor = func(string, string) error { return chat.ErrDestinationGone }
 		p.outbox.addMessage(lostCommandMessage(in))
 		p.deliverAll(t)
-		expectEqual(t, "given up", strings.Join(p.outbox.abandoned, "\n"), "direct to U0ANA: "+ErrDestinationGone.Error())
+		expectEqual(
+			t,
+			"given up",
+			strings.Join(p.outbox.abandoned, "\n"),
+			"direct to U0ANA: "+chat.ErrDestinationGone.Error(),
+		)
 	})
 }
 
@@ -63,7 +75,17 @@ func TestOrphanedCommandWithRequestCausesNoNotice(t *testing.T) {
 	in := w.state.inbox["lost 1"]
 	w.requestChangeAs("U0ANA", "drop orders")
 	state, _ := w.StateDB()
-	w.requestChange(t.Context(), state, Invocation{IdempotencyKey: in.IdempotencyKey, Who: in.Who, Text: "up orders", Location: Location{Channel: in.Channel}, ReceivedAt: in.ReceivedAt})
+	w.requestChange(
+		t.Context(),
+		state,
+		Invocation{
+			IdempotencyKey: in.IdempotencyKey,
+			Who:            in.Who,
+			Text:           "up orders",
+			Location:       chat.Location{Channel: in.Channel},
+			ReceivedAt:     in.ReceivedAt,
+		},
+	)
 	delete(w.state.outcomes, "lost 1")
 	if err := w.NotifyOrphanedCommand(t.Context(), "lost 1"); err != nil || len(w.messenger.posted) != 0 {
 		t.Errorf("error = %v, messages = %q, want neither", err, w.messenger.posted)

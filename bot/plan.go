@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -38,7 +39,7 @@ func canReadPlan(ctx context.Context, outbox Outbox, r approval.Request, cardCha
 }
 
 // hideApproveWithoutPlan removes the buttons that approve a request as long as its plan cannot be read.
-func (d *delivery) hideApproveWithoutPlan(ctx context.Context, card Post) Post {
+func (d *delivery) hideApproveWithoutPlan(ctx context.Context, card chat.Post) chat.Post {
 	if canReadPlan(ctx, d.outbox, d.request, cmp.Or(d.message.Channel, d.message.Recipient)) {
 		return card
 	}

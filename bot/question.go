@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -270,7 +271,11 @@ func (b *Bot) answerCallButton(ctx context.Context, in Click) {
 	if !found {
 		r := b.newInteraction(ctx, "click", in.Who, in.Location, in.ReceivedAt)
 		defer r.finishAndLog()
-		r.buildAndSend(func() (Post, error) { return Post{}, errAnswerExpired }, b.Responder.ReplyPrivately, b.Responder.ReplyPrivately)
+		r.buildAndSend(
+			func() (chat.Post, error) { return chat.Post{}, errAnswerExpired },
+			b.Responder.ReplyPrivately,
+			b.Responder.ReplyPrivately,
+		)
 		return
 	}
 	b.AnswerQuestionPrivately(ctx, in.toInvocation(call))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -35,8 +36,8 @@ func (d *delivery) postponeRedirectOrGiveUp(ctx context.Context, err error) (sen
 	if d.isOverdue() {
 		return false, 0, d.outbox.GiveUpMessage(ctx, d.message, "Slack did not accept the message for a day")
 	}
-	later, mustWait := errors.AsType[*RetryLaterError](err)
-	isWrongChannel := errors.Is(err, ErrDestinationGone) || errors.Is(err, errExternalDestination)
+	later, mustWait := errors.AsType[*chat.RetryLaterError](err)
+	isWrongChannel := errors.Is(err, chat.ErrDestinationGone) || errors.Is(err, errExternalDestination)
 	switch {
 	case mustWait:
 		pause := min(max(later.Delay, minRetryDelay), maxRequestedDelay)
@@ -64,13 +65,14 @@ func (d *delivery) isOverdue() bool {
 }
 
 func isTemporary(err error) bool {
-	_, mustWait := errors.AsType[*RetryLaterError](err)
+	_, mustWait := errors.AsType[*chat.RetryLaterError](err)
 	return mustWait || isOutcomeUnknown(err)
 }
 
 // isOutcomeUnknown reports whether Slack may have done what it was asked, despite the error.
 func isOutcomeUnknown(err error) bool {
-	return errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	return errors.Is(err, chat.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, context.Canceled)
 }
 
 func maxAttemptsAfter(err error) int {
@@ -100,7 +102,8 @@ func (d *delivery) redirectToNextChannelOrGiveUp(ctx context.Context, reason err
 	switch {
 	case next < len(channels):
 		return true, 0, d.outbox.RedirectMessage(ctx, d.message, channels[next])
-	case d.isNoticeWithoutRequest() && errors.Is(reason, ErrDestinationGone): // it arrives when somebody invites dbbot
+	// it arrives when somebody invites dbbot
+	case d.isNoticeWithoutRequest() && errors.Is(reason, chat.ErrDestinationGone):
 		return false, d.retryDelay(), d.outbox.PostponeMessage(ctx, d.message, errorForLog(reason))
 	}
 	return false, 0, d.outbox.GiveUpMessage(ctx, d.message, errorForLog(reason))
@@ -120,7 +123,7 @@ func (d *delivery) notifyOperatorOfChannel(ctx context.Context, reason error) er
 	fix := "Type /invite @dbbot there. If it is archived, unarchive it or configure another channel."
 	if errors.Is(reason, errExternalDestination) {
 		fix = "People from another organisation can read it, so configure another channel."
-	} else if !errors.Is(reason, ErrDestinationGone) {
+	} else if !errors.Is(reason, chat.ErrDestinationGone) {
 		return nil
 	}
 	key := "unwritable channel " + channel

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -38,7 +39,7 @@ func TestOperatorHearsOnceThatDbbotCannotPostInItsChannel(t *testing.T) {
 		p.Operator, p.StateDB = "U0MIA", func() (StateDB, error) { return noticeOutbox{p.outbox}, nil }
 		p.workspace.errorFor = func(_, channel string) error {
 			if strings.HasPrefix(channel, "C") {
-				return ErrDestinationGone
+				return chat.ErrDestinationGone
 			}
 			return nil
 		}
@@ -61,7 +62,7 @@ func TestAlarmThatNoChannelAcceptsArrivesWhenDbbotIsInvited(t *testing.T) {
 		p, invitedAt := newDeliveryFixture(t), time.Now().Add(time.Hour)
 		p.workspace.errorFor = func(string, string) error {
 			if time.Now().Before(invitedAt) {
-				return ErrDestinationGone
+				return chat.ErrDestinationGone
 			}
 			return nil
 		}

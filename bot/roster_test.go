@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -124,6 +125,7 @@ func TestUserRateLimitAppliesToClicksAndForms(t *testing.T) {
 	const wantReply = "fault: Too many requests. Try again in 2 s."
 	expectEqual(t, "a click", w.pressCardButton("U0LEE", "approve", 1), wantReply)
 	expectEqual(t, "a form", w.submitForm("U0LEE", "no"), wantReply)
-	expectEqual(t, "an alarm", w.pressButtonAt("U0LEE", "acknowledge", NewAlarmToken(), Location{Team: testTeam, Channel: "C0ORDERS"}), wantReply)
+	origin := chat.Location{Team: testTeam, Channel: "C0ORDERS"}
+	expectEqual(t, "an alarm", w.pressButtonAt("U0LEE", "acknowledge", NewAlarmToken(), origin), wantReply)
 	expectEqual(t, "nothing counted", w.describeState(1), "pending")
 }

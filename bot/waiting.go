@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -107,7 +108,7 @@ func runWithDeadline[T any](i *interaction, timeoutText string, run func() (T, e
 }
 
 // replyPrivately replaces the waiting message if there is one that Slack can replace. Otherwise it sends a new message.
-func (i *interaction) replyPrivately(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+func (i *interaction) replyPrivately(ctx context.Context, who ops.PersonID, to chat.Location, post chat.Post) error {
 	if i.waitingMessage == nil {
 		return i.bot.Responder.ReplyPrivately(ctx, who, to, post)
 	}
@@ -122,11 +123,16 @@ func (i *interaction) replyPrivately(ctx context.Context, who ops.PersonID, to L
 // replyWhileWaiting sends the waiting message of a command, and remembers how to replace it. In direct messages with dbbot
 // it is a normal message. Elsewhere, Slack cannot replace the private reply to a mention, and after a click it would
 // replace the message with the button.
-func (i *interaction) replyWhileWaiting(ctx context.Context, who ops.PersonID, to Location, post Post) error {
+func (i *interaction) replyWhileWaiting(ctx context.Context, who ops.PersonID, to chat.Location, post chat.Post) error {
 	if to.IsDirectMessage && i.waitingMessage == nil && i.bot.Messenger != nil {
-		posted, err := i.bot.Messenger.PostMessage(ctx, Destination{Channel: to.Channel, Thread: to.Thread}, ops.NewReference(), post)
+		destination := chat.Destination{Channel: to.Channel, Thread: to.Thread}
+		posted, err := i.bot.Messenger.PostMessage(ctx, destination, ops.NewReference(), post)
 		if err == nil { // it fails in a conversation between two people
-			i.waitingMessage = &Location{Team: to.Team, Channel: posted.Channel, MessageTimestamp: posted.Timestamp}
+			i.waitingMessage = &chat.Location{
+				Team:             to.Team,
+				Channel:          posted.Channel,
+				MessageTimestamp: posted.Timestamp,
+			}
 			return nil
 		}
 	}
@@ -140,7 +146,9 @@ func (i *interaction) replyWhileWaiting(ctx context.Context, who ops.PersonID, t
 }
 
 // replaceWhileWaiting shows the waiting message in place of the answer whose button was pressed.
-func (i *interaction) replaceWhileWaiting(ctx context.Context, who ops.PersonID, at Location, post Post) error {
+func (i *interaction) replaceWhileWaiting(
+	ctx context.Context, who ops.PersonID, at chat.Location, post chat.Post,
+) error {
 	i.waitingMessage = &at
 	return i.replyPrivately(ctx, who, at, post)
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -71,12 +72,15 @@ func TestPeopleSeeWhatDbbotHasAfterTwoSecondsAndThenTheAnswer(t *testing.T) {
 
 func TestAnswerReplacesTheWaitingMessageWhereSlackAllowsIt(t *testing.T) {
 	for name, tt := range map[string]struct {
-		location   Location
+		location   chat.Location
 		wantSecond string
 	}{
-		"slash command": {Location{Channel: "C0ORDERS", ResponseURL: "hook"}, "message : "},
-		"mention":       {Location{Channel: "C0ORDERS"}, "only U0ANA: "},
-		"button":        {Location{Channel: "C0ORDERS", ResponseURL: "hook", MessageTimestamp: "1.1"}, "only U0ANA: "},
+		"slash command": {chat.Location{Channel: "C0ORDERS", ResponseURL: "hook"}, "message : "},
+		"mention":       {chat.Location{Channel: "C0ORDERS"}, "only U0ANA: "},
+		"button": {
+			chat.Location{Channel: "C0ORDERS", ResponseURL: "hook", MessageTimestamp: "1.1"},
+			"only U0ANA: ",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -141,17 +145,27 @@ func TestTerminalAndAgentGetOnlyTheCompleteAnswer(t *testing.T) {
 }
 
 func TestWaitingMessageInDirectMessagesIsReplacedExceptByRows(t *testing.T) {
-	slash := Location{Channel: "D0ANA", IsDirectMessage: true, ResponseURL: "hook"}
+	slash := chat.Location{Channel: "D0ANA", IsDirectMessage: true, ResponseURL: "hook"}
 	for name, tt := range map[string]struct {
-		location  Location
+		location  chat.Location
 		hasSecret bool
 		postErr   error
 		want      []string
 	}{
-		"written to dbbot":   {Location{Channel: "D0ANA", IsDirectMessage: true}, false, nil, []string{"message 1.9: done"}},
-		"slash command":      {slash, false, nil, []string{"message 1.9: done"}},
-		"rows":               {slash, true, nil, []string{"only U0ANA: done"}},
-		"between two people": {slash, false, ErrDestinationGone, []string{"only U0ANA: " + readingReply, "message : done"}},
+		"written to dbbot": {
+			chat.Location{Channel: "D0ANA", IsDirectMessage: true},
+			false,
+			nil,
+			[]string{"message 1.9: done"},
+		},
+		"slash command": {slash, false, nil, []string{"message 1.9: done"}},
+		"rows":          {slash, true, nil, []string{"only U0ANA: done"}},
+		"between two people": {
+			slash,
+			false,
+			chat.ErrDestinationGone,
+			[]string{"only U0ANA: " + readingReply, "message : done"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -3,7 +3,7 @@ package blockkit
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 
 	"github.com/slack-go/slack"
@@ -16,7 +16,7 @@ func TestButtonIDsStayTheSameWhenMessageTextChanges(t *testing.T) {
 		for _, name := range names {
 			view.AddSection(answer.Section{Title: lead, Buttons: []answer.Button{{Name: name, Token: "t"}}})
 		}
-		blocks, _ := Message(bot.Post{View: view, ButtonToken: "card"})
+		blocks, _ := Message(chat.Post{View: view, ButtonToken: "card"})
 		for _, block := range blocks {
 			if actions, ok := block.(*slack.ActionBlock); ok {
 				for _, element := range actions.Elements.ElementSet {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -105,14 +105,15 @@ func confirmDialog(b answer.Button) *slack.ConfirmationBlockObject {
 const FormFieldID = "answer"
 
 // FormView draws a form as a modal. All texts are plain text, without mark-up.
-func FormView(f bot.Form) slack.ModalViewRequest {
+func FormView(f chat.Form) slack.ModalViewRequest {
 	var blocks []slack.Block
 	lead, _ := joinFittingLines(strings.Split(f.Lead, "\n"), maxTextObject)
 	if strings.TrimSpace(lead) != "" {
 		blocks = append(blocks, slack.NewSectionBlock(plainText(lead), nil, nil, slack.SectionBlockOptionBlockID("lead")))
 	}
 	if f.ViewToRead != nil { // like a Home tab, a modal cannot contain table blocks
-		blocks = append(blocks, drawPost(bot.Post{View: *f.ViewToRead}, &page{charactersLeft: maxCharacters, isSlackView: true})...)
+		content := chat.Post{View: *f.ViewToRead}
+		blocks = append(blocks, drawPost(content, &page{charactersLeft: maxCharacters, isSlackView: true})...)
 	}
 	if f.FieldLabel != "" || f.ViewToRead == nil {
 		blocks = append(blocks, formInput(f))
@@ -126,7 +127,7 @@ func FormView(f bot.Form) slack.ModalViewRequest {
 	}
 }
 
-func formInput(f bot.Form) *slack.InputBlock {
+func formInput(f chat.Form) *slack.InputBlock {
 	field := slack.NewPlainTextInputBlockElement(nil, FormFieldID).
 		WithMultiline(f.IsMultiline).WithMinLength(1).WithMaxLength(maxInputLength(f.MaxInputLength))
 	field.FocusOnLoad = true

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
@@ -22,12 +23,12 @@ var ana, lee = ops.PersonID{Team: "T0DEMO", User: "U0ANA"}, ops.PersonID{Team: "
 // singleRequestFake is a state database with one request and its card, and a Slack that records its calls.
 type singleRequestFake struct {
 	bot.StateDB
-	bot.Messenger
+	chat.Messenger
 	bot.Coordinator
-	bot.Directory
+	chat.Directory
 	card    statedb.Message
 	request approval.Request
-	post    bot.Post
+	post    chat.Post
 }
 
 func (s *singleRequestFake) LeaseMessage(context.Context, int64, time.Duration) (statedb.Message, approval.Request, bool, error) {
@@ -55,9 +56,11 @@ func (s *singleRequestFake) EnsureHomeButtonTokens(context.Context, ops.PersonID
 	return map[approval.RequestID]string{s.request.ID: "h0me"}, nil
 }
 
-func (s *singleRequestFake) PostMessage(_ context.Context, _ bot.Destination, _ string, post bot.Post) (bot.MessageLocation, error) {
+func (s *singleRequestFake) PostMessage(
+	_ context.Context, _ chat.Destination, _ string, post chat.Post,
+) (chat.MessageLocation, error) {
 	s.post = post
-	return bot.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"}, nil
+	return chat.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"}, nil
 }
 
 func (s *singleRequestFake) TryClaimKey(context.Context, string) bool { return true }
@@ -100,21 +103,23 @@ func (f fakeCommands) Bind(ops.CommandCall) (command.BoundCall, error) {
 
 type fakeMessenger struct{ *singleRequestFake }
 
-func (f fakeMessenger) LocateMessage(context.Context, bot.Destination, string, time.Time) (bot.MessageLocation, bool, error) {
-	return bot.MessageLocation{}, false, nil
+func (f fakeMessenger) LocateMessage(
+	context.Context, chat.Destination, string, time.Time,
+) (chat.MessageLocation, bool, error) {
+	return chat.MessageLocation{}, false, nil
 }
 
 // homeTabResponder is for the Home tab, to which nobody replies.
 type homeTabResponder struct {
-	bot.Responder
+	chat.Responder
 	*singleRequestFake
 }
 
-func (h homeTabResponder) ReplyPrivately(context.Context, ops.PersonID, bot.Location, bot.Post) error {
+func (h homeTabResponder) ReplyPrivately(context.Context, ops.PersonID, chat.Location, chat.Post) error {
 	return nil
 }
 
-func (h homeTabResponder) ShowHomeTab(_ context.Context, _ ops.PersonID, post bot.Post) error {
+func (h homeTabResponder) ShowHomeTab(_ context.Context, _ ops.PersonID, post chat.Post) error {
 	h.post = post
 	return nil
 }

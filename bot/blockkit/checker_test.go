@@ -8,8 +8,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 
 	"github.com/slack-go/slack"
@@ -32,7 +32,7 @@ func (c *checker) addViolation(format string, args ...any) {
 }
 
 // findViolations draws a post as a message and as a Home tab, and returns all errors.
-func findViolations(t interface{ Fatal(...any) }, p bot.Post, people ...string) []string {
+func findViolations(t interface{ Fatal(...any) }, p chat.Post, people ...string) []string {
 	c := checker{people: map[string]bool{}}
 	for _, id := range people {
 		c.people[id] = true

@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
 
-var goldenForms = map[string]bot.Form{
+var goldenForms = map[string]chat.Form{
 	"form": {
 		Name: "reject", Metadata: `{"token":"t0ken"}`, Title: "Reject request #42", SubmitLabel: "Reject",
 		Lead: "terminate 4242 on orders (production), asked by ana.\nNothing will run.", FieldLabel: "Why?", FieldHint: "Everybody who sees the request reads it.",
@@ -45,7 +45,7 @@ func TestFormsMatchGoldenFilesAndSlackLimits(t *testing.T) {
 }
 
 // checkForm draws a form and returns all errors. The form must contain no mark-up, and its metadata must be unchanged.
-func checkForm(t interface{ Fatal(...any) }, f bot.Form) []string {
+func checkForm(t interface{ Fatal(...any) }, f chat.Form) []string {
 	raw := encodeJSON(t, blockkit.FormView(f))
 	var view struct {
 		Title, Submit, Close object

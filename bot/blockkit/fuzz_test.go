@@ -6,8 +6,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -28,7 +28,7 @@ func FuzzExternalTextCreatesNoMentionLinkOrInvalidBlock(f *testing.F) {
 			line = append(line, answer.Span{Kind: kind, Text: s, URL: s})
 		}
 		press := answer.Button{Name: s, Confirm: &answer.Confirm{Title: s, Text: s, Yes: s, No: s}}
-		p := bot.Post{SharedBy: s, ButtonToken: "t", View: answer.View{
+		p := chat.Post{SharedBy: s, ButtonToken: "t", View: answer.View{
 			Title: s, Severity: ops.Warning, Lead: line, Notes: []answer.Text{line, {{Text: s}}}, Buttons: []answer.Button{press},
 			Parts: []answer.Part{
 				{Section: &answer.Section{Title: s, Severity: ops.Warning, Summary: line, Lines: []answer.Text{line}, Buttons: []answer.Button{press}}},
@@ -38,7 +38,8 @@ func FuzzExternalTextCreatesNoMentionLinkOrInvalidBlock(f *testing.F) {
 		}}
 		// The text can be a valid id or an address of Slack by chance. Then the mention or link is correct.
 		violations := findViolations(t, p, "U0LEE", s)
-		violations = append(violations, checkForm(t, bot.Form{Name: "f", Title: s, SubmitLabel: s, Lead: s, FieldLabel: s, FieldHint: s})...)
+		form := chat.Form{Name: "f", Title: s, SubmitLabel: s, Lead: s, FieldLabel: s, FieldHint: s}
+		violations = append(violations, checkForm(t, form)...)
 		c := checker{}
 		c.checkMrkdwn("plain", blockkit.EscapeText(s))
 		if violations = append(violations, c.violations...); len(violations) > 0 {

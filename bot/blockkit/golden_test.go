@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -23,7 +23,7 @@ var readAt = time.Date(2026, 11, 22, 21, 28, 3, 0, time.UTC)
 func literalSpan(s string) answer.Span { return answer.Span{Kind: answer.Literal, Text: s} }
 
 // goldenPosts has typical posts.
-var goldenPosts = map[string]bot.Post{
+var goldenPosts = map[string]chat.Post{
 	"status": {ButtonToken: "t0ken", View: answer.View{
 		Title: "orders", Severity: ops.Critical,
 		Lead: answer.PlainText("PostgreSQL 15.18, primary, up for 12 days. Two sessions wait for a lock."),

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -33,7 +33,7 @@ func lineGenerator(n int) func(int) answer.Text {
 // renderTextAndTypes returns all texts of a message, one after the other, and the types of its blocks.
 func renderTextAndTypes(t *testing.T, v answer.View) (rendered, types string) {
 	t.Helper()
-	blocks, _ := blockkit.Message(bot.Post{View: v, ButtonToken: "token"})
+	blocks, _ := blockkit.Message(chat.Post{View: v, ButtonToken: "token"})
 	var b strings.Builder
 	var walk func(any)
 	walk = func(value any) {
@@ -89,7 +89,7 @@ func TestOversizedMessageIsTruncatedAndSaysWhatIsMissing(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if violations := findViolations(t, bot.Post{View: tt.view}, "U0LEE"); len(violations) > 0 {
+			if violations := findViolations(t, chat.Post{View: tt.view}, "U0LEE"); len(violations) > 0 {
 				t.Errorf("violations = %q, want none", violations)
 			}
 			rendered, _ := renderTextAndTypes(t, tt.view)
@@ -136,7 +136,7 @@ func TestSectionButtonsFollowTheirSectionWithOwnTokensAndIDs(t *testing.T) {
 			return answer.Button{Name: buttons[i], Token: token}
 		})}}
 	}
-	blocks, _ := blockkit.Message(bot.Post{ButtonToken: "post", View: answer.View{
+	blocks, _ := blockkit.Message(chat.Post{ButtonToken: "post", View: answer.View{
 		Parts:   []answer.Part{waiting("#1", "one", "Approve", "Reject"), waiting("#2", "", "Approve"), newSectionPart("quiet", ops.OK)},
 		Buttons: []answer.Button{{Name: "Approve"}, {Name: "Refresh", Token: "own"}},
 	}})
@@ -160,7 +160,7 @@ func TestSectionButtonsFollowTheirSectionWithOwnTokensAndIDs(t *testing.T) {
 // A Home tab shows tables as text. A table that contains only blanks must not create an empty text there.
 func TestTableOfBlankCellsRendersToValidSlackBlocks(t *testing.T) {
 	table := answer.Part{Table: &answer.Table{Columns: []answer.Column{{Name: " "}}, Rows: [][]answer.Text{{answer.PlainText("  ")}}}}
-	if violations := findViolations(t, bot.Post{View: answer.View{Parts: []answer.Part{table}}}); len(violations) > 0 {
+	if violations := findViolations(t, chat.Post{View: answer.View{Parts: []answer.Part{table}}}); len(violations) > 0 {
 		t.Errorf("violations = %q, want none", violations)
 	}
 }
@@ -178,7 +178,7 @@ func TestSectionsAndButtonsBeyondBlockLimitAreCountedInNote(t *testing.T) {
 	v := answer.View{Parts: generate(30, func(i int) answer.Part {
 		return answer.Part{Section: &answer.Section{Title: fmt.Sprint("#", i), Buttons: []answer.Button{{Name: "Approve"}, {Name: "Reject"}}}}
 	})}
-	if violations := findViolations(t, bot.Post{View: v, ButtonToken: "t"}); len(violations) > 0 {
+	if violations := findViolations(t, chat.Post{View: v, ButtonToken: "t"}); len(violations) > 0 {
 		t.Errorf("violations = %q, want none", violations)
 	}
 	if rendered, types := renderTextAndTypes(t, v); !strings.Contains(rendered, "Not shown: 14 buttons, 6 sections.") || strings.Count(types, "actions") != 23 {
@@ -195,7 +195,7 @@ func TestButtonNamesBecomeUniqueLowercaseActionIDs(t *testing.T) {
 	}
 	for _, tt := range tests {
 		v := answer.View{Buttons: generate(len(tt.names), func(i int) answer.Button { return answer.Button{Name: tt.names[i]} })}
-		blocks, _ := blockkit.Message(bot.Post{View: v, ButtonToken: "token"})
+		blocks, _ := blockkit.Message(chat.Post{View: v, ButtonToken: "token"})
 		var ids []string
 		for _, element := range blocks[0].(*slack.ActionBlock).Elements.ElementSet {
 			button := element.(*slack.ButtonBlockElement)
@@ -211,7 +211,7 @@ func TestButtonNamesBecomeUniqueLowercaseActionIDs(t *testing.T) {
 
 func TestBlockIDsChangeOnlyWithMessageContent(t *testing.T) {
 	id := func(summary string) string {
-		blocks, _ := blockkit.Message(bot.Post{View: answer.View{Title: "orders", Lead: answer.PlainText(summary)}})
+		blocks, _ := blockkit.Message(chat.Post{View: answer.View{Title: "orders", Lead: answer.PlainText(summary)}})
 		return blocks[0].ID()
 	}
 	up, down, again := id("up"), id("down"), id("up")
@@ -223,7 +223,7 @@ func TestBlockIDsChangeOnlyWithMessageContent(t *testing.T) {
 func TestTextWithoutBlocksIsTruncatedWithoutSplittingEntities(t *testing.T) {
 	for _, filler := range []string{"<", "é", "a", "🟠", "\u202e"} {
 		v := answer.View{Parts: generate(50, func(int) answer.Part { return answer.Part{Code: &answer.Code{Text: strings.Repeat(filler, 300)}} })}
-		text := blockkit.TextWithoutBlocks(bot.Post{View: v, SharedBy: "U0LEE"})
+		text := blockkit.TextWithoutBlocks(chat.Post{View: v, SharedBy: "U0LEE"})
 		hasHintAndSharer := strings.HasSuffix(text, "in a terminal.") && strings.Contains(text, "Shared by <@U0LEE>")
 		if len(text) > 4000 || len(text) < 3900 || !hasHintAndSharer {
 			t.Errorf("%q: got %d bytes that end in %q, want 3900 to 4000 with the hint and who shared",

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 
 	"github.com/slack-go/slack"
@@ -41,7 +41,11 @@ func TestOnlyHTTPSOrLoopbackAddressesBecomeLinks(t *testing.T) {
 		"https://slack.com/" + strings.Repeat("a", 3000): false,
 	} {
 		span := answer.Span{Kind: answer.Link, Text: "the <card>", URL: address}
-		blocks, _ := blockkit.Message(bot.Post{View: answer.View{Lead: answer.Text{{Text: "See "}, span, {Text: "."}}, Notes: []answer.Text{{span}}}})
+		blocks, _ := blockkit.Message(
+			chat.Post{
+				View: answer.View{Lead: answer.Text{{Text: "See "}, span, {Text: "."}}, Notes: []answer.Text{{span}}},
+			},
+		)
 		lead := blocks[0].(*slack.RichTextBlock).Elements[0].(*slack.RichTextSection).Elements
 		link, is := lead[min(1, len(lead)-1)].(*slack.RichTextSectionLinkElement)
 		if is != want || is && (link.URL != address || link.Text != "the <card>") {

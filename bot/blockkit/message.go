@@ -13,26 +13,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 
 	"github.com/slack-go/slack"
 )
 
 // Message draws a post for a channel. text is for notifications and screen readers.
-func Message(p bot.Post) (blocks []slack.Block, text string) {
+func Message(p chat.Post) (blocks []slack.Block, text string) {
 	return drawPost(p, &page{charactersLeft: maxCharacters}), messageText(p)
 }
 
 // HomeView draws a post for a Home tab, where Slack allows no table blocks.
-func HomeView(p bot.Post) slack.HomeTabViewRequest {
+func HomeView(p chat.Post) slack.HomeTabViewRequest {
 	blocks := drawPost(p, &page{charactersLeft: maxCharacters, isSlackView: true})
 	return slack.HomeTabViewRequest{Type: slack.VTHomeTab, Blocks: slack.Blocks{BlockSet: blocks}}
 }
 
 // drawPost draws a post from top to bottom. It prepares the buttons and notes first, although they are at the end, so
 // that the other parts get the remaining room.
-func drawPost(p bot.Post, page *page) []slack.Block {
+func drawPost(p chat.Post, page *page) []slack.Block {
 	p.View = p.View.FirstAnswer()
 	page.id, page.token, page.omitted, page.usedActionIDs = shortDigest(p), p.ButtonToken, omissions{}, map[string]bool{}
 	buttons := page.buttonsBlock(p.View.Title, p.View.Buttons)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -14,7 +14,7 @@ const maxNotificationBytes = maxFallbackBytes / 2
 
 // messageText returns the text beside the blocks. It begins with the notification. Screen readers read only this text, so
 // the other lines of the message follow. It has at most maxFallbackBytes.
-func messageText(p bot.Post) string {
+func messageText(p chat.Post) string {
 	const truncationNote = "\n… The message has more."
 
 	text, separator := notificationText(p), "\n\n"
@@ -38,7 +38,7 @@ func renderSpanForScreenReader(span answer.Span) string {
 
 // notificationText returns what Slack shows in notifications: the title and one sentence,
 // as mrkdwn. People are real mentions, because Slack shows a bare id as it is. The result is never empty.
-func notificationText(p bot.Post) string {
+func notificationText(p chat.Post) string {
 	headline, sentence := p.View.NotificationLines()
 	text := escapeForMrkdwn(headline, maxHeaderLength)
 	if text != "" && len(sentence) > 0 {
@@ -63,7 +63,7 @@ func notificationText(p bot.Post) string {
 
 // TextWithoutBlocks returns the text that replaces a post if Slack refuses its blocks: the notification, which
 // mentions people, and then the details. It has at most maxFallbackBytes.
-func TextWithoutBlocks(p bot.Post) string {
+func TextWithoutBlocks(p chat.Post) string {
 	details := p.View
 	if p.FullView != nil {
 		details = *p.FullView

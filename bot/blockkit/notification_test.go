@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -39,7 +39,7 @@ func TestNotificationHasTitleAndOneSentenceWithRealMentions(t *testing.T) {
 		},
 		"empty view": {answer.View{}, emptyMessageText},
 	} {
-		if _, got := Message(bot.Post{View: test.view}); got != test.want {
+		if _, got := Message(chat.Post{View: test.view}); got != test.want {
 			t.Errorf("%s: notification = %q, want %q", name, got, test.want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestLongNotificationEndsBetweenTwoMentions(t *testing.T) {
 		people = append(people, mentionOf(fmt.Sprintf("U0LEAD%03d", i)))
 	}
 
-	_, got := Message(bot.Post{View: answer.View{Title: "Add a column", Lead: people}})
+	_, got := Message(chat.Post{View: answer.View{Title: "Add a column", Lead: people}})
 	if len(got) > maxFallbackBytes || !strings.Contains(got, "<@U0LEAD100>") || !strings.HasSuffix(got, ">…") {
 		t.Errorf("notification = %q, want more than a hundred whole mentions and an ellipsis", got)
 	}
@@ -62,7 +62,7 @@ func TestTextWithoutBlocksHasMentionsAndDetails(t *testing.T) {
 	details.AddCode("", "ALTER TABLE orders ADD note text;")
 	card := answer.View{Title: "Add a column", Lead: answer.Textf("%v, please decide.", mentionOf("U0LEE"))}
 
-	got := TextWithoutBlocks(bot.Post{View: card, FullView: &details})
+	got := TextWithoutBlocks(chat.Post{View: card, FullView: &details})
 	if !strings.Contains(got, "<@U0LEE>") || !strings.Contains(got, "ALTER TABLE orders ADD note text;") {
 		t.Errorf("text = %q, want the mention and the SQL", got)
 	}
@@ -77,7 +77,7 @@ func TestTextHasWarningsAndSQLForScreenReaders(t *testing.T) {
 
 	const want = "Critical: Drop a column\n<@U0LEE>, please decide.\n\nCritical: Data will be lost.\nAsk <@U0ANA>.\n" +
 		"  SELECT * FROM t\n  WHERE a &lt; '&lt;!here&gt;';\nRequest #2"
-	if _, got := Message(bot.Post{View: *card}); got != want {
+	if _, got := Message(chat.Post{View: *card}); got != want {
 		t.Errorf("text = %q, want %q", got, want)
 	}
 }
@@ -86,7 +86,9 @@ func TestLongTextSaysThatTheMessageHasMore(t *testing.T) {
 	view := answer.View{Title: "Plan"}
 	view.AddCode("", strings.Repeat("SELECT '<>';\n", 1000))
 
-	if _, got := Message(bot.Post{View: view}); len(got) > maxFallbackBytes || !strings.HasSuffix(got, "';\n… The message has more.") {
+	content := chat.Post{View: view}
+	_, got := Message(content)
+	if len(got) > maxFallbackBytes || !strings.HasSuffix(got, "';\n… The message has more.") {
 		t.Errorf("text has %d bytes and ends with %q, want a whole line and a note", len(got), got[len(got)-40:])
 	}
 }

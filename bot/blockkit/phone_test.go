@@ -18,8 +18,8 @@ import (
 	"golang.org/x/image/font/gofont/gomono"
 	"golang.org/x/image/font/gofont/goregular"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
@@ -52,7 +52,7 @@ func TestKeyMessagesFitPhoneScreenAndMatchGoldenLayout(t *testing.T) {
 	}
 	address := startLocalWorkspace(t)
 	for _, s := range screens {
-		blocks, text := blockkit.Message(bot.Post{View: s.View, ButtonToken: "t0ken"})
+		blocks, text := blockkit.Message(chat.Post{View: s.View, ButtonToken: "t0ken"})
 		postMessage(t, address, map[string]any{"channel": "C0ORDERS", "text": text, "blocks": blocks})
 	}
 	var drawn strings.Builder

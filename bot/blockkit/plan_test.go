@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -97,7 +98,7 @@ func drawnText(v answer.View) string {
 			}
 		}
 	}
-	blocks, _ := blockkit.Message(bot.Post{View: v})
+	blocks, _ := blockkit.Message(chat.Post{View: v})
 	data, _ := json.Marshal(blocks)
 	var decoded any
 	_ = json.Unmarshal(data, &decoded)

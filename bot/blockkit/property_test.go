@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -118,8 +118,8 @@ var buttons = rapid.Custom(func(t *rapid.T) answer.Button {
 	return b
 })
 
-var posts = rapid.Custom(func(t *rapid.T) bot.Post {
-	return bot.Post{
+var posts = rapid.Custom(func(t *rapid.T) chat.Post {
+	return chat.Post{
 		View: answer.View{
 			Title: drawText(t, "title"), Severity: severities.Draw(t, "verdict"), Lead: texts.Draw(t, "lead"),
 			Parts: drawShortOrLongList(t, parts, "parts", 30), Notes: drawShortOrLongList(t, texts, "notes", 10), Buttons: drawShortOrLongList(t, buttons, "buttons", 15),
@@ -141,7 +141,7 @@ func TestAnyPostRendersToBlocksWithinSlackLimits(t *testing.T) {
 // Slack accepts every form, whatever texts it contains.
 func TestAnyFormRendersToModalWithinSlackLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f := bot.Form{
+		f := chat.Form{
 			Name: "reject", Metadata: `{"token":"t"}`, Title: drawText(t, "title"), SubmitLabel: drawText(t, "send"), Lead: drawText(t, "lead"),
 			FieldLabel: drawText(t, "label"), FieldHint: drawText(t, "hint"), IsMultiline: rapid.Bool().Draw(t, "long"), MaxInputLength: rapid.IntRange(-1, 5000).Draw(t, "length"),
 		}

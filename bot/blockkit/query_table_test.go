@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 )
 
@@ -47,7 +47,7 @@ func TestQueryRowsAreTableThatSaysWhatItLeavesOut(t *testing.T) {
 		{1, 101, "7", "No room for 2 more columns: c100, c101."},
 		{50, 20, strings.Repeat("x", 5000), "48 rows are left out. Use a condition or OFFSET to see them. Values that end with … are cut."},
 	} {
-		blocks, _ := blockkit.Message(bot.Post{View: newQueryView(tt.rows, tt.columns, tt.value)})
+		blocks, _ := blockkit.Message(chat.Post{View: newQueryView(tt.rows, tt.columns, tt.value)})
 		encoded, _ := json.Marshal(blocks)
 		if got := string(encoded); !strings.Contains(got, `"type":"table"`) || !strings.Contains(got, tt.want) {
 			t.Errorf("%d rows of %d columns: got %.600s, want a table and %s", tt.rows, tt.columns, got, tt.want)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 )
 
@@ -25,7 +25,7 @@ func TestTableTooWideForPhoneIsRenderedAsLines(t *testing.T) {
 		},
 	}
 	render := func(table answer.Table) string {
-		blocks, _ := Message(bot.Post{View: answer.View{Parts: []answer.Part{{Table: &table}}}})
+		blocks, _ := Message(chat.Post{View: answer.View{Parts: []answer.Part{{Table: &table}}}})
 		body, err := json.Marshal(blocks)
 		if err != nil {
 			t.Fatal(err)

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -38,7 +38,7 @@ func TestNotesUsePlainTextUnlessTheyNeedEscapedMrkdwn(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			blocks, _ := blockkit.Message(bot.Post{View: answer.View{Notes: tt.notes}, SharedBy: tt.by})
+			blocks, _ := blockkit.Message(chat.Post{View: answer.View{Notes: tt.notes}, SharedBy: tt.by})
 			got := blocks[0].(*slack.ContextBlock).ContextElements.Elements[0].(*slack.TextBlockObject)
 			if got.Text != tt.want || got.Type != tt.kind || got.Verbatim != (tt.kind == "mrkdwn") {
 				t.Errorf("note = %s %q, want %s %q", got.Type, got.Text, tt.kind, tt.want)
@@ -69,7 +69,8 @@ func TestSectionHeadlineShowsSeverityTitleAndSummary(t *testing.T) {
 
 // A title of any length keeps its severity, both as a circle and as a word.
 func TestLongSectionTitleIsTruncatedButKeepsItsSeverity(t *testing.T) {
-	blocks, _ := blockkit.Message(bot.Post{View: answer.View{Title: strings.Repeat("\u202e", 500), Severity: ops.Critical}})
+	content := chat.Post{View: answer.View{Title: strings.Repeat("\u202e", 500), Severity: ops.Critical}}
+	blocks, _ := blockkit.Message(content)
 	title := blocks[0].(*slack.HeaderBlock).Text.Text
 	if !strings.HasPrefix(title, `🔴 \u202e`) || !strings.HasSuffix(title, "… — critical") {
 		t.Errorf("title = %q, want it truncated between the red circle and the word critical", title)

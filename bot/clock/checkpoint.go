@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -21,7 +21,7 @@ const CheckpointThreadText = "This thread collects the checkpoints of the audit 
 type CheckpointPublisher struct {
 	Checkpointer audit.Checkpointer
 	StateDB      StateDB
-	Messenger    bot.Messenger
+	Messenger    chat.Messenger
 	Channel      string // empty if nothing is posted
 	UsesThread   bool   // people read the channel, so all checkpoints go into one thread
 
@@ -62,7 +62,7 @@ func (c *CheckpointPublisher) postInThread(ctx context.Context, view answer.View
 	}
 	if len(last) > 0 && last[0].Channel == c.Channel && last[0].Message != "" {
 		thread = last[0].Message
-		if _, err := c.postView(ctx, thread, view); !errors.Is(err, bot.ErrDestinationGone) {
+		if _, err := c.postView(ctx, thread, view); !errors.Is(err, chat.ErrDestinationGone) {
 			return thread, err
 		}
 	}
@@ -81,8 +81,8 @@ func (c *CheckpointPublisher) postView(ctx context.Context, thread string, view 
 		return "", nil
 	}
 
-	to := bot.Destination{Channel: c.Channel, Thread: thread}
-	location, err := c.Messenger.PostMessage(ctx, to, ops.NewReference(), bot.Post{View: view})
+	to := chat.Destination{Channel: c.Channel, Thread: thread}
+	location, err := c.Messenger.PostMessage(ctx, to, ops.NewReference(), chat.Post{View: view})
 	return location.Timestamp, err
 }
 

@@ -6,23 +6,25 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops/audit"
 )
 
 // threadRecorder records the thread of each post. The timestamp of a post is its number.
 type threadRecorder struct {
-	bot.Messenger
+	chat.Messenger
 	threads []string
 }
 
-func (tr *threadRecorder) PostMessage(_ context.Context, to bot.Destination, _ string, _ bot.Post) (bot.MessageLocation, error) {
+func (tr *threadRecorder) PostMessage(
+	_ context.Context, to chat.Destination, _ string, _ chat.Post,
+) (chat.MessageLocation, error) {
 	if to.Thread == "deleted" {
-		return bot.MessageLocation{}, bot.ErrDestinationGone
+		return chat.MessageLocation{}, chat.ErrDestinationGone
 	}
 	tr.threads = append(tr.threads, to.Thread)
-	return bot.MessageLocation{Timestamp: strconv.Itoa(len(tr.threads))}, nil
+	return chat.MessageLocation{Timestamp: strconv.Itoa(len(tr.threads))}, nil
 }
 
 func TestCheckpointContinuesTheThreadOfTheLastOne(t *testing.T) {

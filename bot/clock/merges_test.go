@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -30,7 +31,7 @@ func (m *mergeCommands) ParseLine(string) (command.BoundCall, error) {
 func (m *mergeCommands) Bind(ops.CommandCall) (command.BoundCall, error) { return m.ParseLine("") }
 
 // fullMemberDirectory knows everybody as a member of the workspace.
-type fullMemberDirectory struct{ bot.Directory }
+type fullMemberDirectory struct{ chat.Directory }
 
 func (fullMemberDirectory) FetchPerson(_ context.Context, id ops.PersonID) (ops.Person, error) {
 	return ops.Person{ID: id, AccountKind: ops.FullMember}, nil

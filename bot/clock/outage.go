@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -215,15 +216,17 @@ func (s *Scheduler) adoptOutageMessages(ctx context.Context) {
 // message, for example because its data was in the process that ended.
 func (s *Scheduler) findUnfinishedOutageMessage(ctx context.Context, channel string) (m stateDBOutageMessage, found bool) {
 	since := s.Now().Add(-maxInheritedAge)
-	location, found, err := s.Messenger.LocateMessage(ctx, bot.Destination{Channel: channel}, outageMessageKey(channel), since)
-	if errors.Is(err, bot.ErrDestinationGone) && s.ChannelOf("") != "" {
+	destination := chat.Destination{Channel: channel}
+	location, found, err := s.Messenger.LocateMessage(ctx, destination, outageMessageKey(channel), since)
+	if errors.Is(err, chat.ErrDestinationGone) && s.ChannelOf("") != "" {
 		m.InFallbackChannel = true
-		location, found, err = s.Messenger.LocateMessage(ctx, bot.Destination{Channel: s.ChannelOf("")}, outageMessageKey(channel), since)
+		destination := chat.Destination{Channel: s.ChannelOf("")}
+		location, found, err = s.Messenger.LocateMessage(ctx, destination, outageMessageKey(channel), since)
 	}
 	if err != nil || !found {
 		return m, false
 	}
-	thread := bot.Destination{Channel: location.Channel, Thread: location.Timestamp}
+	thread := chat.Destination{Channel: location.Channel, Thread: location.Timestamp}
 	_, hasEnded, err := s.Messenger.LocateMessage(ctx, thread, outageEndKey(channel), since)
 	seconds, _ := strconv.ParseFloat(location.Timestamp, 64)
 	m.Location, m.BeganAt = location, time.Unix(int64(seconds), 0)
@@ -252,7 +255,7 @@ func (s *Scheduler) endOutageMessage(ctx context.Context, channel string, m *sta
 		m.EndedAt = s.Now()
 	}
 	err := s.announceOutageEnd(ctx, channel, m, isEndedByOther)
-	if err != nil && !errors.Is(err, bot.ErrDestinationGone) {
+	if err != nil && !errors.Is(err, chat.ErrDestinationGone) {
 		return err
 	}
 	m.isFinished = true
@@ -261,7 +264,7 @@ func (s *Scheduler) endOutageMessage(ctx context.Context, channel string, m *sta
 }
 
 func (s *Scheduler) findUnconfirmedMessage(ctx context.Context, channel string, m *stateDBOutageMessage) (err error) {
-	destination := bot.Destination{Channel: s.outageChannel(channel, m)}
+	destination := chat.Destination{Channel: s.outageChannel(channel, m)}
 	m.Location, _, err = s.Messenger.LocateMessage(ctx, destination, outageMessageKey(channel), m.unconfirmedSince)
 	if err != nil {
 		return err
@@ -274,7 +277,7 @@ func (s *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *st
 	view := incidents.OwnDatabaseBackView(m.BeganAt, m.EndedAt)
 	text := view.FormatText()
 	if m.shownText != text { // even if another process has ended it: this process may have updated the message after that
-		if err := s.Messenger.UpdateMessage(ctx, m.Location, bot.Post{View: view}); err != nil {
+		if err := s.Messenger.UpdateMessage(ctx, m.Location, chat.Post{View: view}); err != nil {
 			return err
 		}
 		m.shownText = text
@@ -286,7 +289,7 @@ func (s *Scheduler) announceOutageEnd(ctx context.Context, channel string, m *st
 		return nil
 	}
 
-	onlyThread := bot.Destination{Channel: m.Location.Channel, Thread: m.Location.Timestamp}
-	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, onlyThread, outageEndKey(channel), bot.Post{View: view})
+	onlyThread := chat.Destination{Channel: m.Location.Channel, Thread: m.Location.Timestamp}
+	_, err := s.postOrUpdateUnconfirmedPost(ctx, m, onlyThread, outageEndKey(channel), chat.Post{View: view})
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
@@ -17,12 +18,13 @@ import (
 // stateDBOutageMessage is the message about an outage in one channel. The instances share it through the coordinator. If the coordinator loses it,
 // there may be two messages, which is better than none.
 type stateDBOutageMessage struct {
-	Location          bot.MessageLocation `json:"At"`
-	BeganAt           time.Time           `json:"Began"`
-	InFallbackChannel bool                `json:"Away,omitempty"` // the message is in ChannelOf(""), because dbbot cannot post in its own channel
-	AlertedDatabases  []string            `json:"Told,omitempty"` // databases about which people were notified
-	AlertedAt         time.Time           `json:"Called"`         // when people were last notified
-	EndedAt           time.Time           `json:"Over,omitzero"`  // when the outage ended, according to the message
+	Location chat.MessageLocation `json:"At"`
+	BeganAt  time.Time            `json:"Began"`
+	// the message is in ChannelOf(""), because dbbot cannot post in its own channel
+	InFallbackChannel bool      `json:"Away,omitempty"`
+	AlertedDatabases  []string  `json:"Told,omitempty"` // databases about which people were notified
+	AlertedAt         time.Time `json:"Called"`         // when people were last notified
+	EndedAt           time.Time `json:"Over,omitzero"`  // when the outage ended, according to the message
 
 	isOurs           bool      // this process keeps the message up to date
 	shownText        string    // the current text of the message
@@ -35,7 +37,7 @@ type stateDBOutageMessage struct {
 // notices its databases one after the other.
 const alertGroupingTime = time.Minute
 
-func (s *stateDBOutageMessage) isAt(location bot.MessageLocation) bool {
+func (s *stateDBOutageMessage) isAt(location chat.MessageLocation) bool {
 	return s.Location.Channel == location.Channel && s.Location.Timestamp == location.Timestamp
 }
 
@@ -60,10 +62,10 @@ func (s *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m
 	for {
 		err := s.postOrUpdateOutage(ctx, channel, m, down)
 		switch {
-		case !errors.Is(err, bot.ErrDestinationGone):
+		case !errors.Is(err, chat.ErrDestinationGone):
 			return err
 		case m.Location.Timestamp != "":
-			m.Location, m.isOurs = bot.MessageLocation{}, false
+			m.Location, m.isOurs = chat.MessageLocation{}, false
 		case !m.InFallbackChannel && s.ChannelOf("") != "":
 			m.InFallbackChannel = true
 		default:
@@ -76,7 +78,7 @@ func (s *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *s
 	down = ops.Map(down, func(o alarm.Observation) alarm.Observation {
 		return s.Bot.HidePrivateDetails(o, s.outageChannel(channel, m))
 	})
-	post := bot.Post{View: incidents.StateDatabaseDownView(down, s.outage.beganAt, s.outage.shownReason)}
+	post := chat.Post{View: incidents.StateDatabaseDownView(down, s.outage.beganAt, s.outage.shownReason)}
 	bot.AddCallTokens(post.View.Buttons)
 	s.addAlertMentions(ctx, &post, databaseNames(down))
 	if m.InFallbackChannel && s.ChannelOf("") != channel {
@@ -96,7 +98,8 @@ func (s *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *s
 		if !m.hasTurn {
 			return nil // another instance is posting it
 		}
-		location, err := s.postOrUpdateUnconfirmedPost(ctx, m, bot.Destination{Channel: s.outageChannel(channel, m)}, outageMessageKey(channel), post)
+		destination := chat.Destination{Channel: s.outageChannel(channel, m)}
+		location, err := s.postOrUpdateUnconfirmedPost(ctx, m, destination, outageMessageKey(channel), post)
 		if err != nil {
 			return err
 		}
@@ -119,7 +122,7 @@ func (s *Scheduler) outageChannel(channel string, m *stateDBOutageMessage) strin
 }
 
 // addAlertMentions mentions the people to notify about some databases. For no databases, it mentions those to notify about dbbot itself.
-func (s *Scheduler) addAlertMentions(ctx context.Context, post *bot.Post, databases []string) {
+func (s *Scheduler) addAlertMentions(ctx context.Context, post *chat.Post, databases []string) {
 	if len(databases) == 0 {
 		databases = []string{""}
 	}
@@ -142,7 +145,7 @@ func (s *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string,
 	isSamePeople := len(m.AlertedDatabases) > 0 &&
 		slices.Equal(s.Bot.AlertMentions(ctx, allNames), s.Bot.AlertMentions(ctx, m.AlertedDatabases))
 	if !isSamePeople || s.Now().Sub(m.AlertedAt) >= alertGroupingTime {
-		post := bot.Post{View: incidents.MoreDatabasesDownView(newlyDown)}
+		post := chat.Post{View: incidents.MoreDatabasesDownView(newlyDown)}
 		s.addAlertMentions(ctx, &post, newNames)
 		if _, err := s.postOrUpdateUnconfirmedPost(ctx, m, threadOf(m), outageMessageKey(channel)+" and "+newNames[0], post); err != nil {
 			return err
@@ -154,14 +157,14 @@ func (s *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string,
 }
 
 // threadOf returns the message's thread. Slack also shows the replies in the channel.
-func threadOf(m *stateDBOutageMessage) bot.Destination {
-	return bot.Destination{Channel: m.Location.Channel, Thread: m.Location.Timestamp, Broadcast: true}
+func threadOf(m *stateDBOutageMessage) chat.Destination {
+	return chat.Destination{Channel: m.Location.Channel, Thread: m.Location.Timestamp, Broadcast: true}
 }
 
 // postOrUpdateUnconfirmedPost posts a message. If Slack did not confirm the last post, it first looks for that one and updates it.
 func (s *Scheduler) postOrUpdateUnconfirmedPost(
-	ctx context.Context, m *stateDBOutageMessage, to bot.Destination, key string, post bot.Post,
-) (location bot.MessageLocation, err error) {
+	ctx context.Context, m *stateDBOutageMessage, to chat.Destination, key string, post chat.Post,
+) (location chat.MessageLocation, err error) {
 	if !m.unconfirmedSince.IsZero() {
 		location, found, err := s.Messenger.LocateMessage(ctx, to, key, m.unconfirmedSince)
 		if err != nil {
@@ -174,7 +177,7 @@ func (s *Scheduler) postOrUpdateUnconfirmedPost(
 	}
 	startedAt := s.Now()
 	location, err = s.Messenger.PostMessage(ctx, to, key, post)
-	isUnconfirmed := errors.Is(err, bot.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded)
+	isUnconfirmed := errors.Is(err, chat.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded)
 	switch {
 	case !isUnconfirmed:
 		m.unconfirmedSince = time.Time{}

@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 )
 
 // fakeMessenger is a Messenger that remembers all messages.
 type fakeMessenger struct {
-	bot.Messenger
+	chat.Messenger
 	mu              sync.Mutex
 	messages        []*postedMessage
 	foreignChannels []string // channels of which dbbot is no member
@@ -25,27 +26,33 @@ type fakeMessenger struct {
 }
 
 type postedMessage struct {
-	bot.MessageLocation
+	chat.MessageLocation
 	key, text string
 }
 
-func formatPost(p bot.Post) string { return strings.ReplaceAll(p.View.FormatText(), "\n\n", " / ") }
+func formatPost(p chat.Post) string { return strings.ReplaceAll(p.View.FormatText(), "\n\n", " / ") }
 
-func (f *fakeMessenger) PostMessage(_ context.Context, to bot.Destination, key string, post bot.Post) (bot.MessageLocation, error) {
+func (f *fakeMessenger) PostMessage(
+	_ context.Context, to chat.Destination, key string, post chat.Post,
+) (chat.MessageLocation, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if slices.Contains(f.foreignChannels, to.Channel) {
-		return bot.MessageLocation{}, bot.ErrDestinationGone
+		return chat.MessageLocation{}, chat.ErrDestinationGone
 	}
 	if f.err != nil {
-		return bot.MessageLocation{}, f.err
+		return chat.MessageLocation{}, f.err
 	}
-	n := &postedMessage{bot.MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.0", len(f.messages)+1)}, key, formatPost(post)}
+	n := &postedMessage{
+		chat.MessageLocation{Channel: to.Channel, Timestamp: fmt.Sprintf("%d.0", len(f.messages)+1)},
+		key,
+		formatPost(post),
+	}
 	f.messages = append(f.messages, n)
 	return n.MessageLocation, nil
 }
 
-func (f *fakeMessenger) UpdateMessage(_ context.Context, at bot.MessageLocation, post bot.Post) error {
+func (f *fakeMessenger) UpdateMessage(_ context.Context, at chat.MessageLocation, post chat.Post) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err != nil {
@@ -57,10 +64,12 @@ func (f *fakeMessenger) UpdateMessage(_ context.Context, at bot.MessageLocation,
 			return nil
 		}
 	}
-	return bot.ErrDestinationGone
+	return chat.ErrDestinationGone
 }
 
-func (f *fakeMessenger) LocateMessage(_ context.Context, to bot.Destination, key string, since time.Time) (bot.MessageLocation, bool, error) {
+func (f *fakeMessenger) LocateMessage(
+	_ context.Context, to chat.Destination, key string, since time.Time,
+) (chat.MessageLocation, bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range slices.Backward(f.messages) { // newest first, as Slack returns a channel
@@ -68,7 +77,7 @@ func (f *fakeMessenger) LocateMessage(_ context.Context, to bot.Destination, key
 			return n.MessageLocation, true, nil
 		}
 	}
-	return bot.MessageLocation{}, false, nil
+	return chat.MessageLocation{}, false, nil
 }
 
 // textsFrom returns the messages from an index on, with their current text.
@@ -287,7 +296,7 @@ func TestEndOfOutageIsPostedLaterIfSlackRefusesAtFirst(t *testing.T) {
 	o := newOutageFixture(t)
 	o.stateErr = errors.New("connection refused")
 	o.runChecks(2, "orders", "reporting")
-	o.stateErr, o.messenger.err = nil, &bot.RetryLaterError{Delay: time.Minute}
+	o.stateErr, o.messenger.err = nil, &chat.RetryLaterError{Delay: time.Minute}
 	o.expectMessages(o.runChecks(3, "orders"))
 	if len(o.alarms.Open) != 1 {
 		t.Errorf("alarm state = %+v, want 1 open incident", o.alarms)

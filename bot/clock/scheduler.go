@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
@@ -50,7 +51,7 @@ type Options struct {
 	Bot           *bot.Bot
 	// StateDB returns the state database, or an error that says why it cannot be used.
 	StateDB     func() (StateDB, error)
-	Messenger   bot.Messenger   // for messages while the state database does not answer
+	Messenger   chat.Messenger  // for messages while the state database does not answer
 	Coordinator bot.Coordinator // for the same messages
 	// ChannelOf returns the channel of a database; for an empty name, the channel for messages about dbbot itself. It returns "" for a
 	// private database without a channel of its own.

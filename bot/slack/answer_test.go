@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -158,7 +159,7 @@ func TestFetchPersonAndRosterReadWorkspaceDirectory(t *testing.T) {
 func TestExternalUsersClickCarriesTheirOwnTeam(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	if err := w.client.ShareInChannel(t.Context(), bot.Location{Channel: "C0PARTNER"}, postWithButtons); err != nil {
+	if err := w.client.ShareInChannel(t.Context(), chat.Location{Channel: "C0PARTNER"}, postWithButtons); err != nil {
 		t.Fatal(err)
 	}
 	shown := w.lastMessage("U0EVE", "C0PARTNER", "")
@@ -178,7 +179,7 @@ func TestShareRetriesAfterRateLimitButNotAfterLostReply(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	w.FailCalls(workspace.CallFault{Method: "chat.postMessage", DropAfter: true})
-	err := w.client.ShareInChannel(t.Context(), bot.Location{Channel: "C0ORDERS"}, statusPost)
+	err := w.client.ShareInChannel(t.Context(), chat.Location{Channel: "C0ORDERS"}, statusPost)
 	if e := asUserError(t, err); !strings.Contains(e.Message, "did not say whether") {
 		t.Errorf("error = %q, want an unknown outcome", e.Message)
 	}
@@ -186,7 +187,7 @@ func TestShareRetriesAfterRateLimitButNotAfterLostReply(t *testing.T) {
 		t.Errorf("Ben sees %d messages, want 1", n)
 	}
 	w.FailCalls(workspace.CallFault{Method: "chat.postMessage", Status: http.StatusTooManyRequests, RetryAfter: "1"})
-	if err := w.client.ShareInChannel(t.Context(), bot.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
+	if err := w.client.ShareInChannel(t.Context(), chat.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(w.Messages("C0ORDERS", "U0BEN")); n != 2 {
@@ -200,7 +201,7 @@ func TestRateLimitedPostsAreAllDelivered(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	for range 5 { // three at once are allowed
-		if err := w.client.ShareInChannel(t.Context(), bot.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
+		if err := w.client.ShareInChannel(t.Context(), chat.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
 			t.Fatal(err)
 		}
 	}

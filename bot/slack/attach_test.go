@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -19,7 +19,8 @@ func TestAttachFilesUploadsIntoCardsThread(t *testing.T) {
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")
 	content := strings.Repeat("select 'é', 1;\n", 5000)
-	if err := w.client.AttachFiles(t.Context(), at, bot.Attachment{Name: "plan.sql", Title: "The whole plan", Content: []byte(content)}); err != nil {
+	attachment := chat.Attachment{Name: "plan.sql", Title: "The whole plan", Content: []byte(content)}
+	if err := w.client.AttachFiles(t.Context(), at, attachment); err != nil {
 		t.Fatal(err)
 	}
 	m := w.lastMessage("U0BEN", "C0ORDERS", at.Timestamp)
@@ -42,14 +43,15 @@ func TestInterruptedSlackUploadIsRetryableUntilLastStep(t *testing.T) {
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")
 	attach := func() error {
-		return w.client.AttachFiles(t.Context(), at, bot.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")})
+		attachment := chat.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")}
+		return w.client.AttachFiles(t.Context(), at, attachment)
 	}
 	for _, f := range []workspace.CallFault{
 		{Method: "files.getUploadURLExternal", DropAfter: true},
 		{Method: "files.getUploadURLExternal", Status: 502},
 	} {
 		w.FailCalls(f)
-		if later, ok := errors.AsType[*bot.RetryLaterError](attach()); !ok || later.Delay != unreachableRetryDelay {
+		if later, ok := errors.AsType[*chat.RetryLaterError](attach()); !ok || later.Delay != unreachableRetryDelay {
 			t.Errorf("%+v: error = %v, want a retry after unreachableRetryDelay", f, later)
 		}
 	}
@@ -57,7 +59,7 @@ func TestInterruptedSlackUploadIsRetryableUntilLastStep(t *testing.T) {
 		t.Errorf("the thread has %d messages, want the card alone", n)
 	}
 	w.FailCalls(workspace.CallFault{Method: "files.completeUploadExternal", DropAfter: true})
-	if err := attach(); !errors.Is(err, bot.ErrOutcomeUnknown) {
+	if err := attach(); !errors.Is(err, chat.ErrOutcomeUnknown) {
 		t.Errorf("after the last step: %v, want ErrOutcomeUnknown", err)
 	}
 }
@@ -70,9 +72,9 @@ func TestFailedUploadIsRetryableAndHidesUploadURL(t *testing.T) {
 		r.setResponse("files.getUploadURLExternal",
 			respondWith(200, `{"ok":true,"file_id":"F1","upload_url":"`+r.url+`/upload/top-secret"}`))
 		r.setResponse("top-secret", answer)
-		err := r.AttachFiles(t.Context(), bot.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"},
-			bot.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")})
-		if later, ok := errors.AsType[*bot.RetryLaterError](err); !ok || later.Delay != unreachableRetryDelay ||
+		err := r.AttachFiles(t.Context(), chat.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"},
+			chat.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")})
+		if later, ok := errors.AsType[*chat.RetryLaterError](err); !ok || later.Delay != unreachableRetryDelay ||
 			strings.Contains(formatErrorChain(err), "top-secret") {
 			t.Errorf("%s: %v, want a retry, without the upload URL", what, formatErrorChain(err))
 		}
@@ -82,8 +84,8 @@ func TestFailedUploadIsRetryableAndHidesUploadURL(t *testing.T) {
 	}
 	r.setResponse("files.getUploadURLExternal",
 		respondWith(200, `{"ok":true,"file_id":"F1","upload_url":"http://`+clustertest.UnusedAddress(t)+`/upload/top-secret"}`))
-	err := r.AttachFiles(t.Context(), bot.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"},
-		bot.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")})
+	err := r.AttachFiles(t.Context(), chat.MessageLocation{Channel: "C0ORDERS", Timestamp: "1.1"},
+		chat.Attachment{Name: "plan.sql", Title: "a", Content: []byte("select 1")})
 	if err == nil || strings.Contains(formatErrorChain(err), "top-secret") {
 		t.Errorf("unreachable upload host: %v, want an error without the upload URL", formatErrorChain(err))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 )
 
@@ -25,7 +26,7 @@ func BenchmarkCommand(b *testing.B) {
 func BenchmarkDecision(b *testing.B) {
 	for _, people := range []int{1, 16} {
 		b.Run(fmt.Sprintf("people=%d", people), func(b *testing.B) {
-			var at bot.MessageLocation
+			var at chat.MessageLocation
 			benchmarkAction(b, people, func(w *fakeSlack) {
 				w.handler.accepted = make(chan bot.UserAction, b.N+1)
 				w.acceptWith(func(context.Context, bot.UserAction) bot.Acceptance { return bot.Acceptance{} })

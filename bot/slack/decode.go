@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 
 	"github.com/slack-go/slack/slackevents"
@@ -227,7 +228,7 @@ func refuseMessageOfApp(p mentionEvent, outer slackevents.EventsAPICallbackEvent
 	if p.User != "" && p.Channel != "" && p.Edited.TimeStamp == "" && areValidIDs(p.TimeStamp, p.User, p.Channel, p.ThreadTimeStamp) {
 		refusal.sender = &bot.Invocation{
 			Who:      self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
-			Location: bot.Location{Team: self.team, Channel: p.Channel, Thread: p.ThreadTimeStamp},
+			Location: chat.Location{Team: self.team, Channel: p.Channel, Thread: p.ThreadTimeStamp},
 		}
 	}
 	return bot.UserAction{}, refusal
@@ -266,7 +267,7 @@ func decodeMessageToBot(
 		Text:           restoreEmoji(replaceNUL(textAfterOrBeforeMention(p.Text, self.botUser))),
 		Who:            self.personID(p.User, p.UserTeam, p.SourceTeam, p.Team, outer.TeamID),
 		IsEdit:         isEdit,
-		Location: bot.Location{
+		Location: chat.Location{
 			Team: self.team, Channel: p.Channel, IsDirectMessage: isDirectMessage(p.Channel), Thread: p.ThreadTimeStamp,
 		},
 	}}, nil

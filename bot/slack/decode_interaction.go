@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 
 	slackgo "github.com/slack-go/slack"
@@ -103,7 +104,7 @@ func (i *interaction) decodeClick(self ownIdentity, receivedAt time.Time) (bot.U
 	return bot.UserAction{Click: &bot.Click{
 		IdempotencyKey: newIdempotencyKey("click", cmp.Or(channel, "home"), message, pressedAt, i.User.ID), ReceivedAt: receivedAt,
 		Who: i.personID(self), Button: replaceNUL(name), Token: replaceNUL(action.Value),
-		Location: bot.Location{
+		Location: chat.Location{
 			Team: self.team, Channel: channel, IsDirectMessage: isDirectMessage(channel),
 			Thread: thread, MessageTimestamp: i.Container.MessageTs, IsEphemeral: i.Container.IsEphemeral,
 			ResponseURL: ops.Secret(i.ResponseURL), TriggerID: ops.Secret(i.TriggerID),
@@ -129,7 +130,7 @@ func decodeCommand(payload json.RawMessage, self ownIdentity, receivedAt time.Ti
 	return bot.UserAction{Invocation: &bot.Invocation{
 		IdempotencyKey: newIdempotencyKey("command", p.TriggerID), ReceivedAt: receivedAt, Text: restoreEmoji(replaceNUL(p.Text)),
 		Who: self.personID(p.UserID, p.TeamID),
-		Location: bot.Location{
+		Location: chat.Location{
 			Team: self.team, Channel: p.ChannelID, IsDirectMessage: isDirectMessage(p.ChannelID),
 			ResponseURL: ops.Secret(p.ResponseURL), TriggerID: ops.Secret(p.TriggerID),
 		},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -33,25 +34,56 @@ func isAna(a bot.UserAction) bool { return a.Click.Who == ana }
 
 func TestSlackDecoderReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
 	t.Parallel()
-	want := bot.Invocation{IdempotencyKey: "command:13345.67", Who: ana, Text: "status “orders”", ReceivedAt: testTime, Location: bot.Location{
-		Team: "T0DEMO", Channel: "C0ORDERS", ResponseURL: "https://hooks.slack.com/commands/1/2", TriggerID: "13345.67",
-	}}
+	want := bot.Invocation{
+		IdempotencyKey: "command:13345.67",
+		Who:            ana,
+		Text:           "status “orders”",
+		ReceivedAt:     testTime,
+		Location: chat.Location{
+			Team:        "T0DEMO",
+			Channel:     "C0ORDERS",
+			ResponseURL: "https://hooks.slack.com/commands/1/2",
+			TriggerID:   "13345.67",
+		}}
 	if a := mustDecode(t, typeCommand, goodCommand); !reflect.DeepEqual(*a.Invocation, want) {
 		t.Errorf("command: %#v, want %#v", *a.Invocation, want)
 	}
-	click := bot.Click{IdempotencyKey: "click:C0ORDERS:1.5:2.5:U0ANA", Who: ana, Button: "refresh", Token: "token", ReceivedAt: testTime, Location: bot.Location{
-		Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "https://hooks.slack.com/actions/1/2", TriggerID: "9.9",
-	}}
+	click := bot.Click{
+		IdempotencyKey: "click:C0ORDERS:1.5:2.5:U0ANA",
+		Who:            ana,
+		Button:         "refresh",
+		Token:          "token",
+		ReceivedAt:     testTime,
+		Location: chat.Location{
+			Team:             "T0DEMO",
+			Channel:          "C0ORDERS",
+			Thread:           "1.1",
+			MessageTimestamp: "1.5",
+			IsEphemeral:      true,
+			ResponseURL:      "https://hooks.slack.com/actions/1/2",
+			TriggerID:        "9.9",
+		}}
 	if a := mustDecode(t, typeInteraction, goodClick); *a.Click != click {
 		t.Errorf("click: %#v, want %#v", *a.Click, click)
 	}
-	want = bot.Invocation{IdempotencyKey: "event:C0ORDERS:1.5", Who: ana, Text: "status orders", ReceivedAt: testTime, TypedAt: time.Unix(1, 0), Location: bot.Location{Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1"}}
+	want = bot.Invocation{
+		IdempotencyKey: "event:C0ORDERS:1.5",
+		Who:            ana,
+		Text:           "status orders",
+		ReceivedAt:     testTime,
+		TypedAt:        time.Unix(1, 0),
+		Location:       chat.Location{Team: "T0DEMO", Channel: "C0ORDERS", Thread: "1.1"},
+	}
 	if a := mustDecode(t, typeEvent, goodMention); !reflect.DeepEqual(*a.Invocation, want) {
 		t.Errorf("mention: %#v, want %#v", *a.Invocation, want)
 	}
 	written := strings.NewReplacer("app_mention", "message", "C0ORDERS", "D0ANA", "<@U0DBBOT> ", "", `"ts"`,
 		`"channel_type":"im","ts"`, `,"thread_ts":"1.1"`, "").Replace(goodMention)
-	want.IdempotencyKey, want.Location = "event:D0ANA:1.5", bot.Location{Team: "T0DEMO", Channel: "D0ANA", IsDirectMessage: true}
+	want.IdempotencyKey, want.Location = "event:D0ANA:1.5", chat.Location{
+		Team:            "T0DEMO",
+		Channel:         "D0ANA",
+		IsDirectMessage: true,
+	}
 	if a := mustDecode(t, typeEvent, written); !reflect.DeepEqual(*a.Invocation, want) {
 		t.Errorf("direct message: %#v, want %#v", *a.Invocation, want)
 	}

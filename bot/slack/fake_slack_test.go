@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
 )
@@ -112,7 +113,7 @@ func (f *fakeSlack) lastMessage(user, channel, thread string) workspace.Message 
 	return all[len(all)-1]
 }
 
-var postWithButtons = bot.Post{ButtonToken: "token-1", View: answer.View{
+var postWithButtons = chat.Post{ButtonToken: "token-1", View: answer.View{
 	Title: "Status of orders", Lead: answer.PlainText("All checks OK."),
 	Buttons: []answer.Button{{Name: "Refresh"}, {Name: "Share"}},
 }}

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
 
-var rejectForm = bot.Form{
+var rejectForm = chat.Form{
 	Name: "reject", Metadata: `{"token":"token-1"}`, Title: "Reject request #1", SubmitLabel: "Reject",
 	Lead: "terminate 42 orders\nasked by Ana", FieldLabel: "Why?", FieldHint: "Everybody reads it.", IsMultiline: true, MaxInputLength: 500,
 }
@@ -25,7 +26,7 @@ func (f *fakeSlack) acceptWith(accept func(context.Context, bot.UserAction) bot.
 }
 
 // pressButton lets Lee press a button of a message. The click must be acked.
-func (f *fakeSlack) pressButton(at bot.MessageLocation, action string) {
+func (f *fakeSlack) pressButton(at chat.MessageLocation, action string) {
 	f.Helper()
 	if a, err := f.Click(f.Context(), "U0LEE", at.Channel, at.Timestamp, action); err != nil || a.Outcome != workspace.Acked {
 		f.Fatalf("outcome = %s, %v; want an ack", a.Outcome, err)
@@ -124,7 +125,7 @@ func TestOpenFormFailsWithUsedOrExpiredTrigger(t *testing.T) {
 		t.Errorf("expired trigger: %q %q, want a hint to try again", e.Message, e.Hint)
 	}
 	w.FailCalls(workspace.CallFault{Method: "views.open", DropBefore: true})
-	if err := w.client.OpenForm(t.Context(), press(), rejectForm); !errors.Is(err, bot.ErrOutcomeUnknown) {
+	if err := w.client.OpenForm(t.Context(), press(), rejectForm); !errors.Is(err, chat.ErrOutcomeUnknown) {
 		t.Errorf("dropped call: %v, want ErrOutcomeUnknown", err)
 	}
 }
@@ -137,7 +138,12 @@ func TestHomeTabButtonsCarryTheirSectionsToken(t *testing.T) {
 	waiting := func(title, token string) answer.Part {
 		return answer.Part{Section: &answer.Section{Title: title, Buttons: []answer.Button{{Name: "Approve", Token: token}, {Name: "Reject", Token: token}}}}
 	}
-	home := bot.Post{View: answer.View{Title: "What waits for you", Parts: []answer.Part{waiting("#1", "token-1"), waiting("#2", "token-2")}}}
+	home := chat.Post{
+		View: answer.View{
+			Title: "What waits for you",
+			Parts: []answer.Part{waiting("#1", "token-1"), waiting("#2", "token-2")},
+		},
+	}
 	if err := w.client.ShowHomeTab(t.Context(), ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, home); err != nil {
 		t.Fatal(err)
 	}

@@ -13,16 +13,16 @@ import (
 
 	slackgo "github.com/slack-go/slack"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
 )
 
-var _ bot.Messenger = (*Client)(nil)
+var _ chat.Messenger = (*Client)(nil)
 
 const (
-	// messageTimeout is for one step, including a short delay that Slack asks for. A longer delay becomes a *bot.RetryLaterError, so that
-	// the caller can deliver other messages in the meantime.
+	// messageTimeout is for one step, including a short delay that Slack asks for. A longer delay becomes a
+	// *chat.RetryLaterError, so that the caller can deliver other messages in the meantime.
 	messageTimeout = 8 * time.Second
 	// permalinkTimeout is short, because a message without a permalink is still useful.
 	permalinkTimeout = 2 * time.Second
@@ -33,7 +33,9 @@ const (
 
 // PostMessage posts a new message, which bot/blockkit/message.go builds. It puts the key into the metadata, where LocateMessage finds it.
 // If the channel is the id of a person, Slack posts in their direct messages with the bot, and the result names that channel.
-func (c *Client) PostMessage(ctx context.Context, to bot.Destination, key string, post bot.Post) (bot.MessageLocation, error) {
+func (c *Client) PostMessage(
+	ctx context.Context, to chat.Destination, key string, post chat.Post,
+) (chat.MessageLocation, error) {
 	const method = "chat.postMessage"
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
@@ -42,13 +44,13 @@ func (c *Client) PostMessage(ctx context.Context, to bot.Destination, key string
 	if to.Broadcast && to.Thread != "" {
 		extraOptions = append(extraOptions, slackgo.MsgOptionBroadcast())
 	}
-	var location bot.MessageLocation
+	var location chat.MessageLocation
 	err := c.sendWithTextFallback(method, newMessage(post), func(m message) (err error) {
 		location.Channel, location.Timestamp, err = c.web.PostMessageContext(ctx, to.Channel, append(m.options(to.Thread), extraOptions...)...)
 		return requireTimestamp(method, location.Timestamp, err)
 	})
 	if err != nil {
-		return bot.MessageLocation{}, classifyError(err)
+		return chat.MessageLocation{}, classifyError(err)
 	}
 	location.Link = c.fetchPermalink(ctx, location)
 	return location, nil
@@ -61,15 +63,16 @@ func hashKey(key string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// UpdateMessage replaces the content of a message; its metadata stays. After bot.ErrOutcomeUnknown, the caller can simply repeat the call.
-func (c *Client) UpdateMessage(ctx context.Context, at bot.MessageLocation, post bot.Post) error {
+// UpdateMessage replaces the content of a message; its metadata stays. After chat.ErrOutcomeUnknown, the caller can
+// simply repeat the call.
+func (c *Client) UpdateMessage(ctx context.Context, at chat.MessageLocation, post chat.Post) error {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	return classifyError(c.sendUpdate(ctx, at.Channel, at.Timestamp, newMessage(post)))
 }
 
 // OpenForm opens a form. Slack accepts each trigger once, within three seconds after the click.
-func (c *Client) OpenForm(ctx context.Context, trigger ops.Secret, form bot.Form) error {
+func (c *Client) OpenForm(ctx context.Context, trigger ops.Secret, form chat.Form) error {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	response, err := c.web.OpenViewContext(ctx, trigger.Reveal(), blockkit.FormView(form))
@@ -77,7 +80,7 @@ func (c *Client) OpenForm(ctx context.Context, trigger ops.Secret, form bot.Form
 }
 
 // fetchPermalink returns "" if Slack does not answer in time.
-func (c *Client) fetchPermalink(ctx context.Context, at bot.MessageLocation) string {
+func (c *Client) fetchPermalink(ctx context.Context, at chat.MessageLocation) string {
 	ctx, cancel := context.WithTimeout(ctx, permalinkTimeout)
 	defer cancel()
 	link, err := c.web.GetPermalinkContext(ctx, &slackgo.PermalinkParameters{Channel: at.Channel, Ts: at.Timestamp})
@@ -90,7 +93,7 @@ func (c *Client) fetchPermalink(ctx context.Context, at bot.MessageLocation) str
 
 // AttachFiles attaches files in the thread of a message. Slack needs three steps: two for each file, which nobody sees, and a last one that
 // shows all files.
-func (c *Client) AttachFiles(ctx context.Context, to bot.MessageLocation, files ...bot.Attachment) error {
+func (c *Client) AttachFiles(ctx context.Context, to chat.MessageLocation, files ...chat.Attachment) error {
 	uploads := make([]slackgo.FileSummary, len(files))
 	for i, file := range files {
 		upload, err := c.uploadUnsharedFile(ctx, file)
@@ -108,7 +111,7 @@ func (c *Client) AttachFiles(ctx context.Context, to bot.MessageLocation, files 
 	return classifyError(checkResponse("files.completeUploadExternal", err, hasFiles, "the answer names no file"))
 }
 
-func (c *Client) uploadUnsharedFile(ctx context.Context, file bot.Attachment) (slackgo.FileSummary, error) {
+func (c *Client) uploadUnsharedFile(ctx context.Context, file chat.Attachment) (slackgo.FileSummary, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	upload, err := c.web.GetUploadURLExternalContext(ctx, slackgo.GetUploadURLExternalParameters{
@@ -138,12 +141,12 @@ func hideUploadURL(address string, err error) error {
 }
 
 // classifyUploadError is classifyError for the steps that nobody sees. They can be repeated, so an unknown outcome becomes a
-// *bot.RetryLaterError.
+// *chat.RetryLaterError.
 func classifyUploadError(err error) error {
-	if classified := classifyError(err); !errors.Is(classified, bot.ErrOutcomeUnknown) {
+	if classified := classifyError(err); !errors.Is(classified, chat.ErrOutcomeUnknown) {
 		return classified
 	}
-	return wrapAs(&bot.RetryLaterError{Delay: unreachableRetryDelay}, err)
+	return wrapAs(&chat.RetryLaterError{Delay: unreachableRetryDelay}, err)
 }
 
 const (
@@ -156,8 +159,8 @@ const (
 // LocateMessage searches for a message of PostMessage by its key, among the messages that the bot has posted since then. Without a thread,
 // it searches only in the channel itself. found is false only if LocateMessage has searched all messages; otherwise it returns an error.
 func (c *Client) LocateMessage(
-	ctx context.Context, to bot.Destination, key string, since time.Time,
-) (location bot.MessageLocation, found bool, err error) {
+	ctx context.Context, to chat.Destination, key string, since time.Time,
+) (location chat.MessageLocation, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	self, err := c.getOrFetchIdentity(ctx)
@@ -176,7 +179,7 @@ func (c *Client) LocateMessage(
 		}
 		for _, m := range messages {
 			if m.User == self.BotUser && hasKey(m.Metadata, key) {
-				location = bot.MessageLocation{Channel: channel, Timestamp: m.Timestamp}
+				location = chat.MessageLocation{Channel: channel, Timestamp: m.Timestamp}
 				location.Link = c.fetchPermalink(ctx, location)
 				return location, true, nil
 			}
@@ -185,7 +188,10 @@ func (c *Client) LocateMessage(
 			return location, false, nil
 		}
 	}
-	return location, false, wrapAs(bot.ErrOutcomeUnknown, fmt.Errorf("not among the last %d messages", findPageSize*maxFindPages))
+	return location, false, wrapAs(
+		chat.ErrOutcomeUnknown,
+		fmt.Errorf("not among the last %d messages", findPageSize*maxFindPages),
+	)
 }
 
 // hasKey reports whether the metadata has this key. Earlier versions stored the key itself instead of its hash.
@@ -195,10 +201,10 @@ func hasKey(metadata slackgo.SlackMetadata, key string) bool {
 }
 
 // classifyFindError is classifyError for a search. A retry does not help if a scope is missing, so such an error becomes
-// bot.ErrOutcomeUnknown.
+// chat.ErrOutcomeUnknown.
 func classifyFindError(err error) error {
 	if isFatal(err) {
-		return wrapAs(bot.ErrOutcomeUnknown, err)
+		return wrapAs(chat.ErrOutcomeUnknown, err)
 	}
 	return classifyError(err)
 }
@@ -272,8 +278,8 @@ const (
 	fatalErrorRetryDelay = time.Minute
 )
 
-// classifyError tells the caller what to do about an error of Slack: it adds bot.ErrDestinationGone, bot.ErrOutcomeUnknown or a
-// *bot.RetryLaterError. If Slack refused for good, it returns err unchanged.
+// classifyError tells the caller what to do about an error of Slack: it adds chat.ErrDestinationGone,
+// chat.ErrOutcomeUnknown or a *chat.RetryLaterError. If Slack refused for good, it returns err unchanged.
 func classifyError(err error) error {
 	if err == nil {
 		return nil
@@ -282,19 +288,19 @@ func classifyError(err error) error {
 	code := RefusalCode(err)
 	switch {
 	case isLimited:
-		return wrapAs(&bot.RetryLaterError{Delay: limited.RetryAfter}, err)
+		return wrapAs(&chat.RetryLaterError{Delay: limited.RetryAfter}, err)
 	case slices.Contains(retryLaterCodes, code):
-		return wrapAs(&bot.RetryLaterError{Delay: defaultRetryDelay}, err)
+		return wrapAs(&chat.RetryLaterError{Delay: defaultRetryDelay}, err)
 	case slices.Contains(retryOneLaterCodes, code):
-		return wrapAs(&bot.RetryLaterError{Delay: defaultRetryDelay, OnlyThisMessage: true}, err)
+		return wrapAs(&chat.RetryLaterError{Delay: defaultRetryDelay, OnlyThisMessage: true}, err)
 	case slices.Contains(goneCodes, code):
-		return wrapAs(bot.ErrDestinationGone, err)
+		return wrapAs(chat.ErrDestinationGone, err)
 	case isFatal(err):
-		return wrapAs(&bot.RetryLaterError{Delay: fatalErrorRetryDelay, OnlyThisMessage: code == "missing_scope"}, err)
+		return wrapAs(&chat.RetryLaterError{Delay: fatalErrorRetryDelay, OnlyThisMessage: code == "missing_scope"}, err)
 	case isNotSent(err):
-		return wrapAs(&bot.RetryLaterError{Delay: unreachableRetryDelay}, err)
+		return wrapAs(&chat.RetryLaterError{Delay: unreachableRetryDelay}, err)
 	case code == "", slices.Contains(unclearCodes, code):
-		return wrapAs(bot.ErrOutcomeUnknown, err)
+		return wrapAs(chat.ErrOutcomeUnknown, err)
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
@@ -18,15 +18,15 @@ import (
 )
 
 var (
-	ordersChannel = bot.Destination{Channel: "C0ORDERS"}
-	cardPost      = bot.Post{ButtonToken: "token-1", View: answer.View{
+	ordersChannel = chat.Destination{Channel: "C0ORDERS"}
+	cardPost      = chat.Post{ButtonToken: "token-1", View: answer.View{
 		Title: "Request #1", Lead: answer.PlainText("terminate 42 orders"),
 		Buttons: []answer.Button{{Name: "Approve", Style: answer.Primary}, {Name: "Reject"}},
 	}}
 )
 
 // postCard posts the card, which must succeed.
-func (f *fakeSlack) postCard(to bot.Destination, key string) bot.MessageLocation {
+func (f *fakeSlack) postCard(to chat.Destination, key string) chat.MessageLocation {
 	f.Helper()
 	at, err := f.client.PostMessage(f.Context(), to, key, cardPost)
 	if err != nil {
@@ -36,7 +36,7 @@ func (f *fakeSlack) postCard(to bot.Destination, key string) bot.MessageLocation
 }
 
 // locateMessage searches for a key, which must succeed.
-func (f *fakeSlack) locateMessage(to bot.Destination, key string) (bot.MessageLocation, bool) {
+func (f *fakeSlack) locateMessage(to chat.Destination, key string) (chat.MessageLocation, bool) {
 	f.Helper()
 	at, found, err := f.client.LocateMessage(f.Context(), to, key, time.Now())
 	if err != nil {
@@ -71,7 +71,7 @@ func TestMessageCanBePostedUpdatedAndLocated(t *testing.T) {
 		!strings.HasSuffix(at.Link, "/archives/C0ORDERS/p"+strings.ReplaceAll(at.Timestamp, ".", "")) {
 		t.Errorf("location = %+v, want C0ORDERS with a timestamp and a link", at)
 	}
-	over := bot.Post{View: answer.View{Title: "Request #1", Lead: answer.PlainText("It was approved.")}}
+	over := chat.Post{View: answer.View{Title: "Request #1", Lead: answer.PlainText("It was approved.")}}
 	if err := w.client.UpdateMessage(t.Context(), at, over); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestThreadReplyIsLocatedOnlyInItsThread(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")
-	thread := bot.Destination{Channel: at.Channel, Thread: at.Timestamp}
+	thread := chat.Destination{Channel: at.Channel, Thread: at.Timestamp}
 	reply := w.postCard(thread, "1:reply")
 	if m := w.lastMessage("U0ANA", "C0ORDERS", at.Timestamp); m.TS != reply.Timestamp || m.ThreadTS != at.Timestamp {
 		t.Errorf("Ana sees %+v, want the reply in the thread", m)
@@ -107,7 +107,7 @@ func TestThreadReplyIsLocatedOnlyInItsThread(t *testing.T) {
 func TestDirectMessageCanBePostedLocatedAndUpdated(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	ana := bot.Destination{Channel: "U0ANA"}
+	ana := chat.Destination{Channel: "U0ANA"}
 	at := w.postCard(ana, "1:told")
 	if !strings.HasPrefix(at.Channel, "D") {
 		t.Errorf("location = %+v, want a direct channel", at)
@@ -142,7 +142,7 @@ func TestLocateMessageSearchesLimitedPagesSinceGivenTime(t *testing.T) {
 		}
 	}
 	if _, ok, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now()); ok ||
-		!errors.Is(err, bot.ErrOutcomeUnknown) {
+		!errors.Is(err, chat.ErrOutcomeUnknown) {
 		t.Errorf("beyond the page limit: found = %v, %v; want ErrOutcomeUnknown", ok, err)
 	}
 }
@@ -163,9 +163,14 @@ func TestAmbiguousPostFailureReturnsErrOutcomeUnknown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeSlack(t, nil)
 			c.fault.Method = "chat.postMessage"
-			for where, to := range map[string]bot.Destination{"in a channel": ordersChannel, "to a person": {Channel: "U0ANA"}} {
+			destinations := map[string]chat.Destination{
+				"in a channel": ordersChannel,
+				"to a person":  {Channel: "U0ANA"},
+			}
+			for where, to := range destinations {
 				w.FailCalls(c.fault)
-				if _, err := w.client.PostMessage(t.Context(), to, "1:card", cardPost); !errors.Is(err, bot.ErrOutcomeUnknown) {
+				_, err := w.client.PostMessage(t.Context(), to, "1:card", cardPost)
+				if !errors.Is(err, chat.ErrOutcomeUnknown) {
 					t.Errorf("%s: error = %v, want ErrOutcomeUnknown", where, err)
 				}
 				if _, ok := w.locateMessage(to, "1:card"); ok != c.isPosted {
@@ -193,18 +198,19 @@ func TestLongRateLimitReturnsRetryLaterError(t *testing.T) {
 			return err
 		},
 		"files.getUploadURLExternal": func() error {
-			return w.client.AttachFiles(t.Context(), at, bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
+			file := chat.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")}
+			return w.client.AttachFiles(t.Context(), at, file)
 		},
-		"views.open": func() error { return w.client.OpenForm(t.Context(), "1.1", bot.Form{Name: "reject"}) },
+		"views.open": func() error { return w.client.OpenForm(t.Context(), "1.1", chat.Form{Name: "reject"}) },
 	} {
 		w.FailCalls(workspace.CallFault{Method: method, Status: 429, RetryAfter: "120"})
-		later, ok := errors.AsType[*bot.RetryLaterError](call())
+		later, ok := errors.AsType[*chat.RetryLaterError](call())
 		if !ok || later.Delay != 2*time.Minute {
 			t.Errorf("%s: error = %v, want a retry after 2m", method, later)
 		}
 	}
 	w.FailCalls(workspace.CallFault{Method: "chat.update", Error: "ratelimited"}) // without the status and the header
-	if later, ok := errors.AsType[*bot.RetryLaterError](w.client.UpdateMessage(t.Context(), at, cardPost)); !ok ||
+	if later, ok := errors.AsType[*chat.RetryLaterError](w.client.UpdateMessage(t.Context(), at, cardPost)); !ok ||
 		later.Delay != defaultRetryDelay {
 		t.Errorf("\"ratelimited\" without a header: %v, want a retry after the default delay", later)
 	}
@@ -215,13 +221,14 @@ func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")
-	thread := bot.Destination{Channel: at.Channel, Thread: at.Timestamp}
-	post := func(to bot.Destination) func() error {
+	thread := chat.Destination{Channel: at.Channel, Thread: at.Timestamp}
+	post := func(to chat.Destination) func() error {
 		return func() error { _, err := w.client.PostMessage(t.Context(), to, "2:card", cardPost); return err }
 	}
 	edit := func() error { return w.client.UpdateMessage(t.Context(), at, cardPost) }
 	attach := func() error {
-		return w.client.AttachFiles(t.Context(), at, bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
+		attachment := chat.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")}
+		return w.client.AttachFiles(t.Context(), at, attachment)
 	}
 	find := func() error {
 		_, _, err := w.client.LocateMessage(t.Context(), ordersChannel, "1:card", time.Now())
@@ -245,16 +252,29 @@ func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 			w.callWebAPI("chat.delete", url.Values{"channel": {at.Channel}, "ts": {at.Timestamp}})
 			return err
 		}, []attempt{{"edit", edit}, {"reply", post(thread)}, {"attach", attach}}},
-		{"the person is deactivated", func() error { return w.SetKind("U0ANA", workspace.Deleted) }, []attempt{{"post", post(bot.Destination{Channel: "U0ANA"})}}},
-		{"a private channel without the bot", func() error { return w.SetMember("G0LEADS", "U0DBBOT", false) }, []attempt{{"post", post(bot.Destination{Channel: "G0LEADS"})}}},
-		{"no channel at all", func() error { return nil }, []attempt{{"post", post(bot.Destination{Channel: "C0NOWHERE"})}}},
+		{
+			"the person is deactivated",
+			func() error { return w.SetKind("U0ANA", workspace.Deleted) },
+			[]attempt{{"post", post(chat.Destination{Channel: "U0ANA"})}},
+		},
+		{
+			"a private channel without the bot",
+			func() error { return w.SetMember("G0LEADS", "U0DBBOT", false) },
+			[]attempt{{"post", post(chat.Destination{Channel: "G0LEADS"})}},
+		},
+		{
+			"no channel at all",
+			func() error { return nil },
+			[]attempt{{"post", post(chat.Destination{Channel: "C0NOWHERE"})}},
+		},
 	} {
 		if err := c.happens(); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 		for _, a := range c.attempts {
 			err := a.do()
-			if result, ok := errors.AsType[*ops.Error](err); !errors.Is(err, bot.ErrDestinationGone) || !ok || result.Message == "" {
+			result, ok := errors.AsType[*ops.Error](err)
+			if !errors.Is(err, chat.ErrDestinationGone) || !ok || result.Message == "" {
 				t.Errorf("%s: %s gave %v, want ErrDestinationGone with a message", c.name, a.name, err)
 			}
 		}
@@ -267,7 +287,8 @@ func TestPostIsRetriedLaterAfterRevokedTokenOrSlackOutage(t *testing.T) {
 	w := newFakeSlack(t, nil)
 	expectRetry := func(what string, after time.Duration, err error) {
 		t.Helper()
-		if later, ok := errors.AsType[*bot.RetryLaterError](err); !ok || later.Delay != after || later.OnlyThisMessage {
+		later, ok := errors.AsType[*chat.RetryLaterError](err)
+		if !ok || later.Delay != after || later.OnlyThisMessage {
 			t.Errorf("%s: %v, want a retry of all messages after %v", what, err, after)
 		}
 	}
@@ -288,12 +309,17 @@ func TestPostIsRetriedLaterAfterRevokedTokenOrSlackOutage(t *testing.T) {
 func TestMissingScopeMakesMessageSearchOutcomeUnknownAndUploadRetryable(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
-	for scope, to := range map[string]bot.Destination{"channels:history": ordersChannel, "im:history": {Channel: "U0ANA"}, "im:write": {Channel: "U0ANA"}} {
+	destinations := map[string]chat.Destination{
+		"channels:history": ordersChannel,
+		"im:history":       {Channel: "U0ANA"},
+		"im:write":         {Channel: "U0ANA"},
+	}
+	for scope, to := range destinations {
 		if err := w.SetScope("", scope, false); err != nil {
 			t.Fatal(err)
 		}
 		_, _, err := w.client.LocateMessage(t.Context(), to, "1:card", time.Now())
-		if _, waits := errors.AsType[*bot.RetryLaterError](err); waits || !errors.Is(err, bot.ErrOutcomeUnknown) ||
+		if _, waits := errors.AsType[*chat.RetryLaterError](err); waits || !errors.Is(err, chat.ErrOutcomeUnknown) ||
 			!strings.Contains(err.Error(), scope) {
 			t.Errorf("without %s: %v, want ErrOutcomeUnknown that names the scope", scope, err)
 		}
@@ -305,8 +331,8 @@ func TestMissingScopeMakesMessageSearchOutcomeUnknownAndUploadRetryable(t *testi
 		t.Fatal(err)
 	}
 	err := w.client.AttachFiles(t.Context(), w.postCard(ordersChannel, "2:card"),
-		bot.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
-	if later, waits := errors.AsType[*bot.RetryLaterError](err); !waits || !later.OnlyThisMessage {
+		chat.Attachment{Name: "a.sql", Title: "a", Content: []byte("select 1")})
+	if later, waits := errors.AsType[*chat.RetryLaterError](err); !waits || !later.OnlyThisMessage {
 		t.Errorf("without files:write: %v, want a retry of only this message", err)
 	}
 }
@@ -317,8 +343,8 @@ func TestRefusedPostReturnsPermanentError(t *testing.T) {
 	w := newFakeSlack(t, nil)
 	w.FailCalls(workspace.CallFault{Method: "chat.postMessage", Error: "msg_too_long"})
 	_, err := w.client.PostMessage(t.Context(), ordersChannel, "1:card", cardPost)
-	if _, later := errors.AsType[*bot.RetryLaterError](err); err == nil || later ||
-		errors.Is(err, bot.ErrDestinationGone) || errors.Is(err, bot.ErrOutcomeUnknown) {
+	if _, later := errors.AsType[*chat.RetryLaterError](err); err == nil || later ||
+		errors.Is(err, chat.ErrDestinationGone) || errors.Is(err, chat.ErrOutcomeUnknown) {
 		t.Errorf("error = %v, want a permanent refusal", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -97,7 +98,8 @@ func (r *receiver) handleEnvelope(s *socket, e envelope, receivedAt time.Time) {
 		r.client.recordRefusedEnvelope(refusal)
 		r.sendAck(s, e, receivedAt, refusal.ackReply(e))
 		if refusal.sender != nil {
-			r.notify(bot.UserAction{Invocation: refusal.sender}, bot.Post{View: answer.View{Lead: answer.PlainText(sentByAppText)}})
+			content := chat.Post{View: answer.View{Lead: answer.PlainText(sentByAppText)}}
+			r.notify(bot.UserAction{Invocation: refusal.sender}, content)
 		}
 		return
 	}
@@ -155,13 +157,13 @@ func (r *receiver) refuseAction(s *socket, e envelope, a bot.UserAction, receive
 	response := newAckReply(e, a, text)
 	r.sendAck(s, e, receivedAt, response)
 	if response == nil {
-		r.notify(a, bot.Post{View: answer.View{Title: "Not now", Lead: answer.PlainText(text)}})
+		r.notify(a, chat.Post{View: answer.View{Title: "Not now", Lead: answer.PlainText(text)}})
 	}
 }
 
 // notify sends a message to the person outside of the handler. Its queue is limited, so that a flood of clicks does not become a flood of
 // messages.
-func (r *receiver) notify(a bot.UserAction, post bot.Post) {
+func (r *receiver) notify(a bot.UserAction, post chat.Post) {
 	if !r.notifiers.tryReserveSlot() {
 		r.client.metrics.droppedNotices.Inc()
 		return
@@ -182,7 +184,7 @@ func (r *receiver) runHandler(a bot.UserAction, work func(context.Context)) {
 	defer func() {
 		if panicValue := recover(); panicValue != nil {
 			explanation := ops.ExplainError(errors.New("panic"), r.client.recordPanic("a handler", panicValue))
-			r.notify(a, bot.Post{View: answer.View{
+			r.notify(a, chat.Post{View: answer.View{
 				Title: "No answer", Severity: ops.Critical,
 				Lead: answer.PlainText(explanation.Message), Notes: []answer.Text{answer.PlainText(explanation.Hint)},
 			}})
@@ -318,7 +320,7 @@ func (p pendingAcceptance) sendAck(refusal string) {
 	}
 }
 
-func (p pendingAcceptance) notify(v answer.View) { p.receiver.notify(p.action, bot.Post{View: v}) }
+func (p pendingAcceptance) notify(v answer.View) { p.receiver.notify(p.action, chat.Post{View: v}) }
 
 // dispatchAction calls the handler's method for an action, after the ack.
 func dispatchAction(ctx context.Context, h Handler, a bot.UserAction) {
@@ -333,14 +335,14 @@ func dispatchAction(ctx context.Context, h Handler, a bot.UserAction) {
 }
 
 // replyToAction replies where the person acted. After a form, it replies in their direct messages with the bot.
-func replyToAction(ctx context.Context, responder bot.Responder, a bot.UserAction, post bot.Post) error {
+func replyToAction(ctx context.Context, responder chat.Responder, a bot.UserAction, post chat.Post) error {
 	switch {
 	case a.Invocation != nil:
 		return responder.ReplyPrivately(ctx, a.Invocation.Who, a.Invocation.Location, post)
 	case a.Click != nil:
 		return responder.ReplyPrivately(ctx, a.Click.Who, a.Click.Location, post)
 	case a.Submission != nil:
-		return responder.ReplyPrivately(ctx, a.Submission.Who, bot.Location{Team: a.Submission.Who.Team}, post)
+		return responder.ReplyPrivately(ctx, a.Submission.Who, chat.Location{Team: a.Submission.Who.Team}, post)
 	case a.HomeVisit != nil:
 		return responder.ShowHomeTab(ctx, a.HomeVisit.Who, post)
 	}

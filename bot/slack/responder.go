@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 
@@ -21,25 +21,25 @@ import (
 )
 
 var (
-	_ bot.Responder = (*Client)(nil)
-	_ bot.Directory = (*Client)(nil)
+	_ chat.Responder = (*Client)(nil)
+	_ chat.Directory = (*Client)(nil)
 )
 
 // message is a post in Slack's format: blocks, and a text for notifications.
 type message struct {
 	text   string
 	blocks []slackgo.Block
-	post   bot.Post // for the complete text, if Slack refuses the blocks
+	post   chat.Post // for the complete text, if Slack refuses the blocks
 }
 
-func newMessage(post bot.Post) message {
+func newMessage(post chat.Post) message {
 	blocks, text := blockkit.Message(post)
 	return message{text, blocks, post}
 }
 
 // ReplyPrivately sends a reply that only one person sees. It tries the response URL, then an ephemeral message, then a direct message. If
 // Slack does not confirm one of them, the person may get the reply twice, which is better than not at all.
-func (c *Client) ReplyPrivately(ctx context.Context, who ops.PersonID, to bot.Location, post bot.Post) error {
+func (c *Client) ReplyPrivately(ctx context.Context, who ops.PersonID, to chat.Location, post chat.Post) error {
 	m := newMessage(post)
 	err := ctx.Err()
 	if to.ResponseURL != "" {
@@ -62,7 +62,7 @@ func (c *Client) ReplyPrivately(ctx context.Context, who ops.PersonID, to bot.Lo
 
 // sendEphemeral sends a message in a channel that only one person sees. In direct messages, it sends a normal message, which stays. That
 // message goes to the person's direct messages with the bot, even if the command came from a conversation between two people.
-func (c *Client) sendEphemeral(ctx context.Context, who ops.PersonID, to bot.Location, m message) error {
+func (c *Client) sendEphemeral(ctx context.Context, who ops.PersonID, to chat.Location, m message) error {
 	if to.IsDirectMessage {
 		return c.sendMessage(ctx, who.User, to.Thread, m)
 	}
@@ -73,7 +73,7 @@ func (c *Client) sendEphemeral(ctx context.Context, who ops.PersonID, to bot.Loc
 }
 
 // addInviteNote explains in a direct message why dbbot did not reply in the channel.
-func addInviteNote(post bot.Post, to bot.Location) bot.Post {
+func addInviteNote(post chat.Post, to chat.Location) chat.Post {
 	if to.Channel == "" || to.IsDirectMessage {
 		return post
 	}
@@ -89,7 +89,7 @@ func addInviteNote(post bot.Post, to bot.Location) bot.Post {
 
 // ReplaceMessage replaces the message whose button was pressed. Slack replaces an ephemeral message only through its response URL; if that
 // does not work any more, ReplaceMessage sends a new message. Without a channel, it draws the home tab again.
-func (c *Client) ReplaceMessage(ctx context.Context, who ops.PersonID, at bot.Location, post bot.Post) error {
+func (c *Client) ReplaceMessage(ctx context.Context, who ops.PersonID, at chat.Location, post chat.Post) error {
 	if at.Channel == "" {
 		return c.ShowHomeTab(ctx, who, post)
 	}
@@ -115,7 +115,7 @@ func (c *Client) sendUpdate(ctx context.Context, channel, timestamp string, m me
 
 // ShareInChannel posts a message that everybody sees. If Slack does not say whether it posted the message, ShareInChannel returns an error
 // instead of trying again.
-func (c *Client) ShareInChannel(ctx context.Context, to bot.Location, post bot.Post) error {
+func (c *Client) ShareInChannel(ctx context.Context, to chat.Location, post chat.Post) error {
 	m := newMessage(post)
 	if to.ResponseURL != "" {
 		err := c.sendToResponseURL(ctx, to.ResponseURL, m, slackgo.WebhookMessage{ResponseType: slackgo.ResponseTypeInChannel, ThreadTimestamp: to.Thread})
@@ -139,15 +139,16 @@ func explainUnconfirmed(err error) error {
 
 // ShowHomeTab draws somebody's home tab. If Slack refuses the blocks, it draws a version with plain text. For views, Slack's code for that
 // is invalid_arguments.
-func (c *Client) ShowHomeTab(ctx context.Context, who ops.PersonID, post bot.Post) error {
-	publish := func(post bot.Post) error {
+func (c *Client) ShowHomeTab(ctx context.Context, who ops.PersonID, post chat.Post) error {
+	publish := func(post chat.Post) error {
 		_, err := c.web.PublishViewContext(ctx, slackgo.PublishViewContextRequest{UserID: who.User, View: blockkit.HomeView(post)})
 		return explainError("views.publish", err)
 	}
 	err := publish(post)
 	if RefusalCode(err) == "invalid_arguments" || slices.Contains(blockErrorCodes, RefusalCode(err)) {
 		c.logRefusedBlocks("views.publish", err)
-		return publish(bot.Post{View: answer.View{Title: post.View.Title, Lead: answer.PlainText(post.View.FormatText())}})
+		content := chat.Post{View: answer.View{Title: post.View.Title, Lead: answer.PlainText(post.View.FormatText())}}
+		return publish(content)
 	}
 	return err
 }

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
 
-var statusPost = bot.Post{View: answer.View{Title: "Status of orders", Lead: answer.PlainText("All checks OK.")}}
+var statusPost = chat.Post{View: answer.View{Title: "Status of orders", Lead: answer.PlainText("All checks OK.")}}
 
 // This test shows which way an answer takes if others fail.
 func TestReplyFallsBackFromResponseURLToEphemeralToDirectMessage(t *testing.T) {
@@ -23,17 +23,46 @@ func TestReplyFallsBackFromResponseURLToEphemeralToDirectMessage(t *testing.T) {
 	outside := respondWith(http.StatusOK, `{"ok":false,"error":"not_in_channel"}`)
 	down := respondWith(http.StatusServiceUnavailable, "")
 	for name, c := range map[string]struct {
-		location bot.Location
+		location chat.Location
 		set      map[string]http.HandlerFunc
 		want     string // the methods called, in order
 	}{
-		"a command":                      {location: bot.Location{Channel: "C0ORDERS", ResponseURL: "here"}, want: "answer"},
-		"a command, its URL used up":     {location: bot.Location{Channel: "C0ORDERS", ResponseURL: "here"}, set: map[string]http.HandlerFunc{"answer": spent}, want: "answer chat.postEphemeral"},
-		"a command, its URL unreachable": {location: bot.Location{Channel: "C0ORDERS", ResponseURL: "here"}, set: map[string]http.HandlerFunc{"answer": down}, want: "answer chat.postEphemeral"},
-		"a mention":                      {location: bot.Location{Channel: "C0ORDERS", Thread: "1.1"}, want: "chat.postEphemeral"},
-		"a mention where we are not":     {location: bot.Location{Channel: "C0ORDERS", Thread: "1.1"}, set: map[string]http.HandlerFunc{"chat.postEphemeral": outside}, want: "chat.postEphemeral chat.postMessage"},
-		"in the direct channel":          {location: bot.Location{Channel: "D0ANA", IsDirectMessage: true}, want: "chat.postMessage"},
-		"all of it fails":                {location: bot.Location{Channel: "C0ORDERS", ResponseURL: "here"}, set: map[string]http.HandlerFunc{"answer": spent, "chat.postEphemeral": outside, "chat.postMessage": outside}, want: "answer chat.postEphemeral chat.postMessage error"},
+		"a command": {
+			location: chat.Location{Channel: "C0ORDERS", ResponseURL: "here"},
+			want:     "answer",
+		},
+		"a command, its URL used up": {
+			location: chat.Location{Channel: "C0ORDERS", ResponseURL: "here"},
+			set:      map[string]http.HandlerFunc{"answer": spent},
+			want:     "answer chat.postEphemeral",
+		},
+		"a command, its URL unreachable": {
+			location: chat.Location{Channel: "C0ORDERS", ResponseURL: "here"},
+			set:      map[string]http.HandlerFunc{"answer": down},
+			want:     "answer chat.postEphemeral",
+		},
+		"a mention": {
+			location: chat.Location{Channel: "C0ORDERS", Thread: "1.1"},
+			want:     "chat.postEphemeral",
+		},
+		"a mention where we are not": {
+			location: chat.Location{Channel: "C0ORDERS", Thread: "1.1"},
+			set:      map[string]http.HandlerFunc{"chat.postEphemeral": outside},
+			want:     "chat.postEphemeral chat.postMessage",
+		},
+		"in the direct channel": {
+			location: chat.Location{Channel: "D0ANA", IsDirectMessage: true},
+			want:     "chat.postMessage",
+		},
+		"all of it fails": {
+			location: chat.Location{Channel: "C0ORDERS", ResponseURL: "here"},
+			set: map[string]http.HandlerFunc{
+				"answer":             spent,
+				"chat.postEphemeral": outside,
+				"chat.postMessage":   outside,
+			},
+			want: "answer chat.postEphemeral chat.postMessage error",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newScriptedClient(t, nil)
@@ -56,7 +85,9 @@ func TestReplyWithCancelledContextReturnsError(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := newScriptedClient(t, nil).ReplyPrivately(ctx, ana, bot.Location{Channel: "C0ORDERS"}, statusPost); !errors.Is(err, context.Canceled) {
+	origin := chat.Location{Channel: "C0ORDERS"}
+	err := newScriptedClient(t, nil).ReplyPrivately(ctx, ana, origin, statusPost)
+	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want context.Canceled", err)
 	}
 }
@@ -78,7 +109,8 @@ func (s *scriptedClient) listTriedMethods(err error) string {
 func TestEphemeralReplyNamesChannelUserAndThread(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
-	if err := r.ReplyPrivately(t.Context(), ana, bot.Location{Channel: "C0ORDERS", Thread: "1.1"}, statusPost); err != nil {
+	origin := chat.Location{Channel: "C0ORDERS", Thread: "1.1"}
+	if err := r.ReplyPrivately(t.Context(), ana, origin, statusPost); err != nil {
 		t.Fatal(err)
 	}
 	form := r.lastForm("chat.postEphemeral")
@@ -96,7 +128,7 @@ func TestDirectMessageFallbackSuggestsInvitingBot(t *testing.T) {
 	t.Parallel()
 	r := newScriptedClient(t, nil)
 	r.setResponse("chat.postEphemeral", respondWith(http.StatusOK, `{"ok":false,"error":"not_in_channel"}`))
-	if err := r.ReplyPrivately(t.Context(), ana, bot.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
+	if err := r.ReplyPrivately(t.Context(), ana, chat.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
 		t.Fatal(err)
 	}
 	form := r.lastForm("chat.postMessage")
@@ -112,7 +144,7 @@ func TestRejectedBlocksAreResentAsPlainText(t *testing.T) {
 	r := newScriptedClient(t, nil)
 	r.setResponses("chat.postEphemeral", respondWith(http.StatusOK, `{"ok":false,"error":"invalid_blocks","response_metadata":{"messages":["[ERROR] unsupported type: table [json-pointer:/blocks/2/type]"]}}`),
 		respondByDefault("chat.postEphemeral"))
-	if err := r.ReplyPrivately(t.Context(), ana, bot.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
+	if err := r.ReplyPrivately(t.Context(), ana, chat.Location{Channel: "C0ORDERS"}, statusPost); err != nil {
 		t.Fatal(err)
 	}
 	form := r.lastForm("chat.postEphemeral")
@@ -131,16 +163,30 @@ func TestReplaceMessageFallsBackWhenResponseURLIsUnusable(t *testing.T) {
 	t.Parallel()
 	spent := respondWith(http.StatusNotFound, "expired_url")
 	for name, c := range map[string]struct {
-		at   bot.Location
+		at   chat.Location
 		url  http.HandlerFunc
 		want string
 	}{
-		"through the URL":                       {at: bot.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "here"}, want: "answer"},
-		"a public one, its URL used up":         {at: bot.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", ResponseURL: "here"}, url: spent, want: "answer chat.update"},
-		"a private one, its URL used up":        {at: bot.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "here"}, url: spent, want: "answer chat.postEphemeral"},
-		"on the home tab":                       {want: "views.publish"},
-		"a public one without a URL":            {at: bot.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5"}, want: "chat.update"},
-		"without a message, as after a command": {at: bot.Location{Channel: "C0ORDERS"}, want: "chat.postEphemeral"},
+		"through the URL": {
+			at:   chat.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "here"},
+			want: "answer",
+		},
+		"a public one, its URL used up": {
+			at:   chat.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", ResponseURL: "here"},
+			url:  spent,
+			want: "answer chat.update",
+		},
+		"a private one, its URL used up": {
+			at:   chat.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5", IsEphemeral: true, ResponseURL: "here"},
+			url:  spent,
+			want: "answer chat.postEphemeral",
+		},
+		"on the home tab": {want: "views.publish"},
+		"a public one without a URL": {
+			at:   chat.Location{Channel: "C0ORDERS", MessageTimestamp: "1.5"},
+			want: "chat.update",
+		},
+		"without a message, as after a command": {at: chat.Location{Channel: "C0ORDERS"}, want: "chat.postEphemeral"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newScriptedClient(t, nil)
@@ -180,7 +226,7 @@ func TestShareInChannelFallsBackWithoutPostingTwice(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newScriptedClient(t, nil)
-			to := bot.Location{Channel: "C0ORDERS", Thread: "1.1"}
+			to := chat.Location{Channel: "C0ORDERS", Thread: "1.1"}
 			if c.respond {
 				to.ResponseURL = ops.Secret(r.url + "/answer")
 			}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 )
 
 func TestIsExternallySharedDetectsSharedChannelsAndNeedsScopes(t *testing.T) {
@@ -84,8 +84,8 @@ func TestLookupsBeforePostAreRetriedUnlessSlackRefuses(t *testing.T) {
 			r := newScriptedClient(t, nil)
 			r.setResponse("conversations.info", tt.answer)
 			_, err := r.IsExternallyShared(t.Context(), "C0ORDERS")
-			_, mustWait := errors.AsType[*bot.RetryLaterError](err)
-			if got := mustWait || errors.Is(err, bot.ErrOutcomeUnknown); err == nil || got != tt.wantRetry {
+			_, mustWait := errors.AsType[*chat.RetryLaterError](err)
+			if got := mustWait || errors.Is(err, chat.ErrOutcomeUnknown); err == nil || got != tt.wantRetry {
 				t.Errorf("error = %v, want a retry = %t", err, tt.wantRetry)
 			}
 		})

@@ -1,6 +1,7 @@
 // Package slack is the only package that opens a connection to Slack. It keeps overlapping Socket Mode connections, acks what arrives, and
-// passes it as a bot.UserAction to a Handler. It also implements bot.Messenger, bot.Responder and bot.Directory with the Web API and
-// response URLs. Read receiver.go first: it shows the way of an envelope from the socket to the handler.
+// passes it as a bot.UserAction to a Handler. It also implements chat.Messenger, chat.Responder and chat.Directory with
+// the Web API and response URLs. Read receiver.go first: it shows the way of an envelope from the socket to the
+// handler.
 //
 // The package uses slack-go for the Web API and the types of the payloads. Its socket loop is our own, because
 // slack-go's drops what Slack sends on a socket that is being recycled.

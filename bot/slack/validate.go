@@ -9,8 +9,8 @@ import (
 
 	slackgo "github.com/slack-go/slack"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 )
 
 // Violation is one reason why Slack would refuse a payload.
@@ -21,17 +21,17 @@ type Violation struct {
 
 // ValidateMessage asks Slack whether it would accept a post as a message. If not, it returns an error and Slack's
 // reasons. Nobody sees the post.
-func (c *Client) ValidateMessage(ctx context.Context, post bot.Post) ([]Violation, error) {
+func (c *Client) ValidateMessage(ctx context.Context, post chat.Post) ([]Violation, error) {
 	return c.validatePayload(ctx, "blocks", newMessage(post).blocks)
 }
 
 // ValidateHomeTab is ValidateMessage for a home tab.
-func (c *Client) ValidateHomeTab(ctx context.Context, post bot.Post) ([]Violation, error) {
+func (c *Client) ValidateHomeTab(ctx context.Context, post chat.Post) ([]Violation, error) {
 	return c.validatePayload(ctx, "view", blockkit.HomeView(post))
 }
 
 // ValidateForm is ValidateMessage for a form.
-func (c *Client) ValidateForm(ctx context.Context, form bot.Form) ([]Violation, error) {
+func (c *Client) ValidateForm(ctx context.Context, form chat.Form) ([]Violation, error) {
 	return c.validatePayload(ctx, "view", blockkit.FormView(form))
 }
 

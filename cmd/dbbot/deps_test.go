@@ -83,6 +83,18 @@ func TestConfigDependsOnNoClientOfSlackProvidersOrStores(t *testing.T) {
 	}
 }
 
+func TestBlockKitDependsOnlyOnTypesOfMessages(t *testing.T) {
+	t.Parallel()
+	want := []string{"bot/blockkit", "bot/chat", "commands/answer", "ops", "ops/lazyregexp"}
+
+	got := listDependencies(listOwnImports(t), "bot/blockkit")
+	slices.Sort(got)
+
+	if !slices.Equal(got, want) {
+		t.Errorf("dependencies = %q, want %q", got, want)
+	}
+}
+
 func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 	t.Parallel()
 	importsByPackage := listOwnImports(t)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -19,7 +20,7 @@ const (
 
 // tryClick asks the operator for a click. Slack sends each action to any one connection of an app. So tryClick does
 // nothing while dbbot runs: it could miss its click, and would take commands away from the team.
-func (lst *liveSlackTest) tryClick(ctx context.Context, card bot.MessageLocation, timeout time.Duration) {
+func (lst *liveSlackTest) tryClick(ctx context.Context, card chat.MessageLocation, timeout time.Duration) {
 	ctx, disconnect := context.WithCancel(ctx)
 	handler := &liveHandler{test: lst, clicks: make(chan clickOutcome, 1), submissions: make(chan struct{}, 1)}
 	disconnected := make(chan struct{})
@@ -117,7 +118,7 @@ func (lh *liveHandler) AcceptBeforeAck(_ context.Context, action bot.UserAction)
 // HandleAnswerButton opens the form first, because Slack allows that only within three seconds.
 func (lh *liveHandler) HandleAnswerButton(ctx context.Context, click bot.Click) {
 	var outcome clickOutcome
-	outcome.formError = lh.test.client.OpenForm(ctx, click.Location.TriggerID, bot.Form{
+	outcome.formError = lh.test.client.OpenForm(ctx, click.Location.TriggerID, chat.Form{
 		Name: liveFormName, Metadata: lh.test.token, Title: "dbbot's live check", SubmitLabel: "Finish",
 		ViewToRead: answer.NewShort(ops.OK, "Dialogs work. Press Finish."),
 	})

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -16,7 +16,7 @@ import (
 // have every kind of block that dbbot sends.
 
 // newSampleCard returns the card of a request that waits for approval.
-func newSampleCard(person ops.PersonID) bot.Post {
+func newSampleCard(person ops.PersonID) chat.Post {
 	plan := answer.NewShort(ops.Warning, "Drop column customers.phone")
 	plan.AddParagraph(ops.Warning, answer.PlainText("The values in this column are lost."))
 	plan.AddCode("", "ALTER TABLE customers DROP COLUMN phone;")
@@ -30,10 +30,10 @@ func newSampleCard(person ops.PersonID) bot.Post {
 		RequestedAt:       time.Now(), ExpiresAt: time.Now().Add(time.Hour),
 	}, requests.CardFacts{Approvers: []string{person.User}})
 	card.Buttons = []answer.Button{{Name: answer.Approve, Style: answer.Danger}, {Name: answer.Reject}}
-	return bot.Post{View: card, ButtonToken: "sample"}
+	return chat.Post{View: card, ButtonToken: "sample"}
 }
 
-func newSampleTable() bot.Post {
+func newSampleTable() chat.Post {
 	view := answer.NewShort(ops.OK, "Your click has arrived")
 	view.Lead = answer.PlainText("Only you see this sample table.")
 	view.AddTable(answer.Table{
@@ -44,10 +44,10 @@ func newSampleTable() bot.Post {
 			{{{Kind: answer.Literal, Text: "UPDATE stock SET amount = $1"}}, answer.PlainText("85")},
 		},
 	})
-	return bot.Post{View: *view}
+	return chat.Post{View: *view}
 }
 
-func newSampleChart() bot.Post {
+func newSampleChart() chat.Post {
 	const pointCount = 24
 	points := make([]*float64, pointCount)
 	for i := range points {
@@ -61,12 +61,12 @@ func newSampleChart() bot.Post {
 		Limit: &answer.ChartLimit{Name: "100 usable", Value: 100},
 	}}}
 	view.Buttons = answer.RefreshAndShareButtons()
-	return bot.Post{View: *view, ButtonToken: "sample"}
+	return chat.Post{View: *view, ButtonToken: "sample"}
 }
 
 // newSampleForm returns the form in which an approver reads a plan and types the database's name.
-func newSampleForm() bot.Form {
-	return bot.Form{
+func newSampleForm() chat.Form {
+	return chat.Form{
 		Name: "sample", Title: "Approve", Lead: "This change can lose data.", ViewToRead: new(newSampleTable().View),
 		FieldLabel: "The database's name", FieldHint: "Type sample.",
 	}

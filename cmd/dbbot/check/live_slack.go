@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
@@ -122,7 +122,7 @@ func (lst *liveSlackTest) recordValidation(sample string, violations []slack.Vio
 
 // tryMessages does with one direct message what dbbot does with the card of a request.
 func (lst *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Duration) {
-	startedAt, destination := time.Now(), bot.Destination{Channel: lst.operator.ID.User}
+	startedAt, destination := time.Now(), chat.Destination{Channel: lst.operator.ID.User}
 	card, err := lst.client.PostMessage(ctx, destination, lst.token, newLiveCard("dbbot is testing Slack", "This takes a moment."))
 	if !lst.recordOutcome("slack.post", "post a direct message", err) {
 		return
@@ -134,7 +134,7 @@ func (lst *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Dur
 	}
 	lst.recordOutcome("slack.find", "find its message again", err)
 
-	file := bot.Attachment{Name: "sample.csv", Title: "A sample file", Content: []byte("id,name\n1,sample\n")}
+	file := chat.Attachment{Name: "sample.csv", Title: "A sample file", Content: []byte("id,name\n1,sample\n")}
 	lst.recordOutcome("slack.attach", "attach a file", lst.client.AttachFiles(ctx, card, file))
 
 	lst.tryClick(ctx, card, clickTimeout)
@@ -144,9 +144,9 @@ func (lst *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Dur
 	lst.recordOutcome("slack.update", "update its message", lst.client.UpdateMessage(context.WithoutCancel(ctx), card, ended))
 }
 
-func newLiveCard(title, lead string) bot.Post {
+func newLiveCard(title, lead string) chat.Post {
 	view := answer.NewShort(ops.NoSeverity, title)
 	view.Lead = answer.PlainText(lead)
 	view.Notes = []answer.Text{answer.PlainText("Somebody has run dbbot check --live.")}
-	return bot.Post{View: *view}
+	return chat.Post{View: *view}
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/blockkit"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
@@ -228,7 +228,7 @@ func TestLiveCheckSendsNothingWithoutConfirmationOrPerson(t *testing.T) {
 func TestLiveSamplesHaveEveryBlockTypeOfGoldenMessages(t *testing.T) {
 	t.Parallel()
 	sampled := map[string]bool{}
-	for _, post := range []bot.Post{newSampleCard(ops.PersonID{User: "U0LEE"}), newSampleTable(), newSampleChart()} {
+	for _, post := range []chat.Post{newSampleCard(ops.PersonID{User: "U0LEE"}), newSampleTable(), newSampleChart()} {
 		blocks, _ := blockkit.Message(post)
 		for _, block := range append(blocks, blockkit.FormView(newSampleForm()).Blocks.BlockSet...) {
 			sampled[string(block.BlockType())] = true

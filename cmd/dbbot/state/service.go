@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
@@ -248,7 +249,7 @@ func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) er
 		return nil // the connections are also shown by /db ping
 	}
 	if s.config.ChangesDisabledError() != nil {
-		_, err := s.Bot.Messenger.PostMessage(ctx, bot.Destination{Channel: channel}, key, bot.Post{View: view})
+		_, err := s.Bot.Messenger.PostMessage(ctx, chat.Destination{Channel: channel}, key, chat.Post{View: view})
 		return err
 	}
 	state, err := s.CurrentStore()

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -331,10 +331,12 @@ func TestAuditCommandsFailOnTamperingWrongKeyOrUnreachableDatabase(t *testing.T)
 
 // viewReceiver is a messenger that can only post.
 type viewReceiver struct {
-	bot.Messenger
+	chat.Messenger
 	receive func(context.Context, answer.View) error
 }
 
-func (v viewReceiver) PostMessage(ctx context.Context, _ bot.Destination, _ string, post bot.Post) (location bot.MessageLocation, _ error) {
+func (v viewReceiver) PostMessage(
+	ctx context.Context, _ chat.Destination, _ string, post chat.Post,
+) (location chat.MessageLocation, _ error) {
 	return location, v.receive(ctx, post.View)
 }
