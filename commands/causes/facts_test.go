@@ -89,7 +89,7 @@ func TestAnswerSaysWhichDatabaseHasTheMissingColumn(t *testing.T) {
 		"reporting has no column Teacher.bio", "orders: Teacher.bio exists there")
 }
 
-func TestHolderOfMigrationLockGetsButton(t *testing.T) {
+func TestHolderOfMigrationLockIsNamedWithTheCommandThatEndsIt(t *testing.T) {
 	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
 	holder, other := clustertest.Connect(t, te.stagingURL), clustertest.Connect(t, te.productionURL)
@@ -99,7 +99,7 @@ func TestHolderOfMigrationLockGetsButton(t *testing.T) {
 	view := te.paste(t, "Error: P1002 Timed out trying to acquire a postgres advisory lock", Orders, Reporting)
 	pid := pgtest.BackendPID(holder)
 	expectFirstAnswer(t, "held in staging", view,
-		"holds Prisma's migration lock", fmt.Sprintf("Terminate %d: terminate %d reporting", pid, pid), "orders: The lock is free now")
+		"holds Prisma's migration lock", fmt.Sprintf("/db terminate %d reporting", pid), "orders: The lock is free now")
 }
 
 func TestBlockedSessionExplainsTimeoutsButNotOtherErrors(t *testing.T) {

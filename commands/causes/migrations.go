@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
 )
 
 // minForgottenAge is how long Prisma waits for its lock. A running migration does not pause for so long.
@@ -38,12 +39,14 @@ func (i inquiry) judgeMigrationLock() evidence {
 		return held
 	}
 
-	advice := "It may be migrating. If it stays idle, end it."
+	advice := "It may be migrating. If it stays idle, type"
 	if holder.StateAge >= minForgottenAge {
-		held.title, advice = "A forgotten session holds Prisma's migration lock", "End the session."
+		held.title = "A forgotten session holds Prisma's migration lock"
+		advice = "To end the session, type"
 	}
-	held.fix = answer.Textf("%s If it came through a pooler, give Prisma Migrate a direct URL.", advice)
-	held.buttons = databases.EndSessionButtons(i.asker, i.target(), holder)
+
+	typed := answer.LiteralSpan(databases.FormatSignalCommand(backends.TerminateSession, i.target(), pid))
+	held.fix = answer.Textf("%s %v. If it came through a pooler, give Prisma Migrate a direct URL.", advice, typed)
 	return held
 }
 

@@ -98,12 +98,18 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 	sessions := i.Facts.Sessions.Value
 	index := slices.IndexFunc(sessions.Longest, func(s postgres.BusySession) bool {
 		isOfApplication := s.IsClient() && !strings.HasPrefix(s.Application, ops.DbbotUser) && s.Application != "pg_dump"
-		return isOfApplication && slices.Contains(busyStates, s.State) && s.StateAge >= minBusyAge
+		isBusy := slices.Contains(busyStates, s.State) && s.Purpose != postgres.AdvisoryWaiter
+		return isOfApplication && isBusy && s.StateAge >= minBusyAge
 	})
 	if index >= 0 {
 		longest := sessions.Longest[index].Session
-		busy := newEvidence(fitsError, "%s %v. It blocks nobody.", formatSession(longest), describeState(longest))
+		busy := newEvidence(fitsError, "%s %v.", formatSession(longest), describeState(longest))
+		if len(i.Status.Locks.Value.AllWaitersOf(longest.PID)) == 0 {
+			busy.text = answer.Textf("%v It blocks nobody.", busy.text)
+		}
+
 		busy.buttons = databases.EndSessionButtons(i.asker, i.target(), longest)
+		busy.lines = databases.ExplainMissingButton(i.target(), longest)
 		return busy
 	}
 
@@ -111,7 +117,9 @@ func (i inquiry) judgeSessions(busyStates ...string) evidence {
 		return slow
 	}
 
-	switch {
+	switch standbys := databases.DescribeStandbys(i.Status.Locks.Value); {
+	case len(standbys) > 0:
+		return newEvidence(excluded, "%v No other session is blocked now.", standbys[0])
 	case sessions.Hidden > 0:
 		return newEvidence(excluded, "No session is blocked now. dbbot's role may not see what the sessions run.")
 	case slices.Contains(busyStates, "idle in transaction"):
@@ -158,6 +166,7 @@ func (i inquiry) findBlocker() (_ evidence, found bool) {
 	}
 	if best := checks.FindBestSessionToEnd(root); best != nil && root.Wait == nil {
 		blocker.buttons = databases.EndSessionButtons(i.asker, i.target(), best.Session)
+		blocker.lines = databases.ExplainMissingButton(i.target(), best.Session)
 	}
 	return blocker, true
 }

@@ -29,7 +29,7 @@ func (d Diagnosis) Short() *answer.View {
 	fix.Buttons = d.buildButtons()
 
 	if problems := d.listUnrelatedProblems(); len(problems) > 0 {
-		addUnrelatedProblem(short, problems[0])
+		addUnrelatedProblem(short, chooseShownProblem(problems))
 	}
 	if len(notes) > 0 {
 		short.Notes = []answer.Text{answer.JoinTexts(" ", notes...)}
@@ -123,6 +123,23 @@ func (d Diagnosis) listUnrelatedProblems() []problem {
 			return isInGroup && (isShownOutage || isShownSequence || d.IsRelated(p.Topic.ID) && group.weight >= fitsError)
 		})
 	})
+}
+
+// chooseShownProblem takes problems with the worst first. That the application fails says little to somebody who has
+// pasted its error, so a critical problem that can cause this comes first.
+func chooseShownProblem(problems []problem) problem {
+	worst := problems[0]
+	if worst.Question != command.HealthInfo.Path {
+		return worst
+	}
+
+	causeTopics := slices.Concat(connectionTopics, lockTopics, diskTopics, []ops.Topic{checks.WritesTopic})
+	for _, p := range problems {
+		if p.target == worst.target && p.Severity == ops.Critical && isAbout(p.Topic.ID, causeTopics) {
+			return p
+		}
+	}
+	return worst
 }
 
 func addUnrelatedProblem(short *answer.View, p problem) {

@@ -148,7 +148,7 @@ func addBusySessions(r *command.Report, asker command.Asker, a postgres.Activity
 	}
 
 	waits := map[int]postgres.LockWait{}
-	for _, w := range a.Locks.Value.Waits {
+	for _, w := range slices.Concat(a.Locks.Value.Waits, a.Locks.Value.Standbys) {
 		waits[w.PID] = w
 	}
 

@@ -39,9 +39,16 @@ func reportConnections(asker command.Asker, c postgres.ConnectionReport) command
 	clients := r.Tables[0].Select(maxShortRows, "client", "sessions")
 	r.Short.AddTable(answer.Table{ID: "clients", Title: "Most connections", Columns: clients.Columns, Rows: clients.Rows})
 	if longest := c.Clients.Value.LongestIdle; isScarce && len(longest) > 0 {
-		idle.Buttons = slices.Concat(ops.Map(longest, func(s postgres.Session) []answer.Button { return EndSessionButtons(asker, c.Target, s) })...)
+		offerButtons := func(s postgres.Session) []answer.Button {
+			if !checks.FreesEnoughSlots(c.Status, s, 1) {
+				return nil
+			}
+			return EndSessionButtons(asker, c.Target, s)
+		}
+
+		idle.Buttons = slices.Concat(ops.Map(longest, offerButtons)...)
 		r.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v. The longest:", idle.Summary), idle.Lines[0]).
-			Buttons = EndSessionButtons(asker, c.Target, longest[0])
+			Buttons = offerButtons(longest[0])
 	}
 	r.Sections = append(r.Sections, idle, poolerSection(c))
 	return r

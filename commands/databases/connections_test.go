@@ -42,9 +42,17 @@ func TestConnectionsAnswersMatchGoldenFiles(t *testing.T) {
 	ExpectGolden(t, "connections_well.golden", Ask(t, tools, Lee, "connections reporting").FormatShortAndDetails()+"\n")
 }
 
-// The buttons that end idle sessions appear only if connection slots are scarce.
+// The buttons that end idle sessions appear only if connection slots are scarce, and one slot matters.
 func TestIdleSessionsGetButtonsOnlyWhenConnectionsAreScarce(t *testing.T) {
 	tools := connectionTools(t, crowdedConnections())
+	if got := ListButtons(Ask(t, tools, Lee, "connections orders")); got != nil {
+		t.Errorf("buttons that free one of 95 connections = %q, want none", got)
+	}
+
+	small := crowdedConnections()
+	user := small.Clients.Value.LongestIdle[0].User
+	small.Connections.Value.RoleLimits = []postgres.RoleLimit{{User: user, Limit: 3, Sessions: 3}}
+	tools = connectionTools(t, small)
 	if got := ListButtons(Ask(t, tools, Lee, "connections orders")); len(got) != 1 || !strings.HasPrefix(got[0], "Terminate 77: terminate 77 orders started=") {
 		t.Errorf("buttons = %q, want one that terminates 77", got)
 	}

@@ -98,13 +98,14 @@ type SessionSignalPlan struct {
 	Application   string     `json:"application"`
 	ClientAddress string     `json:"client"`
 
-	IdleSince *time.Time `json:"idle,omitempty"` // see backends.SignalTarget
+	IdleSince *time.Time       `json:"idle,omitempty"`    // see backends.SignalTarget
+	Purpose   postgres.Purpose `json:"purpose,omitempty"` // only if the command was typed
 }
 
 func (s SessionSignalPlan) signalTarget(signal backends.Signal) backends.SignalTarget {
 	return backends.SignalTarget{
 		Signal: signal, SystemID: s.SystemID, Database: s.Database, PID: s.PID, SessionStart: s.SessionStart, WorkStart: s.WorkStart,
-		IdleSince: s.IdleSince,
+		IdleSince: s.IdleSince, Purpose: s.Purpose,
 	}
 }
 
@@ -160,6 +161,12 @@ func (s sessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 	if hasOtherWork || w.idleSince != nil && !isIdleSince(b, *w.idleSince) {
 		return refuse(fmt.Sprintf("Session %d is now doing something else.", w.pid))
 	}
+
+	isFromButton := w.sessionStart != nil || w.idleSince != nil
+	if isFromButton && target.Purpose != "" {
+		return planned, refuseButton(w.target, target)
+	}
+
 	planned.Plan = SessionSignalPlan{
 		Alias:         w.target.Database,
 		SystemID:      target.SystemID,
@@ -170,6 +177,7 @@ func (s sessionSignalChange) plan(ctx context.Context, w wantedSession) (planned
 		User:          b.User,
 		Application:   b.Application,
 		ClientAddress: b.ClientAddress,
+		Purpose:       target.Purpose,
 	}
 	if w.idleSince != nil {
 		planned.Plan.IdleSince = w.idleSince
@@ -252,6 +260,9 @@ func (s sessionSignalChange) PlanView(b backends.Backend) answer.View {
 	addSection("state", "Doing", describeSessionState(b))
 	addSection("transaction", "Transaction", momentText(b.TransactionStart, "open since ", "none open"))
 	addSection("blocks", "Blocks", describeBlockedCount(b), blockedSessionLines(b)...)
+	if warning := warnOfPurpose(s.signal.FindEndedPurpose(b.Purpose)); warning != nil {
+		addSection("purpose", "Purpose", warning)
+	}
 	view.AddCode(s.queryTitle, ops.Printable(string(b.Query), maxPlanQueryRunes))
 	view.Short = s.shortPlanView(b)
 	return view
@@ -271,6 +282,9 @@ func (s sessionSignalChange) shortPlanView(b backends.Backend) *answer.View {
 		severity = ops.Warning
 	}
 	short.AddParagraph(severity, answer.PlainText(s.effectText))
+	if warning := warnOfPurpose(s.signal.FindEndedPurpose(b.Purpose)); warning != nil {
+		short.AddParagraph(ops.Warning, warning)
+	}
 	short.AddCode(s.queryTitle, ops.Printable(string(b.Query), maxPlanQueryRunes))
 	return short
 }
@@ -330,12 +344,14 @@ func endBlockerButtons(asker command.Asker, target ops.Target, tree []*postgres.
 }
 
 // EndSessionButtons returns the buttons that end a session or its query. It returns none for a prepared transaction, and none if
-// dbbot may not see the session's start time.
+// dbbot may not see the session's start time. No button ends the purpose of a session.
 func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Session) (buttons []answer.Button) {
 	if s.SessionStart == nil {
 		return nil
 	}
-	if s.State == "active" && s.QueryStart != nil && asker.IsAllowed(ops.RiskOperate, target) {
+
+	canCancel := s.State == "active" && s.QueryStart != nil && backends.CancelQuery.FindEndedPurpose(s.Purpose) == ""
+	if canCancel && asker.IsAllowed(ops.RiskOperate, target) {
 		buttons = append(buttons, answer.Button{
 			Name: fmt.Sprintf("Cancel query %d", s.PID), Call: exactSessionCall(command.CancelInfo.Path, target, s, s.QueryStart),
 			Confirm: &answer.Confirm{
@@ -344,7 +360,7 @@ func EndSessionButtons(asker command.Asker, target ops.Target, s postgres.Sessio
 			},
 		})
 	}
-	if asker.IsAllowed(ops.RiskDestroy, target) {
+	if s.Purpose == "" && asker.IsAllowed(ops.RiskDestroy, target) {
 		buttons = append(buttons, answer.Button{
 			Name: fmt.Sprintf("Terminate %d", s.PID), Call: exactSessionCall(command.TerminateInfo.Path, target, s, s.TransactionStart), Style: answer.Danger,
 			Confirm: &answer.Confirm{

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/backends"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
 
@@ -49,24 +50,37 @@ func reportLocks(asker command.Asker, status postgres.Status) command.Report {
 		}
 	}
 
-	if holders := locks.IdleAdvisoryHolders; len(holders) > 0 && locks.WaitingSessions == 0 {
-		const consequence = "A migration that needs this lock will fail"
-		buttons := EndSessionButtons(asker, status.Target, holders[0])
-		r.Sections = append(r.Sections, answer.Section{
-			ID: "advisory_locks", Title: "Advisory locks", Summary: answer.PlainText("held by an idle session. " + consequence),
-			Lines: ops.Map(holders, DescribedPIDs{}.formatSessionOnce), Buttons: buttons,
-		})
-
-		line := answer.Textf("Session %d (%s) is idle and holds an advisory lock. %s.",
-			holders[0].PID, clientName(holders[0].User, holders[0].Application).Text, consequence)
-		r.Short.AddParagraph(ops.NoSeverity, line).Buttons = buttons
-		r.Lines = []answer.Text{command.Sentence(r.Fact), line}
-	}
+	addAdvisoryLocks(&r, status)
 	if n := status.Counters.Value.Deadlocks; n > 0 {
 		r.Notes = []answer.Text{answer.Textf("%s%s. The server's log shows both statements of each deadlock.",
 			ops.FormatCount(int(n), "deadlock"), ops.AgoIfKnown(status.Counters.Value.SinceReset, " since the statistics were reset "))}
 	}
 	return r
+}
+
+// addAdvisoryLocks notes the idle holders of advisory locks, and the few sessions that wait for one.
+func addAdvisoryLocks(r *command.Report, status postgres.Status) {
+	locks := status.Locks.Value
+	lines := DescribeStandbys(locks)
+	if holders := locks.IdleAdvisoryHolders; len(holders) > 0 && locks.WaitingSessions == 0 {
+		holder := holders[0]
+		typed := answer.LiteralSpan(FormatSignalCommand(backends.TerminateSession, status.Target, holder.PID))
+		lines = append(lines, answer.Textf(
+			"Session %d (%s) is idle and holds an advisory lock. If that is not on purpose, type %v.",
+			holder.PID, clientName(holder.User, holder.Application).Text, typed))
+	}
+	if len(lines) == 0 {
+		return
+	}
+
+	r.Sections = append(r.Sections, answer.Section{
+		ID: "advisory_locks", Title: "Advisory locks", Summary: answer.JoinTexts(" ", lines...),
+		Lines: ops.Map(locks.IdleAdvisoryHolders, DescribedPIDs{}.formatSessionOnce),
+	})
+	if locks.WaitingSessions == 0 {
+		r.Short.AddParagraph(ops.NoSeverity, lines...)
+		r.Lines = append([]answer.Text{command.Sentence(r.Fact)}, lines...)
+	}
 }
 
 // maxLockTreeLines is more than people read at once: fifty waiting sessions and the sessions that block them.
@@ -81,7 +95,7 @@ const maxStatusTreeLines = 10
 
 func (d DescribedPIDs) blockedSessionsFacts(l postgres.Locks) command.FindingFacts {
 	if l.WaitingSessions == 0 {
-		return command.FindingFacts{OkSummary: answer.PlainText("none")}
+		return command.FindingFacts{OkSummary: answer.PlainText("none"), AlwaysLines: DescribeStandbys(l)}
 	}
 	tree := l.Tree()
 	return command.FindingFacts{
@@ -96,7 +110,7 @@ func suggestSessionToEnd(tree []*postgres.LockTreeNode) []answer.Text {
 		return nil
 	}
 	best := checks.FindBestSessionToEnd(tree[0])
-	if best == nil {
+	if best == nil || best.Session.Purpose != "" {
 		return nil
 	}
 	client := clientName(best.Session.User, best.Session.Application)

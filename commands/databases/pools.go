@@ -1,7 +1,6 @@
 package databases
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -30,17 +29,18 @@ func (s ServerStatus) takePoolProblems() (problems []command.Problem, rest postg
 		p := command.NewProblem(f)
 		p.Title, p.Question = "Open transactions fill a connection pool", command.ActivityInfo.Path
 		p.Advice, p.Buttons = append(p.Advice, statementLines(pool.Longest)...), s.endPoolButtons(pool)
+		p.Advice = append(p.Advice, ExplainMissingButton(s.Target, pool.Longest)...)
 		problems = append(problems, p)
 		rest = filterSessions(rest, func(pid int) bool { return !slices.Contains(pool.PIDs, pid) || s.Status.Locks.Value.IsBlocker(pid) })
 	}
 	return problems, rest
 }
 
-// connectionFactsWithButton offers to end the idle sessions of the client that has the most, if connections are scarce.
+// connectionFactsWithButton offers to end the idle sessions of the client that has the most, if that helps.
 func (s ServerStatus) connectionFactsWithButton() command.FindingFacts {
 	facts := command.ReadingFacts(s.Status.Connections, connectionFacts)
 	for _, pool := range s.Status.Activity.Value.IdlePools {
-		if !pool.IsInTransaction() && checks.LacksSlotsFor(s.Status, pool.Longest.User) {
+		if !pool.IsInTransaction() && checks.FreesEnoughSlots(s.Status, pool.Longest, len(pool.PIDs)) {
 			facts.Buttons = s.endPoolButtons(pool)
 			break
 		}
@@ -53,7 +53,7 @@ func (s ServerStatus) endPoolButtons(pool postgres.IdlePool) []answer.Button {
 	buttons := EndSessionButtons(s.Asker, s.Target, pool.Longest)
 	for i := range buttons {
 		b := &buttons[i]
-		b.Name = fmt.Sprintf("End %d idle sessions", len(pool.PIDs))
+		b.Name = "End " + ops.FormatCount(len(pool.PIDs)-pool.SparedCount, "idle session")
 		b.Call.Args[command.IdleSinceArg.Name] = answer.FormatExactTime(pool.IdleSince)
 		b.Confirm.Title, b.Confirm.Text = b.Name+"?", endPoolEffect
 	}
@@ -61,7 +61,7 @@ func (s ServerStatus) endPoolButtons(pool postgres.IdlePool) []answer.Button {
 }
 
 const endPoolEffect = "The client loses these connections, and their open transactions are rolled back. " +
-	"Sessions that it has used meanwhile stay."
+	"Sessions that it has used meanwhile stay. So do those with an advisory lock, or whose last statement is LISTEN."
 
 func isIdleSince(b backends.Backend, since time.Time) bool {
 	return strings.HasPrefix(b.State, "idle") && b.StateChange != nil && !b.StateChange.After(since)

@@ -123,6 +123,7 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 		p.Headline, p.Advice = answer.Textf("%v.", beginSessionSentence(session)), statementLines(session)
 		if !session.IsBackup && !strings.HasPrefix(session.Application, ops.DbbotUser) {
 			p.Buttons = EndSessionButtons(s.Asker, s.Target, session)
+			p.Advice = append(p.Advice, ExplainMissingButton(s.Target, session)...)
 		}
 		return p
 	}
@@ -148,6 +149,8 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 	switch {
 	case session.PID == 0:
 		p.Advice = []answer.Text{preparedTransactionLine(session)}
+	case best.Session.Purpose != "":
+		p.Advice = ExplainMissingButton(s.Target, best.Session)
 	case best != cause:
 		p.Advice = suggestSessionToEnd([]*postgres.LockTreeNode{cause})
 	}

@@ -74,6 +74,7 @@ func vacuumBlockerFacts(asker command.Asker, v postgres.VacuumReport, tables pos
 	f := command.FindingFacts{OkSummary: answer.PlainText(cmp.Or(due, "no table is due for autovacuum"))}
 	if blocker := checks.FindOverdueBlocker(v); blocker != nil && blocker.Kind == postgres.VacuumBlockerSession {
 		f.ProblemLines = []answer.Text{DescribedPIDs{}.formatSessionOnce(blocker.Session)}
+		f.ProblemLines = append(f.ProblemLines, ExplainMissingButton(v.Target, blocker.Session)...)
 		f.Buttons = EndSessionButtons(asker, v.Target, blocker.Session)
 	}
 	return f

@@ -56,7 +56,8 @@ var serverStates = map[string]serverState{
 	"idle in a transaction": {limits: func(t *postgres.Thresholds) { t.IdleCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
 	"a long query": {
 		limits:      func(t *postgres.Thresholds) { t.QueryCritical = 1 },
-		sleepingSQL: "SELECT pg_advisory_xact_lock(1), pg_sleep(60)", waitingSQL: "SELECT pg_advisory_xact_lock(1)",
+		sleepingSQL: "SELECT pg_sleep(60), (SELECT count(*) FROM parcels)",
+		waitingSQL:  "DO $$ BEGIN LOCK TABLE parcels; END $$",
 	},
 	"a long transaction": {limits: func(t *postgres.Thresholds) { t.TransactionCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
 	"a sequence behind its table": {

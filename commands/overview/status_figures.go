@@ -64,6 +64,7 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 		figures = append(figures, answer.Figure("Migrations", answer.PlainText(d.describeMigrations())))
 	}
 	r.Short.AddParagraph(ops.NoSeverity, append(figures, answer.Figure("Backup", answer.PlainText(d.describeBackup())))...)
+	r.Short.AddParagraph(ops.NoSeverity, databases.DescribeStandbys(d.Status.Locks.Value)...)
 
 	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
 	if !d.Migrations.Configured && !d.backups.Configured {

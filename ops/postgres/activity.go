@@ -221,7 +221,7 @@ func (l Locks) AllWaitersOf(pid int) (waits []LockWait) {
 	blocked := map[int]bool{pid: true}
 	for hasGrown := true; hasGrown; {
 		hasGrown = false
-		for _, w := range l.Waits {
+		for _, w := range slices.Concat(l.Waits, l.Standbys) {
 			waitsForBlocked := slices.ContainsFunc(w.BlockerPIDs, func(blocker int) bool { return blocked[blocker] })
 			if waitsForBlocked && !blocked[w.PID] {
 				blocked[w.PID], hasGrown = true, true

@@ -81,6 +81,7 @@ type Connections struct {
 	Reserved          int              `json:"reserved"`   // part of Max that ordinary roles cannot use
 	DatabaseLimit     int              `json:"limit_here"` // for this database; 0 if it has no limit
 	TopClients        []ClientSessions `json:"top"`        // those with the most sessions
+	TopClientHere     ClientSessions   `json:"top_here"`   // the same in this database
 
 	RoleLimits    []RoleLimit    `json:"roles"`   // of the roles that have a limit of their own, the fullest first
 	ExpiredLogins []ExpiredLogin `json:"expired"` // in the last seven days; an application may use such a role
@@ -139,6 +140,9 @@ type IdlePool struct {
 	PIDs      []int     `json:"pids"`
 	IdleSince time.Time `json:"since"` // all of them
 	Size      int       `json:"size"`  // all sessions of the client
+
+	// SparedCount is the part of PIDs that has a Purpose. Longest has one only if all have.
+	SparedCount int `json:"spared"`
 }
 
 func (ip IdlePool) IsInTransaction() bool { return ip.Longest.State != "idle" }
@@ -154,6 +158,7 @@ type Session struct {
 	StateAge       ops.Duration  `json:"state_age"`
 	Query          NormalizedSQL `json:"query"`
 	IsBackup       bool          `json:"backup"` // it belongs to the team's own pg_dump
+	Purpose        Purpose       `json:"purpose,omitempty"`
 	// Start of the session, of its open transaction and of its last query. Nil if there is none, or if dbbot's role may not
 	// see it.
 	SessionStart     *time.Time `json:"started"`
@@ -175,6 +180,9 @@ type Locks struct {
 	Sessions            []Session       `json:"sessions"` // the sessions that Waits mentions
 	ExclusiveLocks      []ExclusiveLock `json:"exclusive"`
 	IdleAdvisoryHolders []Session       `json:"keeping"` // idle sessions that hold an advisory lock
+
+	// Standbys are a few waiters for an advisory lock, the longest first. They do not count as blocked.
+	Standbys []LockWait `json:"standbys,omitempty"`
 
 	// All sessions share the lock table. When it is full, statements fail.
 	LockTableUsed int           `json:"taken"`

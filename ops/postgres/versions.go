@@ -84,6 +84,8 @@ var sqlByVersion = map[string][]struct {
 		{14, `(p.datid, p.usesysid, p.application_name, p.client_addr) IS NOT DISTINCT FROM (a.datid, a.usesysid, a.application_name, a.client_addr)
   AND p.pid <> a.pid AND p.backend_type = 'client backend' AND p.state LIKE 'idle%' AND (p.state = 'idle') = (a.state = 'idle')`},
 	},
+	"purpose":                 {{14, buildPurposeSQL("pg_locks")}},
+	"purpose by copied locks": {{14, buildPurposeSQL("lock")}},
 	"application's relations": {{14, ownership.RelationsSQL}},
 	"provider's roles":        {{14, ownership.ProviderRolesSQL}},
 

@@ -44,7 +44,9 @@ type Backend struct {
 	PreventsWraparound bool                   `json:"wraparound"` // an autovacuum that prevents the server from running out of transaction ids
 	MaySignal          bool                   `json:"signal"`     // Role may send it a signal
 
-	PeersIdleSince []time.Time `json:"peers"` // of each other session of its client that is idle in the same way
+	Purpose postgres.Purpose `json:"purpose"`
+
+	PeersIdleSince []time.Time `json:"peers"` // of each ordinary session of its client that is idle in the same way
 
 	Blocked      []postgres.LockWait // sessions that wait for it, directly or indirectly, the longest wait first
 	BlockedFault *ops.Error          `json:"Unseen"` // why Blocked is unknown; nil if Blocked is valid

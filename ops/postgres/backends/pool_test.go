@@ -23,11 +23,15 @@ func TestTerminatingAPoolEndsOnlyItsSessionsThatAreStillIdleInTheSameWay(t *test
 	outside, otherClient := open("web", "SELECT"), open("worker", "BEGIN")
 	first, second, usedAgain := open("web", "BEGIN"), open("web", "BEGIN"), open("web", "BEGIN")
 
+	leader := open("web", "BEGIN; SELECT pg_advisory_xact_lock(1)")
+	listener := open("web", "LISTEN jobs")
+
 	s := newTestSignaller(t, postgres.Database{URL: ops.Secret(url)})
 	readPools := func() []postgres.IdlePool { return readStatus(t, s).Activity.Value.IdlePools }
-	pool := pgtest.PollUntil(t, readPools, func(pools []postgres.IdlePool) bool { return len(pools) == 1 && len(pools[0].PIDs) == 3 })[0]
-	if pool.Size != 4 || pool.Longest.PID != pgtest.BackendPID(first) {
-		t.Fatalf("pool = %+v, want 4 sessions, and the first as the longest", pool)
+	isComplete := func(pools []postgres.IdlePool) bool { return len(pools) == 1 && len(pools[0].PIDs) == 4 }
+	pool := pgtest.PollUntil(t, readPools, isComplete)[0]
+	if pool.Size != 6 || pool.SparedCount != 1 || pool.Longest.PID != pgtest.BackendPID(first) {
+		t.Fatalf("pool = %+v, want 6 sessions, one spared, and the first as the longest", pool)
 	}
 
 	pgtest.ExecSQL(t, usedAgain, "SELECT")
@@ -37,7 +41,7 @@ func TestTerminatingAPoolEndsOnlyItsSessionsThatAreStillIdleInTheSameWay(t *test
 	testkit.FailOnError(t, err)
 
 	clustertest.WaitUntil(t, "the second session ends", func() bool { return second.Ping(t.Context()) != nil })
-	for _, conn := range []*pgx.Conn{outside, otherClient, usedAgain} {
+	for _, conn := range []*pgx.Conn{outside, otherClient, usedAgain, leader, listener} {
 		pgtest.ExecSQL(t, conn, "SELECT")
 	}
 }

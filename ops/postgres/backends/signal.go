@@ -48,13 +48,26 @@ type SignalTarget struct {
 	SessionStart time.Time
 	WorkStart    *time.Time // start of the query to cancel, or of the open transaction of a session to terminate; nil if there is none
 	IdleSince    *time.Time // if set, the client's other sessions that have been idle since then are terminated too
+
+	// Purpose is what the signal may end. A session that has got another one since is not signalled.
+	Purpose postgres.Purpose
 }
 
 // SignalTarget returns the target for a signal to this session as it is now. Call it only if SignalRefusal returns nil.
 func (b Backend) SignalTarget(s Signal) SignalTarget {
 	return SignalTarget{
 		Signal: s, SystemID: b.SystemID, Database: b.Database, PID: b.PID, SessionStart: *b.SessionStart, WorkStart: b.signalledWorkStart(s),
+		Purpose: s.FindEndedPurpose(b.Purpose),
 	}
+}
+
+// FindEndedPurpose returns the purpose of a session if the signal would end it. After a cancelled query, a session
+// keeps its channels and its own locks.
+func (s Signal) FindEndedPurpose(purpose postgres.Purpose) postgres.Purpose {
+	if s == CancelQuery && purpose != postgres.AdvisoryWaiter {
+		return ""
+	}
+	return purpose
 }
 
 // signalledWorkStart returns the start of the query or transaction that the signal would end.
@@ -136,6 +149,12 @@ func (s *Signaller) SignalSession(ctx context.Context, name string, target Signa
 	if refusal := b.SignalRefusal(target.Signal); refusal != nil {
 		return TargetRunning, refusal
 	}
+	if purpose := target.Signal.FindEndedPurpose(b.Purpose); purpose != "" && purpose != target.Purpose {
+		return TargetRunning, &ops.Error{
+			Message: fmt.Sprintf("Session %d now %s, so dbbot left it alone.", b.PID, purpose.Describe()),
+			Hint:    fmt.Sprintf("To do it anyway, type /db %s %d", target.Signal, b.PID),
+		}
+	}
 	if err := ctx.Err(); err != nil {
 		return TargetRunning, &ops.Error{Message: "It stopped before dbbot sent anything.", Cause: err}
 	}
@@ -159,7 +178,7 @@ func sendSignal(ctx context.Context, conn *ask.Conn, target SignalTarget) (isFou
 	}]
 	q := postgres.QueryInto("signal", &answer).WithArgs(strconv.Itoa(target.PID), target.SessionStart.Format(time.RFC3339Nano))
 	q = q.WithRawArgs(formatTimeArg(target.WorkStart), []byte(target.Database), []byte(target.SystemID), []byte(target.Signal),
-		formatTimeArg(target.IdleSince))
+		formatTimeArg(target.IdleSince), []byte(target.Purpose))
 	err = runQueriesOn(ctx, conn, q)
 	switch {
 	case err != nil:

@@ -17,10 +17,12 @@ func ConnectionFindings(c postgres.ConnectionReport) []ops.Finding {
 func judgeConnections(f *ops.Finding, c postgres.Connections, t postgres.Thresholds, grantSQL string) {
 	fix := ops.Words("End idle sessions, or put a connection pooler in front of the applications.")
 	addProblemIfAbove(f, ops.Percent(int64(c.Used), int64(c.UsableSlots())), t.ConnectionsWarning, t.ConnectionsCritical, fix,
-		"%d of %d usable connections are in use", c.Used, c.UsableSlots())
+		"%d of %d usable connections are in use%s", c.Used, c.UsableSlots(),
+		describeFillingClient(findTopClient(c), c.Used))
 	if c.DatabaseLimit > 0 {
 		addProblemIfAbove(f, ops.Percent(int64(c.InThisDatabase), int64(c.DatabaseLimit)), t.ConnectionsWarning, t.ConnectionsCritical, fix,
-			"this database uses %d of its %d connections", c.InThisDatabase, c.DatabaseLimit)
+			"this database uses %d of its %d connections%s", c.InThisDatabase, c.DatabaseLimit,
+			describeFillingClient(c.TopClientHere, c.InThisDatabase))
 	}
 	for _, r := range c.RoleLimits {
 		if r.Sessions > 0 {
@@ -32,14 +34,48 @@ func judgeConnections(f *ops.Finding, c postgres.Connections, t postgres.Thresho
 	judgeHiddenSessions(f, c.Hidden, grantSQL)
 }
 
-// LacksSlotsFor reports whether the sessions of a role count towards a limit that is almost reached.
-func LacksSlotsFor(s postgres.Status, user string) bool {
-	c := s.Connections.Value
-	c.RoleLimits = ops.Filter(c.RoleLimits, func(limit postgres.RoleLimit) bool { return limit.User == user })
+// These shares of the used connections are dbbot's own choice.
+const (
+	minFillingPercent = 25 // a client with fewer is not the reason why connections are scarce
+	minFreedPercent   = 10 // for the largest client, whose sessions may come from several machines
+)
 
-	var f ops.Finding
-	judgeConnections(&f, c, s.Thresholds, "")
-	return f.Severity >= ops.Warning
+func findTopClient(c postgres.Connections) postgres.ClientSessions {
+	if len(c.TopClients) == 0 {
+		return postgres.ClientSessions{}
+	}
+	return c.TopClients[0]
+}
+
+// describeFillingClient is empty if no client stands out.
+func describeFillingClient(top postgres.ClientSessions, used int) string {
+	if ops.Percent(int64(top.Sessions), int64(used)) < minFillingPercent {
+		return ""
+	}
+
+	name := ops.Printable(top.User, maxNameLength)
+	if top.Application != top.User {
+		name += wrapName(" via ", top.Application, "")
+	}
+	return fmt.Sprintf(", %d by %s", top.Sessions, name)
+}
+
+// FreesEnoughSlots reports whether ending count sessions of one client frees a useful share of a limit that is almost
+// reached. session is one of them.
+func FreesEnoughSlots(s postgres.Status, session postgres.Session, count int) bool {
+	relieves := func(used, limit int, top postgres.ClientSessions) bool {
+		isScarce := limit > 0 && ops.Percent(int64(used), int64(limit)) >= s.Thresholds.ConnectionsWarning
+		isTopClient := top.User == session.User && top.Application == session.Application
+		freed := ops.Percent(int64(count), int64(used))
+		return isScarce && (freed >= minFillingPercent || isTopClient && freed >= minFreedPercent)
+	}
+
+	c := s.Connections.Value
+	relievesRole := slices.ContainsFunc(c.RoleLimits, func(role postgres.RoleLimit) bool {
+		return role.User == session.User && relieves(role.Sessions, role.Limit, c.TopClientHere)
+	})
+	relievesDatabase := relieves(c.InThisDatabase, c.DatabaseLimit, c.TopClientHere)
+	return relievesRole || relievesDatabase || relieves(c.Used, c.UsableSlots(), findTopClient(c))
 }
 
 // JudgeNewLogins says in f how many slots are used, and warns if few are left or if some roles cannot log in.

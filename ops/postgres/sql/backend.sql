@@ -25,7 +25,9 @@ SELECT json_build_object(
     'wait', coalesce(a.wait_event_type, ''),
     'query', CASE WHEN a.datname = current_database() THEN left(a.query, 4000) END,
     'wraparound', coalesce(a.backend_type = 'autovacuum worker' AND a.datname = current_database() AND a.query LIKE '%(to prevent wraparound)', false),
-    'peers', (SELECT json_agg(p.state_change) FROM pg_stat_activity p WHERE {{idle session of the same client}}),
+    'purpose', {{purpose}},
+    'peers', (SELECT json_agg(p.state_change) FROM pg_stat_activity p
+      WHERE {{idle session of the same client}} AND {{purpose}} = ''),
     'signal', me.super OR (a.backend_type = 'autovacuum worker' AND {{signals autovacuum}}) OR (NOT coalesce(r.rolsuper, true) AND (me.signals OR pg_has_role(a.usesysid, 'USAGE'))))
     FROM pg_stat_activity a LEFT JOIN pg_roles r ON r.oid = a.usesysid CROSS JOIN me
     WHERE a.pid = $1))

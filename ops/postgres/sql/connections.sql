@@ -30,6 +30,9 @@ SELECT json_build_object(
       AND EXISTS (SELECT FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND refobjid = r.oid
         AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))
     ORDER BY 1 LIMIT 5) s),
+  'top_here', (SELECT to_json(t) FROM (
+    SELECT usename AS user, application_name AS application, count(*) AS sessions
+    FROM client WHERE datname = current_database() GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT 1) t),
   'top', (SELECT coalesce(json_agg(t), '[]') FROM (
     SELECT usename AS user, application_name AS application, count(*) AS sessions
     FROM client GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT 3) t))

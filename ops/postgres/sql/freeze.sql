@@ -18,6 +18,7 @@ holder AS MATERIALIZED (
     json_build_object('pid', pid, 'user', usename, 'application', application_name, 'state', state, 'wait', wait_event_type,
       'transaction_age', extract(epoch FROM clock_timestamp() - xact_start), 'query_age', extract(epoch FROM clock_timestamp() - query_start),
       'state_age', extract(epoch FROM clock_timestamp() - state_change), 'query', left(query, 1000),
+      'purpose', {{purpose}},
       'started', backend_start, 'transaction', xact_start, 'query_start', query_start) AS session
   FROM pg_stat_activity
   WHERE coalesce(backend_xid, backend_xmin) IS NOT NULL AND pid <> pg_backend_pid() AND NOT {{session of dbbot}}

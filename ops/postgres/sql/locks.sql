@@ -10,8 +10,11 @@
 -- The session 0 is the oldest prepared transaction that blocks others.
 -- "keeping" are idle sessions with an advisory lock. Another program that wants the same lock may have given up already, as
 -- Prisma does after ten seconds.
+-- "standbys" wait for an advisory lock, and do not count as waiting: fewer than five wait for the same holder, and they
+-- hold nothing that others want.
 WITH lock AS MATERIALIZED (
   SELECT pid, CASE WHEN locktype = 'object' AND classid = 'pg_database'::regclass AND objid = 0 THEN 'notify' ELSE locktype END AS kind, mode, granted, database, relation, waitstart, fastpath, virtualtransaction AS owner, transactionid AS xid,
+    locktype,
     (locktype, database, relation, page, tuple, virtualxid, transactionid::text, classid, objid, objsubid)::text AS thing
   FROM pg_locks),
 session AS MATERIALIZED (
@@ -19,13 +22,27 @@ session AS MATERIALIZED (
     extract(epoch FROM clock_timestamp() - xact_start) AS transaction_age,
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,
+    {{purpose by copied locks}} AS purpose,
     CASE WHEN datname = current_database() THEN left(query, 1000) END AS query, backend_start AS started, xact_start AS transaction, query_start
   FROM pg_stat_activity),
+contested AS MATERIALIZED (
+  SELECT DISTINCT pid, thing FROM lock WHERE granted AND thing IN (SELECT thing FROM lock WHERE NOT granted)),
+advisory_wait AS MATERIALIZED (
+  SELECT wanted.pid, mode, waitstart, held.pid AS holder, count(*) OVER (PARTITION BY held.pid) AS queue
+  FROM lock wanted JOIN contested held USING (thing)
+  WHERE kind = 'advisory' AND NOT granted AND held.pid <> wanted.pid
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())),
+standby AS MATERIALIZED (
+  SELECT pid, 'advisory' AS kind, mode, extract(epoch FROM clock_timestamp() - waitstart) AS waited,
+    array_agg(holder ORDER BY holder) AS blockers
+  FROM advisory_wait
+  WHERE pid NOT IN (SELECT pid FROM contested WHERE pid IS NOT NULL)
+  GROUP BY pid, mode, waitstart HAVING max(queue) < 5),
 waits AS MATERIALIZED (
   SELECT pid, kind, mode, relation, extract(epoch FROM clock_timestamp() - waitstart) AS waited,
     count(*) OVER (PARTITION BY thing, mode) AS queue, first_value(pid) OVER (PARTITION BY thing, mode ORDER BY waitstart, pid) AS first
   FROM lock JOIN session USING (pid)
-  WHERE NOT granted AND datname = current_database()
+  WHERE NOT granted AND datname = current_database() AND pid NOT IN (SELECT pid FROM standby)
     AND thing IN (SELECT thing FROM lock JOIN pg_stat_activity USING (pid) WHERE NOT granted AND NOT {{session of dbbot}})),
 waiting AS MATERIALIZED (
   SELECT w.*, coalesce(relation, CASE WHEN kind = 'transactionid' THEN (
@@ -40,11 +57,14 @@ SELECT json_build_object(
       'blockers', blockers) ORDER BY waited DESC NULLS LAST, pid), '[]') FROM waiting),
   'sessions', (SELECT coalesce(json_agg(s), '[]') FROM (
     SELECT * FROM session WHERE pid IN (SELECT pid FROM waiting UNION SELECT unnest(blockers) FROM waiting)
-    UNION ALL (SELECT 0, NULL, p.owner, gid, 'prepared', NULL, extract(epoch FROM clock_timestamp() - prepared), NULL, NULL, NULL, NULL, prepared, NULL
+    UNION ALL (SELECT 0, NULL, p.owner, gid, 'prepared', NULL, extract(epoch FROM clock_timestamp() - prepared),
+        NULL, NULL, '', NULL, NULL, prepared, NULL
       FROM pg_prepared_xacts p WHERE 0 = ANY (SELECT unnest(blockers) FROM waiting) AND EXISTS (
         SELECT FROM lock own JOIN lock held USING (owner) JOIN lock wanted ON wanted.thing = held.thing
         WHERE own.xid = p.transaction AND own.granted AND own.pid IS NULL AND held.granted AND NOT wanted.granted)
       ORDER BY prepared LIMIT 1)) s),
+  'standbys', (SELECT json_agg(s ORDER BY waited DESC NULLS LAST, pid) FROM standby s
+    WHERE pid IN (SELECT pid FROM pg_stat_activity WHERE NOT {{session of dbbot}})),
   'exclusive', (SELECT coalesce(json_agg(e), '[]') FROM (
     SELECT l.pid, l.relation::regclass::text AS relation, s.transaction_age
     FROM lock l LEFT JOIN session s USING (pid)
@@ -54,7 +74,7 @@ SELECT json_build_object(
     ORDER BY 3 DESC NULLS LAST LIMIT 3) e),
   'keeping', (SELECT coalesce(json_agg(s), '[]') FROM (
     SELECT * FROM session WHERE state = 'idle' AND datname = current_database() AND application !~ '^dbbot($|[ :/])'
-      AND pid IN (SELECT pid FROM lock WHERE kind = 'advisory' AND granted) ORDER BY state_age DESC LIMIT 3) s),
+      AND purpose = 'holder' ORDER BY state_age DESC LIMIT 3) s),
   'taken', (SELECT greatest(count(DISTINCT thing), count(*) / 2) FROM lock WHERE NOT fastpath),
   'room', current_setting('max_locks_per_transaction')::int * (current_setting('max_connections')::int + current_setting('autovacuum_max_workers')::int
     + current_setting('max_worker_processes')::int + current_setting('max_wal_senders')::int + current_setting('max_prepared_transactions')::int + 1),

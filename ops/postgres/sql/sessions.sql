@@ -3,7 +3,7 @@
 -- query of its own. The sessions of dbbot's own work are left out.
 WITH session AS MATERIALIZED (
   SELECT pid, usename AS user, application_name AS application, coalesce(backend_type, '') AS kind, leader_pid AS leader,
-    state, wait_event_type AS wait, wait_event AS event,
+    state, wait_event_type AS wait, wait_event AS event, {{purpose}} AS purpose,
     extract(epoch FROM clock_timestamp() - xact_start) AS transaction_age,
     extract(epoch FROM clock_timestamp() - query_start) AS query_age,
     extract(epoch FROM clock_timestamp() - state_change) AS state_age,

@@ -1,0 +1,29 @@
+package causes
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
+)
+
+func TestPossibleCauseIsShownBeforeTheFailingApplication(t *testing.T) {
+	t.Parallel()
+	failure := problem{Problem: command.Problem{Severity: ops.Critical, Question: command.HealthInfo.Path}}
+	for _, test := range []struct {
+		topic    ops.Topic
+		severity ops.Severity
+		isShown  bool
+	}{
+		{checks.ConnectionsTopic, ops.Critical, true},
+		{checks.BlockedTopic, ops.Critical, true},
+		{checks.ConnectionsTopic, ops.Warning, false},
+		{checks.AutovacuumTopic, ops.Critical, false},
+	} {
+		other := problem{Problem: command.Problem{Topic: test.topic, Severity: test.severity}}
+		if got := chooseShownProblem([]problem{failure, other}); (got.Topic == test.topic) != test.isShown {
+			t.Errorf("%+v: the shown topic is %q", test, got.Topic.ID)
+		}
+	}
+}
