@@ -38,8 +38,9 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 	return b
 }
 
-// maxBytesForBackupFirst is the size above which a dump delays a release too much, and takes too much space for 35 days.
-const maxBytesForBackupFirst = 5 << 30
+// MaxBytesForBackupFirst is the size above which a dump delays a release too much, and takes too much space
+// for 35 days.
+const MaxBytesForBackupFirst = 5 << 30
 
 // requireRecoveryPointForLoss adds a backup to a plan that loses data, unless the policy decides that itself. Without a store, or for
 // a large database, it adds the provider's restore point. Otherwise a backup comes first because it stays for weeks, and a provider's
@@ -68,7 +69,7 @@ func (t Tools) requireRecoveryPointForLoss(ctx context.Context, target ops.Targe
 // isTooLargeForBackupFirst is false if the size cannot be read.
 func (t Tools) isTooLargeForBackupFirst(ctx context.Context, database string) bool {
 	_, size := postgres.QueryFile[struct{ Bytes int64 }](ctx, t.Reader, database, "size")
-	return size.Value.Bytes > maxBytesForBackupFirst
+	return size.Value.Bytes > MaxBytesForBackupFirst
 }
 
 // plannedBackup returns policy.BeforeMigration if dbbot takes a backup first, and otherwise nothing.

@@ -108,7 +108,7 @@ func (p profileSet) checkProfile(name string, visited []string) error {
 func newMissingProfileError(name string) error {
 	return &ops.Error{
 		Message: "There is no AWS profile " + ops.PrintableName(name) + ".",
-		Hint:    "Check AWS_PROFILE, source_profile and ~/.aws/config.",
+		Hint:    "Check AWS_PROFILE, source_profile and ~/.aws/config. Write [profile NAME] there, not [NAME].",
 	}
 }
 

@@ -17,6 +17,7 @@ type RoleRights struct {
 	Role           string
 	IsPrivileged   bool     // a superuser, a role that creates roles or databases, or a member of another role
 	CanWrite       bool     // to a table
+	HasOneSlot     bool     // its connection limit is 1
 	ExposedColumns []string // hidden, but readable; as table.column
 	VisibleCount   int
 	UnusedPatterns []Pattern // they match no column, so they may have a typo
@@ -28,7 +29,8 @@ SELECT rolname::text,
   rolsuper OR rolcreaterole OR rolcreatedb OR rolreplication OR EXISTS (SELECT FROM pg_auth_members WHERE member = r.oid),
   EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^(pg_|information_schema$)' AND has_schema_privilege(n.oid, 'USAGE')
-      AND (has_any_column_privilege(c.oid, 'INSERT, UPDATE') OR has_table_privilege(c.oid, 'DELETE, TRUNCATE')))
+      AND (has_any_column_privilege(c.oid, 'INSERT, UPDATE') OR has_table_privilege(c.oid, 'DELETE, TRUNCATE'))),
+  rolconnlimit = 1
 FROM pg_roles r WHERE rolname = current_user`
 
 const allTablesSQL = `
@@ -51,7 +53,8 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 	defer connect.DiscardTransaction(ctx, conn)
 	err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL, connect.CatalogSettingsSQL)
 	if err == nil {
-		err = conn.QueryRow(ctx, roleRightsSQL).Scan(&rights.Role, &rights.IsPrivileged, &rights.CanWrite)
+		err = conn.QueryRow(ctx, roleRightsSQL).Scan(
+			&rights.Role, &rights.IsPrivileged, &rights.CanWrite, &rights.HasOneSlot)
 	}
 	if err == nil {
 		tables, err = d.readTables(ctx, conn, allTablesSQL)

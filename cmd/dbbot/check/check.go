@@ -201,6 +201,11 @@ func (ic installationChecker) listChecks() []installationCheck {
 			report.addAsWarnings(endpoint.Findings(endpoint.NewChecker().CheckAll(ctx, d.Health))...)
 			report.addAsWarnings(d.SecretFindings()...)
 		})
+		add(d.Name, func(ctx context.Context, report checkReport) {
+			checkRecommendedSettings(report, d)
+			ic.checkPolicySteps(report, d)
+			ic.checkRecoveryPoint(ctx, report, d)
+		})
 		if provider := services.NewProvider(ic.Config, d); provider != nil {
 			add(d.Name, func(ctx context.Context, report checkReport) { checkProvider(ctx, report, provider) })
 		}

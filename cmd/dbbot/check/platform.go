@@ -25,6 +25,11 @@ func (ic installationChecker) checkRedis(ctx context.Context, report checkReport
 		report.addNote("not configured: dbbot keeps its rate limits in memory, which is enough for one instance", "")
 		return
 	}
+	if ic.Redis.URL == "" {
+		report.addNote("REDIS_URL is from --env-file, so dbbot only reads it, and keeps its rate limits in memory",
+			"For several instances, move REDIS_URL to dbbot's own environment.")
+	}
+
 	reader, err := redis.NewReader(url, slog.New(slog.DiscardHandler))
 	if err != nil {
 		report.addError(err)
@@ -88,6 +93,7 @@ func (ic installationChecker) checkVercel(ctx context.Context, report checkRepor
 	}
 	if buildsWait && buildsShouldWait {
 		checkBuildWasHeld(ctx, report, project)
+		checkBuildTimeout(ctx, report, project, a.Name)
 	}
 	if command, err := project.FindBuildMigration(ctx, production.LiveDeployment); err == nil && command != "" {
 		add(ops.Critical, "the build runs "+command+" itself", releases.SelfMigratingBuildRisk, releases.SelfMigratingBuildFix)

@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/query"
 )
 
@@ -30,6 +31,11 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 	role, requestGrants := ops.PrintableName(rights.Role), "Type /db columns grant "+database+" in Slack."
 	for _, pattern := range rights.UnusedPatterns {
 		report.addWarning("hide names "+ops.PrintableName(pattern.String())+", but there is no such column", "Correct or remove it.")
+	}
+
+	if rights.HasOneSlot {
+		report.addWarning("the role "+role+" may have only one connection, so queries fail while a pooler keeps it",
+			"ALTER ROLE "+postgres.PrintableIdent(rights.Role)+" CONNECTION LIMIT -1;")
 	}
 
 	if closed := rights.ClosedTables; len(closed) > 0 {

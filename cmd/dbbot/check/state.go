@@ -78,6 +78,7 @@ type stateDatabaseFacts struct {
 	IsPooled        bool
 	Role            string
 	DatabaseName    string
+	OldQueueTables  string // a list for SQL
 }
 
 const stateDatabaseSQL = `
@@ -85,7 +86,9 @@ SELECT s.ready, EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = re
            AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')),
        CASE WHEN s.ready THEN has_schema_privilege(current_user, 'dbbot', 'CREATE')
             ELSE has_database_privilege(current_database(), 'CREATE') END,
-       pg_is_in_recovery(), current_user, current_database()
+       pg_is_in_recovery(), current_user, current_database(),
+       (SELECT coalesce(string_agg(format('dbbot.%I', relname), ', ' ORDER BY relname), '') FROM pg_class
+        WHERE relnamespace = to_regnamespace('dbbot') AND relkind = 'r' AND starts_with(relname, 'river_'))
 FROM (SELECT to_regnamespace('dbbot') IS NOT NULL AS ready) s`
 
 // checkStateDatabase only reads dbbot's own database. serve creates the tables there.
@@ -101,6 +104,7 @@ func (ic installationChecker) checkStateDatabase(ctx context.Context, report che
 		return
 	}
 	facts.addFindings(report)
+	ic.checkOlderState(report, facts)
 	address, _ := connect.ParseAddress(url) // it is valid: readStateDatabase has connected with it
 	if otherUse, _ := ic.FindLogin(address, address.RoleName()); otherUse != "" {
 		fix := "CREATE ROLE dbbot_state LOGIN; CREATE DATABASE dbbot OWNER dbbot_state; \\password dbbot_state"
@@ -126,7 +130,8 @@ func (ic installationChecker) readStateDatabase(ctx context.Context, url ops.Sec
 	}
 	defer connect.Close(conn)
 	err = conn.QueryRow(ctx, stateDatabaseSQL).Scan(
-		&facts.HasSchema, &facts.HasAudit, &facts.CanCreateTables, &facts.IsReplica, &facts.Role, &facts.DatabaseName)
+		&facts.HasSchema, &facts.HasAudit, &facts.CanCreateTables, &facts.IsReplica, &facts.Role, &facts.DatabaseName,
+		&facts.OldQueueTables)
 	if err != nil {
 		return facts, errors.New("the server responds, but a query failed: " + terminal.InnermostErrorMessage(err))
 	}

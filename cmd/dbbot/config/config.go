@@ -60,6 +60,7 @@ type Config struct {
 	environmentSecrets        []ops.Secret  `yaml:"-"` // secrets from the environment
 	MinServerTimeout          time.Duration `yaml:"-"` // DBBOT_MIN_TIMEOUT: dbbot waits at least this long for each server
 	AppRedisURL               ops.Secret    `yaml:"-"` // the Redis of an application's file of variables, which dbbot only reads
+	HasLeadsVariable          bool          `yaml:"-"`
 	IsStateURLFromEnvironment bool          `yaml:"-"` // the file has no state.url
 
 	VariableProblems []VariableProblem `yaml:"-"` // found at this start

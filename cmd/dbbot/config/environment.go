@@ -168,6 +168,10 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 	identity := env.readSecret("DBBOT_AGE_IDENTITY", faults)
 	token := env.readSecret("GIT_TOKEN", faults)
 	key := env.readSecret("GIT_SSH_KEY", faults)
+
+	leads, _, leadsFault := env.Get(LeadsVariable)
+	c.HasLeadsVariable = leads != "" || leadsFault != nil
+
 	c.environmentSecrets = append(c.environmentSecrets, identity, token, key, c.Redis.URL, c.AppRedisURL)
 	for _, d := range c.Databases {
 		if d.Migrations != nil && d.Migrations.Git != nil {

@@ -2,6 +2,12 @@ package config
 
 import "strings"
 
+// LeadsVariable names the leads. With it, the variables of a host apply to the configuration.
+const LeadsVariable = "DBBOT_LEADS"
+
+// VariablesRecordFile exists once the variables of a host have been applied.
+const VariablesRecordFile = CredentialsDir + "/variables.json"
+
 // VariableProblem is a variable of a host that does not hold.
 type VariableProblem struct {
 	Summary, Fix string

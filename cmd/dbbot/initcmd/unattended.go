@@ -13,7 +13,7 @@ import (
 
 const (
 	// leadsVariable asks for the setup. Without it, DATABASE_URL and Slack's tokens only let dbbot answer questions.
-	leadsVariable         = "DBBOT_LEADS"
+	leadsVariable         = config.LeadsVariable
 	operatorVariable      = "DBBOT_OPERATOR"
 	channelVariable       = "DBBOT_CHANNEL"
 	queryVariable         = "DBBOT_QUERY"

@@ -18,7 +18,7 @@ import (
 
 const (
 	// recordFile is among the secrets, because it has their checksums.
-	recordFile    = config.CredentialsDir + "/variables.json"
+	recordFile    = config.VariablesRecordFile
 	recordVersion = 1
 
 	// variablesTimeout limits how long servers can delay a start. Edits that need no server are made in any case.

@@ -29,6 +29,7 @@ const (
 type check struct {
 	ID, Name rest.LenientText
 	Blocks   rest.LenientText // "none" if the check is optional
+	Timeout  any              // in seconds
 	Source   struct {
 		Kind       rest.LenientText
 		StatusName rest.LenientText `json:"externalCheckName"`
@@ -58,6 +59,21 @@ func (p *Project) WaitsForMigrations(ctx context.Context) (bool, error) {
 
 	checks, err := p.listChecks(ctx)
 	return findOwnCheck(checks).ID != "", err
+}
+
+// FindShortCheckTimeout returns the timeout of dbbot's check if an approval can take longer, and otherwise 0
+// (https://vercel.com/docs/rest-api/checks-v2/list-all-checks-for-a-project).
+func (p *Project) FindShortCheckTimeout(ctx context.Context) (time.Duration, error) {
+	if p.isStaged {
+		return 0, nil
+	}
+
+	checks, err := p.listChecks(ctx)
+	seconds, isNumber := findOwnCheck(checks).Timeout.(float64)
+	if !isNumber || seconds >= p.approvalTimeout.Seconds() {
+		return 0, err
+	}
+	return time.Duration(seconds) * time.Second, err
 }
 
 // SetWaitForMigrations creates or deletes dbbot's check. Staged builds wait without a check.
