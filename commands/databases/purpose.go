@@ -2,6 +2,7 @@ package databases
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -24,7 +25,8 @@ func FormatSignalCommand(signal backends.Signal, target ops.Target, pid int) str
 
 // ExplainMissingButton returns a line with the way to end a session that has a purpose, and none for other sessions.
 func ExplainMissingButton(target ops.Target, s postgres.Session) []answer.Text {
-	if s.Purpose == "" {
+	isOwn := strings.HasPrefix(s.Application, ops.DbbotUser) // no command ends these
+	if s.Purpose == "" || isOwn {
 		return nil
 	}
 
