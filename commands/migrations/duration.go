@@ -63,7 +63,9 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 			})
 			tables := m.listBlockedTables(step, first, end)
 			if len(warnings) == 0 {
-				tables = ops.Filter(tables, func(t blockedTable) bool { return t.UntimedStatement != "" && m.severity() > ops.OK })
+				tables = ops.Filter(tables, func(t blockedTable) bool {
+					return t.UntimedStatement != "" && m.severity() >= ops.Warning
+				})
 			}
 
 			for _, f := range ops.Filter(warnings, func(f lint.Finding) bool { return f.Rule == "lock-held" }) {

@@ -16,7 +16,9 @@ import (
 
 // sectionsWithOwnShortForm are the ids of the details that shortPlanView writes in its own words. Every other section
 // with a severity appears on the card as it is: a problem before the SQL, and evidence after it.
-var sectionsWithOwnShortForm = []string{"data_loss", "risks", "backup", "restore_point", "more_approvals"}
+var sectionsWithOwnShortForm = []string{
+	"data_loss", "risks", "backup", "restore_point", "more_approvals", "not_tried_on_rows",
+}
 
 // neutralEvidenceSections appear on the card even without a severity, because they say what is not proven.
 var neutralEvidenceSections = []string{"earlier_statements", "unchecked_values", "waiting_migrations", "other_databases"}

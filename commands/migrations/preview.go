@@ -123,6 +123,9 @@ func (m migrationPreview) stepSeverity(step int) ops.Severity {
 	if m.steps[step].Script.ParseError != "" || len(m.UncheckedPrismaWarnings(step)) > 0 {
 		severity = max(severity, ops.Warning)
 	}
+	if _, isUnchecked := m.FindUncheckedStatement(step); isUnchecked {
+		severity = max(severity, ops.Unknown)
+	}
 	return max(severity, ops.OK)
 }
 

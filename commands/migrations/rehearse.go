@@ -148,6 +148,7 @@ func (m migrationPreview) rehearsalFailureSection() *answer.Section {
 // untriedRowsSection is nil if the files have run on rows, or if rows cannot make them fail.
 func (m migrationPreview) untriedRowsSection() *answer.Section {
 	trace := m.Rehearsal
+	unchecked := m.describeUncheckedStatement()
 	switch {
 	case trace.IsSlowOnRows:
 		return &answer.Section{
@@ -155,7 +156,14 @@ func (m migrationPreview) untriedRowsSection() *answer.Section {
 			Summary: answer.Textf("dbbot stopped the files after %s on a copy. The real run holds its locks that long, or longer.",
 				ops.Duration(rehearse.MaxTimeOnSmallTables)),
 		}
-	case trace.HasRows, m.WillFail(), trace.NoRowsReason == "" && !m.MayDependOnRows():
+	case m.WillFail():
+		return nil
+	case unchecked != "":
+		return &answer.Section{
+			ID: "not_tried_on_rows", Title: "Rows", Severity: ops.Unknown,
+			Summary: answer.PlainText(answer.JoinNonEmpty(" ", unchecked, trace.NoRowsReason)),
+		}
+	case trace.HasRows, trace.NoRowsReason == "" && !m.MayDependOnRows():
 		return nil
 	}
 
@@ -163,14 +171,31 @@ func (m migrationPreview) untriedRowsSection() *answer.Section {
 	return &answer.Section{ID: "not_tried_on_rows", Title: "Rows", Summary: answer.PlainText("It was not tried on rows. " + reason)}
 }
 
-// untriedRowsParagraph is the short form of a section without severity. The result of a later rehearsal on rows replaces it.
+// describeUncheckedStatement returns "" if all casts and writes were counted or tried on rows.
+func (m migrationPreview) describeUncheckedStatement() string {
+	for i, step := range m.steps {
+		statement, found := m.FindUncheckedStatement(i)
+		if !found {
+			continue
+		}
+
+		subject := fmt.Sprintf("the %s in line %d", statement.Tag, statement.Line)
+		if len(m.steps) > 1 {
+			subject += " of " + answer.ShortName(step.Step.Migration.Name)
+		}
+		return "dbbot could not check whether existing rows make " + subject + " fail. It was not tried on rows."
+	}
+	return ""
+}
+
+// untriedRowsParagraph is the short form of a section without a warning. A later rehearsal on rows replaces it.
 func (m migrationPreview) untriedRowsParagraph() *answer.Section {
 	section := m.untriedRowsSection()
-	if section == nil || section.Severity != ops.NoSeverity {
+	if section == nil || section.Severity >= ops.Warning {
 		return nil
 	}
 
-	paragraph := answer.Paragraph(ops.NoSeverity, section.Summary)
+	paragraph := answer.Paragraph(section.Severity, section.Summary)
 	paragraph.ID = requests.EstimateSectionID
 	return paragraph
 }

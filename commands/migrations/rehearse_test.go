@@ -179,6 +179,31 @@ func TestPlanSaysNotTriedOnRowsOnlyIfRowsMatter(t *testing.T) {
 	}
 }
 
+func TestUncountedCastOrWriteIsUnknownUnlessTriedOnRows(t *testing.T) {
+	const sql = "UPDATE orders SET total = add_tax(total) WHERE id = 1"
+	passed := rehearse.Trace{HasRows: true, HasPassedOnLiveRows: true}
+
+	for name, tt := range map[string]struct {
+		trace rehearse.Trace
+		want  ops.Severity
+	}{
+		"schema only": {rehearse.Trace{}, ops.Unknown},
+		"large table": {rehearse.Trace{NoRowsReason: "The table is too large."}, ops.Unknown},
+		"stopped":     {rehearse.Trace{HasRows: true, StopReason: "It took too long."}, ops.Unknown},
+		"tried":       {passed, ops.OK},
+	} {
+		s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": sql})
+		s.Tools.Rehearsals = FakeRehearser{}
+		s.Trace = tt.trace
+
+		card := s.Plan(t, "migrate up orders").View.Short
+		isExplained := strings.Count(card.FormatText(), "existing rows make the UPDATE in line 1 fail") == 1
+		if card.Severity != tt.want || isExplained != (tt.want == ops.Unknown) {
+			t.Errorf("%s: want %s, got\n%s", name, tt.want, card.FormatText())
+		}
+	}
+}
+
 func TestFilesThatAreSlowOnSmallTablesGetWarning(t *testing.T) {
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_old.up.sql": "", "4_new.up.sql": "CREATE TABLE t ()"})
 	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, rehearse.Trace{IsSlowOnRows: true}

@@ -127,6 +127,9 @@ func TestMergedFilesAreTriedOnSmallTablesWithoutChangingThePlan(t *testing.T) {
 	if err != nil || !unmerged.HasPassedRehearsal() || !unmerged.MayDependOnRows() {
 		t.Errorf("an unmerged file: %+v, %v, want a rehearsal without rows", unmerged.Rehearsal, err)
 	}
+	if !unmerged.WillFail() {
+		t.Errorf("an unmerged file has the findings %+v, want the refused value", unmerged.Findings)
+	}
 }
 
 func TestBackupsSupplyRowsOnlyOnAnotherServer(t *testing.T) {

@@ -86,6 +86,21 @@ func (r Result) MayDependOnRows() bool {
 	return false
 }
 
+// FindUncheckedStatement returns the first cast or write of a step that was neither counted nor tried on rows.
+func (r Result) FindUncheckedStatement(step int) (_ script.Statement, found bool) {
+	hasPassedOnRows := r.Rehearsal.HasRows && r.HasPassedRehearsal()
+	if hasPassedOnRows || step >= len(r.WorkByStep) {
+		return script.Statement{}, false
+	}
+
+	for i, work := range r.WorkByStep[step] {
+		if work.HasUncheckedRows {
+			return r.TracedSteps[step].Script.Statements[i], true
+		}
+	}
+	return script.Statement{}, false
+}
+
 // FindingsOfLevel excludes findings that a comment in the file allows.
 func (r Result) FindingsOfLevel(level lint.Level) []lint.Finding {
 	return ops.Filter(r.Findings, func(f lint.Finding) bool { return f.Level == level && f.AllowReason == "" })

@@ -24,6 +24,8 @@ type StatementWork struct {
 	UntilCommit   BlockedTime
 	MayTakeLonger bool // Duration lacks a part that dbbot cannot estimate
 
+	HasUncheckedRows bool // it casts or writes, and neither a count nor a rehearsal has shown that the rows allow it
+
 	blockedTable string // one that has rows or users; empty if the statement blocks none
 }
 

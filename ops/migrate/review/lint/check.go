@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"slices"
 	"sync"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -26,6 +27,10 @@ type planCheck struct {
 	knownObjects     map[string]bool       // by catalogueRequirement.query: whether the object exists after the previous statements
 	knownTableParts  map[string]bool       // like knownObjects, for policies, triggers, sequences and members of publications
 	hasRemovedParts  bool                  // policies, triggers, indexes or sequences may be gone, or belong to a table with another name
+
+	writeQueries         []string // counts for writes; they come after countQueries, so that they cannot displace them
+	conversionQueries    []string // see FactQueries
+	hasChangedInputRules bool     // a type may accept texts that it refused before the plan
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
@@ -42,6 +47,8 @@ type FactQueries struct {
 	ToAnalyze []string
 	// RowCounts are for Facts.CountedRows. They count the rows because of which PostgreSQL would refuse a statement.
 	RowCounts []string
+	// Conversions are for Facts.CountedRows too. They compute new values, and fail if the statement would.
+	Conversions []string
 }
 
 // ListFactQueries returns the queries to send before the steps run.
@@ -50,7 +57,11 @@ func ListFactQueries(steps []ParsedStep, f schema.Facts) FactQueries {
 	for _, step := range steps {
 		check.checkFile(step)
 	}
-	return FactQueries{ToAnalyze: check.queriesToAnalyze, RowCounts: check.countQueries}
+	return FactQueries{
+		ToAnalyze:   check.queriesToAnalyze,
+		RowCounts:   slices.Concat(check.countQueries, check.writeQueries),
+		Conversions: check.conversionQueries,
+	}
 }
 
 type judgedStatement struct {
@@ -125,6 +136,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		judged.work = work
 		if !isAlreadyApplied {
 			judged.applyRules()
+			work.HasUncheckedRows = judged.work.HasUncheckedRows
 			judged.addOtherCommandsToSaferSQL()
 			findings = append(findings, removeRepeatedSaferSQLLines(judged.findings)...)
 		}
@@ -137,6 +149,7 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		j.schema.Apply(executed, len(j.plan.statements))
 		j.plan.statements = append(j.plan.statements, access.Statement{Statement: executed, Step: j.plan.step, Index: index, AllowedRules: allowedRules})
 		j.plan.recordRemovedParts(executed.Node)
+		j.plan.recordInputRules(executed.Node)
 	}
 	return findings, work
 }

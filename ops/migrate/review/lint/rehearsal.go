@@ -14,6 +14,8 @@ type Rehearsal struct {
 	IsOnRealServer bool        // so the version and the available extensions were the real ones
 	HadRealRights  bool        // the file ran as the real role, and all objects had their owners and privileges
 	Comparison     *Comparison // of the whole plan; nil unless all files succeeded
+
+	TriedOnLiveRowsCount int // like TriedCount, on a copy of the real rows
 }
 
 // BrokenCodeRule is the rule of a function or trigger that fails after the plan. Only a rehearsal shows that.
@@ -52,6 +54,10 @@ func (c *Comparison) reportsCallsOf(object string) bool {
 }
 
 func (j *judgedStatement) wasTried() bool { return j.index < j.file.Rehearsal.TriedCount }
+
+func (j *judgedStatement) wasTriedOnLiveRows() bool {
+	return j.index < j.file.Rehearsal.TriedOnLiveRowsCount
+}
 
 func (j *judgedStatement) wasTriedOnRealServer() bool {
 	return j.wasTried() && j.file.Rehearsal.IsOnRealServer

@@ -55,7 +55,7 @@ func (j *judgedStatement) partitionRequirements() (requirements []rowcheck.Requi
 const (
 	// maxCountedRows is the number at which a count ends, since a higher number would not change the finding.
 	maxCountedRows = 1000
-	// maxCountQueries limits the optional queries for a plan.
+	// maxCountQueries limits each kind of optional query for a plan.
 	maxCountQueries = 50
 	// CountTimedOut is the value in Facts.CountedRows for a query that took too long.
 	CountTimedOut = -1
@@ -78,7 +78,7 @@ func checkOffendingRows(s *judgedStatement) {
 		requirements = rowcheck.ListRequirements(s.schema.AddSchemasToNames(s.convertValidateToAdd()), primaryKey)
 	}
 
-	requirements = slices.Concat(requirements, s.typeChangeRequirements(), s.partitionRequirements())
+	requirements = slices.Concat(requirements, s.partitionRequirements())
 	for _, r := range requirements {
 		referencedTable := s.schema.KeyOfRelation(r.ReferencedTable)
 		switch {
@@ -88,20 +88,43 @@ func checkOffendingRows(s *judgedStatement) {
 			r.OffendingRowsSQL = r.ReferringRowsSQL
 		}
 		r.Table = cmp.Or(r.Table, table)
-		r.OffendingRowsSQL = s.readFromRowsAfterPlan(r.OffendingRowsSQL, r.Table)
-		s.plan.rowRequirements = append(s.plan.rowRequirements, r)
-		s.reportOffendingRowsOrQueueCount(r)
+		s.checkRequirement(r)
+	}
+
+	s.checkTypeChanges()
+	if !s.wasTriedOnLiveRows() {
+		s.checkDomainValues()
+		s.checkWrittenRows()
 	}
 }
 
-// countRows returns the number of offending rows from the facts. If they lack it, countRows adds the query to those that dbbot runs.
-func (j *judgedStatement) countRows(r rowcheck.Requirement) (rows int64, isCounted bool) {
-	hasCounts := strings.Contains(r.OffendingRowsSQL, "count(*)")
+// checkRequirement applies a requirement to the rows that its table has after the previous statements.
+func (j *judgedStatement) checkRequirement(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	r.OffendingRowsSQL = j.readFromRowsAfterPlan(r.OffendingRowsSQL, r.Table)
+	j.plan.rowRequirements = append(j.plan.rowRequirements, r)
+	return j.reportOffendingRowsOrQueueCount(r)
+}
+
+// markUncheckedIfFilled records that the rows of these tables may make the statement fail, if they have any.
+func (j *judgedStatement) markUncheckedIfFilled(keys ...string) {
+	hasRows := func(key string) bool { return j.schema.TableWithPartitions(key).RowCount() > 0 }
+	if !j.wasTriedOnLiveRows() && slices.ContainsFunc(keys, hasRows) {
+		j.work.HasUncheckedRows = true
+	}
+}
+
+func buildCountQuery(r rowcheck.Requirement) string {
+	hasCounts := strings.Contains(r.OffendingRowsSQL, ", count(*) FROM ")
 	total := "count(*)"
 	if hasCounts {
 		total = "coalesce(sum(count), 0)::bigint"
 	}
-	countQuery := fmt.Sprintf("SELECT %s FROM (%s LIMIT %d) r", total, r.OffendingRowsSQL, maxCountedRows)
+	return fmt.Sprintf("SELECT %s FROM (%s LIMIT %d) r", total, r.OffendingRowsSQL, maxCountedRows)
+}
+
+// countRows returns the number of offending rows from the facts. If they lack it, countRows queues the query.
+func (j *judgedStatement) countRows(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	countQuery := buildCountQuery(r)
 	rows, isCounted = j.schema.CountedRows[countQuery]
 	isOverLimit := r.IsOptional && len(j.plan.countQueries) >= maxCountQueries
 	if !isCounted && !isOverLimit && j.canCountRowsBeforePlan(r) {
@@ -123,17 +146,15 @@ func (j *judgedStatement) hasUnchangedRows(key string) bool {
 
 // reportOffendingRowsOrQueueCount adds a finding if the facts have a count of offending rows. Otherwise it adds the query for this count, if
 // dbbot may run it.
-func (j *judgedStatement) reportOffendingRowsOrQueueCount(r rowcheck.Requirement) {
-	rows, isCounted := j.countRows(r)
-	f := Finding{Table: r.Table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
-	if j.HasSecret() {
-		f.OffendingRowsSQL = ""
-	}
+func (j *judgedStatement) reportOffendingRowsOrQueueCount(r rowcheck.Requirement) (rows int64, isCounted bool) {
+	rows, isCounted = j.countRows(r)
+	j.reportCountedRows(r, rows)
+
 	existing, existed := j.schema.TableBeforePlan(r.Table)
 	hasUnknownRows := !isCounted && !j.areOldRowsKnown(r.Table) || rows == 0 && j.plan.rowChanges[r.Table].hasInserts
 	isUncounted := hasUnknownRows && j.schema.CountedRows != nil && !r.IsOptional
-	switch {
-	case isUncounted && existed && existing.RowCount() > 0:
+	if isUncounted && existed && existing.RowCount() > 0 {
+		f := j.newRowsFinding(r)
 		f.Level = Warning
 		if level, _ := levelBySize(existing); level == Note && j.file.Script.IsOneTransaction() {
 			f.Level = Note // a failure comes at once, and leaves nothing behind
@@ -141,6 +162,20 @@ func (j *judgedStatement) reportOffendingRowsOrQueueCount(r rowcheck.Requirement
 		f.Why = "PostgreSQL refuses the statement if there are any."
 		j.addRelevantFinding(f.withMessage("Earlier statements change %s, so dbbot could not count the conflicting rows: %s.",
 			schema.DisplayName(f.Table), r.Problem))
+	}
+	return rows, isCounted && !hasUnknownRows
+}
+
+func (j *judgedStatement) newRowsFinding(r rowcheck.Requirement) Finding {
+	if j.HasSecret() {
+		return Finding{Table: r.Table}
+	}
+	return Finding{Table: r.Table, OffendingRowsSQL: r.OffendingRowsSQL + ";"}
+}
+
+func (j *judgedStatement) reportCountedRows(r rowcheck.Requirement, rows int64) {
+	f := j.newRowsFinding(r)
+	switch {
 	case rows == CountTimedOut:
 		f.Level = Warning
 		f.Why = "PostgreSQL refuses the statement if there are any."

@@ -160,7 +160,7 @@ func restartValueSQL(options []*pg.Node) string {
 	return option.GetArg().GetFloat().GetFval() // a number that does not fit into 32 bits
 }
 
-// maxInsertBytes is the size of the largest INSERT whose numbers are compared with their sequence.
+// maxInsertBytes is the size of the largest INSERT whose values are compared with sequences and existing rows.
 const maxInsertBytes = 64 << 10
 
 // insertedRows returns the rows of an INSERT … VALUES, and the names of their columns.

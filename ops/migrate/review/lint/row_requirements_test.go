@@ -46,6 +46,8 @@ func TestRowCountQueriesSkipUncertainRowsAndUserFunctions(t *testing.T) {
 		"ALTER TABLE small ADD x uuid DEFAULT gen_random_uuid() UNIQUE":                                                     "coalesce(sum(count), 0)::bigint FROM (SELECT x, count(*) FROM public.small WHERE x IS NOT NULL GROUP BY x HAVING count(*) > 1",
 		"CREATE TYPE kind AS ENUM ('a', 'b'); ALTER TABLE small ALTER note TYPE kind USING note::text::kind": "count(*) FROM (SELECT * FROM public.small " +
 			"WHERE note IS NOT NULL AND format('%s', note) NOT IN ('a', 'b')",
+		"ALTER TABLE small ALTER note TYPE date USING note::date": "count(*) FROM (SELECT * FROM public.small " +
+			"WHERE btrim(note) = ''",
 		"ALTER TABLE small ALTER note TYPE varchar(5)": "count(*) FROM (SELECT * FROM public.small WHERE length(rtrim(note::text)) > 5",
 		"ALTER TABLE small ADD CHECK (note <> '')---ALTER TABLE small ADD CHECK (public.fit(note))": "count(*) FROM (SELECT * FROM public.small WHERE NOT (note <> ''); " +
 			"count(*) FROM (SELECT FROM pg_catalog.pg_proc WHERE proname = 'fit') r",

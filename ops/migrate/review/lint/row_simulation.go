@@ -146,3 +146,29 @@ func fromAndWhereSQL(r *pg.RangeVar, where *pg.Node) string {
 	}
 	return from
 }
+
+// formatCurrentRows is like fromAndWhereSQL, for the rows that the table has after the previous statements of the plan.
+func (j *judgedStatement) formatCurrentRows(relation *pg.RangeVar, where *pg.Node) string {
+	key := j.schema.KeyOfRelation(relation)
+	rows := j.rowsAfterPlanSQL(key)
+	if rows == "" {
+		return fromAndWhereSQL(relation, where)
+	}
+
+	isDelete := func(n *pg.Node) bool { return n.GetDeleteStmt() != nil }
+	if where != nil && slices.ContainsFunc(j.plan.rowChanges[key].statements, isDelete) {
+		rows += " OFFSET 0" // keeps the condition away from rows that the plan has deleted
+	}
+
+	alias := cmp.Or(relation.GetAlias().GetAliasname(), relation.GetRelname())
+	return "(" + rows + ") " + fromAndWhereSQL(&pg.RangeVar{Relname: alias}, where)
+}
+
+func buildRelation(key string) *pg.RangeVar {
+	schemaName, name := schema.SplitKey(key)
+	return &pg.RangeVar{Schemaname: schemaName, Relname: name}
+}
+
+func formatTableKey(key string) string {
+	return sqltree.TableSQL(schema.SplitKey(key))
+}

@@ -65,7 +65,7 @@ func (r *Reader) ReadPlanFacts(ctx context.Context, relationNames []string, step
 		facts.EstimatedRows = r.EstimateChangedRows(ctx, lint.RowEstimateQueries(steps, facts))
 		queries := lint.ListFactQueries(steps, facts)
 		facts.AnalyzedQueries = r.AnalyzeQueries(ctx, queries.ToAnalyze)
-		facts.CountedRows = r.CountRows(ctx, queries.RowCounts)
+		facts.CountedRows = r.CountRows(ctx, queries.RowCounts, queries.Conversions...)
 	}
 	return facts, err
 }
@@ -213,9 +213,11 @@ func isWrongQuery(code string) bool {
 const countTimeout = 2 * time.Second
 
 // CountRows runs queries that count rows, without waiting for locks. The result omits queries that failed, and has
-// lint.CountTimedOut for those that would take too long.
-func (r *Reader) CountRows(ctx context.Context, countQueries []string) (countsByQuery map[string]int64) {
-	outcomes := r.tryEach(ctx, countTimeout, countQueries, func(p *pgconn.Pipeline, sql string) {
+// lint.CountTimedOut for those that would take too long. The conversions get the remaining time, and the result has
+// lint.ConversionFailed for those that fail because of a value.
+func (r *Reader) CountRows(ctx context.Context, countQueries []string, conversions ...string) map[string]int64 {
+	queries := slices.Concat(countQueries, conversions)
+	outcomes := r.tryEach(ctx, countTimeout, queries, func(p *pgconn.Pipeline, sql string) {
 		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
 		connect.Queries(noRowSecuritySQL, markedSQL)(p)
 	})
@@ -223,9 +225,12 @@ func (r *Reader) CountRows(ctx context.Context, countQueries []string) (countsBy
 	counts := map[string]int64{}
 	for sql, o := range outcomes {
 		n, parseErr := strconv.ParseInt(cmp.Or(string(o.Value), "0"), 10, 64) // a query without rows is no error
-		if connect.SQLState(o.Err) == pgerrcode.QueryCanceled {
+		switch code := connect.SQLState(o.Err); {
+		case code == pgerrcode.QueryCanceled:
 			counts[sql] = lint.CountTimedOut
-		} else if o.Err == nil && parseErr == nil {
+		case pgerrcode.IsDataException(code) && slices.Contains(conversions, sql):
+			counts[sql] = lint.ConversionFailed
+		case o.Err == nil && parseErr == nil:
 			counts[sql] = n
 		}
 	}

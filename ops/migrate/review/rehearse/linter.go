@@ -25,10 +25,24 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 		step.Rehearsal = lint.Rehearsal{
 			TriedCount: t.countTriedStatements(i, len(step.Traces)), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights,
 		}
+		step.Rehearsal.TriedOnLiveRowsCount = t.countStatementsOnLiveRows(i, len(step.Traces))
 		if t.Comparison != nil {
 			step.Rehearsal.Comparison = &t.Comparison.Comparison
 		}
 	}
+}
+
+func (t *Trace) countStatementsOnLiveRows(step, statementCount int) int {
+	failure := t.Failure
+	switch {
+	case t.HasPassedOnLiveRows:
+		return statementCount
+	case failure == nil || !failure.IsOnLiveRows || step > failure.Step:
+		return 0
+	case step == failure.Step && failure.Statement >= 0:
+		return failure.Statement + 1
+	}
+	return statementCount
 }
 
 func (t *Trace) countTriedStatements(step, statementCount int) int {

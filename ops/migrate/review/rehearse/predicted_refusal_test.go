@@ -14,7 +14,6 @@ import (
 )
 
 // TestLintPredictsExactlyTheFilesThatServerRefuses plans the files of each history one by one, on tables with rows, and then runs them.
-// It leaves refused values and writes to the rehearsal on small tables.
 func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -40,31 +39,23 @@ func TestLintPredictsExactlyTheFilesThatServerRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 				err := runAsPlanned(t, conn, plan[0].Script, sql)
-				if err != nil {
-					if _, err := conn.PgConn().Exec(t.Context(), "ROLLBACK").ReadAll(); err != nil {
-						t.Fatal(err)
-					}
-				}
 				switch {
 				case err == nil && predicted != "":
 					t.Errorf("%s succeeds, want no predicted refusal, got: %s", name, predicted)
-				case err != nil && predicted == "" && !failsOnSmallTables(t, url, sql):
+				case err != nil && predicted == "":
 					t.Errorf("%s fails with %v, want a predicted refusal", name, err)
 				}
 				if _, want, hasWant := strings.Cut(name, ", "); hasWant && want == "refused" && err == nil {
 					t.Errorf("%s succeeded, want a refusal", name)
 				}
+				if err != nil {
+					if _, err := conn.PgConn().Exec(t.Context(), "ROLLBACK").ReadAll(); err != nil {
+						t.Fatal(err)
+					}
+				}
 			}
 		})
 	}
-}
-
-func failsOnSmallTables(t *testing.T, url, sql string) bool {
-	t.Helper()
-	o := sameServerOptions(t, url)
-	o.CopiesSmallTables = true
-	failure := rehearseFiles(t, o, sql).Failure
-	return failure != nil && failure.IsOnLiveRows
 }
 
 // runAsPlanned runs a file in one transaction or, if dbbot does, one statement after the other.

@@ -129,7 +129,8 @@ var brokenMigrations = []struct{ first, sql, code, want string }{
 	},
 	{
 		"", "ALTER TABLE orders ALTER total TYPE numeric(2)",
-		pgerrcode.NumericValueOutOfRange, "at least 100 rows of orders: 100, 101, 102, 103, 104, 105, 106, 107, 108, 109; ",
+		pgerrcode.NumericValueOutOfRange, "401 rows of orders: 100, 101, 102, 103, 104, 105, 106, 107, 108, 109; " +
+			"UPDATE orders SET total = … WHERE abs(round(total, 0)) >= 100;",
 	},
 	{datesAsText, "DELETE FROM orders o WHERE o.note::date < '2020-01-01'", pgerrcode.InvalidDatetimeFormat, "2 rows of orders: 4, 300; "},
 	{"", "UPDATE orders SET total = 1 / (total - c.id * (c.id % 250)) FROM customers c WHERE c.id = customer", pgerrcode.DivisionByZero, "2 rows of orders: 1, 251; "},

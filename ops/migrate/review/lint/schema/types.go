@@ -60,7 +60,11 @@ type StoredType struct {
 }
 
 func (f Facts) StoredTypes(c Column, newType *pg.TypeName) (from, to StoredType) {
-	return f.resolveStoredType(c.ResolveTypeKey(), parseWrittenType(c.Type)), f.resolveTargetType(newType)
+	return f.ResolveColumnType(c), f.resolveTargetType(newType)
+}
+
+func (f Facts) ResolveColumnType(c Column) StoredType {
+	return f.resolveStoredType(c.ResolveTypeKey(), parseWrittenType(c.Type))
 }
 
 func (f Facts) resolveStoredType(key string, written writtenType) StoredType {
