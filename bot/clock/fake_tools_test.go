@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -32,6 +33,8 @@ type toolFuncs struct {
 }
 
 type mergeFuncs struct {
+	mergerEmail string
+
 	Read                   func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error)
 	ReleaseApp             func(context.Context, command.App, func(vercel.Deployment) error) (releases.ReleaseOutcome, error)
 	FindUnmigratedReleases func(context.Context, ops.Target) ([]ops.Finding, error)
@@ -84,6 +87,10 @@ func (f fakeTools) CheckMergedMigrations(
 	ctx context.Context, target ops.Target, last migrations.MergedMigrations,
 ) (migrations.MergedMigrations, error) {
 	return f.funcs.merges.Read(ctx, target, last)
+}
+
+func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (migrate.Merge, error) {
+	return migrate.Merge{Commit: m.Commit, MergerEmail: f.funcs.merges.mergerEmail}, nil
 }
 
 func (f fakeTools) CheckDrift(ctx context.Context, target ops.Target) (migrations.DriftNotice, error) {

@@ -58,9 +58,10 @@ func newMergeFixture(t *testing.T, repository *mergeCommands, mergerEmail string
 	})
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}}
 	n.merges = mergeFuncs{
+		mergerEmail: mergerEmail,
 		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error) {
 			return migrations.MergedMigrations{
-				Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one", MergerEmail: mergerEmail,
+				Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one",
 				Commit: migrate.Commit{Subject: "Regions", At: testStart.AddDate(0, 0, -2)},
 			}, nil
 		},

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
@@ -16,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -91,12 +93,14 @@ func (a announcementOfMerges) announceDue(ctx context.Context) error {
 // does not know that person, if they may not make the request, or if dbbot has made the same request before.
 func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 	m, database := a.merged, a.merged.Target.Database
-	if m.MergerErr != nil {
-		a.Log.Warn("could not find out who merged", "database", database, "error", m.MergerErr)
+	merge, err := a.findMerge(ctx)
+	if err != nil {
+		return err
 	}
 
 	up := command.MigrateUpInfo.DatabaseCall(database)
-	draft, refusal := a.Bot.PlanRequestOnBehalfOf(ctx, m.MergerEmail, up, approval.Conversation{Channel: a.ChannelOf(database)})
+	conversation := approval.Conversation{Channel: a.ChannelOf(database)}
+	draft, refusal := a.Bot.PlanRequestOnBehalfOf(ctx, merge.MergerEmail, up, conversation)
 	if refusal != nil && !errors.Is(refusal, bot.ErrPlanRefused) {
 		return refusal // the database or Slack did not answer, so the next check tries again
 	}
@@ -107,11 +111,12 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 	if refusal != nil {
 		view := m.CannotRunView(refusal)
 		view.Buttons = []answer.Button{{Name: answer.Retry, Call: up}}
-		return a.offerAndNotify(ctx, view, "Please fix it.")
+		return a.offerAndNotify(ctx, view, merge.Commit, "Please fix it.")
 	}
 
 	if draft.Requester.User != "" {
-		draft.IdempotencyKey, draft.Reason = bot.MergeRequestKeyPrefix+database+"/"+draft.Digest, "merged: "+m.Commit.Subject
+		draft.IdempotencyKey = bot.MergeRequestKeyPrefix + database + "/" + draft.Digest
+		draft.Reason = "merged: " + merge.Commit.Subject
 		request, _, err := a.state.CreateRequest(ctx, func(now time.Time) (approval.Transition, error) {
 			transition, err := approval.NewRequest(draft, now)
 			transition.OfferKey = a.offer.Message.Key
@@ -121,12 +126,31 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 			return err
 		}
 	}
-	return a.offerAndNotify(ctx, a.buildOfferView(draft), "Please request it.")
+	return a.offerAndNotify(ctx, a.buildOfferView(draft), merge.Commit, "Please request it.")
+}
+
+// findMerge names no merger if a due file was rejected, because only a person may ask for that again.
+func (a announcementOfMerges) findMerge(ctx context.Context) (migrate.Merge, error) {
+	database := a.merged.Target.Database
+	filter := approval.Filter{Databases: []string{database}, States: []approval.State{approval.Rejected}, Limit: 200}
+	rejected, err := a.state.ListRequests(ctx, filter)
+	if err != nil {
+		return migrate.Merge{}, err
+	}
+
+	merge, err := a.Migrations.FindMerge(ctx, a.merged)
+	if err != nil {
+		a.Log.Warn("could not find out who merged", "database", database, "error", err)
+	}
+	if slices.ContainsFunc(rejected, a.merged.SharesFileWith) {
+		merge.MergerEmail = ""
+	}
+	return merge, nil
 }
 
 // checkUnchanged returns errChangedMeanwhile if somebody has merged, requested or migrated while dbbot made the plan.
 func (a announcementOfMerges) checkUnchanged(ctx context.Context) error {
-	merged, err := a.Migrations.CheckMergedMigrations(ctx, a.merged.Target, migrations.MergedMigrations{Fingerprint: a.merged.Fingerprint})
+	merged, err := a.Migrations.CheckMergedMigrations(ctx, a.merged.Target, migrations.MergedMigrations{})
 	if err != nil {
 		return err
 	}
@@ -161,8 +185,10 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 }
 
 // offerAndNotify asks people to act. Slack notifies nobody of an update, so a new task also gets a reply in the thread.
-func (a announcementOfMerges) offerAndNotify(ctx context.Context, view answer.View, instruction string) error {
-	mentions := a.Bot.MentionRequesters(ctx, a.merged.Target, a.merged.Commit.Email)
+func (a announcementOfMerges) offerAndNotify(
+	ctx context.Context, view answer.View, commit migrate.Commit, instruction string,
+) error {
+	mentions := a.Bot.MentionRequesters(ctx, a.merged.Target, commit.Email)
 	appeal := answer.JoinTexts(" ", mentions, answer.PlainText(instruction))
 	view.Lead = answer.JoinTexts(" ", view.Lead, appeal)
 

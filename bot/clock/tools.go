@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -31,6 +32,7 @@ type IncidentTools interface {
 // MigrationTools is what the scheduler uses of migrations.Tools.
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error)
+	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
 	CheckDrift(context.Context, ops.Target) (migrations.DriftNotice, error)
 	CanRehearseOnRows(approval.Request) bool
 	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)

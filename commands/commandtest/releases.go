@@ -37,7 +37,11 @@ func (*FakeBranch) HasRecentAncestor(_ context.Context, commit, other string) (b
 	return CommitNumber(other) <= CommitNumber(commit), nil
 }
 
-func (*FakeBranch) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (string, error) {
+func (*FakeBranch) ListPushes(context.Context, migrate.Commit) ([]migrate.Push, error) {
+	return nil, nil
+}
+
+func (*FakeBranch) FindAuthorLogin(context.Context, string) (string, error) {
 	return "", nil
 }
 

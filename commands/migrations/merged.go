@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,8 +24,6 @@ type MergedMigrations struct {
 	Target         ops.Target
 	CurrentVersion string
 	Commit         migrate.Commit // the newest one; zero for a folder on dbbot's machine
-	MergerEmail    string         // e-mail address of the person who merged; empty if unknown, or if a failed migration needs attention first
-	MergerErr      error          // why GitHub did not say who merged
 	WaitReason     string         // why the migrations wait for a release; empty if people can request them now
 	ReleaseIsLive  bool           // the release for which the migrations waited is live
 	IsRunning      bool
@@ -78,10 +77,33 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 	}
 
 	m.Fingerprint = fmt.Sprintln(m.Commit.ID, m.CurrentVersion, migrate.Names(m.Due), s.Status.Failed, m.WaitReason, m.ReleaseIsLive)
-	if m.Fingerprint != last.Fingerprint && len(m.Due) > 0 && len(s.Status.Failed) == 0 && folder.Repository != nil {
-		m.MergerEmail, m.MergerErr = folder.Repository.FindVerifiedAuthorEmail(ctx, m.Commit)
-	}
 	return m, nil
+}
+
+// FindMerge finds out who merged the due migrations. It names no merger while a failed migration needs attention.
+func (t Tools) FindMerge(ctx context.Context, m MergedMigrations) (migrate.Merge, error) {
+	if len(m.status.Failed) > 0 {
+		return migrate.Merge{Commit: m.Commit}, nil
+	}
+	return t.Databases[m.Target.Database].Migrations.FindMerge(ctx, m.set, m.Due)
+}
+
+// SharesFileWith reports whether a request has a due migration, even if that has since been edited or renamed.
+func (m MergedMigrations) SharesFileWith(r approval.Request) bool {
+	var plan MigrationPlan
+	if command.EffectOf(r) != command.RunsMigrations || json.Unmarshal(r.Plan, &plan) != nil {
+		return false
+	}
+
+	for _, step := range plan.Steps {
+		isSameFile := func(due migrate.Migration) bool {
+			return due.Name == step.Name || due.Up != nil && due.Up.Sum == step.Sum
+		}
+		if !step.Down && slices.ContainsFunc(m.Due, isSameFile) {
+			return true
+		}
+	}
+	return false
 }
 
 // listLateMigrations returns the new files with a version that the database had already passed. golang-migrate stores only

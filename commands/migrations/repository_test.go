@@ -36,7 +36,11 @@ func (*fakeRepository) FindBaseBranch(migrate.Commit) string { return "" }
 
 func (f *fakeRepository) HasOwnCommit(context.Context, string) (bool, error) { return !f.isFork, nil }
 
-func (*fakeRepository) FindVerifiedAuthorEmail(context.Context, migrate.Commit) (string, error) {
+func (*fakeRepository) ListPushes(context.Context, migrate.Commit) ([]migrate.Push, error) {
+	return nil, nil
+}
+
+func (*fakeRepository) FindAuthorLogin(context.Context, string) (string, error) {
 	return "", nil
 }
 

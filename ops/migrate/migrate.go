@@ -49,9 +49,11 @@ type Repository interface {
 	FindBaseBranch(head Commit) string
 	// HasOwnCommit returns false for a commit that only a fork has.
 	HasOwnCommit(ctx context.Context, commit string) (bool, error)
-	// FindVerifiedAuthorEmail returns the e-mail address of the person who put the commit on the branch, or "" if that person is not
-	// known for certain. The error says why the repository's host gave no answer.
-	FindVerifiedAuthorEmail(ctx context.Context, c Commit) (string, error)
+	// ListPushes returns the push that put a commit on its branch, and then recent earlier ones. It returns none if
+	// dbbot cannot ask the repository's host.
+	ListPushes(ctx context.Context, head Commit) ([]Push, error)
+	// FindAuthorLogin returns the account that has the address of a commit's author, or "" if there is none.
+	FindAuthorLogin(ctx context.Context, commit string) (string, error)
 }
 
 // Commit is the commit from which a folder was read.

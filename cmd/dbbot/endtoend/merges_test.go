@@ -46,32 +46,53 @@ func startMergeConversation(t *testing.T, instances int, gitSettings string) *co
 	})
 }
 
-// serveMerger confirms that the author of each commit has pushed it, and returns the address of this API.
-func serveMerger(t *testing.T) string {
+// startConversationWithGitHub has a GitHub that confirms that the author of each commit has pushed it. It answers as
+// "List repository activities" and "Get a commit" document (docs.github.com/en/rest).
+func startConversationWithGitHub(t *testing.T, instances int) *conversation {
 	t.Helper()
-	var commit atomic.Value
+	const (
+		commitFormat = `--format={"author": {"login": "%ae"}}`
+		pushFormat   = `--format={"before": "%P", "after": "%H", "activity_type": "push", "actor": {"login": "%ae"}}`
+	)
+
+	var started atomic.Pointer[world]
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch folder, name := path.Split(r.URL.Path); {
 		case strings.HasSuffix(folder, "/commits/"):
-			commit.Store(name)
-			fmt.Fprint(w, `{"author": {"login": "ana"}}`)
+			fmt.Fprint(w, started.Load().shop.RunGit(t, "log", "-1", commitFormat, name))
 		case name == "activity":
-			fmt.Fprintf(w, `[{"after": %q, "actor": {"login": "ana"}}]`, commit.Load())
+			fmt.Fprintf(w, "[%s]", strings.ReplaceAll(started.Load().shop.RunGit(t, "log", pushFormat), "\n", ","))
 		default:
 			fmt.Fprint(w, "[]")
 		}
 	}))
 	t.Cleanup(api.Close)
-	return api.URL
+
+	c := startMergeConversation(t, instances, fmt.Sprintf(`github_api: %q, token: "${GIT_TOKEN}", `, api.URL))
+	started.Store(c.world)
+	return c
+}
+
+func TestOnlyOwnFilesThatNobodyRejectedAreRequestedAutomatically(t *testing.T) {
+	t.Parallel()
+	c := startConversationWithGitHub(t, 1)
+	c.playFile("testdata/merges/rejected_file.txt")
+
+	states := clustertest.QueryText(t, c.world.state, "SELECT string_agg(state, ' ' ORDER BY id) FROM dbbot.requests")
+	if want := "rejected pending"; states != want {
+		t.Errorf("states = %s, want %s", states, want)
+	}
 }
 
 func TestHarmlessMigrationMakesOneMessageInChannel(t *testing.T) {
 	t.Parallel()
-	gitHub := fmt.Sprintf(`github_api: %q, token: "${GIT_TOKEN}", `, serveMerger(t))
-	for name, settings := range map[string]string{"unknown_merger": "", "known_merger": gitHub} {
+	for name, start := range map[string]func(*testing.T) *conversation{
+		"unknown_merger": func(t *testing.T) *conversation { return startMergeConversation(t, 2, "") },
+		"known_merger":   func(t *testing.T) *conversation { return startConversationWithGitHub(t, 2) },
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startMergeConversation(t, 2, settings)
+			c := start(t)
 			c.playFile("testdata/merges/" + name + ".txt")
 			c.expectNoMoreMessages()
 

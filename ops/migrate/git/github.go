@@ -51,56 +51,76 @@ const (
 
 type githubAccount struct{ Login string }
 
-// Merger is the GitHub account that put a commit on its branch.
-type Merger struct {
-	Login    string
-	IsAuthor bool // the commit's author has the same account
-}
-
-// FindMerger asks GitHub who put a commit on its branch. The error says why that is unknown.
-func (r *Repository) FindMerger(ctx context.Context, c migrate.Commit) (Merger, error) {
+func (r *Repository) readFromGitHub(ctx context.Context, path string, query url.Values, result any) error {
 	api, err := r.newGitHubAPI(readPermission)
 	if err != nil {
-		return Merger{}, err
+		return err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, mergerTimeout)
 	defer cancel()
-
-	var commit struct{ Author githubAccount }
-	if err := api.Get(ctx, "/commits/"+url.PathEscape(c.ID), nil, &commit); err != nil {
-		return Merger{}, err
-	}
-
-	var pushes []struct {
-		After string
-		Actor githubAccount
-	}
-	if err := api.Get(ctx, "/activity", url.Values{"ref": {"refs/heads/" + c.Branch}}, &pushes); err != nil {
-		return Merger{}, err
-	}
-
-	for _, push := range pushes {
-		if login := push.Actor.Login; push.After == c.ID && login != "" {
-			return Merger{Login: ops.PrintableName(login), IsAuthor: strings.EqualFold(login, commit.Author.Login)}, nil
-		}
-	}
-	return Merger{}, &ops.Error{Message: "GitHub does not list who put this commit on the branch."}
+	return api.Get(ctx, path, query, result)
 }
 
-// FindVerifiedAuthorEmail returns the author's address if GitHub confirms that the author also put the commit on the
-// branch. The commit alone proves nothing, since anybody can write any name into it. So without GitHub or a token,
-// nobody is the author, and that is no error.
-func (r *Repository) FindVerifiedAuthorEmail(ctx context.Context, c migrate.Commit) (string, error) {
+// FindMerger asks GitHub who put a commit on its branch. The error says why that is unknown.
+func (r *Repository) FindMerger(ctx context.Context, c migrate.Commit) (migrate.Push, error) {
+	pushes, err := r.readPushes(ctx, c)
+	if err != nil {
+		return migrate.Push{}, err
+	}
+	return pushes[0], nil
+}
+
+// ListPushes implements migrate.Repository. It is no error to work without GitHub or without a token.
+func (r *Repository) ListPushes(ctx context.Context, head migrate.Commit) ([]migrate.Push, error) {
 	if r.gitHubAPIURL() == "" || r.Token == "" {
-		return "", nil
+		return nil, nil
+	}
+	return r.readPushes(ctx, head)
+}
+
+// readPushes returns at least the push of head. GitHub lists the last 30, the newest first
+// (https://docs.github.com/en/rest/repos/repos#list-repository-activities).
+func (r *Repository) readPushes(ctx context.Context, head migrate.Commit) ([]migrate.Push, error) {
+	var activities []struct {
+		Before string
+		After  string
+		Type   string `json:"activity_type"`
+		Actor  githubAccount
+	}
+	query := url.Values{"ref": {"refs/heads/" + head.Branch}}
+	if err := r.readFromGitHub(ctx, "/activity", query, &activities); err != nil {
+		return nil, err
 	}
 
-	merger, err := r.FindMerger(ctx, c)
-	if !merger.IsAuthor {
-		return "", err
+	var pushes []migrate.Push
+	for _, activity := range activities {
+		if len(pushes) == 0 && activity.After != head.ID {
+			continue
+		}
+
+		push := migrate.Push{
+			After:      activity.After,
+			Login:      ops.PrintableName(activity.Actor.Login),
+			IsPersonal: activity.Type == "push" || activity.Type == "pr_merge",
+		}
+		if activity.Type != "branch_creation" {
+			push.Before = activity.Before
+		}
+		pushes = append(pushes, push)
 	}
-	return c.Email, nil
+
+	if len(pushes) == 0 || pushes[0].Login == "" {
+		return nil, &ops.Error{Message: "GitHub does not list who put this commit on the branch."}
+	}
+	return pushes, nil
+}
+
+// FindAuthorLogin implements migrate.Repository.
+func (r *Repository) FindAuthorLogin(ctx context.Context, commit string) (string, error) {
+	var found struct{ Author githubAccount }
+	err := r.readFromGitHub(ctx, "/commits/"+url.PathEscape(commit), nil, &found)
+	return found.Author.Login, err
 }
 
 // GitHubName returns "acme/shop" for a repository with a token that is at github.com or has GitHubAPI, and otherwise "".

@@ -15,17 +15,14 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
-// The test has three commits that all name Ada as the author. The fake GitHub answers as the pages "List
-// repository activities" and "Get a commit" document (docs.github.com/en/rest).
-func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
+// The fake GitHub answers as the page "List repository activities" documents (docs.github.com/en/rest).
+func TestPushesBeginAtCommitOrErrorSaysWhyNot(t *testing.T) {
 	github := httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Header.Get("Authorization") != "Bearer token":
 			out.WriteHeader(http.StatusUnauthorized)
 		case r.URL.Path == "/api/v3/repos/acme/shop/activity" && r.URL.Query().Get("ref") == "refs/heads/main":
 			fmt.Fprint(out, `[{"after": "2", "actor": {"login": "lee"}}, {"after": "1", "actor": {"login": "ada"}}]`)
-		case strings.HasPrefix(r.URL.Path, "/api/v3/repos/acme/shop/commits/"):
-			fmt.Fprint(out, `{"author": {"login": "Ada"}}`)
 		case r.Method == http.MethodPost && r.URL.Path == "/api/v3/repos/acme/shop/statuses/1":
 			var status struct{ State, Context string }
 			if json.NewDecoder(r.Body).Decode(&status) != nil || status.State != "success" || status.Context != "dbbot/web" {
@@ -57,16 +54,17 @@ func TestAuthorEmailIsVerifiedOnlyIfGitHubNamesAuthorAsMerger(t *testing.T) {
 		token         ops.Secret
 		wantError     string
 	}{
-		{github.URL + "/acme/shop.git", "1", "ada@acme.example", "token", ""},
-		{github.URL + "/acme/shop.git", "2", "", "token", ""},                                                        // Lee did
-		{github.URL + "/acme/shop.git", "3", "", "token", "GitHub does not list who put this commit on the branch."}, // nobody knows yet
+		{github.URL + "/acme/shop.git", "1", "ada", "token", ""},
+		{github.URL + "/acme/shop.git", "2", "lee ada", "token", ""},
+		{github.URL + "/acme/shop.git", "3", "", "token", "GitHub does not list who put this commit on the branch."},
 		{github.URL + "/acme/shop.git", "1", "", "another", "GitHub does not accept the token."},
 		{github.URL + "/acme/shop.git", "1", "", "", ""},
 		{github.URL + "/acme/other.git", "1", "", "token", "GitHub cannot find this, or the token cannot see it."},
-		{"/srv/shop", "1", "", "", ""}, // anybody can write this address into a commit
+		{"/srv/shop", "1", "", "", ""},
 	} {
 		r := New(Config{URL: tt.url, Token: tt.token})
-		got, err := r.FindVerifiedAuthorEmail(t.Context(), migrate.Commit{ID: tt.id, Branch: "main", Email: "ada@acme.example"})
+		pushes, err := r.ListPushes(t.Context(), migrate.Commit{ID: tt.id, Branch: "main"})
+		got := strings.Join(ops.Map(pushes, func(push migrate.Push) string { return push.Login }), " ")
 		if got != tt.want || ops.ErrorMessage(err, "") != tt.wantError {
 			t.Errorf("%s at %s, with %s: got %q, %v, want %q, %q", tt.url, tt.id, tt.token.Reveal(), got, err, tt.want, tt.wantError)
 		}

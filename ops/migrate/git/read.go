@@ -184,7 +184,7 @@ func (s scratchRepository) missingFolderError(ctx context.Context, dir string) e
 	}
 	return &ops.Error{
 		Message: s.String() + " has no folder " + ops.PrintableName(dir) + ".",
-		Hint:    "Set migrations.dir to the folder inside the repository.", Cause: fs.ErrNotExist,
+		Hint:    "Set migrations.dir to the folder inside the repository.", Cause: migrate.ErrNoFolder,
 	}
 }
 
