@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
-	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // FollowUpDuration is how long after a change dbbot looks for new problems.
@@ -39,13 +38,12 @@ type FollowUp struct {
 }
 
 type changeEffects struct {
-	request             approval.Request
-	elapsed             time.Duration
-	apps                []appErrors
-	databaseRegressions []string // half sentences, for example "3 deadlocks, usually 0"
-	alarms              []alarm.Alarm
-	databaseCompared    bool // there are readings from before and after the change
-	schema              releases.SchemaHistory
+	request  approval.Request
+	elapsed  time.Duration
+	apps     []appErrors
+	readings readingComparison
+	alarms   []alarm.Alarm
+	schema   releases.SchemaHistory
 }
 
 type appErrors struct {
@@ -68,15 +66,7 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 				return errors
 			})
 		},
-		func() {
-			if t.Trends == nil {
-				return
-			}
-			history, err := t.Trends.ReadHistory(ctx, r.Target.Database, 2*a.elapsed+time.Minute)
-			if err == nil {
-				a.databaseRegressions, a.databaseCompared = describeWorseningAfterRun(history.Points, r)
-			}
-		})
+		func() { a.readings = t.compareReadings(ctx, r, a.elapsed) })
 	for _, incident := range slices.Concat(currentAlarms.RecentlyEnded, currentAlarms.Open) {
 		for _, found := range incident.Alarms {
 			beganAfterStart := found.FirstSeenAt.After(r.StartedAt.Add(t.maxDetectionDelay(found)))
@@ -88,7 +78,7 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 	if slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 }) {
 		a.schema = t.Releases.ReadSchemaHistory(ctx, r.Target)
 	}
-	if !a.databaseCompared && len(a.apps)+len(a.alarms) == 0 {
+	if !a.readings.isComplete && a.readings.rollbacks == "" && len(a.apps)+len(a.alarms) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
@@ -181,7 +171,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	if len(databaseProblems) > 0 {
 		thread.AddParagraph(ops.NoSeverity, databaseLines...)
 		thread.Buttons = append(thread.Buttons, command.StatusInfo.Button(c.request.Target))
-	} else if c.databaseCompared {
+	} else if c.readings.isComplete {
 		normal = append(normal, "the database got no worse")
 	}
 	if len(problems) == 0 {
@@ -197,7 +187,15 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		rollback.Style = answer.Danger
 		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
 	}
-	card.Severity, card.Summary = ops.Critical, answer.PlainText(strings.Join(problems, "; "))
+
+	hasOnlyRollbacks := len(problems) == 1 && c.readings.rollbacks != ""
+	if hasOnlyRollbacks { // an import that skips duplicates can have the same share as an outage
+		thread.Severity = ops.Warning
+		thread.AddParagraph(ops.NoSeverity, answer.PlainText("Check the application's log for errors."))
+	}
+
+	card.Severity = thread.Severity
+	card.Summary = answer.PlainText(strings.Join(problems, "; "))
 	thread.Notification = answer.Textf("%s. %v requested that change.",
 		answer.Capitalize(strings.Join(problems, "; ")), command.RequesterText(c.request))
 	call := answer.LiteralSpan(ops.Printable(command.FormatRequestLine(c.request), answer.MaxCommandRunes))
@@ -212,7 +210,10 @@ func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, probl
 		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
 		lines = append(lines, answer.Textf("%v Detected %v.", answer.StoredText(alarmSentence(found)), answer.MomentSpan(found.FirstSeenAt)))
 	}
-	for _, regression := range c.databaseRegressions {
+	for _, regression := range []string{c.readings.deadlocks, c.readings.rollbacks} {
+		if regression == "" {
+			continue
+		}
 		problems = append(problems, regression)
 		lines = append(lines, answer.PlainText(answer.Capitalize(regression)+"."))
 	}
@@ -230,33 +231,4 @@ func (a appErrors) describeErrorCount() string {
 		return ops.FormatCount(len(a.issues), "new error")
 	}
 	return fmt.Sprintf("%s, usually %d", ops.FormatCount(len(a.issues), "new error"), a.usualCount)
-}
-
-// activityTotals sums up the readings of a database over some time.
-type activityTotals struct{ samples, deadlocks int64 }
-
-func (a *activityTotals) addPoint(p trend.Point) {
-	a.samples += p.Up
-	if p.Deadlocks != nil {
-		a.deadlocks += *p.Deadlocks
-	}
-}
-
-// describeWorseningAfterRun says in half sentences how a database got worse, compared with an equally long time before the change. It
-// ignores the time while the change ran. It returns false if there is no reading from before or after the change.
-func describeWorseningAfterRun(points []trend.Point, r approval.Request) (worse []string, isCompared bool) {
-	var before, since activityTotals
-	for _, p := range points {
-		// A point counts what happened in the minute before its reading, and the reading comes up to a minute after At.
-		switch {
-		case !p.At.Add(time.Minute).After(r.StartedAt):
-			before.addPoint(p)
-		case !p.At.Before(r.EndedAt.Add(time.Minute)):
-			since.addPoint(p)
-		}
-	}
-	if since.deadlocks > before.deadlocks {
-		worse = append(worse, fmt.Sprintf("%s, usually %d", ops.FormatCount(int(since.deadlocks), "deadlock"), before.deadlocks))
-	}
-	return worse, before.samples > 0 && since.samples > 0
 }

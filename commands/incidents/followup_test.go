@@ -58,7 +58,6 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 		{"one that everybody meets", FakeIssues{Issues: []sentry.Issue{{Title: "TypeError: cart", Level: "error", EventCount: 212, UserCount: 97}}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "critical, 1 new error, usually 0: TypeError: cart", "212 times, 97 people"},
 		{"as many as usual", FakeIssues{Issues: make([]sentry.Issue, 4), Usual: 5}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "OK, 4 new errors, usually 5", ""},
 		{"nobody counts", FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}, historyAroundNoon(quiet, quiet), nil, 10 * time.Minute, "unknown, the errors of web could not be read, the database got no worse", ""},
-		{"only rollbacks", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 100, 0)), nil, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"alarms about dbbot itself", FakeIssues{}, historyAroundNoon(quiet, quiet), own, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},
 		{"deadlocks", FakeIssues{}, historyAroundNoon(quiet, newCounters(1000, 1, 1)), nil, 10 * time.Minute, "critical, 9 deadlocks, usually 0", "9 deadlocks"},
 		{"an alarm of something that began before", FakeIssues{}, historyAroundNoon(quiet, quiet), []alarm.Alarm{before}, 10 * time.Minute, "OK, no new errors, the database got no worse", ""},

@@ -1,0 +1,112 @@
+package incidents
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/trend"
+)
+
+// readingComparison says in half sentences how the readings of a database got worse after a change.
+type readingComparison struct {
+	deadlocks  string // for example "3 deadlocks, usually 0"; empty if there are no more than before
+	rollbacks  string // empty if their share has not risen
+	isComplete bool   // there are readings from before and after the change
+}
+
+const (
+	// Right after a change, a smaller rise of rollbacks is suspicious than the one of which a status warns.
+	minRollbacks       = 20
+	minRollbackPercent = 5
+	minRollbackFactor  = 3
+
+	// With fewer than minUsualTransactions right before a change, the usual share is that of usualSharePeriod.
+	minUsualTransactions = 100
+	usualSharePeriod     = 24 * time.Hour
+)
+
+// compareReadings compares the time since a change with an equally long time before it.
+func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed time.Duration) readingComparison {
+	if t.Trends == nil {
+		return readingComparison{}
+	}
+	history, err := t.Trends.ReadHistory(ctx, r.Target.Database, 2*elapsed+r.EndedAt.Sub(r.StartedAt)+time.Minute)
+	if err != nil {
+		return readingComparison{}
+	}
+
+	before, since := splitAroundRun(history, r)
+	comparison := readingComparison{isComplete: len(before) > 0 && len(since) > 0}
+
+	usual := sumCounters(before)
+	if count := sumCounters(since).Deadlocks; count > usual.Deadlocks {
+		comparison.deadlocks = fmt.Sprintf("%s, usually %d", ops.FormatCount(int(count), "deadlock"), usual.Deadlocks)
+	}
+
+	if usual.Transactions() < minUsualTransactions {
+		if longer, err := t.Trends.ReadHistory(ctx, r.Target.Database, usualSharePeriod); err == nil {
+			earlier, _ := splitAroundRun(longer, r)
+			if sum := sumCounters(earlier); sum.Transactions() > usual.Transactions() {
+				usual = sum
+			}
+		}
+	}
+	comparison.rollbacks = describeRiseOfRollbacks(usual, since)
+	return comparison
+}
+
+// splitAroundRun leaves out the time of the run, in which dbbot itself rolls back whenever it gets no lock. A point
+// counts what happened in the minute before each of its readings.
+func splitAroundRun(history trend.History, r approval.Request) (before, since []trend.Point) {
+	for _, p := range history.Points {
+		switch {
+		case p.Up > 0 && !p.At.Add(history.PointWidth).After(r.StartedAt):
+			before = append(before, p)
+		case p.Transactions != nil && !p.At.Before(r.EndedAt.Add(time.Minute)):
+			since = append(since, p)
+		}
+	}
+	return before, since
+}
+
+func sumCounters(points []trend.Point) (sum postgres.CounterValues) {
+	for _, p := range points {
+		if p.Transactions != nil && p.Rollbacks != nil {
+			sum.Commits += *p.Transactions - *p.Rollbacks
+			sum.Rollbacks += *p.Rollbacks
+		}
+		if p.Deadlocks != nil {
+			sum.Deadlocks += *p.Deadlocks
+		}
+	}
+	return sum
+}
+
+// describeRiseOfRollbacks judges every period that begins with the change, and describes the worst one. So the good
+// minutes after a repair do not hide the failures before it.
+func describeRiseOfRollbacks(usual postgres.CounterValues, since []trend.Point) string {
+	var worstPercent float64
+	for i := range since {
+		if period := sumCounters(since[:i+1]); hasMoreRollbacks(period, usual.RollbackPercent()) {
+			worstPercent = max(worstPercent, period.RollbackPercent())
+		}
+	}
+	if worstPercent == 0 {
+		return ""
+	}
+
+	rise := fmt.Sprintf("up to %.0f%% of the transactions failed or were rolled back", worstPercent)
+	if usual.Transactions() == 0 {
+		return rise
+	}
+	return fmt.Sprintf("%s, usually %.0f%%", rise, usual.RollbackPercent())
+}
+
+func hasMoreRollbacks(period postgres.CounterValues, usualPercent float64) bool {
+	hasRisen := period.RollbackPercent() >= max(minRollbackPercent, minRollbackFactor*usualPercent)
+	return period.Rollbacks >= minRollbacks && (hasRisen || period.HasUnusualRollbacks(usualPercent))
+}
