@@ -34,12 +34,15 @@ type Database struct {
 	Watches func(alarm.Condition) bool
 	// OnlyOnRequest is for databases that dbbot reads only when people ask.
 	OnlyOnRequest bool
+	// SuspendsWhenIdle makes the calls of ObserveApp rare (endpoints.go).
+	SuspendsWhenIdle bool
 	// Activity lets dbbot check a database with OnlyOnRequest while its application uses it. It may be nil.
 	Activity neon.ActivityReader
 	// ObserveLimits asks the provider about its limits. It may be nil.
 	ObserveLimits func(context.Context) ([]alarm.Observation, error)
 
-	compute neon.Activity // what Activity has said for the present check
+	compute       neon.Activity // what Activity has said for the present check
+	isEndpointDue bool          // the present check has a reason to call a resting endpoint
 }
 
 func (s *Scheduler) isConditionWatched(database string, condition alarm.Condition) bool {
@@ -56,6 +59,7 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) {
 		return
 	}
 	databases, suspendedObservations, activityErr := s.includeDatabasesInUse(ctx, state)
+	endpointsErr := s.markDueEndpoints(ctx, state, databases)
 	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, databases)
 	s.gauges.setReadings(statuses)
 	s.hasDownDatabase.Store(slices.ContainsFunc(statuses, func(status postgres.Status) bool { return status.Down != nil }))
@@ -70,13 +74,13 @@ func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) {
 	s.runTask(alarmsTask, func() error {
 		observations := slices.Concat(endpointObservations, suspendedObservations, s.observeStatusesAndReleases(ctx, databases, statuses))
 		alarmsErr := s.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
-		return errors.Join(activityErr, alarmsErr, recordSeenUse(ctx, state, databases, statuses))
+		return errors.Join(activityErr, endpointsErr, alarmsErr, recordSeenUse(ctx, state, databases, statuses))
 	})
 	wg.Wait()
 }
 
 // readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it
-// checks the health endpoints of all applications.
+// checks the health endpoints that need it.
 func (s *Scheduler) readStatusesAndCheckEndpoints(
 	ctx context.Context, databases []Database,
 ) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
@@ -90,7 +94,7 @@ func (s *Scheduler) readStatusesAndCheckEndpoints(
 		})
 	}
 	for i, d := range databases {
-		if !d.Watches(alarm.EndpointFailing) {
+		if !d.needsEndpointCheck() {
 			continue
 		}
 		group.Go(func() error {
@@ -207,6 +211,10 @@ func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm
 		isAboutDatabase := func(a alarm.Alarm) bool { return a.Condition != alarm.TaskFailing }
 		return isDown || !slices.ContainsFunc(alarms.OpenAlarms(d.Name), isAboutDatabase)
 	})
+	for i, d := range faulty {
+		faulty[i].isEndpointDue = hasFailingEndpoint(alarms, d.Name)
+	}
+
 	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(readCtx, faulty)
 	observations := slices.Concat(down, endpointObservations, s.observeStatusesAndReleases(readCtx, faulty, statuses))
 	return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -22,44 +21,27 @@ type AppFailure struct {
 	timeline        *timelineData // nil if nothing fails
 }
 
-// causeSearchDelay is how long dbbot waits for the endpoints before it begins to look for a cause, so that a slow endpoint does not
-// delay the answer.
-const causeSearchDelay = 700 * time.Millisecond
-
 // CheckEndpointsAndFindCause checks the endpoints of a database's application. If one fails, CheckEndpointsAndFindCause also reads the recent events, which
 // may show the cause.
 func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target) (failure AppFailure) {
 	if t.Endpoints == nil {
 		return failure
 	}
-	answered := make(chan struct{})
-	var timeline timelineData
-	fails := func() bool {
-		return slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical })
+
+	failure.EndpointAnswers = t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints)
+	isFailing := func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical }
+	if !slices.ContainsFunc(failure.EndpointAnswers, isFailing) {
+		return failure
 	}
-	ops.RunParallel(
-		func() {
-			defer close(answered)
-			failure.EndpointAnswers = t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints)
-		},
-		func() {
-			select {
-			case <-answered:
-				if !fails() {
-					return
-				}
-			case <-time.After(causeSearchDelay):
-			}
-			wanted := WantedTimeline{Target: target, Hours: answer.HoursPerDay}
-			if apps := command.FindAppsOfDatabase(t.Apps, target); len(apps) > 0 {
-				wanted.App = apps[0]
-			}
-			timeline.WantedTimeline = wanted
-			// The status is useful without the timeline, so a panic here must not prevent it.
-			_ = ops.CapturePanic(func() { timeline = t.readTimeline(ctx, wanted) })
-		})
-	if fails() {
-		failure.timeline = &timeline
+
+	wanted := WantedTimeline{Target: target, Hours: answer.HoursPerDay}
+	if apps := command.FindAppsOfDatabase(t.Apps, target); len(apps) > 0 {
+		wanted.App = apps[0]
+	}
+
+	readTimeline := func() { failure.timeline = new(t.readTimeline(ctx, wanted)) }
+	if ops.CapturePanic(readTimeline) != nil { // the status is useful without the events
+		failure.timeline = &timelineData{WantedTimeline: wanted}
 	}
 	return failure
 }

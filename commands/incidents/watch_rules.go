@@ -75,6 +75,9 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		condition = "a session is idle in a transaction for " + ops.Duration(t.IdleCritical).String()
 	case alarm.EndpointFailing:
 		condition = "a health endpoint fails for a minute"
+		if d.SuspendsWhenIdle {
+			condition += ". So that the database can sleep, dbbot calls it only hourly and after a release or migration"
+		}
 		if len(d.Endpoints) == 0 {
 			inactiveReason = "no health endpoint is configured"
 		}

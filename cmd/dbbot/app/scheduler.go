@@ -82,6 +82,7 @@ func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database 
 		ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
 			return tools.Incidents.ObserveAppEndpoints(ctx, target)
 		},
+		SuspendsWhenIdle: settings.SuspendsWhenIdle,
 	}
 
 	if d.Watches(alarm.LimitNear) || d.Watches(alarm.LimitReached) {
