@@ -28,12 +28,15 @@ const (
 
 // NewCredentials returns credentials that are found at the first signature and renewed when they expire. If there are none, they are
 // anonymous.
-func NewCredentials() *credentials.Credentials { return credentials.New(&credentialProvider{}) }
+func NewCredentials(variables ops.Variables) *credentials.Credentials {
+	return credentials.New(&credentialProvider{variables: variables})
+}
 
 // credentialProvider searches the environment, then the profiles in files, then the machine's own role, like Amazon's tools. It uses the
 // first source that is configured. If that source fails, it returns an error instead of trying the next one.
 type credentialProvider struct {
 	credentials.Expiry
+	variables   ops.Variables
 	isFound     bool
 	isTemporary bool // the credentials expire
 }
@@ -48,8 +51,8 @@ func (c *credentialProvider) Retrieve() (credentials.Value, error) {
 }
 
 // RetrieveWithCredContext finds credentials. The result is anonymous if none are configured.
-func (c *credentialProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	value, err := c.findCredentials(cc)
+func (c *credentialProvider) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	value, err := c.findCredentials()
 	if err != nil {
 		return value, err
 	}
@@ -60,9 +63,9 @@ func (c *credentialProvider) RetrieveWithCredContext(cc *credentials.CredContext
 	return value, nil
 }
 
-func (c *credentialProvider) findCredentials(cc *credentials.CredContext) (credentials.Value, error) {
-	key := cmp.Or(os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_ACCESS_KEY"))
-	secret := cmp.Or(os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SECRET_KEY"))
+func (c *credentialProvider) findCredentials() (credentials.Value, error) {
+	key := c.variables.Get("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
+	secret := c.variables.Get("AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY")
 	if (key == "") != (secret == "") {
 		return credentials.Value{}, &ops.Error{
 			Message: "Only one of the two AWS credentials is set.",
@@ -70,7 +73,10 @@ func (c *credentialProvider) findCredentials(cc *credentials.CredContext) (crede
 		}
 	}
 	if key != "" {
-		return (&credentials.EnvAWS{}).RetrieveWithCredContext(cc)
+		return credentials.Value{
+			AccessKeyID: key, SecretAccessKey: secret, SessionToken: c.variables.Get("AWS_SESSION_TOKEN"),
+			SignerType: credentials.SignatureV4,
+		}, nil
 	}
 	profiles, err := readProfiles()
 	if err != nil {
@@ -81,7 +87,7 @@ func (c *credentialProvider) findCredentials(cc *credentials.CredContext) (crede
 		}
 	}
 
-	chosen := cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"))
+	chosen := c.variables.Get("AWS_PROFILE", "AWS_DEFAULT_PROFILE")
 	name := cmp.Or(chosen, "default")
 	if chosen != "" || profiles[name] != nil {
 		if err := profiles.checkProfile(name, nil); err != nil {

@@ -157,8 +157,7 @@ func TestAWSProfilesGiveCredentialsOrExplainedErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			setProfiles(t, testProfiles, keys)
 			startSTS(t, map[string]string{"writer": "people", "second": "of-writer", "own": "itself"})
-			t.Setenv("AWS_PROFILE", name)
-			provider := &credentialProvider{}
+			provider := &credentialProvider{variables: ops.Variables{"AWS_PROFILE": ops.Secret(name)}}
 			got, err := provider.Retrieve()
 			if tt.key == "" {
 				checkError(t, err, tt.message, tt.hint)
@@ -175,11 +174,11 @@ func TestAWSProfilesGiveCredentialsOrExplainedErrors(t *testing.T) {
 // The environment takes precedence over files. If only half of the credentials is set, dbbot reports it and does not use others.
 func TestAWSEnvironmentCredentialsOverrideProfileFiles(t *testing.T) {
 	setProfiles(t, "", "[default]\naws_access_key_id = usual\naws_secret_access_key = hunter2\n")
-	t.Setenv("AWS_ACCESS_KEY_ID", "mine")
-	_, err := (&credentialProvider{}).Retrieve()
+	provider := &credentialProvider{variables: ops.Variables{"AWS_ACCESS_KEY_ID": "mine"}}
+	_, err := provider.Retrieve()
 	checkError(t, err, "Only one of the two", "AWS_SECRET_ACCESS_KEY")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2")
-	if got, err := (&credentialProvider{}).Retrieve(); err != nil || got.AccessKeyID != "mine" {
+	provider.variables["AWS_SECRET_ACCESS_KEY"] = "hunter2"
+	if got, err := provider.Retrieve(); err != nil || got.AccessKeyID != "mine" {
 		t.Errorf("key = %s, %v, want mine", got.AccessKeyID, err)
 	}
 	setProfiles(t, "", "")

@@ -2,6 +2,7 @@ package amazon
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -57,10 +59,16 @@ func hexSHA256(body []byte) string {
 // DatabaseTokenTTL is how long a database accepts a token for new connections. It does not end open connections.
 const DatabaseTokenTTL = 15 * time.Minute
 
+// databaseLogin belongs to the process, because all code that connects to a database has only its address.
+var databaseLogin atomic.Pointer[credentials.Credentials]
+
+// SetDatabaseLogin sets the variables from which NewDatabaseToken gets its credentials.
+func SetDatabaseLogin(variables ops.Variables) { databaseLogin.Store(NewCredentials(variables)) }
+
 // NewDatabaseToken returns a token that a role with IAM login uses as its password. It is valid for one host name
 // (https://docs.aws.amazon.com/AmazonRDS/latest/UserGuide/UsingWithRDS.IAMDBAuth.Connecting.html).
-func NewDatabaseToken(login *credentials.Credentials, host string, port uint16, role string) (string, error) {
-	keys, err := currentKeys(login)
+func NewDatabaseToken(host string, port uint16, role string) (string, error) {
+	keys, err := currentKeys(cmp.Or(databaseLogin.Load(), NewCredentials(nil)))
 	if err != nil {
 		return "", err
 	}

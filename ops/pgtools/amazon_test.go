@@ -29,6 +29,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -37,12 +38,11 @@ import (
 // one too.
 func TestIAMLoginSendsTokenOnlyOverTLS(t *testing.T) {
 	keys := aws.Credentials{AccessKeyID: "AKIAONLYFORTESTS", SecretAccessKey: "only-for-tests", SessionToken: "of/the+role="}
-	environment := map[string]string{
-		"AWS_ACCESS_KEY_ID": keys.AccessKeyID, "AWS_SECRET_ACCESS_KEY": keys.SecretAccessKey, "AWS_SESSION_TOKEN": keys.SessionToken,
-	}
-	for name, value := range environment {
-		t.Setenv(name, value)
-	}
+	amazon.SetDatabaseLogin(ops.Variables{
+		"AWS_ACCESS_KEY_ID":     ops.Secret(keys.AccessKeyID),
+		"AWS_SECRET_ACCESS_KEY": ops.Secret(keys.SecretAccessKey),
+		"AWS_SESSION_TOKEN":     ops.Secret(keys.SessionToken),
+	})
 	address := startAmazonServer(t, "app user", keys)
 	for change, wantError := range map[string]string{
 		"": "", "app%20user@/other@": "GRANT rds_iam TO \"other\"", "verify-full/disable": "Amazon accepts an IAM login only with TLS", "verify-full/prefer": "", "sslmode=verify-full&/": "",

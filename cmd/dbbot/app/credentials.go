@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -31,6 +32,11 @@ func (a *App) tryChangedCredentials(ctx context.Context, next config.Config) err
 	changed := ops.Filter(a.listCredentials(next), func(c credential) bool {
 		return !slices.ContainsFunc(known, func(k credential) bool { return k.settings == c.settings })
 	})
+
+	if !maps.Equal(a.config.CloudVariables, next.CloudVariables) {
+		try := func(ctx context.Context) error { return services.TryAmazonDatabases(ctx, next) }
+		changed = append(changed, credential{try: try})
+	}
 
 	for _, c := range append(changed, a.listStoreCredentials(next)...) {
 		tryCtx, cancel := context.WithTimeout(ctx, credentialTimeout)
@@ -93,7 +99,7 @@ func (a *App) listCredentials(cfg config.Config) (all []credential) {
 	return all
 }
 
-// listStoreCredentials lists all stores, because their keys are not in the configuration and may have changed in any case.
+// listStoreCredentials lists all stores, because the keys in a profile or key file may have changed in any case.
 // The failure of a store does not count if it fails with the present keys too.
 func (a *App) listStoreCredentials(next config.Config) []credential {
 	withStore := ops.Filter(next.Databases, func(d config.Database) bool { return d.Backup != nil })

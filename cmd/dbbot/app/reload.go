@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
 )
 
 // waitForValidSettings loads and checks the settings after each signal, and returns the first valid ones as soon as no
@@ -32,6 +33,7 @@ func (a *App) waitForValidSettings(
 			return next, ctx.Err() == nil
 		}
 
+		amazon.SetDatabaseLogin(a.config.CloudVariables) // loading has set the refused one
 		a.reportInvalidSettings(ctx, err)
 	}
 }

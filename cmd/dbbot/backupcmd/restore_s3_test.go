@@ -17,13 +17,15 @@ func TestBackupAndRestoreWorkWithS3Store(t *testing.T) {
 	_, url := g.CreateBucket(t)
 	d := newBareMachine(t)
 	d.store = url
+	d.vars["AWS_ACCESS_KEY_ID"] = storetest.AccessKey
+	d.vars["AWS_SECRET_ACCESS_KEY"] = storetest.SecretKey
 	out, _ := d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders", "--encrypt-to", d.recipient)
 	d.expectContains(out, "was taken: 1 table", "is unchanged (level checksum)", "It is in s3://backups-1/of/shop")
 	out, _ = d.expectExit(0, "backup", "show", "--store", d.store)
 	d.expectContains(out, "s3://backups-1/of/shop?endpoint=http://"+g.Host, "orders/orders-20")
 	out, _ = d.expectExit(0, "restore", "latest", "into", d.live+"_s3", "--store", d.store, "-i", d.key)
 	d.expectContains(out, d.live+"_s3 is restored from")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2-but-another")
+	d.vars["AWS_SECRET_ACCESS_KEY"] = "hunter2-but-another"
 	_, errs := d.expectExit(2, "backup", "list", "--store", d.store)
 	d.expectContains(errs, "does not accept the secret key")
 	if strings.Contains(errs, "hunter2") {
@@ -37,6 +39,8 @@ func TestReadOnlyStoreAllowsRestoreButNoBackup(t *testing.T) {
 	name, url := g.CreateBucket(t)
 	d := newBareMachine(t)
 	d.store = url
+	d.vars["AWS_ACCESS_KEY_ID"] = storetest.AccessKey
+	d.vars["AWS_SECRET_ACCESS_KEY"] = storetest.SecretKey
 	d.expectExit(0, "backup", "now", "--store", d.store, "-d", "orders")
 	g.CreateUser(t, "reader", "hunter2-reader")
 	if err := g.RootClient.SetBucketPolicy(t.Context(), name, `{"Version": "2012-10-17", "Statement": [
@@ -44,8 +48,8 @@ func TestReadOnlyStoreAllowsRestoreButNoBackup(t *testing.T) {
 		{"Effect": "Allow", "Principal": {"AWS": ["reader"]}, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::`+name+`/*"}]}`); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("AWS_ACCESS_KEY_ID", "reader")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "hunter2-reader")
+	d.vars["AWS_ACCESS_KEY_ID"] = "reader"
+	d.vars["AWS_SECRET_ACCESS_KEY"] = "hunter2-reader"
 	out, errs := d.expectExit(0, "verify", "--store", d.store, "--how", "read")
 	d.expectContains(out, "was read completely and is intact (level read)", "could not mark the backup as in use")
 	d.expectContains(errs, "the result of the verification could not be stored")

@@ -84,6 +84,12 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 			return nil, err
 		}
 		d.database.Name = b.Database
+
+		variables, err := config.ReadStoreVariables(b.Config, p.Env, b.Store)
+		if err != nil {
+			return nil, err
+		}
+		d.database.StoreVariables = variables
 	} else {
 		cfg, err := config.Load(b.Config, p.Env, config.Need{})
 		if err != nil {

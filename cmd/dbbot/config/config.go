@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -62,6 +63,8 @@ type Config struct {
 	AppRedisURL               ops.Secret    `yaml:"-"` // the Redis of an application's file of variables, which dbbot only reads
 	HasLeadsVariable          bool          `yaml:"-"`
 	IsStateURLFromEnvironment bool          `yaml:"-"` // the file has no state.url
+
+	CloudVariables ops.Variables `yaml:"-"` // those of Clouds
 
 	VariableProblems []VariableProblem `yaml:"-"` // found at this start
 }
@@ -153,6 +156,8 @@ type Backup struct {
 	AgeLimit   time.Duration         `yaml:"limit"`      // maximum age of the newest verified backup; default: derived from the schedule
 	Digest     string                `yaml:"digest"`     // schedule of the weekly message; default: never
 	PgBackRest *PgBackRest           `yaml:"pgbackrest"` // backups of the whole cluster, which dbbot does not take
+
+	StoreVariables ops.Variables `yaml:"-"` // the credentials for the store
 }
 
 // PgBackRest identifies the backups of a whole cluster, so that dbbot can show their age.
@@ -240,7 +245,12 @@ func Load(path string, env Environment, needs Need) (Config, error) {
 			Hint:    "Check the path after --config. To create a first file: dbbot example > dbbot.yml", Cause: ErrUnreadable,
 		}
 	}
-	return c.addSecretsAndValidate(env, needs)
+
+	loaded, err := c.addSecretsAndValidate(env, needs)
+	if err == nil {
+		amazon.SetDatabaseLogin(loaded.CloudVariables)
+	}
+	return loaded, err
 }
 
 // usesSystemFile reports whether SystemFile has settings that take precedence over the environment.
@@ -274,6 +284,7 @@ func (c *checker) addSecretsAndValidate(env Environment, needs Need) (Config, er
 	c.config.literalSecrets = c.doc.findLiteralSecrets()
 	c.config.commentedValues = c.doc.commentedValues
 	c.config.readEnvironmentSecrets(env, needs, &c.faults)
+	c.config.readCloudVariables(env, &c.faults)
 	c.registerSecrets()
 	if c.doc.nodes[""] != nil {
 		c.checkAllSettings()

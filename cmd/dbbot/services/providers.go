@@ -1,6 +1,7 @@
 package services
 
 import (
+	"context"
 	"net/url"
 	"slices"
 	"strings"
@@ -57,12 +58,28 @@ func newRDSService(address *url.URL, c config.Config, d config.Database) restore
 	access := c.Platform.RDS
 	login := credentials.NewStaticV4(access.Key, access.Secret.Reveal(), "")
 	if access.Key == "" {
-		login = amazon.NewCredentials()
+		login = amazon.NewCredentials(c.CloudVariables)
 	}
 	return rds.New(rds.Config{
 		APIURL: access.API, Region: address.Host, Identifier: strings.Trim(address.Path, "/"), Credentials: login,
 		Databases: databasesOnServerOf(c, d), UsedHost: hostInURL(d.URL),
 	})
+}
+
+// TryAmazonDatabases tries everything but stores that uses Amazon's variables: providers, and logins with a token.
+func TryAmazonDatabases(ctx context.Context, c config.Config) error {
+	for _, d := range c.ListRDSDatabasesWithoutKey() {
+		if _, err := NewProvider(c, d).ReadHistory(ctx); err != nil {
+			return err
+		}
+	}
+
+	for _, address := range c.ListIAMLogins() {
+		if err := connect.TryLogin(ctx, connect.Options{URL: address, DisplayName: hostInURL(address)}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func hostInURL(address ops.Secret) string {

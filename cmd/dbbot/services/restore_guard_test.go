@@ -49,7 +49,8 @@ func TestProviderRestoreIsRefusedIfItCoversStateDatabase(t *testing.T) {
 			"", "would delete this request", restorepoint.History{Databases: []string{name}},
 		},
 		"whole server": {
-			elsewhere, "would delete this request", restorepoint.History{Databases: []string{"shop"}, IsWholeServer: true},
+			elsewhere, "would delete this request",
+			restorepoint.History{Databases: []string{"shop"}, IsWholeServer: true},
 		},
 		"on another server": {
 			other, "", restorepoint.History{Databases: []string{"postgres"}, IsWholeServer: true},

@@ -54,7 +54,9 @@ func BackupDatabase(d config.Database) service.Database {
 		OwnerURL:   d.MigrateURL,
 		RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 
-		StoreURL:     b.Store,
+		StoreURL:       b.Store,
+		StoreVariables: b.StoreVariables,
+
 		Recipients:   b.EncryptTo,
 		Identity:     b.Identity,
 		DumpSessions: b.Parallel,

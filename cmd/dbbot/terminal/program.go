@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/amazon"
 
 	"golang.org/x/term"
 )
@@ -61,6 +62,11 @@ func RunCommandLine[Commands any](ctx context.Context, args []string, p *Process
 		if err != nil {
 			return err
 		}
+	}
+
+	// Some commands connect to a database without a configuration. For the others, config.Load reports the faults.
+	if variables, faults := p.Env.ReadCloudVariables(config.Amazon); len(faults) == 0 {
+		amazon.SetDatabaseLogin(variables)
 	}
 
 	type runner interface {

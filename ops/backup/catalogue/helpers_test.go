@@ -20,7 +20,7 @@ var firstBackupTime = time.Date(2026, 11, 1, 3, 0, 0, 0, time.UTC)
 
 func openStore(t testing.TB) backup.Store {
 	t.Helper()
-	s, err := store.Open(t.Context(), "file://"+t.TempDir())
+	s, err := store.Open(t.Context(), "file://"+t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 func TestBackupLeasesDeletionAndCleanupWorkInS3(t *testing.T) {
 	g := storetest.StartS3Gateway(t)
 	_, url := g.CreateBucket(t)
-	s, err := store.Open(t.Context(), url)
+	s, err := store.Open(t.Context(), url, storetest.ReadVariables())
 	if err != nil {
 		t.Fatal(err)
 	}

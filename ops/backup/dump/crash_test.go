@@ -47,7 +47,7 @@ func runChildTask(text string) {
 			panic(err)
 		}
 	}
-	backupStore, err := store.Open(ctx, "file://"+task.Dir)
+	backupStore, err := store.Open(ctx, "file://"+task.Dir, nil)
 	if err != nil {
 		panic(err)
 	}

@@ -99,7 +99,7 @@ func newFixture(tb testing.TB, url string) *fixture {
 		tb.Fatal(err)
 	}
 	w := &fixture{dir: tb.TempDir(), identity: identity}
-	backupStore, err := store.Open(tb.Context(), "file://"+w.dir)
+	backupStore, err := store.Open(tb.Context(), "file://"+w.dir, nil)
 	if err != nil {
 		tb.Fatal(err)
 	}

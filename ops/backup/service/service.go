@@ -29,6 +29,8 @@ type Database struct {
 	Environment string
 	StoreURL    string
 
+	StoreVariables ops.Variables // the credentials for the store
+
 	LiveURL    ops.Secret // reads the live database
 	BackupURL  ops.Secret // takes backups
 	OwnerURL   ops.Secret // takes backups if row security hides rows from BackupURL; may be empty
@@ -119,7 +121,7 @@ func (s *Service) openStore(ctx context.Context, database string) (Database, sto
 		if isOpen {
 			return existing, nil
 		}
-		opened, err := store.Open(context.WithoutCancel(ctx), d.StoreURL)
+		opened, err := store.Open(context.WithoutCancel(ctx), d.StoreURL, d.StoreVariables)
 		if err != nil {
 			return storeCatalogue{}, err
 		}

@@ -37,12 +37,12 @@ const (
 	azureBlockSize = 8 << 20
 )
 
-func openAzure(_ context.Context, storeURL *url.URL) (backup.Store, error) {
-	base, err := parseCloudURL(storeURL, "storage_account", "domain", "protocol", "cdn", "localemu")
+func openAzure(_ context.Context, storeURL *url.URL, variables ops.Variables) (backup.Store, error) {
+	base, err := parseCloudURL(storeURL, variables, "storage_account", "domain", "protocol", "cdn", "localemu")
 	if err != nil {
 		return nil, err
 	}
-	client, err := newAzureContainerClient(storeURL.Host, storeURL.Query())
+	client, err := newAzureContainerClient(storeURL.Host, storeURL.Query(), variables)
 	if err != nil {
 		return nil, err
 	}
@@ -136,15 +136,15 @@ type azureAccount struct {
 	isCDN, isEmulator      bool
 }
 
-// readAzureAccountFromEnvironment reads the account from the same variables as Azure's own tools. connectionString is a connection string.
-func readAzureAccountFromEnvironment(connectionString string) azureAccount {
+// readAzureAccount reads the account from the same variables as Azure's own tools.
+func readAzureAccount(variables ops.Variables, connectionString string) azureAccount {
 	a := azureAccount{
-		name:     os.Getenv("AZURE_STORAGE_ACCOUNT"),
-		domain:   os.Getenv("AZURE_STORAGE_DOMAIN"),
-		protocol: os.Getenv("AZURE_STORAGE_PROTOCOL"),
+		name:       variables.Get("AZURE_STORAGE_ACCOUNT"),
+		domain:     variables.Get("AZURE_STORAGE_DOMAIN"),
+		protocol:   variables.Get("AZURE_STORAGE_PROTOCOL"),
+		isCDN:      isTrue(variables.Get("AZURE_STORAGE_IS_CDN")),
+		isEmulator: isTrue(variables.Get("AZURE_STORAGE_IS_LOCAL_EMULATOR")),
 	}
-	a.isCDN, _ = strconv.ParseBool(os.Getenv("AZURE_STORAGE_IS_CDN"))
-	a.isEmulator, _ = strconv.ParseBool(os.Getenv("AZURE_STORAGE_IS_LOCAL_EMULATOR"))
 	for part := range strings.SplitSeq(connectionString, ";") {
 		switch name, value, _ := strings.Cut(part, "="); name {
 		case "AccountName":
@@ -154,6 +154,11 @@ func readAzureAccountFromEnvironment(connectionString string) azureAccount {
 		}
 	}
 	return a
+}
+
+func isTrue(text string) bool {
+	value, err := strconv.ParseBool(text)
+	return err == nil && value
 }
 
 func (a azureAccount) withOverrides(query url.Values) (azureAccount, error) {
@@ -200,15 +205,18 @@ func (a azureAccount) serviceURL() *url.URL {
 
 // newAzureContainerClient returns a client for a container. It uses the first credentials that exist: the account's key, a
 // shared access signature, a connection string, or those of a login or of the machine.
-func newAzureContainerClient(name string, query url.Values) (client *container.Client, err error) {
-	connection := cmp.Or(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), os.Getenv("AZURE_STORAGEBLOB_CONNECTIONSTRING"))
-	configured := readAzureAccountFromEnvironment(connection)
+func newAzureContainerClient(
+	name string, query url.Values, variables ops.Variables,
+) (client *container.Client, err error) {
+	connection := variables.Get("AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGEBLOB_CONNECTIONSTRING")
+	configured := readAzureAccount(variables, connection)
 	account, err := configured.withOverrides(query)
 	if err != nil {
 		return nil, err
 	}
 	address := account.serviceURL().JoinPath(name)
-	key, signature := os.Getenv("AZURE_STORAGE_KEY"), strings.TrimPrefix(os.Getenv("AZURE_STORAGE_SAS_TOKEN"), "?")
+	key := variables.Get("AZURE_STORAGE_KEY")
+	signature := strings.TrimPrefix(variables.Get("AZURE_STORAGE_SAS_TOKEN"), "?")
 	switch {
 	case key != "":
 		var credential *azblob.SharedKeyCredential
@@ -231,8 +239,8 @@ func newAzureContainerClient(name string, query url.Values) (client *container.C
 	case connection != "":
 		client, err = container.NewClientFromConnectionString(connection, name, nil)
 	default:
-		var credential *azidentity.DefaultAzureCredential
-		credential, err = azidentity.NewDefaultAzureCredential(nil)
+		var credential azcore.TokenCredential
+		credential, err = newAzureLogin(variables)
 		if err == nil {
 			client, err = container.NewClient(address.String(), credential, nil)
 		}
@@ -244,4 +252,21 @@ func newAzureContainerClient(name string, query url.Values) (client *container.C
 		}
 	}
 	return client, nil
+}
+
+// newAzureLogin returns the login of an application, else that of a person or of the machine.
+func newAzureLogin(variables ops.Variables) (azcore.TokenCredential, error) {
+	tenant := variables.Get("AZURE_TENANT_ID")
+	client := variables.Get("AZURE_CLIENT_ID")
+	secret := variables.Get("AZURE_CLIENT_SECRET")
+	isClientOnlyInFile := client != "" && os.Getenv("AZURE_CLIENT_ID") == "" // where Azure's library does not look
+
+	switch {
+	case tenant != "" && client != "" && secret != "":
+		return azidentity.NewClientSecretCredential(tenant, client, secret, nil)
+	case isClientOnlyInFile:
+		options := &azidentity.ManagedIdentityCredentialOptions{ID: azidentity.ClientID(client)}
+		return azidentity.NewManagedIdentityCredential(options)
+	}
+	return azidentity.NewDefaultAzureCredential(nil)
 }

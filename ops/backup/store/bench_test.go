@@ -21,7 +21,7 @@ func BenchmarkPut(b *testing.B) {
 }
 
 func benchPut(b *testing.B, url string) {
-	s, err := Open(b.Context(), url)
+	s, err := Open(b.Context(), url, storetest.ReadVariables())
 	if err != nil {
 		b.Fatal(err)
 	}

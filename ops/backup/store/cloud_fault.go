@@ -54,11 +54,12 @@ func (c cloudStore) explainCloudError(ctx context.Context, action, credentials s
 	if refusal, ok := errors.AsType[*statusError](err); ok {
 		explained := statusTexts.Explain(min(refusal.status, http.StatusInternalServerError), err,
 			"{location}", c.location, "{action}", action, "{credentials}", credentials)
-		explained.Message += formatStoreReason(refusal.code, refusal.message)
+		explained.Message += c.formatStoreReason(refusal.code, refusal.message)
 		return explained
 	}
 	if token, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return explain("Google does not accept the credentials"+formatStoreReason(token.ErrorCode, token.ErrorDescription),
+		reason := c.formatStoreReason(token.ErrorCode, token.ErrorDescription)
+		return explain("Google does not accept the credentials"+reason,
 			"Log in again, or check GOOGLE_APPLICATION_CREDENTIALS.")
 	}
 	if netError, ok := errors.AsType[net.Error](err); ok && netError.Timeout() {

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 
 // writeUntilKilled writes to standard output how many bytes the store has accepted.
 func writeUntilKilled(url string) {
-	s, err := Open(context.Background(), url)
+	s, err := Open(context.Background(), url, storetest.ReadVariables())
 	if err != nil {
 		panic(err)
 	}

@@ -37,7 +37,7 @@ const syncInterval = time.Second
 // upload removes the folder if it is empty.
 const maxCreateAttempts = 20
 
-func openFolder(_ context.Context, storeURL *url.URL) (backup.Store, error) {
+func openFolder(_ context.Context, storeURL *url.URL, _ ops.Variables) (backup.Store, error) {
 	isLocal := storeURL.Host == "" || storeURL.Host == "localhost"
 	if !isLocal || !filepath.IsAbs(storeURL.Path) {
 		return nil, badURLError("Write the folder's full path, with three slashes: file:///var/backups.", "")

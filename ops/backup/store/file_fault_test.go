@@ -94,7 +94,7 @@ func TestInvalidBackupStoreURLsAreExplained(t *testing.T) {
 		"gs://b?x=1":                       "no parameter x",
 		"azblob://b?x=1":                   "no parameter x",
 	} {
-		_, err := Open(t.Context(), address)
+		_, err := Open(t.Context(), address, nil)
 		expectUserError(t, err, want, "")
 	}
 	s := mustOpen(t, "file://"+dir)

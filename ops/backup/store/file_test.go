@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/storetest"
 )
 
 func TestFolderStoreMeetsStoreContract(t *testing.T) {
@@ -101,7 +102,7 @@ func countLeftovers(t testing.TB, root string) (n int) {
 
 func mustOpen(t *testing.T, url string) backup.Store {
 	t.Helper()
-	s, err := Open(t.Context(), url)
+	s, err := Open(t.Context(), url, storetest.ReadVariables())
 	if err != nil {
 		t.Fatal(err)
 	}

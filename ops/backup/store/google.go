@@ -17,7 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 
 	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/google"
 )
 
 // googleStore is a store in Google Cloud Storage. It uses the JSON API over plain HTTP, because Google's own client
@@ -40,8 +39,8 @@ const (
 	googleTokenTimeout   = 30 * time.Second
 )
 
-func openGoogle(ctx context.Context, storeURL *url.URL) (backup.Store, error) {
-	base, err := parseCloudURL(storeURL)
+func openGoogle(ctx context.Context, storeURL *url.URL, variables ops.Variables) (backup.Store, error) {
+	base, err := parseCloudURL(storeURL, variables)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +61,9 @@ func openGoogle(ctx context.Context, storeURL *url.URL) (backup.Store, error) {
 	}
 	// The store renews its tokens while it is open, even after ctx has ended.
 	ctx = context.WithValue(context.WithoutCancel(ctx), oauth2.HTTPClient, &http.Client{Timeout: googleTokenTimeout})
-	credentials, err := google.FindDefaultCredentials(ctx, googleScope)
+	credentials, err := findGoogleCredentials(ctx, variables["GOOGLE_APPLICATION_CREDENTIALS"])
 	if err != nil {
-		return nil, &ops.Error{
-			Message: "dbbot has no credentials for Google Cloud Storage.",
-			Hint:    "Set GOOGLE_APPLICATION_CREDENTIALS to a key file, or run dbbot at Google with a service account.", Cause: err,
-		}
+		return nil, err
 	}
 	g.client.Transport = &oauth2.Transport{Source: credentials.TokenSource, Base: transport}
 	return g, nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -35,13 +34,13 @@ const maxSingleUpload = 5 << 20
 
 const maxRequestRetries = 5
 
-func openS3(_ context.Context, storeURL *url.URL) (backup.Store, error) {
-	base, err := parseCloudURL(storeURL, "endpoint", "region", "style")
+func openS3(_ context.Context, storeURL *url.URL, variables ops.Variables) (backup.Store, error) {
+	base, err := parseCloudURL(storeURL, variables, "endpoint", "region", "style")
 	if err != nil {
 		return nil, err
 	}
 	b := s3Store{cloudStore: base, bucketName: storeURL.Host, partSize: defaultPartSize, maxParts: maxParts}
-	endpoint, options, err := parseS3EndpointAndOptions(storeURL.Query())
+	endpoint, options, err := parseS3EndpointAndOptions(storeURL.Query(), variables)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +61,12 @@ var hostStyleDomains = []string{".tigris.dev", ".t3.storage.dev", ".aliyuncs.com
 
 // parseS3EndpointAndOptions returns the host of the S3 server and the options for the client. For most servers other than Amazon's, the
 // bucket is part of the path, because few of them have a DNS name for each bucket.
-func parseS3EndpointAndOptions(query url.Values) (host string, clientOptions *minio.Options, _ error) {
+func parseS3EndpointAndOptions(query url.Values, variables ops.Variables) (host string, _ *minio.Options, _ error) {
 	options := &minio.Options{
-		Secure: true, MaxRetries: maxRequestRetries, BucketLookup: minio.BucketLookupAuto, Creds: amazon.NewCredentials(),
+		Secure: true, MaxRetries: maxRequestRetries, BucketLookup: minio.BucketLookupAuto,
+		Creds: amazon.NewCredentials(variables),
 		// Without a region, the client asks Amazon for the bucket's region.
-		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Region: cmp.Or(query.Get("region"), variables.Get("AWS_REGION", "AWS_DEFAULT_REGION")),
 	}
 	endpoint := query.Get("endpoint")
 	if endpoint == "" {

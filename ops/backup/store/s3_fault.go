@@ -78,7 +78,7 @@ func (s s3Store) explainError(ctx context.Context, action string, err error) err
 	explained := s3ErrorTexts.Explain(code, err,
 		"{bucket}", s.bucketName, "{host}", s.host, "{location}", s.location, "{action}", action,
 		"{permissions}", permissionsByAction[action], "{region}", cmp.Or(ops.Printable(response.Region, maxQuotedLength), "…"))
-	explained.Message += formatStoreReason(response.Code, response.Message)
+	explained.Message += s.formatStoreReason(response.Code, response.Message)
 	return explained
 }
 

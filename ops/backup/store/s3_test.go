@@ -128,12 +128,12 @@ func TestS3AddressingStyleDependsOnEndpointAndOption(t *testing.T) {
 		{"https://nottigris.dev", "", minio.BucketLookupPath},
 		{"https://fly.storage.tigris.dev", "Path", minio.BucketLookupPath},
 	} {
-		_, options, err := parseS3EndpointAndOptions(url.Values{"endpoint": {tt.endpoint}, "style": {tt.style}})
+		_, options, err := parseS3EndpointAndOptions(url.Values{"endpoint": {tt.endpoint}, "style": {tt.style}}, nil)
 		if err != nil || options.BucketLookup != tt.want {
 			t.Errorf("endpoint %q, style %q: options = %v, %v; want lookup %v",
 				tt.endpoint, tt.style, options, err, tt.want)
 		}
 	}
-	_, _, err := parseS3EndpointAndOptions(url.Values{"endpoint": {"https://minio.example"}, "style": {"dns"}})
+	_, _, err := parseS3EndpointAndOptions(url.Values{"endpoint": {"https://minio.example"}, "style": {"dns"}}, nil)
 	expectUserError(t, err, "must be host or path", "")
 }

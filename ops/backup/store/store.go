@@ -9,7 +9,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -20,16 +19,16 @@ import (
 )
 
 // openersByScheme has the function that opens each kind of store, by the scheme of the store's URL.
-var openersByScheme = map[string]func(ctx context.Context, at *url.URL) (backup.Store, error){
+var openersByScheme = map[string]func(context.Context, *url.URL, ops.Variables) (backup.Store, error){
 	"file": openFolder,
 	"s3":   openS3,
 	"gs":   openGoogle, "azblob": openAzure,
 }
 
 // Open opens the store with the given URL: file:///folder, s3://bucket/prefix?endpoint=https://…&region=…,
-// gs://bucket/prefix or azblob://container/prefix. It sends no request yet. Credentials come from the environment, in
-// the same variables that each provider's own tools read, and never from the URL. Errors are *ops.Error.
-func Open(ctx context.Context, address string) (backup.Store, error) {
+// gs://bucket/prefix or azblob://container/prefix. It sends no request yet. Credentials come from variables, under
+// the same names that each provider's own tools read, and never from the URL. Errors are *ops.Error.
+func Open(ctx context.Context, address string, variables ops.Variables) (backup.Store, error) {
 	storeURL, err := url.Parse(address)
 	if err != nil || storeURL.Scheme == "" {
 		return nil, badURLError("This is not the URL of a store.", address)
@@ -43,7 +42,7 @@ func Open(ctx context.Context, address string) (backup.Store, error) {
 	case storeURL.Fragment != "":
 		return nil, badURLError("A store's URL must not contain #.", address)
 	}
-	return open(ctx, storeURL)
+	return open(ctx, storeURL, variables)
 }
 
 // maxQuotedLength limits a quoted name in a message, in characters.
@@ -77,8 +76,9 @@ func rejectUnknownParameters(storeURL *url.URL, known ...string) error {
 
 // cloudStore is the common part of the stores of Amazon, Google and Azure.
 type cloudStore struct {
-	prefix   string // begins the names of all objects; empty, or with a slash at its end
-	location string
+	prefix    string // begins the names of all objects; empty, or with a slash at its end
+	location  string
+	variables ops.Variables
 
 	retryDelay time.Duration // delay before the second attempt; doubles with each further attempt
 }
@@ -95,14 +95,14 @@ func (c cloudStore) waitToRetry(ctx context.Context, attempt int) bool {
 	return attempt < maxAttempts-1 && ops.Sleep(ctx, delay/2+rand.N(delay/2+1))
 }
 
-func parseCloudURL(storeURL *url.URL, knownParameters ...string) (c cloudStore, err error) {
-	if err := rejectUnknownParameters(storeURL, knownParameters...); err != nil {
+func parseCloudURL(storeURL *url.URL, variables ops.Variables, known ...string) (c cloudStore, err error) {
+	if err := rejectUnknownParameters(storeURL, known...); err != nil {
 		return c, err
 	}
 	if storeURL.Host == "" {
 		return c, badURLError("This URL has no bucket.", storeURL.String())
 	}
-	c = cloudStore{location: storeURL.String(), retryDelay: time.Second}
+	c = cloudStore{location: storeURL.String(), variables: variables, retryDelay: time.Second}
 	folder := strings.Trim(storeURL.Path, "/")
 	if folder == "" {
 		return c, nil
@@ -156,8 +156,8 @@ func checkPrefix(prefix string) error {
 }
 
 // formatStoreReason formats a store's own reason, without credentials, as the end of a sentence of ours.
-func formatStoreReason(code, message string) string {
-	reason := strings.TrimSuffix(strings.TrimSpace(maskCredentials(message)), ".")
+func (c cloudStore) formatStoreReason(code, message string) string {
+	reason := strings.TrimSuffix(strings.TrimSpace(c.maskCredentials(message)), ".")
 	switch {
 	case reason == "":
 		reason = code
@@ -183,9 +183,9 @@ var (
 )
 
 // maskCredentials masks credentials in a store's message. Some stores repeat the whole request in it.
-func maskCredentials(message string) string {
+func (c cloudStore) maskCredentials(message string) string {
 	for _, name := range credentialVariables {
-		if secret := os.Getenv(name); secret != "" {
+		if secret := c.variables.Get(name); secret != "" {
 			message = strings.ReplaceAll(message, secret, "***")
 		}
 	}

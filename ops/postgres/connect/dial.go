@@ -142,9 +142,6 @@ func (e Endpoint) pinLookups(config *pgconn.Config) {
 	}
 }
 
-// amazonCredentials is dbbot's login at Amazon. dbbot reads it only when a server there needs a password and the configuration has none.
-var amazonCredentials = amazon.NewCredentials()
-
 // UsesIAMToken reports whether dbbot logs in with an IAM token: for databases at Amazon without a configured password.
 func (a *Address) UsesIAMToken() bool {
 	return a.config.Password == "" && amazon.IsDatabaseHost(a.Host)
@@ -170,7 +167,7 @@ func setIAMToken(_ context.Context, config *pgconn.Config, conn net.Conn) (_ net
 	if tlsConn, ok := conn.(*tls.Conn); ok { // if there are several hosts, the one of this connection
 		host = cmp.Or(tlsConn.ConnectionState().ServerName, host)
 	}
-	config.Password, err = amazon.NewDatabaseToken(amazonCredentials, host, config.Port, config.User)
+	config.Password, err = amazon.NewDatabaseToken(host, config.Port, config.User)
 	return conn, err
 }
 
@@ -179,5 +176,5 @@ func (a *Address) LoginSecret(host string) (string, error) {
 	if !a.UsesIAMToken() {
 		return a.config.Password, nil
 	}
-	return amazon.NewDatabaseToken(amazonCredentials, cmp.Or(host, a.Host), a.Port, a.User)
+	return amazon.NewDatabaseToken(cmp.Or(host, a.Host), a.Port, a.User)
 }
