@@ -182,6 +182,8 @@ func (c Config) VercelTeamAndProject(a App) (team, project string) {
 // variableNamePattern accepts environment variables and the settings of applications.
 var variableNamePattern = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_.:-]{0,62}$`)
 
+func IsVariableName(name string) bool { return variableNamePattern.MatchString(name) }
+
 // maxSecretMinLength is the highest minimum length that can be required, in characters.
 const maxSecretMinLength = 1024
 

@@ -147,6 +147,7 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 	steps := []func(context.Context) error{
 		s.configureDatabaseAndCreateRoles,
 		s.offerOtherEnvironments,
+		s.saveCloudCredentials,
 		s.offerNeonAPI,
 		s.offerReleases,
 		s.offerPullRequestComments,
@@ -158,6 +159,7 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 		s.offerHealthEndpoint,
 		s.offerStatistics,
 		s.offerRedis,
+		s.saveSecretsOfShell,
 		s.warnAboutMigratingBuilds,
 	}
 	for _, step := range steps {
@@ -189,9 +191,16 @@ func (c Command) checkFlags() error {
 
 func (s *setupRun) pathInConfigFolder(name string) string { return filepath.Join(s.Dir, name) }
 
+func (s *setupRun) pathOfSecret(name string) string {
+	return filepath.Join(s.Dir, config.CredentialsDir, name)
+}
+
 // lookupUnlessStored returns a variable of the environment, unless the folder of secrets has it too. If DATABASE_URL is in
 // that folder, the environment's DATABASE_URL may be another database that is to be added.
 func (s *setupRun) lookupUnlessStored(name string) (string, bool) {
+	if name == sessionTokenVariable && s.isSaved(accessKeyVariable) {
+		return "", false // it belongs to the key of the environment
+	}
 	if !isFileMissing(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, strings.TrimSuffix(name, "_FILE")))) {
 		return "", false
 	}
@@ -297,8 +306,7 @@ func (s *setupRun) writeFiles(files map[string]string) error {
 func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 	file := terminal.ConfigFlag{Config: s.pathInConfigFolder(config.DefaultFile), EnvFlag: s.EnvFlag}
 	startCommand := "dbbot serve -c " + shellQuote(file.Config)
-	isSystemFolder := terminal.AbsolutePath(s.Dir) == filepath.Dir(config.SystemFile)
-	hasService := isSystemFolder && exec.CommandContext(ctx, "systemctl", "cat", "dbbot").Run() == nil
+	hasService := s.hasSystemService(ctx)
 	if hasService {
 		startCommand = "systemctl enable --now dbbot"
 	}
@@ -309,7 +317,13 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
 	}
 	fmt.Fprintln(s.process.Stdout)
 	p := *s.process
-	p.Env = s.lookupUnlessStored
+	p.Env = s.lookupAsService
+	restore, err := s.hideLoginsFromLibraries()
+	if err != nil {
+		return err
+	}
+	defer restore()
+
 	if err := (check.Command{ConfigFlag: file}).Run(ctx, &p); err != nil {
 		fmt.Fprintf(s.process.Stdout, "\nWritten: %s. dbbot was not started.\nCorrect what is critical, then run the same command again.\n", file.Config)
 		return err
