@@ -1,4 +1,5 @@
 // Package services creates the services for backups, migrations and providers from the configuration.
+// Read services.go first.
 package services
 
 import (
