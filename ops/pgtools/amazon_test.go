@@ -31,6 +31,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/amazon"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -64,9 +65,7 @@ func TestIAMLoginSendsTokenOnlyOverTLS(t *testing.T) {
 		t.Errorf("URL with a password: fault = %v, want no fault and no IAM token", fault)
 	}
 	programs, err := FindProgramsOrNewer(15)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	if err := programs.CheckConnection(t.Context(), Command{URL: ops.Secret(address)}); err != nil {
 		t.Errorf("CheckConnection = %s, want no error", ops.ErrorMessageWithHint(err, err.Error()))
 	}

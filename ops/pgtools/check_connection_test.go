@@ -17,6 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -24,9 +25,7 @@ import (
 // the key.
 func TestCheckConnectionFindsKeyFileThatOnlyLibpqRejects(t *testing.T) {
 	programs, err := FindProgramsOrNewer(15)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	certificate, key := createClientCertificate(t)
 	url := ops.Secret(clustertest.StartManagedProxy(t, clustertest.NewDatabase(t)) + "&sslcert=" + certificate + "&sslkey=" + key)
 	if err := programs.CheckConnection(t.Context(), Command{URL: url}); err != nil {
@@ -53,9 +52,7 @@ func TestCheckConnectionFindsKeyFileThatOnlyLibpqRejects(t *testing.T) {
 
 func TestCheckConnectionDoesNotBlameProgramsForCallersDeadline(t *testing.T) {
 	programs, err := FindProgramsOrNewer(15)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), time.Hour)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()

@@ -3,24 +3,19 @@ package pgtools
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
-// findPrograms returns the programs of a major version, or skips the test if they are not installed.
+// findPrograms returns the programs of a major version, or fails the test if they are not installed.
 func findPrograms(tb testing.TB, major int) Programs {
 	tb.Helper()
 	p, err := FindProgramsOrNewer(major)
-	if errors.Is(err, exec.ErrNotFound) {
-		tb.Skip(err)
-	}
-	if err != nil {
-		tb.Fatal(err)
-	}
+	testkit.FailOnError(tb, err)
 	return p
 }
 

@@ -39,9 +39,7 @@ func createOpenTempDir(t *testing.T) string {
 // startDemoProcess starts the demo in a separate process whose temporary files are all in dir.
 func startDemoProcess(t *testing.T, dir string, vars ...string) (*exec.Cmd, *programtest.LockedBuffer) {
 	t.Helper()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); errors.Is(err, exec.ErrNotFound) {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	return programtest.StartProcess(t, configtest.WithVariables(map[string]string{"TMPDIR": dir, "REDIS_URL": ""}, vars...), "demo", "--no-open")
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -130,9 +129,7 @@ func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) 
 	clustertest.SkipUnlessNightly(t) // the other tests of agents read, request and change rows
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	j := newJobAgent(t)
 
 	// See one customer, and count orders by status. The bad release deletes none of these orders.

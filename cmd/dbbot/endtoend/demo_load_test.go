@@ -13,7 +13,6 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/demo"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -21,9 +20,7 @@ import (
 func TestDemoLeadsFromOverloadAlarmToRebuiltIndex(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 
 	log := &programtest.LockedBuffer{}
 	addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log).Addresses()

@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -21,9 +20,7 @@ import (
 func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	for _, provider := range []string{"neon", "supabase", "aurora"} {
 		t.Run(provider, func(t *testing.T) {
 			if provider != "supabase" {
@@ -92,9 +89,7 @@ func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *dem
 func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	for _, provider := range []string{"none", "neon"} {
 		t.Run(provider, func(t *testing.T) {
 			if provider == "none" {

@@ -20,9 +20,7 @@ import (
 // newWithPrivateServer returns an installation whose tables are in dbbot's private PostgreSQL.
 func newWithPrivateServer(t *testing.T) *installation {
 	t.Helper()
-	if _, err := privateserver.FindNewestBinaries(t.Context()); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	a := &installation{url: clustertest.NewDatabase(t), dir: t.TempDir()}
 	if err := os.Chmod(filepath.Dir(a.dir), 0o755); err != nil { // root's dbbot runs the PostgreSQL server as another user
 		t.Fatal(err)

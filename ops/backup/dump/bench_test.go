@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -27,13 +28,9 @@ func benchmarkMegabytes() int {
 func BenchmarkBackupAgainstPgDump(b *testing.B) {
 	url := newDatabase(b, clustertest.ShopSQL(benchmarkMegabytes())...)
 	server, err := clustertest.FindBinaries(b.Context())
-	if err != nil {
-		b.Skip(err)
-	}
+	testkit.FailOnError(b, err)
 	p, err := pgtools.FindProgramsOrNewer(server.Major)
-	if err != nil {
-		b.Skip(err)
-	}
+	testkit.FailOnError(b, err)
 	if _, err := exec.LookPath("zstd"); err != nil {
 		b.Skip(err)
 	}

@@ -152,9 +152,7 @@ func TestManifestRowCountsComeFromArchive(t *testing.T) {
 func (f *fixture) replaceProgram(t *testing.T, program, text string) {
 	t.Helper()
 	p, err := pgtools.FindProgramsOrNewer(15)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	f.replaceProgramIn(t, p, program, text)
 }
 

@@ -91,9 +91,7 @@ type fixture struct {
 
 func newFixture(tb testing.TB, url string) *fixture {
 	tb.Helper()
-	if _, err := pgtools.FindProgramsOrNewer(15); err != nil {
-		tb.Skip(err)
-	}
+	clustertest.RequirePostgres(tb)
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		tb.Fatal(err)

@@ -52,9 +52,7 @@ func startReplica(t *testing.T, primary *privateserver.Cluster) string {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	programs, err := pgtools.FindProgramsOrNewer(primary.Binaries.Major)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	adminURL := primary.URL("postgres")
 	copied := exec.CommandContext(t.Context(), filepath.Join(filepath.Dir(programs.DumpPath), "pg_basebackup"), "--pgdata="+dir+"/data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "--dbname="+adminURL)
 	if _, err := os.Stat(copied.Path); err != nil {

@@ -15,9 +15,7 @@ import (
 func runPgDump(tb testing.TB, url string, args ...string) []byte {
 	tb.Helper()
 	p, err := pgtools.FindProgramsOrNewer(15)
-	if err != nil {
-		tb.Skip(err)
-	}
+	testkit.FailOnError(tb, err)
 	var out bytes.Buffer
 	if err := pgtools.Run(tb.Context(), pgtools.Command{Path: p.DumpPath, Args: append([]string{"--format=custom"}, args...), URL: ops.Secret(url), Stdout: &out}); err != nil {
 		tb.Fatal(err)

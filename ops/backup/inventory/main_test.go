@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/pgtools"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -24,13 +25,9 @@ var richSchemaSQL string
 func findPrograms(tb testing.TB) pgtools.Programs {
 	tb.Helper()
 	server, err := clustertest.FindBinaries(tb.Context())
-	if err != nil {
-		tb.Skip(err)
-	}
+	testkit.FailOnError(tb, err)
 	programs, err := pgtools.FindProgramsOrNewer(server.Major)
-	if err != nil {
-		tb.Skip(err)
-	}
+	testkit.FailOnError(tb, err)
 	return programs
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -54,10 +55,9 @@ func newExclusiveDatabase(tb testing.TB) string {
 	case server = <-idleServers:
 	default:
 		var err error
-		if server, err = clustertest.StartWithoutCleanup(privateserver.Binaries{}, map[string]string{"shared_buffers": "16MB"}); errors.Is(err, exec.ErrNotFound) {
-			tb.Skip(err)
-		}
-		must(tb, err)
+		settings := map[string]string{"shared_buffers": "16MB"}
+		server, err = clustertest.StartWithoutCleanup(privateserver.Binaries{}, settings)
+		testkit.FailOnError(tb, err)
 	}
 	own := fmt.Sprintf("test_%d", databaseCount.Add(1))
 	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE "+own)
@@ -168,9 +168,7 @@ func takeBackup(tb testing.TB, url string, format backupFormat) Source {
 func runPgDump(tb testing.TB, url string, major int, format backupFormat) []byte {
 	tb.Helper()
 	programs, err := pgtools.FindProgramsOrNewer(major)
-	if err != nil {
-		tb.Skip(err)
-	}
+	testkit.FailOnError(tb, err)
 	command := exec.CommandContext(tb.Context(), programs.DumpPath, "-Fc", "-Z0", "-d", url)
 	if format.directory {
 		dir := tb.TempDir()

@@ -25,13 +25,9 @@ func BenchmarkNightAgainstPgDumpAndRestore(b *testing.B) {
 		size = clustertest.BenchmarkSize(64, 4)
 	}
 	binaries, err := clustertest.FindBinaries(b.Context())
-	if err != nil {
-		b.Skip(err)
-	}
+	testkit.FailOnError(b, err)
 	programs, err := pgtools.FindProgramsOrNewer(binaries.Major)
-	if err != nil {
-		b.Skip(err)
-	}
+	testkit.FailOnError(b, err)
 
 	server := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"})
 	admin, url, dir := server.URL("postgres"), server.URL("shop"), b.TempDir()

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -28,9 +27,7 @@ func smallTablesSQL(count int) (statements []string) {
 // owner who is no superuser.
 func newDistantService(tb testing.TB, server *privateserver.Cluster, tableCount int) (*Service, *clustertest.Network) {
 	tb.Helper()
-	if _, err := pgtools.FindProgramsOrNewer(15); err != nil {
-		tb.Skip(err)
-	}
+	clustertest.RequirePostgres(tb)
 	clustertest.Exec(tb, server.URL("postgres"), "CREATE DATABASE shop")
 	owner, _ := clustertest.CreateManagedRoles(tb, server.URL("shop"))
 	clustertest.Exec(tb, owner, smallTablesSQL(tableCount)...)

@@ -89,9 +89,7 @@ func expandTemplate(r *rand.Rand, text string) string {
 func startRestoreServer(t *testing.T, like privateserver.Binaries) (url func(string) string, programs pgtools.Programs) {
 	t.Helper()
 	programs, err := pgtools.FindProgramsOrNewer(like.Major)
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	if folder := os.Getenv("DBBOT_OTHER_POSTGRES"); !testkit.IsShortened(t) && folder != "" {
 		if like, err = privateserver.InspectBinaries(t.Context(), folder); err != nil {
 			t.Fatal(err)
@@ -113,14 +111,10 @@ func TestRestoreGivesSameDatabaseAsPgRestore(t *testing.T) {
 	t.Parallel()
 	server := clustertest.Start(t, nil)
 	version, err := clustertest.FindBinaries(t.Context())
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	targetURL, programs := startRestoreServer(t, version)
 	same, err := pgtools.FindProgramsOrNewer(version.Major) // the version that dbbot uses for the dump, because a newer one lists the rights in ALL separately
-	if err != nil {
-		t.Skip(err)
-	}
+	testkit.FailOnError(t, err)
 	for _, url := range []string{server.URL("postgres"), targetURL("postgres")} {
 		clustertest.Exec(t, url, "CREATE ROLE reader", "CREATE ROLE writer")
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -21,9 +20,7 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 // newShopDatabase returns a database with its own store.
 func newShopDatabase(t *testing.T) Database {
 	t.Helper()
-	if _, err := pgtools.FindProgramsOrNewer(15); err != nil {
-		t.Skip(err)
-	}
+	clustertest.RequirePostgres(t)
 	url := ops.Secret(clustertest.NewDatabase(t))
 	clustertest.Exec(t, url.Reveal(), "CREATE TABLE orders (id int PRIMARY KEY)", "INSERT INTO orders SELECT generate_series(1, 20)")
 	return Database{Name: "orders", Environment: "production", StoreURL: "file://" + t.TempDir(), LiveURL: url, BackupURL: url, RestoreURL: url, VerifyPolicy: "each", Retention: backup.RetentionRules{Last: 1}}

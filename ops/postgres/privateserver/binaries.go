@@ -49,7 +49,7 @@ func FindNewestBinaries(ctx context.Context) (Binaries, error) {
 		return Binaries{}, &ops.Error{
 			Message: "PostgreSQL's server programs (initdb, postgres) are not installed, or not in a usual place.",
 			Hint:    "Install them with: " + InstallCommand(),
-			Cause:   exec.ErrNotFound, // so that tests can skip
+			Cause:   exec.ErrNotFound,
 		}
 	}
 	return newest, nil

@@ -41,12 +41,7 @@ func TestMain(m *testing.M) {
 func startTestCluster(t *testing.T, o Options) *Cluster {
 	t.Helper()
 	c, err := StartTemporary(t.Context(), o)
-	if errors.Is(err, exec.ErrNotFound) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.FailOnError(t, err)
 	t.Cleanup(func() {
 		if err := c.StopAndRemoveIfTemporary(); err != nil {
 			t.Error(err)

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -145,7 +144,7 @@ func createDatabase(tb testing.TB, template string) (name string) {
 	sharedServer.once.Do(func() {
 		sharedServer.cluster, sharedServer.err = StartWithoutCleanup(privateserver.Binaries{}, addDefaultSettings(nil))
 	})
-	skipWithoutPrograms(tb, sharedServer.err)
+	testkit.FailOnError(tb, sharedServer.err)
 	name = fmt.Sprintf("test_%d", sharedServer.names.Add(1))
 	sql := CopyDatabaseSQL(sharedServer.cluster, template, name)
 	if err := execAsAdmin(sql); err != nil {
@@ -195,7 +194,7 @@ func StartWithLog(tb testing.TB, own map[string]string, log io.Writer) *privates
 func StartVersion(tb testing.TB, b privateserver.Binaries, settings map[string]string, log io.Writer) *privateserver.Cluster {
 	tb.Helper()
 	c, err := startServer(b, settings, log)
-	skipWithoutPrograms(tb, err)
+	testkit.FailOnError(tb, err)
 	stopAfterTest(tb, c)
 	return c
 }
@@ -356,11 +355,10 @@ func addDefaultSettings(own map[string]string) map[string]string {
 	return result
 }
 
-func skipWithoutPrograms(tb testing.TB, err error) {
+// RequirePostgres fails the test if PostgreSQL is not installed, and says how to install it.
+func RequirePostgres(tb testing.TB) {
 	tb.Helper()
-	if errors.Is(err, exec.ErrNotFound) {
-		tb.Skip(err)
-	}
+	_, err := FindBinaries(tb.Context())
 	testkit.FailOnError(tb, err)
 }
 

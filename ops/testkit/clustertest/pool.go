@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // Pool has servers that each test uses alone, for tests of all sessions or settings of a server. A later test gets a server of an earlier
@@ -36,7 +37,7 @@ func (p *Pool) TakeServer(tb testing.TB) *privateserver.Cluster {
 	if c == nil {
 		var err error
 		c, err = StartWithoutCleanup(p.Binaries, addDefaultSettings(p.Settings))
-		skipWithoutPrograms(tb, err)
+		testkit.FailOnError(tb, err)
 		pooledServers.Lock()
 		pooledServers.all = append(pooledServers.all, c)
 		pooledServers.Unlock()

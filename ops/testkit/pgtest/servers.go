@@ -4,10 +4,8 @@ package pgtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"strings"
@@ -87,13 +85,10 @@ func TakeServer(tb testing.TB) *privateserver.Cluster {
 	return takePooledServer(tb, RequireBinaries(tb)[0])
 }
 
-// RequireBinaries returns the programs of each version. It skips the test if none is installed.
+// RequireBinaries returns the programs of each version. It fails the test if none is installed.
 func RequireBinaries(tb testing.TB) []privateserver.Binaries {
 	tb.Helper()
 	all, err := findInstalledBinaries()
-	if errors.Is(err, exec.ErrNotFound) {
-		tb.Skip(err)
-	}
 	testkit.FailOnError(tb, err)
 	return all
 }
