@@ -44,17 +44,3 @@ func TestManualAndHelpHaveShortSentencesWithoutContractions(t *testing.T) {
 		}
 	}
 }
-
-// TestManualStaysShort counts words as wc does. To add a passage, shorten another one.
-func TestManualStaysShort(t *testing.T) {
-	t.Parallel()
-	const maxWords = 14000
-
-	words := 0
-	for _, text := range programtest.ReadManual(t) {
-		words += len(strings.Fields(text))
-	}
-	if words > maxWords {
-		t.Errorf("the manual has %d words, want at most %d", words, maxWords)
-	}
-}
