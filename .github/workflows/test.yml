@@ -1,4 +1,4 @@
-# Runs the stages of .ci/run side by side. Every night it also runs the tests that need DBBOT_TEST_ALL, and repeats no failed test.
+# Runs the stages of .ci/run side by side. Every night it also runs the tests that need DBBOT_TEST_ALL.
 name: test
 on:
   push: {branches: [main]}
@@ -24,6 +24,18 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: echo "WEEK=$(date +%G-%V)" >>"$GITHUB_ENV"
+      - uses: actions/cache@v4 # an entry never changes, so each week starts a new one
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/golangci-lint
+          key: build-${{ matrix.stage }}-${{ env.WEEK }}-${{ hashFiles('**/go.sum', '.ci/compiler') }}
+          restore-keys: build-${{ matrix.stage }}-
+      - uses: actions/cache@v4
+        with:
+          path: /go/pkg/mod/cache/download
+          key: modules-${{ hashFiles('**/go.sum') }}
       - uses: mamba-org/setup-micromamba@v2 # for Node and PostgreSQL 14, 16 and 18
         if: contains(fromJSON('["lint", "tools", "versions"]'), matrix.stage)
       - run: bash .ci/run ${{ matrix.stage }}

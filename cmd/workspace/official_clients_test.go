@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 // officialClientsTimeout is the timeout for all official clients together, which also wait for rate limits and a refresh.
@@ -29,6 +31,8 @@ func TestOfficialSlackClientsWorkWithWorkspace(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(judge, "node_modules", "@slack", "bolt")); err != nil {
 		t.Skip("the official clients are not installed: (cd .ci/judge && npm ci)")
 	}
+	testkit.TrackFolders(t, ".", "../../bot/workspace", judge)
+
 	program := filepath.Join(t.TempDir(), "workspace")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
@@ -62,6 +64,7 @@ func TestErrorsOfRealDriversGetTheirCause(t *testing.T) {
 	if program == "" {
 		t.Skip("DRIVER_ERRORS does not say where .ci/drivers/errors.mjs is (.ci/run installs what it needs)")
 	}
+	testkit.TrackFolders(t, filepath.Dir(program))
 
 	te := newTeam(t, pgtest.TakeServer(t))
 	pgtest.CreateRole(t, te.productionURL, "departed")

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -60,6 +61,8 @@ type instance struct {
 // startInstance starts an instance that kills itself at a step, or never if crash is empty.
 func (c *crashEnvironment) startInstance(crash string) *instance {
 	c.t.Helper()
+	testkit.TrackFolders(c.t, "testdata")
+
 	before := c.sockets()
 	process := exec.Command(os.Args[0], "serve", "--config", c.file)
 	for _, name := range []string{

@@ -47,6 +47,8 @@ func drizzlePackages(tb testing.TB) string {
 	if packages == "" {
 		tb.Skip("DRIZZLE does not say where .ci/drizzle is (.ci/run installs what it needs)")
 	}
+	testkit.TrackFolders(tb, packages)
+
 	return packages
 }
 

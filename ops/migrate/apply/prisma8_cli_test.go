@@ -28,6 +28,7 @@ func newPrisma8CLI(t *testing.T, version string) *prisma8CLI {
 	if packages == "" {
 		t.Skip("PRISMA8 does not say where .ci/prisma8 is (.ci/run installs what it needs)")
 	}
+	testkit.TrackFolders(t, packages)
 
 	p := &prisma8CLI{Project: prisma8test.Project{TB: t, Dir: t.TempDir()}, version: version}
 	if err := os.Symlink(filepath.Join(packages, version, "node_modules"), filepath.Join(p.Dir, "node_modules")); err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,8 @@ func startEngine(tb testing.TB) *prismaEngine {
 	if program == "" {
 		tb.Skip("PRISMA_ENGINE does not say where .ci/prisma/engine.mjs is (.ci/run installs what it needs)")
 	}
+	testkit.TrackFolders(tb, filepath.Dir(program))
+
 	cmd := exec.Command("node", program)
 	in, err := cmd.StdinPipe()
 	if err != nil {

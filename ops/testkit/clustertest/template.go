@@ -46,9 +46,10 @@ func findOrCreateTemplate(b privateserver.Binaries) (*privateserver.Cluster, err
 	return template, nil
 }
 
-// sharedTemplatesVariable names a folder in which several test processes share templates, because initdb takes a second. Whoever sets the
-// variable removes the folder.
-const sharedTemplatesVariable = "DBBOT_TEST_BLANKS"
+// sharedTemplatesFolder is where several test processes share templates, because initdb takes a second. Whoever sets
+// the variable removes the folder. Its name changes with every run, and affects no result. So it is read before the
+// tests start, when the test cache does not record variables yet.
+var sharedTemplatesFolder = os.Getenv("DBBOT_TEST_BLANKS")
 
 // sharedTemplate is the description next to a shared template.
 type sharedTemplate struct {
@@ -59,11 +60,10 @@ type sharedTemplate struct {
 // findOrCreateSharedTemplate returns the template in the shared folder, and creates it if necessary. It returns nil if there is no shared
 // folder.
 func findOrCreateSharedTemplate(b privateserver.Binaries) (*privateserver.Cluster, error) {
-	folder := os.Getenv(sharedTemplatesVariable)
-	if folder == "" {
+	if sharedTemplatesFolder == "" {
 		return nil, nil
 	}
-	path := filepath.Join(folder, url.PathEscape(cmp.Or(b.Dir, "newest")))
+	path := filepath.Join(sharedTemplatesFolder, url.PathEscape(cmp.Or(b.Dir, "newest")))
 	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
