@@ -4,8 +4,6 @@ import (
 	"go/ast"
 	"strings"
 	"unicode"
-
-	"golang.org/x/tools/go/analysis"
 )
 
 // vagueWords say how, where, when or in which state, and not what a function does or what a type is.
@@ -28,34 +26,27 @@ var vagueWords = wordSet(`
 // standardNames consist of a vague word, but the standard library uses them, and every Go developer knows what they do.
 var standardNames = wordSet("all matched next now put since")
 
-// vagueNames rejects functions and types whose name has neither a verb nor a noun, such as "within" or "kept".
-var vagueNames = &analysis.Analyzer{
-	Name: "vaguenames",
-	Doc:  "reports functions and types whose name has neither a verb nor a noun",
-	Run:  reportVagueNames,
-}
-
-func reportVagueNames(pass *analysis.Pass) (any, error) {
-	for _, file := range pass.Files {
-		if ast.IsGenerated(file) {
-			continue
-		}
-		ast.Inspect(file, func(node ast.Node) bool {
-			var name *ast.Ident
-			switch node := node.(type) {
-			case *ast.FuncDecl:
-				name = node.Name
-			case *ast.TypeSpec:
-				name = node.Name
-			}
-			if name != nil && isVague(name.Name) {
-				const advice = "name a function after what it does, and a type after what it is"
-				pass.Reportf(name.Pos(), "%s has neither a verb nor a noun: %s", name.Name, advice)
-			}
-			return true
-		})
+// findVagueNames reports functions and types whose name has neither a verb nor a noun, such as "within" or "kept".
+func findVagueNames(file sourceFile) (problems []string) {
+	const problem = "has neither a verb nor a noun: name a function after what it does, and a type after what it is"
+	if ast.IsGenerated(file.syntax) {
+		return nil
 	}
-	return nil, nil
+
+	for node := range ast.Preorder(file.syntax) {
+		var name *ast.Ident
+		switch node := node.(type) {
+		case *ast.FuncDecl:
+			name = node.Name
+		case *ast.TypeSpec:
+			name = node.Name
+		}
+
+		if name != nil && isVague(name.Name) {
+			problems = append(problems, file.describeProblem(name, problem))
+		}
+	}
+	return problems
 }
 
 func isVague(name string) bool {

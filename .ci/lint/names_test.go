@@ -1,6 +1,26 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestBadNamesAreReportedWithTheirLines(t *testing.T) {
+	file := parseSources(t, map[string]string{"a_test.go": `package a
+type kept int
+func TestLocks() {}
+func (x *queue[T]) addItem() {}
+func (q *queue[T]) takeItem() {}
+func (queue[T]) countItems() {}`})[0]
+
+	got := slices.Concat(findVagueNames(file), findVagueTestNames(file), findMisnamedReceivers(file))
+
+	want := []string{"a_test.go:2 kept ", "a_test.go:3 TestLocks ", "a_test.go:4 x must be named after its type queue"}
+	if !slices.EqualFunc(got, want, strings.HasPrefix) {
+		t.Errorf("got %q, want problems that begin with %q", got, want)
+	}
+}
 
 func TestNamesWithoutVerbOrNounAreVague(t *testing.T) {
 	for name, want := range map[string]bool{

@@ -1,36 +1,28 @@
 package main
 
 import (
+	"go/ast"
 	"go/types"
 	"strings"
-
-	"golang.org/x/tools/go/analysis"
 )
 
-// receiverNames finds receivers that kept their name when their type got a new one.
-var receiverNames = &analysis.Analyzer{
-	Name: "receivernames",
-	Doc:  "reports receivers that are not named after their type",
-	Run:  reportReceiverNames,
-}
-
-func reportReceiverNames(pass *analysis.Pass) (any, error) {
-	for name, object := range pass.TypesInfo.Defs {
-		receiver, ok := object.(*types.Var)
-		if !ok || receiver.Kind() != types.RecvVar {
+// findMisnamedReceivers reports receivers that kept their name when their type got a new one.
+func findMisnamedReceivers(file sourceFile) (problems []string) {
+	for _, declaration := range file.syntax.Decls {
+		method, ok := declaration.(*ast.FuncDecl)
+		if !ok || method.Recv == nil {
 			continue
 		}
 
-		receiverType := receiver.Type()
-		if pointer, ok := receiverType.(*types.Pointer); ok {
-			receiverType = pointer.Elem()
-		}
-		named, ok := receiverType.(*types.Named)
-		if ok && !isNamedAfterType(name.Name, named.Obj().Name()) {
-			pass.Reportf(name.Pos(), "name the receiver %s after its type %s", name.Name, named.Obj().Name())
+		receiver := method.Recv.List[0]
+		typeName := identifier.FindString(types.ExprString(receiver.Type))
+		for _, name := range receiver.Names {
+			if !isNamedAfterType(name.Name, typeName) {
+				problems = append(problems, file.describeProblem(name, "must be named after its type "+typeName))
+			}
 		}
 	}
-	return nil, nil
+	return problems
 }
 
 // isNamedAfterType accepts the beginning of the type's name, its initials, and its last word.

@@ -33,7 +33,7 @@ func dial(ctx context.Context, url string, limits limits) (*socket, error) {
 		limits: limits, openedAt: time.Now(),
 		greeted: make(chan struct{}), needsSuccessor: make(chan struct{}), finished: make(chan struct{}),
 	}
-	//lint:ignore bodyclose the library: "You never need to close resp.Body yourself"
+	//nolint:bodyclose // the library: "You never need to close resp.Body yourself"
 	conn, _, err := websocket.Dial(ctx, url, &websocket.DialOptions{
 		OnPingReceived: func(context.Context, []byte) bool {
 			s.resetSilenceTimer()

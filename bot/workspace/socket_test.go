@@ -21,7 +21,8 @@ func TestUsedExpiredAndForeignSocketTicketsAreRejected(t *testing.T) {
 	w := startWorkspace(t, func(cfg *Config) { cfg.Now = c.Now })
 	link := func() string { return w.callAPIAs(testAppToken, "apps.connections.open")["url"].(string) }
 	status := func(link string) int {
-		_, res, err := websocket.Dial(t.Context(), link, nil) //lint:ignore bodyclose the library closes it
+		//nolint:bodyclose // the library closes it
+		_, res, err := websocket.Dial(t.Context(), link, nil)
 		if err == nil {
 			return http.StatusSwitchingProtocols
 		}
@@ -182,7 +183,7 @@ func TestStopPingsSilencesOnlyOneSocket(t *testing.T) {
 	w := startWorkspace(t, func(cfg *Config) { cfg.Periods.Ping = 5 * time.Millisecond })
 	listen := func() <-chan struct{} {
 		pings := make(chan struct{}, 1000)
-		//lint:ignore bodyclose the library closes it
+		//nolint:bodyclose // the library closes it
 		conn, _, err := websocket.Dial(t.Context(), w.callAPIAs(testAppToken, "apps.connections.open")["url"].(string),
 			&websocket.DialOptions{
 				OnPingReceived: func(context.Context, []byte) bool {

@@ -196,7 +196,9 @@ func (tw *testWorkspace) dialURL(link string) *appSocket {
 	tw.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	conn, _, err := websocket.Dial(ctx, link, &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover}) //lint:ignore bodyclose the library closes it
+	options := &websocket.DialOptions{CompressionMode: websocket.CompressionNoContextTakeover}
+	//nolint:bodyclose // the library closes it
+	conn, _, err := websocket.Dial(ctx, link, options)
 	if err != nil {
 		tw.Fatal(err)
 	}

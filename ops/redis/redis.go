@@ -220,7 +220,8 @@ func isPermissionError(err error) bool { return strings.Contains(err.Error(), "N
 // isReply reports whether an error is Redis' own reply to a command. A wrapped reply does not count, because it came from
 // another server, such as a Sentinel that does not know the master.
 func isReply(err error) bool {
-	_, isRedisError := err.(redis.Error) //lint:ignore errorlint a wrapped error is the reply of another server
+	//nolint:errorlint // a wrapped error is the reply of another server
+	_, isRedisError := err.(redis.Error)
 	return isRedisError
 }
 

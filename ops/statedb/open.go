@@ -141,7 +141,7 @@ func newPoolConfig(url ops.Secret) (*pgxpool.Config, error) {
 	// A ping would cost another round trip each time; PrepareConn only looks at the socket.
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	config.PrepareConn = func(_ context.Context, conn *pgx.Conn) (bool, error) {
-		//lint:ignore SA1019 what a ping would find beyond it, the next statement finds as well
+		//nolint:staticcheck // what a ping would find beyond it, the next statement finds as well
 		return conn.PgConn().CheckConn() == nil, nil
 	}
 	return config, nil

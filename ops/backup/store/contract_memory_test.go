@@ -48,7 +48,7 @@ func (m *memoryStore) Put(ctx context.Context, name string, r io.Reader, _ int64
 	}
 	var all bytes.Buffer
 	for ctx.Err() == nil {
-		//lint:ignore errorlint a wrapped io.EOF is a failure
+		//nolint:errorlint // a wrapped io.EOF is a failure
 		if _, err := io.CopyN(&all, r, memoryPartSize); err == io.EOF {
 			break
 		} else if err != nil {

@@ -63,7 +63,7 @@ func TestFolderStoreExplainsDiskErrors(t *testing.T) {
 		expectUserError(t, f.explainError(&os.PathError{Op: "write", Path: "x", Err: err}), want, "")
 	}
 	for _, err := range []error{nil, context.Canceled, errors.New("strange"), &ops.Error{Message: "said"}} {
-		//lint:ignore errorlint it must be the same error
+		//nolint:errorlint // it must be the same error
 		if got := f.explainError(err); got != err {
 			t.Errorf("explainError(%v) = %v, want the same error", err, got)
 		}

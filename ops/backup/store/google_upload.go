@@ -89,7 +89,8 @@ func (g *googleUpload) startSession(ctx context.Context) error {
 	}
 	g.sessionURL = response.header.Get("Location")
 	if g.sessionURL == "" {
-		return errors.New("Google Cloud Storage returned no address for the upload") //lint:ignore ST1005 a name begins with a capital
+		//nolint:staticcheck // a name begins with a capital
+		return errors.New("Google Cloud Storage returned no address for the upload")
 	}
 	return nil
 }

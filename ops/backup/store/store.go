@@ -220,7 +220,7 @@ func (u *uploadReader) Read(p []byte) (int, error) {
 	if contextErr := context.Cause(u.ctx); contextErr != nil {
 		err = contextErr
 	}
-	//lint:ignore errorlint only an unwrapped io.EOF is the end; a wrapped one is a failure
+	//nolint:errorlint // only an unwrapped io.EOF is the end; a wrapped one is a failure
 	if err == io.EOF {
 		return n, io.EOF
 	}

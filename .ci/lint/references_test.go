@@ -2,7 +2,6 @@ package main
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -37,24 +36,6 @@ func maintain() {}`,
 		"job/lease.go:4 begins with tend, not with maintain",
 	}
 	if got := findStaleReferences(files); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestOversizedLinesAndFilesAreReported(t *testing.T) {
-	files := parseSources(t, map[string]string{
-		"a/fits.go":      "package a\n//" + strings.Repeat("ä", maxColumns-2),
-		"a/wide.go":      "package a\n\t//" + strings.Repeat("x", maxColumns-5),
-		"b/long.go":      "package b" + strings.Repeat("\n", maxFileLines+1),
-		"c/long_test.go": "package c" + strings.Repeat("\n", maxFileLines+1),
-	})
-
-	want := []string{
-		"a/wide.go:2 has 161 columns, more than 160",
-		"b/long.go has 401 lines, more than 400",
-		"c/long_test.go has 401 lines, more than 400",
-	}
-	if got := checkSizes(files); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
