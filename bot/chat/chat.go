@@ -1,5 +1,5 @@
 // Package chat has the messages and forms that dbbot shows, their locations, and the interfaces that deliver them.
-// Package bot decides what to show, blockkit converts it, and slack sends it.
+// Package bot decides what to show, blockkit converts it, and slack sends it. Read chat.go first.
 package chat
 
 import (

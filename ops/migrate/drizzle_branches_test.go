@@ -72,6 +72,7 @@ func TestDrizzleBranchConflictsMatchDrizzleKitCheck(t *testing.T) {
 			t.Errorf("%s: got %v, want a conflict that begins with %q", name, conflicts, c.want)
 		}
 		if packages := os.Getenv("DRIZZLE"); !testkit.IsShortened(t) && packages != "" {
+			testkit.TrackFolders(t, packages)
 			if output, err := checkWithDrizzle(t, packages, files); (err != nil) != (c.want != "") {
 				t.Errorf("%s: drizzle-kit check returned %v: %s, want conflict %q", name, err, output, c.want)
 			}

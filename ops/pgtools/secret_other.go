@@ -25,37 +25,37 @@ func createSecretFiles(texts ...string) (*secretFiles, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &secretFiles{dir: dir}
+	s := &secretFiles{dir: dir}
 	for i, text := range texts {
 		path := nonexistentPath
 		if text != "" {
 			path = filepath.Join(dir, strconv.Itoa(i))
 			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				h.release()
+				s.release()
 				return nil, err
 			}
 		}
-		h.paths = append(h.paths, path)
+		s.paths = append(s.paths, path)
 	}
-	return h, nil
+	return s, nil
 }
 
-func (h *secretFiles) rewriteFirst(text string) error {
-	return os.WriteFile(h.paths[0], []byte(text), 0o600)
+func (s *secretFiles) rewriteFirst(text string) error {
+	return os.WriteFile(s.paths[0], []byte(text), 0o600)
 }
 
-func (h *secretFiles) inheritedFiles() []*os.File { return nil }
+func (s *secretFiles) inheritedFiles() []*os.File { return nil }
 
 // pathForGrandchildren returns the path of the first file for a program that the child starts.
-func (h *secretFiles) pathForGrandchildren() string {
-	if h == nil {
+func (s *secretFiles) pathForGrandchildren() string {
+	if s == nil {
 		return nonexistentPath
 	}
-	return h.paths[0]
+	return s.paths[0]
 }
 
-func (h *secretFiles) release() {
-	if h != nil {
-		_ = os.RemoveAll(h.dir)
+func (s *secretFiles) release() {
+	if s != nil {
+		_ = os.RemoveAll(s.dir)
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 // processAttributes returns the attributes of a child. If this process is root, the child gets another account. The child has its own
 // process group. These systems cannot end the child when this process dies, so the next RemoveOrphanedServers does it.
-func (u serverUser) processAttributes() *syscall.SysProcAttr {
+func (s serverUser) processAttributes() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Setpgid: true}
-	if u.switchUser {
-		a.Credential = &syscall.Credential{Uid: uint32(u.uid), Gid: uint32(u.gid)}
+	if s.switchUser {
+		a.Credential = &syscall.Credential{Uid: uint32(s.uid), Gid: uint32(s.gid)}
 	}
 	return a
 }
