@@ -123,30 +123,30 @@ func (j *judgedStatement) checkTypeChange(change typeChange) (isChecked bool) {
 }
 
 // computesValues reports whether USING does more than a cast.
-func (c typeChange) computesValues() bool {
-	using := c.using
+func (t typeChange) computesValues() bool {
+	using := t.using
 	innerCast := using.GetTypeCast().GetArg().GetTypeCast()
 	if sqltree.UnqualifiedTypeName(innerCast.GetTypeName()) == "text" {
 		using = innerCast.GetArg() // Prisma casts values to text first
 	}
-	return schema.UsingChangesValues(using, c.column.Name, c.newType)
+	return schema.UsingChangesValues(using, t.column.Name, t.newType)
 }
 
-func (c typeChange) acceptsAllValues() bool {
+func (t typeChange) acceptsAllValues() bool {
 	switch {
-	case c.computesValues(), c.to.IsArray:
+	case t.computesValues(), t.to.IsArray:
 		return false
-	case c.from.Key == c.to.Key:
-		return schema.FitsLengthAndPrecision(c.from, c.to)
-	case isTimestamp(c.from.Key) && isTimestamp(c.to.Key):
+	case t.from.Key == t.to.Key:
+		return schema.FitsLengthAndPrecision(t.from, t.to)
+	case isTimestamp(t.from.Key) && isTimestamp(t.to.Key):
 		return true
-	case len(c.to.Modifiers) > 0:
+	case len(t.to.Modifiers) > 0:
 		return false
 	}
 
-	oldRank := slices.Index(exactNumberTypes, c.from.Key)
-	isWiderNumber := oldRank >= 0 && slices.Index(exactNumberTypes, c.to.Key) > oldRank
-	return isWiderNumber || slices.Contains(textTypes, c.to.Key)
+	oldRank := slices.Index(exactNumberTypes, t.from.Key)
+	isWiderNumber := oldRank >= 0 && slices.Index(exactNumberTypes, t.to.Key) > oldRank
+	return isWiderNumber || slices.Contains(textTypes, t.to.Key)
 }
 
 func isTimestamp(typeKey string) bool {
