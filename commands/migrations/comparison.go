@@ -69,7 +69,8 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
 	case trace.Comparison != nil && len(trace.Comparison.UntriedCode) > 0 && !m.hasFailedInUse(*trace.Comparison):
-		reason = "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) + ". The code is too slow, or dbbot cannot read it."
+		reason = "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) +
+			". The code is too slow, writes too much, or cannot be read."
 	}
 
 	if reason == "" {

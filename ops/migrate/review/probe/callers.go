@@ -90,7 +90,7 @@ func (c *Catalogue) findID(caller Caller) string {
 // KeepConditions omits the same objects as before. Settings that only a new trigger reads get no value, because live code
 // has no reason to set them.
 func (c *Catalogue) KeepConditions(before *Catalogue) {
-	c.omitted = before.omitted
+	c.scope = before.scope
 	c.Settings = ops.Filter(c.Settings, func(s setting) bool {
 		return !s.MayBeUnset || slices.ContainsFunc(before.Settings, func(old setting) bool { return old.Name == s.Name })
 	})

@@ -23,9 +23,9 @@ type Catalogue struct {
 	Constraints []string // the names of the foreign keys
 	Relations   []relation
 	Functions   []function
-	Code        map[string]string // by the name of an object: what it runs and consists of; nil for a small schema
+	Code        map[string]string // by the name of an object: what it runs and consists of
 
-	omitted map[string]bool // see LimitToAffected
+	scope scope // see LimitToAffected
 }
 
 // setting is one of the application's own, which a policy or a function reads.
@@ -65,7 +65,7 @@ func QueueCatalogue(batch *pgx.Batch, o Options) *Catalogue {
 	c := &Catalogue{}
 	omittedRoles := append([]string{o.OwnerRole}, o.ExemptRoles...)
 	providerSchemas := append([]string{}, o.ProviderSchemas...)
-	batch.Queue(catalogueSQL, omittedRoles, providerSchemas, maxRelationsTriedInFull).QueryRow(connect.ScanInto(c))
+	batch.Queue(catalogueSQL, omittedRoles, providerSchemas).QueryRow(connect.ScanInto(c))
 	return c
 }
 

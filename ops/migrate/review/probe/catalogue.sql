@@ -1,5 +1,4 @@
 -- What the probes use, and as whom. $1 are the roles to omit, and $2 the schemas of the provider.
--- Code is only read above $3 relations.
 WITH members AS MATERIALIZED (
   SELECT classid, objid FROM pg_depend WHERE deptype = 'e'
 ), functions AS MATERIALIZED (
@@ -27,17 +26,26 @@ WITH members AS MATERIALIZED (
   UNION ALL SELECT 'public' WHERE 0 IN (SELECT oid FROM users)
 ), code (name, source) AS (
   SELECT proname, pg_get_functiondef(oid) FROM functions
-  UNION ALL SELECT relname, CASE WHEN relkind = 'v' THEN pg_get_viewdef(oid) END FROM pg_class WHERE oid >= 16384
-  UNION ALL SELECT typname, '' FROM pg_type WHERE oid >= 16384 AND typtype IN ('e', 'd')
-  UNION ALL SELECT relname, source FROM relations r JOIN (
+  UNION ALL SELECT relname, CASE WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid) END
+    FROM pg_class WHERE oid >= 16384
+  UNION ALL SELECT typname, concat_ws(' ', nullif(typbasetype, 0)::regtype, typdefault)
+    FROM pg_type WHERE oid >= 16384 AND typtype IN ('e', 'd')
+  UNION ALL SELECT typname, pg_get_expr(conbin, 0)
+    FROM pg_constraint JOIN pg_type t ON t.oid = contypid WHERE t.oid >= 16384
+  UNION ALL SELECT proname, concat_ws(' ', aggtransfn, aggfinalfn)
+    FROM pg_aggregate JOIN pg_proc p ON p.oid = aggfnoid WHERE p.oid >= 16384
+  UNION ALL SELECT relname, source FROM pg_class r JOIN (
       SELECT polrelid, concat_ws(' ', pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid)) FROM pg_policy
-      UNION ALL SELECT tgrelid, tgfoid::regproc::text FROM triggers
+      UNION ALL SELECT tgrelid, replace(pg_get_triggerdef(oid), ' EXECUTE ', ' ') FROM triggers -- it is no dynamic SQL
+      UNION ALL SELECT ev_class, pg_get_ruledef(oid) FROM pg_rewrite WHERE oid >= 16384 AND rulename <> '_RETURN'
+      UNION ALL SELECT indrelid, pg_get_expr(indpred, indrelid) FROM pg_index WHERE indpred IS NOT NULL
+      UNION ALL SELECT inhrelid, inhparent::regclass::text FROM pg_inherits
       UNION ALL SELECT adrelid, pg_get_expr(adbin, adrelid) FROM pg_attrdef
       UNION ALL SELECT conrelid, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'c'
       UNION ALL SELECT indrelid, concat_ws(' ', indexrelid::regclass, pg_get_expr(indexprs, indrelid)) FROM pg_index
       UNION ALL SELECT inhparent, inhrelid::regclass::text FROM pg_inherits
       UNION ALL SELECT attrelid, atttypid::regtype::text FROM pg_attribute WHERE atttypid >= 16384
-    ) parts (relation, source) ON relation = r.oid
+    ) parts (relation, source) ON relation = r.oid AND r.oid >= 16384
 ), settings AS (
   SELECT lower(found[1]) AS name, bool_and(is_trigger) AS is_only_in_triggers
   FROM (SELECT concat(pg_get_expr(polqual, polrelid), pg_get_expr(polwithcheck, polrelid)), false FROM pg_policy
@@ -50,8 +58,8 @@ SELECT json_build_object(
   'Settings', (SELECT json_agg(json_build_object('Name', name, 'MayBeUnset', is_only_in_triggers
       AND NOT EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) stored WHERE starts_with(lower(stored), name || '='))))
     FROM settings WHERE name NOT IN (SELECT name FROM pg_settings) AND name !~ '^dbbot\.'),
-  'Code', (SELECT json_object_agg(name, source) FROM (SELECT name, string_agg(source, ' ') AS source FROM code GROUP BY name) c
-    WHERE (SELECT count(*) FROM relations) > $3::int),
+  'Code', (SELECT json_object_agg(name, source)
+    FROM (SELECT name, string_agg(source, ' ') AS source FROM code GROUP BY name) c),
   'Constraints', ARRAY(SELECT conname FROM pg_constraint WHERE contype = 'f'),
   'Relations', (SELECT json_agg(json_build_object('OID', r.oid::bigint, 'Key', key, 'Name', relname, 'IsView', relkind = 'v',
       'HasCode', relkind = 'v' OR relrowsecurity OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = r.oid AND NOT tgisinternal),

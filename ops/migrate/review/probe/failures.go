@@ -216,16 +216,21 @@ func (e *Examination) isRowSkipped(before *Examination, p probePair) bool {
 	return before.hasRow(p.table) && e.hasRow(p.table) && e.findResult(p.subject, result{Command: "SELECT"}).RowCount > 0
 }
 
-// ListUntried returns the tables and functions that were too slow or could not be parsed, if the migration is the reason or
-// has changed them.
+// ListUntried returns the tables and functions that have reached a limit or could not be parsed, if the migration is
+// the reason or can affect them.
 func (e *Examination) ListUntried(before *Examination, changedTables []string) (names []string) {
 	for _, s := range e.subjects {
-		if e.results[s] != nil || slices.Contains(e.UntriedRoles, s.Role) {
+		hasUnjudgedFault := !s.isBody && slices.ContainsFunc(e.results[s], e.isFault) && before.hasSkipped(s)
+		wasTried := e.results[s] != nil && !hasUnjudgedFault
+		if wasTried || slices.Contains(e.UntriedRoles, s.Role) {
 			continue
 		}
 
 		f := e.findFunction(s.signature)
 		mayBeAffected := slices.ContainsFunc(changedTables, func(name string) bool { return HasWord(s.table+" "+f.Definition, name) })
+		if !s.isBody && e.isAffected(cmp.Or(f.Name, e.findRelation(s.table).Name)) {
+			mayBeAffected = true
+		}
 		if mayBeAffected || !before.hasSkipped(s) || before.findFunction(s.signature).Definition != f.Definition {
 			names = append(names, cmp.Or(f.Name, strings.TrimPrefix(s.table, "public.")))
 		}

@@ -34,6 +34,8 @@ var (
 	statementsSQL string
 	//go:embed shared_rows.sql
 	sharedRowsSQL string
+	//go:embed limits.sql
+	limitsSQL string
 )
 
 // Options describe the real database and its copy.
@@ -132,7 +134,8 @@ func (e *Examination) queuePreparation(p *pipeline) (tables []int64) {
 	owner := Caller{Role: e.options.OwnerRole}
 	settings := connect.TransactionSettingsSQL(map[string]string{
 		"search_path": "pg_catalog", "jit": "off", "client_min_messages": "error", "plan_cache_mode": "force_generic_plan",
-		"statement_timeout": Timeout.String(), "dbbot.timeout": Timeout.String(), "dbbot.script": rowsSQL + statementsSQL + sharedRowsSQL,
+		"statement_timeout": Timeout.String(), "dbbot.timeout": Timeout.String(),
+		"dbbot.script":  rowsSQL + statementsSQL + sharedRowsSQL + limitsSQL,
 		"dbbot.user_id": e.findID(owner), "dbbot.path": e.FindSearchPath(e.options, owner.Role),
 	})
 	p.add(requireSuccess, "BEGIN", settings, "DO $$ BEGIN EXECUTE current_setting('dbbot.script'); END $$")
@@ -142,6 +145,7 @@ func (e *Examination) queuePreparation(p *pipeline) (tables []int64) {
 		list := strings.Join(ops.Map(tables, func(oid int64) string { return fmt.Sprint(oid) }), ",")
 		isOwnerExempt := slices.Contains(e.options.ExemptRoles, owner.Role)
 		p.add(requireSuccess, e.SignInSQL(owner), fmt.Sprintf("SELECT pg_temp.dbbot_fill_tables('{%s}', %t)", list, isOwnerExempt))
+		p.add(requireSuccess, fmt.Sprintf("SELECT pg_temp.dbbot_count_written_rows('{%s}')", list))
 	}
 
 	readFilledTables := func(o connect.Outcome) error { return json.Unmarshal(o.Value, &e.filledTables) }
@@ -189,16 +193,19 @@ func (e *Examination) queueCalls(p *pipeline, caller Caller) {
 	}
 
 	for _, f := range e.Functions {
-		if !f.IsTrigger && !e.isOmitted(f.Name) && (f.ReturnsRows || !caller.IsStranger) {
+		if e.isWorthCalling(f) && (f.ReturnsRows || !caller.IsStranger) {
 			e.queueProbe(p, subject{Caller: caller, signature: f.Signature}, "dbbot_call_function", f.OID)
 		}
 	}
 }
 
-// queueProbe calls a function of statements.sql. After an error, such as a timeout, the subject counts as not tried.
+// queueProbe calls a function of statements.sql. Its first argument identifies the object. After an error or at a
+// limit, the subject counts as not tried.
 func (e *Examination) queueProbe(p *pipeline, s subject, function string, arguments ...any) {
 	e.subjects = append(e.subjects, s)
 	literals := ops.Map(arguments, func(argument any) string { return ops.QuoteLiteral(fmt.Sprint(argument)) })
+	name := ops.QuoteLiteral(fmt.Sprintf("%s_%v", function, arguments[0]))
+	call := ops.QuoteLiteral("SELECT pg_temp." + function + "(" + strings.Join(literals, ", ") + ")")
 
 	p.add(func(o connect.Outcome) error {
 		if o.Err != nil || len(o.Value) == 0 {
@@ -209,5 +216,5 @@ func (e *Examination) queueProbe(p *pipeline, s subject, function string, argume
 		err := json.Unmarshal(o.Value, &results)
 		e.results[s] = append(results, e.results[s]...) // a table can have several triggers with one function
 		return err
-	}, "ROLLBACK TO signed_in", "SELECT pg_temp."+function+"("+strings.Join(literals, ", ")+")")
+	}, "ROLLBACK TO signed_in", "SELECT pg_temp.dbbot_run_within_limits("+name+", "+call+")")
 }

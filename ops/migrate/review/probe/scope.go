@@ -2,6 +2,7 @@ package probe
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -9,76 +10,184 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
-
-// maxRelationsTriedInFull is the size of schema above which the probes omit what the migration cannot affect.
-const maxRelationsTriedInFull = 60
 
 var (
 	// namingCommand matches the tags of statements that name all objects that they change.
-	namingCommand = lazyregexp.New(`^((CREATE|ALTER|DROP) (TABLE|INDEX|VIEW|SEQUENCE|TYPE|FUNCTION|PROCEDURE|TRIGGER|POLICY)|` +
-		`GRANT|REVOKE|SELECT|INSERT|UPDATE|DELETE|COMMENT|SET|BEGIN|COMMIT)$`)
+	namingCommand = lazyregexp.New(`^((CREATE|ALTER|DROP|REFRESH) ` +
+		`(TABLE|INDEX|VIEW|MATERIALIZED VIEW|SEQUENCE|TYPE|DOMAIN|FUNCTION|PROCEDURE|TRIGGER|POLICY|STATISTICS)|` +
+		`CREATE SCHEMA|CREATE TABLE AS|(TRUNCATE|LOCK)( TABLE)?|ANALYZE|VACUUM|REINDEX|NOTIFY|` +
+		`GRANT|REVOKE|SELECT|INSERT|UPDATE|DELETE|MERGE|COMMENT|SET|RESET|BEGIN|START TRANSACTION|COMMIT)$`)
 	word = lazyregexp.New(`[\pL\d_]+`)
 )
 
-// LimitToAffected omits the objects of a large schema that no chain of names connects with the statements. PostgreSQL does
-// not record what a function's body uses, so each word counts as a use. If the statements may change anything, nothing is omitted.
+// scope has the existing objects that a migration cannot reach, by the first word of their names. Its zero value omits
+// nothing.
+type scope struct {
+	omitted     map[string]bool // the probes do not try these
+	unconnected map[string]bool // at most dynamic SQL connects these with the migration
+	unread      map[string]bool // omitted, and no trigger or other code of a table can read them
+	affected    []string        // the migration changes these, or something that they use
+}
+
+// nameGraph says which objects name which others.
+type nameGraph struct {
+	users    map[string][]string
+	needs    map[string][]string // has every object; a table also needs those to which it refers
+	children map[string][]string // the tables that refer to a table
+	tables   []string
+	dynamic  []string // these may use anything
+}
+
+// migrationNames has the words of a migration.
+type migrationNames struct {
+	mentioned []string
+	changed   []string // these may name a changed object
+	functions []string // changed ones, which may belong to an extension or to the provider
+	cascading []string // tables in which a foreign key may now delete or change rows
+}
+
+// LimitToAffected omits the objects that no chain of names connects with the statements. PostgreSQL does not record
+// what a function's body uses, so each word counts as a use. If the statements may change anything, nothing is omitted.
 func (c *Catalogue) LimitToAffected(statements []script.Statement) {
-	if c.Code == nil {
-		return
-	}
-	changed, mentioned, isComplete := listNames(statements)
+	names, isComplete := listNames(statements)
 	if !isComplete {
 		return
 	}
 
-	users, needs := map[string][]string{}, map[string][]string{}
-	for name := range c.Code {
-		needs[findFirstWord(name)] = nil
+	graph := c.buildNameGraph(names.functions)
+	affected := listReachable(names.changed, graph.users)
+	connected := slices.Concat(affected, names.mentioned, listReachable(names.cascading, graph.children))
+	tried := slices.Concat(connected, listReachable(graph.dynamic, graph.users))
+	c.scope = scope{
+		omitted:     graph.findUnneeded(tried),
+		unconnected: graph.findUnneeded(connected),
+		affected:    affected,
 	}
+
+	unused := graph.findUnneeded(slices.Concat(connected, graph.tables))
+	mayRunDynamicSQL := slices.ContainsFunc(graph.dynamic, func(name string) bool { return !unused[name] })
+	if !mayRunDynamicSQL {
+		c.scope.unread = graph.findUnneeded(slices.Concat(tried, graph.tables))
+	}
+}
+
+// IsUnread reports whether the migration and the probes can do without the rows of a view.
+func (c *Catalogue) IsUnread(name string) bool { return c.scope.unread[findFirstWord(name)] }
+
+func (c *Catalogue) isOmitted(name string) bool { return c.scope.omitted[findFirstWord(name)] }
+
+func (c *Catalogue) isAffected(name string) bool {
+	return slices.Contains(c.scope.affected, findFirstWord(name))
+}
+
+// isWorthCalling counts dynamic SQL only for a function that returns rows. The errors of such SQL may come from the
+// made-up arguments, so they are never reported.
+func (c *Catalogue) isWorthCalling(f function) bool {
+	if f.IsTrigger || c.isOmitted(f.Name) {
+		return false
+	}
+	return f.ReturnsRows || !c.scope.unconnected[findFirstWord(f.Name)]
+}
+
+func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
+	graph := nameGraph{users: map[string][]string{}, needs: map[string][]string{}, children: map[string][]string{}}
+	for _, name := range otherObjects {
+		graph.needs[name] = nil
+	}
+	for name := range c.Code {
+		graph.needs[findFirstWord(name)] = nil
+	}
+
 	for name, code := range c.Code {
 		user := findFirstWord(name)
 		if user == "" || dynamicSQL.MatchString(code) {
-			changed = append(changed, user)
+			graph.dynamic = append(graph.dynamic, user)
 		}
 		for _, used := range listWords(code) {
-			if _, isObject := needs[used]; isObject {
-				users[used], needs[user] = append(users[used], user), append(needs[user], used)
+			if _, isObject := graph.needs[used]; isObject {
+				graph.users[used] = append(graph.users[used], user)
+				graph.needs[user] = append(graph.needs[user], used)
 			}
 		}
 	}
 
-	c.omitted = map[string]bool{}
-	for name := range needs {
-		c.omitted[name] = true
-	}
 	for _, r := range c.Relations {
-		needs[findFirstWord(r.Name)] = append(needs[findFirstWord(r.Name)], listWords(r.ParentNames)...)
+		name := findFirstWord(r.Name)
+		if !r.IsView {
+			graph.tables = append(graph.tables, name)
+		}
+		for _, parent := range listWords(r.ParentNames) {
+			graph.needs[name] = append(graph.needs[name], parent)
+			graph.children[parent] = append(graph.children[parent], name)
+		}
 	}
-	for _, name := range listReachable(append(listReachable(changed, users), mentioned...), needs) {
-		delete(c.omitted, name)
-	}
+	return graph
 }
 
-func (c *Catalogue) isOmitted(name string) bool { return c.omitted[findFirstWord(name)] }
+// findUnneeded returns all objects except the given ones and what these need.
+func (g nameGraph) findUnneeded(names []string) map[string]bool {
+	unneeded := map[string]bool{}
+	for name := range g.needs {
+		unneeded[name] = true
+	}
+	for _, name := range listReachable(names, g.needs) {
+		delete(unneeded, name)
+	}
+	return unneeded
+}
 
-// listNames returns the words that may name a changed object, and all words. A trigger or a policy changes only its table.
-func listNames(statements []script.Statement) (changed, mentioned []string, isComplete bool) {
+// listNames returns false if the statements may change objects that they do not name.
+func listNames(statements []script.Statement) (names migrationNames, isComplete bool) {
 	for _, outer := range statements {
 		for _, s := range outer.ExecutedStatements() {
 			grant := s.Node.GetGrantStmt()
 			changesSchema := grant.GetTargtype() == pg.GrantTargetType_ACL_TARGET_ALL_IN_SCHEMA ||
 				grant.GetObjtype() == pg.ObjectType_OBJECT_SCHEMA
 			if changesSchema || !namingCommand.MatchString(s.Tag) || schema.RunsUnknownCode(s) {
-				return nil, nil, false
+				return migrationNames{}, false
 			}
 
-			table := cmp.Or(s.Node.GetCreateTrigStmt().GetRelation(), s.Node.GetCreatePolicyStmt().GetTable())
-			changed = append(changed, listWords(cmp.Or(table.GetRelname(), s.Text))...)
-			mentioned = append(mentioned, listWords(s.Text)...)
+			names.addStatement(s)
 		}
 	}
-	return changed, mentioned, len(statements) > 0
+	return names, len(statements) > 0
+}
+
+// addStatement knows that a new trigger or policy changes only its table, and a new function only itself.
+func (m *migrationNames) addStatement(s script.Statement) {
+	words := listWords(sqltree.RemoveComments(s.Text))
+	functions := listChangedFunctions(s.Node)
+	m.mentioned = append(m.mentioned, words...)
+	m.functions = append(m.functions, functions...)
+
+	table := cmp.Or(s.Node.GetCreateTrigStmt().GetRelation(), s.Node.GetCreatePolicyStmt().GetTable())
+	switch {
+	case table != nil:
+		m.changed = append(m.changed, listWords(table.GetRelname())...)
+	case s.Node.GetCreateFunctionStmt() != nil:
+		m.changed = append(m.changed, functions...)
+	default:
+		m.changed = append(m.changed, words...)
+	}
+
+	if altered := s.Node.GetAlterTableStmt(); altered != nil && slices.Contains(words, "cascade") {
+		m.cascading = append(m.cascading, findFirstWord(altered.GetRelation().GetRelname()))
+	}
+}
+
+func listChangedFunctions(statement *pg.Node) (names []string) {
+	addName := func(parts []*pg.Node) {
+		if len(parts) > 0 {
+			names = append(names, findFirstWord(parts[len(parts)-1].GetString_().GetSval()))
+		}
+	}
+
+	addName(statement.GetCreateFunctionStmt().GetFuncname())
+	addName(statement.GetAlterFunctionStmt().GetFunc().GetObjname())
+	sqltree.Walk(statement, func(n *pg.Node) { addName(n.GetObjectWithArgs().GetObjname()) })
+	return names
 }
 
 // listReachable includes the names at which it starts.

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestLargeSchemaOmitsOnlyWhatMigrationCannotAffect(t *testing.T) {
+func TestProbesOmitOnlyWhatMigrationCannotAffect(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, `DO $$ BEGIN FOR n IN 1..60 LOOP EXECUTE format('CREATE VIEW v%s AS SELECT', n); END LOOP; END $$;
+	clustertest.Exec(t, url, `CREATE VIEW v1 AS SELECT;
 		CREATE TYPE mood AS ENUM (); CREATE TABLE teams (id int PRIMARY KEY); CREATE TABLE "Log book" (m mood[]);
 		CREATE TABLE notes (team int REFERENCES teams); CREATE TABLE seats (id int); CREATE TABLE files (); CREATE INDEX by_id ON seats (id);
 		CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO "Log book" DEFAULT VALUES; END';
@@ -45,6 +45,42 @@ func TestLargeSchemaOmitsOnlyWhatMigrationCannotAffect(t *testing.T) {
 		c := *catalogue
 		c.LimitToAffected(script.Parse([]byte(migration)).Statements)
 		if got := strings.Join(slices.DeleteFunc(strings.Split(all, ","), c.isOmitted), ","); got != want {
+			t.Errorf("%s: tries %s, want %s", migration, got, want)
+		}
+	}
+}
+
+func TestScopeFollowsEveryKindOfUse(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, `
+		CREATE FUNCTION is_valid(int) RETURNS bool IMMUTABLE RETURN true;
+		CREATE DOMAIN amount AS int CHECK (is_valid(VALUE));
+		CREATE TABLE prices (n amount);
+		CREATE TABLE teams (id int PRIMARY KEY);
+		CREATE TABLE notes (id int PRIMARY KEY, team int REFERENCES teams);
+		CREATE TABLE likes (note int REFERENCES notes);
+		CREATE TABLE history (n int);
+		CREATE TABLE files (name text CHECK (md5(name) <> ''));
+		CREATE RULE remember AS ON INSERT TO files DO ALSO INSERT INTO history VALUES (1)`)
+
+	var batch pgx.Batch
+	catalogue := QueueCatalogue(&batch, ownerOptions)
+	testkit.FailOnError(t, clustertest.Connect(t, url).SendBatch(t.Context(), &batch).Close())
+
+	for migration, want := range map[string]string{
+		"ALTER FUNCTION is_valid STRICT":                                              "prices",
+		"ALTER TABLE history ADD day date NOT NULL":                                   "files history",
+		"REVOKE ALL ON FUNCTION md5(text) FROM PUBLIC":                                "files history",
+		"ALTER TABLE notes ADD FOREIGN KEY (team) REFERENCES teams ON DELETE CASCADE": "likes notes teams",
+		"CREATE FUNCTION total() RETURNS int RETURN (SELECT sum(n) FROM history)":     "history",
+		"/* for files */ CREATE SCHEMA side; LOCK teams; ANALYZE teams":               "teams",
+	} {
+		c := *catalogue
+		c.LimitToAffected(script.Parse([]byte(migration)).Statements)
+
+		tried := slices.DeleteFunc(strings.Fields("files history likes notes prices teams"), c.isOmitted)
+		if got := strings.Join(tried, " "); got != want {
 			t.Errorf("%s: tries %s, want %s", migration, got, want)
 		}
 	}
