@@ -276,6 +276,11 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 		notes = append(notes, "The rehearsal stopped. The rest is estimated by the linter's rules. "+trace.StopReason)
 	}
 
+	if len(trace.UntriedUpdates) > 0 {
+		tables := answer.JoinNames(trace.UntriedUpdates)
+		notes = append(notes, "A limit stopped dbbot from trying later updates of all rows in "+tables+".")
+	}
+
 	if len(trace.Missing) > 0 {
 		notes = append(notes, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+".")
 	}

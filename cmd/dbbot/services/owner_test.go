@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -90,6 +91,7 @@ func readMissingSetup(t *testing.T, url, login string) postgres.MissingSetup {
 func newShopOfLogin(t *testing.T, url string, tool migrate.Tool) distantShop {
 	t.Helper()
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
+	rehearser.SizeCheckInterval = time.Hour // so that the number of round trips does not depend on the machine
 	t.Cleanup(rehearser.Close)
 	service := NewMigrations(config.Config{Databases: []config.Database{{
 		Name: "orders", URL: ops.Secret(url), MigrateURL: ops.Secret(url),

@@ -3,6 +3,7 @@ package rehearse
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,6 +22,9 @@ import (
 
 // snapshotTimeout limits each of the two examinations of the scratch database.
 const snapshotTimeout = probe.Timeout + 30*time.Second
+
+// comparedCode tells people what is untried without the comparison.
+const comparedCode = "the application's statements and functions"
 
 // readWorkload reads the application's statements. The role of the migrations usually sees only its own ones, so the
 // role that monitors the database is asked too.
@@ -89,6 +93,14 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 				return err
 			})
 		}
+		if limit, isReached := errors.AsType[*sizeLimitError](context.Cause(ctx)); isReached {
+			r.trace.UncomparedReason = r.explainSizeLimit(limit, comparedCode)
+			return
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			r.trace.UncomparedReason = "The rehearsal took too long, so dbbot did not try " + comparedCode + "."
+			return
+		}
 		if err != nil {
 			r.rehearser.log.Warn("rehearsal: no comparison", "database", r.options.Alias, "cause", ops.Redact(errorWithCause(err)))
 			r.trace.UncomparedReason = "dbbot could not compare the schemas. See its log."
@@ -132,9 +144,16 @@ func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, re
 
 	if r.helperConn == nil {
 		r.helperConn, err = r.openSession(ctx, scratch)
+		if err == nil {
+			err = connect.ExecScript(ctx, r.helperConn, r.settingsSQL())
+		}
 	}
 	if err != nil {
 		return err
 	}
-	return read(ctx, r.helperConn)
+
+	if err := read(ctx, r.helperConn); err != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	return nil
 }

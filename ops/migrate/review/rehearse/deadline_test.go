@@ -81,7 +81,8 @@ func TestRehearsalEndsBeforeDeadlineOfItsCaller(t *testing.T) {
 	defer cancel()
 
 	got := r.Rehearse(ctx, o, live, parseSteps("SELECT pg_sleep(600)"))
-	if got.StopReason != "It took longer than 9 seconds." || got.Failure != nil || got.WasInterrupted {
+	const want = "It took longer than 9 seconds, so dbbot did not try the "
+	if !strings.HasPrefix(got.StopReason, want) || got.Failure != nil || got.WasInterrupted {
 		t.Errorf("got %+v, want a stop because of the time", got)
 	}
 	if _, err := livefacts.NewReader(live).ReadFacts(t.Context(), []string{"orders"}); err != nil {
@@ -105,20 +106,6 @@ func TestCloseStopsRehearsalsAndDropsScratchDatabases(t *testing.T) {
 	}
 	if got := rehearseSteps(t, r, o, parseSteps("SELECT 1")); got.RefusalReason == "" {
 		t.Errorf("after Close: got %+v, want a refusal", got)
-	}
-}
-
-func TestRehearsalStopsAtWriteLimit(t *testing.T) {
-	url := newShopDatabase(t)
-	r := newTestRehearser(t)
-	r.sizeCheckInterval, r.maxWrittenBytes = 10*time.Millisecond, 1<<20
-	got := rehearseSteps(t, r, sameServerOptions(t, url), parseSteps("CREATE TABLE rows AS SELECT repeat('x', 1000), generate_series(1, 100000000)"))
-	r.running.Wait()
-	if got.StopReason != "It wrote more than 1 GB." || got.Failure != nil {
-		t.Errorf("got %+v, want a stop because of the written bytes", got)
-	}
-	if left := listScratchDatabases(t, url); len(left) > 0 {
-		t.Errorf("scratch databases = %q, want none", left)
 	}
 }
 

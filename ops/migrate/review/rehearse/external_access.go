@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,6 +55,10 @@ func findExternalStatement(code string) string {
 
 // externalBodyPattern matches function bodies that the scratch database must not have, in PostgreSQL's notation.
 const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)`
+
+// externalPrintedPattern is for definitions that PostgreSQL prints. There, a parenthesis directly follows the name of a
+// function, which tells it from a table or a column with a similar name.
+const externalPrintedPattern = `\m(?=` + externalCallNames + `)[[:alnum:]_.]+"?[(]`
 
 // externalAccessReason returns a sentence that says why a file is not rehearsed, or "" if it can be.
 func externalAccessReason(p lint.ParsedStep) string {
@@ -147,13 +152,5 @@ var sharedObjectTypes = map[pg.ObjectType]bool{
 	pg.ObjectType_OBJECT_EVENT_TRIGGER: true, pg.ObjectType_OBJECT_LARGEOBJECT: true,
 }
 
-// externalObjectsSQL lists the objects of a scratch database that could act outside it. $1 has externalExtensions, $2
-// externalBodyPattern.
-const externalObjectsSQL = `SELECT 'EVENT TRIGGER', quote_ident(evtname) FROM pg_event_trigger
-UNION ALL SELECT 'EXTENSION', quote_ident(extname) FROM pg_extension WHERE extname = ANY ($1)
-UNION ALL SELECT 'FOREIGN DATA WRAPPER', quote_ident(fdwname) FROM pg_foreign_data_wrapper w
-	WHERE NOT EXISTS (SELECT FROM pg_depend d JOIN pg_extension e ON e.oid = d.refobjid WHERE d.objid = w.oid AND d.deptype = 'e' AND e.extname = ANY ($1))
-UNION ALL SELECT CASE prokind WHEN 'a' THEN 'AGGREGATE' WHEN 'p' THEN 'PROCEDURE' ELSE 'FUNCTION' END, p.oid::regprocedure::text
-	FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
-	WHERE p.oid >= 16384 AND (prosrc ~* $2 OR NOT lanpltrusted AND lanname NOT IN ('c', 'internal'))
-	AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = p.oid AND d.deptype = 'e')`
+//go:embed external_objects.sql
+var externalObjectsSQL string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/review/lint"
@@ -24,6 +25,8 @@ type fileRunner struct {
 	trace             *Trace
 	missingExtensions []string // of the real database that could not be created here
 	settingsSQL       string   // for the beginning of each file; repeats the connection's settings, because a proxy may have dropped them
+	maxTempBytes      int64
+	isOnRealServer    bool
 
 	hasFailedOutsideTransaction bool
 	afterWaitingSteps           func() error // required if there are such steps
@@ -31,7 +34,14 @@ type fileRunner struct {
 
 func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRunner, error) {
 	tracer, err := newLockTracer(ctx, r.conn, r.trace.HasRows)
-	return &fileRunner{lockTracer: tracer, trace: trace, missingExtensions: r.missing.extensions, settingsSQL: r.settingsSQL()}, err
+	return &fileRunner{
+		lockTracer:        tracer,
+		trace:             trace,
+		missingExtensions: r.missing.extensions,
+		settingsSQL:       r.settingsSQL(),
+		maxTempBytes:      r.chooseMaxTempBytes(),
+		isOnRealServer:    r.scratchServer.isRealServer,
+	}, err
 }
 
 // discardSQL removes what a file left in the session. Unlike DISCARD ALL, it can share a message with other statements.
@@ -60,8 +70,15 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 			f.currentStep().RefusalReason = "It changes objects that all databases share."
 			err = f.exec(ctx, "ROLLBACK")
 		}
+		if errors.Is(err, errCommitsUnchecked) {
+			f.currentStep().RefusalReason = "It commits by itself, and runs code that may change the server's roles."
+			err = f.exec(ctx, "ROLLBACK")
+		}
 		if err == nil {
 			continue
+		}
+		if limitErr := checkTempFileLimit(err, f.maxTempBytes); limitErr != nil {
+			return limitErr
 		}
 		if wasInterrupted(ctx, f.conn, err) {
 			return err
@@ -194,9 +211,21 @@ func (f *fileRunner) commitUnlessShared(ctx context.Context) error {
 }
 
 // checkChangesNothingShared returns errChangesShared if the transaction has changed anything outside its database.
+// It first runs the deferred triggers, which would otherwise follow the check. Their errors are those of the commit.
 func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
-	var changesShared bool
-	if err := f.conn.QueryRow(ctx, changesSharedSQL).Scan(&changesShared); err != nil {
+	var hasRunTriggers, changesShared bool
+	var batch pgx.Batch
+	batch.Queue("SET CONSTRAINTS ALL IMMEDIATE").Exec(func(pgconn.CommandTag) error {
+		hasRunTriggers = true
+		return nil
+	})
+	batch.Queue(changesSharedSQL).QueryRow(connect.ScanInto(&changesShared))
+
+	err := f.conn.SendBatch(ctx, &batch).Close()
+	if !hasRunTriggers {
+		return err
+	}
+	if err != nil {
 		return errors.Join(errLocksUnread, err)
 	}
 	if changesShared {
@@ -215,6 +244,8 @@ func (f *fileRunner) runStatement(ctx context.Context, s script.Statement) error
 			return err
 		}
 		return f.runUntraced(ctx, s)
+	case !isInTransaction && runsUnparsedSQL(s.Node):
+		return f.runCommittingCode(ctx, s)
 	case s.Node.GetTransactionStmt() != nil, s.ForbidsTransaction, s.SetsTransactionMode():
 		return f.runUntraced(ctx, s)
 	}
@@ -280,6 +311,9 @@ func (f *fileRunner) runUntraced(ctx context.Context, s script.Statement) error 
 
 // runWholeFile runs a file that could not be parsed, in one transaction if the file allows that.
 func (f *fileRunner) runWholeFile(ctx context.Context, sql string) error {
+	if err := f.checkUnparsedFile(ctx, sql); err != nil {
+		return err
+	}
 	if err := f.resetLocksAndScanCounts(ctx, "BEGIN"); err != nil {
 		return err
 	}

@@ -22,12 +22,16 @@ import (
 // A result that may come from a difference between the copy and the real database says nothing about the migration. The
 // trace then says that the migration was not tried.
 
-// namesSQL lists the names by which an error can refer to an object.
+// namesSQL lists the names by which an error can refer to an object. Foreign tables and views are also listed in
+// quotation marks, because a column or a table of another schema often has the same name.
 const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM pg_namespace UNION SELECT relname FROM pg_class
 	UNION SELECT proname FROM pg_proc UNION SELECT typname FROM pg_type UNION SELECT opcname FROM pg_opclass
 	UNION SELECT amname FROM pg_am UNION SELECT collname FROM pg_collation UNION SELECT extname FROM pg_extension
 	UNION SELECT polname FROM pg_policy UNION SELECT tgname FROM pg_trigger WHERE NOT tgisinternal
 	UNION SELECT pubname FROM pg_publication UNION SELECT spcname FROM pg_tablespace UNION SELECT conname FROM pg_constraint
+	UNION SELECT '"' || prefix || relname || '"'
+		FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace, unnest(ARRAY['', nspname || '.']) prefix
+		WHERE relkind IN ('f', 'v', 'm') AND nspname !~ '^(pg_|information_schema$)'
 	UNION SELECT attname FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0
 		AND attrelid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
 
@@ -43,7 +47,9 @@ func (r *rehearsalRun) findMissingNames(ctx context.Context, copiedNames, copied
 	queueStrings(&batch, &roles, rolesWithPrivilegesSQL)
 	err := r.real.SendBatch(ctx, &batch).Close()
 
-	r.missing.names, r.missing.roles = subtractNames(names, copiedNames), subtractNames(roles, copiedRoles)
+	removeQuotes := func(name string) string { return strings.Trim(name, `"`) }
+	r.missing.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
+	r.missing.roles = subtractNames(roles, copiedRoles)
 	return err
 }
 

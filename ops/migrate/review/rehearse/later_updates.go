@@ -50,6 +50,11 @@ func (r *rehearsalRun) tryLaterUpdates(ctx context.Context, attempt *rehearsalRu
 			"search_path": r.real.currentSchemas, "statement_timeout": updateTimeout,
 		})
 		err := connect.ExecScript(ctx, attempt.conn, "ROLLBACK", "BEGIN", settings, updateEveryRowSQL, "ROLLBACK")
+		exceedsTempFiles := connect.SQLState(err) == pgerrcode.ConfigurationLimitExceeded
+		if exceedsTempFiles || err != nil && wasInterrupted(ctx, attempt.conn, err) {
+			attempt.trace.UntriedUpdates = append(attempt.trace.UntriedUpdates, schema.DisplayName(key))
+			continue
+		}
 
 		if serverError, isOfServer := errors.AsType[*pgconn.PgError](err); isOfServer && r.isCausedByFiles(serverError, name) {
 			message := ops.RedactedExcerpt(r.removeValues(Failure{serverError: serverError}).Message)

@@ -34,6 +34,8 @@ type rehearsalRun struct {
 	real          *realDatabase
 	workload      compare.Workload
 	scratchServer *scratchServer
+	scratch       *scratchDatabase
+	isSizeLimited bool      // limitSize is running
 	conn          *pgx.Conn // to the scratch database; the files run here
 	helperConn    *pgx.Conn // restores and examines the scratch database, because that leaves settings in a session
 	missing       missingObjects
@@ -100,10 +102,11 @@ func (r *rehearsalRun) useScratchDatabase(ctx context.Context, work func(context
 	if err != nil {
 		return r.recordRefusal(err)
 	}
-	r.rehearser.removeOrphanedDatabases(ctx, r.options, r.scratchServer.adminConn)
+	r.rehearser.tryDropUnusedOrphans(ctx, r.options, r.scratchServer.adminConn)
 	scratch := &scratchDatabase{
 		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
 	}
+	r.scratch = scratch
 	defer r.rehearser.running.Go(func() {
 		r.closeSessions()
 		if err := scratch.dropWithRetries(ctx); err != nil {
@@ -189,6 +192,11 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 		return r.recordRefusal(err)
 	}
 
+	return r.limitSize(ctx, func(ctx context.Context) error { return r.runAndCompare(ctx, scratch, before) })
+}
+
+// runAndCompare examines the database before and after the files. before is its present schema.
+func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDatabase, before snapshot.Schema) error {
 	var finishComparison func()
 	if len(r.judgedSteps()) == len(r.steps) {
 		finishComparison = r.beginComparison(ctx, scratch)
@@ -204,14 +212,9 @@ func (r *rehearsalRun) runFiles(ctx context.Context, scratch *scratchDatabase) e
 		return err
 	}
 
-	ctx, cancelRun := context.WithCancelCause(ctx)
-	stopWatching := r.cancelIfTooLarge(ctx, cancelRun, scratch)
-	defer stopWatching()
-
 	stopWorkload := r.startWorkload(ctx, scratch)
 	err = runner.runSteps(ctx, r.steps)
 	stopWorkload()
-	stopWatching()
 	if err == nil && r.trace.allStepsPassed() {
 		if err = r.recordSchemaChanges(ctx, before); err == nil {
 			finishComparison()
@@ -235,17 +238,19 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
 		return nil, fmt.Errorf("what reaches beyond the scratch database: %w", err)
 	}
+	if err := r.fillNeededViews(ctx); err != nil {
+		return nil, fmt.Errorf("materialized views: %w", err)
+	}
 
 	var names, roles []string
 	var batch pgx.Batch
-	batch.Queue(refreshViewsSQL)
 	batch.Queue(clearSearchPathSQL)
 	before := snapshot.QueueRead(&batch)
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
 	err := r.conn.SendBatch(ctx, &batch).Close()
 	if err != nil {
-		return nil, fmt.Errorf("materialised views and the schema: %w", err)
+		return nil, fmt.Errorf("the schema: %w", err)
 	}
 	r.hasSameSchema = before.Fingerprint(r.missing.extensions) == r.real.schema.Fingerprint(r.missing.extensions)
 
@@ -296,58 +301,16 @@ func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.
 	return err
 }
 
-// maxWrittenBytes limits the size of what a rehearsal may write, because a migration can generate any number of rows.
-const maxWrittenBytes = 1 << 30
-
-var errWroteTooMuch = errors.New("it wrote more than a rehearsal may")
-
-// cancelIfTooLarge cancels the run if the scratch database has grown by more than maxWrittenBytes. Copied tables may be written twice: once
-// for a new version of each row, and once for its indexes. cancelIfTooLarge checks the size in the background until the caller calls stop.
-func (r *rehearsalRun) cancelIfTooLarge(ctx context.Context, cancelRun context.CancelCauseFunc, scratch *scratchDatabase) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		initialBytes := int64(-1)
-		for {
-			var bytes int64
-			err := scratch.adminConn.QueryRow(ctx, "SELECT pg_database_size($1)", scratch.name).Scan(&bytes)
-			if err != nil {
-				return
-			}
-			if initialBytes < 0 {
-				initialBytes = bytes
-			}
-			limit := r.rehearser.maxWrittenBytes
-			if r.isOnCopiedRows {
-				limit = max(limit, 2*initialBytes)
-			} else if r.smallTables != nil {
-				limit = maxCopyGrowth * initialBytes
-			}
-			if bytes-initialBytes > limit {
-				cancelRun(errWroteTooMuch)
-				return
-			}
-			if !ops.Sleep(ctx, r.rehearser.sizeCheckInterval) {
-				return
-			}
-		}
-	})
-	return func() { cancel(); watching.Wait() }
-}
-
 func (r *rehearsalRun) stopReason(ctx context.Context) string {
 	switch {
 	case errors.Is(context.Cause(ctx), errClosing):
 		return closingReason
-	case errors.Is(context.Cause(ctx), errWroteTooMuch) && r.isOnCopiedRows:
-		return "It wrote more than twice the size of the tables."
-	case errors.Is(context.Cause(ctx), errWroteTooMuch):
-		return "It wrote more than 1 GB."
 	case ctx.Err() != nil && r.hasNoDump:
 		return fmt.Sprintf("pg_dump could not read the schema in %.0f seconds. Install a newer pg_dump, or run dbbot nearer to the database.",
 			r.timeout.Seconds())
 	case ctx.Err() != nil:
-		return fmt.Sprintf("It took longer than %.0f seconds.", r.timeout.Seconds())
+		return fmt.Sprintf("It took longer than %.0f seconds, so dbbot did not try %s.",
+			r.timeout.Seconds(), r.describeUntriedFiles())
 	}
 	return "The rehearsal server stopped it."
 }

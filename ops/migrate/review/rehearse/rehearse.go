@@ -53,6 +53,9 @@ type Options struct {
 
 // Rehearser runs rehearsals and remembers their results. It is safe for concurrent use.
 type Rehearser struct {
+	// SizeCheckInterval is the shortest pause between two measurements of a scratch database. Set it before any use.
+	SizeCheckInterval time.Duration
+
 	log         *slog.Logger
 	slots       sync.Map // a channel for each environment
 	lifetime    context.Context
@@ -60,9 +63,7 @@ type Rehearser struct {
 	running     sync.WaitGroup
 	endsByKey   sync.Map // a channel for each rehearsal that runs; it is closed when the result is stored
 
-	sizeCheckInterval    time.Duration // like the limits below, a field for tests
-	maxWrittenBytes      int64
-	maxSmallTableBytes   int64
+	maxSmallTableBytes   int64 // like the next limit, a field for tests
 	maxTimeOnSmallTables time.Duration
 
 	mu           sync.Mutex
@@ -77,7 +78,7 @@ type cachedTrace struct {
 
 func New(log *slog.Logger) *Rehearser {
 	r := &Rehearser{
-		log: log, sizeCheckInterval: time.Second, maxWrittenBytes: maxWrittenBytes,
+		log: log, SizeCheckInterval: sizeCheckInterval,
 		maxSmallTableBytes: maxSmallTableBytes, maxTimeOnSmallTables: MaxTimeOnSmallTables,
 	}
 	r.lifetime, r.endLifetime = context.WithCancelCause(context.Background())
@@ -144,6 +145,10 @@ func (r *Rehearser) runUntilClosed(ctx context.Context, run *rehearsalRun, work 
 	if err != nil && ctx.Err() != nil && !errors.Is(err, errNoSlot) {
 		run.trace.RefusalReason, run.trace.StopReason = "", run.stopReason(ctx)
 		run.trace.WasInterrupted = errors.Is(context.Cause(ctx), errClosing)
+	}
+	if limit, isReached := errors.AsType[*sizeLimitError](err); isReached {
+		run.trace.RefusalReason = ""
+		run.trace.StopReason = run.explainSizeLimit(limit, run.describeUntriedFiles())
 	}
 	return run.trace
 }

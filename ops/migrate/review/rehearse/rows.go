@@ -74,6 +74,7 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 	if err != nil {
 		return r.recordRefusal(err)
 	}
+	r.scratch = scratch
 	defer connect.Close(scratch.adminConn)
 	defer r.closeSessions()
 	if err := r.runEarlierSteps(ctx, earlierSteps); err != nil {
@@ -155,14 +156,19 @@ func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedS
 	if err != nil {
 		return err
 	}
-	if err := runner.runSteps(ctx, steps); err != nil {
-		return err
-	}
-	if f := trace.Failure; f != nil {
-		return &ops.Error{
-			Message: fmt.Sprintf("%s has run since the backup, and fails on the rows of the backup: %s.",
-				ops.PrintableName(steps[f.Step].Step.Migration.Name), strings.TrimSuffix(f.Message, ".")),
-			Hint: "Take a new backup: /db backup now.",
+
+	for i, step := range steps { // each of them may have rewritten all rows
+		runStep := func(ctx context.Context) error { return runner.runSteps(ctx, steps[i:i+1]) }
+		if err := r.limitSize(ctx, runStep); err != nil {
+			return err
+		}
+
+		if f := trace.Failure; f != nil {
+			return &ops.Error{
+				Message: fmt.Sprintf("%s has run since the backup, and fails on the rows of the backup: %s.",
+					ops.PrintableName(step.Step.Migration.Name), strings.TrimSuffix(f.Message, ".")),
+				Hint: "Take a new backup: /db backup now.",
+			}
 		}
 	}
 	return nil

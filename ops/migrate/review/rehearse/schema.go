@@ -138,7 +138,8 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	if err != nil || !archive.IsKnownFormat {
 		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
 	}
-	if err := conn.PgConn().Exec(ctx, archive.SessionSQL+restoreSettingsSQL).Close(); err != nil {
+	settingsSQL := archive.SessionSQL + restoreSettingsSQL + "; " + r.limitTempFilesSQL()
+	if err := conn.PgConn().Exec(ctx, settingsSQL).Close(); err != nil {
 		return err
 	}
 
@@ -219,37 +220,34 @@ func (m *missingObjects) addEntry(e *dumpfile.Entry, refusal *pgconn.PgError) {
 	m.addObject(ops.Printable(command, maxCommandRunes) + " (" + reason + ")")
 }
 
-// refreshViewsSQL refreshes the materialised views, which cannot be read after a restore without rows. It
-// makes several rounds, because a view may depend on another one.
-const refreshViewsSQL = `DO $$ DECLARE v oid; BEGIN
-	FOR round IN 1..5 LOOP
-		FOR v IN SELECT oid FROM pg_class WHERE relkind = 'm' AND NOT relispopulated LOOP
-			BEGIN EXECUTE 'REFRESH MATERIALIZED VIEW ' || v::regclass; EXCEPTION WHEN OTHERS THEN END;
-		END LOOP;
-		EXIT WHEN NOT FOUND;
-	END LOOP; END $$`
+// externalObject is a row of externalObjectsSQL.
+type externalObject struct {
+	Kind    string
+	Name    string
+	DropSQL string
+}
 
-// dropExternalObjects drops what could act outside of the scratch database: event triggers, foreign servers, and
-// functions and extensions that open connections, start programs or write files. It adds them to missing.
+// dropExternalObjects drops what could act outside of the scratch database: event triggers, foreign servers, and all
+// objects whose code ends sessions, opens connections, starts programs or writes files. It adds them to missing.
 func dropExternalObjects(ctx context.Context, c *pgx.Conn, missing *missingObjects) error {
-	rows, _ := c.Query(ctx, externalObjectsSQL, externalExtensions, externalBodyPattern)
-	var kind, name string
-	var drops []string
-	_, err := pgx.ForEachRow(rows, []any{&kind, &name}, func() error {
-		drops = append(drops, "DROP "+kind+" IF EXISTS "+name+" CASCADE")
-		if kind == "EXTENSION" {
-			missing.extensions = append(missing.extensions, strings.Trim(name, `"`))
-		} else {
-			missing.addObject(strings.ToLower(kind) + " " + ops.PrintableName(name) + ", which acts outside the database")
-		}
-		return nil
-	})
-	if err != nil {
+	var objects []externalObject
+	var batch pgx.Batch
+	batch.Queue("SELECT pg_catalog.set_config('jit', 'off', true)")
+	batch.Queue(externalObjectsSQL, externalExtensions, externalBodyPattern, externalPrintedPattern).
+		Query(connect.CollectInto(&objects, pgx.RowToStructByPos[externalObject]))
+	if err := c.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
-	for _, sql := range drops {
-		if _, err := c.Exec(ctx, sql); err != nil {
+
+	for _, object := range objects {
+		if _, err := c.Exec(ctx, object.DropSQL); err != nil {
 			return err
+		}
+
+		if object.Kind == "extension" {
+			missing.extensions = append(missing.extensions, strings.Trim(object.Name, `"`))
+		} else {
+			missing.addObject(object.Kind + " " + ops.PrintableName(object.Name) + ", which acts outside the database")
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -24,6 +25,8 @@ const scratchPrefix = "dbbot_scratch_rehearsal_"
 const (
 	removeTimeout    = 15 * time.Second // for dropping a scratch database, for which the server writes a checkpoint
 	removeRetryDelay = 200 * time.Millisecond
+
+	orphanRemovalTimeout = time.Minute
 )
 
 type scratchDatabase struct {
@@ -216,19 +219,61 @@ func findOrphanedDatabases(ctx context.Context, c *pgx.Conn) (orphaned []Orphane
 	return orphaned, err
 }
 
-// removeOrphanedDatabases drops the orphaned databases that no session uses. It logs the last error.
-func (r *Rehearser) removeOrphanedDatabases(ctx context.Context, o Options, c *pgx.Conn) {
+// dropUnusedOrphans drops the orphaned databases that no session uses, and returns the others. It leaves those of other
+// roles to the configuration that has created them.
+func dropUnusedOrphans(ctx context.Context, c *pgx.Conn) (used []OrphanedDatabase, _ error) {
 	databases, err := findOrphanedDatabases(ctx, c)
 	for _, database := range databases {
 		if database.Sessions > 0 {
+			used = append(used, database)
 			continue
 		}
+
 		_, dropErr := c.Exec(ctx, scratchdb.DropSQL(database.Name))
-		if dropErr != nil { // The database or a session belongs to another role.
-			err = fmt.Errorf("%s: %w", database.Name, dropErr)
+		if dropErr != nil && !belongsToOtherRole(ctx, c, database.Name) {
+			err = errors.Join(err, fmt.Errorf("%s: %w", database.Name, dropErr))
 		}
 	}
+	return used, err
+}
+
+// belongsToOtherRole is false if the server does not say.
+func belongsToOtherRole(ctx context.Context, c *pgx.Conn, database string) bool {
+	const sql = "SELECT pg_catalog.pg_has_role(datdba, 'USAGE') FROM pg_catalog.pg_database WHERE datname = $1"
+	var isOwn bool
+	err := c.QueryRow(ctx, sql, database).Scan(&isOwn)
+	return err == nil && !isOwn
+}
+
+// RemoveOrphanedDatabases returns an error if a scratch database of a dead process stays. It waits for the sessions of
+// that process, which can outlast a quick restart.
+func RemoveOrphanedDatabases(ctx context.Context, o Options) error {
+	ctx, cancel := context.WithTimeout(ctx, orphanRemovalTimeout)
+	defer cancel()
+
+	options := o.scratchServerOptions("dbbot rehearsals")
+	options.DedicatedSession = false // it takes no lock
+	options.Settings = nil           // they could stay in a session of a pooler
+	conn, err := connect.Open(ctx, options)
 	if err != nil {
+		return err
+	}
+	defer connect.Close(conn)
+
+	for {
+		used, err := dropUnusedOrphans(ctx, conn)
+		if err != nil || len(used) == 0 {
+			return ensureMessage(err, "The scratch databases of rehearsals could not be removed.", "See dbbot's log.")
+		}
+		if !ops.Sleep(ctx, time.Second) {
+			return &ops.Error{Message: used[0].Name + " is still in use.", Hint: "End its sessions."}
+		}
+	}
+}
+
+// tryDropUnusedOrphans only logs its error.
+func (r *Rehearser) tryDropUnusedOrphans(ctx context.Context, o Options, c *pgx.Conn) {
+	if _, err := dropUnusedOrphans(ctx, c); err != nil {
 		r.log.Warn("rehearsal: a scratch database of an earlier one stays", "database", o.Alias, "cause", ops.Redact(err.Error()))
 	}
 }
@@ -251,7 +296,7 @@ func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options)
 		defer connect.Close(c)
 		ctx, cancel := context.WithTimeout(r.lifetime, removeTimeout)
 		defer cancel()
-		r.removeOrphanedDatabases(ctx, o, c)
+		r.tryDropUnusedOrphans(ctx, o, c)
 	})
 	return databases, nil
 }

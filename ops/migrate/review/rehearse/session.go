@@ -2,7 +2,6 @@ package rehearse
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
@@ -29,14 +28,9 @@ func (r *rehearsalRun) sessionSettings() map[string]string {
 	return settings
 }
 
-// settingsSQL repeats the settings of the session. It limits temporary files if the role is a superuser. Others may not set this limit.
+// settingsSQL repeats the settings of the session, and limits its temporary files if the role may.
 func (r *rehearsalRun) settingsSQL() string {
-	maxTempBytes := int64(maxWrittenBytes)
-	if r.isOnCopiedRows { // building an index sorts the whole table
-		maxTempBytes = maxCopiedTableBytes
-	}
-	return connect.SessionSettingsSQL(r.sessionSettings()) + fmt.Sprintf("; SELECT pg_catalog.set_config('temp_file_limit', '%dkB', false) "+
-		"FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", maxTempBytes>>10)
+	return connect.SessionSettingsSQL(r.sessionSettings()) + "; " + r.limitTempFilesSQL()
 }
 
 func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {

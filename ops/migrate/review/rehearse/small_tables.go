@@ -85,16 +85,19 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 		attempt := r.newAttempt(r.steps)
 		attempt.smallTables = tables
 		var failedUpdates []lint.Finding
-		err := attempt.useScratchDatabase(ctx, func(ctx context.Context, scratch *scratchDatabase) error {
-			ctx, cancelRun := context.WithCancelCause(ctx)
-			defer attempt.cancelIfTooLarge(ctx, cancelRun, scratch)()
-
+		runAndUpdate := func(ctx context.Context) error {
 			err := attempt.runFilesOnSmallTables(ctx)
 			if err == nil {
 				failedUpdates = r.tryLaterUpdates(ctx, attempt)
 			}
 			return err
+		}
+		err := attempt.useScratchDatabase(ctx, func(ctx context.Context, _ *scratchDatabase) error {
+			return attempt.limitSize(ctx, runAndUpdate)
 		})
+		if limit, isReached := errors.AsType[*sizeLimitError](err); isReached {
+			return &ops.Error{Message: limit.reason + "."}
+		}
 		if err != nil {
 			return err
 		}
@@ -109,6 +112,7 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 				r.trace.Comparison.Findings = slices.Concat(r.trace.Comparison.Findings, failedUpdates)
 			}
 			r.adoptResultOnRows(ctx, attempt, next)
+			r.trace.UntriedUpdates = attempt.trace.UntriedUpdates
 			if r.trace.HasRows {
 				r.trace.usedTables, r.trace.rowVersions = next.keys, tables.rowVersions
 				r.rehearser.cacheTrace(cacheKey, r.trace.clone())
@@ -124,7 +128,8 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 func (r *rehearsalRun) newAttempt(steps []lint.ParsedStep) *rehearsalRun {
 	return &rehearsalRun{
 		rehearser: r.rehearser, options: r.options, steps: steps, real: r.real, workload: r.workload,
-		id: newID(), startedAt: r.startedAt, timeout: r.timeout, trace: Trace{dump: r.trace.dump},
+		id: newID(), startedAt: r.startedAt, timeout: r.timeout,
+		trace: Trace{dump: r.trace.dump, unreadViews: r.trace.unreadViews},
 	}
 }
 
@@ -156,8 +161,6 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 		}
 		r.trace.IsSlowOnRows = true
 		return nil
-	case errors.Is(context.Cause(ctx), errWroteTooMuch):
-		return &ops.Error{Message: "The files write several times the size of their tables."}
 	case err != nil:
 		return &ops.Error{Message: "The files were interrupted. See dbbot's log.", Cause: err}
 	}

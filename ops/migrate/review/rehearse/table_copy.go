@@ -82,7 +82,8 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 }
 
 func (r *rehearsalRun) checkRoomForSmallTables(ctx context.Context) error {
-	bytes := (1 + maxCopyGrowth) * (catalogueBytes + r.smallTables.bytes)
+	copyBytes := catalogueBytes + r.smallTables.bytes
+	bytes := copyBytes + r.chooseMaxGrowth(copyBytes)
 	return r.options.Room.CheckRoomForCopy(ctx, r.scratchServer.adminConn, r.scratchServer.isRealServer, bytes)
 }
 
@@ -130,6 +131,9 @@ func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Con
 		return err
 	}
 	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil { // a CHECK or an index could call one with a row
+		return err
+	}
+	if err := r.fillNeededViews(ctx); err != nil {
 		return err
 	}
 	if err := r.copyRows(ctx, conn); err != nil {
@@ -195,7 +199,8 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 	if err := connect.ExecScript(ctx, live, beginSQL, connect.DiscardPointSQL, copySettingsSQL, lockSQL); err != nil {
 		return err
 	}
-	if err := connect.ExecScript(ctx, target, "BEGIN", refreshViewsSQL, copySettingsSQL, "SET LOCAL search_path TO DEFAULT"); err != nil {
+	err := connect.ExecScript(ctx, target, "BEGIN", copySettingsSQL, "SET LOCAL search_path TO DEFAULT")
+	if err != nil {
 		return err
 	}
 

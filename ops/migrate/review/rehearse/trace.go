@@ -261,6 +261,8 @@ type Trace struct {
 	IsSlowOnRows        bool   // they took longer than MaxTimeOnSmallTables there
 	NoRowsReason        string // a sentence that says why they were not tried on rows
 
+	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
+
 	IsOnRealServer bool
 	HadRealRights  bool // the files ran as the real role, and all objects had their owners and privileges
 
@@ -278,6 +280,7 @@ type Trace struct {
 	usedTables  []string  // keys of the tables that the files have scanned or written
 	rowVersions string    // of these tables, with HasPassedOnLiveRows
 	timedOutAt  time.Time // when the files reached their time limit on small tables
+	unreadViews []string  // names of the materialized views that need no refresh
 	dump        []byte    // of the schema, for further scratch databases; may be nil
 }
 

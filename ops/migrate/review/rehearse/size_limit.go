@@ -1,0 +1,173 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// The files, and the existing code that a rehearsal runs, can generate any number of rows.
+
+const (
+	// maxGrowthOnLiveServer and maxGrowthElsewhere limit what a rehearsal adds to a small scratch database.
+	maxGrowthOnLiveServer = 50 << 20
+	maxGrowthElsewhere    = 1 << 30
+	// maxTempBytesOnSmallTables is enough to sort and join all copied rows.
+	maxTempBytesOnSmallTables = 5 * maxSmallTableBytes
+
+	sizeCheckInterval = 250 * time.Millisecond
+	// maxFailedSizeChecks is how many checks in a row may fail, for example on a busy server.
+	maxFailedSizeChecks = 3
+)
+
+// sizeLimitError is the cause with which a limit ends a rehearsal.
+type sizeLimitError struct {
+	reason string // a sentence without its full stop
+}
+
+func (e *sizeLimitError) Error() string { return e.reason }
+
+// limitSize calls work, and cancels it if the scratch database grows too much. Nested calls share the outer limit.
+func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context) error) error {
+	if r.isSizeLimited {
+		return work(ctx)
+	}
+	r.isSizeLimited = true
+	defer func() { r.isSizeLimited = false }()
+
+	initialBytes, err := r.scratch.readSize(ctx)
+	if err != nil {
+		return r.recordRefusal(serverReadError(err))
+	}
+
+	workCtx, cancelWork := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancelWork(nil)
+	watching.Go(func() { cancelWork(r.watchSize(ctx, workCtx, initialBytes)) })
+
+	err = work(workCtx)
+	if err == nil {
+		return nil
+	}
+	if limit, isReached := errors.AsType[*sizeLimitError](context.Cause(workCtx)); isReached {
+		return limit
+	}
+	return err
+}
+
+// watchSize returns nil when workCtx ends. Its queries use ctx, because cancelling one may cost the connection.
+func (r *rehearsalRun) watchSize(ctx, workCtx context.Context, initialBytes int64) error {
+	maxGrowth := r.chooseMaxGrowth(initialBytes)
+	pause := r.rehearser.SizeCheckInterval
+	failureCount := 0
+
+	for ops.Sleep(workCtx, pause) {
+		startedAt := time.Now()
+		bytes, err := r.scratch.readSize(ctx)
+		pause = max(r.rehearser.SizeCheckInterval, time.Since(startedAt)) // the server looks at every file
+
+		switch {
+		case err != nil && failureCount == maxFailedSizeChecks:
+			return &sizeLimitError{reason: "The size of the scratch database could not be read"}
+		case err != nil:
+			failureCount++
+		case bytes-initialBytes > maxGrowth:
+			return &sizeLimitError{reason: "The rehearsal wrote more than " + ops.Bytes(maxGrowth).String()}
+		default:
+			failureCount = 0
+		}
+	}
+	return nil
+}
+
+func (s *scratchDatabase) readSize(ctx context.Context) (bytes int64, err error) {
+	err = s.adminConn.QueryRow(ctx, "SELECT pg_catalog.pg_database_size($1)", s.name).Scan(&bytes)
+	return bytes, err
+}
+
+// chooseMaxGrowth lets a large copy be written twice: once for a new version of each row, and once for its indexes.
+func (r *rehearsalRun) chooseMaxGrowth(initialBytes int64) int64 {
+	switch {
+	case r.smallTables != nil:
+		return max(maxGrowthOnLiveServer, maxCopyGrowth*initialBytes)
+	case r.scratchServer.isRealServer:
+		return max(maxGrowthOnLiveServer, 2*initialBytes)
+	}
+	return max(maxGrowthElsewhere, 2*initialBytes)
+}
+
+// explainSizeLimit says what the limit has left untried, and how to get a higher one.
+func (r *rehearsalRun) explainSizeLimit(limit *sizeLimitError, untried string) string {
+	explanation := limit.reason + ", so dbbot did not try " + untried + "."
+	if r.scratchServer.isRealServer {
+		explanation += " For a higher limit, set rehearsal_url to another server."
+	}
+	return explanation
+}
+
+// describeUntriedFiles is for a rehearsal that has stopped early.
+func (r *rehearsalRun) describeUntriedFiles() string {
+	begunCount := len(r.trace.Steps)
+	if begunCount == 0 {
+		return "the files"
+	}
+
+	untried := "the rest of " + ops.PrintableName(r.steps[begunCount-1].Step.Migration.Name)
+	if laterCount := len(r.steps) - begunCount; laterCount > 0 {
+		untried += " and " + ops.FormatCount(laterCount, "later file")
+	}
+	return untried
+}
+
+func (r *rehearsalRun) chooseMaxTempBytes() int64 {
+	switch {
+	case r.isOnCopiedRows: // building an index sorts the whole table
+		return maxCopiedTableBytes
+	case !r.scratchServer.isRealServer:
+		return maxGrowthElsewhere
+	case r.smallTables != nil:
+		return maxTempBytesOnSmallTables
+	}
+	return maxGrowthOnLiveServer
+}
+
+// limitTempFilesFormat takes the limit in kB, and whether a lower one stays. Only superusers and roles with a grant
+// may change this setting.
+const limitTempFilesFormat = `DO $$
+	DECLARE present bigint := pg_catalog.pg_size_bytes(pg_catalog.current_setting('temp_file_limit'));
+	BEGIN
+		IF %[2]t AND present >= 0 AND present / 1024 < %[1]d THEN
+			RETURN;
+		END IF;
+		SET temp_file_limit = %[1]d;
+	EXCEPTION WHEN insufficient_privilege THEN
+	END $$`
+
+// limitTempFilesSQL never raises the limit of the live server.
+func (r *rehearsalRun) limitTempFilesSQL() string {
+	return fmt.Sprintf(limitTempFilesFormat, r.chooseMaxTempBytes()>>10, r.scratchServer.isRealServer)
+}
+
+// checkTempFileLimit returns an error if a statement has failed at the rehearsal's limit. The server's own limit would
+// stop the real run too. PostgreSQL's message has the number of kB.
+func checkTempFileLimit(statementErr error, maxTempBytes int64) error {
+	refusal, isRefusal := errors.AsType[*pgconn.PgError](statementErr)
+	if !isRefusal || refusal.Code != pgerrcode.ConfigurationLimitExceeded {
+		return nil
+	}
+	if !strings.Contains(refusal.Message, fmt.Sprint(maxTempBytes>>10)) {
+		return nil
+	}
+
+	size := ops.Bytes(maxTempBytes).String()
+	return &sizeLimitError{reason: "The rehearsal needed more than " + size + " of temporary files"}
+}
