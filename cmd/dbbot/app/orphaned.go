@@ -15,8 +15,8 @@ import (
 const (
 	// branchCheckInterval is how soon dbbot notices the branch of another process that has died.
 	branchCheckInterval = 5 * time.Minute
-	// backupCleanupRetryDelay is long, because each attempt wakes a database that suspends when idle.
-	backupCleanupRetryDelay = time.Hour
+	// cleanupRetryDelay is long, because each attempt wakes a database that suspends when idle.
+	cleanupRetryDelay = time.Hour
 )
 
 // deleteOrphanedBranches regularly deletes the branches of rehearsals at Neon, until ctx ends.
@@ -32,20 +32,42 @@ func (a *App) deleteOrphanedBranches(ctx context.Context) {
 	}
 }
 
-// removeOrphanedBackupParts returns when it has succeeded once for each database, or when ctx ends.
-func (a *App) removeOrphanedBackupParts(ctx context.Context) {
+// cleanup is a task that must succeed once.
+type cleanup struct {
+	task   alarm.Task
+	remove func(context.Context) error
+}
+
+// removeOrphanedCopies returns when each cleanup has succeeded, or when ctx ends.
+func (a *App) removeOrphanedCopies(ctx context.Context) {
 	a.State.WaitForFirstOpenAttempt(ctx) // the result of the task is stored there
 
-	pending := ops.Filter(a.config.Databases, func(d config.Database) bool { return d.Backup != nil })
-	for ; ctx.Err() == nil; ops.Sleep(ctx, backupCleanupRetryDelay) {
-		pending = ops.Filter(pending, func(d config.Database) bool {
-			remove := func(ctx context.Context) error { return a.Backups.RemoveOrphaned(ctx, d.Name, a.log) }
-			return a.Scheduler.RunTask(ctx, newCleanupTask("backup_cleanup", "parts of backups and restores", d), remove) != nil
-		})
+	for pending := a.listCleanups(); ctx.Err() == nil; ops.Sleep(ctx, cleanupRetryDelay) {
+		pending = ops.Filter(pending, func(c cleanup) bool { return a.Scheduler.RunTask(ctx, c.task, c.remove) != nil })
 		if len(pending) == 0 {
 			return
 		}
 	}
+}
+
+func (a *App) listCleanups() (cleanups []cleanup) {
+	migrator := services.NewMigrations(a.config, a.rehearser, a.Backups, a.State.ShowOnCard)
+	for _, d := range a.config.Databases {
+		if d.Backup != nil {
+			cleanups = append(cleanups, cleanup{
+				task:   newCleanupTask("backup_cleanup", "parts of backups and restores", d),
+				remove: func(ctx context.Context) error { return a.Backups.RemoveOrphaned(ctx, d.Name, a.log) },
+			})
+		}
+
+		if migrator.CanRehearse(d.Name) {
+			cleanups = append(cleanups, cleanup{
+				task:   newCleanupTask("rehearsal_cleanup", "databases of rehearsals", d),
+				remove: func(ctx context.Context) error { return migrator.RemoveOrphanedRehearsals(ctx, d.Name) },
+			})
+		}
+	}
+	return cleanups
 }
 
 func newCleanupTask(name, things string, d config.Database) alarm.Task {

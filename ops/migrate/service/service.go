@@ -182,6 +182,11 @@ func (s Service) RehearseOnRows(ctx context.Context, database string, current mi
 	return s.rehearser.RehearseOnRows(ctx, *s.databases[database].Rehearsal, current, steps)
 }
 
+// RemoveOrphanedRehearsals returns when the scratch databases of dead processes are dropped. It requires CanRehearse.
+func (s Service) RemoveOrphanedRehearsals(ctx context.Context, database string) error {
+	return rehearse.RemoveOrphanedDatabases(ctx, *s.databases[database].Rehearsal)
+}
+
 // FindAndDropOrphaned returns the scratch databases that dead processes have left on the server for rehearsals.
 func (s Service) FindAndDropOrphaned(ctx context.Context, database string) ([]rehearse.OrphanedDatabase, error) {
 	if !s.CanRehearse(database) {
