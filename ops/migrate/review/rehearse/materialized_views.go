@@ -38,6 +38,10 @@ const refreshViewsSQL = `DO $$
 
 // fillNeededViews expects that nothing can act outside the scratch database.
 func (r *rehearsalRun) fillNeededViews(ctx context.Context) error {
+	if r.hasNoViewsToFill {
+		return nil
+	}
+
 	names, err := readStrings(ctx, r.conn, unfilledViewsSQL)
 	if err != nil || len(names) == 0 {
 		return err

@@ -46,6 +46,8 @@ type rehearsalRun struct {
 	hasNoDump     bool // pg_dump has failed, or was stopped
 	isBranch      bool // a provider has copied the database as it is now, with its roles and privileges
 
+	hasNoViewsToFill bool // the dump has no materialized view
+
 	tablesWithTriggers []string // only read if some tables lack their rows
 
 	smallTables *selectedTables // nil unless the scratch database gets their rows

@@ -147,6 +147,9 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 		existsAlready := e.Kind == "SCHEMA" && e.Name == "public"
 		return e.CreateSQL != "" && !existsAlready && !slices.Contains(kindsWithoutObject, e.Kind)
 	})
+	isMaterializedView := func(e *dumpfile.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
+	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
+
 	if err := restore(ctx, conn, entries); err != nil {
 		return err
 	}
