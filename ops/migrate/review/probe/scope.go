@@ -127,12 +127,12 @@ func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
 }
 
 // findUnneeded returns all objects except the given ones and what these need.
-func (g nameGraph) findUnneeded(names []string) map[string]bool {
+func (n nameGraph) findUnneeded(names []string) map[string]bool {
 	unneeded := map[string]bool{}
-	for name := range g.needs {
+	for name := range n.needs {
 		unneeded[name] = true
 	}
-	for _, name := range listReachable(names, g.needs) {
+	for _, name := range listReachable(names, n.needs) {
 		delete(unneeded, name)
 	}
 	return unneeded

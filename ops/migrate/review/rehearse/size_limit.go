@@ -33,7 +33,7 @@ type sizeLimitError struct {
 	reason string // a sentence without its full stop
 }
 
-func (e *sizeLimitError) Error() string { return e.reason }
+func (s *sizeLimitError) Error() string { return s.reason }
 
 // limitSize calls work, and cancels it if the scratch database grows too much. Nested calls share the outer limit.
 func (r *rehearsalRun) limitSize(ctx context.Context, work func(context.Context) error) error {
