@@ -17,7 +17,7 @@ type RoleRights struct {
 	Role           string
 	IsPrivileged   bool     // a superuser, a role that creates roles or databases, or a member of another role
 	CanWrite       bool     // to a table
-	HasOneSlot     bool     // its connection limit is 1
+	MaxConnections int      // -1 for no limit
 	ExposedColumns []string // hidden, but readable; as table.column
 	VisibleCount   int
 	UnusedPatterns []Pattern // they match no column, so they may have a typo
@@ -30,7 +30,7 @@ SELECT rolname::text,
   EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p') AND n.nspname !~ '^(pg_|information_schema$)' AND has_schema_privilege(n.oid, 'USAGE')
       AND (has_any_column_privilege(c.oid, 'INSERT, UPDATE') OR has_table_privilege(c.oid, 'DELETE, TRUNCATE'))),
-  rolconnlimit = 1
+  rolconnlimit
 FROM pg_roles r WHERE rolname = current_user`
 
 const allTablesSQL = `
@@ -54,7 +54,7 @@ func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights R
 	err = connect.ExecScript(ctx, conn, "BEGIN READ ONLY", connect.DiscardPointSQL, connect.CatalogSettingsSQL)
 	if err == nil {
 		err = conn.QueryRow(ctx, roleRightsSQL).Scan(
-			&rights.Role, &rights.IsPrivileged, &rights.CanWrite, &rights.HasOneSlot)
+			&rights.Role, &rights.IsPrivileged, &rights.CanWrite, &rights.MaxConnections)
 	}
 	if err == nil {
 		tables, err = d.readTables(ctx, conn, allTablesSQL)

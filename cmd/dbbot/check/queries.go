@@ -33,9 +33,13 @@ func reportQueryRoleRights(report checkReport, rights query.RoleRights, database
 		report.addWarning("hide names "+ops.PrintableName(pattern.String())+", but there is no such column", "Correct or remove it.")
 	}
 
-	if rights.HasOneSlot {
+	removeLimit := "ALTER ROLE " + postgres.PrintableIdent(rights.Role) + " CONNECTION LIMIT -1;"
+	switch {
+	case rights.MaxConnections == 1:
 		report.addWarning("the role "+role+" may have only one connection, so queries fail while a pooler keeps it",
-			"ALTER ROLE "+postgres.PrintableIdent(rights.Role)+" CONNECTION LIMIT -1;")
+			removeLimit)
+	case rights.MaxConnections > 1:
+		report.addNote("the role "+role+" has a connection limit, so queries fail if a pooler reaches it", removeLimit)
 	}
 
 	if closed := rights.ClosedTables; len(closed) > 0 {

@@ -80,6 +80,24 @@ func TestCheckNamesOpenStepsOfTheConfiguration(t *testing.T) {
 	expectStep(t, "backup: before", func(report checkReport) { reportRecoveryPoint(report, 6<<30) })
 }
 
+func TestCheckNamesEveryConnectionLimitOfQueryRole(t *testing.T) {
+	t.Parallel()
+	database := clustertest.NewDatabase(t)
+
+	for limit, wantsStep := range map[string]bool{"-1": false, "2": true, "3": true, "50": true} {
+		_, address := clustertest.NewRole(t, database, "query", "CONNECTION LIMIT "+limit)
+		d := config.Database{Name: "orders", QueryURL: ops.Secret(address)}
+		ic := installationChecker{config.Config{Databases: []config.Database{d}}}
+
+		check := func(ctx context.Context, report checkReport) { ic.checkQueryRole(ctx, report, d) }
+		got := formatFindings(collectFindings(t, check))
+
+		if strings.Contains(got, "CONNECTION LIMIT -1;") != wantsStep {
+			t.Errorf("limit %s: got %s, want the step: %t", limit, got, wantsStep)
+		}
+	}
+}
+
 func TestCheckNamesWhatAnOlderVersionLeftOnTheServer(t *testing.T) {
 	t.Parallel()
 	database := clustertest.NewDatabase(t)
