@@ -3,6 +3,7 @@ package incidents
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -55,6 +56,12 @@ func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed 
 			}
 		}
 	}
+	if usual.Transactions() < minUsualTransactions {
+		if total := countAllBeforeRun(history, r); total.Transactions() > usual.Transactions() {
+			usual = total
+		}
+	}
+
 	comparison.rollbacks = describeRiseOfRollbacks(usual, since)
 	return comparison
 }
@@ -71,6 +78,25 @@ func splitAroundRun(history trend.History, r approval.Request) (before, since []
 		}
 	}
 	return before, since
+}
+
+// countAllBeforeRun returns the server's own counters at the last reading before a run, or zero if they are unknown.
+// A new installation and a database that has slept have no other history.
+func countAllBeforeRun(history trend.History, r approval.Request) postgres.CounterValues {
+	isLater := func(p trend.Point) bool { return p.Up > 0 && p.At.Add(history.PointWidth).After(r.StartedAt) }
+	later := ops.Filter(history.Points, isLater)
+
+	beginsCounting := func(p trend.Point) bool { return p.Transactions == nil } // the first reading, or a reset
+	if history.Totals.Transactions == nil || slices.ContainsFunc(later, beginsCounting) {
+		return postgres.CounterValues{}
+	}
+
+	total := sumCounters([]trend.Point{{Counters: history.Totals}})
+	added := sumCounters(later)
+	return postgres.CounterValues{
+		Commits:   max(0, total.Commits-added.Commits),
+		Rollbacks: max(0, total.Rollbacks-added.Rollbacks),
+	}
 }
 
 func sumCounters(points []trend.Point) (sum postgres.CounterValues) {

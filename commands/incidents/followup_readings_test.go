@@ -82,3 +82,54 @@ func TestFollowUpWarnsRequesterOfMoreRollbacks(t *testing.T) {
 		})
 	}
 }
+
+type fixedTrends struct {
+	FakeTrends
+	history trend.History
+}
+
+func (f *fixedTrends) ReadHistory(context.Context, string, time.Duration) (trend.History, error) {
+	return f.history, nil
+}
+
+func TestFollowUpWithoutEarlierSamplesComparesWithServerTotals(t *testing.T) {
+	t.Parallel()
+	request := approval.Request{
+		Command: "migrate up", State: approval.Succeeded, Target: Orders, Requester: Ana.Person.ID,
+		StartedAt: Noon, EndedAt: Noon,
+	}
+
+	for _, tt := range []struct {
+		name          string
+		firstReading  time.Duration // since the run
+		before, after int64         // rollbacks among 1,000 transactions, around the first reading
+		want          ops.Severity
+	}{
+		{"a queue always rolls back", -time.Minute, 250, 240, ops.OK},
+		{"every read ends with a rollback", -time.Minute, 900, 920, ops.OK},
+		{"failures begin", -time.Minute, 0, 320, ops.Warning},
+		{"failures begin beside a queue", -time.Minute, 250, 800, ops.Warning},
+		{"the totals include the failures", time.Minute, 480, 480, ops.Warning},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s, _ := NewAppFixture(t)
+			s.Tools.Apps = nil
+			s.Tools.Trends = &fixedTrends{history: trend.History{
+				PointWidth: time.Minute,
+				Totals:     newCounters(2000, tt.before+tt.after, 0),
+				Points: []trend.Point{
+					{At: Noon.Add(tt.firstReading), Looks: 1, Up: 1},
+					{At: Noon.Add(2 * time.Minute), Looks: 1, Up: 1, Counters: newCounters(1000, tt.after, 0)},
+				},
+			}}
+			alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute)}
+
+			got, _ := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), request, alarms)
+
+			if got.CardSection.Severity != tt.want {
+				t.Errorf("card = %+v, want %v", got.CardSection, tt.want)
+			}
+		})
+	}
+}

@@ -111,6 +111,12 @@ var historySQL = `SELECT date_bin($3, at, ` + binOriginSQL + `) AS at,
 		` + expandColumns(gaugeColumns, "max($)::bigint AS $") + `, ` + expandColumns(summedColumns, "sum($)::bigint AS $") + `
 	FROM dbbot.samples WHERE database = $1 AND step IN (1, 10, 60) AND at >= $2 GROUP BY 1 ORDER BY 1`
 
+// historyBoundsSQL reads the present time, that of the oldest sample, and the counters of the newest reading.
+const historyBoundsSQL = `SELECT now(),
+	(SELECT min(first) FROM (VALUES (1), (10), (60)) steps (step),
+		LATERAL (SELECT min(at) AS first FROM dbbot.samples WHERE database = $1 AND samples.step = steps.step) of),
+	coalesce((SELECT to_json(looks) FROM dbbot.looks WHERE database = $1), '{}')`
+
 // maxPresentAge is how old the last sample may be to count as the current state.
 const maxPresentAge = 3 * time.Minute
 
@@ -119,10 +125,11 @@ func (s *Store) ReadHistory(ctx context.Context, database string, period time.Du
 	type bounds struct {
 		Now            time.Time
 		OldestSampleAt *time.Time
+		Totals         trend.Counters
 	}
-	found, err := queryOne(ctx, s, pgx.RowToStructByPos[bounds], `SELECT now(), (SELECT min(first) FROM (VALUES (1), (10), (60)) steps (step),
-		LATERAL (SELECT min(at) AS first FROM dbbot.samples WHERE database = $1 AND samples.step = steps.step) of)`, database)
+	found, err := queryOne(ctx, s, pgx.RowToStructByPos[bounds], historyBoundsSQL, database)
 	h.ReadAt = found.Now
+	h.Totals = found.Totals
 	if err != nil || found.OldestSampleAt == nil {
 		return h, err
 	}

@@ -86,6 +86,21 @@ func TestSamplesStoreIncreaseSincePreviousReading(t *testing.T) {
 	}
 }
 
+func TestHistoryHasServerTotalsFromFirstReading(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newStateDatabase(t))
+	addSamples(t, s, newReading("orders", 1000, 5, 700))
+
+	for database, want := range map[string]string{"orders": "700", "unread": "?"} {
+		history, err := s.ReadHistory(t.Context(), database, time.Hour)
+		testkit.FailOnError(t, err)
+
+		if got := formatOptionalInt(history.Totals.Transactions); got != want {
+			t.Errorf("transactions of %s = %s, want %s", database, got, want)
+		}
+	}
+}
+
 // The points of a history are aligned with its start, whatever their width is.
 func TestHistoryPointsAreAlignedToTheirWidth(t *testing.T) {
 	t.Parallel()

@@ -77,6 +77,9 @@ type History struct {
 	PointWidth     time.Duration
 	Points         []Point // the oldest first; periods without samples have no point
 	LatestPoint    *Point  // the newest minute; nil if dbbot has not read the database for a few minutes
+
+	// Totals are the server's own counters at the newest reading. They include the time before the first sample.
+	Totals Counters
 }
 
 // MaxPoints limits the points of a History. On a phone, nobody could distinguish more.
