@@ -1,5 +1,6 @@
 // Package testkit contains emulators of external services, real servers for tests, and contracts that several implementations have to
 // fulfil. Only tests use it, except for the emulator, which dbbot demo uses too.
+// Read doc.go first.
 package testkit
 
 import (
