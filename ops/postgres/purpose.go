@@ -21,7 +21,11 @@ func (p Purpose) Describe() string {
 }
 
 // listenPattern also matches a session that has left one channel, because it may have others.
-const listenPattern = `(^|;)(\s|-{2}[^\n]*\n|/[*][^*]*[*]/)*(un)?listen\M\s*("[^"]+"|[^\s;*]+)\s*($|;|-{2}|/[*])`
+// \u003b is the semicolon, which our queries must not contain.
+const listenPattern = `(^|\u003b)` + // the start of a statement
+	`(\s|-{2}[^\n]*\n|/[*][^*]*[*]/)*` + // spaces and comments
+	`(un)?listen\M\s*("[^"]+"|[^\s\u003b*]+)` + // the command and its channel
+	`\s*($|\u003b|-{2}|/[*])` // the end of the statement
 
 // buildPurposeSQL returns the expression for the Purpose of a row of pg_stat_activity. locks names pg_locks or a copy
 // of it. The statements of other databases are not searched, because they can have another encoding.
