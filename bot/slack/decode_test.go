@@ -44,7 +44,8 @@ func TestSlackDecoderReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
 			Channel:     "C0ORDERS",
 			ResponseURL: "https://hooks.slack.com/commands/1/2",
 			TriggerID:   "13345.67",
-		}}
+		},
+	}
 	if a := mustDecode(t, typeCommand, goodCommand); !reflect.DeepEqual(*a.Invocation, want) {
 		t.Errorf("command: %#v, want %#v", *a.Invocation, want)
 	}
@@ -62,7 +63,8 @@ func TestSlackDecoderReadsCommandsClicksMentionsAndHomeVisits(t *testing.T) {
 			IsEphemeral:      true,
 			ResponseURL:      "https://hooks.slack.com/actions/1/2",
 			TriggerID:        "9.9",
-		}}
+		},
+	}
 	if a := mustDecode(t, typeInteraction, goodClick); *a.Click != click {
 		t.Errorf("click: %#v, want %#v", *a.Click, click)
 	}
