@@ -220,7 +220,7 @@ func TestMessageIsRedirectedIfItsChannelIsUnusable(t *testing.T) {
 				t.Errorf("direct messages = %s, want %q in them", got, want)
 			}
 		}
-		wantAbandoned := "notice to C0ORDERS: "+chat.ErrDestinationGone.Error()
+		wantAbandoned := "notice to C0ORDERS: " + chat.ErrDestinationGone.Error()
 		expectEqual(t, "what was given up", strings.Join(p.outbox.abandoned, "\n"), wantAbandoned)
 	})
 	runDeliveryTest(t, "an alarm goes to the default channel", func(t *testing.T, p *deliveryFixture) {
