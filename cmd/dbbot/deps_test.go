@@ -133,7 +133,10 @@ var commandPackages = []string{
 }
 
 // purePackages contact no other system. All packages under ops may import them.
-var purePackages = []string{"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/alarm", "ops/sql/sqltree", "ops/markdown", "ops/secrets"}
+var purePackages = []string{
+	"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/problem", "ops/alarm", "ops/sql/sqltree",
+	"ops/markdown", "ops/secrets",
+}
 
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{
@@ -198,6 +201,8 @@ func checkImportWithinLayer(from, to string) string {
 	switch {
 	case isWithinCommands && slices.Index(commandPackages, to) >= slices.Index(commandPackages, from):
 		return "the packages of commands import only those before them in commandPackages"
+	case from == "ops/alarm" && to == "ops/problem":
+		return ""
 	case slices.Contains(purePackages, groupOf(from)) && isOtherGroup:
 		return "a pure package imports only ops"
 	case layerOf(from) == "ops" && isOtherGroup && !isShared:

@@ -1,0 +1,77 @@
+// Package problem says what is wrong with a database now. Checks open and close a Problem, package alarm stores it, and
+// alarms and answers only present it. The package is pure. Begin with problem.go. kind.go says how to add a kind.
+package problem
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// Problem is what a check has found out about one kind on one database. With a Summary, it opens or updates the
+// problem. Without one, it closes the problem. A check that could not read anything reports nothing.
+//
+// Older instances rewrite its JSON, and drop the keys that they do not know.
+type Problem struct {
+	Database    string    // empty if the problem is dbbot's own
+	Kind        Kind      `json:"What"`
+	Summary     string    `json:"Wrong"`            // the cause, as a sentence without full stop
+	Since       time.Time `json:"BeganAt,omitzero"` // a check sets it if it knows when the problem began
+	Consequence string    `json:"Cause,omitempty"`  // sentences: why the problem matters
+	Statement   string    `json:",omitempty"`       // the application's statement that causes it, without values
+	Remark      string    `json:"Still,omitempty"`  // a detail worth mentioning although nothing is wrong
+
+	// The next step. Each part may be missing.
+	Fix        string          // sentences
+	FixSQL     string          `json:",omitempty"`
+	Suggestion *ops.Suggestion `json:"Next,omitempty"` // the command for a button
+
+	// A kind may stand for several topics of a status. Topic is the one with the problem. A check does not close a
+	// problem whose topic is among its UnreadTopics.
+	Topic        string   `json:",omitempty"`
+	UnreadTopics []string `json:"-"`
+
+	// Culprit identifies what causes the problem, such as a transaction. If RaiseDelay is set, the problem counts only
+	// when the same culprit has caused it for that long. Checks without the problem may lie in between.
+	Culprit    string        `json:",omitempty"`
+	RaiseDelay time.Duration `json:"-"`
+
+	Task Task `json:",omitzero"` // for the kind TaskFailing
+}
+
+const (
+	// LoginTopic means that the server answers, but refuses dbbot's login.
+	LoginTopic = "login"
+	// NewSessionsTopic is about the application's login, which dbbot's migrations often share.
+	NewSessionsTopic = "new_sessions"
+)
+
+// IsOpen reports whether the check has found something wrong.
+func (p Problem) IsOpen() bool { return p.Summary != "" }
+
+// IsSame reports whether both are about the same problem, whether it is open or not.
+func (p Problem) IsSame(other Problem) bool {
+	return p.Database == other.Database && p.Kind == other.Kind && p.Task.IsSame(other.Task)
+}
+
+// Confirms reports whether a check has found that a known problem continues.
+func (p Problem) Confirms(known Problem) bool {
+	hasNewCulprit := p.RaiseDelay > 0 && p.Culprit != known.Culprit
+	return p.IsOpen() && !hasNewCulprit
+}
+
+// IsAboutDbbot reports whether dbbot cannot do its own work. That says nothing about the application.
+func (p Problem) IsAboutDbbot() bool {
+	return p.Topic == LoginTopic || p.Kind.Definition().IsAboutDbbot
+}
+
+// ListSuggestions returns the commands that help, the best first.
+func (p Problem) ListSuggestions() (suggestions []ops.Suggestion) {
+	if p.Suggestion != nil {
+		suggestions = append(suggestions, *p.Suggestion)
+	}
+	if listMore := p.Kind.Definition().MoreSuggestions; listMore != nil {
+		suggestions = append(suggestions, listMore(p)...)
+	}
+	return suggestions
+}
