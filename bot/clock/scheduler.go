@@ -28,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -65,6 +66,8 @@ type Options struct {
 type StateDB interface {
 	approval.Store
 	bot.OfferStore
+	task.Store
+	AddMessage(ctx context.Context, m statedb.Message, entry audit.Entry) error
 	RegisterSchedule(ctx context.Context, key, expression string) (since, now time.Time, err error)
 	MarkSlotHandled(ctx context.Context, slot statedb.ScheduleSlot) error
 	CreateRequestUnlessSlotHandled(

@@ -135,7 +135,7 @@ var commandPackages = []string{
 // purePackages contact no other system. All packages under ops may import them.
 var purePackages = []string{
 	"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/problem", "ops/alarm", "ops/sql/sqltree",
-	"ops/markdown", "ops/secrets",
+	"ops/markdown", "ops/secrets", "ops/task",
 }
 
 // sharedAdapters are the adapters that all other adapters may import.

@@ -91,7 +91,8 @@ func TestStateStoreDropsRiverTablesUnlessOlderWorkerRuns(t *testing.T) {
 		s := openStore(t, databaseURL)
 		r := mustCreate(t, s, withoutApprovals)
 		clustertest.Exec(t, databaseURL, "UPDATE dbbot.schema_migrations SET version = 5",
-			"DROP TABLE dbbot.statement_readings, dbbot.agent_tokens", "CREATE TYPE dbbot.river_job_state AS ENUM ('available', 'running')",
+			"DROP TABLE dbbot.statement_readings, dbbot.agent_tokens, dbbot.task_records",
+			"CREATE TYPE dbbot.river_job_state AS ENUM ('available', 'running')",
 			"CREATE FUNCTION dbbot.river_job_state_in_bitmask(bit(8), dbbot.river_job_state) RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT true'",
 			"CREATE TABLE dbbot.river_job (id bigserial PRIMARY KEY, state dbbot.river_job_state NOT NULL)", "CREATE TABLE dbbot.river_migration (version bigint)",
 			"CREATE INDEX ON dbbot.river_job (id) WHERE dbbot.river_job_state_in_bitmask(b'00000001', state)")

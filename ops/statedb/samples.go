@@ -172,6 +172,8 @@ var pruneSQL = []string{
 	`DELETE FROM dbbot.tokens WHERE ctid = ANY (ARRAY(SELECT t.ctid FROM dbbot.tokens t JOIN dbbot.requests r ON r.id = t.request
 		WHERE t.message IS NULL AND coalesce(r.ended, r.asked) < now() - interval '` + homeTTL + `' AND r.ended IS NOT NULL LIMIT $1))`,
 	`DELETE FROM dbbot.homes WHERE ctid = ANY (ARRAY(SELECT ctid FROM dbbot.homes WHERE opened < now() - interval '` + homeTTL + `' LIMIT $1))`,
+	`DELETE FROM dbbot.task_records WHERE ctid = ANY (ARRAY(SELECT ctid FROM dbbot.task_records
+		WHERE expires < now() LIMIT $1))`,
 	`DELETE FROM dbbot.workers WHERE ctid = ANY (ARRAY(SELECT ctid FROM dbbot.workers
 		WHERE started < now() - interval '` + workerTTL + `' AND id NOT IN (` + livingWorkersSQL + `)
 		AND NOT EXISTS (SELECT FROM dbbot.requests WHERE worker = workers.id AND state IN ('approved', 'running')) LIMIT $1))`,

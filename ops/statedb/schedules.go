@@ -124,6 +124,16 @@ func (s *Store) AddMessageUnlessSlotHandled(ctx context.Context, slot ScheduleSl
 	return err
 }
 
+// AddMessage stores a message and an audit entry. It updates a message with the same key.
+func (s *Store) AddMessage(ctx context.Context, m Message, entry audit.Entry) error {
+	return s.inTransaction(ctx, func(ctx context.Context, t *transaction) error {
+		if err := t.addMessage(ctx, m); err != nil {
+			return err
+		}
+		return t.commitWithEntry(ctx, entry)
+	})
+}
+
 // addMessage stores a message that no transition causes, and adds the work of sending it. A message with the same key
 // is updated. If dbbot had given up that message, dbbot tries again to send it to the given recipient, because somebody
 // may have invited dbbot to the channel since. A notice that has become a card stays as it is.
