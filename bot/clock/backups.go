@@ -1,7 +1,6 @@
 package clock
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,51 +26,52 @@ type BackupSettings struct {
 	ReadStore      func(context.Context) (service.StoreContents, error)
 }
 
-// requestAndCheckBackups requests due backups, checks the backup stores and posts weekly messages. It begins with the databases whose last check was
-// fast, so that a store that hangs does not delay the others. If the time is over before the turn of a database, its check ends at once.
-// That counts as fast, so the database is among the first in the next minute.
-func (s *Scheduler) requestAndCheckBackups(ctx context.Context, state StateDB) {
-	lastDuration := func(settings BackupSettings) time.Duration {
-		value, _ := s.backupCheckDurations.Load(settings.Target.Database)
-		duration, _ := value.(time.Duration)
-		return duration
+// listBackupTasks returns a task for each database, and one that stores all alarms together, so that a store that
+// fails causes one message.
+func (t *tick) listBackupTasks() []Task {
+	if len(t.Backups) == 0 {
+		return nil
 	}
-	fastestFirst := func(a, b BackupSettings) int { return cmp.Compare(lastDuration(a), lastDuration(b)) }
-	var checks []*backupCheck
-	for _, settings := range slices.SortedStableFunc(slices.Values(s.Backups), fastestFirst) {
-		checks = append(checks, &backupCheck{clock: s, stateDB: state, BackupSettings: settings})
-	}
-	forEachConcurrently(checks, func(t *backupCheck) { t.runTasks(ctx) })
+	checks := ops.Map(t.Backups, func(settings BackupSettings) *backupCheck {
+		return &backupCheck{clock: t.Scheduler, stateDB: t.state, BackupSettings: settings}
+	})
 
-	var observations []alarm.Observation
-	for _, t := range checks {
-		observations = append(observations, t.observations...)
+	storeAlarms := func(ctx context.Context) error {
+		var result alarm.CheckResult
+		for _, check := range checks {
+			result.Observations = append(result.Observations, check.observations...)
+		}
+		return t.updateAlarms(context.WithoutCancel(ctx), result) // stores that hang may have used up the tick
 	}
-	if len(checks) > 0 {
-		task := alarm.Task{Name: "backup_alarms", Activity: "Storing alarms about backups", Consequence: "Alarms about backups may be missing"}
-		s.runTask(task, func() error {
-			return s.updateAlarms(context.WithoutCancel(ctx), alarm.CheckResult{Observations: observations})
-		})
+
+	tasks := ops.Map(checks, (*backupCheck).newTask)
+	return append(tasks, Task{Task: backupAlarmsTask, Timeout: tickTimeout, After: tasks[0].Name, Run: storeAlarms})
+}
+
+func (bc *backupCheck) newTask() Task {
+	database := bc.Target.Database
+	return Task{
+		Task: alarm.Task{
+			Name: "backups", Database: database,
+			Activity: "Scheduling backups of " + database, Consequence: "Backups of " + database + " may be missing",
+		},
+		Timeout: tickTimeout, Run: bc.requestAndCheckBackups,
 	}
 }
 
-func (bc *backupCheck) runTasks(ctx context.Context) {
-	database, startedAt := bc.Target.Database, time.Now()
-	defer func() { bc.clock.backupCheckDurations.Store(database, time.Since(startedAt)) }()
-
-	backupTask := alarm.Task{
-		Name: "backups", Database: database,
-		Activity: "Scheduling backups of " + database, Consequence: "Backups of " + database + " may be missing",
-	}
-	bc.clock.runTask(backupTask, func() error { return errors.Join(bc.requestDueBackup(ctx), bc.checkStoredBackupsAndSpace(ctx)) })
+// requestAndCheckBackups requests a due backup, checks the backup store and posts the weekly message.
+func (bc *backupCheck) requestAndCheckBackups(ctx context.Context) error {
+	database := bc.Target.Database
+	err := errors.Join(bc.requestDueBackup(ctx), bc.checkStoredBackupsAndSpace(ctx))
 
 	if bc.DigestSchedule != nil {
 		weeklyTask := alarm.Task{
 			Name: "weekly", Database: database, IsSecondary: true,
 			Activity: "Writing the weekly message of " + database, Consequence: database + " gets no weekly message",
 		}
-		bc.clock.runTask(weeklyTask, func() error { return bc.postDueWeeklyMessage(ctx) })
+		bc.clock.runStep(weeklyTask, func() error { return bc.postDueWeeklyMessage(ctx) })
 	}
+	return err
 }
 
 type backupCheck struct {

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/tablerows"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // finishedStates are the final states of requests that have run.
@@ -29,44 +30,58 @@ const (
 
 // deleteExpiredCopies deletes the temporary copies of databases that people requested to look at earlier data, one day after the
 // request. The stored requests say which copies may exist. So dbbot does not wake a sleeping database without need.
-func (s *Scheduler) deleteExpiredCopies(ctx context.Context, state StateDB) error {
-	if !s.tryStartInterval("copies", copyCleanupInterval) {
-		return nil
-	}
-	now := s.Now()
-	ctx, cancel := context.WithTimeout(ctx, copyCleanupTimeout)
-	defer cancel()
-	requests, err := state.ListRequests(ctx, approval.Filter{States: finishedStates, Since: now.Add(-maxCleanupAge), Limit: 200})
+func (t *tick) deleteExpiredCopies(ctx context.Context) error {
+	now := t.Now()
+	expired, err := listRequestsWithExpiredCopies(ctx, t.state, now)
 	if err != nil {
 		return err
 	}
-	expired := map[string][]approval.RequestID{}
+
+	for database, ids := range expired {
+		step := alarm.Task{
+			Name: "cleanup", Database: database, IsSecondary: true, Activity: "Deleting expired copies of " + database,
+			Consequence: "Expired copies of " + database + " are not deleted",
+		}
+		t.runStep(step, func() error {
+			last, err := copyCleanups.Read(ctx, t.state, database)
+			isNew := func(id approval.RequestID) bool { return !slices.Contains(last.Value.Requests, id) }
+			if err != nil || !slices.ContainsFunc(ids, isNew) {
+				return err
+			}
+
+			if err := t.deleteExpiredCopiesAndUndoTables(ctx, t.state, database, now); err != nil {
+				return err
+			}
+			return copyCleanups.Write(ctx, t.state, database, copyCleanup{Requests: ids})
+		})
+	}
+	return nil
+}
+
+// copyCleanups has the last successful cleanup of each database.
+var copyCleanups = task.Kind[copyCleanup]{Name: "copy_cleanup", Version: 1, TTL: maxCleanupAge}
+
+type copyCleanup struct {
+	Requests []approval.RequestID // whose copies are gone
+}
+
+func listRequestsWithExpiredCopies(
+	ctx context.Context, state StateDB, now time.Time,
+) (byDatabase map[string][]approval.RequestID, _ error) {
+	filter := approval.Filter{States: finishedStates, Since: now.Add(-maxCleanupAge), Limit: 200}
+	requests, err := state.ListRequests(ctx, filter)
+
+	byDatabase = map[string][]approval.RequestID{}
 	for _, r := range requests {
 		ttl := restorepoint.TemporaryCopyTTL
 		if rows.MayHaveUndoTable(r) {
 			ttl = tablerows.UndoTTL
 		}
-		_, isDeleted := s.noticeStates.Load("copies of " + r.ID.String())
-		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl && !isDeleted {
-			expired[r.Target.Database] = append(expired[r.Target.Database], r.ID)
+		if mayHaveCopy(r) && now.Sub(r.EndedAt) > ttl {
+			byDatabase[r.Target.Database] = append(byDatabase[r.Target.Database], r.ID)
 		}
 	}
-	for database, ids := range expired {
-		task := alarm.Task{
-			Name: "cleanup", Database: database, IsSecondary: true,
-			Activity: "Deleting expired copies of " + database, Consequence: "Expired copies of " + database + " are not deleted",
-		}
-		s.runTask(task, func() error {
-			if err := s.deleteExpiredCopiesAndUndoTables(ctx, state, database, now); err != nil {
-				return err
-			}
-			for _, id := range ids {
-				s.noticeStates.Store("copies of "+id.String(), true)
-			}
-			return nil
-		})
-	}
-	return nil
+	return byDatabase, err
 }
 
 // mayHaveCopy reports whether a finished request may have left a copy or an undo table. A rewind of the live database leaves
@@ -118,11 +133,11 @@ func (s *Scheduler) resumeProviderRestores(ctx context.Context, state StateDB) e
 		provider, isPending := providers[r.Target.Database]
 		if isPending && r.Command == command.RewindLiveInfo.Path {
 			delete(providers, r.Target.Database) // only the newest request of a database counts
-			task := alarm.Task{
+			step := alarm.Task{
 				Name: "provider_restore", Database: r.Target.Database, Activity: "Finishing the restore of " + r.Target.Database,
 				Consequence: "The restore of " + r.Target.Database + " may be unfinished",
 			}
-			s.runTask(task, func() error { return provider.ResumeRestore(ctx) })
+			s.runStep(step, func() error { return provider.ResumeRestore(ctx) })
 		}
 	}
 	return err

@@ -3,12 +3,9 @@ package clock
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
@@ -50,7 +47,9 @@ func TestExpiredTemporaryCopiesAreAuditedThenDeleted(t *testing.T) {
 		return approval.Request{ID: id, Command: command.RewindLookInfo.Path, State: approval.Succeeded, EndedAt: startedAt.Add(-ago), Target: ops.Target{Database: database}}
 	}
 	var stateErr error
+	n := newSchedulerFixture(t)
 	state := &finishedRequestStore{
+		StateDB: n.fakeStateDB,
 		requests: []approval.Request{
 			newRequest(1, "orders", 25*time.Hour), newRequest(2, "reporting", 23*time.Hour),
 			{ID: 3, Command: "migrate up", EndedAt: startedAt.Add(-48 * time.Hour), Target: ops.Target{Database: "carts"}},
@@ -63,17 +62,14 @@ func TestExpiredTemporaryCopiesAreAuditedThenDeleted(t *testing.T) {
 			return []backups.ExpiredCopy{{Name: "old", Delete: func(context.Context) error { steps = append(steps, "delete old"); return stateErr }}}, nil
 		},
 	}}
-	c := New(Options{
-		Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Now: func() time.Time { return now },
-		Copies: tools, UndoTables: tools,
-	})
+	n.Options.Now = func() time.Time { return now }
+	n.Copies = tools
+	n.UndoTables = tools
 	tick := func(want ...string) {
 		t.Helper()
 		steps = nil
-		err := c.deleteExpiredCopies(t.Context(), state)
-		for _, taskErr := range c.taskResults.take() {
-			err = errors.Join(err, taskErr)
-		}
+		n.restart()
+		err := runTasksNamed(t.Context(), &tick{Scheduler: n.Scheduler, state: state}, "copies")
 		if !errors.Is(err, stateErr) || !slices.Equal(steps, want) {
 			t.Errorf("got the steps %q and the error %v, want %q and %v", steps, err, want, stateErr)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -53,30 +52,59 @@ func (s *Scheduler) isConditionWatched(database string, condition alarm.Conditio
 	return i >= 0 && s.Databases[i].Watches(condition)
 }
 
-// checkDatabases reads the status of every database once. It uses the result for the metrics, for /db trend and for the alarms.
-func (s *Scheduler) checkDatabases(ctx context.Context, state StateDB) {
-	if len(s.Databases) == 0 {
-		return
+// databaseReadings is what a tick has read, once for the metrics, /db trend, the alarms and other checks.
+type databaseReadings struct {
+	databases    []Database
+	statuses     []postgres.Status
+	observations []alarm.Observation // of health endpoints and suspended databases
+}
+
+func (t *tick) listDatabaseTasks() []Task {
+	if len(t.Databases) == 0 {
+		return nil
 	}
-	databases, suspendedObservations, activityErr := s.includeDatabasesInUse(ctx, state)
-	endpointsErr := s.markDueEndpoints(ctx, state, databases)
-	statuses, endpointObservations := s.readStatusesAndCheckEndpoints(ctx, databases)
-	s.gauges.setReadings(statuses)
-	s.hasDownDatabase.Store(slices.ContainsFunc(statuses, func(status postgres.Status) bool { return status.Down != nil }))
+	return []Task{
+		{Task: statusesTask, Timeout: tickTimeout, Run: t.readDatabases},
+		{Task: samplesTask, Timeout: tickTimeout, After: statusesTask.Name, Run: t.storeSamples},
+		{Task: alarmsTask, Timeout: tickTimeout, After: statusesTask.Name, Run: t.updateDatabaseAlarms},
+	}
+}
+
+func (t *tick) readDatabases(ctx context.Context) error {
+	databases, suspendedObservations, activityErr := t.includeDatabasesInUse(ctx, t.state)
+	endpointsErr := t.markDueEndpoints(ctx, t.state, databases)
+	statuses, endpointObservations := t.readStatusesAndCheckEndpoints(ctx, databases)
+
+	t.readings = databaseReadings{databases, statuses, slices.Concat(endpointObservations, suspendedObservations)}
+	t.gauges.setReadings(statuses)
+	t.hasDownDatabase.Store(slices.ContainsFunc(statuses, func(s postgres.Status) bool { return s.Down != nil }))
+
+	return errors.Join(activityErr, endpointsErr, recordSeenUse(ctx, t.state, databases, statuses))
+}
+
+// findStatus finds nothing if the database is down, or if this tick has left it alone.
+func (t *tick) findStatus(database string) (_ postgres.Status, isRead bool) {
+	return ops.Find(t.readings.statuses, func(status postgres.Status) bool {
+		return status.Target.Database == database && status.Down == nil
+	})
+}
+
+func (t *tick) storeSamples(ctx context.Context) error {
 	samples := []trend.Reading{}
-	for _, status := range statuses {
+	for _, status := range t.readings.statuses {
 		samples = append(samples, toTrendReading(status))
 	}
+	return t.state.AddSamples(ctx, samples)
+}
 
-	var wg sync.WaitGroup
-	wg.Go(func() { s.runTask(samplesTask, func() error { return state.AddSamples(ctx, samples) }) })
-	wg.Go(func() { s.announceAllDrift(ctx, state, statuses) })
-	s.runTask(alarmsTask, func() error {
-		observations := slices.Concat(endpointObservations, suspendedObservations, s.observeStatusesAndReleases(ctx, databases, statuses))
-		alarmsErr := s.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
-		return errors.Join(activityErr, endpointsErr, alarmsErr, recordSeenUse(ctx, state, databases, statuses))
-	})
-	wg.Wait()
+func (t *tick) updateDatabaseAlarms(ctx context.Context) error {
+	read := t.readings
+	if read.databases == nil { // statusesTask has panicked
+		return errSkipped
+	}
+
+	observations := slices.Concat(read.observations, t.observeStatusesAndReleases(ctx, read.databases, read.statuses))
+	return t.updateAlarms(ctx, alarm.CheckResult{Observations: observations, IsComplete: true})
 }
 
 // readStatusesAndCheckEndpoints reads the status of all databases except those with OnlyOnRequest. At the same time, it

@@ -3,8 +3,8 @@ package clock
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
@@ -13,38 +13,56 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // ticksPerDriftCheck makes this check rarer than others, because it reads the whole catalogue.
 const ticksPerDriftCheck = 5
 
-// announceAllDrift checks only the databases that dbbot has just read, so that it wakes none. After a migration it checks
-// at once, because it cannot notice edits until it has recorded the new schema.
-func (s *Scheduler) announceAllDrift(ctx context.Context, state StateDB, statuses []postgres.Status) {
-	forEachConcurrently(s.DriftDatabases, func(target ops.Target) {
-		name := target.Database
-		i := slices.IndexFunc(statuses, func(status postgres.Status) bool { return status.Target.Database == name && status.Down == nil })
-		if i < 0 {
-			return
-		}
+// driftChecks has the last check of each database.
+var driftChecks = task.Kind[driftCheck]{Name: "drift_check", Version: 1}
 
-		key := "drift " + name
-		if history, isRead := statuses[i].MigrationHistory.Value.(migrate.History); isRead {
-			key += fmt.Sprint(history.Position(), history.Running != nil)
-		}
-		if !s.tryStartInterval(key, ticksPerDriftCheck*cmp.Or(s.CheckInterval, time.Minute)) {
-			return
-		}
+type driftCheck struct {
+	At      time.Time
+	History string // changes with each migration
+}
 
-		task := alarm.Task{
-			Name: "drift", Database: name,
-			Activity: "Comparing the schema of " + name, Consequence: "Schema changes outside migrations go unnoticed on " + name,
-		}
-		s.runTask(task, func() error { return s.announceDrift(ctx, state, target) })
-	})
+func (t *tick) newDriftTask(target ops.Target) Task {
+	name := target.Database
+	return Task{
+		Task: alarm.Task{
+			Name: "drift", Database: name, Activity: "Comparing the schema of " + name,
+			Consequence: "Schema changes outside migrations go unnoticed on " + name,
+		},
+		Timeout: tickTimeout, After: statusesTask.Name,
+		Run: func(ctx context.Context) error { return t.announceDriftIfDue(ctx, target) },
+	}
+}
+
+// announceDriftIfDue checks only a database that dbbot has just read, so that it wakes none. After a migration it
+// checks at once, because it cannot notice edits until it has recorded the new schema.
+func (t *tick) announceDriftIfDue(ctx context.Context, target ops.Target) error {
+	status, isRead := t.findStatus(target.Database)
+	if !isRead {
+		return errSkipped
+	}
+	last, err := driftChecks.Read(ctx, t.state, target.Database)
+	if err != nil {
+		return err
+	}
+
+	check := driftCheck{At: last.ReadAt}
+	if history, isRead := status.MigrationHistory.Value.(migrate.History); isRead {
+		check.History = fmt.Sprint(history.Position(), history.Running != nil)
+	}
+	isRecent := check.At.Sub(last.Value.At) < ticksPerDriftCheck*cmp.Or(t.CheckInterval, time.Minute)
+	if isRecent && check.History == last.Value.History {
+		return errSkipped
+	}
+
+	return errors.Join(t.announceDrift(ctx, t.state, target), driftChecks.Write(ctx, t.state, target.Database, check))
 }
 
 // announceDrift posts one message when the schema begins to differ, and updates it until that ends.

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -42,12 +43,14 @@ func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
 	}
 
 	n.Databases = []Database{{Name: "orders", OnlyOnRequest: true, Watches: func(alarm.Condition) bool { return false }}}
-	n.checkDatabases(t.Context(), state)
+	current := &tick{Scheduler: n.Scheduler, state: state}
+	testkit.FailOnError(t, runTasksNamed(t.Context(), current, "statuses", "drift"))
 	if checkCount != 0 {
 		t.Errorf("%d checks of a sleeping database, want none", checkCount)
 	}
 
 	statuses := []postgres.Status{{ReportHeader: postgres.ReportHeader{Target: orders}}}
+	current.readings.statuses = statuses
 	for i, step := range []struct {
 		summary          string
 		posted, withEdit int
@@ -55,7 +58,7 @@ func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
 		summary = step.summary
 		for range ticksPerDriftCheck {
 			n.now = n.now.Add(minute)
-			n.announceAllDrift(t.Context(), state, statuses)
+			testkit.FailOnError(t, runTasksNamed(t.Context(), current, "drift"))
 		}
 		if len(n.messageKeys) != step.posted || len(n.messages) != step.withEdit || checkCount != i+1 {
 			t.Fatalf("step %d: %d checks and the messages %q, want %+v", i, checkCount, n.messages, step)
@@ -65,7 +68,7 @@ func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
 	checkCount = 0
 	for _, version := range []string{"1", "1", "2", "2"} {
 		statuses[0].MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: []migrate.HistoryRow{{Version: version}}}
-		n.announceAllDrift(t.Context(), state, statuses)
+		testkit.FailOnError(t, runTasksNamed(t.Context(), current, "drift"))
 	}
 	if checkCount != 2 {
 		t.Errorf("%d checks after two migrations, want one for each", checkCount)

@@ -187,3 +187,17 @@ func (s *schedulerFixture) finishNewestRequestWithOutcome(t testing.TB, state ap
 		}
 	}
 }
+
+// runTasksNamed is a tick with only some of its tasks.
+func runTasksNamed(ctx context.Context, current *tick, names ...string) error {
+	tasks := ops.Filter(current.listTasks(), func(t Task) bool { return slices.Contains(names, t.Name) })
+	return current.runDueTasks(ctx, current.state, tasks)
+}
+
+// restart replaces the scheduler by that of a new process.
+func (s *schedulerFixture) restart() {
+	options := s.Options
+	s.registry = prometheus.NewRegistry()
+	options.Registry = s.registry
+	s.Scheduler = New(options)
+}

@@ -29,6 +29,13 @@ const (
 	maxFollowedRequests = 50
 )
 
+// followUpOnRequests does the work that stored requests cause after their creation or their end.
+func (t *tick) followUpOnRequests(ctx context.Context) error {
+	type step = func(context.Context, StateDB) error
+	steps := []step{t.checkAfterChangesAndUpdateCards, t.resumeProviderRestores, t.queueMissedRowRehearsals}
+	return tryEachConcurrently(t.Log, steps, func(run step) error { return run(ctx, t.state) })
+}
+
 // checkAfterChangesAndUpdateCards checks whether recent migrations and deployments have broken something. It stores everything with the requests' cards, so
 // that any process can continue.
 func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state StateDB) error {

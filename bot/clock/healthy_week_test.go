@@ -95,8 +95,8 @@ func TestFiveHealthyDatabasesRaiseNoAlarmInSimulatedWeek(t *testing.T) {
 
 	checkFor := func(duration time.Duration) {
 		for end := n.now.Add(duration); n.now.Before(end); n.now = n.now.Add(minute) {
-			n.checkDatabases(t.Context(), n.fakeStateDB)
-			if err := n.storeTaskResults(t.Context(), n.taskResults.take()); err != nil {
+			current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
+			if err := runTasksNamed(t.Context(), current, "statuses", "samples", "alarms"); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -21,37 +23,54 @@ type MergedMigrations struct {
 	WithoutNotices []ops.Target
 }
 
-// requestAndAnnounceAllMergedMigrations keeps the cards for the migrations of each database up to date.
-func (s *Scheduler) requestAndAnnounceAllMergedMigrations(ctx context.Context, state StateDB) {
-	filter := approval.Filter{States: approval.OpenStates(), Command: command.MigrateUpInfo.Path, Limit: 200}
-	requests, listErr := state.ListRequests(ctx, filter)
-	targets := slices.Clone(s.MergedMigrations.Databases)
-	for _, r := range requests { // the files of a folder on this machine can change, too
-		if slices.Contains(s.DriftDatabases, r.Target) && !slices.Contains(targets, r.Target) {
-			targets = append(targets, r.Target)
+// listMergeTasks returns the tasks that keep the cards for the migrations of each database up to date.
+func (t *tick) listMergeTasks() []Task {
+	inFolders := ops.Filter(t.DriftDatabases, func(target ops.Target) bool {
+		return !slices.Contains(t.MergedMigrations.Databases, target)
+	})
+
+	return ops.Map(slices.Concat(t.MergedMigrations.Databases, inFolders), func(target ops.Target) Task {
+		name := target.Database
+		return Task{
+			Task: alarm.Task{
+				Name: "merges", Database: name,
+				Activity: "Announcing merges for " + name, Consequence: "Merged migrations get no card for " + name,
+			},
+			Timeout: bot.AnswerTimeout,
+			Run:     func(ctx context.Context) error { return t.checkMergesUnlessMigrating(ctx, target) },
 		}
+	})
+}
+
+// openMigrations lists the open requests for migrations once for all databases.
+type openMigrations struct {
+	once     sync.Once
+	requests []approval.Request
+	err      error
+}
+
+func (o *openMigrations) list(ctx context.Context, state StateDB, target ops.Target) ([]approval.Request, error) {
+	o.once.Do(func() {
+		filter := approval.Filter{States: approval.OpenStates(), Command: command.MigrateUpInfo.Path, Limit: 200}
+		o.requests, o.err = state.ListRequests(ctx, filter)
+	})
+	return ops.Filter(o.requests, func(r approval.Request) bool { return r.Target == target }), o.err
+}
+
+func (t *tick) checkMergesUnlessMigrating(ctx context.Context, target ops.Target) error {
+	open, err := t.openMigrations.list(ctx, t.state, target)
+	if len(open) == 0 && !slices.Contains(t.MergedMigrations.Databases, target) {
+		return errSkipped // changes of a folder on this machine matter only for requests
+	}
+	if err != nil {
+		return err
 	}
 
-	forEachConcurrently(targets, func(target ops.Target) {
-		open := ops.Filter(requests, func(r approval.Request) bool { return r.Target == target })
-		if slices.ContainsFunc(open, func(r approval.Request) bool { return r.State != approval.Pending }) {
-			s.mergeChecks.Delete(target.Database) // the first check after the run finds what is left
-			return
-		}
-
-		task := alarm.Task{
-			Name: "merges", Database: target.Database,
-			Activity: "Announcing merges for " + target.Database, Consequence: "Merged migrations get no card for " + target.Database,
-		}
-		s.longTasks.run(ctx, task.Name+" "+task.Database, func(ctx context.Context) {
-			s.runTask(task, func() error {
-				if listErr != nil {
-					return listErr
-				}
-				return s.checkMergesAndUpdateCards(ctx, state, target, open)
-			})
-		})
-	})
+	if slices.ContainsFunc(open, func(r approval.Request) bool { return r.State != approval.Pending }) {
+		t.mergeChecks.Delete(target.Database) // the first check after the run finds what is left
+		return errSkipped
+	}
+	return t.checkMergesAndUpdateCards(ctx, t.state, target, open)
 }
 
 // mergeCheck is what the last complete check of a database has seen.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -11,20 +12,19 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-// announceAllMissingMigrations posts once if merged models need something that no migration creates.
-func (s *Scheduler) announceAllMissingMigrations(ctx context.Context, state StateDB) {
-	forEachConcurrently(s.ModelDatabases, func(target ops.Target) {
-		name := target.Database
-		task := alarm.Task{
+func (t *tick) newModelTask(target ops.Target) Task {
+	name := target.Database
+	return Task{
+		Task: alarm.Task{
 			Name: "models", Database: name,
 			Activity: "Checking schema.prisma for " + name, Consequence: "Missing migrations go unnoticed for " + name,
-		}
-		s.longTasks.run(ctx, task.Name+" "+name, func(ctx context.Context) {
-			s.runTask(task, func() error { return s.announceMissingMigrations(ctx, state, target) })
-		})
-	})
+		},
+		Timeout: bot.AnswerTimeout,
+		Run:     func(ctx context.Context) error { return t.announceMissingMigrations(ctx, t.state, target) },
+	}
 }
 
+// announceMissingMigrations posts once if merged models need something that no migration creates.
 func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB, target ops.Target) error {
 	notice, err := s.Releases.CheckMergedModels(ctx, target)
 	if err != nil || notice.Record.Event == "" {

@@ -9,6 +9,17 @@ import (
 
 // These tasks do not belong to one database.
 var (
+	statusesTask = alarm.Task{
+		Name: "statuses", Activity: "Reading the databases", Consequence: "Some databases may go unchecked",
+	}
+	backupAlarmsTask = alarm.Task{
+		Name:     "backup_alarms",
+		Activity: "Storing alarms about backups", Consequence: "Alarms about backups may be missing",
+	}
+	copiesTask = alarm.Task{
+		Name: "copies", IsSecondary: true,
+		Activity: "Looking for expired copies", Consequence: "Expired copies are not deleted",
+	}
 	alarmsTask = alarm.Task{
 		Name: "alarms", Activity: "Checking the databases", Consequence: "Alarms about the databases may be missing",
 	}
@@ -33,15 +44,13 @@ var (
 
 // checkMessageDelivery fails while Slack does not accept messages. People then read afterwards that messages were late,
 // and the metrics show it meanwhile.
-func (s *Scheduler) checkMessageDelivery(ctx context.Context, state StateDB) {
-	s.runTask(messagesTask, func() error {
-		count, err := state.CountPostponedMessages(ctx)
-		if err != nil || count == 0 {
-			return err
-		}
-		return &ops.Error{
-			Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".",
-			Hint:    "If Slack works, invite dbbot to its channels: /invite @dbbot. dbbot's log has Slack's reason.",
-		}
-	})
+func (t *tick) checkMessageDelivery(ctx context.Context) error {
+	count, err := t.state.CountPostponedMessages(ctx)
+	if err != nil || count == 0 {
+		return err
+	}
+	return &ops.Error{
+		Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".",
+		Hint:    "If Slack works, invite dbbot to its channels: /invite @dbbot. dbbot's log has Slack's reason.",
+	}
 }

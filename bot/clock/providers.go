@@ -58,11 +58,11 @@ func (s *Scheduler) readActivity(ctx context.Context, d Database) (activity neon
 
 	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
-	task := alarm.Task{
+	step := alarm.Task{
 		Name: "activity", Database: d.Name,
 		Activity: "Asking if " + d.Name + " is in use", Consequence: "dbbot cannot raise alarms about " + d.Name,
 	}
-	s.runTask(task, func() error {
+	s.runStep(step, func() error {
 		read, err := d.Activity.ReadActivity(ctx)
 		if err == nil {
 			activity = read
@@ -118,25 +118,28 @@ func recordSeenUse(ctx context.Context, state StateDB, databases []Database, sta
 // limitCheckInterval is longer than that of other checks, because providers update their figures rarely.
 const limitCheckInterval = 5 * time.Minute
 
-// checkProviderLimits raises and ends the alarms about the limits of providers.
-func (s *Scheduler) checkProviderLimits(ctx context.Context, _ StateDB) {
-	due := ops.Filter(s.Databases, func(d Database) bool {
-		return d.ObserveLimits != nil && s.tryStartInterval("limits "+d.Name, limitCheckInterval)
-	})
-
-	forEachConcurrently(due, func(d Database) {
-		task := alarm.Task{
-			Name: "limits", Database: d.Name, IsSecondary: true,
-			Activity: "Reading the limits of " + d.Name, Consequence: "dbbot cannot warn before " + d.Name + " reaches a limit",
+func (t *tick) listLimitTasks() []Task {
+	limited := ops.Filter(t.Databases, func(d Database) bool { return d.ObserveLimits != nil })
+	return ops.Map(limited, func(d Database) Task {
+		return Task{
+			Task: alarm.Task{
+				Name: "limits", Database: d.Name, IsSecondary: true, Activity: "Reading the limits of " + d.Name,
+				Consequence: "dbbot cannot warn before " + d.Name + " reaches a limit",
+			},
+			Interval: limitCheckInterval, Timeout: tickTimeout,
+			Run: func(ctx context.Context) error { return t.checkProviderLimits(ctx, d) },
 		}
-		s.runTask(task, func() error {
-			readCtx, cancel := context.WithTimeout(ctx, providerTimeout)
-			defer cancel()
-			observations, err := d.ObserveLimits(readCtx)
-			if err != nil {
-				return err
-			}
-			return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations})
-		})
 	})
+}
+
+// checkProviderLimits raises and ends the alarms about the limits of a database's provider.
+func (s *Scheduler) checkProviderLimits(ctx context.Context, d Database) error {
+	readCtx, cancel := context.WithTimeout(ctx, providerTimeout)
+	defer cancel()
+
+	observations, err := d.ObserveLimits(readCtx)
+	if err != nil {
+		return err
+	}
+	return s.updateAlarms(ctx, alarm.CheckResult{Observations: observations})
 }

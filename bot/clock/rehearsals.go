@@ -59,13 +59,14 @@ func (s *Scheduler) needsRehearsal(card statedb.Message) bool {
 // RunRowRehearsals runs the queued rehearsals one after the other until ctx ends, because two at the same time would falsify each other's
 // durations.
 func (s *Scheduler) RunRowRehearsals(ctx context.Context) {
+	ctx = statedb.WithBackgroundPool(ctx)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case id := <-s.queuedRehearsals:
-			rehearse := func(ctx context.Context) error { return s.rehearseAndUpdateCard(ctx, id) }
-			_ = s.RunTask(statedb.WithBackgroundPool(ctx), rehearsalsTask, rehearse) // Tick queues a failed rehearsal again
+			err := s.catchPanic(rehearsalsTask, func() error { return s.rehearseAndUpdateCard(ctx, id) })
+			s.storeTaskResult(ctx, rehearsalsTask, err) // Tick queues a failed rehearsal again
 		}
 	}
 }

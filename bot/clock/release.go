@@ -17,27 +17,30 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-// releaseAndWatchApps lets builds go live whose migrations have run. It posts in the channel only about builds that had to wait, and about
-// builds that need a person. Each application has one task, because all steps need the same services.
-func (s *Scheduler) releaseAndWatchApps(ctx context.Context, state StateDB) {
-	forEachConcurrently(s.Apps, func(app command.App) {
-		task := alarm.Task{
-			Name: "releases", Database: app.Target.Database, App: app.Name,
-			Activity: "Watching the releases of " + app.Name, Consequence: "dbbot cannot watch the releases of " + app.Name,
-		}
-		steps := []func(context.Context, StateDB, command.App) error{s.announceDeploymentHeldByRollback}
-		if app.ReleaseAfterMigrations {
-			task.Activity, task.Consequence = "Releasing "+app.Name, "No release of "+app.Name+" can go live"
-			steps = append(steps, s.keepBuildsStaged, s.releaseMigratedAppAndAnnounce)
-		}
+// newReleaseTask returns one task for all work on an application, because all steps need the same services.
+func (t *tick) newReleaseTask(app command.App) Task {
+	words := alarm.Task{
+		Name: "releases", Database: app.Target.Database, App: app.Name,
+		Activity: "Watching the releases of " + app.Name, Consequence: "dbbot cannot watch the releases of " + app.Name,
+	}
+	if app.ReleaseAfterMigrations {
+		words.Activity = "Releasing " + app.Name
+		words.Consequence = "No release of " + app.Name + " can go live"
+	}
 
-		s.runTask(task, func() (err error) {
-			for _, step := range steps {
-				err = errors.Join(step(ctx, state, app), err) // people read the first error, which is that of the release
-			}
-			return err
-		})
-	})
+	run := func(ctx context.Context) error { return t.releaseAndWatchApp(ctx, app) }
+	return Task{Task: words, Timeout: tickTimeout, Run: run}
+}
+
+// releaseAndWatchApp lets builds go live whose migrations have run. It posts in the channel only about builds that had
+// to wait, and about builds that need a person.
+func (t *tick) releaseAndWatchApp(ctx context.Context, app command.App) error {
+	err := t.announceDeploymentHeldByRollback(ctx, t.state, app)
+	if app.ReleaseAfterMigrations { // people read the first error, which is that of the release
+		err = errors.Join(t.keepBuildsStaged(ctx, t.state, app), err)
+		err = errors.Join(t.releaseMigratedAppAndAnnounce(ctx, t.state, app), err)
+	}
+	return err
 }
 
 // keepBuildsStaged posts once if new builds would go live at once and dbbot cannot change that. This cannot wait for the

@@ -1,16 +1,13 @@
-// Package clock starts the work that nobody asks for. Read scheduler.go first: Tick runs on one instance, by default every
-// minute. It checks the databases (databases.go), their providers (providers.go) and their backups (backups.go). It rehearses
-// requested changes on copied rows (rehearsals.go), follows up on migrations and deployments (followup.go),
-// announces merged migrations (merges.go, offers.go) and
-// releases builds after their migrations (release.go). RaiseAlarmsOrPostStateDBOutage runs more often and on every
-// instance, also while dbbot's own database does not answer (outage.go).
+// Package clock starts the work that nobody asks for. Read task_list.go first: it lists all tasks. Tick runs them on
+// one instance, by default every minute (task_runner.go). Some are rarer, or run on every instance (task_intervals.go).
+// People hear of a task that keeps failing (task_results.go). Most other files have the tasks of one subject.
 //
-// All of this work runs as tasks (tasks.go), so that people hear of work that keeps failing. The package bot builds the requests and the messages.
+// RaiseAlarmsOrPostStateDBOutage is no task. It runs more often and on every instance, also while dbbot's own database
+// does not answer (outage.go). The package bot builds the requests and the messages.
 package clock
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -39,7 +36,7 @@ type Options struct {
 	MergedMigrations MergedMigrations
 	DriftDatabases   []ops.Target // all that have migrations; dbbot looks for schema changes outside of those
 	ModelDatabases   []ops.Target // all whose migrations are Prisma's, and come from a repository
-	RegularTasks     []RegularTask
+	MoreTasks        []Task       // those that need nothing else of the scheduler
 
 	Incidents  IncidentTools
 	Migrations MigrationTools
@@ -92,67 +89,22 @@ type StateDB interface {
 // Scheduler runs the regular checks. Its fields contain only data that may be lost when the process ends.
 type Scheduler struct {
 	Options
-	gauges               *gauges
-	backupCheckDurations sync.Map // database name → duration of the last backupCheck
-	intervalStarts       sync.Map // key of tryStartInterval → time
-	mergeChecks          sync.Map // database name → mergeCheck
-	noticeStates         sync.Map // what dbbot has done or must announce; each task has its own keys
-	liveReleases         sync.Map // application and time → incidents.DatabaseChange
-	outage               outage   // outage of dbbot's own database
-	queuedRehearsals     chan approval.RequestID
-	taskResults          taskResults
-	longTasks            longTasks
-	hasDownDatabase      atomic.Bool // in the last check
+	gauges           *gauges
+	mergeChecks      sync.Map // database name → mergeCheck
+	noticeStates     sync.Map // what dbbot has done or must announce; each task has its own keys
+	liveReleases     sync.Map // application and time → incidents.DatabaseChange
+	outage           outage   // outage of dbbot's own database
+	queuedRehearsals chan approval.RequestID
+	taskResults      taskResults
+	runs             *taskRuns
+	hasDownDatabase  atomic.Bool // in the last check
 }
 
 // New does no I/O.
 func New(o Options) *Scheduler {
-	s := &Scheduler{Options: o, queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals)}
+	s := &Scheduler{Options: o, runs: newTaskRuns(), queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals)}
 	s.gauges = newGauges(s)
 	return s
-}
-
-// tickTimeout ends a check before the next one begins, a minute later.
-const tickTimeout = 50 * time.Second
-
-// Tick runs all regular tasks once, at the same time. One instance calls it at least every minute; two calls at the same time do no harm.
-func (s *Scheduler) Tick(ctx context.Context) error {
-	state, err := s.StateDB()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(statedb.WithBackgroundPool(ctx), tickTimeout)
-	defer cancel()
-
-	var wg sync.WaitGroup
-	for _, runTasks := range []func(context.Context, StateDB){
-		s.checkDatabases,
-		s.checkProviderLimits,
-		s.requestAndCheckBackups,
-		s.requestAndAnnounceAllMergedMigrations,
-		s.announceAllMissingMigrations,
-		s.releaseAndWatchApps,
-		s.followUpOnRequests,
-		s.checkMessageDelivery,
-	} {
-		wg.Go(func() { runTasks(ctx, state) })
-	}
-	for _, task := range s.RegularTasks {
-		run := func(ctx context.Context) { s.runTask(task.Task, func() error { return task.Run(ctx) }) }
-		wg.Go(func() { s.longTasks.run(ctx, task.Task.Name+" "+task.Task.Database, run) })
-	}
-	wg.Wait()
-	return s.storeTaskResults(ctx, s.taskResults.take())
-}
-
-// followUpOnRequests does the work that stored requests cause after their creation or their end.
-func (s *Scheduler) followUpOnRequests(ctx context.Context, state StateDB) {
-	steps := []func(context.Context, StateDB) error{
-		s.checkAfterChangesAndUpdateCards, s.deleteExpiredCopies, s.resumeProviderRestores, s.queueMissedRowRehearsals,
-	}
-	s.runTask(requestsTask, func() error {
-		return errors.Join(ops.MapParallel(steps, func(step func(context.Context, StateDB) error) error { return step(ctx, state) })...)
-	})
 }
 
 // maxConcurrentTasks limits how many databases, applications or changes forEachConcurrently handles at the same time.

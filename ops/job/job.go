@@ -59,8 +59,8 @@ type RequestStore interface {
 	approval.Store
 	RegisterWorker(ctx context.Context, host, version string) (int64, error)
 	FindOrphanedWork(ctx context.Context) (approval.OrphanedWork, error)
-	ClaimPeriodicTasks(ctx context.Context, names []string, periodStarts []time.Time) (claimed []string, err error)
-	FinishPeriodicTask(ctx context.Context, name string) error
+	ClaimTick(ctx context.Context, periodStart time.Time) (isClaimed bool, err error)
+	FinishTick(ctx context.Context) error
 	RecordAuditEntry(ctx context.Context, e audit.Entry) error
 }
 
@@ -73,17 +73,10 @@ type Options struct {
 	Handler       Handler
 	Host, Version string
 	// GracePeriod is how long runs may continue after the program was told to stop.
-	GracePeriod   time.Duration
-	PeriodicTasks []PeriodicTask
-	Log           *slog.Logger
-	Registry      prometheus.Registerer
-}
-
-// PeriodicTask is work that one of all instances does once in each Interval, counted in UTC from midnight. It runs at the
-// beginning of the interval, or when the program starts.
-type PeriodicTask struct {
-	Name     string
-	Interval time.Duration // positive
-	// Run reports its own failures. Its error only makes the queue try again.
-	Run func(context.Context) error
+	GracePeriod time.Duration
+	// Tick runs on one of all instances, once in each TickInterval: at its beginning, or when the program starts.
+	Tick         func(context.Context) error
+	TickInterval time.Duration
+	Log          *slog.Logger
+	Registry     prometheus.Registerer
 }

@@ -86,7 +86,7 @@ func (q *Queue) Run(ctx context.Context) error {
 	running.Go(func() { q.lease.maintain(leaseCtx, q.WorkerID()) })
 	q.Log.Info("working", "worker", q.WorkerID())
 	running.Go(q.takeOverOrphanedWorkRegularly)
-	running.Go(q.startPeriodicTasks)
+	running.Go(q.startTicks)
 	<-ctx.Done()
 	return q.stop(context.WithoutCancel(ctx))
 }

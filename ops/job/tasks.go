@@ -145,7 +145,7 @@ func (q *Queue) runTask(t task, isOrphaned bool) (repeatAfter time.Duration, err
 		case workNotifyOrphaned:
 			err = q.Handler.NotifyOrphanedCommand(ctx, t.key)
 		case workRunPeriodic:
-			err = q.runDuePeriodicTasks(ctx)
+			err = q.runDueTick(ctx)
 		}
 		return err
 	})
@@ -163,39 +163,21 @@ func ignoreStale(err error) error {
 	return err
 }
 
-// startPeriodicTasks starts the periodic tasks at once, and then at the beginning of every minute or shorter interval.
-func (q *Queue) startPeriodicTasks() {
-	interval := time.Minute
-	for _, p := range q.PeriodicTasks {
-		interval = min(interval, p.Interval)
-	}
-
-	for q.acceptCtx.Err() == nil {
+// startTicks starts a tick at once, and then at the beginning of every interval.
+func (q *Queue) startTicks() {
+	for q.Tick != nil && q.acceptCtx.Err() == nil {
 		q.startTask(task{kind: workRunPeriodic}, taskOrigin{isNotified: true})
-		ops.Sleep(q.acceptCtx, time.Until(time.Now().Truncate(interval).Add(interval)))
+		ops.Sleep(q.acceptCtx, time.Until(time.Now().Truncate(q.TickInterval).Add(q.TickInterval)))
 	}
 }
 
-// runDuePeriodicTasks runs the periodic tasks whose interval has begun and which no other instance has claimed. A task that
-// fails may be claimed again two minutes later. A task with a shorter interval is simply due again then.
-func (q *Queue) runDuePeriodicTasks(ctx context.Context) error {
-	names := ops.Map(q.PeriodicTasks, func(p PeriodicTask) string { return p.Name })
-	periodStarts := ops.Map(q.PeriodicTasks, func(p PeriodicTask) time.Time { return time.Now().Truncate(p.Interval) })
-	claimed, err := q.Store.ClaimPeriodicTasks(ctx, names, periodStarts)
-	if err != nil {
+// runDueTick does nothing if some instance has claimed the tick of the present interval.
+func (q *Queue) runDueTick(ctx context.Context) error {
+	isClaimed, err := q.Store.ClaimTick(ctx, time.Now().Truncate(q.TickInterval))
+	if err != nil || !isClaimed {
 		return err
 	}
 
-	due := ops.Filter(q.PeriodicTasks, func(p PeriodicTask) bool { return slices.Contains(claimed, p.Name) })
-	return errors.Join(ops.MapParallel(due, func(p PeriodicTask) error { return q.runPeriodicTask(ctx, p) })...)
-}
-
-// runPeriodicTask runs a claimed task. It marks the task as finished if it succeeded, or if the next period begins before
-// another instance could claim it again.
-func (q *Queue) runPeriodicTask(ctx context.Context, p PeriodicTask) error {
-	err := q.catchPanic(p.Name, func() error { return p.Run(ctx) })
-	if err != nil && p.Interval > time.Minute {
-		return nil
-	}
-	return q.Store.FinishPeriodicTask(ctx, p.Name)
+	_ = q.catchPanic("tick", func() error { return q.Tick(ctx) }) // it has reported its failures
+	return q.Store.FinishTick(ctx)
 }

@@ -86,26 +86,6 @@ func (s *Store) CreateRequestUnlessSlotHandled(
 	return r, created, err
 }
 
-// periodicTaskTimeout is how long an instance may take for a claimed periodic task. After that, another instance may claim
-// an unfinished task.
-const periodicTaskTimeout = "2 minutes"
-
-// ClaimPeriodicTasks claims those periodic tasks that no other instance has claimed in their current period, and returns
-// their names. periodStarts has the beginning of each task's current period.
-func (s *Store) ClaimPeriodicTasks(ctx context.Context, names []string, periodStarts []time.Time) (claimed []string, err error) {
-	return queryAll(ctx, s, pgx.RowTo[string], `INSERT INTO dbbot.schedules AS s (key, expression, since, last)
-		SELECT name, 'begun', clock_timestamp(), began FROM unnest($1::text[], $2::timestamptz[]) new (name, began) ORDER BY name
-		ON CONFLICT (key) DO UPDATE SET expression = excluded.expression, since = excluded.since, last = excluded.last
-		WHERE s.last < excluded.last OR s.expression = 'begun' AND s.since < clock_timestamp() - interval '`+periodicTaskTimeout+`'
-		RETURNING key`, names, periodStarts)
-}
-
-// FinishPeriodicTask records that a claimed task has succeeded.
-func (s *Store) FinishPeriodicTask(ctx context.Context, name string) error {
-	_, err := s.exec(ctx, "UPDATE dbbot.schedules SET expression = 'done' WHERE key = $1", name)
-	return err
-}
-
 // AddMessageUnlessSlotHandled stores a message about a slot and an audit entry, and marks the slot as handled. If the slot was
 // handled before, it does nothing.
 func (s *Store) AddMessageUnlessSlotHandled(ctx context.Context, slot ScheduleSlot, m Message, entry audit.Entry) error {

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -9,7 +10,7 @@ import (
 )
 
 // newCommentTasks returns one for each repository, so that a pull request gets one comment about all databases.
-func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.RegularTask) {
+func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.Task) {
 	byRepository := map[string]*migrations.Commenter{}
 	for _, d := range cfg.Databases {
 		repository, isInGit := tools.Databases[d.Name].Migrations.Repository.(*git.Repository)
@@ -21,7 +22,7 @@ func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.R
 		if commenter == nil {
 			commenter = &migrations.Commenter{Tools: tools, GitHub: git.NewPullRequestClient(repository)}
 			byRepository[repository.String()] = commenter
-			tasks = append(tasks, clock.RegularTask{Run: commenter.UpdateComments, Task: alarm.Task{
+			tasks = append(tasks, clock.Task{Timeout: bot.AnswerTimeout, Run: commenter.UpdateComments, Task: alarm.Task{
 				Name: "pull_requests", Database: d.Name,
 				Activity: "Commenting on pull requests for " + d.Name, Consequence: "Pull requests get no comment about " + d.Name,
 			}})

@@ -9,13 +9,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/incidents"
-	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -34,13 +32,10 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
 			Problems:     tools.Overview.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},
-		RegularTasks: append(newCommentTasks(cfg, tools.Migrations), clock.RegularTask{Task: clock.StateBackupTask, Run: a.State.BackUpIfDue}),
-		StateDB:      func() (clock.StateDB, error) { return a.State.CurrentStore() },
-		Messenger:    a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
+		MoreTasks: a.listTasks(tools),
+		StateDB:   func() (clock.StateDB, error) { return a.State.CurrentStore() },
+		Messenger: a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
 		CheckInterval: cfg.CheckInterval, Now: time.Now, Log: a.log, Registry: a.Metrics,
-	}
-	if cfg.Redis.URL != "" {
-		o.RegularTasks = append(o.RegularTasks, clock.RegularTask{Task: clock.RedisTask, Run: a.coordinator.Ping})
 	}
 	for _, d := range cfg.Databases {
 		if d.Migrations != nil {
@@ -51,25 +46,13 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			if d.Migrations.Tool == migrate.Prisma {
 				o.ModelDatabases = append(o.ModelDatabases, d.Target())
 			}
-			if d.WritesCommitStatuses() {
-				o.RegularTasks = append(o.RegularTasks, newStatusTask(d.Target(), tools.Releases))
-			} else if d.Migrations.Git.Quiet {
+			if !d.WritesCommitStatuses() && d.Migrations.Git.Quiet {
 				o.MergedMigrations.WithoutNotices = append(o.MergedMigrations.WithoutNotices, d.Target())
 			}
 		}
 		o.Databases = append(o.Databases, newWatchedDatabase(d.Target(), tools))
 	}
 	return clock.New(o)
-}
-
-func newStatusTask(target ops.Target, tools releases.Tools) clock.RegularTask {
-	name := target.Database
-	repository := tools.Databases[name].Migrations.Repository.(*git.Repository)
-	statuses := &releases.CommitStatuses{Tools: tools, Target: target, Repository: repository}
-	return clock.RegularTask{Run: statuses.Update, Task: alarm.Task{
-		Name: "commit_statuses", Database: name,
-		Activity: "Writing commit statuses for " + name, Consequence: "Deployments that wait for " + name + " cannot start",
-	}}
 }
 
 func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database {

@@ -118,8 +118,7 @@ func (a *App) Serve(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { a.reportVariables(running); return nil })
 	group.Go(func() error { a.tokenUse.Run(running); return nil })
 	group.Go(func() error { a.Scheduler.RunRowRehearsals(running); return nil })
-	group.Go(func() error { a.deleteOrphanedBranches(running); return nil })
-	group.Go(func() error { a.removeOrphanedCopies(running); return nil })
+	group.Go(func() error { a.State.WaitForFirstOpenAttempt(running); a.Scheduler.RunTimers(running); return nil })
 
 	ended := make(chan error, 1)
 	go func() {

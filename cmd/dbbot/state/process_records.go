@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -56,9 +57,10 @@ func (s *storeWithQueue) recordProcessStop(ctx context.Context) error {
 }
 
 type storeWithQueue struct {
-	Store     *statedb.Store
-	queue     *job.Queue
-	ownServer *privateserver.Cluster // nil if somebody else runs the server
+	Store       *statedb.Store
+	queue       *job.Queue
+	ownServer   *privateserver.Cluster // nil if somebody else runs the server
+	checkpoints *clock.CheckpointPublisher
 }
 
 func hostname() string {

@@ -191,30 +191,29 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 		o.Store.Close()
 		return nil, err
 	}
+	o.checkpoints = s.newCheckpointPublisher(o.Store, key)
 	o.queue = job.New(ctx, job.Options{
 		Pool: o.Store.BackgroundPool(), DirectURL: cfg.StateURL(), Store: o.Store, Handler: s.Bot,
 		Host: hostname(), Version: version.String(), GracePeriod: shutdownGracePeriod,
-		PeriodicTasks: s.listPeriodicTasks(o.Store, key), Log: s.log, Registry: s.metrics,
+		Tick: s.Scheduler.Tick, TickInterval: s.config.CheckInterval, Log: s.log, Registry: s.metrics,
 	})
 	return o, nil
 }
 
-// listPeriodicTasks returns the work that one of all instances does in each period. The names are stored.
-func (s *Service) listPeriodicTasks(store *statedb.Store, key audit.Key) []job.PeriodicTask {
-	checkpoints := &clock.CheckpointPublisher{
+// PublishCheckpoint verifies the new entries of the audit log, and publishes a checkpoint of them.
+func (s *Service) PublishCheckpoint(ctx context.Context) error {
+	o := s.active.Load()
+	if o == nil {
+		return s.unavailableReason.Load()
+	}
+	return o.checkpoints.VerifyAuditAndPublishCheckpoint(ctx)
+}
+
+func (s *Service) newCheckpointPublisher(store *statedb.Store, key audit.Key) *clock.CheckpointPublisher {
+	return &clock.CheckpointPublisher{
 		Checkpointer: audit.Checkpointer{Key: key, File: s.config.CheckpointFile(), ReadChain: store.ReadAuditChain},
 		StateDB:      store, Messenger: s.Bot.Messenger,
 		Channel: cmp.Or(s.config.Audit.Channel, s.config.Slack.Channel), UsesThread: s.config.Audit.Channel == "",
-	}
-
-	return []job.PeriodicTask{
-		{Name: "prune", Interval: time.Hour, Run: func(ctx context.Context) error {
-			return s.Scheduler.RunTask(ctx, clock.PruneTask, store.Prune)
-		}},
-		{Name: "checkpoint", Interval: s.config.Audit.CheckpointInterval, Run: func(ctx context.Context) error {
-			return s.Scheduler.RunTask(ctx, clock.CheckpointTask, checkpoints.VerifyAuditAndPublishCheckpoint)
-		}},
-		{Name: "tick", Interval: s.config.CheckInterval, Run: s.Scheduler.Tick},
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/dbbot/dbbot/commands/command"
@@ -22,10 +21,7 @@ import (
 func (s *schedulerFixture) tickEachMinute(t *testing.T, count int) (messages string) {
 	t.Helper()
 	for range count {
-		options := s.Options
-		s.registry = prometheus.NewRegistry()
-		options.Registry = s.registry
-		s.Scheduler = New(options)
+		s.restart()
 		messages += s.advanceAndTickDespiteErrors(t, minute)
 	}
 	return messages
@@ -134,7 +130,8 @@ func TestAlarmOfTaskThatNoLongerRunsEndsSilently(t *testing.T) {
 
 func TestPanicOfDbbotsOwnTaskIsReportedInDefaultChannelWithoutItsText(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
-	n.RegularTasks = []RegularTask{{StateBackupTask, func(context.Context) error { panic("password=secret") }}}
+	run := func(context.Context) error { panic("password=secret") }
+	n.MoreTasks = []Task{{Task: StateBackupTask, Timeout: minute, Run: run}}
 
 	got := n.tickEachMinute(t, 11)
 	if !strings.HasPrefix(got, "C0: Backing up dbbot's own tables fails") || strings.Contains(got, "secret") {
@@ -151,7 +148,8 @@ func TestRefusedPasswordIsOneMessageForTasksAndBackup(t *testing.T) {
 	var messages string
 	for _, name := range []string{"drift", "merges"} { // the backup is due during the second half hour
 		task := alarm.Task{Name: name, Database: "orders", Consequence: "No " + name}
-		n.RegularTasks = append(n.RegularTasks, RegularTask{task, func(context.Context) error { return n.planErr }})
+		run := func(context.Context) error { return n.planErr }
+		n.MoreTasks = append(n.MoreTasks, Task{Task: task, Timeout: minute, Run: run})
 		messages += n.tickEachMinute(t, 30)
 	}
 	n.planErr = nil

@@ -18,13 +18,14 @@ func TestPlanThatOutlastsItsTickContinuesOnceUntilItsDeadline(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 			var started, finished atomic.Int32
-			n.RegularTasks = []RegularTask{{Task: alarm.Task{Name: "comments"}, Run: func(ctx context.Context) error {
+			run := func(ctx context.Context) error {
 				started.Add(1)
 				if ops.Sleep(ctx, duration) {
 					finished.Add(1)
 				}
 				return ctx.Err()
-			}}}
+			}
+			n.MoreTasks = []Task{{Task: alarm.Task{Name: "comments"}, Timeout: bot.AnswerTimeout, Run: run}}
 
 			testkit.FailOnError(t, n.Tick(t.Context()))
 			testkit.FailOnError(t, n.Tick(t.Context()))

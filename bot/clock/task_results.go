@@ -32,6 +32,10 @@ type taskResults struct {
 }
 
 func (t *taskResults) add(task alarm.Task, err error) {
+	if errors.Is(err, errSkipped) {
+		return
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byTask == nil {
@@ -48,38 +52,25 @@ func (t *taskResults) take() map[alarm.Task]error {
 	return taken
 }
 
-// RegularTask is background work that needs nothing of the scheduler but its tick.
-type RegularTask struct {
-	alarm.Task
-	Run func(context.Context) error
+// runStep runs a part of a task whose failure has its own consequence, and therefore its own alarm.
+func (s *Scheduler) runStep(step alarm.Task, run func() error) {
+	s.taskResults.add(step, s.catchPanic(step, run))
 }
 
-// runTask runs one piece of background work, and remembers its result for the end of the tick. run only has to return its
-// error, if possible an *ops.Error with a hint: a task that keeps failing becomes an alarm, and its next success ends that.
-func (s *Scheduler) runTask(task alarm.Task, run func() error) {
-	s.taskResults.add(task, bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), run))
+func (s *Scheduler) catchPanic(task alarm.Task, run func() error) error {
+	return bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), run)
 }
 
-// RunTask is runTask for work outside of Tick. It returns the error of run, which it has logged.
-func (s *Scheduler) RunTask(ctx context.Context, task alarm.Task, run func(context.Context) error) error {
-	err := bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), func() error { return run(ctx) })
-	_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
-	return err
-}
-
-// tryStartInterval reports whether work that is rarer than the tick is due. If so, it is due again after the interval.
-func (s *Scheduler) tryStartInterval(key string, interval time.Duration) bool {
-	startedAt, hasStarted := s.intervalStarts.Load(key)
-	if hasStarted && s.Now().Sub(startedAt.(time.Time)) < interval {
-		return false
+// storeTaskResult is for work outside of Tick.
+func (s *Scheduler) storeTaskResult(ctx context.Context, task alarm.Task, err error) {
+	if !errors.Is(err, errSkipped) {
+		_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
 	}
-	s.intervalStarts.Store(key, s.Now())
-	return true
 }
 
 // storeTaskResults stores the results, which raises and ends the alarms about tasks. It logs and returns their errors.
 func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task]error) error {
-	if errors.Is(ctx.Err(), context.Canceled) { // the program is stopping, so errors say nothing about the tasks
+	if isStopping(ctx) { // then errors say nothing about the tasks
 		return nil
 	}
 

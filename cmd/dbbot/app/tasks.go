@@ -1,0 +1,47 @@
+package app
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/bot/clock"
+	"github.com/dbbot/dbbot/commands"
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/migrate/git"
+)
+
+// listTasks returns the end of the scheduler's list: the tasks whose work is outside of bot/clock.
+func (a *App) listTasks(tools commands.Tools) []clock.Task {
+	cfg := a.config
+	tasks := []clock.Task{
+		{Task: clock.StateBackupTask, Timeout: time.Minute, Run: a.State.BackUpIfDue},
+		{Task: clock.PruneTask, Interval: time.Hour, Timeout: time.Minute, Run: a.State.DeferredStore().Prune},
+		{
+			Task: clock.CheckpointTask, Interval: cfg.Audit.CheckpointInterval, Timeout: time.Minute,
+			Run: a.State.PublishCheckpoint,
+		},
+	}
+
+	if cfg.Redis.URL != "" {
+		tasks = append(tasks, clock.Task{Task: clock.RedisTask, Timeout: time.Minute, Run: a.coordinator.Ping})
+	}
+	for _, d := range cfg.Databases {
+		if d.WritesCommitStatuses() {
+			tasks = append(tasks, newStatusTask(d.Target(), tools.Releases))
+		}
+	}
+	return slices.Concat(tasks, newCommentTasks(cfg, tools.Migrations), a.listCleanupTasks())
+}
+
+func newStatusTask(target ops.Target, tools releases.Tools) clock.Task {
+	name := target.Database
+	repository := tools.Databases[name].Migrations.Repository.(*git.Repository)
+	statuses := &releases.CommitStatuses{Tools: tools, Target: target, Repository: repository}
+	return clock.Task{Timeout: bot.AnswerTimeout, Run: statuses.Update, Task: alarm.Task{
+		Name: "commit_statuses", Database: name, Activity: "Writing commit statuses for " + name,
+		Consequence: "Deployments that wait for " + name + " cannot start",
+	}}
+}
