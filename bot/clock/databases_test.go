@@ -136,7 +136,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 	findings, fault := []ops.Finding{{Topic: ops.Topic{Title: "Release of web"}, Summary: "1f0c3ab is live, but 0002_step has not run"}}, error(nil)
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}}
 	n.merges = mergeFuncs{
-		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (m migrations.MergedMigrations, err error) {
+		Read: func(context.Context, ops.Target, migrations.MergeSummary) (m migrations.MergedMigrations, err error) {
 			return m, ops.ErrUnavailable
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return findings, fault },
@@ -162,7 +162,7 @@ func TestMergedMigrationWithNoticesOffIsAnnouncedOnlyIfReleaseWaits(t *testing.T
 			n.Apps = []command.App{{Name: "web", Target: orders, Deployments: &rolledBackApp{}, ReleaseAfterMigrations: waits}}
 			n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}, WithoutNotices: []ops.Target{orders}}
 			n.merges = mergeFuncs{
-				Read: func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error) {
+				Read: func(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error) {
 					return migrations.MergedMigrations{Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one", WaitReason: "the release"}, nil
 				},
 				ReleaseApp: func(context.Context, command.App, func(vercel.Deployment) error) (r releases.ReleaseOutcome, err error) {
@@ -183,7 +183,7 @@ func TestUnreadableRepositoryIsReportedOnceAndResolvedAfterRestart(t *testing.T)
 	var unread error = &ops.Error{Message: "acme/shop does not accept dbbot's token."}
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}}
 	n.merges = mergeFuncs{
-		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error) {
+		Read: func(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error) {
 			return migrations.MergedMigrations{}, unread
 		},
 		FindUnmigratedReleases: func(context.Context, ops.Target) ([]ops.Finding, error) { return nil, nil },

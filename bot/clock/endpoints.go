@@ -9,7 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // A health endpoint usually queries its database, so each call wakes a database that suspends when idle. That the
@@ -21,6 +21,11 @@ const (
 	// hour, when dbbot pauses its checks so that an unused compute is suspended.
 	hourlyCallOffset = 30 * time.Minute
 )
+
+// endpointCalls has the last call of each database's resting endpoints.
+var endpointCalls = task.Kind[endpointCall]{Name: "endpoint_call", Version: 1}
+
+type endpointCall struct{ At time.Time }
 
 // hasRestingEndpoint reports whether dbbot needs a reason to call the database's health endpoints.
 func (d Database) hasRestingEndpoint() bool {
@@ -55,19 +60,21 @@ func (s *Scheduler) markDueEndpoints(ctx context.Context, state StateDB, databas
 			continue
 		}
 
-		key := "endpoints " + d.Name
-		calledAt, now, err := state.RegisterSchedule(ctx, key, "hourly")
+		isFirstCheck := alarms.CheckedAt.IsZero()
+		isDue := false
+		err := endpointCalls.Update(ctx, state, d.Name, func(last *endpointCall, now time.Time) {
+			if last.At.IsZero() {
+				last.At = now
+			}
+			isDue = isFirstCheck || hasFailingEndpoint(alarms, d.Name) || isCallScheduled(d.Name, changes, last.At, now)
+			if isDue {
+				last.At = now
+			}
+		})
 		if err != nil {
 			return err
 		}
-
-		isFirstCheck := alarms.CheckedAt.IsZero()
-		if isFirstCheck || hasFailingEndpoint(alarms, d.Name) || isCallScheduled(d.Name, changes, calledAt, now) {
-			databases[i].isEndpointDue = true
-			if err := state.MarkSlotHandled(ctx, statedb.ScheduleSlot{Key: key, Due: now}); err != nil {
-				return err
-			}
-		}
+		databases[i].isEndpointDue = isDue
 	}
 	return nil
 }
@@ -86,7 +93,8 @@ func (s *Scheduler) listFollowedChanges(
 	}
 
 	requested := ops.Map(ops.Filter(recent, incidents.NeedsFollowUp), incidents.RequestedChange)
-	return append(requested, s.listRecentReleases(now)...), nil
+	releases, err := s.listRecentReleases(ctx, state, now)
+	return append(requested, releases...), err
 }
 
 // isCallScheduled is true once an hour, right after a change, and once more when dbbot stops following the change.

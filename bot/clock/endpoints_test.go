@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
@@ -74,7 +74,10 @@ func TestRestingEndpointIsCalledAfterReleaseOnItsDatabase(t *testing.T) {
 	t.Parallel()
 	app := newSleepingApp(t)
 	for _, target := range []ops.Target{orders, reporting} {
-		app.liveReleases.Store(target, incidents.DatabaseChange{App: "web", Target: target, EndedAt: app.now})
+		name := "web of " + target.Database
+		app.Apps = append(app.Apps, command.App{Name: name, Target: target, Deployments: &rolledBackApp{}})
+		record := appRecord{Releases: []liveRelease{{LiveAt: app.now}}}
+		testkit.FailOnError(t, appRecords.Write(t.Context(), app.Store, name, record))
 		app.passMinutes(t, 20)
 	}
 	app.expectCalls(t, 0, 1, 2, 3, 4, 30)

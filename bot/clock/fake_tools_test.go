@@ -35,7 +35,9 @@ type toolFuncs struct {
 type mergeFuncs struct {
 	mergerEmail string
 
-	Read                   func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error)
+	Read func(
+		context.Context, ops.Target, migrations.MergeSummary,
+	) (migrations.MergedMigrations, error)
 	ReleaseApp             func(context.Context, command.App, func(vercel.Deployment) error) (releases.ReleaseOutcome, error)
 	FindUnmigratedReleases func(context.Context, ops.Target) ([]ops.Finding, error)
 }
@@ -84,7 +86,7 @@ func (f fakeTools) DescribeIndexEffect(ctx context.Context, r approval.Request, 
 }
 
 func (f fakeTools) CheckMergedMigrations(
-	ctx context.Context, target ops.Target, last migrations.MergedMigrations,
+	ctx context.Context, target ops.Target, last migrations.MergeSummary,
 ) (migrations.MergedMigrations, error) {
 	return f.funcs.merges.Read(ctx, target, last)
 }

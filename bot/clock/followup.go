@@ -51,7 +51,11 @@ func (s *Scheduler) checkAfterChangesAndUpdateCards(ctx context.Context, state S
 		return err
 	}
 	recent = slices.DeleteFunc(recent, func(r approval.Request) bool { return !incidents.NeedsFollowUp(r) && !incidents.HasBuiltIndex(r) })
-	changes := append(ops.Map(recent, incidents.RequestedChange), s.listRecentReleases(alarms.ReadAt)...)
+	releases, err := s.listRecentReleases(ctx, state, alarms.ReadAt)
+	if err != nil {
+		return err
+	}
+	changes := append(ops.Map(recent, incidents.RequestedChange), releases...)
 	if err := s.storeStatementReadings(ctx, state, changes, alarms.ReadAt); err != nil {
 		return err
 	}

@@ -192,11 +192,11 @@ func TestDeploymentsHeldBackAfterRollbackAreReportedInOneMessage(t *testing.T) {
 		t.Errorf("messages while Vercel is down = %s, want none", messages)
 	}
 	web.err, web.promotedAt = nil, testStart.Add(time.Hour)
-	for _, clock := range []string{"the same", "another process"} { // the other process has no memory and must find the message
+	for _, clock := range []string{"the same", "another process"} {
 		messages := n.advanceAndTick(t, minute)
 		if clock == "the same" != (strings.HasPrefix(messages, "C0ORDERS, update: No deployment of web is waiting: OK / Live now: c0ffee1 “Fix the checkout” since") && strings.Contains(messages, "automatically again")) {
 			t.Errorf("%s: messages after the promotion = %s, want the update only from the first process", clock, messages)
 		}
-		n.noticeStates.Clear()
+		n.restart()
 	}
 }

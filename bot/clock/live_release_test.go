@@ -33,7 +33,7 @@ func TestChannelLearnsOfMissingMigrationWithinMinuteIfVercelIgnoresCheck(t *test
 	n.Databases[0].OnlyOnRequest = true
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{commandtest.Orders}}
 	n.merges = mergeFuncs{
-		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (m migrations.MergedMigrations, err error) {
+		Read: func(context.Context, ops.Target, migrations.MergeSummary) (m migrations.MergedMigrations, err error) {
 			return m, ops.ErrUnavailable
 		},
 		FindUnmigratedReleases: tools.FindUnmigratedReleases,

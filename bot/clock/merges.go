@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // MergedMigrations configures the announcements of merged migrations that have not run.
@@ -67,46 +69,66 @@ func (t *tick) checkMergesUnlessMigrating(ctx context.Context, target ops.Target
 	}
 
 	if slices.ContainsFunc(open, func(r approval.Request) bool { return r.State != approval.Pending }) {
-		t.mergeChecks.Delete(target.Database) // the first check after the run finds what is left
-		return errSkipped
+		// The first check after the run finds what is left.
+		return cmp.Or(mergeChecks.Write(ctx, t.state, target.Database, mergeCheck{}), errSkipped)
 	}
 	return t.checkMergesAndUpdateCards(ctx, t.state, target, open)
 }
 
-// mergeCheck is what the last complete check of a database has seen.
+// mergeChecks has what the last complete check of each database has seen.
+var mergeChecks = task.Kind[mergeCheck]{Name: "merge_check", Version: 1}
+
 type mergeCheck struct {
-	merged     migrations.MergedMigrations
-	pendingIDs []approval.RequestID
+	Merged     migrations.MergeSummary
+	PendingIDs []approval.RequestID `json:",omitempty"`
+	// NewestStart is the start of the newest process that has checked.
+	NewestStart time.Time
+}
+
+// removeOutdated leaves what a process can rely on.
+func (m mergeCheck) removeOutdated(pendingIDs []approval.RequestID, startedAt time.Time) mergeCheck {
+	if !slices.Equal(m.PendingIDs, pendingIDs) { // a request may have changed the database
+		m.Merged = migrations.MergeSummary{}
+		m.PendingIDs = pendingIDs
+	}
+	if startedAt.After(m.NewestStart) { // new settings may need other cards
+		m.Merged = migrations.MergeSummary{History: m.Merged.History}
+		m.NewestStart = startedAt
+	}
+	return m
 }
 
 // checkMergesAndUpdateCards ends the pending requests that cannot run any more, and announces what no request covers.
 func (s *Scheduler) checkMergesAndUpdateCards(ctx context.Context, state StateDB, target ops.Target, pending []approval.Request) error {
-	value, _ := s.mergeChecks.Load(target.Database)
-	last, _ := value.(mergeCheck)
-	pendingIDs := ops.Map(pending, func(r approval.Request) approval.RequestID { return r.ID })
-	if !slices.Equal(last.pendingIDs, pendingIDs) {
-		last = mergeCheck{} // a request may have changed the database
+	record, err := mergeChecks.Read(ctx, state, target.Database)
+	if err != nil {
+		return err
 	}
+	pendingIDs := ops.Map(pending, func(r approval.Request) approval.RequestID { return r.ID })
+	record.Value = record.Value.removeOutdated(pendingIDs, s.startedAt)
+	last := record.Value.Merged
 
-	m, err := s.Migrations.CheckMergedMigrations(ctx, target, last.merged)
+	m, err := s.Migrations.CheckMergedMigrations(ctx, target, last)
 	if err != nil && s.announcesMerges(target) {
 		return err
 	}
-	if err != nil || m.IsRunning {
+	if err != nil || m.IsRunning || m.IsSkipped {
 		return nil
 	}
 
 	err = withdrawOutdatedRequests(ctx, state, m, pending)
-	if err == nil && m.Fingerprint != last.merged.Fingerprint && s.announcesMerges(target) {
+	if err == nil && m.Fingerprint != last.Fingerprint && s.announcesMerges(target) {
 		err = s.announceMerges(ctx, state, m)
 	}
 	if errors.Is(err, errChangedMeanwhile) {
 		return nil
 	}
-	if err == nil {
-		s.mergeChecks.Store(target.Database, mergeCheck{merged: m, pendingIDs: pendingIDs})
+	if err != nil {
+		return err
 	}
-	return err
+
+	record.Value.Merged = m.Summarize()
+	return mergeChecks.WriteIfChanged(ctx, state, record)
 }
 
 // errChangedMeanwhile leaves the work to the next check.

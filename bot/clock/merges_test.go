@@ -4,14 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -59,7 +62,7 @@ func newMergeFixture(t *testing.T, repository *mergeCommands, mergerEmail string
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{orders}}
 	n.merges = mergeFuncs{
 		mergerEmail: mergerEmail,
-		Read: func(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error) {
+		Read: func(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error) {
 			return migrations.MergedMigrations{
 				Target: orders, Due: make([]migrate.Migration, 1), Fingerprint: "one",
 				Commit: migrate.Commit{Subject: "Regions", At: testStart.AddDate(0, 0, -2)},
@@ -92,6 +95,26 @@ func TestMergeDuringRestartOfDatabaseIsOfferedByNextCheck(t *testing.T) {
 		commands.planErr = nil
 		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Please request it") {
 			t.Errorf("%v: messages = %q, want the offer", cause, messages)
+		}
+	}
+}
+
+func TestMergeCheckForgetsWhatARequestOrNewSettingsMayHaveChanged(t *testing.T) {
+	history := migrations.SeenHistory{AppliedVersions: []uint64{1}}
+	last := mergeCheck{Merged: migrations.MergeSummary{Fingerprint: "one", History: history}, NewestStart: testStart}
+
+	for name, tt := range map[string]struct {
+		pendingIDs []approval.RequestID
+		startedAt  time.Time
+		want       migrations.MergeSummary
+	}{
+		"the same process":    {nil, testStart, last.Merged},
+		"an earlier instance": {nil, testStart.Add(-time.Hour), last.Merged},
+		"a restart":           {nil, testStart.Add(time.Hour), migrations.MergeSummary{History: history}},
+		"a new request":       {[]approval.RequestID{1}, testStart, migrations.MergeSummary{}},
+	} {
+		if got := last.removeOutdated(tt.pendingIDs, tt.startedAt).Merged; !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/statedb"
 )
 
 func (t *tick) newModelTask(target ops.Target) Task {
@@ -32,20 +31,19 @@ func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB
 	}
 
 	prefix := "models " + target.Database + " "
-	post := func(key, slotName string, view answer.View) error {
+	post := func(key string, view answer.View) error {
 		if key == "" || view.Title == "" || s.ChannelOf(target.Database) == "" {
 			return nil
 		}
-		slot := statedb.ScheduleSlot{Key: prefix + slotName, Due: s.Now()}
-		return s.postOrUpdateNotice(ctx, state, target, key, slot, view, audit.ModelsAnnounced)
+		return s.postOrUpdateNotice(ctx, state, target, key, view, audit.ModelsAnnounced)
 	}
 
 	lastKey, err := state.FindLastNoticeKey(ctx, prefix)
 	if err == nil {
-		err = post(lastKey, "over", notice.Ended)
+		err = post(lastKey, notice.Ended)
 	}
 	if err == nil {
-		err = post(fmt.Sprint(prefix, notice.LastRecordSeq), "new", notice.New)
+		err = post(fmt.Sprint(prefix, notice.LastRecordSeq), notice.New)
 	}
 	if err != nil {
 		return err

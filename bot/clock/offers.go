@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // announcementOfMerges updates the one message about the merged migrations of a database that no request has. The keys of
@@ -35,7 +36,7 @@ type announcementOfMerges struct {
 
 func (s *Scheduler) announceMerges(ctx context.Context, state StateDB, m migrations.MergedMigrations) (err error) {
 	a := announcementOfMerges{Scheduler: s, state: state, merged: m}
-	a.changedAt, err = state.RecordObservation(ctx, a.formatKey("files"), digestValues(m.FolderDigest, m.WaitReason, m.ReleaseIsLive))
+	a.changedAt, err = a.recordFiles(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,6 +49,34 @@ func (s *Scheduler) announceMerges(ctx context.Context, state StateDB, m migrati
 		return err
 	}
 	return errors.Join(a.announceOvertaken(ctx), a.announceDue(ctx))
+}
+
+// mergedFiles says for each database since when its merged migrations are as they are.
+var mergedFiles = task.Kind[seenFiles]{Name: "merged_files", Version: 1}
+
+type seenFiles struct {
+	Digest string // also of their wait for a release
+	Since  time.Time
+}
+
+func (a announcementOfMerges) recordFiles(ctx context.Context) (since time.Time, _ error) {
+	m := a.merged
+	digest := digestValues(m.FolderDigest, m.WaitReason, m.ReleaseIsLive)
+	olderSince, err := a.state.UpdateOlderDigest(ctx, a.formatKey("files"), digest)
+	if err != nil {
+		return since, err
+	}
+
+	err = mergedFiles.Update(ctx, a.state, m.Target.Database, func(seen *seenFiles, now time.Time) {
+		if seen.Digest != digest {
+			*seen = seenFiles{Digest: digest, Since: now}
+		}
+		if !olderSince.IsZero() { // all versions must derive the same keys of messages
+			seen.Since = olderSince
+		}
+		since = seen.Since
+	})
+	return since, err
 }
 
 func (a announcementOfMerges) listRecentRequests(ctx context.Context) ([]approval.Request, error) {
@@ -66,7 +95,7 @@ func (a announcementOfMerges) announceOvertaken(ctx context.Context) error {
 		return err
 	}
 	view.Lead = answer.JoinTexts(" ", view.Lead, a.Bot.MentionRequesters(ctx, a.merged.Target, a.merged.Commit.Email))
-	return a.storeMessage(ctx, "overtaken", statedb.Message{Key: key, Kind: statedb.NoticeMessage}, bot.MessageBody{View: view})
+	return a.storeMessage(ctx, statedb.Message{Key: key, Kind: statedb.NoticeMessage}, bot.MessageBody{View: view})
 }
 
 func (a announcementOfMerges) announceDue(ctx context.Context) error {
@@ -82,7 +111,8 @@ func (a announcementOfMerges) announceDue(ctx context.Context) error {
 		return nil
 	case !needsCard:
 		later := ops.Filter(withCards, func(r approval.Request) bool { return r.RequestedAt.After(a.offer.Message.CreatedAt) })
-		return a.storeMessage(ctx, "over", a.offer.Message, bot.MessageBody{View: m.EndedOfferView(a.offer.DatabaseVersion, later)})
+		view := m.EndedOfferView(a.offer.DatabaseVersion, later)
+		return a.storeMessage(ctx, a.offer.Message, bot.MessageBody{View: view})
 	case len(open) > 0 || m.WaitReason != "":
 		return a.storeOffer(ctx, m.WaitingView(open), "")
 	}
@@ -150,7 +180,7 @@ func (a announcementOfMerges) findMerge(ctx context.Context) (migrate.Merge, err
 
 // checkUnchanged returns errChangedMeanwhile if somebody has merged, requested or migrated while dbbot made the plan.
 func (a announcementOfMerges) checkUnchanged(ctx context.Context) error {
-	merged, err := a.Migrations.CheckMergedMigrations(ctx, a.merged.Target, migrations.MergedMigrations{})
+	merged, err := a.Migrations.CheckMergedMigrations(ctx, a.merged.Target, migrations.MergeSummary{})
 	if err != nil {
 		return err
 	}
@@ -196,7 +226,7 @@ func (a announcementOfMerges) offerAndNotify(
 	if key := a.offer.Message.Key; key != "" && task != a.offer.Task {
 		reply := statedb.Message{Key: key + " " + task, Kind: statedb.ReplyMessage, Thread: key}
 		body := bot.MessageBody{View: answer.View{Lead: answer.Textf("%s. %v", view.Title, appeal)}}
-		if err := a.storeMessage(ctx, "reply", reply, body); err != nil {
+		if err := a.storeMessage(ctx, reply, body); err != nil {
 			return err
 		}
 	}
@@ -207,12 +237,11 @@ func (a announcementOfMerges) storeOffer(ctx context.Context, view answer.View, 
 	newKey := a.formatKey(digestValues(a.changedAt.UnixMicro(), a.merged.CurrentVersion, findNewestID(a.recent)))
 	message := statedb.Message{Key: cmp.Or(a.offer.Message.Key, newKey), Kind: statedb.NoticeMessage}
 	offer := bot.Offer{Version: bot.OfferVersion, DatabaseVersion: a.merged.CurrentVersion, Task: task}
-	return a.storeMessage(ctx, "new", message, bot.MessageBody{View: view, Offer: &offer})
+	return a.storeMessage(ctx, message, bot.MessageBody{View: view, Offer: &offer})
 }
 
-func (a announcementOfMerges) storeMessage(ctx context.Context, slotName string, m statedb.Message, body bot.MessageBody) error {
-	slot := statedb.ScheduleSlot{Key: a.formatKey(slotName), Due: a.Now()}
-	return a.postOrUpdateMessage(ctx, a.state, a.merged.Target, m, slot, body, audit.MigrationsMerged)
+func (a announcementOfMerges) storeMessage(ctx context.Context, m statedb.Message, body bot.MessageBody) error {
+	return a.postOrUpdateMessage(ctx, a.state, a.merged.Target, m, body, audit.MigrationsMerged)
 }
 
 func (a announcementOfMerges) formatKey(suffix string) string {

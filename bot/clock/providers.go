@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // providerTimeout is for the requests to a provider about one database.
@@ -72,27 +72,55 @@ func (s *Scheduler) readActivity(ctx context.Context, d Database) (activity neon
 	return activity
 }
 
+// computes has a record for each host of a database that suspends when idle.
+var computes = task.Kind[computeRecord]{Name: "compute", Version: 1}
+
+type computeRecord struct {
+	CheckedAt time.Time // when dbbot last read a status
+	UseSeenAt time.Time // when a status last showed the application at work
+}
+
+// Older versions store the same times under these prefixes and the host.
+const (
+	olderCheckPrefix = "compute "
+	olderUsePrefix   = "use of "
+)
+
 func recordCheckIfAllowed(ctx context.Context, state StateDB, activity neon.Activity) (isAllowed bool, _ error) {
-	key := "compute " + activity.Host
-	lastCheckAt, now, err := state.RegisterSchedule(ctx, key, "while in use")
+	host := activity.Host
+	marks, err := state.ReadOlderMarks(ctx, olderCheckPrefix+host, olderUsePrefix+host)
 	if err != nil {
 		return false, err
 	}
 
-	useSeenAt, _, err := state.RegisterSchedule(ctx, useKey(activity), useExpression)
-	if err != nil || !activity.AllowsCheck(lastCheckAt, useSeenAt, now) {
+	var checkedAt time.Time
+	err = computes.Update(ctx, state, host, func(last *computeRecord, now time.Time) {
+		last.CheckedAt = findLater(last.CheckedAt, marks[olderCheckPrefix+host])
+		last.UseSeenAt = findLater(last.UseSeenAt, marks[olderUsePrefix+host])
+		if last.CheckedAt.IsZero() { // dbbot checks an active compute when it first learns of it
+			*last = computeRecord{CheckedAt: now, UseSeenAt: now}
+		}
+
+		isAllowed = activity.AllowsCheck(last.CheckedAt, last.UseSeenAt, now)
+		if isAllowed {
+			last.CheckedAt = now
+		}
+		checkedAt = last.CheckedAt
+	})
+	if err != nil || !isAllowed {
 		return false, err
 	}
 
-	err = state.MarkSlotHandled(ctx, statedb.ScheduleSlot{Key: key, Due: now})
+	err = state.AdvanceOlderMark(ctx, olderCheckPrefix+host, checkedAt)
 	return err == nil, err
 }
 
-// useKey names the stored time at which a check last saw the application at work. It begins with the present, so that
-// dbbot checks an active compute when it first learns of it.
-func useKey(activity neon.Activity) string { return "use of " + activity.Host }
-
-const useExpression = "seen in use"
+func findLater(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
 
 // recordSeenUse lets the checks of a database that suspends when idle continue while they see its application at work.
 func recordSeenUse(ctx context.Context, state StateDB, databases []Database, statuses []postgres.Status) error {
@@ -104,9 +132,15 @@ func recordSeenUse(ctx context.Context, state StateDB, databases []Database, sta
 		}
 
 		compute := databases[i].compute
-		_, now, err := state.RegisterSchedule(ctx, useKey(compute), useExpression)
-		if err == nil && compute.IsSeenInUse(time.Duration(*unusedFor), now) {
-			err = state.MarkSlotHandled(ctx, statedb.ScheduleSlot{Key: useKey(compute), Due: now})
+		var seenAt time.Time
+		err := computes.Update(ctx, state, compute.Host, func(last *computeRecord, now time.Time) {
+			if compute.IsSeenInUse(time.Duration(*unusedFor), now) {
+				last.UseSeenAt = now
+				seenAt = now
+			}
+		})
+		if err == nil && !seenAt.IsZero() {
+			err = state.AdvanceOlderMark(ctx, olderUsePrefix+compute.Host, seenAt)
 		}
 		if err != nil {
 			return err

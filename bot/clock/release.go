@@ -1,11 +1,11 @@
 package clock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
-	"github.com/dbbot/dbbot/ops/statedb"
 )
 
 // newReleaseTask returns one task for all work on an application, because all steps need the same services.
@@ -35,155 +34,187 @@ func (t *tick) newReleaseTask(app command.App) Task {
 // releaseAndWatchApp lets builds go live whose migrations have run. It posts in the channel only about builds that had
 // to wait, and about builds that need a person.
 func (t *tick) releaseAndWatchApp(ctx context.Context, app command.App) error {
-	err := t.announceDeploymentHeldByRollback(ctx, t.state, app)
-	if app.ReleaseAfterMigrations { // people read the first error, which is that of the release
-		err = errors.Join(t.keepBuildsStaged(ctx, t.state, app), err)
-		err = errors.Join(t.releaseMigratedAppAndAnnounce(ctx, t.state, app), err)
+	record, err := appRecords.Read(ctx, t.state, app.Name)
+	if err != nil {
+		return err
 	}
-	return err
+
+	check := appCheck{tick: t, app: app, record: &record.Value}
+	err = check.announceDeploymentHeldByRollback(ctx)
+	if app.ReleaseAfterMigrations { // people read the first error, which is that of the release
+		err = errors.Join(check.keepBuildsStaged(ctx), err)
+		err = errors.Join(check.releaseMigratedBuild(ctx), err)
+	}
+
+	// What the steps have done counts, even if they have used up the time.
+	writeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateWriteTimeout)
+	defer cancel()
+	return errors.Join(err, appRecords.WriteIfChanged(writeCtx, t.state, record))
 }
 
-// keepBuildsStaged posts once if new builds would go live at once and dbbot cannot change that. This cannot wait for the
-// alarm about the task. It updates the message when they wait again.
-func (s *Scheduler) keepBuildsStaged(ctx context.Context, state StateDB, app command.App) error {
-	key := "unstaged " + app.Name
-	messageKey, isAnnounced := s.noticeStates.Load(key)
-	err := app.Deployments.KeepBuildsStaged(ctx, func() error {
+// lateWriteTimeout is short enough for a program that is stopping.
+const lateWriteTimeout = 3 * time.Second
+
+// appCheck is one run of an application's task.
+type appCheck struct {
+	*tick
+	app    command.App
+	record *appRecord
+}
+
+func (a appCheck) postNotice(ctx context.Context, key string, view answer.View, event string) error {
+	return a.postOrUpdateNotice(ctx, a.state, a.app.Target, key, view, event)
+}
+
+func (a appCheck) newAuditEntry(event, detail string) audit.Entry {
+	target := a.app.Target
+	return audit.Entry{Event: event, Database: target.Database, Environment: target.Environment, Detail: detail}
+}
+
+// keepBuildsStaged posts once if new builds would go live at once and dbbot cannot change that. This cannot wait for
+// the alarm about the task. It updates the message when they wait again.
+func (a appCheck) keepBuildsStaged(ctx context.Context) error {
+	isAnnounced := a.record.UnstagedKey != ""
+	stagingErr := a.app.Deployments.KeepBuildsStaged(ctx, func() error {
 		if isAnnounced { // the audit log has the first attempt
 			return nil
 		}
-		return state.RecordAuditEntry(ctx, audit.Entry{
-			Event: audit.BuildsStaged, Database: app.Target.Database, Environment: app.Target.Environment, Detail: app.Name,
-		})
+		return a.state.RecordAuditEntry(ctx, a.newAuditEntry(audit.BuildsStaged, a.app.Name))
 	})
 
-	switch {
-	case errors.Is(err, vercel.ErrNotStaged) && !isAnnounced:
-		messageKey = key + " " + s.Now().UTC().Format(time.RFC3339)
-		s.noticeStates.Store(key, messageKey)
-	case errors.Is(err, vercel.ErrNotStaged):
+	isUnstaged := errors.Is(stagingErr, vercel.ErrNotStaged)
+	if stagingErr != nil && !isUnstaged {
+		return stagingErr
+	}
+	if isUnstaged == isAnnounced {
 		return nil
-	case err != nil || !isAnnounced:
-		return err
-	default:
-		s.noticeStates.Delete(key)
 	}
 
-	slot := statedb.ScheduleSlot{Key: key, Due: s.Now()}
-	return s.postOrUpdateNotice(ctx, state, app.Target, messageKey.(string), slot, releases.StagingView(app, err), audit.BuildsStaged)
+	key := cmp.Or(a.record.UnstagedKey, "unstaged "+a.app.Name+" "+a.Now().UTC().Format(time.RFC3339))
+	if err := a.postNotice(ctx, key, releases.StagingView(a.app, stagingErr), audit.BuildsStaged); err != nil {
+		return err
+	}
+
+	a.record.UnstagedKey = ""
+	if isUnstaged {
+		a.record.UnstagedKey = key
+	}
+	return nil
 }
 
-func (s *Scheduler) releaseMigratedAppAndAnnounce(ctx context.Context, state StateDB, app command.App) error {
-	outcome, err := s.Releases.ReleaseNewestMigratedBuild(ctx, app, func(d vercel.Deployment) error {
+func (a appCheck) releaseMigratedBuild(ctx context.Context) error {
+	outcome, err := a.Releases.ReleaseNewestMigratedBuild(ctx, a.app, func(d vercel.Deployment) error {
 		defer ops.MarkCrashPoint(ctx, "releasing")
-		return recordAuditEntryOnce(ctx, state, audit.Entry{
-			Event: audit.DeploymentReleased, Database: app.Target.Database, Environment: app.Target.Environment,
-			Detail: app.Name + ", " + d.ID + ", " + d.ShortName(),
-		})
+		detail := a.app.Name + ", " + d.ID + ", " + d.ShortName()
+		return recordAuditEntryOnce(ctx, a.state, a.newAuditEntry(audit.DeploymentReleased, detail))
 	})
 	if outcome.Released.ID != "" {
 		ops.MarkCrashPoint(ctx, "released")
 	}
+
 	for _, id := range outcome.WaitingIDs {
-		s.noticeStates.Store(id, waitsForMigrations)
+		a.record.findOrAddBuild(id).Wait = waitsForMigrations
 	}
 	if err != nil { // the builds still wait, and the next check tries again
 		return err
 	}
-	if _, hasWaited := s.noticeStates.Load(outcome.Released.ID); hasWaited {
-		s.noticeStates.Store(outcome.Released.ID, waitsForVercel)
+
+	if hasWaited := a.record.findBuild(outcome.Released.ID).Wait != ""; hasWaited {
+		released := a.record.findOrAddBuild(outcome.Released.ID)
+		released.Wait = waitsForVercel
 		if outcome.HasDeferredMigrations {
-			s.noticeStates.Store(outcome.Released.ID, precedesMigrations)
+			released.Wait = precedesMigrations
 		}
 	}
-	var deployment vercel.Deployment
-	var view answer.View
-	waitedFor, _ := s.noticeStates.LoadAndDelete(outcome.Live.ID)
-	_, wasBlocked := s.noticeStates.LoadAndDelete("stuck " + outcome.Live.ID)
-	switch {
-	case waitedFor == waitsForVercel:
-		deployment, view = outcome.Live, releases.MigratedReleaseView(app, outcome.Live)
-	case waitedFor == precedesMigrations:
-		deployment, view = outcome.Live, releases.ReleaseBeforeMigrationsView(app, outcome.Live)
-	case wasBlocked:
-		deployment, view = outcome.Live, releases.UnblockedReleaseView(app, outcome.Live)
-	case outcome.Blocked.ID != "":
-		if _, wasAnnounced := s.noticeStates.LoadOrStore("stuck "+outcome.Blocked.ID, true); !wasAnnounced {
-			deployment, view = outcome.Blocked, releases.BlockedReleaseView(app, outcome)
-		}
-	}
-	if deployment.ID == "" {
-		return outcome.StatusErr
-	}
-	key := "release " + app.Name
-	slot := statedb.ScheduleSlot{Key: key, Due: s.Now()}
-	return s.postOrUpdateNotice(ctx, state, app.Target, key+" "+deployment.ID, slot, view, audit.DeploymentReleased)
+	return errors.Join(a.announceLiveBuild(ctx, outcome.Live), a.announceBlockedBuild(ctx, outcome), outcome.StatusErr)
 }
 
-// These are the states of a build in noticeStates. People are told when a build goes live that had to wait for its migrations. A build that
-// somebody forced to go live before its migrations is no such release.
-const (
-	waitsForMigrations = "waits for migrations"
-	waitsForVercel     = "waits for Vercel"
-	precedesMigrations = "waits for Vercel, and migrations wait for it"
-)
+func (a appCheck) announceLiveBuild(ctx context.Context, live vercel.Deployment) (err error) {
+	switch build := a.record.findBuild(live.ID); {
+	case build.Wait == waitsForVercel:
+		err = a.postAboutBuild(ctx, live, releases.MigratedReleaseView(a.app, live))
+	case build.Wait == precedesMigrations:
+		err = a.postAboutBuild(ctx, live, releases.ReleaseBeforeMigrationsView(a.app, live))
+	case build.IsBlockAnnounced:
+		err = a.postAboutBuild(ctx, live, releases.UnblockedReleaseView(a.app, live))
+	}
 
-// announceDeploymentHeldByRollback posts when a new deployment is ready but no visitor gets it, because the application was rolled back. Whoever
-// pushed it may believe that it is live. There is one message for each rollback; it shows the newest deployment, and finally that none
-// waits any more.
-func (s *Scheduler) announceDeploymentHeldByRollback(ctx context.Context, state StateDB, app command.App) error {
-	if s.ChannelOf(app.Target.Database) == "" {
+	if err == nil {
+		a.record.removeBuild(live.ID)
+	}
+	return err
+}
+
+func (a appCheck) announceBlockedBuild(ctx context.Context, outcome releases.ReleaseOutcome) error {
+	blocked := outcome.Blocked
+	if blocked.ID == "" || a.record.findBuild(blocked.ID).IsBlockAnnounced {
+		return nil
+	}
+
+	if err := a.postAboutBuild(ctx, blocked, releases.BlockedReleaseView(a.app, outcome)); err != nil {
+		return err
+	}
+	a.record.findOrAddBuild(blocked.ID).IsBlockAnnounced = true
+	return nil
+}
+
+func (a appCheck) postAboutBuild(ctx context.Context, build vercel.Deployment, view answer.View) error {
+	return a.postNotice(ctx, "release "+a.app.Name+" "+build.ID, view, audit.DeploymentReleased)
+}
+
+// announceDeploymentHeldByRollback posts when a new deployment is ready but no visitor gets it, because the application
+// was rolled back. Whoever pushed it may believe that it is live. There is one message for each rollback; it shows the
+// newest deployment, and finally that none waits any more.
+func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
+	if a.ChannelOf(a.app.Target.Database) == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, followUpTimeout)
 	defer cancel()
 
-	key := "waiting " + app.Name
-	wasActive, isKnown := s.noticeStates.Load(key)
-	hold, err := releases.FetchRollbackHold(ctx, app)
+	hold, err := releases.FetchRollbackHold(ctx, a.app)
 	if err != nil {
 		return err
 	}
-	release := incidents.ReleasedChange(hold.Deployments)
-	s.liveReleases.Store(app.Name+release.EndedAt.String(), release)
-	messageKey, due := key+" "+hold.Since.UTC().Format(time.RFC3339), hold.NewestReadyAt
-	if !hold.Active && (wasActive == true || !isKnown) { // the last message may still say that a deployment waits
-		messageKey, err = state.FindLastNoticeKey(ctx, key+" ")
+	a.record.addRelease(incidents.ReleasedChange(hold.Deployments), a.Now())
+
+	last := &a.record.Rollback
+	key := a.formatHoldKey() + " " + hold.Since.UTC().Format(time.RFC3339)
+	changedAt := hold.NewestReadyAt
+	mayHaveOpenMessage := last.IsActive || !last.IsChecked
+	if !hold.Active && mayHaveOpenMessage {
+		key, err = a.state.FindLastNoticeKey(ctx, a.formatHoldKey()+" ")
 		if err != nil {
 			return err
 		}
-		due = hold.Since
-		if due.IsZero() && wasActive == true { // the hold ended without a promotion
-			due = s.Now()
+		changedAt = hold.Since
+		if changedAt.IsZero() && last.IsActive { // the hold ended without a promotion
+			changedAt = a.Now()
 		}
 	}
-	if messageKey != "" && !due.IsZero() {
-		err = s.postOrUpdateNotice(ctx, state, app.Target, messageKey, statedb.ScheduleSlot{Key: key, Due: due}, hold.View, audit.DeploymentWaiting)
+
+	if key != "" && changedAt.After(last.AnnouncedUntil) {
+		if err := a.postAboutHold(ctx, key, hold.View, changedAt); err != nil {
+			return err
+		}
+		last.AnnouncedUntil = changedAt
 	}
-	if err == nil {
-		s.noticeStates.Store(key, hold.Active)
-	}
-	return err
+	last.IsChecked = true
+	last.IsActive = hold.Active
+	return nil
 }
 
-// postOrUpdateNotice posts a message in the channel of a database, or updates the message with the same key.
-func (s *Scheduler) postOrUpdateNotice(
-	ctx context.Context, state StateDB, target ops.Target, key string, slot statedb.ScheduleSlot, view answer.View, event string,
-) error {
-	notice := statedb.Message{Key: key, Kind: statedb.NoticeMessage}
-	return s.postOrUpdateMessage(ctx, state, target, notice, slot, bot.MessageBody{View: view}, event)
-}
-
-// postOrUpdateMessage adds the recipient and the body to m.
-func (s *Scheduler) postOrUpdateMessage(
-	ctx context.Context, state StateDB, target ops.Target, m statedb.Message, slot statedb.ScheduleSlot,
-	body bot.MessageBody, event string,
-) error {
-	if _, _, err := state.RegisterSchedule(ctx, slot.Key, event); err != nil {
+// postAboutHold does nothing if an older version has announced the change.
+func (a appCheck) postAboutHold(ctx context.Context, key string, view answer.View, changedAt time.Time) error {
+	marks, err := a.state.ReadOlderMarks(ctx, a.formatHoldKey())
+	if err != nil || !changedAt.After(marks[a.formatHoldKey()]) {
 		return err
 	}
 
-	bot.AddCallTokens(body.View.Buttons)
-	m.Recipient, m.Body = s.ChannelOf(target.Database), body.Encode()
-	return state.AddMessageUnlessSlotHandled(ctx, slot, m, audit.Entry{Event: event, Database: target.Database, IdempotencyKey: m.Key})
+	if err := a.postNotice(ctx, key, view, audit.DeploymentWaiting); err != nil {
+		return err
+	}
+	return a.state.AdvanceOlderMark(ctx, a.formatHoldKey(), changedAt)
 }
+
+func (a appCheck) formatHoldKey() string { return "waiting " + a.app.Name }

@@ -43,6 +43,7 @@ func TestHeldReleaseIsAnnouncedOnceWhenItGoesLive(t *testing.T) {
 		{"one with a drop waits", releases.ReleaseOutcome{Live: build("dpl_4"), WaitingIDs: []string{"dpl_5"}}, ""},
 		{"the drop is deferred", releases.ReleaseOutcome{Live: build("dpl_5"), Released: build("dpl_5"), HasDeferredMigrations: true}, "can run now."},
 	} {
+		n.restart()
 		outcome = tt.outcome
 		if messages := n.advanceAndTick(t, minute); (messages == "") != (tt.want == "") || !strings.Contains(messages, tt.want) {
 			t.Errorf("%s: messages = %q, want %q", tt.name, messages, tt.want)
@@ -71,6 +72,7 @@ func TestBuildsThatAreNoLongerStagedAreReportedInOneMessage(t *testing.T) {
 		{nil, ""},
 		{vercel.ErrNotStaged, "C0ORDERS: New builds of web do not wait for their migrations"},
 	} {
+		n.restart()
 		project.stagingErr = tt.err
 		if messages := n.advanceAndTickDespiteErrors(t, minute); (messages == "") != (tt.want == "") || !strings.HasPrefix(messages, tt.want) {
 			t.Errorf("minute %d: messages = %q, want %q", i, messages, tt.want)

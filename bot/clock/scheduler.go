@@ -9,7 +9,6 @@ package clock
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -74,7 +73,9 @@ type StateDB interface {
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
 	CountPostponedMessages(ctx context.Context) (int, error)
-	RecordObservation(ctx context.Context, key, value string) (since time.Time, err error)
+	ReadOlderMarks(ctx context.Context, keys ...string) (map[string]time.Time, error)
+	AdvanceOlderMark(ctx context.Context, key string, to time.Time) error
+	UpdateOlderDigest(ctx context.Context, key, digest string) (since time.Time, err error)
 	FindCard(ctx context.Context, id approval.RequestID) (statedb.Message, error)
 	SupplementCard(ctx context.Context, card statedb.Message, body []byte, replies ...statedb.Message) error
 	AddSamples(ctx context.Context, samples []trend.Reading) error
@@ -90,10 +91,8 @@ type StateDB interface {
 type Scheduler struct {
 	Options
 	gauges           *gauges
-	mergeChecks      sync.Map // database name → mergeCheck
-	noticeStates     sync.Map // what dbbot has done or must announce; each task has its own keys
-	liveReleases     sync.Map // application and time → incidents.DatabaseChange
-	outage           outage   // outage of dbbot's own database
+	startedAt        time.Time
+	outage           outage // outage of dbbot's own database
 	queuedRehearsals chan approval.RequestID
 	taskResults      taskResults
 	runs             *taskRuns
@@ -102,7 +101,10 @@ type Scheduler struct {
 
 // New does no I/O.
 func New(o Options) *Scheduler {
-	s := &Scheduler{Options: o, runs: newTaskRuns(), queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals)}
+	s := &Scheduler{
+		Options: o, startedAt: o.Now(), runs: newTaskRuns(),
+		queuedRehearsals: make(chan approval.RequestID, maxQueuedRehearsals),
+	}
 	s.gauges = newGauges(s)
 	return s
 }

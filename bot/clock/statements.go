@@ -13,6 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
+	"github.com/dbbot/dbbot/ops/trend"
 )
 
 const (
@@ -23,17 +25,31 @@ const (
 	readingIntervalAfterChange = 5 * time.Minute
 )
 
-// listRecentReleases returns the releases that may still have to be compared.
-func (s *Scheduler) listRecentReleases(now time.Time) (releases []incidents.DatabaseChange) {
-	for key, release := range s.liveReleases.Range {
-		change := release.(incidents.DatabaseChange)
-		if now.Sub(change.EndedAt) > incidents.FollowUpDuration+maxFollowUpDelay {
-			s.liveReleases.Delete(key)
-			continue
-		}
-		releases = append(releases, change)
+// comparisons has a record for each change whose effect on the statements dbbot has read.
+var comparisons = task.Kind[comparison]{Name: "comparison", Version: 1, TTL: 24 * time.Hour}
+
+type comparison struct{ At time.Time }
+
+// compareOnce does not keep a database awake that suspends when idle. It repeats a comparison only if the end of the
+// program has interrupted it.
+func compareOnce(
+	ctx context.Context, state StateDB, change incidents.DatabaseChange, compare func([]trend.StatementReading),
+) error {
+	key := change.Target.Database + " " + change.EndedAt.UTC().Format(time.RFC3339Nano)
+	record, err := comparisons.Read(ctx, state, key)
+	if err != nil || record.IsStored {
+		return err
 	}
-	return releases
+	history, err := state.ListStatementReadings(ctx, change.Target.Database)
+	if err != nil {
+		return err
+	}
+
+	compare(history)
+	if isStopping(ctx) {
+		return ctx.Err()
+	}
+	return comparisons.Write(context.WithoutCancel(ctx), state, key, comparison{At: record.ReadAt})
 }
 
 // storeStatementReadings stores what the statements of each database have cost: every half hour, after each change, and more often until the
@@ -67,26 +83,25 @@ func (s *Scheduler) storeStatementReadings(ctx context.Context, state StateDB, c
 	})
 }
 
-// findSlowerStatements compares only once, so that it does not keep a database awake that suspends when idle. changes has all recent changes: the
-// period ends when the next one begins.
+// findSlowerStatements compares only once. changes has all recent changes: the period ends when the next one begins.
 func (s *Scheduler) findSlowerStatements(
 	ctx context.Context, state StateDB, change incidents.DatabaseChange, changes []incidents.DatabaseChange, now time.Time,
 ) (view answer.View, found bool, err error) {
-	_, wasCompared := s.noticeStates.LoadOrStore("statements since "+change.Target.Database+change.EndedAt.String(), true)
-	if wasCompared {
-		return view, false, nil
-	}
-	history, err := state.ListStatementReadings(ctx, change.Target.Database)
-	if err != nil || len(history) == 0 {
-		return view, false, err
-	}
 	for _, next := range changes {
 		isFirst := change.NextChangeAt.IsZero() || next.StartedAt.Before(change.NextChangeAt)
 		if next.Target == change.Target && next.StartedAt.After(change.EndedAt) && isFirst {
 			change.NextChangeAt = next.StartedAt
 		}
 	}
-	view, found = s.Incidents.FindSlowerStatements(ctx, change, history, now)
+
+	err = compareOnce(ctx, state, change, func(history []trend.StatementReading) {
+		if len(history) > 0 {
+			view, found = s.Incidents.FindSlowerStatements(ctx, change, history, now)
+		}
+	})
+	if err != nil {
+		return answer.View{}, false, err
+	}
 	return view, found, nil
 }
 
@@ -137,8 +152,8 @@ func (s *Scheduler) reportSlowerStatementsSinceReleases(ctx context.Context, sta
 		}
 		view.Title = answer.ShortName(release.Target.Database) + " is slower since a release of " + answer.ShortName(release.App)
 		view.Severity, view.TitleIsSentence = ops.Warning, true
-		slot := statedb.ScheduleSlot{Key: "slower " + release.App, Due: now}
-		return s.postOrUpdateNotice(ctx, state, release.Target, slot.Key+" "+release.EndedAt.UTC().Format(time.RFC3339), slot, view, audit.SlowerStatements)
+		key := "slower " + release.App + " " + release.EndedAt.UTC().Format(time.RFC3339)
+		return s.postOrUpdateNotice(ctx, state, release.Target, key, view, audit.SlowerStatements)
 	})
 }
 
@@ -156,18 +171,15 @@ func (s *Scheduler) checkBuiltIndexAndUpdateCard(ctx context.Context, state Stat
 	}
 	ctx, cancel := context.WithTimeout(ctx, followUpTimeout)
 	defer cancel()
-	history, err := state.ListStatementReadings(ctx, r.Target.Database)
-	if err != nil {
+
+	var effect answer.Text
+	err = compareOnce(ctx, state, incidents.RequestedChange(r), func(history []trend.StatementReading) {
+		effect = s.Incidents.DescribeIndexEffect(ctx, r, history, now)
+	})
+	if err != nil || effect == nil {
 		return err
 	}
-	_, wasCompared := s.noticeStates.LoadOrStore("index of "+r.ID.String(), true) // see findSlowerStatements
-	if wasCompared {
-		return nil
-	}
-	effect := s.Incidents.DescribeIndexEffect(ctx, r, history, now)
-	if effect == nil {
-		return nil
-	}
+
 	section := answer.Section{ID: "follow_up", Title: incidents.FollowUpTitle, Summary: effect}
 	supplement := bot.CardSupplement{Section: section, CheckCount: 1}
 	return state.SupplementCard(ctx, card, supplement.Encode(), replyAfterChange(r, answer.View{Lead: effect}))

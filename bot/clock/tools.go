@@ -31,7 +31,7 @@ type IncidentTools interface {
 
 // MigrationTools is what the scheduler uses of migrations.Tools.
 type MigrationTools interface {
-	CheckMergedMigrations(context.Context, ops.Target, migrations.MergedMigrations) (migrations.MergedMigrations, error)
+	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)
 	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
 	CheckDrift(context.Context, ops.Target) (migrations.DriftNotice, error)
 	CanRehearseOnRows(approval.Request) bool

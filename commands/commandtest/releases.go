@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 // FakeBranch is a branch in which each commit follows the one before. The numbers say how many migrations each commit has.
@@ -64,6 +65,7 @@ type ReleaseFixture struct {
 	LastLiveCommit int // the commit that was live at the last check
 
 	Released []audit.Entry // what dbbot has recorded
+	records  tasktest.MemoryStore
 }
 
 func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
@@ -118,8 +120,10 @@ func (r *ReleaseFixture) FinishBuild(build int) {
 }
 
 func (r *ReleaseFixture) ReleaseNewest(note func(vercel.Deployment) error) (releases.ReleaseOutcome, error) {
-	r.Tools.Audit = FakeAudit{Entries: r.Released}
-	return r.Tools.Wire().Releases.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
+	tools := r.Tools.Wire().Releases
+	tools.Audit = FakeAudit{}
+	tools.TaskRecords = &r.records
+	return tools.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
 		r.Released = append(r.Released, audit.Entry{Event: audit.DeploymentReleased, Database: "orders", Detail: "web, " + d.ID})
 		return note(d)
 	})

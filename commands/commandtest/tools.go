@@ -23,6 +23,7 @@ import (
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 // Tools has the configuration and the fakes of one test. A test sets only what it needs.
@@ -118,7 +119,7 @@ func (t Tools) Wire() commands.Tools {
 	}
 	w.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, Audit: t.Audit,
-		Migrations: w.Migrations,
+		Migrations: w.Migrations, TaskRecords: &tasktest.MemoryStore{},
 	}
 
 	w.Incidents = incidents.Tools{

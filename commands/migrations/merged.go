@@ -27,6 +27,7 @@ type MergedMigrations struct {
 	WaitReason     string         // why the migrations wait for a release; empty if people can request them now
 	ReleaseIsLive  bool           // the release for which the migrations waited is live
 	IsRunning      bool
+	IsSkipped      bool // the database was left asleep, so all other fields are zero
 
 	// Due are the migrations that need a card: those that can be requested now or, with a WaitReason, those that wait.
 	Due          []migrate.Migration
@@ -40,17 +41,17 @@ type MergedMigrations struct {
 
 // CheckMergedMigrations compares the repository with the database. Some providers pause a database that nobody uses. dbbot queries
 // such a database only after a new commit, so as not to wake it up.
-func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, last MergedMigrations) (MergedMigrations, error) {
+func (t Tools) CheckMergedMigrations(
+	ctx context.Context, target ops.Target, last MergeSummary,
+) (MergedMigrations, error) {
 	folder := t.Databases[target.Database].Migrations
 	if t.Databases[target.Database].SuspendsWhenIdle {
 		files := t.ReadMigrationFiles(ctx, folder)
 		if err := cmp.Or(files.Err, checkBranchIsRecent(files.Set)); err != nil {
 			return MergedMigrations{}, err
 		}
-		isSameCommit := files.Set.Commit == nil || files.Set.Commit.ID == last.Commit.ID
-		if isSameCommit && digestFolder(files.Set) == last.FolderDigest {
-			last.set = files.Set
-			return last, nil
+		if last.coversFiles(files.Set) {
+			return MergedMigrations{IsSkipped: true}, nil
 		}
 	}
 
@@ -61,7 +62,7 @@ func (t Tools) CheckMergedMigrations(ctx context.Context, target ops.Target, las
 	m := MergedMigrations{
 		Target: target, CurrentVersion: s.Status.CurrentVersion, IsRunning: s.Status.Running != nil,
 		Due: s.Status.Pending, FolderDigest: digestFolder(s.Set), set: s.Set, status: s.Status,
-		lateNames: listLateMigrations(last.status, s.Status),
+		lateNames: listLateMigrations(last.History, s.Status),
 	}
 	if s.Set.Commit != nil {
 		m.Commit = *s.Set.Commit
@@ -104,21 +105,6 @@ func (m MergedMigrations) SharesFileWith(r approval.Request) bool {
 		}
 	}
 	return false
-}
-
-// listLateMigrations returns the new files with a version that the database had already passed. golang-migrate stores only
-// its newest version, so they look applied, unless dbbot has recorded the step that skipped them.
-func listLateMigrations(before, now migrate.Status) []string {
-	var newest uint64
-	wasApplied := map[uint64]bool{}
-	for _, m := range before.Applied {
-		wasApplied[m.Version], newest = true, max(newest, m.Version)
-	}
-
-	knownNames := slices.Concat(before.MissingFromFolder, before.OutOfOrder)
-	return migrate.Names(ops.Filter(now.Applied, func(m migrate.Migration) bool {
-		return m.Version < newest && !wasApplied[m.Version] && !slices.Contains(knownNames, m.Name)
-	}))
 }
 
 func digestFolder(set migrate.MigrationSet) string {

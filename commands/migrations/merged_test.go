@@ -77,7 +77,8 @@ func TestFileIsLateOnlyIfItsVersionAppearsBelowAppliedOne(t *testing.T) {
 		"restored":         {migrate.Status{Applied: []migrate.Migration{a, c}, MissingFromFolder: []string{"2_b"}}, ""},
 		"reported earlier": {migrate.Status{Applied: []migrate.Migration{a, c}, OutOfOrder: []string{"2_b"}}, ""},
 	} {
-		if got := strings.Join(listLateMigrations(tt.before, now), " "); got != tt.want {
+		before := MergedMigrations{status: tt.before}.Summarize().History
+		if got := strings.Join(listLateMigrations(before, now), " "); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

@@ -5,14 +5,16 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 type Tools struct {
-	Databases  map[string]command.Database // by name
-	Apps       []command.App
-	Requests   requests.RequestReader // nil if changes are not configured, as Audit
-	Audit      requests.AuditReader
-	Migrations migrations.Tools
+	Databases   map[string]command.Database // by name
+	Apps        []command.App
+	Requests    requests.RequestReader // nil if changes are not configured, as Audit
+	Audit       requests.AuditReader
+	TaskRecords task.Store // only needed for ReleaseNewestMigratedBuild
+	Migrations  migrations.Tools
 
 	BuildChecks *BuildChecks // only needed for databases that suspend when idle, and for CheckMergedModels
 }

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
@@ -92,7 +90,10 @@ func (t Tools) releaseBuild(
 		if err := t.confirmStoredCheck(ctx, app.Target, newWaitingBuildKey(releases, d)); err != nil {
 			return err
 		}
-		return beforeRelease(d)
+		if err := beforeRelease(d); err != nil {
+			return err
+		}
+		return t.recordOwnRelease(ctx, app, d.ID)
 	})
 	if err != nil {
 		return err
@@ -139,21 +140,6 @@ func (t Tools) explainWhyPersonMustRelease(ctx context.Context, releases command
 	}
 	return "", nil
 }
-
-// hasReleased reports whether dbbot itself, and not a person, put a deployment live. It searches the newest audit entries.
-func (t Tools) hasReleased(ctx context.Context, app command.App, deployment string) (bool, error) {
-	if t.Audit == nil {
-		return false, nil
-	}
-	entries, err := t.Audit.ListAuditEntries(ctx, audit.Filter{
-		Databases: []string{app.Target.Database}, Events: []string{audit.DeploymentReleased}, Limit: maxSearchedAuditEntries,
-	})
-	return slices.ContainsFunc(entries, func(e audit.Entry) bool {
-		return e.Event == audit.DeploymentReleased && strings.Contains(e.Detail, deployment)
-	}), err
-}
-
-const maxSearchedAuditEntries = 200
 
 // explainWhyVercelWaits says why visitors do not get a build that dbbot no longer holds back. It returns an empty string if Vercel may only
 // need some more minutes.

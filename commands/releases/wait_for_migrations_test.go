@@ -262,13 +262,15 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 		t.Errorf("before the release: error = %v, want that 0003_step runs afterwards", err)
 	}
 	r.Plan(t, "migrate up to 3 orders")
-	if m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason == "" || m.ReleaseIsLive {
+	m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
+	if err != nil || m.WaitReason == "" || m.ReleaseIsLive {
 		t.Errorf("before the release: got %+v, %v, want a reason to wait", m, err)
 	}
 	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_1" {
 		t.Errorf("got %+v, %v, want dpl_1 live without the deferred migration", found, err)
 	}
-	if m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergedMigrations{}); err != nil || m.WaitReason != "" || !m.ReleaseIsLive {
+	m, err = r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
+	if err != nil || m.WaitReason != "" || !m.ReleaseIsLive {
 		t.Errorf("after the release: got %+v, %v, want no reason to wait", m, err)
 	}
 	if now := r.Plan(t, "migrate up orders"); strings.Contains(now.View.FormatText(), "Live code") {

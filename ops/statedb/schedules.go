@@ -47,14 +47,6 @@ func (s *Store) RegisterSchedule(ctx context.Context, key, expression string) (h
 	return found.HandledUntil, found.Now, err
 }
 
-// RecordObservation stores what a regular check has seen, and returns since when all checks have seen the same.
-func (s *Store) RecordObservation(ctx context.Context, key, value string) (since time.Time, err error) {
-	return queryOne(ctx, s, pgx.RowTo[time.Time], `INSERT INTO dbbot.schedules AS s (key, expression, since)
-		VALUES ($1, $2, clock_timestamp()) ON CONFLICT (key) DO UPDATE SET expression = excluded.expression,
-			since = CASE s.expression WHEN excluded.expression THEN s.since ELSE excluded.since END
-		RETURNING since`, key, value)
-}
-
 var errSlotHandled = errors.New("this is already handled")
 
 const markSlotHandledSQL = "UPDATE dbbot.schedules SET last = $2 WHERE key = $1 AND coalesce(last < $2, true)"

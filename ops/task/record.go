@@ -25,6 +25,9 @@ type Record[T any] struct {
 	Value    T // zero unless IsStored
 	IsStored bool
 	ReadAt   time.Time // by the state database's clock
+
+	key    string
+	stored string // the JSON, as it was read
 }
 
 func (k Kind[T]) Read(ctx context.Context, store Store, key string) (Record[T], error) {
@@ -34,7 +37,7 @@ func (k Kind[T]) Read(ctx context.Context, store Store, key string) (Record[T], 
 	}
 
 	value, err := k.decode(stored)
-	return Record[T]{Value: value, IsStored: stored != "", ReadAt: now}, err
+	return Record[T]{Value: value, IsStored: stored != "", ReadAt: now, key: key, stored: stored}, err
 }
 
 // ReadAll returns all values by their keys.
@@ -63,6 +66,15 @@ func (k Kind[T]) Write(ctx context.Context, store Store, key string, value T) er
 
 	_, err = store.WriteTaskRecord(ctx, Change{ID: k.newID(key), Value: string(encoded), TTL: k.TTL})
 	return err
+}
+
+// WriteIfChanged stores the Value of a record from Read. It costs no statement unless the caller has changed it.
+func (k Kind[T]) WriteIfChanged(ctx context.Context, store Store, record Record[T]) error {
+	encoded, err := json.Marshal(record.Value)
+	if err != nil || string(encoded) == record.stored {
+		return err
+	}
+	return k.Write(ctx, store, record.key, record.Value)
 }
 
 const maxUpdateAttempts = 10

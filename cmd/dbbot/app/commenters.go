@@ -22,10 +22,10 @@ func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.T
 		if commenter == nil {
 			commenter = &migrations.Commenter{Tools: tools, GitHub: git.NewPullRequestClient(repository)}
 			byRepository[repository.String()] = commenter
-			tasks = append(tasks, clock.Task{Timeout: bot.AnswerTimeout, Run: commenter.UpdateComments, Task: alarm.Task{
+			tasks = append(tasks, clock.Task{Run: commenter.UpdateComments, Task: alarm.Task{
 				Name: "pull_requests", Database: d.Name,
 				Activity: "Commenting on pull requests for " + d.Name, Consequence: "Pull requests get no comment about " + d.Name,
-			}})
+			}, Timeout: bot.AnswerTimeout})
 		}
 		commenter.Databases = append(commenter.Databases, migrations.BranchDatabase{Target: d.Target(), Branch: repository.Branch})
 	}

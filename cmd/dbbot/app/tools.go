@@ -72,7 +72,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	}
 	t.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Requests: optional.state, Audit: optional.state,
-		Migrations: t.Migrations, BuildChecks: &releases.BuildChecks{},
+		Migrations: t.Migrations, BuildChecks: &releases.BuildChecks{}, TaskRecords: a.State.DeferredStore(),
 	}
 	t.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: t.Explainer.Explain,

@@ -1,0 +1,56 @@
+package migrations
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// MergeSummary is what the next check needs of MergedMigrations. It is stored as JSON.
+type MergeSummary struct {
+	CommitID     string
+	FolderDigest string
+	IsConfirmed  bool // the repository has answered, so requests could be compared with the files
+	Fingerprint  string
+	History      SeenHistory
+}
+
+// SeenHistory has the migrations that a database had passed at a check.
+type SeenHistory struct {
+	AppliedVersions []uint64
+	OtherNames      []string // missing from the folder, or known to be out of order
+}
+
+func (m MergedMigrations) Summarize() MergeSummary {
+	return MergeSummary{
+		CommitID: m.Commit.ID, FolderDigest: m.FolderDigest, IsConfirmed: m.set.UnreachableReason() == "",
+		Fingerprint: m.Fingerprint,
+		History: SeenHistory{
+			AppliedVersions: ops.Map(m.status.Applied, func(m migrate.Migration) uint64 { return m.Version }),
+			OtherNames:      slices.Concat(m.status.MissingFromFolder, m.status.OutOfOrder),
+		},
+	}
+}
+
+// coversFiles reports whether the files give no reason for another check.
+func (m MergeSummary) coversFiles(set migrate.MigrationSet) bool {
+	isSameCommit := set.Commit == nil || set.Commit.ID == m.CommitID
+	isNewlyConfirmed := !m.IsConfirmed && set.UnreachableReason() == ""
+	return isSameCommit && digestFolder(set) == m.FolderDigest && !isNewlyConfirmed
+}
+
+// listLateMigrations returns the new files with a version that the database had already passed. golang-migrate stores
+// only its newest version, so they look applied, unless dbbot has recorded the step that skipped them.
+func listLateMigrations(before SeenHistory, now migrate.Status) []string {
+	var newest uint64
+	wasApplied := map[uint64]bool{}
+	for _, version := range before.AppliedVersions {
+		wasApplied[version] = true
+		newest = max(newest, version)
+	}
+
+	return migrate.Names(ops.Filter(now.Applied, func(m migrate.Migration) bool {
+		return m.Version < newest && !wasApplied[m.Version] && !slices.Contains(before.OtherNames, m.Name)
+	}))
+}
