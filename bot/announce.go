@@ -152,7 +152,7 @@ func (t *transitionMessages) addNoticeOfFailedDbbotRequest() {
 	defaultChannel := t.bot.configuredChannel("")
 	switch {
 	case !r.Requester.IsDbbot() || !endedBadly(r) || defaultChannel == "" && channel == "":
-	case backups.AnnouncesRetry(r) && channel == "": // nobody must act yet
+	case backups.IsRetriedFailure(r) && channel == "": // nobody must act yet
 	case channel == "": // the database is private, and others read the default channel
 		t.addMessage("failed", statedb.NoticeMessage, defaultChannel, MessageBody{View: requests.PublicNoticeView(r)})
 	case r.Conversation.Channel == "":

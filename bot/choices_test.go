@@ -26,7 +26,7 @@ func newEndedRequestFixture(t *testing.T, state approval.State) *changeFixture {
 		Buttons: []answer.Button{{Name: "Force 3", Call: newDatabaseCall("drop", "orders")}},
 	}}}})
 	_, err := w.state.UpdateRequest(t.Context(), 1, func(r approval.Request, now time.Time) (approval.Transition, error) {
-		return r.Finish(r.Fence, state, "It was interrupted.", outcome, now)
+		return r.Finish(r.Fence, state, "It was interrupted.", approval.Outcome{View: outcome}, now)
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -319,8 +319,7 @@ func breakGlassForm(q approval.Request) *chat.Form {
 }
 
 func needsTypedName(q approval.Request) bool {
-	plan, _ := answer.ParseView(q.PlanView)
-	return q.NeedsTypedName(plan.Severity == ops.Critical)
+	return q.NeedsTypedName(q.ReadPlanFacts().Severity == ops.Critical)
 }
 
 // buildSampleInput returns an input that the form accepts. With it, acceptClick finds out whether the person may decide

@@ -220,7 +220,7 @@ func finishTransition(state approval.State, why string, outcome *answer.View) ap
 		if outcome != nil {
 			stored, _ = json.Marshal(outcome)
 		}
-		return r.Finish(r.Fence, state, why, stored, now)
+		return r.Finish(r.Fence, state, why, approval.Outcome{View: stored}, now)
 	}
 }
 

@@ -201,8 +201,8 @@ func (i *interaction) handleEndedRequestPress(in Click) (afterAck func(context.C
 	button := decisionButton{name: in.Button, action: "press " + strings.ToLower(in.Button)}
 	err := i.decideRequest(in.toButtonPress(), button, func(q approval.Request, _ approval.Voter, _ time.Time) (approval.Transition, error) {
 		call = requests.FindButtonCall(q, in.Button)
-		if plan, _ := answer.ParseView(q.PlanView); q.State == approval.Pending {
-			valueQueries = plan.ValueQueries
+		if q.State == approval.Pending {
+			valueQueries = q.ReadPlanFacts().ValueQueries
 		}
 		if call.IsZero() {
 			return approval.Transition{}, &approval.Refusal{Action: button.action, Code: "no such choice", UserError: errButtonNotOffered}

@@ -216,13 +216,13 @@ func (b *Bot) determineRunResult(ctx context.Context, q approval.Request, view a
 	cause, isCancelled := errors.AsType[*job.CancelCause](context.Cause(ctx))
 	switch {
 	case err == nil:
-		return job.RunResult{State: approval.Succeeded, OutcomeView: EncodeView(view)}
+		return job.RunResult{State: approval.Succeeded, Outcome: EncodeOutcome(view)}
 	case errors.Is(err, errPanic), errors.Is(err, ops.ErrOutcomeUnclear):
 		return b.inspectUnclearRun(ctx, q, err)
 	case isCancelled && (errors.Is(err, context.Canceled) || errors.Is(err, cause)):
-		return job.RunResult{State: approval.Cancelled, Why: cause.Why, OutcomeView: EncodeView(view)}
+		return job.RunResult{State: approval.Cancelled, Why: cause.Why, Outcome: EncodeOutcome(view)}
 	}
-	return job.RunResult{State: approval.Failed, Why: ErrorMessageWithHint(err), OutcomeView: EncodeView(view)}
+	return job.RunResult{State: approval.Failed, Why: ErrorMessageWithHint(err), Outcome: EncodeOutcome(view)}
 }
 
 // inspectUnclearRun inspects the database after a run that ended with runErr and without a clear outcome. It does not use the deadline of
@@ -249,11 +249,12 @@ func (b *Bot) InspectOrphanedRun(ctx context.Context, q approval.Request) job.Ru
 		unclear.Why = errorMessage(err) + " " + unclear.Why
 		return unclear
 	case outcome == command.ChangeDone:
-		return job.RunResult{State: approval.Succeeded, OutcomeView: EncodeView(view)}
+		return job.RunResult{State: approval.Succeeded, Outcome: EncodeOutcome(view)}
 	case outcome == command.ChangeNotDone:
-		return job.RunResult{State: approval.Failed, Why: "It was interrupted before it changed anything.", OutcomeView: EncodeView(view)}
+		const why = "It was interrupted before it changed anything."
+		return job.RunResult{State: approval.Failed, Why: why, Outcome: EncodeOutcome(view)}
 	}
-	unclear.OutcomeView = EncodeView(view)
+	unclear.Outcome = EncodeOutcome(view)
 	return unclear
 }
 
@@ -280,6 +281,11 @@ func (b *Bot) inspectUntilAnswered(ctx context.Context, q approval.Request) (out
 
 func (b *Bot) requestLogger(q approval.Request) *slog.Logger {
 	return b.Log.With("request", int64(q.ID), "command", q.Command, "database", q.Target.Database)
+}
+
+// EncodeOutcome returns what a request stores about its run.
+func EncodeOutcome(view answer.View) approval.Outcome {
+	return approval.Outcome{Result: view.Result, View: EncodeView(view)}
 }
 
 // EncodeView returns the JSON that a request stores; nil if the view is empty.

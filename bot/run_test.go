@@ -21,7 +21,7 @@ import (
 func formatRunResult(r job.RunResult) string {
 	var view answer.View
 	shown := ""
-	if json.Unmarshal(r.OutcomeView, &view) == nil {
+	if json.Unmarshal(r.Outcome.View, &view) == nil {
 		shown = " / " + view.FormatText()
 	}
 	return strings.TrimSpace(string(r.State) + ": " + r.Why + shown)

@@ -212,8 +212,8 @@ func TestScheduledBackupFollowsApprovedRequestThatFails(t *testing.T) {
 }
 
 // temporaryFailure is the outcome of a backup that has lost its connection.
-func temporaryFailure(r approval.Request) []byte {
-	return bot.EncodeView(backups.WithRetry(answer.View{Title: "No backup"}.WithShortTitle("No backup"), r))
+func temporaryFailure(r approval.Request) approval.Outcome {
+	return bot.EncodeOutcome(backups.WithRetry(answer.View{Title: "No backup"}.WithShortTitle("No backup"), r))
 }
 
 func TestFailedScheduledBackupIsRetriedThreeTimesAcrossRestarts(t *testing.T) {

@@ -164,10 +164,12 @@ func (s *schedulerFixture) formatRequests(t testing.TB) string {
 // finishNewestRequest lets the newest request end with the given result.
 func (s *schedulerFixture) finishNewestRequest(t testing.TB, state approval.State) {
 	t.Helper()
-	s.finishNewestRequestWithOutcome(t, state, func(approval.Request) []byte { return nil })
+	s.finishNewestRequestWithOutcome(t, state, func(approval.Request) approval.Outcome { return approval.Outcome{} })
 }
 
-func (s *schedulerFixture) finishNewestRequestWithOutcome(t testing.TB, state approval.State, outcome func(approval.Request) []byte) {
+func (s *schedulerFixture) finishNewestRequestWithOutcome(
+	t testing.TB, state approval.State, outcome func(approval.Request) approval.Outcome,
+) {
 	t.Helper()
 	all, err := s.ListRequests(t.Context(), approval.Filter{Limit: 1})
 	if err != nil || len(all) == 0 {

@@ -20,6 +20,8 @@ type View struct {
 	OtherTargets []ops.Target `json:"-"` // databases in the view that the question did not name; the reader needs permission for them too
 	// ProblemTopics are the topics of the problems that the view describes, so that nothing adds them again.
 	ProblemTopics []ops.Topic `json:"-"`
+	// Result is, in the outcome of a run, what the request stores beside the view.
+	Result ops.RequestResult `json:"-"`
 
 	// Short is the answer that people see first, written by the command (short.go). The view itself then has the
 	// details, which the button Details shows and which scripts read. If Short is nil, people see the view itself.

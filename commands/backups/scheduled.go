@@ -1,14 +1,13 @@
 package backups
 
 import (
-	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -16,12 +15,8 @@ import (
 // retryDelays are the waits after the failed attempts of a scheduled backup. One more failure ends the attempts.
 var retryDelays = []time.Duration{2 * time.Minute, 10 * time.Minute, 30 * time.Minute}
 
-const (
-	// attemptSeparator precedes the number of the attempt in the idempotency key of a retry.
-	attemptSeparator = "/attempt="
-	// retrySectionID marks the outcome of a failure that may be temporary. The outcome is stored, so a restart loses no retry.
-	retrySectionID = "next_attempt"
-)
+// attemptSeparator precedes the number of the attempt in the idempotency key of a retry.
+const attemptSeparator = "/attempt="
 
 // ScheduledKey returns the idempotency key of a scheduled backup. The first attempt has the number 1.
 func ScheduledKey(database string, due time.Time, attempt int) string {
@@ -48,7 +43,7 @@ func findNextAttempt(r approval.Request) (number int, delay time.Duration) {
 func FindRetry(r approval.Request) (attempt int, due time.Time) {
 	isStoppedByDbbot := r.State == approval.Cancelled && (r.Cancellation == nil || r.Cancellation.By.User == "")
 	hasNoResult := isStoppedByDbbot || r.State == approval.Interrupted || r.State == approval.Invalidated
-	if !hasNoResult && !AnnouncesRetry(r) {
+	if !hasNoResult && !IsRetriedFailure(r) {
 		return 0, due
 	}
 
@@ -56,13 +51,9 @@ func FindRetry(r approval.Request) (attempt int, due time.Time) {
 	return attempt, r.EndedAt.Add(delay)
 }
 
-// AnnouncesRetry reports whether r has failed, and its card says that dbbot tries again.
-func AnnouncesRetry(r approval.Request) bool {
-	var outcome answer.View
-	if r.State != approval.Failed || json.Unmarshal(r.OutcomeView, &outcome) != nil {
-		return false
-	}
-	return slices.ContainsFunc(outcome.Parts, func(p answer.Part) bool { return p.Section != nil && p.Section.ID == retrySectionID })
+// IsRetriedFailure reports whether r has failed for a reason that may be temporary, and dbbot tries again.
+func IsRetriedFailure(r approval.Request) bool {
+	return r.State == approval.Failed && requests.ReadResult(r).IsRetried
 }
 
 // WithRetry adds the next attempt to the outcome of a scheduled backup, unless r was the last one.
@@ -71,6 +62,8 @@ func WithRetry(outcome answer.View, r approval.Request) answer.View {
 	if attempt == 0 {
 		return outcome
 	}
+
+	outcome.Result.IsRetried = true
 
 	summary := answer.Textf("dbbot tries again in about %s.", ops.Duration(delay))
 	outcome.AddToBothLevels(answer.Section{ID: "next_attempt", Title: "Next attempt", Summary: summary})

@@ -1,7 +1,6 @@
 package backups_test
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -37,8 +36,8 @@ func TestFailedBackupAnnouncesExactlyTheRetriesThatFollow(t *testing.T) {
 		r := approval.Request{Requester: tt.requester, IdempotencyKey: backups.ScheduledKey("orders", BackupsReadAt, tt.attempt)}
 		view, _ := change.Run(t.Context(), r, planned.Plan, func(string, int64, int64) {})
 		r.State, r.EndedAt = approval.Failed, BackupsReadAt
-		r.OutcomeView, err = json.Marshal(view)
-		testkit.FailOnError(t, err)
+		r.Result = &view.Result
+		ExpectResult(t, view, ops.RequestResult{IsRetried: tt.wantDelay > 0})
 
 		attempt, due := backups.FindRetry(r)
 		text := view.Short.FormatText()

@@ -193,7 +193,7 @@ type Change[A, P any] struct {
 	ApprovalCovers func(was, is P) bool
 	// Run is the only function that changes anything. A panic counts as a failure, and ops.ErrOutcomeUnclear means that the outcome is
 	// unknown. If ctx ends, Run stops and reports how far it came. Everything that it stores in the database carries the request's
-	// number, so that InspectOrphaned can find it.
+	// number, so that InspectOrphaned can find it. Facts for later decisions belong in the view's Result.
 	Run func(ctx context.Context, request approval.Request, plan P, progress ops.Progress) (answer.View, error)
 	// InspectOrphaned finds out what a Run did whose process died. It changes nothing, except that it may end a session that this
 	// Run left behind. If it returns an error, the outcome counts as unclear.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -64,12 +64,9 @@ func listUnfinishedSteps(r approval.Request) []plannedStep {
 		return plan.Steps
 	}
 
-	outcome, _ := answer.ParseView(r.OutcomeView) // empty if no step has begun
-	finished := ops.Filter(outcome.Parts, func(p answer.Part) bool {
-		return p.Section != nil && p.Section.ID == "migration" && p.Section.Severity == ops.OK
-	})
-	if len(finished) >= len(plan.Steps) {
+	finished := requests.ReadResult(r).FinishedSteps
+	if finished >= len(plan.Steps) {
 		return nil
 	}
-	return plan.Steps[len(finished) : len(finished)+1]
+	return plan.Steps[finished : finished+1]
 }

@@ -132,6 +132,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	}
 
 	view := migrationOutcomeView(files.Set, plan, report, err)
+	view.Result.FinishedSteps = len(report.FinishedSteps)
 	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
 	view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
 	AddServerWarnings(&view, report.Warnings)
@@ -166,6 +167,7 @@ func (m migrationChange) endAndInspectOrphanedRun(
 		return command.ChangeUnclear, answer.View{}, err
 	}
 	view := answer.View{Title: "Applied part of the migration", Lead: answer.PlainText(result.String())}
+	view.Result.FinishedSteps = len(result.FinishedSteps)
 	for _, index := range result.InvalidIndexes {
 		view.AddSection(answer.Section{
 			ID: "unfinished_index", Title: index, Severity: ops.Warning, Summary: answer.PlainText("unfinished index"),

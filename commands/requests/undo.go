@@ -46,23 +46,38 @@ func UndoSections(ctx context.Context, reader RequestReader, targets []ops.Targe
 // undoButtons returns the button that restores the rows that a request changed. It returns nil if dbbot keeps no rows of the request, or if
 // a later request of the list has restored them.
 func undoButtons(r approval.Request, list []approval.Request) []answer.Button {
-	outcome, _ := answer.ParseView(r.OutcomeView)
-	for _, part := range outcome.Parts {
-		if part.Section == nil || time.Since(r.RequestedAt) > tablerows.UndoTTL {
-			continue
-		}
-		for _, button := range part.Section.Buttons {
-			if button.Call.Path == command.UndoInfo.Path && !isUndone(button.Call, list) {
-				button.Name = "Undo " + r.ID.String()
-				return []answer.Button{button}
-			}
-		}
+	hasExpired := time.Since(r.RequestedAt) > tablerows.UndoTTL
+	if hasExpired || !ReadResult(r).CanUndoRows {
+		return nil
 	}
-	return nil
+
+	button := UndoButton(r, UndoButtonID)
+	if isUndone(button.Call, list) {
+		return nil
+	}
+
+	button.Name = "Undo " + r.ID.String()
+	return []answer.Button{button}
+}
+
+// UndoButtonID is the id of an UndoButton that restores earlier values.
+const UndoButtonID = "Restore rows"
+
+// UndoButton requests the undo of a change of rows. Its id says what the undo does.
+func UndoButton(r approval.Request, id string) answer.Button {
+	const effect = "The values that it has changed return to their earlier state."
+	args := ops.Args{"request": int(r.ID), "database": r.Target.Database}
+
+	return answer.Button{
+		Name: "Undo", ID: id,
+		Call:    ops.CommandCall{Path: command.UndoInfo.Path, Args: args},
+		Confirm: command.NewRequestConfirm("Undo "+r.ID.String()+"?", effect),
+	}
 }
 
 func isUndone(undo ops.CommandCall, list []approval.Request) bool {
 	return slices.ContainsFunc(list, func(r approval.Request) bool {
-		return r.Command == undo.Path && r.State == approval.Succeeded && ops.ParseCommandCall(r.EncodedCall).Args["request"] == undo.Args["request"]
+		isFinishedUndo := r.Command == undo.Path && r.State == approval.Succeeded
+		return isFinishedUndo && ops.ParseCommandCall(r.EncodedCall).Args["request"] == undo.Args["request"]
 	})
 }

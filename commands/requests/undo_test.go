@@ -1,7 +1,6 @@
 package requests_test
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -16,16 +15,11 @@ import (
 // rowRequest is a succeeded request that changed rows and kept the old ones.
 func rowRequest(t *testing.T, id approval.RequestID, at time.Time) approval.Request {
 	t.Helper()
-	undo := ops.CommandCall{Path: "undo", Args: ops.Args{"request": int(id), "database": Orders.Database}}
-	outcome, err := json.Marshal(answer.View{Lead: answer.PlainText("396 rows changed."), Parts: []answer.Part{
-		{Section: &answer.Section{Title: "Kept", Buttons: []answer.Button{{Name: "Restore rows", Call: undo}}}},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	outcome := MarshalView(answer.View{Lead: answer.PlainText("396 rows changed.")})
 	return approval.Request{
 		ID: id, State: approval.Succeeded, Command: "run", EncodedCall: command.RunInfo.Call("DELETE FROM order_items", "orders").String(),
 		Target: Orders, Requester: Ana.Person.ID, RequestedAt: at, EndedAt: at, OutcomeView: outcome,
+		Result: &ops.RequestResult{CanUndoRows: true},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -31,7 +32,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	switch {
 	case r.SQL == "":
 		describeRestoredRows(&view, result)
-		kept.Buttons[0] = undoButton(request, "Undo")
+		kept.Buttons[0] = requests.UndoButton(request, "Undo")
 	case result != nil:
 		describeChangedRows(&view, statements, *result)
 	}
@@ -39,7 +40,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	insert := statement.Node.GetInsertStmt()
 	if len(statements) == 1 && insert != nil && len(insert.GetOnConflictClause().GetTargetList()) == 0 {
 		kept.ID, kept.Title = "undo", "Undo"
-		kept.Summary[0].Text, kept.Buttons[0] = "possible until ", undoButton(request, "Remove new rows")
+		kept.Summary[0].Text, kept.Buttons[0] = "possible until ", requests.UndoButton(request, "Remove new rows")
 	}
 
 	canUndo := result == nil || result.Rows > 0
@@ -55,7 +56,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 	}
 
 	if canUndo {
-		offerUndo(view.Short, request, kept.Buttons[0])
+		offerUndo(&view, request, kept.Buttons[0])
 	}
 	return view
 }
@@ -172,28 +173,18 @@ func (r rowChangePlan) addUndoStatement(view *answer.View) {
 func keptRowsSection(r approval.Request) answer.Section {
 	return answer.Section{
 		ID: "kept", Title: "Kept", Summary: answer.Text{{Text: "the previous rows, until "}, undoDeadlineSpan(r)},
-		Buttons: []answer.Button{undoButton(r, undoButtonID)},
+		Buttons: []answer.Button{requests.UndoButton(r, requests.UndoButtonID)},
 	}
 }
 
-func offerUndo(short *answer.View, r approval.Request, button answer.Button) {
-	short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r)))
-	short.Buttons = append(short.Buttons, button)
+func offerUndo(outcome *answer.View, r approval.Request, button answer.Button) {
+	outcome.Result.CanUndoRows = true
+	outcome.Short.AddParagraph(ops.NoSeverity, answer.Textf("You can undo this until %v.", undoDeadlineSpan(r)))
+	outcome.Short.Buttons = append(outcome.Short.Buttons, button)
 }
 
 func undoDeadlineSpan(r approval.Request) answer.Span {
 	return answer.MomentSpan(r.RequestedAt.Add(tablerows.UndoTTL))
-}
-
-const undoButtonID = "Restore rows"
-
-// undoButton has the same name everywhere. Its id says what the undo does.
-func undoButton(r approval.Request, id string) answer.Button {
-	return answer.Button{
-		Name: "Undo", ID: id,
-		Call:    ops.CommandCall{Path: command.UndoInfo.Path, Args: ops.Args{"request": int(r.ID), "database": r.Target.Database}},
-		Confirm: command.NewRequestConfirm("Undo "+r.ID.String()+"?", "The values that it has changed return to their earlier state."),
-	}
 }
 
 // unsavedTriggersSection repeats which changes of an earlier request its undo cannot restore. It is nil if there are none.

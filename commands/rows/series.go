@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -187,7 +188,7 @@ func (t Tools) summarizeSeries(ctx context.Context, request approval.Request, pl
 
 	if err != nil || len(changed) > 0 {
 		view.AddSection(keptRowsSection(request))
-		offerUndo(view.Short, request, undoButton(request, undoButtonID))
+		offerUndo(&view, request, requests.UndoButton(request, requests.UndoButtonID))
 	}
 	return view
 }

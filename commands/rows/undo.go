@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -61,7 +62,7 @@ func nothingToUndoError(request approval.Request, preview tablerows.UndoPreview)
 		return &ops.Error{Message: "The rows are already as before " + request.ID.String() + ".", Hint: "There is nothing to restore."}
 	}
 
-	call := undoButton(request, undoButtonID).Call
+	call := requests.UndoButton(request, requests.UndoButtonID).Call
 	call.Args[command.IncludeChangedFlag] = command.IncludeChangedFlag
 	return &ops.Error{
 		Message:     "Others have changed " + describeChangedValues(preview.LaterChanges).String() + " since. There is nothing else to undo.",

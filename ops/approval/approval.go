@@ -115,6 +115,15 @@ type Request struct {
 	Progress     Progress
 	Cancellation *Cancellation `json:"Cancel"`  // nil if nobody has cancelled the run
 	OutcomeView  []byte        `json:"Outcome"` // JSON of a view: the outcome; during the run, the sessions that block it and can be ended
+
+	// Result is nil until the run has ended, and if a version of dbbot ended it that stores no result in this format.
+	Result *ops.RequestResult `json:",omitempty"`
+}
+
+// Outcome is what a run reports at its end.
+type Outcome struct {
+	Result ops.RequestResult
+	View   []byte // JSON of a view; nil if there is none
 }
 
 // Cancellation says who cancelled a running change.

@@ -101,7 +101,7 @@ func takeOver(r approval.Request, now time.Time) (approval.Transition, error) {
 
 func finishAs(state approval.State) action {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) {
-		return r.Finish(r.Fence, state, "so it went", []byte(`{}`), now)
+		return r.Finish(r.Fence, state, "so it went", approval.Outcome{View: []byte(`{}`)}, now)
 	}
 }
 

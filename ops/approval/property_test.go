@@ -90,7 +90,7 @@ func TestRandomActionsNeverStartRunWithoutApprovals(t *testing.T) {
 			"start":       l.checkStart,
 			"take over":   func(t *rapid.T) { l.applyClaim(l.r.TakeOver(rapid.Int64Range(1, 3).Draw(t, "worker"), l.now)) },
 			"finish": l.withRandomFence(func(f int64) (approval.Transition, error) {
-				return l.r.Finish(f, endStateGenerator.Draw(l.t, "end"), "", nil, l.now)
+				return l.r.Finish(f, endStateGenerator.Draw(l.t, "end"), "", approval.Outcome{}, l.now)
 			}),
 			"": func(t *rapid.T) { l.checkInvariants(t) },
 		})

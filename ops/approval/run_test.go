@@ -27,7 +27,7 @@ func TestWorkerTransitionsRejectStaleFence(t *testing.T) {
 			return r.Start(fence, r.Digest, noon)
 		}},
 		{"finish", running, func(r approval.Request, fence int64) (approval.Transition, error) {
-			return r.Finish(fence, approval.Failed, "", nil, noon)
+			return r.Finish(fence, approval.Failed, "", approval.Outcome{}, noon)
 		}},
 	} {
 		if _, err := tt.do(tt.r, tt.r.Fence); err != nil {
@@ -110,7 +110,8 @@ func TestRequestStartsOnlyWithApprovedPlanAndEnoughVotes(t *testing.T) {
 func TestFinishingRequestRecordsOutcomeAndAcceptsOnlyFinalStates(t *testing.T) {
 	running := requestAfter(t, oneLead, approveBy(lee), claimRequest, startRun, cancelBy(ana))
 	for _, state := range []approval.State{approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted} {
-		m, err := running.Finish(running.Fence, state, "so it went", []byte(`{"a":1}`), noon.Add(time.Hour))
+		outcome := approval.Outcome{View: []byte(`{"a":1}`)}
+		m, err := running.Finish(running.Fence, state, "so it went", outcome, noon.Add(time.Hour))
 		r := m.After
 		if err != nil || r.State != state || r.StateReason != "so it went" || string(r.OutcomeView) != `{"a":1}` ||
 			!r.EndedAt.Equal(noon.Add(time.Hour)) || m.Detail != string(state) {
@@ -121,12 +122,15 @@ func TestFinishingRequestRecordsOutcomeAndAcceptsOnlyFinalStates(t *testing.T) {
 		}
 	}
 	for _, state := range []approval.State{approval.Pending, approval.Approved, approval.Running, approval.Rejected, approval.Expired, approval.Withdrawn, approval.Invalidated, "", "done"} {
-		if m, err := running.Finish(running.Fence, state, "", nil, noon); err == nil || m.After.State != "" {
+		m, err := running.Finish(running.Fence, state, "", approval.Outcome{}, noon)
+		if err == nil || m.After.State != "" {
 			t.Errorf("Finish accepted the state %q, want an error", state)
 		}
 	}
 	// When the program stops, it cancels runs although nobody has asked for that.
-	if m, err := requestAfter(t, oneLead, approveBy(lee), claimRequest, startRun).Finish(1, approval.Cancelled, "", nil, noon); err != nil || m.After.DecidedBy != (approval.Request{}).DecidedBy {
+	started := requestAfter(t, oneLead, approveBy(lee), claimRequest, startRun)
+	m, err := started.Finish(1, approval.Cancelled, "", approval.Outcome{}, noon)
+	if err != nil || m.After.DecidedBy != (approval.Request{}).DecidedBy {
 		t.Errorf("DecidedBy = %v, %v; want nobody", m.After.DecidedBy, err)
 	}
 }

@@ -313,7 +313,7 @@ func (r Request) assignWorker(event Event, worker int64) (Transition, error) {
 }
 
 // Finish records the outcome of a run. state is Succeeded, Failed, Cancelled or Interrupted; reason is for people.
-func (r Request) Finish(fence int64, state State, reason string, outcome []byte, now time.Time) (Transition, error) {
+func (r Request) Finish(fence int64, state State, reason string, outcome Outcome, now time.Time) (Transition, error) {
 	if !state.IsRunResult() {
 		return Transition{}, errors.New("no run ends " + string(state))
 	}
@@ -322,7 +322,9 @@ func (r Request) Finish(fence int64, state State, reason string, outcome []byte,
 	}
 	t := r.newTransition(EventFinished)
 	t.end(state, reason, now)
-	t.After.OutcomeView, t.Detail = outcome, string(state)
+	t.Detail = string(state)
+	t.After.Result = &outcome.Result
+	t.After.OutcomeView = outcome.View
 	if state == Cancelled && r.Cancellation != nil {
 		t.After.DecidedBy = r.Cancellation.By
 	}

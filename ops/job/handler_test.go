@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
@@ -43,7 +44,8 @@ func (f *fakeHandler) writeEffect(ctx context.Context, r approval.Request) RunRe
 	_, err := f.queue.Store.Pool().Exec(ctx, "INSERT INTO public.effects (request, worker) VALUES ($1, $2)", r.ID, f.queue.WorkerID())
 	switch stopped, _ := errors.AsType[*CancelCause](context.Cause(ctx)); {
 	case err == nil:
-		return RunResult{State: approval.Succeeded, OutcomeView: []byte(`{"title":"done"}`)}
+		outcome := approval.Outcome{Result: ops.RequestResult{FinishedSteps: 1}, View: []byte(`{"title":"done"}`)}
+		return RunResult{State: approval.Succeeded, Outcome: outcome}
 	case stopped != nil:
 		return RunResult{State: approval.Cancelled, Why: stopped.Why}
 	}

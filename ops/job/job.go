@@ -38,9 +38,9 @@ type Handler interface {
 }
 
 type RunResult struct {
-	State       approval.State // Succeeded, Failed, Cancelled or Interrupted
-	Why         string         // for people; empty if the run succeeded
-	OutcomeView []byte         // JSON: a view
+	State   approval.State // Succeeded, Failed, Cancelled or Interrupted
+	Why     string         // for people; empty if the run succeeded
+	Outcome approval.Outcome
 }
 
 // ErrUnchecked marks an error of RecheckRequestBeforeRun that leaves open whether the approval still holds.

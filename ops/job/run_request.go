@@ -275,9 +275,9 @@ func (q *Queue) recordResult(r approval.Request, result RunResult) {
 	_, err := q.updateRequest(q.recordCtx, r.ID, func(current approval.Request, now time.Time) (approval.Transition, error) {
 		attempts++
 		if attempts == maxWritesWithOutcome {
-			result.OutcomeView = nil
+			result.Outcome.View = nil
 		}
-		return current.Finish(r.Fence, result.State, result.Why, result.OutcomeView, now)
+		return current.Finish(r.Fence, result.State, result.Why, result.Outcome, now)
 	})
 	switch {
 	case err == nil:
@@ -297,8 +297,8 @@ func (r RunResult) normalized() RunResult {
 	if !r.State.IsRunResult() {
 		r.State, r.Why = approval.Interrupted, "The result is not known."
 	}
-	if len(r.OutcomeView) > maxOutcomeBytes || !json.Valid(r.OutcomeView) {
-		r.OutcomeView = nil
+	if len(r.Outcome.View) > maxOutcomeBytes || !json.Valid(r.Outcome.View) {
+		r.Outcome.View = nil
 	}
 	return r
 }

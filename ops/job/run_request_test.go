@@ -138,19 +138,30 @@ func TestInvalidRunStateBecomesInterruptedAndInvalidOutcomeIsDropped(t *testing.
 		state   approval.State
 		outcome string
 	}{
-		{"valid result", RunResult{State: approval.Succeeded, OutcomeView: []byte(`{"a":1}`)}, approval.Succeeded, `{"a":1}`},
+		{
+			"valid result", RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: []byte(`{"a":1}`)}},
+			approval.Succeeded, `{"a":1}`,
+		},
 		{"empty result", RunResult{}, approval.Interrupted, ""},
 		{"state is not final", RunResult{State: approval.Running}, approval.Interrupted, ""},
-		{"outcome is not JSON", RunResult{State: approval.Failed, Why: "no", OutcomeView: []byte("{")}, approval.Failed, ""},
-		{"outcome is too long", RunResult{State: approval.Succeeded, OutcomeView: long}, approval.Succeeded, ""},
+		{
+			"outcome is not JSON",
+			RunResult{State: approval.Failed, Why: "no", Outcome: approval.Outcome{View: []byte("{")}},
+			approval.Failed, "",
+		},
+		{
+			"outcome is too long", RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: long}},
+			approval.Succeeded, "",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := tt.result.normalized()
-			if got.State != tt.state || string(got.OutcomeView) != tt.outcome || got.State == approval.Interrupted && got.Why == "" {
+			lacksReason := got.State == approval.Interrupted && got.Why == ""
+			if got.State != tt.state || string(got.Outcome.View) != tt.outcome || lacksReason {
 				t.Errorf("got %+v, want %s with outcome %q", got, tt.state, tt.outcome)
 			}
-			if len(got.OutcomeView) > 0 && !json.Valid(got.OutcomeView) {
-				t.Errorf("outcome = %s, want valid JSON", got.OutcomeView)
+			if len(got.Outcome.View) > 0 && !json.Valid(got.Outcome.View) {
+				t.Errorf("outcome = %s, want valid JSON", got.Outcome.View)
 			}
 		})
 	}
@@ -213,6 +224,9 @@ func TestRunResultIsStoredWithoutOutcomeIfStoreRejectsOutcome(t *testing.T) {
 	got := h.waitForState(r, h.createRequest(r, "1"), approval.Succeeded)
 	if len(got.OutcomeView) != 0 {
 		t.Errorf("outcome = %s, want none", got.OutcomeView)
+	}
+	if got.Result == nil || got.Result.FinishedSteps != 1 {
+		t.Errorf("result = %+v, want the handler's", got.Result)
 	}
 }
 

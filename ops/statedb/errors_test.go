@@ -224,7 +224,8 @@ func TestStateStoreErrorsAreExplainedWithoutSecrets(t *testing.T) {
 	}
 	huge := mustCreate(t, s, withoutApprovals)
 	mustUpdate(t, s, huge.ID, claimBy(1), startRun, func(r approval.Request, now time.Time) (approval.Transition, error) {
-		return r.Finish(r.Fence, approval.Failed, "It failed.", make([]byte, maxFieldBytes+1), now)
+		outcome := approval.Outcome{View: make([]byte, maxFieldBytes+1)}
+		return r.Finish(r.Fence, approval.Failed, "It failed.", outcome, now)
 	})
 	if got := mustFind(t, s, huge.ID); got.State != approval.Failed ||
 		got.StateReason != "It failed. The report was too long to store." || got.OutcomeView != nil {

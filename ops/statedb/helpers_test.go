@@ -61,7 +61,7 @@ func startRun(r approval.Request, now time.Time) (approval.Transition, error) {
 }
 
 func finishRun(r approval.Request, now time.Time) (approval.Transition, error) {
-	return r.Finish(r.Fence, approval.Succeeded, "", []byte(`{}`), now)
+	return r.Finish(r.Fence, approval.Succeeded, "", approval.Outcome{View: []byte(`{}`)}, now)
 }
 
 func mustCreate(tb testing.TB, s *Store, edits ...func(*approval.Request)) approval.Request {

@@ -11,7 +11,7 @@ func TestLastFailureEndsOnlyWithALaterRunOnItsDatabase(t *testing.T) {
 	t.Parallel()
 	s := openStore(t, newStateDatabase(t))
 	fail := func(r approval.Request, now time.Time) (approval.Transition, error) {
-		return r.Finish(r.Fence, approval.Failed, "It failed.", []byte(`{}`), now)
+		return r.Finish(r.Fence, approval.Failed, "It failed.", approval.Outcome{View: []byte(`{}`)}, now)
 	}
 
 	for i, step := range []struct {

@@ -37,6 +37,7 @@ func TestApprovalStoreContractDetectsEachBrokenStore(t *testing.T) {
 			}
 		})},
 		{"counts versions twice", editTransition(func(m *approval.Transition) { m.After.Version++ })},
+		{"loses the result", editTransition(func(m *approval.Transition) { m.After.Result = nil })},
 		{"loses the outcome", editTransition(func(m *approval.Transition) { m.After.OutcomeView = nil })},
 		{"loses the cancellation", editTransition(func(m *approval.Transition) { m.After.Cancellation = nil })},
 		{"audits a transition twice", func(_ *MemoryStore, f *Fixture) {

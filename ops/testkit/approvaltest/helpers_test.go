@@ -215,6 +215,6 @@ func waitFor(held approval.Request, holder approval.RequestID) approval.Transiti
 
 func finishRun(held approval.Request, state approval.State) approval.TransitionFunc {
 	return func(r approval.Request, now time.Time) (approval.Transition, error) {
-		return r.Finish(held.Fence, state, "", []byte(`{ "Title":"Done" }`), now)
+		return r.Finish(held.Fence, state, "", approval.Outcome{View: []byte(`{ "Title":"Done" }`)}, now)
 	}
 }

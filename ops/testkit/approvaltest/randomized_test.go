@@ -119,7 +119,7 @@ func (c *comparedStores) randomTransition(id approval.RequestID) approval.Transi
 			},
 			func(r approval.Request, now time.Time) (approval.Transition, error) { return r.TakeOver(worker, now) },
 			func(r approval.Request, now time.Time) (approval.Transition, error) {
-				return r.Finish(held(r), approval.Succeeded, "", []byte(`{}`), now)
+				return r.Finish(held(r), approval.Succeeded, "", approval.Outcome{View: []byte(`{}`)}, now)
 			},
 		},
 	}

@@ -114,5 +114,8 @@ func cloneRequest(r approval.Request) approval.Request {
 	if r.Cancellation != nil {
 		r.Cancellation = new(*r.Cancellation)
 	}
+	if r.Result != nil {
+		r.Result = new(*r.Result)
+	}
 	return r
 }
