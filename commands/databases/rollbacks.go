@@ -20,14 +20,14 @@ type RollbackSummary struct {
 func SummarizeRollbacks(statuses []postgres.Status) (summary RollbackSummary) {
 	const maxDatabases = 3
 	percentOf := func(s postgres.Status) float64 {
-		values, _, _ := countersSinceLastSample(s.Counters.Value)
+		values, _, _ := selectRecentCounters(s.Counters.Value)
 		return values.RollbackPercent()
 	}
 	statuses = ops.Filter(statuses, func(s postgres.Status) bool { return s.Down == nil && s.Counters.Fault == nil })
 	slices.SortStableFunc(statuses, func(a, b postgres.Status) int { return cmp.Compare(percentOf(b), percentOf(a)) })
 
 	for _, s := range statuses[:min(len(statuses), maxDatabases)] {
-		values, _, period := countersSinceLastSample(s.Counters.Value)
+		values, _, period := selectRecentCounters(s.Counters.Value)
 		summary.Lines = append(summary.Lines, answer.Textf("On %s, %.1f%% of %s failed or were rolled back %s.",
 			answer.ShortName(s.Target.Database), percentOf(s), answer.FormatGroupedCount(values.Transactions(), "transaction"), period))
 

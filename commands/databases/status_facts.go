@@ -126,9 +126,8 @@ func primaryOrReplicaFacts(v postgres.Server) command.FindingFacts {
 	return command.FindingFacts{OkSummary: answer.PlainText(role)}
 }
 
-// countersSinceLastSample returns the counters since the previous sample, or since the statistics were reset if there is no previous
-// sample.
-func countersSinceLastSample(c postgres.Counters) (values postgres.CounterValues, age ops.Duration, when string) {
+// selectRecentCounters returns the counters since the statistics were reset if there are no recent ones.
+func selectRecentCounters(c postgres.Counters) (values postgres.CounterValues, age ops.Duration, when string) {
 	if c.Recent != nil {
 		return *c.Recent, c.RecentPeriod, "in the last " + c.RecentPeriod.String()
 	}
@@ -136,7 +135,7 @@ func countersSinceLastSample(c postgres.Counters) (values postgres.CounterValues
 }
 
 func throughputFacts(c postgres.Counters) command.FindingFacts {
-	values, age, period := countersSinceLastSample(c)
+	values, age, period := selectRecentCounters(c)
 	text := answer.Textf("%.1f transactions a second, %.1f%% rolled back, %s",
 		float64(values.Transactions())/max(age.Seconds(), 1), values.RollbackPercent(), period)
 	if age == 0 { // never reset, so that the rate needs a second sample
@@ -148,7 +147,7 @@ func throughputFacts(c postgres.Counters) command.FindingFacts {
 
 func cacheFacts(r postgres.Reading[postgres.Counters], t postgres.Thresholds) command.FindingFacts {
 	return command.ReadingFacts(r, func(c postgres.Counters) command.FindingFacts {
-		values, _, period := countersSinceLastSample(c)
+		values, _, period := selectRecentCounters(c)
 		if values.BlocksRead < t.CacheMinReads {
 			values, period = c.CounterValues, "in total"
 		}
@@ -163,7 +162,7 @@ func cacheFacts(r postgres.Reading[postgres.Counters], t postgres.Thresholds) co
 }
 
 func deadlockAndTempFileFacts(c postgres.Counters) command.FindingFacts {
-	values, _, period := countersSinceLastSample(c)
+	values, _, period := selectRecentCounters(c)
 	if c.SinceReset == 0 && c.Recent == nil {
 		period = "so far"
 	}

@@ -10,8 +10,11 @@ import (
 type Counters struct {
 	CounterValues
 	SinceReset   ops.Duration   `json:"since"` // time since the reset; 0 if the server does not know it
-	Recent       *CounterValues `json:"-"`     // change since an earlier read; nil at the first read and after a reset
-	RecentPeriod ops.Duration   `json:"-"`     // time since that earlier read
+	Recent       *CounterValues `json:"-"`     // change in RecentPeriod; nil at the first read and after a reset
+	RecentPeriod ops.Duration   `json:"-"`     // about CounterPeriod, if dbbot reads the database regularly
+
+	// PeakTempBytes is the part of Recent.TempBytes from the minute with most; 0 if the reads were too rare to tell.
+	PeakTempBytes ops.Bytes `json:"-"`
 
 	Failing FailingTransactions `json:"-"`
 }
@@ -59,17 +62,12 @@ func (c Checkpoints) RequestedPercent() float64 {
 	return ops.Percent(c.Requested-c.RequestedByCommand, c.Timed+c.Requested-c.RequestedByCommand)
 }
 
-const (
-	// minRatePeriod is the shortest period for which a rate is shown. PostgreSQL's sessions report their counters at most once
-	// a second, so shorter periods are noise.
-	minRatePeriod = 2 * time.Second
-	// minGrowthPeriod is the shortest period for which growth is shown, because files grow in steps.
-	minGrowthPeriod = time.Minute
-)
+// minGrowthPeriod is the shortest period for which growth is shown, because files grow in steps.
+const minGrowthPeriod = time.Minute
 
 // statusHistory holds the values of earlier status reads. It needs no lock, because a database has one status read at a time.
 type statusHistory struct {
-	counters  earlierValues[CounterValues]
+	counters  counterHistory
 	rollbacks rollbackHistory
 	sizes     sizeHistory
 }
@@ -95,21 +93,10 @@ func (e *earlierValues[T]) rememberAndGetEarlier(value T, now time.Time, minAge 
 
 func (s *statusHistory) fillChanges(status *Status, now time.Time) {
 	if status.Counters.Fault == nil {
-		s.fillRecentCounters(&status.Counters.Value, now)
+		s.counters.fillRecent(&status.Counters.Value, now)
 		status.Counters.Value.Failing = s.rollbacks.findFailing(status.Counters.Value, now)
 	}
 	s.sizes.fillDatabaseGrowth(&status.Size, now)
-}
-
-func (s *statusHistory) fillRecentCounters(c *Counters, now time.Time) {
-	before, age, ok := s.counters.rememberAndGetEarlier(c.CounterValues, now, minRatePeriod)
-	if !ok {
-		return
-	}
-	recent := c.minus(before)
-	if !recent.hasNegative() {
-		c.Recent, c.RecentPeriod = &recent, age
-	}
 }
 
 // Some frameworks end every read with ROLLBACK, so only a share far above the usual one means that transactions fail. The
@@ -154,7 +141,7 @@ func (r *rollbackHistory) findFailing(c Counters, now time.Time) (failing Failin
 	r.latest = c.CounterValues
 
 	switch {
-	case r.usual.Transactions() >= minUsualTransactions && c.Recent.HasUnusualRollbacks(r.usual.RollbackPercent()):
+	case r.usual.Transactions() >= minUsualTransactions && added.HasUnusualRollbacks(r.usual.RollbackPercent()):
 		r.lastFailingAt = now
 		if r.firstFailing.readAt.IsZero() {
 			r.firstFailing = timedValue[CounterValues]{c.CounterValues, now}

@@ -14,10 +14,12 @@ var (
 	SubtractCounters = CounterValues.minus
 )
 
-// AgeCounters makes the last read of the counters look older.
+// AgeCounters makes the earlier reads of the counters look older.
 func AgeCounters(r *Reader, by time.Duration) {
-	last := &r.databases["orders"].statusHistory.counters.newer
-	last.readAt = last.readAt.Add(-by)
+	reads := r.databases["orders"].statusHistory.counters.reads
+	for i := range reads {
+		reads[i].readAt = reads[i].readAt.Add(-by)
+	}
 }
 
 func NewStatusHistory() (fillChanges func(*Status, time.Time)) { return new(statusHistory).fillChanges }

@@ -47,7 +47,7 @@ func TestStatusWarnsAboutRecentRiseInStatisticsCounters(t *testing.T) {
 			pgtest.ExecInNewSession(url,
 				slices.Repeat([]string{"SELECT pg_logical_emit_message(false, 'filler', repeat('x', 1 << 20)) FROM generate_series(1, 17)", "CHECKPOINT"}, 12)...)
 		}},
-		{checks.DeadlocksAndTempFilesTopic, " an hour go to temporary files", func() {
+		{checks.DeadlocksAndTempFilesTopic, " went to temporary files", func() {
 			pgtest.ExecInNewSession(url, "SET work_mem = '64kB'",
 				"SELECT count(*) FROM (SELECT n FROM generate_series(1, 1000000) n ORDER BY n DESC) backwards")
 		}},

@@ -178,7 +178,7 @@ func TestStatusReportsChangesSincePreviousRead(t *testing.T) {
 	}
 	d := r.databases["orders"]
 	// as if the first read had been long ago
-	d.statusHistory.counters.newer.readAt = d.statusHistory.counters.newer.readAt.Add(-2 * minRatePeriod)
+	AgeCounters(r, 2*minRatePeriod)
 	d.statusHistory.sizes.database.newer.readAt = d.statusHistory.sizes.database.newer.readAt.Add(-2 * minGrowthPeriod)
 	conn := clustertest.Connect(t, url)
 	pgtest.ExecSQL(t, conn, "INSERT INTO orders SELECT n, repeat('x', 1000) FROM generate_series(10000, 12000) n", "BEGIN",

@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// recentOrSinceReset returns the counters since an earlier read if they are large enough to judge, otherwise those since
+// recentOrSinceReset returns the recent counters if they are large enough to judge, otherwise those since
 // the reset. period names the older counters if an answer shows both.
 func recentOrSinceReset(c postgres.Counters, isEnough func(postgres.CounterValues) bool) (values postgres.CounterValues, period string) {
 	switch {
@@ -56,7 +56,7 @@ func hasRecurringDeadlocks(c postgres.Counters) bool {
 	return c.Recent != nil && float64(c.Recent.Deadlocks) >= max(minRecurringDeadlocks, minutes)
 }
 
-// minTempFilesPeriod is the shortest period from which the temporary files of an hour are estimated.
+// minTempFilesPeriod is the shortest time since a reset from which the temporary files of an hour are estimated.
 const minTempFilesPeriod = ops.Duration(10 * time.Minute)
 
 func judgeDeadlocksAndTempFiles(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {
@@ -64,16 +64,31 @@ func judgeDeadlocksAndTempFiles(f *ops.Finding, c postgres.Counters, t postgres.
 		addProblem(f, ops.Warning, ops.Words("The server's log shows both statements of each deadlock."), "%s in the last %s",
 			ops.FormatCount(int(c.Recent.Deadlocks), "deadlock"), c.RecentPeriod)
 	}
-	bytes, period := c.TempBytes, c.SinceReset
-	if c.Recent != nil && c.RecentPeriod >= minTempFilesPeriod {
-		bytes, period = c.Recent.TempBytes, c.RecentPeriod
-	}
-	if period < minTempFilesPeriod {
+	judgeTempFiles(f, c, float64(t.TempBytesWarning))
+}
+
+// judgeTempFiles uses the totals since the reset only until dbbot has watched the database for a whole period.
+func judgeTempFiles(f *ops.Finding, c postgres.Counters, hourlyLimit float64) {
+	fix := ops.Words("Sorts and hashes need more than work_mem.")
+	if c.Recent != nil && estimateHourlyTempBytes(c) >= hourlyLimit {
+		addProblem(f, ops.Warning, fix, "%s went to temporary files in the last %s", c.Recent.TempBytes, c.RecentPeriod)
 		return
 	}
-	hourly := float64(bytes) / time.Duration(period).Hours()
-	if hourly >= float64(t.TempBytesWarning) {
-		addProblem(f, ops.Warning, ops.Words("Sorts and hashes need more than work_mem."),
-			"%s an hour go to temporary files", ops.Bytes(hourly))
+
+	hasWholePeriod := time.Duration(c.RecentPeriod) >= postgres.CounterPeriod
+	if hasWholePeriod || c.SinceReset < minTempFilesPeriod {
+		return
 	}
+
+	hourly := float64(c.TempBytes) / time.Duration(c.SinceReset).Hours()
+	if hourly >= hourlyLimit {
+		addProblem(f, ops.Warning, fix, "%s an hour go to temporary files", ops.Bytes(hourly))
+	}
+}
+
+// estimateHourlyTempBytes counts the peak only once, because a report or a new index does not recur every few minutes.
+func estimateHourlyTempBytes(c postgres.Counters) float64 {
+	period := max(time.Duration(c.RecentPeriod), postgres.CounterPeriod)
+	recurring := c.Recent.TempBytes - c.PeakTempBytes
+	return float64(c.PeakTempBytes) + float64(recurring)/period.Hours()
 }
