@@ -168,6 +168,9 @@ func addBusySessions(r *command.Report, asker command.Asker, a postgres.Activity
 	paragraph := r.Short.AddParagraph(ops.NoSeverity, firstRows(lines)...)
 	if len(lines) > 0 && len(r.Problems) == 0 { // a problem names its session, and has its own buttons
 		paragraph.Buttons = endBlockerButtons(asker, a.Target, a.Locks.Value.Tree())
+		if len(paragraph.Buttons) == 0 {
+			paragraph.Buttons = ServerStatus{Target: a.Target, Asker: asker, Status: a.Status}.endLongWorkButtons()
+		}
 		r.Lines = []answer.Text{command.Sentence(r.Fact), answer.Textf("Longest: %v", lines[0])}
 	} else {
 		r.OverviewLines = firstRows(lines)

@@ -53,6 +53,10 @@ func reportReplication(_ command.Asker, v postgres.ReplicationReport) command.Re
 		r.Fact = answer.JoinNonEmpty(", ", ServerStatus{Status: postgres.Status{Replication: v.Replication}}.ReplicationFigure(),
 			formatCountIfAny(replication.SlotCount, "slot"), formatCountIfAny(len(v.Subscriptions.Value), "subscription"))
 		r.Short.AddParagraph(ops.NoSeverity, lines...)
+		if note := describePausedSlots(replication, v.Thresholds); note != nil {
+			r.Short.AddParagraph(ops.NoSeverity, note)
+			r.Lines = []answer.Text{command.Sentence(r.Fact), note}
+		}
 	}
 	return r
 }
@@ -112,6 +116,9 @@ func slotFacts(s postgres.Replication, server postgres.Server) command.FindingFa
 	f := command.FindingFacts{OkSummary: answer.PlainText("none")}
 	if s.SlotCount > 0 {
 		explanation := ", all active"
+		if inactive := ops.Filter(s.Slots, func(slot postgres.Slot) bool { return !slot.Active }); len(inactive) > 0 {
+			explanation = fmt.Sprintf(", %d inactive", len(inactive))
+		}
 		if server.Replica {
 			explanation = ". Inactive slots on a replica may be there for a failover"
 		}

@@ -76,7 +76,16 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 		r.OverviewLines = append(r.OverviewLines, d.slowQueryFigure())
 	}
 	r.Cells = []answer.Text{connections, size, answer.PlainText(d.describeBackupAge())}
+	d.addNotes(r)
 	d.addSlowestStatement(r)
+}
+
+func (d DatabaseStatus) addNotes(r *command.Report) {
+	notes := d.ListNotes()
+	r.Short.AddParagraph(ops.NoSeverity, notes...)
+	if r.Severity() < ops.Critical { // these lines come before the problems
+		r.Lines = append(r.Lines, notes...)
+	}
 }
 
 // addSlowestStatement adds a figure and no warning, because a report or a batch may have to take long.

@@ -170,6 +170,7 @@ func TestWarningOfDatabaseComesBeforeRestartOfItsServer(t *testing.T) {
 		if i == 1 {
 			idle := []postgres.Session{{PID: 7, State: "idle in transaction", TransactionAge: 2 * Minutes, StateAge: 2 * Minutes}}
 			s.Activity.Value = postgres.Activity{LongestIdle: idle, LongestTransactions: idle}
+			s.Thresholds.IdleWarning = 30 * time.Second
 		}
 	})
 

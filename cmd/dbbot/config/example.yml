@@ -130,6 +130,8 @@ status:
   connections_bad: 90
   load_watch: 3                          # average number of busy sessions. Raise both for a server with many processors
   load_bad: 8
+  # With their defaults, query_watch, transaction_watch and idle_in_transaction_watch give only a note for a session
+  # that blocks nobody. Any other value warns of every session.
   query_watch: 1min                      # age of a running query
   query_bad: 5min                        # only if it blocks another session
   transaction_watch: 5min                # age of an open transaction

@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -22,31 +21,17 @@ func RunsSlowQuery(a postgres.Activity) bool {
 	return len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup && a.LongestQueries[0].QueryAge >= minSlowQueryAge
 }
 
-// judgeLongRunning judges the longest query, the oldest transaction and the oldest prepared transaction. Work that blocks
-// nobody is never critical: a backup or a batch may take hours.
-func judgeLongRunning(f *ops.Finding, a postgres.Activity, t postgres.Thresholds, locks postgres.Locks, grantSQL string) {
-	unlessHarmless := func(s postgres.Session, critical time.Duration) time.Duration {
-		if !strings.HasPrefix(s.State, "idle") && !locks.IsBlocker(s.PID) {
-			return never
-		}
-		return critical
-	}
+// judgeLongRunning judges the longest queries, the oldest transactions and the oldest prepared transaction.
+func judgeLongRunning(f *ops.Finding, a postgres.Activity, rules workRules, grantSQL string) {
+	queries := ops.Map(a.LongestQueries, rules.findQueryLimits)
+	judgeFirstOverLimit(f, queries, nil, "a query has been running for %s")
 
-	if len(a.LongestQueries) > 0 && !a.LongestQueries[0].IsBackup {
-		q := a.LongestQueries[0]
-		addProblemIfOlder(f, q.QueryAge, t.QueryWarning, unlessHarmless(q, t.QueryCritical), nil, "a query has been running for %s", q.QueryAge)
-	}
-	if len(a.LongestTransactions) > 0 {
-		x := a.LongestTransactions[0]
-		warning, critical := t.TransactionWarning, unlessHarmless(x, t.TransactionCritical)
-		if x.IsBackup {
-			warning, critical = t.TransactionCritical, never
-		}
-		addProblemIfOlder(f, x.TransactionAge, warning, critical, nil, "a transaction has been open for %s", x.TransactionAge)
-	}
+	transactions := ops.Map(a.LongestTransactions, rules.findTransactionLimits)
+	judgeFirstOverLimit(f, transactions, nil, "a transaction has been open for %s")
+
 	if len(a.PreparedTransactions) > 0 {
 		p := a.PreparedTransactions[0]
-		addProblemIfOlder(f, p.Age, t.TransactionWarning, t.TransactionCritical,
+		addProblemIfOlder(f, p.Age, rules.thresholds.TransactionWarning, rules.thresholds.TransactionCritical,
 			ops.Textf("%v COMMIT PREPARED would complete it.", ops.SQL(RollbackPreparedSQL(p))),
 			"a prepared transaction has been open for %s%s", p.Age, wrapName(" (", p.Name, ")"))
 	}
@@ -90,17 +75,15 @@ func PoolFinding(pool postgres.IdlePool, t postgres.Thresholds) ops.Finding {
 	return f
 }
 
-func judgeIdleTransactions(f *ops.Finding, a postgres.Activity, t postgres.Thresholds, grant string) {
+func judgeIdleTransactions(f *ops.Finding, a postgres.Activity, rules workRules, grant string) {
 	for _, pool := range a.IdlePools {
-		found := PoolFinding(pool, t)
+		found := PoolFinding(pool, rules.thresholds)
 		addProblem(f, found.Severity, found.Fix, "%s", found.Summary)
 	}
-	if len(a.LongestIdle) > 0 {
-		i := a.LongestIdle[0]
-		addProblemIfOlder(f, i.StateAge, t.IdleWarning, t.IdleCritical,
-			ops.Words("The session keeps its locks and dead rows until it ends."),
-			"a session has been idle in a transaction for %s", i.StateAge)
-	}
+
+	judgeFirstOverLimit(f, ops.Map(a.LongestIdle, rules.findIdleLimits),
+		ops.Words("The session keeps its locks and dead rows until it ends."),
+		"a session has been idle in a transaction for %s")
 	judgeVisibility(f, a, grant)
 }
 

@@ -108,11 +108,34 @@ func judgeSlot(f *ops.Finding, s postgres.Slot, t postgres.Thresholds) {
 	case keepsTooMuchWAL(s, t):
 		const fix = "The WAL grows until the disk is full. Let the slot's consumer catch up, or drop the slot if the consumer is gone."
 		addProblem(f, ops.Critical, ops.Words(fix), "slot %s keeps %s of WAL", name, s.KeptWAL)
-	case !s.Active && !s.IsUnused():
+	case !s.Active && !s.IsUnused() && !IsHarmlessPause(s, t):
 		addProblem(f, ops.Warning,
 			ops.Words("The WAL grows until the disk is full. If the slot's consumer is gone, drop the slot."),
 			"slot %s is inactive and keeps %s of WAL", name, s.KeptWAL)
 	}
+}
+
+// Consumers of logical slots restart with each deployment, and some read only a few times a day. A replica should be
+// back after a restart. The values are dbbot's own choice.
+const (
+	maxPausedSlotWAL = 256 << 20
+	maxConsumerPause = ops.Duration(24 * time.Hour)
+	maxReplicaPause  = ops.Duration(10 * time.Minute)
+)
+
+// IsHarmlessPause reports whether a slot is inactive, but keeps little WAL, and its consumer can be expected back.
+func IsHarmlessPause(s postgres.Slot, t postgres.Thresholds) bool {
+	hasItsWAL := s.WALStatus == "reserved" || s.WALStatus == "extended"
+	isSmall := s.KeptWAL < maxPausedSlotWAL && !keepsTooMuchWAL(s, t)
+	hasUsedHalfOfLimit := s.RemainingWAL != nil && *s.RemainingWAL < s.KeptWAL
+	if s.Active || !hasItsWAL || !isSmall || hasUsedHalfOfLimit {
+		return false
+	}
+
+	if s.Kind == "physical" { // nothing else shows that a replica is gone, so an unknown time counts as long
+		return s.InactiveFor > 0 && s.InactiveFor < maxReplicaPause
+	}
+	return s.InactiveFor < maxConsumerPause
 }
 
 func keepsTooMuchWAL(s postgres.Slot, t postgres.Thresholds) bool {

@@ -46,6 +46,12 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 		conn := clustertest.Connect(t, url)
 		pgtest.ExecSQL(t, conn, "SELECT pg_create_physical_replication_slot('old_warehouse', true)")
 		v := ask()
+		if slot := &v.Replication.Value.Slots[0]; slot.InactiveFor > 0 {
+			if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.OK {
+				t.Errorf("finding = %+v, want OK after a short pause", f)
+			}
+			slot.InactiveFor += maxReplicaPause
+		}
 		if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.Warning ||
 			!strings.Contains(f.Summary, "slot old_warehouse is inactive and keeps") {
 			t.Errorf("finding = %+v, want a warning about the inactive slot", f)
@@ -158,4 +164,29 @@ func TestArchivingIsCriticalUntilCommandWorks(t *testing.T) {
 	})
 	clustertest.Exec(t, url, "ALTER SYSTEM SET archive_command = 'true'", "SELECT pg_reload_conf()", "INSERT INTO parcels VALUES (1)", "SELECT pg_switch_wal()")
 	pgtest.PollUntil(t, readFinding, func(f ops.Finding) bool { return f.Severity == ops.OK })
+}
+
+func TestInactiveSlotIsAWarningOnlyIfLargeOrOld(t *testing.T) {
+	for name, test := range map[string]struct {
+		slot postgres.Slot
+		want ops.Severity
+	}{
+		"a deployment":          {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 36 * seconds}, ops.OK},
+		"four reads a day":      {postgres.Slot{KeptWAL: 90 << 20, InactiveFor: 6 * hours}, ops.OK},
+		"before PostgreSQL 17":  {postgres.Slot{KeptWAL: 372 << 10}, ops.OK},
+		"forgotten":             {postgres.Slot{KeptWAL: 372 << 10, InactiveFor: 30 * hours}, ops.Warning},
+		"large":                 {postgres.Slot{KeptWAL: 300 << 20, InactiveFor: minutes}, ops.Warning},
+		"near its limit":        {postgres.Slot{KeptWAL: 90 << 20, RemainingWAL: new(ops.Bytes(1 << 20))}, ops.Warning},
+		"a replica restarts":    {postgres.Slot{Kind: "physical", InactiveFor: minutes}, ops.OK},
+		"a replica is gone":     {postgres.Slot{Kind: "physical", InactiveFor: hours}, ops.Warning},
+		"a replica may be gone": {postgres.Slot{Kind: "physical"}, ops.Warning},
+	} {
+		test.slot.WALStatus = "reserved"
+		f := ops.Finding{Severity: ops.OK}
+		judgeSlot(&f, test.slot, postgres.DefaultThresholds())
+
+		if f.Severity != test.want {
+			t.Errorf("%s: finding = %+v, want %s", name, f, test.want)
+		}
+	}
 }

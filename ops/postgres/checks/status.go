@@ -28,10 +28,10 @@ func StatusFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 		judgeReading(BlockedTopic, s.Locks, func(f *ops.Finding, v postgres.Locks) { judgeBlockedSessions(f, v, t) }),
 		judgeReading(LocksTopic, s.Locks, func(f *ops.Finding, v postgres.Locks) { judgeHeldLocks(f, v, t) }),
 		judgeReading(IdleInTransactionTopic, s.Activity, func(f *ops.Finding, v postgres.Activity) {
-			judgeIdleTransactions(f, v, t, grant)
+			judgeIdleTransactions(f, v, workRules{t, s.Locks}, grant)
 		}),
 		judgeReading(LongestRunningTopic, s.Activity, func(f *ops.Finding, v postgres.Activity) {
-			judgeLongRunning(f, v, t, s.Locks.Value, grant)
+			judgeLongRunning(f, v, workRules{t, s.Locks}, grant)
 		}),
 		judgeReading(ConnectionsTopic, s.Connections, func(f *ops.Finding, v postgres.Connections) {
 			judgeConnections(f, v, t, grant)

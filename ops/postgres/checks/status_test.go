@@ -66,12 +66,6 @@ var statusFindingCases = map[string]struct {
 		withCounters(postgres.CounterValues{TempBytes: 1 << 40})(s)
 		s.Counters.Value.SinceReset = minutes
 	}, DeadlocksAndTempFilesTopic, ops.OK, ""},
-	"long query": {func(s *postgres.Status) {
-		s.Activity.Value.LongestQueries = []postgres.Session{{QueryAge: 2 * minutes}}
-	}, LongestRunningTopic, ops.Warning, "a query has been running for 2 min"},
-	"very long query": {func(s *postgres.Status) {
-		s.Activity.Value.LongestQueries = []postgres.Session{{QueryAge: 6 * minutes}}
-	}, LongestRunningTopic, ops.Warning, "a query has been"},
 	"long batch":             {withBatch, LongestRunningTopic, ops.Warning, "a query has been running for 2 h; a transaction"},
 	"long batch that blocks": {combineChanges(withBatch, func(s *postgres.Status) { s.Locks.Value.Waits = []postgres.LockWait{{PID: 8, BlockerPIDs: []int{7}}} }), LongestRunningTopic, ops.Critical, "a query has been"},
 	"old transaction": {func(s *postgres.Status) {
@@ -82,7 +76,6 @@ var statusFindingCases = map[string]struct {
 	"prepared": {func(s *postgres.Status) {
 		s.Activity.Value.PreparedTransactions = []postgres.PreparedTransaction{{Age: 6 * minutes}}
 	}, LongestRunningTopic, ops.Warning, "a prepared transaction has been open for 6 min"},
-	"idle":                                 {func(s *postgres.Status) { s.Activity.Value.LongestIdle = []postgres.Session{{StateAge: 90 * seconds}} }, IdleInTransactionTopic, ops.Warning, "a session has been idle in a transaction for 1 min 30 s"},
 	"long idle":                            {func(s *postgres.Status) { s.Activity.Value.LongestIdle = []postgres.Session{{StateAge: 5 * minutes}} }, IdleInTransactionTopic, ops.Critical, "a session"},
 	"hidden activity":                      {func(s *postgres.Status) { s.Activity.Value.Hidden = 2 }, IdleInTransactionTopic, ops.Unknown, "dbbot cannot see the activity of 2 sessions"},
 	"untracked sessions":                   {func(s *postgres.Status) { s.Activity.Value.UntrackedCount = 2 }, LongestRunningTopic, ops.Unknown, "activity of 2 sessions is unknown"},
