@@ -173,7 +173,7 @@ func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progr
 	if migrates {
 		r.noteDrift(ctx)
 	} else {
-		updateBaseline := r.trackIndexChanges(ctx, steps)
+		updateBaseline := r.trackSchemaChanges(ctx, steps)
 		defer updateBaseline()
 	}
 	for i, s := range steps {

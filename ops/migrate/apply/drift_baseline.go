@@ -168,11 +168,14 @@ func (r *run) recordBaseline(ctx context.Context) {
 	_ = r.conn.SendBatch(ctx, &batch).Close()
 }
 
-// trackIndexChanges is for approved statements outside of migrations. Its result adds the indexes that they have created
-// and dropped to the baselines. If it fails, they count as drift.
-func (r *run) trackIndexChanges(ctx context.Context, steps []PreparedStep) (updateBaselines func()) {
-	isAboutIndex := func(s script.Statement) bool { return strings.HasSuffix(s.Tag, "INDEX") }
-	if !r.existing.isReadable || !slices.ContainsFunc(steps[0].Script.Statements, isAboutIndex) {
+// schemaChangingTag matches the command tags of statements that can change the objects of a baseline.
+var schemaChangingTag = lazyregexp.New(`^(CREATE|ALTER|DROP|REINDEX|DO|CALL)\b`)
+
+// trackSchemaChanges is for approved statements outside of migrations. Its result adds what they have created, changed
+// and dropped to the baselines. If it fails, that counts as drift.
+func (r *run) trackSchemaChanges(ctx context.Context, steps []PreparedStep) (updateBaselines func()) {
+	tags := ops.Map(steps[0].Script.Statements, func(s script.Statement) string { return s.Tag })
+	if !r.existing.isReadable || !slices.ContainsFunc(tags, schemaChangingTag.MatchString) {
 		return func() {}
 	}
 
@@ -183,16 +186,19 @@ func (r *run) trackIndexChanges(ctx context.Context, steps []PreparedStep) (upda
 			return
 		}
 
+		// A build can take hours, in which others may change the schema.
+		buildsIndex := tags[0] == "CREATE INDEX" || tags[0] == "REINDEX"
 		isOther := func(key string, o snapshot.Object) bool {
-			return o.Kind != "index" || before.present[key].Sum == after.present[key].Sum
+			isUnrelated := buildsIndex && o.Kind != "index"
+			return isUnrelated || before.present[key].Sum == after.present[key].Sum
 		}
-		indexes := comparison{recorded: maps.Clone(before.present), present: maps.Clone(after.present)}
-		maps.DeleteFunc(indexes.recorded, isOther)
-		maps.DeleteFunc(indexes.present, isOther)
+		changes := comparison{recorded: maps.Clone(before.present), present: maps.Clone(after.present)}
+		maps.DeleteFunc(changes.recorded, isOther)
+		maps.DeleteFunc(changes.present, isOther)
 
 		_, _ = r.conn.Exec(ctx, "UPDATE "+recordedStepsTable.sql()+`
 			SET objects = jsonb_set(objects, '{schema}', jsonb_strip_nulls(objects -> 'schema' || $1::text::jsonb)),
 				mark = CASE WHEN mark::text = xmin::text THEN `+transactionIDSQL+` ELSE mark END
-			WHERE request = 0`, indexes.encodePatch())
+			WHERE request = 0`, changes.encodePatch())
 	}
 }

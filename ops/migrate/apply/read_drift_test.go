@@ -44,7 +44,7 @@ func TestAcceptedDriftEndsUntilObjectChangesAgain(t *testing.T) {
 	expectDrift("after a failed migration", "[]")
 }
 
-func TestDriftIgnoresPartitionsProviderAndApprovedIndexes(t *testing.T) {
+func TestDriftIgnoresPartitionsProviderAndApprovedStatements(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := clustertest.Start(t, nil).URL("postgres")
@@ -55,7 +55,13 @@ func TestDriftIgnoresPartitionsProviderAndApprovedIndexes(t *testing.T) {
 	expectDrift("after changes of others", "[]")
 
 	clustertest.Exec(t, url, "CREATE INDEX by_hand ON orders (id)")
-	for i, sql := range []string{"CREATE INDEX CONCURRENTLY approved ON orders (state)", "DROP INDEX approved"} {
+	for i, sql := range []string{
+		"CREATE INDEX CONCURRENTLY approved ON orders (state)",
+		"DROP INDEX approved",
+		"ALTER SEQUENCE numbers AS integer",
+		"ALTER TABLE orders RENAME state TO phase",
+		"DROP TABLE visits",
+	} {
 		c := openConn(t, url, migrate.NoTool, int64(3+i))
 		steps := ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: "statement", Up: &migrate.File{SQL: []byte(sql)}}}})
 		if err := c.Lock(t.Context(), func(string) {}); err != nil {
