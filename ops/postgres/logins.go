@@ -18,6 +18,8 @@ type Logins struct {
 	IsReplica  bool    `json:"replica"`
 	Roles      []Login `json:"roles"` // a report has only those of the application
 
+	OtherRoles []Login `json:"-"` // those that the application does not seem to use now
+
 	MustBePrimary bool `json:"-"` // migrations use this address, or a primary has answered there before
 }
 
@@ -41,7 +43,7 @@ type Login struct {
 
 	NewestTableOID   int64            `json:"newest_table"`
 	DeniedPrivileges []TablePrivilege `json:"denied"` // the first maxDeniedPrivileges
-	LostPrivileges   []TablePrivilege `json:"-"`      // for retiredRoleTTL only, because teams also revoke on purpose
+	LostPrivileges   []TablePrivilege `json:"-"`      // for retiredRoleTTL; package loss remembers them for longer
 
 	HasLostPath  bool `json:"-"` // the first of Schemas was on its previous search path
 	MayBeRetired bool `json:"-"` // it has no session, and another role works
@@ -109,8 +111,8 @@ func (l Login) hasLostPathSince(earlier Login) bool {
 	return slices.Contains(earlier.SchemasOnPath, l.Schemas[0]) && !slices.Contains(l.SchemasOnPath, l.Schemas[0])
 }
 
-// listLostPrivileges ignores new tables, which may be meant for another role.
-func (l Login) listLostPrivileges(earlier Login) []TablePrivilege {
+// ListLostPrivileges ignores new tables, which may be meant for another role.
+func (l Login) ListLostPrivileges(earlier Login) []TablePrivilege {
 	if len(earlier.DeniedPrivileges) == maxDeniedPrivileges {
 		return nil
 	}
@@ -151,7 +153,32 @@ func (d *database) keepApplicationRoles(reading *Reading[Logins], callsByRole ma
 	if owner := d.conns.Owner; owner != nil {
 		logins.MustBePrimary = owner.ServerAddress() == d.conns.Reader.ServerAddress()
 	}
-	logins.Roles = history.selectRoles(logins.Roles, callsByRole, time.Now())
+
+	all := logins.Roles
+	logins.Roles = history.selectRoles(all, callsByRole, time.Now())
+	for _, role := range all {
+		if !slices.ContainsFunc(logins.Roles, func(used Login) bool { return used.Name == role.Name }) {
+			role.MayBeRetired = role.mayBeRetiredAmong(all)
+			logins.OtherRoles = append(logins.OtherRoles, role)
+		}
+	}
+}
+
+// ForgetLostPrivileges makes the next status take the privileges of a role as intended.
+func (r *Reader) ForgetLostPrivileges(database, role string) {
+	d, isKnown := r.databases[database]
+	if !isKnown {
+		return
+	}
+
+	d.loginHistory.mu.Lock()
+	defer d.loginHistory.mu.Unlock()
+	delete(d.loginHistory.lastWorking, role)
+}
+
+func (l Login) mayBeRetiredAmong(roles []Login) bool {
+	isWorking := func(other Login) bool { return other.Sessions >= minPoolSessions && other.canWork() }
+	return l.Sessions == 0 && slices.ContainsFunc(roles, isWorking)
 }
 
 // selectRoles expects the role with the most sessions first.
@@ -162,11 +189,9 @@ func (lh *loginHistory) selectRoles(roles []Login, callsByRole map[string]int64,
 		last, hasWorked := lh.lastWorking[role.Name]
 		role.HasLostPath = role.hasLostPathSince(last.value)
 		if now.Sub(last.readAt) <= retiredRoleTTL {
-			role.LostPrivileges = role.listLostPrivileges(last.value)
+			role.LostPrivileges = role.ListLostPrivileges(last.value)
 		}
-		role.MayBeRetired = role.Sessions == 0 && slices.ContainsFunc(roles, func(other Login) bool {
-			return other.Sessions >= minPoolSessions && other.canWork()
-		})
+		role.MayBeRetired = role.mayBeRetiredAmong(roles)
 
 		switch isRetired := role.MayBeRetired && now.Sub(last.readAt) > retiredRoleTTL; {
 		case used[role.Name] && role.canWork():

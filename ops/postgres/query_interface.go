@@ -58,8 +58,8 @@ func (q Query) WithPreludes(preludes ...string) Query {
 	return q
 }
 
-// withTimeout gives a query more time than ask.StatementTimeout.
-func (q Query) withTimeout(timeout time.Duration) Query {
+// WithTimeout gives a query more time than ask.StatementTimeout.
+func (q Query) WithTimeout(timeout time.Duration) Query {
 	q.timeout = timeout
 	return q.WithPreludes(fmt.Sprintf("SET LOCAL statement_timeout = %d", timeout.Milliseconds()))
 }

@@ -1,0 +1,122 @@
+package loss
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// The values are dbbot's own choice.
+const (
+	minLargeRows     = 1000
+	minEmptiedTables = 2 // a single one may be a queue
+	maxLeftPercent   = 5
+	maxLeftRows      = 10_000 // keeps the count cheap
+	minQueueTurnover = 5      // inserted rows for each present one
+	// emptiedTableTTL is how long an emptied table counts, because a check can run between two DELETE statements.
+	emptiedTableTTL = 5 * time.Minute
+)
+
+// Estimate is what the statistics say about a table.
+type Estimate struct {
+	OID      int64  `json:"oid"`
+	Name     string `json:"name"` // quoted for SQL
+	Rows     int64  `json:"rows"`
+	Inserted int64  `json:"inserted"`
+	Revision string `json:"revision"` // changes with each DELETE and TRUNCATE
+}
+
+func (e Estimate) isWorthWatching() bool {
+	isQueue := e.Inserted >= minQueueTurnover*e.Rows
+	return e.Rows >= minLargeRows && !isQueue
+}
+
+// Table is a large table at the last check that found its rows.
+type Table struct {
+	OID    int64     `json:"oid"`
+	Name   string    `json:"name"`
+	Rows   int64     `json:"rows"`
+	GoodAt time.Time `json:"good_at"`
+
+	CountedRevision string `json:"counted_revision,omitempty"` // at which a count has disproved the statistics
+}
+
+type RowsByOID map[int64]int64
+
+func (t Table) isNearlyEmptyWith(rows int64) bool { return rows <= t.Rows*maxLeftPercent/100 }
+
+// countLimit is the number of rows that disproves a loss.
+func (t Table) countLimit() int64 { return min(t.Rows*maxLeftPercent/100, maxLeftRows) + 1 }
+
+// findEstimate also finds a table that was created again, or renamed.
+func (r Reading) findEstimate(table Table) (_ Estimate, exists bool) {
+	if estimate, exists := ops.Find(r.Estimates, func(e Estimate) bool { return e.Name == table.Name }); exists {
+		return estimate, true
+	}
+
+	return ops.Find(r.Estimates, func(e Estimate) bool { return e.OID == table.OID })
+}
+
+// seemsEmptied judges by the statistics, which also vanish after a reset, a crash or a suspension.
+func (r Reading) seemsEmptied(table Table) bool {
+	estimate, exists := r.findEstimate(table)
+	if !exists {
+		return true
+	}
+
+	return table.isNearlyEmptyWith(estimate.Rows) && estimate.Revision != table.CountedRevision
+}
+
+func (r Reading) isEmptied(table Table) bool {
+	estimate, exists := r.findEstimate(table)
+	if !exists {
+		return true
+	}
+
+	rows, isCounted := r.Counts[estimate.OID]
+	return isCounted && rows < table.countLimit()
+}
+
+// updateTables returns the tables with which the next check compares.
+func (r Reading) updateTables(watched []Table) (next []Table) {
+	isKept := map[int64]bool{}
+	for _, table := range watched {
+		estimate, _ := r.findEstimate(table)
+		hasRows := !r.seemsEmptied(table) || r.Counts[estimate.OID] >= table.countLimit()
+
+		switch {
+		case !table.isNearlyEmptyWith(estimate.Rows):
+			continue
+		case hasRows:
+			table.GoodAt = r.At
+			table.CountedRevision = estimate.Revision
+		case r.At.Sub(table.GoodAt) > emptiedTableTTL:
+			continue
+		}
+
+		isKept[estimate.OID] = true
+		next = append(next, table)
+	}
+
+	for _, estimate := range r.Estimates {
+		if estimate.isWorthWatching() && !isKept[estimate.OID] {
+			next = append(next, Table{OID: estimate.OID, Name: estimate.Name, Rows: estimate.Rows, GoodAt: r.At})
+		}
+	}
+
+	return next
+}
+
+// hasRowsAgain accepts an older backup, but not the few rows that the application has written since the loss.
+func (r Reading) hasRowsAgain(emptied []Table) bool {
+	var lostRows, returnedRows int64
+	for _, table := range emptied {
+		estimate, _ := r.findEstimate(table)
+		lostRows += table.Rows
+		returnedRows += min(estimate.Rows, table.Rows)
+	}
+
+	stillEmpty := ops.Filter(emptied, r.seemsEmptied)
+	areMostTablesBack := 2*len(stillEmpty) < len(emptied)
+	return areMostTablesBack && 2*returnedRows >= lostRows
+}

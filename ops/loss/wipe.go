@@ -1,0 +1,188 @@
+// Package loss notices what a database had at an earlier check, and has no more: its data, or privileges of its
+// application. Only read.go does I/O. Callers store the results for the next check. Begin with wipe.go.
+package loss
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// statisticsDelay covers the ten seconds for which an idle session may hold back its statistics.
+const statisticsDelay = 15 * time.Second
+
+// Contents is what a database had at its last good check.
+type Contents struct {
+	Tables []Table `json:"tables,omitempty"`
+
+	Position        migrate.Position `json:"position,omitzero"`
+	HistoryGoodAt   time.Time        `json:"history_good_at,omitzero"`    // zero if it had no history
+	WasHistoryEmpty bool             `json:"was_history_empty,omitempty"` // at the last check
+
+	Wipe *Wipe `json:"wipe,omitempty"` // nil unless data is missing now
+}
+
+// Wipe is a confirmed loss of data.
+type Wipe struct {
+	LastGoodAt     time.Time `json:"last_good_at"`
+	HasLostHistory bool      `json:"has_lost_history,omitempty"`
+	Tables         []Table   `json:"tables,omitempty"` // the largest first
+}
+
+// Reading is what one check has found.
+type Reading struct {
+	At        time.Time
+	History   *migrate.History // nil if it was not read
+	Estimates []Estimate
+	Counts    RowsByOID // see Contents.PlanCounts
+	Approved  Approved  // since Contents.FindSuspicion
+}
+
+// Approved says what the approved changes of a period can have removed.
+type Approved struct {
+	Rows, History, Privileges bool
+}
+
+func (r Reading) hasHistory() bool {
+	if r.History == nil {
+		return false
+	}
+
+	return len(r.History.Rows) > 0 || r.History.Position() != migrate.Position{}
+}
+
+func (c Contents) HadHistory() bool { return !c.HistoryGoodAt.IsZero() }
+
+func (c Contents) missesHistory(now Reading) bool {
+	isSettled := now.History != nil && now.History.Running == nil
+	return c.HadHistory() && isSettled && !now.hasHistory()
+}
+
+// FindSuspicion returns the last good time if something seems to be newly missing.
+func (c Contents) FindSuspicion(now Reading) (since time.Time, isSuspected bool) {
+	suspects := ops.Filter(c.Tables, now.seemsEmptied)
+	isMissing := len(suspects) > 0 || c.missesHistory(now)
+	if !isMissing || c.Wipe != nil {
+		return time.Time{}, false
+	}
+
+	return c.newWipe(suspects, c.missesHistory(now)).LastGoodAt, true
+}
+
+// PlanCounts returns the tables that must be read to confirm a loss, each with its limit. Usually there are none.
+func (c Contents) PlanCounts(now Reading) RowsByOID {
+	suspects := ops.Filter(c.Tables, now.seemsEmptied)
+	mayBeWiped := len(suspects) >= minEmptiedTables || c.missesHistory(now)
+	if !mayBeWiped || now.Approved.Rows {
+		return nil
+	}
+
+	limits := RowsByOID{}
+	for _, table := range suspects {
+		if estimate, exists := now.findEstimate(table); exists {
+			limits[estimate.OID] = table.countLimit()
+		}
+	}
+
+	return limits
+}
+
+// Compare returns the contents for the next check. Their Wipe stays until the data is back.
+func (c Contents) Compare(now Reading) Contents {
+	if c.Wipe != nil {
+		if !c.Wipe.isRepaired(now) {
+			return c
+		}
+
+		isRepaired := func(table Table) bool { return slices.ContainsFunc(c.Wipe.Tables, table.isSame) }
+		c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), isRepaired)
+	}
+
+	c = c.forgetExplained(now)
+	c.Wipe = c.findWipe(now)
+	if c.Wipe != nil {
+		return c
+	}
+
+	c.Tables = now.updateTables(c.Tables)
+	c.WasHistoryEmpty = c.missesHistory(now)
+	if now.hasHistory() {
+		c.Position = now.History.Position()
+		c.HistoryGoodAt = now.At
+	}
+
+	return c
+}
+
+func (t Table) isSame(other Table) bool { return t.OID == other.OID }
+
+// forgetExplained omits what approved changes have removed, and the tables that the team's own tool has dropped.
+func (c Contents) forgetExplained(now Reading) Contents {
+	if now.Approved.History {
+		c.HistoryGoodAt = time.Time{}
+	}
+
+	hasMigrated := c.hasMigrated(now)
+	c.Tables = slices.DeleteFunc(slices.Clone(c.Tables), func(table Table) bool {
+		if _, exists := now.findEstimate(table); !exists && hasMigrated {
+			return true
+		}
+
+		return now.Approved.Rows && now.seemsEmptied(table)
+	})
+
+	return c
+}
+
+// hasMigrated is false for a history that was begun again, and has not reached its earlier length.
+func (c Contents) hasMigrated(now Reading) bool {
+	if !now.hasHistory() {
+		return false
+	}
+
+	position := now.History.Position()
+	hasChanged := position != c.Position || now.History.Running != nil
+	return hasChanged && position.Count >= c.Position.Count
+}
+
+func (c Contents) findWipe(now Reading) *Wipe {
+	emptied := ops.Filter(c.Tables, now.isEmptied)
+	hasLostRows := len(emptied) >= minEmptiedTables
+
+	hasLostHistory := false
+	if c.missesHistory(now) {
+		// golang-migrate truncates its table for each version, so one reading without rows proves nothing.
+		hasLostHistory = now.History.TableMissing || c.WasHistoryEmpty || hasLostRows
+	}
+
+	if !hasLostRows && !hasLostHistory {
+		return nil
+	}
+
+	return c.newWipe(emptied, hasLostHistory)
+}
+
+func (c Contents) newWipe(emptied []Table, hasLostHistory bool) *Wipe {
+	goodTimes := ops.Map(emptied, func(table Table) time.Time { return table.GoodAt.Add(-statisticsDelay) })
+	if hasLostHistory {
+		goodTimes = append(goodTimes, c.HistoryGoodAt)
+	}
+
+	slices.SortStableFunc(emptied, func(a, b Table) int { return cmp.Compare(b.Rows, a.Rows) })
+	return &Wipe{
+		LastGoodAt:     slices.MinFunc(goodTimes, time.Time.Compare),
+		HasLostHistory: hasLostHistory,
+		Tables:         emptied,
+	}
+}
+
+func (w Wipe) isRepaired(now Reading) bool {
+	if w.HasLostHistory && !now.hasHistory() {
+		return false
+	}
+
+	return len(w.Tables) == 0 || now.hasRowsAgain(w.Tables)
+}

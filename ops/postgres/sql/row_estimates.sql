@@ -1,0 +1,24 @@
+-- The estimated rows of the application's largest tables, and of those whose name or OID is in $1. It takes no lock.
+-- Partitions count for their table. The catalogue's estimate replaces statistics that were reset.
+WITH estimate AS MATERIALIZED (
+  SELECT coalesce(pg_partition_root(c.oid)::oid, c.oid) AS oid,
+    sum(greatest(pg_stat_get_live_tuples(c.oid), c.reltuples::bigint - pg_stat_get_tuples_deleted(c.oid))) AS rows,
+    sum(pg_stat_get_tuples_inserted(c.oid)) AS inserted,
+    sum(c.relfilenode::bigint) || '/' || sum(pg_stat_get_tuples_deleted(c.oid)) AS revision
+  FROM pg_class c
+  JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind = 'r'
+    AND c.relpersistence = 'p'
+    AND c.oid IN ({{application's relations}})
+    AND n.nspname NOT IN ('pgboss', 'graphile_worker')
+  GROUP BY 1
+),
+largest AS (
+  SELECT oid FROM estimate WHERE rows >= $2::bigint ORDER BY rows DESC, oid LIMIT 20
+)
+SELECT coalesce(json_agg(t ORDER BY t.rows DESC, t.oid), '[]')
+FROM (
+  SELECT oid::bigint, oid::regclass::text AS name, rows, inserted, revision
+  FROM estimate
+  WHERE oid IN (SELECT oid FROM largest) OR $1::jsonb ?| ARRAY[oid::text, oid::regclass::text]
+) t
