@@ -25,10 +25,7 @@ func newJobAgent(t *testing.T) *jobAgent {
 	t.Helper()
 	log := &programtest.LockedBuffer{}
 	addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log).Addresses()
-	c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, world: &world{
-		base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(),
-		shop: programtest.Shop{URL: addresses.OrdersOwner.Reveal()},
-	}}
+	c := joinDemo(t, addresses, log)
 
 	c.person("lee")
 	session, err := connectAgent(t, addresses.Agents, c.newTokenForAddress("ana", addresses.Agents), "")

@@ -31,10 +31,8 @@ func newAgentConversationWith(t *testing.T, configuration string, databases prog
 	if err != nil {
 		t.Fatal(err)
 	}
-	c = &conversation{
-		t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{},
-		world: newWorld(t, databases, 1, func(w *world) { w.file, w.shop = file, shop }),
-	}
+	w := newWorld(t, databases, 1, func(w *world) { w.file, w.shop = file, shop })
+	c = newConversation(t, w)
 	return c, "http://" + regexp.MustCompile(`http=(\S+)`).FindStringSubmatch(c.world.log.String())[1] + "/mcp"
 }
 

@@ -34,7 +34,7 @@ func newFleet(t *testing.T, databases programtest.Databases) *fleet {
 	t.Helper()
 	w, _ := emptyWorld(t, databases)
 	h := &fleet{
-		conversation: &conversation{t: t, world: w, channel: "C0ORDERS", people: map[string]*listener{}, line: t.Name()},
+		conversation: newConversation(t, w),
 		server:       clustertest.NewProxy(t, databases.ReaderURL("orders")), state: clustertest.NewProxy(t, w.state),
 	}
 	text, err := os.ReadFile("testdata/watch.yml")

@@ -72,18 +72,14 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 				}
 				databases := programtest.TakeDatabases(t)
 				with := conversationWorld(t, filepath.Base(file), databases, instances)
-				c := &conversation{
-					t: t, channel: "C0ORDERS",
-					world: newWorld(t, databases, instances, with, func(w *world) {
-						if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
-							w.startWithStoppedClock(t)
-						}
-						if instances == 1 && w.shop.Database != "" {
-							w.useManagedProxy(t)
-						}
-					}),
-					people: map[string]*listener{}, sessions: map[string]*transaction{},
-				}
+				c := newConversation(t, newWorld(t, databases, instances, with, func(w *world) {
+					if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
+						w.startWithStoppedClock(t)
+					}
+					if instances == 1 && w.shop.Database != "" {
+						w.useManagedProxy(t)
+					}
+				}))
 				if c.world.shop.Database != "" {
 					c.stopClock() // after the first check, which records the shop's schema
 				}
@@ -139,6 +135,24 @@ type conversation struct {
 	stateConn *pgx.Conn // pollState opens it
 
 	suspendDatabases func() // set by playAfterInit
+}
+
+// newConversation begins a conversation in #orders.
+func newConversation(t *testing.T, w *world) *conversation {
+	return &conversation{
+		t:        t,
+		world:    w,
+		channel:  ordersChannel,
+		line:     t.Name(),
+		people:   map[string]*listener{},
+		sessions: map[string]*transaction{},
+	}
+}
+
+// continueInSubtest lets a subtest use the conversation. People open their pages again.
+func (c *conversation) continueInSubtest(t *testing.T) {
+	c.t = t
+	c.people = map[string]*listener{}
 }
 
 type stepKind struct {

@@ -47,7 +47,7 @@ func TestCrashDuringReleaseNeverPublishesBuildBeforeMigration(t *testing.T) {
 	if err := site.SetWaitForMigrations(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
-	c := &conversation{t: t, world: w}
+	c := newConversation(t, w)
 	for n, step := range releaseCrashes {
 		if n > 0 && !wantsEveryStep() {
 			break

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -24,12 +23,9 @@ func TestDemoLeadsFromOverloadAlarmToRebuiltIndex(t *testing.T) {
 
 	log := &programtest.LockedBuffer{}
 	addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: "golang-migrate"}, log).Addresses()
-	shop := programtest.Shop{URL: addresses.OrdersOwner.Reveal()}
-	c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
-		base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(), shop: shop,
-	}}
+	c := joinDemo(t, addresses, log)
 
-	stopVisitors := startVisitors(t, shop.URL)
+	stopVisitors := startVisitors(t, c.world.shop.URL)
 	c.playFile("testdata/demo/load_alarm.txt")
 	stopVisitors()
 	c.playFile("testdata/demo/load_repair.txt")

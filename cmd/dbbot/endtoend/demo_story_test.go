@@ -32,9 +32,7 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 			if provider == "supabase" {
 				expectShopProblems(t, d.Addresses())
 			}
-			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
-				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal()},
-			}}
+			c := joinDemo(t, d.Addresses(), log)
 			c.playFile("testdata/demo/story.txt")
 		})
 	}
@@ -52,9 +50,7 @@ func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: tool}, log).Addresses()
-			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, world: &world{
-				base: strings.TrimSuffix(addresses.Page, "/"), bot: "U0DBBOT", log: log, state: addresses.State.Reveal(),
-			}}
+			c := joinDemo(t, addresses, log)
 			c.stopClock()
 
 			merge := exec.CommandContext(t.Context(), "git", "-C", addresses.Repository, "merge", "--ff-only", "gift-notes")
@@ -86,6 +82,20 @@ func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *dem
 	return d
 }
 
+func joinDemo(t *testing.T, addresses demo.Addresses, log *programtest.LockedBuffer) *conversation {
+	return newConversation(t, &world{
+		base:  strings.TrimSuffix(addresses.Page, "/"),
+		bot:   "U0DBBOT",
+		log:   log,
+		state: addresses.State.Reveal(),
+		shop: programtest.Shop{
+			URL:        addresses.OrdersOwner.Reveal(),
+			Repository: addresses.Repository,
+			Dir:        addresses.Repository + "/migrations",
+		},
+	})
+}
+
 func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -98,10 +108,7 @@ func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
-			shop := programtest.Shop{URL: d.Addresses().OrdersOwner.Reveal(), Repository: d.Addresses().Repository, Dir: d.Addresses().Repository + "/migrations"}
-			c := &conversation{t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{}, world: &world{
-				base: strings.TrimSuffix(d.Addresses().Page, "/"), bot: "U0DBBOT", log: log, state: d.Addresses().State.Reveal(), shop: shop,
-			}}
+			c := joinDemo(t, d.Addresses(), log)
 			c.playFile("testdata/demo/rehearsal.txt")
 			clustertest.WaitUntil(t, "the branches of the rehearsals are deleted", func() bool {
 				return !slices.ContainsFunc(d.NeonBranchNames(), restorepoint.IsCopyName)

@@ -37,7 +37,7 @@ func startDrill(t *testing.T, startServer func(testing.TB) hosted.Server) *drill
 	t.Helper()
 	w, _ := emptyWorld(t, programtest.TakeDatabases(t))
 	d := &drill{
-		conversation: &conversation{t: t, channel: "C0ORDERS", world: w},
+		conversation: newConversation(t, w),
 		app:          installApplication(t, startServer(t)),
 		startServer:  startServer, store: t.TempDir(), slackVars: map[string]string{},
 	}
@@ -96,7 +96,8 @@ func (d *drill) restartAfterInit(exported map[string]string, args []string) {
 
 // beginDisaster opens new pages, which close at the end of t.
 func (d *drill) beginDisaster(t *testing.T) {
-	d.t, d.people, d.replies = t, map[string]*listener{}, nil
+	d.continueInSubtest(t)
+	d.replies = nil
 	d.person("ana")
 	d.person("lee")
 }

@@ -87,7 +87,7 @@ func playFirstRelease(t *testing.T, project firstProject) {
 
 	w.startWithStoppedClock(t)
 	w.serve(t, w.openListener(t, "U0ANA"), 2)
-	c := &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}
+	c := newConversation(t, w)
 	c.playFile(project.story)
 	c.expectNoMoreMessages()
 }

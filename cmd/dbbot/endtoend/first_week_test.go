@@ -116,7 +116,7 @@ func playAfterInit(t *testing.T, story string, coldStart time.Duration, producti
 	suspendNeonBranches(coldStart, production, staging)
 	w.startWithStoppedClock(t)
 	w.serve(t, w.openListener(t, "U0ANA"), 2)
-	c := &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}
+	c := newConversation(t, w)
 	c.suspendDatabases = func() { suspendNeonBranches(coldStart, production, staging) }
 	c.playFile("testdata/first_week/" + story)
 	c.expectNoMoreMessages()

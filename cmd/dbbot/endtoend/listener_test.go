@@ -292,3 +292,16 @@ func (l *listener) findUnexpected(t testing.TB) (pageEvent, bool) {
 		}
 	}
 }
+
+// countMessages includes replies that were also sent to the channel.
+func (l *listener) countMessages(channel string) (count int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, event := range l.last {
+		if event.lane() == laneChannel.inChannel(channel) || event.Message.Subtype == "thread_broadcast" {
+			count++
+		}
+	}
+	return count
+}

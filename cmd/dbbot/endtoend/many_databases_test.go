@@ -63,7 +63,7 @@ func TestSuspendedDatabaseGetsNoConnectionUntilQuestion(t *testing.T) {
 	clustertest.Exec(t, databases.Server.URL("postgres"), "DROP DATABASE IF EXISTS "+name, "CREATE DATABASE "+name+" OWNER application")
 	var pingCount, wakeCount atomic.Int64
 	h := &fleet{
-		conversation: &conversation{t: t, world: w, channel: "C0ORDERS", people: map[string]*listener{}, line: t.Name()},
+		conversation: newConversation(t, w),
 		server:       clustertest.Proxy{URL: databases.ReaderURL(name)}, state: clustertest.Proxy{URL: w.state},
 		config: configtest.WriteFile(t, strings.Replace(string(text), "  - name: orders", "  - {name: "+name+", environment: production, url: \"${SERVER_URL}\", sleeps: true, channel: C0ORDERS}\n  - name: orders", 1)),
 	}

@@ -20,7 +20,7 @@ func startShopConversation(t *testing.T, instances int, prepare func(*world)) *c
 	t.Helper()
 	testkit.SkipIfShort(t)
 	w := newWorld(t, programtest.TakeDatabases(t), instances, prepare, func(w *world) { w.startWithStoppedClock(t) })
-	c := &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}
+	c := newConversation(t, w)
 	c.playSteps("ana hears nothing", "lee hears nothing")
 	return c
 }
@@ -96,15 +96,7 @@ func TestHarmlessMigrationMakesOneMessageInChannel(t *testing.T) {
 			c.playFile("testdata/merges/" + name + ".txt")
 			c.expectNoMoreMessages()
 
-			lee, count := c.person("lee"), 0
-			lee.mu.Lock()
-			defer lee.mu.Unlock()
-			for _, m := range lee.last {
-				if m.lane() == laneChannel.inChannel(c.channel) || m.Message.Subtype == "thread_broadcast" {
-					count++
-				}
-			}
-			if count != 2 {
+			if count := c.person("lee").countMessages(c.channel); count != 2 {
 				t.Errorf("two merges made %d messages in the channel, want 2", count)
 			}
 		})

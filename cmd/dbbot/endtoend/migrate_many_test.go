@@ -43,10 +43,8 @@ the shop says 100 to: SELECT count(*) FROM pg_tables WHERE tablename LIKE 'many%
 		t.Fatal(err)
 	}
 	databases := programtest.TakeDatabases(t)
-	c := &conversation{
-		t: t, channel: "C0ORDERS", people: map[string]*listener{}, sessions: map[string]*transaction{},
-		world: newWorld(t, databases, 1, func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases) }),
-	}
+	w := newWorld(t, databases, 1, func(w *world) { w.file, w.shop = "testdata/migrate.yml", programtest.NewShop(t, databases) })
+	c := newConversation(t, w)
 	for _, step := range readSteps(t, file) {
 		c.line = fmt.Sprintf("line %d: %.200s", step.line, step.text)
 		c.playStep(step.text)

@@ -105,7 +105,7 @@ func startGateConversation(t *testing.T, replacements ...string) *gateConversati
 		w.followReleasesPage(t, databases, replacements...)
 		w.startWithStoppedClock(t)
 	})
-	return &gateConversation{conversation: &conversation{t: t, channel: "C0ORDERS", world: w, people: map[string]*listener{}}}
+	return &gateConversation{conversation: newConversation(t, w)}
 }
 
 func (g *gateConversation) play(name string) {

@@ -18,9 +18,10 @@ func TestForeignUseOfSlackTokenIsPostedOnceByTwoInstances(t *testing.T) {
 	databases := programtest.TakeDatabases(t)
 	w, space := emptyWorld(t, databases)
 	h := &fleet{
-		conversation: &conversation{t: t, world: w, channel: "C0DBOPS", people: map[string]*listener{}, line: t.Name()},
+		conversation: newConversation(t, w),
 		server:       clustertest.Proxy{URL: databases.ReaderURL("orders")}, state: clustertest.Proxy{URL: w.state}, config: "testdata/watch.yml",
 	}
+	h.channel = "C0DBOPS"
 	h.startInstance()
 	h.startInstance()
 	text := func() (all []string) {
