@@ -3,27 +3,7 @@ package endtoend
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/cmd/dbbot/app"
-	"github.com/dbbot/dbbot/cmd/dbbot/backupcmd"
-	"github.com/dbbot/dbbot/cmd/dbbot/check"
-	"github.com/dbbot/dbbot/cmd/dbbot/initcmd"
-	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
-	"github.com/dbbot/dbbot/cmd/dbbot/statecmd"
-	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 )
 
-// commandLine has the sub-commands that these tests run.
-type commandLine struct {
-	Serve   app.ServeCommand         `cmd:""`
-	Ask     app.AskCommand           `cmd:""`
-	MCP     app.MCPCommand           `cmd:"" name:"mcp"`
-	Init    initcmd.Command          `cmd:""`
-	Check   check.Command            `cmd:""`
-	Audit   statecmd.AuditCommand    `cmd:""`
-	Backup  backupcmd.BackupCommand  `cmd:""`
-	Restore backupcmd.RestoreCommand `cmd:""`
-}
-
-func TestMain(m *testing.M) {
-	programtest.Main(m, terminal.RunCommandLine[commandLine])
-}
+func TestMain(m *testing.M) { worldtest.Main(m) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -145,7 +146,7 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 				t.Errorf("%s: got\n%s\nwant %q", step.line, shown, want)
 			}
 		}
-		if got := queryText(t, runner.shop, stateSQL); got != step.state {
+		if got := worldtest.QueryText(t, runner.shop, stateSQL); got != step.state {
 			t.Fatalf("%s: got customers, credits, payments and balance %s, want %s", step.line, got, step.state)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
@@ -28,9 +29,9 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
-	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -164,21 +165,24 @@ func TestEachStatementKindRunsOnceAndIsRecorded(t *testing.T) {
 		{"VACUUM (ANALYZE) orders", "SELECT (relallvisible > 0)::text FROM pg_class WHERE relname = 'orders'", "false", "true", false},
 		{"ANALYZE orders", "SELECT (reltuples > 900)::text FROM pg_class WHERE relname = 'orders'", "true", "true", false},
 	} {
-		if is := queryText(t, c.shop, tt.wantText); is != tt.before {
+		if is := worldtest.QueryText(t, c.shop, tt.wantText); is != tt.before {
 			t.Errorf("before %s: got %s, want %s", tt.sql, is, tt.before)
 		}
 		done := c.runLine(t, "run "+tt.sql+" orders")
-		if is := queryText(t, c.shop, tt.wantText); is != tt.after {
+		if is := worldtest.QueryText(t, c.shop, tt.wantText); is != tt.after {
 			t.Errorf("after %s: got %s, want %s", tt.sql, is, tt.after)
 		}
-		if n := queryText(t, c.shop, "SELECT count(*)::text FROM dbbot_migrations.steps WHERE finished IS NOT NULL AND request = (SELECT max(request) FROM dbbot_migrations.steps)"); n != "1" {
+		n := worldtest.QueryText(t, c.shop,
+			"SELECT count(*)::text FROM dbbot_migrations.steps WHERE finished IS NOT NULL "+
+				"AND request = (SELECT max(request) FROM dbbot_migrations.steps)")
+		if n != "1" {
 			t.Errorf("%s is recorded %s times, want once", tt.sql, n)
 		}
 		if !tt.undo {
 			continue
 		}
 		c.pressUndo(t, done)
-		if is := queryText(t, c.shop, tt.wantText); is != tt.before {
+		if is := worldtest.QueryText(t, c.shop, tt.wantText); is != tt.before {
 			t.Errorf("after the undo of %s: got %s, want %s", tt.sql, is, tt.before)
 		}
 	}
@@ -195,7 +199,7 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 	other := clustertest.Connect(t, c.url)
 	const state = `SELECT concat((SELECT sum(total) FROM orders), ' ', (SELECT count(*) FROM pg_index WHERE indrelid = 'orders'::regclass), ' ',
 		(SELECT count(*) FROM pg_class WHERE relname LIKE 'kept\\_%' AND relkind = 'r'))`
-	before := queryText(t, c.shop, state)
+	before := worldtest.QueryText(t, c.shop, state)
 	for _, sql := range []string{"UPDATE orders SET total = 0", "CREATE INDEX CONCURRENTLY orders_total ON orders (total)", "VACUUM orders"} {
 		for _, hold := range []string{"BEGIN", "LOCK TABLE orders IN SHARE UPDATE EXCLUSIVE MODE", "UPDATE orders SET note = note WHERE id = 1", "UPDATE pg_class SET relname = relname WHERE relname = 'orders'"} {
 			if _, err := other.Exec(t.Context(), hold); err != nil {
@@ -209,7 +213,7 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { _, err := run(ctx); ended <- err }()
-		for queryText(t, c.shop, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text") == "false" {
+		for worldtest.QueryText(t, c.shop, "SELECT EXISTS (SELECT FROM pg_locks WHERE NOT granted)::text") == "false" {
 		}
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) || ops.ErrorMessage(err, "") != "Stopped. No changes of the statement remain." {
@@ -218,10 +222,13 @@ func TestCancelledStatementLeavesNoChangeOrSession(t *testing.T) {
 		if _, err := other.Exec(t.Context(), "ROLLBACK"); err != nil {
 			t.Fatal(err)
 		}
-		if is := queryText(t, c.shop, state); is != before {
+		if is := worldtest.QueryText(t, c.shop, state); is != before {
 			t.Errorf("after %s was cancelled: got %s, want %s", sql, is, before)
 		}
-		if n := queryText(t, c.shop, "SELECT count(*)::text FROM pg_stat_activity WHERE datname = 'orders' AND state <> 'idle' AND pid <> pg_backend_pid()"); n != "0" {
+		n := worldtest.QueryText(t, c.shop,
+			"SELECT count(*)::text FROM pg_stat_activity "+
+				"WHERE datname = 'orders' AND state <> 'idle' AND pid <> pg_backend_pid()")
+		if n != "0" {
 			t.Errorf("%s has left %s sessions, want 0", sql, n)
 		}
 	}
@@ -292,11 +299,11 @@ func TestDeletedRowsAreRestoredFromProviderCopy(t *testing.T) {
 	clustertest.Exec(t, c.url, "DELETE FROM orders WHERE id < 6", "UPDATE orders SET total = 0 WHERE id = 7")
 	const state = "SELECT concat(count(*), ' ', sum(total)) FROM orders"
 	done := c.runLine(t, "restore rows dbbot-look-7 orders")
-	if is := queryText(t, c.shop, state); is != "1000 500493" {
+	if is := worldtest.QueryText(t, c.shop, state); is != "1000 500493" {
 		t.Errorf("count and sum after the restore = %s, want 1000 500493", is)
 	}
 	c.pressUndo(t, done)
-	if is := queryText(t, c.shop, state); is != "995 500478" {
+	if is := worldtest.QueryText(t, c.shop, state); is != "995 500478" {
 		t.Errorf("count and sum after the undo = %s, want 995 500478", is)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -22,13 +23,13 @@ func BenchmarkStatusFromCommandToAnswer(b *testing.B) {
 }
 
 func benchmarkStatus(b *testing.B, clients int) {
-	w := newWorld(b, programtest.StartDatabases(b), 1)
-	databaseURL := w.databases.OwnerURL("orders")
+	w := worldtest.NewWorld(b, programtest.StartDatabases(b), 1)
+	databaseURL := w.Databases.OwnerURL("orders")
 	clustertest.Exec(b, databaseURL, `DO $$ BEGIN FOR n IN 1..200 LOOP
 		EXECUTE format('CREATE TABLE t%s (id int PRIMARY KEY, note text)', n);
 	END LOOP; END $$`, "ANALYZE")
 	startTraffic(b, databaseURL, clients)
-	ana := w.openListener(b, "U0ANA")
+	ana := w.OpenListener(b, "U0ANA")
 
 	var durations []time.Duration
 	for b.Loop() {
@@ -37,11 +38,11 @@ func benchmarkStatus(b *testing.B, clients int) {
 		}
 
 		sentAt := time.Now()
-		w.callPage(b, "say", map[string]any{"as": "U0ANA", "channel": "C0ORDERS", "text": "/db status orders"}, nil)
-		status := ana.waitForNext(b, lanePrivate, false, "the status").text()
+		w.CallPage(b, "say", map[string]any{"as": "U0ANA", "channel": "C0ORDERS", "text": "/db status orders"}, nil)
+		status := ana.WaitForNext(b, worldtest.LanePrivate, false, "the status").ShownText()
 		durations = append(durations, time.Since(sentAt))
 
-		if !matchesPattern(status, "…orders · production…") {
+		if !worldtest.MatchesPattern(status, "…orders · production…") {
 			b.Fatalf("got %q, want the status", status)
 		}
 	}

@@ -1,0 +1,180 @@
+package outages
+
+import (
+	"crypto/rand"
+	"slices"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/hosted"
+)
+
+func (m *month) commitFiles() {
+	shop := m.world.Shop
+	for _, file := range m.before.pending {
+		shop.RunGit(m.t, "rm", "--quiet", m.tool.folder+"/"+file.name()+m.tool.fileSuffix)
+	}
+	for _, file := range m.after.pending {
+		shop.WriteFile(m.t, file.name()+m.tool.fileSuffix, file.sql())
+	}
+	shop.Commit(m.t, "Change the schema")
+}
+
+// findLastRequest returns "0" if there is none.
+func (m *month) findLastRequest(command string) string {
+	return m.queryTexts(m.stateConn, "SELECT coalesce(max(id), 0) FROM dbbot.requests WHERE command = "+ops.QuoteLiteral(command))[0]
+}
+
+func (m *month) createRequest(command string, act func()) {
+	last := m.findLastRequest(command)
+	m.repeatUntil(command+" is requested", func() bool { return m.findLastRequest(command) != last }, act)
+}
+
+func (m *month) requestByCommand() {
+	m.createRequest("migrate up", func() { m.typeCommand(monthEngineer, "migrate up") })
+}
+
+// requestByButton uses the offer, or else the last card. The card of a failure may have no such button.
+func (m *month) requestByButton() {
+	for _, message := range slices.Concat(m.listOpenOffers(), m.listCards(m.findLastRequest("migrate up"))) {
+		for _, button := range []string{answer.AskAgain, answer.Retry} {
+			if worldtest.FindButtonInBlocks(message.Blocks, button) != nil {
+				m.createRequest("migrate up", func() { m.pressButton(monthEngineer, message, button) })
+				return
+			}
+		}
+	}
+	m.requestByCommand()
+}
+
+// approveRequest lets the former lead try first.
+func (m *month) approveRequest(request string) {
+	if m.after.formerLead != "" {
+		m.decide(m.after.formerLead, request, answer.Approve)
+	}
+	m.decide(m.after.lead, request, answer.Approve)
+	m.approvals = append(m.approvals, request+" "+m.after.lead)
+}
+
+func (m *month) approveMigrations() {
+	if m.before.pending[0].kind == lossyFile {
+		m.expectNewBackup()
+	}
+	m.approveRequest(m.findLastRequest("migrate up"))
+}
+
+func (m *month) rejectMigrations() {
+	m.decide(m.after.lead, m.findLastRequest("migrate up"), answer.Reject)
+}
+
+func (m *month) expireRequest() {
+	request := m.findLastRequest("migrate up")
+	m.exec(m.stateConn, "UPDATE dbbot.requests SET expires = now() WHERE id = "+request)
+	m.waitUntil("the request has expired", func() bool { return m.hasRow("requests WHERE state = 'expired' AND id = " + request) })
+}
+
+func (m *month) migrateWithTool() {
+	for _, file := range m.after.applied[len(m.before.applied):] {
+		m.exec(m.app, file.sql(), m.tool.formatHistoryRow(file))
+	}
+	if m.isSleeping() { // dbbot notices it with the next commit
+		m.world.Shop.Commit(m.t, "Change the application", "--allow-empty")
+	}
+}
+
+// waitForBaseline is needed because ticks of the same second share one status, so the last one may have missed a migration.
+// A new process repeats the check at once, even if it has failed.
+func (m *month) waitForBaseline() {
+	const sql = "SELECT FROM dbbot_migrations.steps WHERE starts_with(objects #>> '{position,version}', $1)"
+	last := monthFile{kind: initialFile}
+	if count := len(m.after.applied); count > 0 {
+		last = m.after.applied[count-1]
+	}
+
+	m.waitUntil("dbbot has recorded the schema", func() bool {
+		found, _ := m.app.Exec(m.t.Context(), sql, last.version()) // the table may not exist yet
+		if found.RowsAffected() == 0 {
+			m.restart()
+			m.tick()
+		}
+		return found.RowsAffected() > 0
+	})
+}
+
+func (m *month) editSchema() {
+	if !m.isSleeping() {
+		m.waitForBaseline()
+	}
+	m.exec(m.app, "ALTER TABLE customers ADD COLUMN by_hand_"+rand.Text()+" text")
+}
+
+func (m *month) requestBackup() {
+	m.createRequest("backup now", func() { m.typeCommand(monthEngineer, "backup now") })
+}
+
+func (m *month) approveBackup() {
+	m.expectNewBackup()
+	m.approveRequest(m.findLastRequest("backup now"))
+}
+
+// makeBackupDue moves the schedule and its requests one day back. Their keys have the time of their slot, which is due again.
+func (m *month) makeBackupDue() {
+	m.expectNewBackup()
+	m.backdateScheduledBackups("1 day")
+	m.exec(m.stateConn, "UPDATE dbbot.requests SET key = 'schedule/shop/' || id WHERE key LIKE 'schedule/%'",
+		"UPDATE dbbot.schedules SET since = now() - interval '1 day', last = NULL WHERE key = 'backup shop'")
+}
+
+func (m *month) makeRetryDue() { m.backdateScheduledBackups("1 hour") }
+
+func (m *month) backdateScheduledBackups(interval string) {
+	m.exec(m.stateConn, `UPDATE dbbot.requests SET asked = asked - span, started = started - span, ended = ended - span
+		FROM (VALUES (interval '`+interval+`')) AS passed (span) WHERE key LIKE 'schedule/%'`)
+}
+
+// changePassword lets dbbot run for a minute with the old password, before the operator gives it the new one.
+func (m *month) changePassword() {
+	password := rand.Text()
+	clustertest.Exec(m.t, m.server.SuperuserURL(), "ALTER ROLE "+m.server.Owner+" PASSWORD '"+clustertest.SCRAMVerifier(password)+"'")
+	m.tick()
+
+	m.runInit(clustertest.URLForRole(m.t, m.network.URL, m.server.Owner, password), nil)
+	m.restart()
+}
+
+func (m *month) replaceLead() {
+	m.editConfig(m.before.lead, m.after.lead)
+	m.restart()
+}
+
+func (m *month) restart() {
+	m.instance.Stop()
+	m.startInstance("")
+}
+
+func (m *month) killAndStart() {
+	m.instance.Kill()
+	m.startInstance("")
+}
+
+func (m *month) killDuringMigration() { m.killAt("started>migrated", m.approveMigrations) }
+func (m *month) killDuringBackup()    { m.killAt("started>backup dumped", m.makeBackupDue) }
+
+func (m *month) killAt(crashPoint string, beginWork func()) {
+	m.instance.Stop()
+	m.startInstance(crashPoint)
+
+	beginWork()
+	m.repeatUntil("dbbot is killed at "+crashPoint, func() bool { return !m.instance.IsRunning() }, m.tick)
+	m.startInstance("")
+}
+
+func (m *month) beginOutage() { m.network.Stop() }
+
+func (m *month) endOutage() {
+	worldtest.SuspendNeonBranches(hosted.NeonColdStart, m.server)
+	testkit.FailOnError(m.t, m.network.Start())
+}

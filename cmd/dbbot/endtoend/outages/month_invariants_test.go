@@ -1,0 +1,227 @@
+package outages
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// Usually dbbot settles in one tick. A month fails only after both limits, because a busy machine can make a tick fail.
+const (
+	minSettleTicks   = 10
+	minSettleTimeout = 30 * time.Second
+)
+
+// settleAndCheck lets minutes pass until dbbot agrees with the model. What no later minute can repair fails at once.
+func (m *month) settleAndCheck() {
+	m.waitUntilIdle()
+	for ticks, startedAt := 1, time.Now(); ; ticks++ {
+		m.tick()
+		m.waitUntilIdle()
+		if harm := slices.Concat(m.checkProcess(), m.checkRuns(), m.checkApplication()); len(harm) > 0 {
+			m.fail(strings.Join(harm, "\n"))
+		}
+
+		violations := slices.Concat(m.checkCards(), m.checkBackups(), m.checkAlarms())
+		if len(violations) == 0 {
+			violations = m.checkAnswers()
+		}
+		if len(violations) == 0 {
+			return
+		}
+		if ticks == 1 {
+			m.t.Logf("not settled after one tick: %.200q", violations)
+		}
+		if ticks >= minSettleTicks && time.Since(startedAt) > minSettleTimeout {
+			m.fail(strings.Join(violations, "\n"))
+		}
+	}
+}
+
+// describeDifference returns nil if both values print alike.
+func describeDifference(subject string, got, want any) []string {
+	if fmt.Sprint(got) == fmt.Sprint(want) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: got %v, want %v", subject, got, want)}
+}
+
+func (m *month) checkProcess() []string {
+	for _, mark := range []string{"WARNING: DATA RACE", "msg=panic"} {
+		if _, report, isLogged := strings.Cut(m.world.Log.String(), mark); isLogged {
+			return []string{mark + report}
+		}
+	}
+	return describeDifference("dbbot is running", m.instance.IsRunning(), true)
+}
+
+// checkRuns checks that exactly the approved files have run, once, and that the lead of that time has approved them.
+func (m *month) checkRuns() []string {
+	approvals := m.queryTexts(m.stateConn, `SELECT concat(id, ' ', member) FROM dbbot.requests LEFT JOIN dbbot.votes ON request = id
+		WHERE started IS NOT NULL AND key NOT LIKE 'schedule/%' ORDER BY started`)
+	return slices.Concat(
+		describeDifference("files that have run", m.queryTexts(m.app, "SELECT file FROM runs ORDER BY id"), m.after.applied),
+		describeDifference("requests that have run, and their approvers", approvals, m.approvals),
+	)
+}
+
+func (m *month) checkApplication() []string {
+	statements := "UPDATE customers SET name = 'Ada' WHERE id = 1;"
+	for _, file := range m.after.applied {
+		if file.kind == harmlessFile {
+			statements += fmt.Sprintf("INSERT INTO %s DEFAULT VALUES RETURNING id;", file)
+		}
+	}
+	_, err := m.app.Exec(m.t.Context(), statements)
+
+	foreign := m.queryTexts(m.app, `SELECT relname || ' of ' || relowner::regrole FROM pg_class
+		WHERE relnamespace = 'public'::regnamespace AND relowner <> current_user::regrole AND relname NOT LIKE 'pg_stat_statements%'`)
+	return slices.Concat(
+		describeDifference("error of the application", err, nil),
+		describeDifference("objects of other owners", foreign, []string{}),
+	)
+}
+
+func (m *month) listOpenOffers() []workspace.Message {
+	return m.listStoredMessages("kind = 'notice' AND convert_from(body, 'UTF8')::jsonb ->> 'Offer' IS NOT NULL")
+}
+
+// checkCards checks that each pending file has one usable card, or a message that says why not. During an outage, dbbot cannot know.
+func (m *month) checkCards() (violations []string) {
+	if m.after.isDown {
+		return nil
+	}
+
+	open := m.queryTexts(m.stateConn, "SELECT id FROM dbbot.requests WHERE state = 'pending'")
+	violations = describeDifference("messages with Approve", len(filterByButton(m.listMessages(), answer.Approve)), len(open))
+	for i, file := range m.after.pending {
+		cards := filterByButton(m.listCardsWithFile(file, "state = 'pending'"), answer.Approve)
+		wantCount := 0
+		if i < m.after.requestedCount {
+			wantCount = 1
+		}
+
+		violations = append(violations, describeDifference("cards to approve "+file.String(), len(cards), wantCount)...)
+		if len(cards) > 0 && !strings.Contains(programtest.MessageText(cards[0]), m.after.lead) {
+			violations = append(violations, "the card of "+file.String()+" does not ask the present lead")
+		}
+		if wantCount == 0 && !m.isOfferedOrExplained(file) {
+			violations = append(violations, file.String()+" has no card, and no message says why")
+		}
+	}
+
+	if m.after.requestedCount == 0 && m.hasRow("requests WHERE state = 'pending' AND command = 'migrate up'") {
+		violations = append(violations, "a request is open that cannot run any more")
+	}
+	unrequestedCount := len(m.after.pending) - m.after.requestedCount
+	if count := len(m.listOpenOffers()); count > min(unrequestedCount, 1) {
+		violations = append(violations, fmt.Sprintf("%d offers are open for %d files", count, unrequestedCount))
+	}
+	return violations
+}
+
+// listCardsWithFile returns the cards of the requests that meet a condition and have the file in its present form.
+func (m *month) listCardsWithFile(file monthFile, condition string) []workspace.Message {
+	const requestsSQL = "kind = 'card' AND request IN (SELECT id FROM dbbot.requests WHERE %s AND position('%x' IN plan) > 0)"
+	return m.listStoredMessages(fmt.Sprintf(requestsSQL, condition, sha256.Sum256([]byte(file.sql()))))
+}
+
+func (m *month) isOfferedOrExplained(file monthFile) bool {
+	offers := m.listOpenOffers()
+	switch {
+	case len(offers) == 0:
+		return len(m.listCardsWithFile(file, "state IN ('rejected', 'expired', 'failed', 'interrupted')")) > 0
+	case m.after.requestedCount > 0: // the offer must name the request for which it waits
+		return strings.Contains(programtest.MessageText(offers[0]), "#"+m.findLastRequest("migrate up")+" ")
+	}
+
+	commit := m.world.Shop.RunGit(m.t, "rev-parse", "HEAD")[:7]
+	return len(filterByButton(offers, answer.AskAgain)) > 0 && strings.Contains(programtest.MessageText(offers[0]), commit)
+}
+
+func (m *month) expectNewBackup() { m.backupsBeforeDue = m.listManifests() }
+
+func (m *month) listManifests() (paths []string) {
+	testkit.FailOnError(m.t, filepath.WalkDir(m.store, func(path string, _ fs.DirEntry, _ error) error {
+		if strings.HasSuffix(path, "manifest.json") {
+			paths = append(paths, path)
+		}
+		return nil // dbbot may just have removed the parts of an interrupted backup
+	}))
+	return paths
+}
+
+// checkBackups checks that the due backup exists, or that the channel has heard why not.
+func (m *month) checkBackups() []string {
+	last := m.findLastRequest("backup now")
+	hasFailed := m.hasRow("requests WHERE state IN ('failed', 'interrupted', 'invalidated') AND id = " + last)
+	if m.after.lacksBackup {
+		isReported := hasFailed && len(m.listCards(last)) == 1 || slices.Contains(m.listActiveAlarms(), alarm.BackupNotStarted)
+		return describeDifference("the missing backup is reported", isReported, true)
+	}
+
+	isNew := func(path string) bool { return !slices.Contains(m.backupsBeforeDue, path) }
+	return slices.Concat(
+		describeDifference("the due backup exists", slices.ContainsFunc(m.listManifests(), isNew), true),
+		describeDifference("the last backup has failed", hasFailed, false),
+	)
+}
+
+// listActiveAlarms omits alarms that have recovered, and only wait whether their problem returns.
+func (m *month) listActiveAlarms() (conditions []alarm.Condition) {
+	state := programtest.QueryValue[alarm.State](m.t, m.stateConn, "SELECT alarms::json FROM dbbot.board")
+	for _, incident := range state.Open {
+		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) alarm.Condition { return a.Condition })...)
+	}
+	return conditions
+}
+
+func (m *month) checkAlarms() []string {
+	hasCause := map[alarm.Condition]bool{
+		alarm.Unreachable: m.after.isDown, alarm.TaskFailing: m.after.isDown, alarm.BackupNotStarted: m.after.lacksBackup,
+	}
+	unfounded := ops.Filter(m.listActiveAlarms(), func(condition alarm.Condition) bool { return !hasCause[condition] })
+	return describeDifference("alarms without a problem", unfounded, []string{})
+}
+
+// checkAnswers checks that no answer is green during a problem of its subject, and that none keeps a problem that has ended.
+func (m *month) checkAnswers() (violations []string) {
+	expectVerdict := func(question string, hasProblem bool) {
+		text := m.ask(question)
+		isGreen := strings.HasPrefix(text, "🟢")
+		isWarning := strings.HasPrefix(text, "🟠") || strings.HasPrefix(text, "🔴")
+		isExpectedError := m.after.isDown && text != "" && !isGreen
+
+		isRight := isGreen
+		if hasProblem {
+			isRight = isWarning || isExpectedError
+		}
+		if !isRight {
+			violations = append(violations, fmt.Sprintf("%s should show a problem: %t, got:\n%s", question, hasProblem, text))
+		}
+	}
+
+	model := m.after
+	expectVerdict("status", !model.isWorking() || model.hasPending())
+	expectVerdict("backup list", model.lacksBackup)
+
+	canNoticeEdit := model.hasBaseline || !m.isSleeping() // no background check records the schema of a sleeping database
+	switch {
+	case model.isDown, model.hasPending(), model.hasHandEdit && canNoticeEdit:
+		expectVerdict("migrate status", true)
+	case !model.hasHandEdit && !model.hasOlderEdit:
+		expectVerdict("migrate status", false)
+	}
+	return violations
+}

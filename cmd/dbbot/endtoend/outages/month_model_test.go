@@ -1,0 +1,210 @@
+package outages
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"pgregory.net/rapid"
+)
+
+// monthModel is what the team knows. It never reads dbbot, so a seed has the same events on every machine.
+type monthModel struct {
+	applied, pending []monthFile
+	requestedCount   int // the open request has this many of the first pending files
+	mergeCount       int
+	lossyCount       int
+
+	lead, formerLead string
+	hasBackupRequest bool
+	lacksBackup      bool // a due backup could not be taken yet
+	hasHandEdit      bool // since the last migration
+	hasOlderEdit     bool // dbbot may still report it, because no request has succeeded since
+	hasBaseline      bool // the last migration ended a successful request, which records the schema
+	isDown           bool
+}
+
+// monthEvent is a transition of the state machine.
+type monthEvent struct {
+	name       string
+	weight     int                         // its share among the possible events
+	isPossible func(monthModel) bool       // nil means always
+	apply      func(*monthModel, *rapid.T) // nil if nothing may change
+	play       func(*month)
+}
+
+const (
+	approveEvent   = "approve"
+	dueBackupEvent = "a backup is due"
+)
+
+// monthEvents begins with the first event of every month, because no status is green without a backup.
+var monthEvents = []monthEvent{
+	{dueBackupEvent, 3, monthModel.hasDueBackups, (*monthModel).takeDueBackup, (*month).makeBackupDue},
+	{"request a backup", 2, monthModel.canRequestBackup, (*monthModel).requestBackup, (*month).requestBackup},
+	{"approve the backup", 1, monthModel.canApproveBackup, (*monthModel).takeDueBackup, (*month).approveBackup},
+	{"kill during a backup", 1, monthModel.isWorking, (*monthModel).interruptBackup, (*month).killDuringBackup},
+	{"the backup's retry is due", 20, monthModel.awaitsRetry, (*monthModel).takeDueBackup, (*month).makeRetryDue},
+
+	{"merge a harmless file", 6, monthModel.canMerge, mergeFile(harmlessFile), (*month).commitFiles},
+	{"merge a lossy file", 2, monthModel.canMergeLossy, mergeFile(lossyFile), (*month).commitFiles},
+	{"merge a failing file", 2, monthModel.canMerge, mergeFile(failingFile), (*month).commitFiles},
+	{"correct a file", 3, monthModel.hasPending, (*monthModel).correctFile, (*month).commitFiles},
+	{"revert a file", 2, monthModel.hasPending, (*monthModel).revertFile, (*month).commitFiles},
+
+	{"request by button", 14, monthModel.canPressRequest, (*monthModel).request, (*month).requestByButton},
+	{"request by command", 4, monthModel.canRequest, (*monthModel).request, (*month).requestByCommand},
+	{approveEvent, 12, monthModel.canDecide, (*monthModel).runRequest, (*month).approveMigrations},
+	{"reject", 3, monthModel.canDecide, (*monthModel).endRequest, (*month).rejectMigrations},
+	{"ignore the request", 3, monthModel.canDecide, (*monthModel).endRequest, (*month).expireRequest},
+	{"kill after the first file", 2, monthModel.canRunFirstFile, (*monthModel).runFirstFile, (*month).killDuringMigration},
+
+	{"migrate with the tool", 2, monthModel.canUseTool, (*monthModel).runTool, (*month).migrateWithTool},
+	{"edit the schema by hand", 2, monthModel.isWorking, (*monthModel).editSchema, (*month).editSchema},
+	{"a new password", 2, monthModel.isWorking, nil, (*month).changePassword},
+	{"another lead", 2, nil, (*monthModel).replaceLead, (*month).replaceLead},
+	{"restart", 1, nil, nil, (*month).restart},
+	{"kill", 1, nil, nil, (*month).killAndStart},
+	{"an outage begins", 2, monthModel.isWorking, (*monthModel).beginOutage, (*month).beginOutage},
+	{"the outage ends", 16, func(m monthModel) bool { return m.isDown }, (*monthModel).endOutage, (*month).endOutage},
+}
+
+type monthStep struct {
+	event         monthEvent
+	before, after monthModel
+}
+
+func (ms monthStep) String() string {
+	return fmt.Sprintf("%s (then pending: %v, requested: %d)", ms.event.name, ms.after.pending, ms.after.requestedCount)
+}
+
+// generateMonth draws all events before any is played. The function Repeat of rapid would take seed and length from flags
+// of the whole program, and shrinking would play each failed month many times.
+func generateMonth(length int) *rapid.Generator[[]monthStep] {
+	return rapid.Custom(func(t *rapid.T) (steps []monthStep) {
+		model, event := monthModel{lead: "U0LEE"}, monthEvents[0]
+		for range length {
+			before := model
+			model.pending = slices.Clone(model.pending)
+			if event.apply != nil {
+				event.apply(&model, t)
+			}
+
+			steps = append(steps, monthStep{event: event, before: before, after: model})
+			event = model.drawEvent(t)
+		}
+		return steps
+	})
+}
+
+func (m monthModel) drawEvent(t *rapid.T) monthEvent {
+	var candidates []monthEvent
+	for _, event := range monthEvents {
+		if event.isPossible == nil || event.isPossible(m) {
+			candidates = append(candidates, slices.Repeat([]monthEvent{event}, event.weight)...)
+		}
+	}
+
+	number := 0
+	for range 16 { // rapid prefers small numbers, but its bits are even
+		number *= 2
+		if rapid.Bool().Draw(t, "bit") {
+			number++
+		}
+	}
+	return candidates[number%len(candidates)]
+}
+
+const maxPendingFiles = 3
+
+func (m monthModel) isWorking() bool        { return !m.isDown && !m.lacksBackup }
+func (m monthModel) hasDueBackups() bool    { return !m.lacksBackup }
+func (m monthModel) awaitsRetry() bool      { return m.lacksBackup && !m.isDown }
+func (m monthModel) canRequestBackup() bool { return m.isWorking() && !m.hasBackupRequest }
+func (m monthModel) canApproveBackup() bool { return m.isWorking() && m.hasBackupRequest }
+func (m monthModel) hasPending() bool       { return len(m.pending) > 0 }
+func (m monthModel) canMerge() bool         { return len(m.pending) < maxPendingFiles }
+
+func (m monthModel) canMergeLossy() bool { return m.canMerge() && m.lossyCount < spareColumnCount }
+
+func (m monthModel) canRequest() bool      { return m.isWorking() && len(m.pending) > m.requestedCount }
+func (m monthModel) canPressRequest() bool { return m.canRequest() && m.requestedCount == 0 }
+func (m monthModel) canDecide() bool       { return m.isWorking() && m.requestedCount > 0 }
+func (m monthModel) canUseTool() bool      { return m.isWorking() && m.countRunnable() > 0 }
+func (m monthModel) canRunFirstFile() bool { return m.canDecide() && m.countRunnable() > 0 }
+
+// countRunnable counts the pending files before the first one that fails.
+func (m monthModel) countRunnable() int {
+	if i := slices.IndexFunc(m.pending, func(f monthFile) bool { return f.kind == failingFile }); i >= 0 {
+		return i
+	}
+	return len(m.pending)
+}
+
+func mergeFile(kind fileKind) func(*monthModel, *rapid.T) {
+	return func(m *monthModel, _ *rapid.T) {
+		m.pending = append(m.pending, monthFile{number: m.mergeCount + 1, kind: kind, spareColumn: m.lossyCount})
+		m.mergeCount++
+		if kind == lossyFile {
+			m.lossyCount++
+		}
+	}
+}
+
+func (m *monthModel) correctFile(t *rapid.T) {
+	file := &m.pending[m.drawFileToChange(t)]
+	file.kind = harmlessFile
+	file.revision++
+}
+
+func (m *monthModel) revertFile(t *rapid.T) {
+	i := m.drawFileToChange(t)
+	m.pending = slices.Delete(m.pending, i, i+1)
+}
+
+// drawFileToChange prefers a failing file, and ends a request that has the file.
+func (m *monthModel) drawFileToChange(t *rapid.T) int {
+	i := m.countRunnable()
+	if i == len(m.pending) {
+		i = rapid.IntRange(0, i-1).Draw(t, "file")
+	}
+
+	if i < m.requestedCount {
+		m.requestedCount = 0
+	}
+	return i
+}
+
+func (m *monthModel) request(*rapid.T)      { m.requestedCount = len(m.pending) }
+func (m *monthModel) endRequest(*rapid.T)   { m.requestedCount = 0 }
+func (m *monthModel) runFirstFile(*rapid.T) { m.runFiles(1) }
+func (m *monthModel) runTool(*rapid.T)      { m.runFiles(len(m.pending)) }
+func (m *monthModel) editSchema(*rapid.T)   { m.hasHandEdit = true }
+
+func (m *monthModel) runRequest(*rapid.T) {
+	succeeds := m.requestedCount <= m.countRunnable()
+	m.runFiles(m.requestedCount)
+	if succeeds {
+		m.hasOlderEdit, m.hasBaseline = false, true
+	}
+}
+
+func (m *monthModel) runFiles(limit int) {
+	count := min(limit, m.countRunnable())
+	m.applied, m.pending = slices.Concat(m.applied, m.pending[:count]), m.pending[count:]
+	m.requestedCount = 0
+	if count > 0 {
+		m.hasOlderEdit = m.hasOlderEdit || m.hasHandEdit
+		m.hasHandEdit, m.hasBaseline = false, false
+	}
+}
+
+func (m *monthModel) requestBackup(*rapid.T)   { m.hasBackupRequest = true }
+func (m *monthModel) takeDueBackup(*rapid.T)   { m.hasBackupRequest, m.lacksBackup = false, m.isDown }
+func (m *monthModel) interruptBackup(*rapid.T) { m.hasBackupRequest, m.lacksBackup = false, true }
+func (m *monthModel) beginOutage(*rapid.T)     { m.isDown = true }
+func (m *monthModel) endOutage(*rapid.T)       { m.isDown, m.lacksBackup = false, false }
+
+func (m *monthModel) replaceLead(*rapid.T) {
+	m.lead, m.formerLead = cmp.Or(m.formerLead, "U0MIA"), m.lead
+}
