@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -72,14 +73,14 @@ func (b *Bot) incidentView(i alarm.Incident) answer.View {
 
 func (b *Bot) hidePrivateAlarms(i alarm.Incident, channel string) alarm.Incident {
 	i.Alarms = ops.Map(i.Alarms, func(a alarm.Alarm) alarm.Alarm {
-		a.Observation = b.HidePrivateDetails(a.Observation, channel)
+		a.Problem = b.HidePrivateDetails(a.Problem, channel)
 		return a
 	})
 	return i
 }
 
 // HidePrivateDetails leaves only the kind of problem in an observation of a private database if others can read the channel.
-func (b *Bot) HidePrivateDetails(o alarm.Observation, channel string) alarm.Observation {
+func (b *Bot) HidePrivateDetails(o problem.Problem, channel string) problem.Problem {
 	if b.mustHideDetails(o.Database, channel) {
 		return incidents.WithoutDetails(o)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Only people who may operate on all databases of an incident can respond to it, from its message or from /db watch.
@@ -26,8 +27,8 @@ func TestOnlyOperatorsOfTheDatabaseCanAcknowledgeOrSnoozeAlarm(t *testing.T) {
 		return n.pressButtonAt(user, button, n.state.alarms.Open[0].ButtonToken, origin)
 	}
 	n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
-		Observations: []alarm.Observation{{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "1 session is blocked"}},
-		IsWatched:    func(string, alarm.Condition) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
+		Observations: []problem.Problem{{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session is blocked"}},
+		IsWatched:    func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
 	}, time.Now()).State
 	for _, test := range []struct{ user, button, at, wantReply string }{
 		{"U0ANA", incidents.Acknowledge, message, "fault: Only leads can run operations on orders (production)."},
@@ -54,7 +55,7 @@ func TestAlarmQuestionButtonsWorkWithoutStateDatabase(t *testing.T) {
 	n.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 		return answer.View{Lead: answer.PlainText("It waits for pid 42.")}, nil
 	}
-	i := alarm.Incident{Channel: "C0ORDERS", Alarms: []alarm.Alarm{{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "1 session waits"}}}}
+	i := alarm.Incident{Channel: "C0ORDERS", Alarms: []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"}}}}
 	var got MessageBody
 	if err := json.Unmarshal(n.IncidentMessages(alarm.IncidentUpdate{Kind: alarm.IncidentBegan, Incident: i}, time.Now())[0].Body, &got); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Only the channel of a private database gets values from it. In other channels, people read that there is a problem, and the command for
@@ -35,8 +36,8 @@ func TestValuesOfPrivateDatabaseAppearOnlyInItsOwnChannel(t *testing.T) {
 		{"salaries", defaultChannel, false, true},
 	}
 	for _, test := range tests {
-		observation := alarm.Observation{Database: test.database, Condition: alarm.ConnectionsFull, Problem: secret, Fix: "End session 4242"}
-		incident := alarm.Incident{Channel: test.channel, Alarms: []alarm.Alarm{{Observation: observation}}}
+		observation := problem.Problem{Database: test.database, Kind: problem.ConnectionsFull, Summary: secret, Fix: "End session 4242"}
+		incident := alarm.Incident{Channel: test.channel, Alarms: []alarm.Alarm{{Problem: observation}}}
 		for _, m := range b.IncidentMessages(alarm.IncidentUpdate{Kind: alarm.IncidentWorsened, Incident: incident}, time.Now()) {
 			var body MessageBody
 			if err := json.Unmarshal(m.Body, &body); err != nil {

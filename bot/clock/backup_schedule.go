@@ -134,7 +134,7 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 		problem := fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
 			bc.Target.Database, bot.ErrorMessageWithHint(err))
 		bc.observations = append(bc.observations, alarm.Observation{
-			Database: bc.Target.Database, Condition: alarm.BackupNotStarted, Problem: problem, Topic: findAlarmTopic(err),
+			Database: bc.Target.Database, Kind: alarm.BackupNotStarted, Summary: problem, Topic: findAlarmTopic(err),
 		})
 	}
 	return ownAlarmError{err}

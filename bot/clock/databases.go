@@ -176,7 +176,7 @@ func (s *Scheduler) observeStatusesAndReleases(
 
 // observeReleases returns no observation if the check was impossible, so that an open alarm stays open.
 func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []alarm.Observation {
-	observation := alarm.Observation{Database: target.Database, Condition: alarm.ReleaseUnmigrated}
+	observation := alarm.Observation{Database: target.Database, Kind: alarm.ReleaseUnmigrated}
 	findings, err := s.Releases.FindUnmigratedReleases(ctx, target)
 	s.taskResults.add(alarm.Task{
 		Name: "live_release", Database: target.Database, IsSecondary: true,
@@ -186,7 +186,7 @@ func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []al
 
 	switch {
 	case len(findings) > 0:
-		observation.Problem, observation.Cause = findings[0].Title+": "+findings[0].Summary, findings[0].Why
+		observation.Summary, observation.Consequence = findings[0].Title+": "+findings[0].Summary, findings[0].Why
 		observation.Fix = "Run the migration, or roll the release back."
 		observation.Suggestion = &ops.Suggestion{Name: "Request migration", Call: command.MigrateUpInfo.DatabaseCall(target.Database)}
 	case err != nil:
@@ -236,7 +236,7 @@ func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm
 	defer cancel()
 	faulty := slices.DeleteFunc(slices.Clone(s.Databases), func(d Database) bool {
 		isDown := slices.ContainsFunc(down, func(observation alarm.Observation) bool { return observation.Database == d.Name })
-		isAboutDatabase := func(a alarm.Alarm) bool { return a.Condition != alarm.TaskFailing }
+		isAboutDatabase := func(a alarm.Alarm) bool { return a.Kind != alarm.TaskFailing }
 		return isDown || !slices.ContainsFunc(alarms.OpenAlarms(d.Name), isAboutDatabase)
 	})
 	for i, d := range faulty {
@@ -264,7 +264,7 @@ func newAlarmAuditEntry(evaluation alarm.Evaluation) audit.Entry {
 		if a.Database != entry.Database {
 			entry.Database = "" // the entry is about several databases
 		}
-		details = append(details, cmp.Or(a.Database, "dbbot")+", "+string(a.Condition)+": "+a.Problem)
+		details = append(details, cmp.Or(a.Database, "dbbot")+", "+string(a.Kind)+": "+a.Summary)
 	}
 	entry.Detail = strings.Join(details, "; ")
 	return entry

@@ -114,6 +114,6 @@ func isCallScheduled(database string, changes []incidents.DatabaseChange, called
 // backup or about the provider's limits can last for days.
 func hasFailingEndpoint(alarms alarm.State, database string) bool {
 	return slices.ContainsFunc(slices.Concat(alarms.Pending, alarms.OpenAlarms(database)), func(a alarm.Alarm) bool {
-		return a.Database == database && a.Condition == alarm.EndpointFailing
+		return a.Database == database && a.Kind == alarm.EndpointFailing
 	})
 }

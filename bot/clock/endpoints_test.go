@@ -32,7 +32,7 @@ func newSleepingApp(t *testing.T) *sleepingApp {
 	database.SuspendsWhenIdle = true
 	database.ObserveApp = func(context.Context) (alarm.Observation, bool) {
 		app.callMinutes = append(app.callMinutes, int(app.now.Sub(testStart).Minutes()))
-		return alarm.Observation{Database: "orders", Condition: alarm.EndpointFailing, Problem: app.problem}, true
+		return alarm.Observation{Database: "orders", Kind: alarm.EndpointFailing, Summary: app.problem}, true
 	}
 
 	app.advanceAndTick(t, 0)
@@ -58,7 +58,7 @@ func TestRestingEndpointIsCalledHourlyDespiteRestartsUseAndOtherAlarms(t *testin
 	t.Parallel()
 	app := newSleepingApp(t)
 	app.Databases[0].Activity = &fakeCompute{activity: neon.Activity{IsActive: true, SuspendTimeout: 5 * minute}}
-	limit := alarm.Observation{Database: "orders", Condition: alarm.LimitNear, Problem: "Little compute time is left"}
+	limit := alarm.Observation{Database: "orders", Kind: alarm.LimitNear, Summary: "Little compute time is left"}
 	testkit.FailOnError(t, app.updateAlarms(t.Context(), alarm.CheckResult{Observations: []alarm.Observation{limit}}))
 
 	for range 5 {

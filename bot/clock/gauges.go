@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -172,12 +173,12 @@ func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
 	for _, d := range g.clock.Databases {
 		openAlarms := map[alarm.Condition]float64{}
 		for _, a := range g.alarmState.OpenAlarms(d.Name) {
-			openAlarms[a.Condition] = 1
+			openAlarms[a.Kind] = 1
 		}
-		for _, rule := range alarm.Rules {
-			if d.Watches(rule.Condition) {
-				value := openAlarms[rule.Condition]
-				metrics <- prometheus.MustNewConstMetric(alarmDesc, prometheus.GaugeValue, value, d.Name, string(rule.Condition))
+		for _, rule := range problem.ListRules() {
+			if d.Watches(rule.Kind) {
+				value := openAlarms[rule.Kind]
+				metrics <- prometheus.MustNewConstMetric(alarmDesc, prometheus.GaugeValue, value, d.Name, string(rule.Kind))
 			}
 		}
 	}

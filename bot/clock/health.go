@@ -216,7 +216,7 @@ func (h *HealthMonitor) UnreachableDatabases() (observations []alarm.Observation
 		ping := h.lastPings[name]
 		if ping.failuresInARow >= minFailedPings {
 			observations = append(observations, alarm.Observation{
-				Database: name, Condition: alarm.Unreachable, Problem: ping.problem, Fix: ping.hint, Topic: ping.topic,
+				Database: name, Kind: alarm.Unreachable, Summary: ping.problem, Fix: ping.hint, Topic: ping.topic,
 			})
 		}
 	}

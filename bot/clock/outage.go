@@ -136,7 +136,7 @@ func (s *Scheduler) announceStateDBOutage(ctx context.Context, unreachableDataba
 	o := &s.outage
 	downByChannel := map[string][]alarm.Observation{}
 	for _, observation := range unreachableDatabases {
-		if s.isConditionWatched(observation.Database, observation.Condition) {
+		if s.isConditionWatched(observation.Database, observation.Kind) {
 			channel := s.alarmChannel(observation.Database)
 			downByChannel[channel] = append(downByChannel[channel], observation)
 		}

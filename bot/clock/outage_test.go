@@ -136,7 +136,7 @@ func TestStateDatabaseOutageIsPostedOnceAcrossInstances(t *testing.T) {
 	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
 	instances := []*schedulerFixture{newInstance(t, messenger, shared, &stateErr), newInstance(t, messenger, shared, &stateErr)}
 	down := []alarm.Observation{
-		{Database: "orders", Condition: alarm.Unreachable, Problem: "orders does not answer.", Fix: "Is the server up?"},
+		{Database: "orders", Kind: alarm.Unreachable, Summary: "orders does not answer.", Fix: "Is the server up?"},
 	}
 	runChecks := func(times int, down ...alarm.Observation) string {
 		before := len(messenger.messages)
@@ -219,7 +219,7 @@ func (o *outageFixture) runChecks(times int, down ...string) string {
 	o.t.Helper()
 	var observations []alarm.Observation
 	for _, name := range down {
-		observations = append(observations, alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer."})
+		observations = append(observations, alarm.Observation{Database: name, Kind: alarm.Unreachable, Summary: name + " does not answer."})
 	}
 	before := len(o.messenger.messages)
 	for range times {

@@ -34,7 +34,7 @@ func (s *Scheduler) includeDatabasesInUse(
 	for i, activity := range activities {
 		if activity.IsSuspended {
 			for _, condition := range sessionConditions {
-				observations = append(observations, alarm.Observation{Database: databases[i].Name, Condition: condition})
+				observations = append(observations, alarm.Observation{Database: databases[i].Name, Kind: condition})
 			}
 		}
 		if !activity.IsActive {

@@ -62,7 +62,7 @@ func TestSleepingDatabasesAreCheckedOnlyAfterSomebodyElsesQuery(t *testing.T) {
 
 func TestAlarmAboutSessionsEndsWhenDatabaseIsSuspended(t *testing.T) {
 	n, compute := newComputeFixture(t)
-	blocked := alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}
+	blocked := alarm.Observation{Database: "orders", Kind: alarm.SessionsBlocked, Summary: "3 sessions wait"}
 	if err := n.updateAlarms(t.Context(), alarm.CheckResult{Observations: []alarm.Observation{blocked}}); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestNearLimitIsAnnouncedOnceAndReachedLimitAgain(t *testing.T) {
 	readCount, condition := 0, alarm.LimitNear
 	n.Databases[0].ObserveLimits = func(context.Context) ([]alarm.Observation, error) {
 		readCount++
-		return []alarm.Observation{{Database: "orders", Condition: condition, Problem: "Neon's storage limit"}}, nil
+		return []alarm.Observation{{Database: "orders", Kind: condition, Summary: "Neon's storage limit"}}, nil
 	}
 
 	if got := n.advanceAndTick(t, 0); !strings.Contains(got, "orders is close to a limit of its provider") {

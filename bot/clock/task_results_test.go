@@ -87,7 +87,7 @@ func TestTaskRaisesNoAlarmForFailuresThatAreShortOrExplained(t *testing.T) {
 			return n.tickEachMinute(t, 20)
 		},
 		"the database does not answer": func(t *testing.T, n *schedulerFixture, _ *error) string {
-			down := alarm.Observation{Database: "orders", Condition: alarm.Unreachable, Problem: "refused"}
+			down := alarm.Observation{Database: "orders", Kind: alarm.Unreachable, Summary: "refused"}
 			n.RaiseAlarmsOrPostStateDBOutage(t.Context(), []alarm.Observation{down})
 			return n.tickEachMinute(t, 20)
 		},

@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Database is what the configuration says about one database.
@@ -20,7 +20,7 @@ type Database struct {
 	Endpoints        []string             // health endpoints of its application
 	SecretFindings   []ops.Finding        // about the secrets of its application
 	Channel          string               // receives the alarms; may be empty
-	DisabledAlarms   []alarm.Condition
+	DisabledAlarms   []problem.Kind
 	Thresholds       postgres.Thresholds
 	CheckInterval    time.Duration // between two checks for alarms and waiting builds
 	SuspendsWhenIdle bool          // the provider suspends the database if nobody uses it, and reading it starts it again

@@ -11,111 +11,15 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// conditionText has the words for one condition.
-type conditionText struct {
-	name            string // of the rule
-	headline        string // %s is the database
-	pluralHeadline  string // %s is "3 databases"; empty if headline fits
-	past            string // a sentence without full stop, for an alarm that has ended
-	helpfulQuestion string // path of the question that helps first
-}
-
-var conditionTexts = map[alarm.Condition]conditionText{
-	alarm.Unreachable: {
-		name: "No answer", headline: "%s does not answer", pluralHeadline: "%s do not answer",
-		past: "The database did not answer", helpfulQuestion: command.DiagnoseInfo.Path,
-	},
-	alarm.EndpointFailing: {
-		name: "Application", headline: "The application on %s fails", pluralHeadline: "The applications on %s fail",
-		past: "The application failed", helpfulQuestion: command.TimelineInfo.Path,
-	},
-	alarm.StatementsFailing: {
-		name: "Failing statements", headline: "Statements fail on %s", past: "Statements failed", helpfulQuestion: command.StatusInfo.Path,
-	},
-	alarm.ConnectionsFull: {
-		name: "Connections", headline: "Connections are running out on %s",
-		past: "Connections were running out", helpfulQuestion: command.ConnectionsInfo.Path,
-	},
-	alarm.SessionsBlocked: {
-		name: "Blocked sessions", headline: "Sessions are blocked on %s", past: "Sessions were blocked", helpfulQuestion: command.LocksInfo.Path,
-	},
-	alarm.Overloaded: {
-		name: "Load", headline: "%s is overloaded", pluralHeadline: "%s are overloaded",
-		past: "The database was overloaded", helpfulQuestion: command.SlowInfo.Path,
-	},
-	alarm.IdleInTransaction: {
-		name: "Idle in transaction", headline: "A transaction was left open on %s",
-		past: "A transaction was left open", helpfulQuestion: command.LocksInfo.Path,
-	},
-	alarm.ReplicationBehind: {
-		name: "Replication", headline: "Replication falls behind on %s",
-		past: "Replication was behind", helpfulQuestion: command.ReplicationInfo.Path,
-	},
-	alarm.DatabaseTooLarge: {
-		name: "Size", headline: "%s is too large", pluralHeadline: "%s are too large",
-		past: "The database was too large", helpfulQuestion: command.SizesInfo.Path,
-	},
-	alarm.TransactionIDsLow: {
-		name: "Transaction ids", headline: "Transaction ids are running out on %s",
-		past: "Transaction ids were running out", helpfulQuestion: command.VacuumInfo.Path,
-	},
-	alarm.MigrationUnfinished: {
-		name: "Migrations", headline: "A migration is unfinished on %s",
-		past: "A migration was unfinished", helpfulQuestion: command.MigrateStatusInfo.Path,
-	},
-	alarm.ReleaseUnmigrated: {
-		name: "Live release", headline: "Live code lacks a migration on %s",
-		past: "Live code lacked a migration", helpfulQuestion: command.MigratePlanInfo.Path,
-	},
-	alarm.LimitNear: {
-		name: "Limit near", headline: "%s is close to a limit of its provider", pluralHeadline: "%s are close to a limit of their provider",
-		past: "A limit of the provider was near", helpfulQuestion: command.StatusInfo.Path,
-	},
-	alarm.LimitReached: {
-		name: "Limit reached", headline: "%s has reached a limit of its provider", pluralHeadline: "%s have reached a limit of their provider",
-		past: "A limit of the provider was reached", helpfulQuestion: command.StatusInfo.Path,
-	},
-	alarm.TaskFailing: {
-		name: "Background tasks", headline: "A background task of dbbot fails for %s",
-		past: "A background task failed", helpfulQuestion: command.StatusInfo.Path,
-	},
-	alarm.BackupNotStarted: {
-		name: "Backup due", headline: "The backup of %s is overdue", pluralHeadline: "The backups of %s are overdue",
-		past: "The backup was overdue", helpfulQuestion: command.BackupScheduleInfo.Path,
-	},
-	alarm.BackupTooOld: {
-		name: "Backup too old", headline: "%s has no recent verified backup", pluralHeadline: "%s have no recent verified backup",
-		past: "There was no recent verified backup", helpfulQuestion: command.BackupListInfo.Path,
-	},
-	alarm.BackupUnusual: {
-		name: "Unusual backup", headline: "The latest backup of %s is unusual", pluralHeadline: "The latest backups of %s are unusual",
-		past: "The latest backup was unusual", helpfulQuestion: command.BackupListInfo.Path,
-	},
-	alarm.BackupSpaceLow: {
-		name: "Disk space for backups", headline: "Disk space for backups of %s is running out",
-		past: "Disk space for backups was running out", helpfulQuestion: command.BackupListInfo.Path,
-	},
-	alarm.BackupStoreUnreadable: {
-		name: "Backup store", headline: "dbbot cannot read the backups of %s",
-		past: "dbbot could not read the backups", helpfulQuestion: command.BackupListInfo.Path,
-	},
-}
-
-// findConditionText also has words for a condition that a newer instance has stored during an upgrade.
-func findConditionText(condition alarm.Condition) conditionText {
-	return cmp.Or(conditionTexts[condition], conditionText{
-		name: "Problem", headline: "There is a problem on %s", past: "There was a problem", helpfulQuestion: command.StatusInfo.Path,
-	})
-}
-
 // WithoutDetails returns an observation that only says what kind of problem there is, and whom to ask for more.
-func WithoutDetails(o alarm.Observation) alarm.Observation {
+func WithoutDetails(o problem.Problem) problem.Problem {
 	status := "/db status " + command.QuoteArg(o.Database)
-	short := alarm.Observation{Database: o.Database, Condition: o.Condition}
-	if o.Problem != "" {
-		short.Problem = "Problem with " + o.Database + ": " + strings.ToLower(findConditionText(o.Condition).name)
+	short := problem.Problem{Database: o.Database, Kind: o.Kind}
+	if o.Summary != "" {
+		short.Summary = "Problem with " + o.Database + ": " + strings.ToLower(o.Kind.Definition().Name)
 		short.Fix = "It is private, so only people who may read it get details: " + status
 	}
 	if o.Remark != "" {
@@ -132,9 +36,9 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 	for _, a := range alarms {
 		i := slices.IndexFunc(groups, func(group alarmGroup) bool {
 			isSameTask := group[0].Task.Name == a.Task.Name && group[0].Task.App == a.Task.App
-			isSameKindOfFailure := (group[0].Topic == alarm.LoginTopic) == (a.Topic == alarm.LoginTopic)
-			isSameCause := group[0].Problem == a.Problem || a.Topic == alarm.LoginTopic
-			return group[0].Condition == a.Condition && (isSameTask || isSameCause) && isSameKindOfFailure
+			isSameKindOfFailure := (group[0].Topic == problem.LoginTopic) == (a.Topic == problem.LoginTopic)
+			isSameCause := group[0].Summary == a.Summary || a.Topic == problem.LoginTopic
+			return group[0].Kind == a.Kind && (isSameTask || isSameCause) && isSameKindOfFailure
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -144,13 +48,13 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 	return groups
 }
 
-func (ag alarmGroup) texts() conditionText {
-	texts := findConditionText(ag[0].Condition)
+func (ag alarmGroup) texts() problem.Definition {
+	texts := ag[0].Kind.Definition()
 	if len(ag) == 1 && ag[0].Task.Name != "" {
-		texts.past = ag[0].Task.Activity + " failed"
+		texts.Past = ag[0].Task.Activity + " failed"
 	}
-	if ag[0].Topic == alarm.LoginTopic && ag[0].Condition != alarm.BackupNotStarted {
-		texts.headline, texts.pluralHeadline, texts.past = "dbbot cannot log in to %s", "", "dbbot could not log in"
+	if ag[0].Topic == problem.LoginTopic && ag[0].Kind != problem.BackupNotStarted {
+		texts.Headline, texts.PluralHeadline, texts.Past = "dbbot cannot log in to %s", "", "dbbot could not log in"
 	}
 	return texts
 }
@@ -166,19 +70,19 @@ func (ag alarmGroup) databases() (names []string) {
 
 // headline says what is wrong, and where.
 func (ag alarmGroup) headline() string {
-	hasOneCause := !slices.ContainsFunc(ag, func(a alarm.Alarm) bool { return a.Problem != ag[0].Problem })
+	hasOneCause := !slices.ContainsFunc(ag, func(a alarm.Alarm) bool { return a.Summary != ag[0].Summary })
 	if ag[0].Task.Name != "" && hasOneCause {
-		title, _ := answer.TitleFromSentence(answer.StoredText(ag[0].Problem))
+		title, _ := answer.TitleFromSentence(answer.StoredText(ag[0].Summary))
 		return title
 	}
-	if ag[0].Condition == alarm.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
+	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
 		title, _ := answer.TitleFromSentence(answer.PlainText(alarmSentence(ag[0])))
 		return title + " on " + answer.ShortName(ag[0].Database)
 	}
 	if len(ag) == 1 {
-		return fmt.Sprintf(ag.texts().headline, answer.ShortName(ag[0].Database))
+		return fmt.Sprintf(ag.texts().Headline, answer.ShortName(ag[0].Database))
 	}
-	return fmt.Sprintf(cmp.Or(ag.texts().pluralHeadline, ag.texts().headline), command.NameDatabases(ag.databases()))
+	return fmt.Sprintf(cmp.Or(ag.texts().PluralHeadline, ag.texts().Headline), command.NameDatabases(ag.databases()))
 }
 
 // describe has the figures of the first alarm. It is empty if the headline says everything.
@@ -219,8 +123,8 @@ func (ag alarmGroup) describeTasks() string {
 
 // alarmSentence does not capitalize a sentence that begins with the name of the database, or the error of a task.
 func alarmSentence(a alarm.Alarm) string {
-	sentence := strings.TrimSuffix(a.Problem, ".") + "."
-	if a.Task.Name != "" || strings.HasPrefix(a.Problem, a.Database+" ") {
+	sentence := strings.TrimSuffix(a.Summary, ".") + "."
+	if a.Task.Name != "" || strings.HasPrefix(a.Summary, a.Database+" ") {
 		return sentence
 	}
 	return answer.Capitalize(sentence)
@@ -231,7 +135,7 @@ func (ag alarmGroup) firstSeenAt() time.Time {
 }
 
 func (ag alarmGroup) beganAt() time.Time {
-	beginnings := ops.Map(ag, func(a alarm.Alarm) time.Time { return cmp.Or(a.BeganAt, a.FirstSeenAt) })
+	beginnings := ops.Map(ag, func(a alarm.Alarm) time.Time { return cmp.Or(a.Since, a.FirstSeenAt) })
 	return slices.MinFunc(beginnings, time.Time.Compare)
 }
 
@@ -241,17 +145,14 @@ func (ag alarmGroup) recoveredAt() time.Time {
 }
 
 func (ag alarmGroup) severity() ops.Severity {
-	if ag[0].Condition.IsUrgent() {
-		return ops.Critical
-	}
-	return ops.Warning
+	return ag[0].Kind.Severity()
 }
 
 func (ag alarmGroup) questionButtons() []answer.Button {
-	if ag[0].Condition == alarm.TaskFailing {
+	if ag[0].Kind == problem.TaskFailing {
 		return []answer.Button{command.CallButton(command.PingInfo.Call())}
 	}
-	return ops.Map(slices.Compact([]string{ag.texts().helpfulQuestion, command.StatusInfo.Path}), func(path string) answer.Button {
+	return ops.Map(slices.Compact([]string{ag.texts().Question, command.StatusInfo.Path}), func(path string) answer.Button {
 		return command.CallButton(command.FindInfo(path).DatabaseCall(ag[0].Database))
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // AppFailure is the first thing that a status shows if the application on a database fails: what customers cannot do, since when,
@@ -48,19 +48,19 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 
 // ObserveAppEndpoints reports a failing application to the alarms, with the same cause as a status. It returns false if no endpoint is
 // configured or none could be checked.
-func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (observation alarm.Observation, wasChecked bool) {
+func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (observation problem.Problem, wasChecked bool) {
 	failure := t.CheckEndpointsAndFindCause(ctx, target)
-	observation = alarm.Observation{Database: target.Database, Condition: alarm.EndpointFailing}
+	observation = problem.Problem{Database: target.Database, Kind: problem.EndpointFailing}
 	wasChecked = slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })
-	problem, likeliest, fails := failure.describeFailure()
+	summary, likeliest, fails := failure.describeFailure()
 	if !fails {
 		return observation, wasChecked
 	}
-	observation.Problem = problem + ". Likely cause: " + strings.TrimSuffix(likeliest.DescribeCause().String(), ".")
+	observation.Summary = summary + ". Likely cause: " + strings.TrimSuffix(likeliest.DescribeCause().String(), ".")
 	if !likeliest.IsKnown() {
 		i := slices.IndexFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical })
 		health := failure.EndpointAnswers[i].Health
-		observation.Problem = problem + ": its health endpoint answers " + strings.TrimSuffix(health.Summary, ".")
+		observation.Summary = summary + ": its health endpoint answers " + strings.TrimSuffix(health.Summary, ".")
 		observation.Fix = health.Fix.Verbatim()
 	}
 	for _, b := range failure.timeline.Releases.RemedyButtons(likeliest, command.UnrestrictedAsker) {
@@ -73,7 +73,7 @@ func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (obse
 var serviceNames = []string{"database", "db", "postgres", "postgresql", "prisma", "redis", "cache", "queue", "storage", "disk"}
 
 // describeFailure says what customers cannot do, and the likeliest cause. It returns false if nothing fails.
-func (a AppFailure) describeFailure() (problem string, likeliest releases.ErrorCause, isFailing bool) {
+func (a AppFailure) describeFailure() (summary string, likeliest releases.ErrorCause, isFailing bool) {
 	if a.timeline == nil {
 		return "", releases.ErrorCause{}, false
 	}
@@ -91,18 +91,18 @@ func (a AppFailure) describeFailure() (problem string, likeliest releases.ErrorC
 		}
 	}
 
-	problem = "customers cannot use " + cmp.Or(answer.JoinFewNames(features), answer.ShortName(a.timeline.App.Name), "the application")
+	summary = "customers cannot use " + cmp.Or(answer.JoinFewNames(features), answer.ShortName(a.timeline.App.Name), "the application")
 	if len(features) == 0 && len(services) > 0 {
-		problem += ", because its " + strings.Join(services, " and ") + ops.Plural(len(services), " fails", " fail")
+		summary += ", because its " + strings.Join(services, " and ") + ops.Plural(len(services), " fails", " fail")
 	}
 	if found := a.timeline.findErrorCauses(); len(found) > 0 {
 		likeliest = found[0]
 	}
-	return problem, likeliest, true
+	return summary, likeliest, true
 }
 
 func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bool) {
-	problem, likeliest, isFailing := a.describeFailure()
+	summary, likeliest, isFailing := a.describeFailure()
 	if !isFailing {
 		return s, false
 	}
@@ -116,14 +116,14 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 		ID:       "app_failure",
 		Title:    cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails",
 		Severity: ops.Critical,
-		Summary:  answer.Textf("%s%v. Likely cause: %v", problem, since, likeliest.DescribeCause()),
+		Summary:  answer.Textf("%s%v. Likely cause: %v", summary, since, likeliest.DescribeCause()),
 		Buttons:  a.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
 }
 
 // Problem is the failure as the first item of a short answer.
 func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing bool) {
-	problem, likeliest, isFailing := a.describeFailure()
+	summary, likeliest, isFailing := a.describeFailure()
 	if !isFailing {
 		return p, false
 	}
@@ -142,7 +142,7 @@ func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing b
 
 	return command.Problem{
 		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: command.HealthInfo.Path,
-		Title: answer.Capitalize(problem), Headline: answer.JoinTexts(" ", cause, since),
+		Title: answer.Capitalize(summary), Headline: answer.JoinTexts(" ", cause, since),
 		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker), TitleIsNeeded: true,
 	}, true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // FollowUpDuration is how long after a change dbbot looks for new problems.
@@ -88,10 +89,10 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 // comes only after they have waited for a while.
 func (t Tools) maxDetectionDelay(a alarm.Alarm) time.Duration {
 	thresholds := t.Databases[a.Database].Thresholds
-	switch a.Condition {
-	case alarm.SessionsBlocked:
+	switch a.Kind {
+	case problem.SessionsBlocked:
 		return thresholds.BlockedCritical + time.Minute // a minute passes between two checks
-	case alarm.IdleInTransaction:
+	case problem.IdleInTransaction:
 		return thresholds.IdleCritical + time.Minute
 	}
 	return 0
@@ -207,7 +208,7 @@ func (c changeEffects) buildFollowUp() FollowUp {
 // line.
 func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, problems []string) {
 	for _, found := range c.alarms {
-		problems = append(problems, strings.TrimSuffix(found.Problem, "."))
+		problems = append(problems, strings.TrimSuffix(found.Summary, "."))
 		lines = append(lines, answer.Textf("%v Detected %v.", answer.StoredText(alarmSentence(found)), answer.MomentSpan(found.FirstSeenAt)))
 	}
 	for _, regression := range []string{c.readings.deadlocks, c.readings.rollbacks} {

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // The buttons of an incident that call no command.
@@ -35,7 +36,7 @@ func IncidentView(i alarm.Incident) answer.View {
 	}
 
 	// Nothing is known about databases that do not answer, so their other alarms may not have recovered.
-	isUnreachable := func(a alarm.Alarm) bool { return a.Condition == alarm.Unreachable }
+	isUnreachable := func(a alarm.Alarm) bool { return a.Kind == problem.Unreachable }
 	unreachable := alarmGroup(ops.Filter(i.ActiveAlarms(), isUnreachable)).databases()
 	recovered := ops.Filter(i.RecoveredAlarms(), func(a alarm.Alarm) bool { return !slices.Contains(unreachable, a.Database) })
 	for _, group := range groupAlarms(recovered) {
@@ -55,7 +56,7 @@ func newAlarmView(group alarmGroup) *answer.View {
 	view.Lead = describeWithTime(group)
 	view.AddCode("", first.Statement)
 
-	advice := strings.TrimSpace(answer.EndSentenceWithSpace(first.Cause) + answer.EndSentenceWithSpace(first.Fix))
+	advice := strings.TrimSpace(answer.EndSentenceWithSpace(first.Consequence) + answer.EndSentenceWithSpace(first.Fix))
 	view.AddParagraph(ops.NoSeverity, answer.StoredText(advice))
 	view.AddCode("The fix", first.FixSQL)
 	return view
@@ -67,7 +68,7 @@ func describeCauseAndFix(a alarm.Alarm) (lines []answer.Text) {
 		return answer.NonEmptyLines(a.Fix)
 	}
 	if a.Statement != "" {
-		lines = append(lines, answer.Text{answer.LiteralSpan(a.Statement)}, answer.PlainText(a.Cause))
+		lines = append(lines, answer.Text{answer.LiteralSpan(a.Statement)}, answer.PlainText(a.Consequence))
 	}
 	if a.Suggestion != nil && a.FixSQL != "" {
 		lines = append(lines, answer.Text{answer.LiteralSpan(a.FixSQL)})
@@ -90,10 +91,10 @@ func describePast(group alarmGroup, i alarm.Incident) answer.Text {
 	}
 
 	duration := answer.FormatElapsed(group.recoveredAt(), group.beganAt())
-	if group[0].Condition == alarm.EndpointFailing { // its errors may have begun long before its endpoint showed them
+	if group[0].Kind == problem.EndpointFailing { // its errors may have begun long before its endpoint showed them
 		duration = "at least " + duration
 	}
-	return answer.Textf("%s%s for %s, until %v.", names, group.texts().past, duration, answer.MomentSpan(group.recoveredAt()))
+	return answer.Textf("%s%s for %s, until %v.", names, group.texts().Past, duration, answer.MomentSpan(group.recoveredAt()))
 }
 
 // findRemainingWarning is for alarms that have ended. A value that is no longer critical may still need attention.
@@ -195,7 +196,7 @@ func acknowledgementButtons(i alarm.Incident) []answer.Button {
 // incidentButtons begins with the fixes, the worst problem's first. Only the first button is green.
 func incidentButtons(i alarm.Incident, groups []alarmGroup) (buttons []answer.Button) {
 	for _, group := range groups {
-		if fix := group[0].Suggestion; fix != nil {
+		for _, fix := range group[0].ListSuggestions() {
 			buttons = append(buttons, answer.Button{Name: fix.Name, Style: answer.Primary, Call: fix.Call})
 		}
 	}

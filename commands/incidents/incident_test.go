@@ -9,6 +9,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // observationSeries is a series of observations, each some minutes after the previous one: "orders" is down, "+orders" answers, "~orders" has
@@ -24,15 +25,15 @@ func (o observationSeries) lastMessages() (output string) {
 	now, removed := BackupsReadAt, []string{}
 	for _, look := range o {
 		now = now.Add(time.Duration(look.after) * time.Minute)
-		var observations []alarm.Observation
+		var observations []problem.Problem
 		for _, word := range strings.Fields(look.observed) {
 			name := strings.TrimLeft(word, "+~-")
-			s := alarm.Observation{Database: name, Condition: alarm.Unreachable, Problem: name + " does not answer"}
+			s := problem.Problem{Database: name, Kind: problem.Unreachable, Summary: name + " does not answer"}
 			if strings.Contains(word, "~") {
-				s.Condition, s.Problem = alarm.SessionsBlocked, "3 sessions wait"
+				s.Kind, s.Summary = problem.SessionsBlocked, "3 sessions wait"
 			}
 			if word[0] == '+' {
-				s.Problem = ""
+				s.Summary = ""
 			}
 			if strings.HasPrefix(word, "+~~") {
 				s.Remark = "1 session waits"
@@ -44,7 +45,7 @@ func (o observationSeries) lastMessages() (output string) {
 			observations = append(observations, s)
 		}
 		seen := alarms.Evaluate(alarm.CheckResult{
-			Observations: observations, IsWatched: func(database string, _ alarm.Condition) bool { return !slices.Contains(removed, database) },
+			Observations: observations, IsWatched: func(database string, _ problem.Kind) bool { return !slices.Contains(removed, database) },
 			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
 		}, now)
 		alarms = seen.State
@@ -58,7 +59,7 @@ func (o observationSeries) lastMessages() (output string) {
 	return output
 }
 
-// Messages name the databases with a problem, and never call a database OK that nobody has checked.
+// Messages name the databases with a summary, and never call a database OK that nobody has checked.
 func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 	for name, test := range map[string]struct {
 		series       observationSeries
@@ -116,14 +117,14 @@ func TestIncidentMessagesNameOnlyAffectedDatabases(t *testing.T) {
 }
 
 func TestReplicationAlarmNamesItsProblemOnce(t *testing.T) {
-	for problem, want := range map[string]string{
+	for summary, want := range map[string]string{
 		"replica b is 2 min behind":                         "Replica b is 2 min behind on orders",
 		"slot warehouse keeps 40 GB of WAL":                 "Slot warehouse keeps 40 GB of WAL on orders",
 		"every commit waits for 1 more synchronous replica": "Every commit waits for 1 more synchronous replica on orders",
 	} {
-		observation := alarm.Observation{Database: "orders", Condition: alarm.ReplicationBehind, Problem: problem}
-		view := incidents.IncidentView(alarm.Incident{Alarms: []alarm.Alarm{{Observation: observation, FirstSeenAt: Noon}}})
-		if view.Title != want || strings.Contains(view.Lead.String(), problem[1:]) {
+		observation := problem.Problem{Database: "orders", Kind: problem.ReplicationBehind, Summary: summary}
+		view := incidents.IncidentView(alarm.Incident{Alarms: []alarm.Alarm{{Problem: observation, FirstSeenAt: Noon}}})
+		if view.Title != want || strings.Contains(view.Lead.String(), summary[1:]) {
 			t.Errorf("got %s\nwant the title %q, and the problem only there", view.FormatText(), want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // alarmRecorder checks one database once a minute, and keeps the texts of the messages.
@@ -25,7 +26,7 @@ func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
 	for range minutes {
 		ar.now = ar.now.Add(time.Minute)
 		evaluation := ar.state.Evaluate(alarm.CheckResult{
-			Observations: incidents.Tools{}.ObserveStatus(status), IsWatched: func(string, alarm.Condition) bool { return true },
+			Observations: incidents.Tools{}.ObserveStatus(status), IsWatched: func(string, problem.Kind) bool { return true },
 			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" }, TaskResults: ar.tasks,
 		}, ar.now)
 		ar.state = evaluation.State
@@ -82,8 +83,8 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 		test.change(&status.LatentRisks)
 		observations := incidents.Tools{}.ObserveStatus(status)
 
-		i := slices.IndexFunc(observations, func(o alarm.Observation) bool { return o.Condition == alarm.StatementsFailing })
-		if got := observations[i].Problem; !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
+		i := slices.IndexFunc(observations, func(o problem.Problem) bool { return o.Kind == problem.StatementsFailing })
+		if got := observations[i].Summary; !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%s: problem = %q, want %q", name, got, test.want)
 		}
 	}
@@ -108,7 +109,7 @@ func TestRefusedLoginJoinsTheAlarmOfALockedRole(t *testing.T) {
 		"no CONNECT":       {postgres.Logins{Roles: []postgres.Login{{LacksConnect: true}}}, 1},
 		"another cause":    {readOnlyLogins("database"), 2},
 	} {
-		refusal := alarm.TaskResult{Task: alarm.Task{Name: "drift", Database: "orders"}, Problem: "Refused.", Topic: alarm.LoginTopic}
+		refusal := alarm.TaskResult{Task: problem.Task{Name: "drift", Database: "orders"}, Problem: "Refused.", Topic: problem.LoginTopic}
 		recorder := alarmRecorder{now: Noon, tasks: []alarm.TaskResult{refusal}}
 		status := HealthyStatus(Orders)
 		status.LatentRisks.Logins.Value = test.logins
@@ -148,7 +149,7 @@ func TestEndedAlarmCountsTheTimeBeforeItsDetection(t *testing.T) {
 	for _, now := range []time.Time{Noon, Noon.Add(time.Minute)} {
 		state = state.Evaluate(alarm.CheckResult{
 			Observations: incidents.Tools{}.ObserveStatus(status),
-			IsWatched:    func(_ string, c alarm.Condition) bool { return c == alarm.IdleInTransaction },
+			IsWatched:    func(_ string, c problem.Kind) bool { return c == problem.IdleInTransaction },
 			ChannelOf:    func(string) string { return "C0" }, NewToken: func() string { return "" },
 		}, now).State
 		status.Activity.Value.LongestIdle = nil

@@ -6,11 +6,12 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // StateDatabaseDownView is the message while dbbot's own database is unusable, so that no alarm can be stored. It names the
 // databases that do not answer, the reason, and the consequences for dbbot.
-func StateDatabaseDownView(down []alarm.Observation, began time.Time, reason *ops.Error) answer.View {
+func StateDatabaseDownView(down []problem.Problem, began time.Time, reason *ops.Error) answer.View {
 	consequences := answer.PlainText(reason.MessageWithHint() +
 		" Until it recovers, approvals, changes and backups do not work. Questions still work.")
 	if len(down) == 0 {
@@ -26,13 +27,13 @@ func StateDatabaseDownView(down []alarm.Observation, began time.Time, reason *op
 	return *view
 }
 
-func groupObservations(down []alarm.Observation, since time.Time) alarmGroup {
-	return ops.Map(down, func(o alarm.Observation) alarm.Alarm { return alarm.Alarm{Observation: o, FirstSeenAt: since} })
+func groupObservations(down []problem.Problem, since time.Time) alarmGroup {
+	return ops.Map(down, func(o problem.Problem) alarm.Alarm { return alarm.Alarm{Problem: o, FirstSeenAt: since} })
 }
 
 // MoreDatabasesDownView is a new message about further databases that do not answer, because Slack notifies nobody when
 // dbbot updates a message.
-func MoreDatabasesDownView(down []alarm.Observation) answer.View {
+func MoreDatabasesDownView(down []problem.Problem) answer.View {
 	group := groupObservations(down, time.Time{})
 	view := answer.NewShort(ops.Critical, group.headline()+" either")
 	view.Lead = answer.Textf("%s", group.describe())

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // The timeline shows changes and errors together, grouped by the deployment that was live.
@@ -38,9 +39,9 @@ func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 	}
 	good := hours(8)
 	p.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{
-		{Observation: alarm.Observation{Database: "orders", Condition: alarm.EndpointFailing, Problem: "the health endpoint says 500"}, FirstSeenAt: hours(7)},
-		{Observation: alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}, FirstSeenAt: hours(1), GoodSince: &good},
-		{Observation: alarm.Observation{Database: "reporting", Condition: alarm.SessionsBlocked, Problem: "another one"}, FirstSeenAt: hours(1)},
+		{Problem: problem.Problem{Database: "orders", Kind: problem.EndpointFailing, Summary: "the health endpoint says 500"}, FirstSeenAt: hours(7)},
+		{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"}, FirstSeenAt: hours(1), GoodSince: &good},
+		{Problem: problem.Problem{Database: "reporting", Kind: problem.SessionsBlocked, Summary: "another one"}, FirstSeenAt: hours(1)},
 	}}}
 	line := func(at int, severity, message string) logsource.Line {
 		return logsource.Line{At: hours(at), Severity: severity, Message: message}

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 func AlarmStatusCommand(t Tools) command.Command {
@@ -111,9 +112,9 @@ func ruleSections(d command.Database) (parts []answer.Part) {
 	}, answer.Section{ID: "inactive_rules", Title: "Not checked"}
 	var reasons []string
 	titles := map[string][]string{}
-	for _, rule := range alarm.Rules {
-		title := conditionTexts[rule.Condition].name
-		condition, reason := describeRule(d, rule.Condition)
+	for _, rule := range problem.ListRules() {
+		title := rule.Name
+		condition, reason := describeRule(d, rule.Kind)
 		if reason == "" {
 			active.Lines = append(active.Lines, answer.Textf("%v: %s", answer.StrongSpan(title), condition))
 			continue
@@ -140,7 +141,8 @@ func (t Tools) hasAnyRule(target ops.Target) bool {
 
 // countDatabaseRules counts the active rules, without the one about dbbot's own tasks.
 func countDatabaseRules(d command.Database) int {
-	return len(ops.Filter(alarm.Rules, func(r alarm.Rule) bool { return r.Condition != alarm.TaskFailing && HasRule(d, r.Condition) }))
+	isActive := func(r problem.Definition) bool { return r.Kind != problem.TaskFailing && HasRule(d, r.Kind) }
+	return len(ops.Filter(problem.ListRules(), isActive))
 }
 
 // describeWatching says what dbbot checks, and who hears of it. Databases with the same answer share a line.
@@ -167,7 +169,7 @@ func describeChecksAndChannel(database command.Database) answer.Text {
 	checks := "dbbot checks " + ops.FormatCount(active, "rule") + " " + database.DescribeCheckInterval()
 	switch {
 	case active == 0:
-		_, reason := describeRule(database, alarm.Unreachable)
+		_, reason := describeRule(database, problem.Unreachable)
 		return answer.PlainText("not checked: " + reason)
 	case FindActivityReader(database) != nil:
 		checks += ", but the server only while the application uses it"

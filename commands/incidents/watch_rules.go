@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/quota"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // acknowledgementButtonsFor returns the buttons of the incidents of a database, if the asker may press them. They are the same as
@@ -41,15 +42,16 @@ func describeResponsesFor(state alarm.State, target ops.Target) (lines []answer.
 	return lines
 }
 
-func describeRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
+func describeRule(d command.Database, rule problem.Kind) (condition, inactiveReason string) {
 	t := d.Thresholds
 	if slices.Contains(d.DisabledAlarms, rule) {
 		return "", "turned off in dbbot.yml"
 	}
 
-	isDependent := slices.Contains(dependentRules, rule)
+	definition := rule.Definition()
+	isDependent := definition.NeedsQueries
 	_, knowsActivity := command.FindProviderFeature[neon.ActivityReader](d.Provider)
-	wouldKeepAwake := d.SuspendsWhenIdle && (!knowsActivity || rule == alarm.Unreachable)
+	wouldKeepAwake := d.SuspendsWhenIdle && (!knowsActivity || rule == problem.Unreachable)
 	if wouldKeepAwake && (isDependent || slices.Contains(databaseQueryRules, rule)) {
 		return "", "the database suspends when idle, and checks would keep it awake. " +
 			"To check it anyway: sleeps: false in dbbot.yml"
@@ -59,21 +61,21 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		return "", "all other rules that read the database are turned off"
 	}
 
+	if definition.NeedsMigrations && !d.HasMigrations() {
+		return "", "no migrations folder is configured"
+	}
+
 	switch rule {
-	case alarm.StatementsFailing:
-		condition = "the status has a critical finding that stops customers, such as a read-only database"
-	case alarm.Overloaded:
+	case problem.Overloaded:
 		condition = fmt.Sprintf("%g sessions are busy for a minute, or %g if an index is missing or that is far above the usual load",
 			t.LoadCritical, t.LoadWarning)
-	case alarm.Unreachable:
-		condition = "it does not answer twice in a row, 15 s apart"
-	case alarm.ConnectionsFull:
+	case problem.ConnectionsFull:
 		condition = fmt.Sprintf("%.0f%% of the usable connections are in use for a minute", t.ConnectionsCritical)
-	case alarm.SessionsBlocked:
+	case problem.SessionsBlocked:
 		condition = "a session is blocked, or one transaction blocks others, for " + ops.Duration(t.BlockedCritical).String()
-	case alarm.IdleInTransaction:
+	case problem.IdleInTransaction:
 		condition = "a session is idle in a transaction for " + ops.Duration(t.IdleCritical).String()
-	case alarm.EndpointFailing:
+	case problem.EndpointFailing:
 		condition = "a health endpoint fails for a minute"
 		if d.SuspendsWhenIdle {
 			condition += ". So that the database can sleep, dbbot calls it only hourly and after a release or migration"
@@ -81,55 +83,54 @@ func describeRule(d command.Database, rule alarm.Condition) (condition, inactive
 		if len(d.Endpoints) == 0 {
 			inactiveReason = "no health endpoint is configured"
 		}
-	case alarm.ReplicationBehind:
+	case problem.ReplicationBehind:
 		condition = fmt.Sprintf("commits wait for a missing replica, a replica is %s or %s behind for a minute, "+
 			"or a slot keeps %s of WAL",
 			ops.Duration(t.LagCritical), ops.Bytes(t.LagBytesCritical), ops.Bytes(t.SlotCritical))
-	case alarm.DatabaseTooLarge:
+	case problem.DatabaseTooLarge:
 		condition = "it reaches " + ops.Bytes(t.SizeCritical).String()
 		if t.SizeCritical <= 0 {
 			inactiveReason = "PostgreSQL does not know its free disk space. " +
 				"Set a limit in bytes in dbbot.yml: status: {size_bad: …}"
 		}
-	case alarm.TransactionIDsLow:
+	case problem.TransactionIDsLow:
 		condition = fmt.Sprintf("%.0f%% of the transaction ids are used", t.WraparoundCritical)
-	case alarm.MigrationUnfinished:
-		condition = "a migration has been unfinished for 10 min"
-		if !d.HasMigrations() {
-			inactiveReason = "no migrations folder is configured"
-		}
-	case alarm.TaskFailing:
-		condition = "a task of dbbot, such as releasing builds, fails for ten checks"
-	case alarm.ReleaseUnmigrated:
+	case problem.ReleaseUnmigrated:
 		return describeReleaseRule(d)
-	case alarm.LimitNear, alarm.LimitReached:
+	case problem.LimitNear, problem.LimitReached:
 		return describeLimitRule(d, rule)
-	default:
+	case problem.BackupNotStarted, problem.BackupTooOld, problem.BackupUnusual, problem.BackupSpaceLow,
+		problem.BackupStoreUnreadable:
 		return describeBackupRule(d.Backups, rule)
+	default:
+		condition = definition.Rule
+		if condition == "" {
+			inactiveReason = "only a newer dbbot checks it"
+		}
 	}
 
 	return condition, inactiveReason
 }
 
-func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condition, inactiveReason string) {
+func describeBackupRule(rules *command.BackupRules, rule problem.Kind) (condition, inactiveReason string) {
 	if rules == nil {
 		return "", "no backup store is configured"
 	}
 
 	switch rule {
-	case alarm.BackupNotStarted:
+	case problem.BackupNotStarted:
 		condition = "a backup has not started 10 min after its due time"
 		if rules.Schedule == "" {
 			inactiveReason = "no schedule is configured"
 		}
-	case alarm.BackupTooOld:
+	case problem.BackupTooOld:
 		condition = "the latest verified backup is older than " + ops.Duration(rules.MaxAge).String()
 		if rules.MaxAge <= 0 {
 			inactiveReason = "neither a schedule nor a limit is configured"
 		}
-	case alarm.BackupUnusual:
+	case problem.BackupUnusual:
 		condition = "the latest backup differs from those before it"
-	case alarm.BackupSpaceLow:
+	case problem.BackupSpaceLow:
 		condition = "there is disk space for fewer than three more"
 		if !strings.HasPrefix(rules.StoreLocation, "file:") {
 			inactiveReason = "only for a disk"
@@ -142,13 +143,13 @@ func describeBackupRule(rules *command.BackupRules, rule alarm.Condition) (condi
 }
 
 func hasQueryRule(d command.Database) bool {
-	return slices.ContainsFunc(databaseQueryRules, func(rule alarm.Condition) bool { return HasRule(d, rule) })
+	return slices.ContainsFunc(databaseQueryRules, func(rule problem.Kind) bool { return HasRule(d, rule) })
 }
 
 // describeReleaseRule also turns the rule off with the rule for migrations, so that dbbot then never reads their history.
 func describeReleaseRule(d command.Database) (condition, inactiveReason string) {
 	switch {
-	case slices.Contains(d.DisabledAlarms, alarm.MigrationUnfinished):
+	case slices.Contains(d.DisabledAlarms, problem.MigrationUnfinished):
 		return "", "turned off in dbbot.yml"
 	case d.Migrations.Repository == nil:
 		return "", "only with migrations from a repository"
@@ -156,21 +157,18 @@ func describeReleaseRule(d command.Database) (condition, inactiveReason string) 
 	return "an application is live before one of its migrations has run", ""
 }
 
-// dependentRules also need these queries, but never cause them. So a configuration that turns off all databaseQueryRules
-// keeps dbbot away from the database.
-var dependentRules = []alarm.Condition{alarm.StatementsFailing, alarm.Overloaded}
-
-// databaseQueryRules are the rules that need regular queries to the database.
-var databaseQueryRules = []alarm.Condition{
-	alarm.Unreachable, alarm.ConnectionsFull, alarm.SessionsBlocked, alarm.IdleInTransaction, alarm.ReplicationBehind,
-	alarm.DatabaseTooLarge, alarm.TransactionIDsLow, alarm.MigrationUnfinished,
+// databaseQueryRules are the rules that cause regular queries to the database. Those with NeedsQueries never do, so a
+// configuration that turns these off keeps dbbot away from the database.
+var databaseQueryRules = []problem.Kind{
+	problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.IdleInTransaction, problem.ReplicationBehind,
+	problem.DatabaseTooLarge, problem.TransactionIDsLow, problem.MigrationUnfinished,
 }
 
-func describeLimitRule(d command.Database, rule alarm.Condition) (condition, inactiveReason string) {
+func describeLimitRule(d command.Database, rule problem.Kind) (condition, inactiveReason string) {
 	if _, hasQuotas := command.FindProviderFeature[quota.Reader](d.Provider); !hasQuotas {
 		return "", "only with a provider at Neon or Supabase"
 	}
-	if rule == alarm.LimitReached {
+	if rule == problem.LimitReached {
 		return "a limit of the provider stops connections or writes", ""
 	}
 	return "a limit of the provider is nearly reached, or will be within a week", ""
@@ -190,7 +188,7 @@ func FindActivityReader(d command.Database) neon.ActivityReader {
 }
 
 // HasRule reports whether a rule is active for the database.
-func HasRule(d command.Database, rule alarm.Condition) bool {
+func HasRule(d command.Database, rule problem.Kind) bool {
 	_, reason := describeRule(d, rule)
 	return reason == ""
 }

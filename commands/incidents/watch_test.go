@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type fakeAlarms alarm.State
@@ -27,7 +28,7 @@ func (f fakeAlarms) ReadAlarmState(context.Context) (alarm.State, error) { retur
 func TestWatchListsAlarmsFirstWithPermittedButtons(t *testing.T) {
 	at := time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
 	down := func(database string) alarm.Alarm {
-		return alarm.Alarm{FirstSeenAt: at, Observation: alarm.Observation{Database: database, Condition: alarm.Unreachable, Problem: database + " does not answer"}}
+		return alarm.Alarm{FirstSeenAt: at, Problem: problem.Problem{Database: database, Kind: problem.Unreachable, Summary: database + " does not answer"}}
 	}
 	var targets []ops.Target
 	for _, name := range []string{"billing", "orders", "reporting"} {
@@ -85,8 +86,8 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 	} {
 		var got []string
 		for _, s := range (incidents.Tools{}).ObserveStatus(test.status) {
-			if s.Problem != "" {
-				got = append(got, string(s.Condition)+": "+s.Problem)
+			if s.Summary != "" {
+				got = append(got, string(s.Kind)+": "+s.Summary)
 			}
 		}
 		if strings.Join(got, "; ") != test.want {
@@ -119,7 +120,7 @@ func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 		status = test.status
 		answers := FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
 		s, seen := WithEndpoints(Tools{}, answers).Wire().Incidents.ObserveAppEndpoints(t.Context(), Orders)
-		if seen != test.seen || (s.Problem != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Problem, "customers cannot use the application: its health endpoint answers 503 in") {
+		if seen != test.seen || (s.Summary != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Summary, "customers cannot use the application: its health endpoint answers 503 in") {
 			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
 		}
 	}
@@ -139,8 +140,8 @@ func TestAlarmSaysThatCustomersCannotUseFeaturesButNotServices(t *testing.T) {
 		})
 
 		tools := WithEndpoints(Tools{}, FakeEndpoints{"orders": {failing}}).Wire().Incidents
-		if got, _ := tools.ObserveAppEndpoints(t.Context(), Orders); !strings.HasPrefix(got.Problem, want) {
-			t.Errorf("%s: problem = %q, want %q", components, got.Problem, want)
+		if got, _ := tools.ObserveAppEndpoints(t.Context(), Orders); !strings.HasPrefix(got.Summary, want) {
+			t.Errorf("%s: problem = %q, want %q", components, got.Summary, want)
 		}
 	}
 }

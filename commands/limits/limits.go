@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/quota"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -81,26 +81,26 @@ func (r Report) Findings() []ops.Finding {
 const alarmEndHorizon = quota.AlarmHorizon * 3 / 2
 
 // Observations returns what the report says about the alarm rules. It says nothing if the provider did not answer.
-func (r Report) Observations(database string) []alarm.Observation {
+func (r Report) Observations(database string) []problem.Problem {
 	if r.Fault != nil {
 		return nil
 	}
 
-	reached := r.observeFirst(database, alarm.LimitReached, Limit.IsReached)
-	near := r.observeFirst(database, alarm.LimitNear, func(l Limit) bool { return l.Severity() == ops.Critical && !l.IsReached() })
+	reached := r.observeFirst(database, problem.LimitReached, Limit.IsReached)
+	near := r.observeFirst(database, problem.LimitNear, func(l Limit) bool { return l.Severity() == ops.Critical && !l.IsReached() })
 
 	isStillNear := func(l Limit) bool { return l.Resource != quota.Disk && l.IsReachedWithin(alarmEndHorizon) }
-	if near.Problem == "" && slices.ContainsFunc(r.Limits, isStillNear) {
-		return []alarm.Observation{reached}
+	if near.Summary == "" && slices.ContainsFunc(r.Limits, isStillNear) {
+		return []problem.Problem{reached}
 	}
-	return []alarm.Observation{reached, near}
+	return []problem.Problem{reached, near}
 }
 
-func (r Report) observeFirst(database string, condition alarm.Condition, isProblem func(Limit) bool) alarm.Observation {
-	observation := alarm.Observation{Database: database, Condition: condition}
+func (r Report) observeFirst(database string, condition problem.Kind, isProblem func(Limit) bool) problem.Problem {
+	observation := problem.Problem{Database: database, Kind: condition}
 	if i := slices.IndexFunc(r.Limits, isProblem); i >= 0 {
 		l := r.Limits[i]
-		observation.Problem, observation.Cause, observation.Fix = l.Headline(), l.describeUseAndEffect(), l.Advice()
+		observation.Summary, observation.Consequence, observation.Fix = l.Headline(), l.describeUseAndEffect(), l.Advice()
 	}
 	return observation
 }

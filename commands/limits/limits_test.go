@@ -71,7 +71,7 @@ func TestLimitAlarmBeginsOneWeekAheadAndSurvivesSmallChanges(t *testing.T) {
 	} {
 		var got []string
 		for _, o := range test.report.Observations("orders") {
-			got = append(got, fmt.Sprint(o.Condition, " ", o.Problem != ""))
+			got = append(got, fmt.Sprint(o.Kind, " ", o.Summary != ""))
 		}
 		if strings.Join(got, ", ") != test.want {
 			t.Errorf("%s: problems = %q, want %q", name, got, test.want)

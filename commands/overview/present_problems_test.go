@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -86,11 +87,11 @@ func TestFailedBackupIsAProblemUntilALaterOneExists(t *testing.T) {
 }
 
 func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
-	for condition, count := range map[alarm.Condition]int{
-		alarm.BackupNotStarted: 1, alarm.BackupUnusual: 1, alarm.BackupTooOld: 0, alarm.SessionsBlocked: 0, alarm.Unreachable: 0,
+	for condition, count := range map[problem.Kind]int{
+		problem.BackupNotStarted: 1, problem.BackupUnusual: 1, problem.BackupTooOld: 0, problem.SessionsBlocked: 0, problem.Unreachable: 0,
 	} {
 		tools := newHealthyBackups()
-		open := []alarm.Alarm{{Observation: alarm.Observation{Database: "orders", Condition: condition, Problem: "It is bad"}}}
+		open := []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: condition, Summary: "It is bad"}}}
 		tools.Records.Alarms.Open = []alarm.Incident{{Alarms: open}}
 		expectMentions(t, tools, "It is bad", count, "status", "backup list", "backup schedule")
 
@@ -101,7 +102,7 @@ func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
 
 func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testing.T) {
 	m := newTwoPendingMigrations(t)
-	task := alarm.TaskRecord{Task: alarm.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused."}
+	task := alarm.TaskRecord{Task: problem.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused."}
 	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
 	expectMentions(t, m.Tools, "Refused.", 0, "status")
 
@@ -122,7 +123,7 @@ func TestLockedOwnerIsOneProblemOfTheStatus(t *testing.T) {
 	} {
 		m := newTwoPendingMigrations(t)
 		m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28000")}
-		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{Task: alarm.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused."}}
+		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{Task: problem.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused."}}
 		status := HealthyStatus(Orders)
 		status.LatentRisks.Logins.Value.Roles = []postgres.Login{role}
 		m.Tools.Reader = FakeStatus{"orders": status}

@@ -14,9 +14,9 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type DatabaseStatus struct {
@@ -79,10 +79,10 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 
 	now := t.summarizeReading(s)
 	if providerLimits.Fault == nil {
-		now.Checked = append(now.Checked, alarm.LimitNear, alarm.LimitReached)
+		now.Checked = append(now.Checked, problem.LimitNear, problem.LimitReached)
 	}
 	if slices.ContainsFunc(releases, func(f ops.Finding) bool { return f.ID == "app_release" }) || s.Migrations.Finding().Severity == ops.OK {
-		now.Checked = append(now.Checked, alarm.ReleaseUnmigrated)
+		now.Checked = append(now.Checked, problem.ReleaseUnmigrated)
 	}
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
@@ -103,10 +103,10 @@ func (t Tools) summarizeReading(s DatabaseStatus) problems.Reading {
 
 	now.SetBackups(s.backups)
 	for _, observation := range t.Incidents.ObserveStatus(s.Status) {
-		now.Checked = append(now.Checked, observation.Condition)
+		now.Checked = append(now.Checked, observation.Kind)
 	}
 	if s.isAppChecked() {
-		now.Checked = append(now.Checked, alarm.EndpointFailing)
+		now.Checked = append(now.Checked, problem.EndpointFailing)
 	}
 	return now
 }

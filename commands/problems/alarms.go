@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 var (
@@ -20,16 +21,16 @@ var (
 	loginTopic  = ops.Topic{ID: "migration_login", Title: "Login for migrations"}
 )
 
-var backupConditions = []alarm.Condition{
-	alarm.BackupNotStarted, alarm.BackupTooOld, alarm.BackupUnusual, alarm.BackupSpaceLow, alarm.BackupStoreUnreadable,
+var backupConditions = []problem.Kind{
+	problem.BackupNotStarted, problem.BackupTooOld, problem.BackupUnusual, problem.BackupSpaceLow, problem.BackupStoreUnreadable,
 }
 
 // listAlarms returns the alarms whose condition held at the last check, unless the reading knows better.
 func (r Records) listAlarms(now Reading) (list []command.Problem) {
 	for _, a := range r.alarms.OpenAlarms(now.Target.Database) {
-		isAboutBackups := slices.Contains(backupConditions, a.Condition)
-		isOutdated := a.GoodSince != nil || slices.Contains(now.Checked, a.Condition) || now.IsDown && !isAboutBackups
-		if isOutdated || a.Condition == alarm.TaskFailing {
+		isAboutBackups := slices.Contains(backupConditions, a.Kind)
+		isOutdated := a.GoodSince != nil || slices.Contains(now.Checked, a.Kind) || now.IsDown && !isAboutBackups
+		if isOutdated || a.Kind == problem.TaskFailing {
 			continue
 		}
 
@@ -77,8 +78,8 @@ func stopsNewSessions(p command.Problem) bool {
 // keepsFailing does not wait for the task's alarm. It ignores a single failure, and those that another alarm explains.
 func (r Records) keepsFailing(task alarm.TaskRecord) bool {
 	isExplained := slices.ContainsFunc(r.alarms.OpenAlarms(task.Database), func(a alarm.Alarm) bool {
-		isOwnAlarm := a.Condition == alarm.BackupNotStarted || a.Condition == alarm.BackupStoreUnreadable
-		return a.Condition == alarm.Unreachable || a.Condition == alarm.LimitReached || isOwnAlarm && task.Name == "backups"
+		isOwnAlarm := a.Kind == problem.BackupNotStarted || a.Kind == problem.BackupStoreUnreadable
+		return a.Kind == problem.Unreachable || a.Kind == problem.LimitReached || isOwnAlarm && task.Name == "backups"
 	})
 	isRepeated := task.FailureCount > 1 && r.alarms.ReadAt.Sub(task.LastErrorAt) <= alarm.MaxCheckAge
 	isMainTask := task.Database != "" && !task.IsSecondary

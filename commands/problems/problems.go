@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type Tools struct {
@@ -68,7 +69,7 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 type Reading struct {
 	Target   ops.Target // zero for the tasks of dbbot itself
 	Problems []command.Problem
-	Checked  []alarm.Condition // those that hold are among Problems
+	Checked  []problem.Kind // those that hold are among Problems
 	Backups  []backup.Backup
 	// ReadMigrations is called only after a failed migration. It is nil if the caller does not ask about migrations.
 	ReadMigrations func() migrations.MigrationState
@@ -105,7 +106,7 @@ func addFailure(list []command.Problem, failure command.Problem) []command.Probl
 }
 
 // AddFinding adds the result of a check that covers these conditions. A check that was impossible adds nothing.
-func (r *Reading) AddFinding(f ops.Finding, conditions ...alarm.Condition) {
+func (r *Reading) AddFinding(f ops.Finding, conditions ...problem.Kind) {
 	if f.Severity != ops.Unknown {
 		r.Checked = append(r.Checked, conditions...)
 	}
@@ -118,6 +119,6 @@ func (r *Reading) AddFinding(f ops.Finding, conditions ...alarm.Condition) {
 func (r *Reading) SetBackups(state backups.BackupState) {
 	r.Backups = state.Backups
 	if state.Fault == nil {
-		r.Checked = append(r.Checked, alarm.BackupTooOld, alarm.BackupSpaceLow, alarm.BackupStoreUnreadable)
+		r.Checked = append(r.Checked, problem.BackupTooOld, problem.BackupSpaceLow, problem.BackupStoreUnreadable)
 	}
 }

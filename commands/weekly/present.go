@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // readProblemsAndRequests has a task for each present problem, and one for the requests that wait for approval.
@@ -34,7 +34,7 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 
 	now := t.readPresentState(ctx, w, waiting)
 	if providerLimits.Fault == nil { // describeLimits has them
-		now.Checked = append(now.Checked, alarm.LimitNear, alarm.LimitReached)
+		now.Checked = append(now.Checked, problem.LimitNear, problem.LimitReached)
 	}
 	for _, p := range t.Problems.List(ctx, records, now) {
 		if len(p.Buttons) == 0 {
@@ -55,7 +55,7 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.Request) problems.Reading {
 	now := problems.Reading{Target: w.Target, Backups: w.Backups}
 	if f := w.judgeBackups(); f.Severity > ops.OK {
-		now.AddFinding(f, alarm.BackupTooOld)
+		now.AddFinding(f, problem.BackupTooOld)
 	}
 	if !t.Migrations.Databases[w.Target.Database].HasMigrations() {
 		return now
@@ -64,7 +64,7 @@ func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.
 	state := t.Migrations.ReadMigrationStateWithoutWaking(ctx, w.Target)
 	now.ReadMigrations = func() migrations.MigrationState { return state }
 	if !slices.ContainsFunc(waiting, runsMigrations) { // otherwise the request is the task
-		now.AddFinding(state.Finding(), alarm.MigrationUnfinished)
+		now.AddFinding(state.Finding(), problem.MigrationUnfinished)
 	}
 	return now
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -123,8 +124,8 @@ var weekCases = map[string]struct {
 	"worst task first": {func(wf *weekFixture) {
 		wf.fail("migrate up", 1)
 		wf.version = "3"
-		blocked := alarm.Observation{Database: "orders", Condition: alarm.SessionsBlocked, Problem: "3 sessions wait"}
-		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Observation: blocked, FirstSeenAt: daysAgo(0)}}}}
+		blocked := problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"}
+		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: blocked, FirstSeenAt: daysAgo(0)}}}}
 	}, []string{"2 things to do", "3 sessions wait", "The last migration", "Alarms 2"}},
 	"waiting request": {func(wf *weekFixture) { wf.waiting = []approval.Request{commandtest.PendingRequest()} }, []string{
 		"1 thing to do", "1 request waits for approval: #42.",

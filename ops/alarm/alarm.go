@@ -4,156 +4,29 @@
 package alarm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 )
-
-// Condition is one kind of problem. Its values are in the configuration, in metrics and in the audit record.
-type Condition string
-
-// The conditions, the most urgent first.
-const (
-	Unreachable           Condition = "unreachable"
-	LimitReached          Condition = "limit_reached" // a limit of the provider stops connections or writes
-	EndpointFailing       Condition = "health"
-	StatementsFailing     Condition = "failing" // a critical finding without a condition of its own stops customers
-	ReleaseUnmigrated     Condition = "release" // a migration of the live release has not run
-	ConnectionsFull       Condition = "connections"
-	SessionsBlocked       Condition = "blocked"
-	Overloaded            Condition = "load"
-	IdleInTransaction     Condition = "idle_in_transaction"
-	ReplicationBehind     Condition = "replication"
-	DatabaseTooLarge      Condition = "size"
-	TransactionIDsLow     Condition = "transaction_ids"
-	MigrationUnfinished   Condition = "migration"
-	BackupNotStarted      Condition = "backup_late"  // a backup was due and has not started
-	BackupTooOld          Condition = "backup_age"   // the newest verified backup is too old
-	BackupUnusual         Condition = "backup_odd"   // the newest backup differs from earlier ones
-	BackupSpaceLow        Condition = "backup_room"  // the disk with the backups will soon be full
-	BackupStoreUnreadable Condition = "backup_store" // dbbot does not know which backups exist
-	LimitNear             Condition = "limit"        // a limit of the provider is nearly reached, or will be within a week
-	TaskFailing           Condition = "task"         // a background task of dbbot keeps failing
-)
-
-const (
-	// LoginTopic is the topic of an alarm whose cause is that the server answers, but refuses dbbot's login.
-	LoginTopic = "login"
-	// NewSessionsTopic is the topic of an alarm about the application's login, which dbbot's migrations often share.
-	NewSessionsTopic = "new_sessions"
-)
-
-// AffectsCustomers reports whether customers probably cannot use an application while the condition holds.
-func (c Condition) AffectsCustomers() bool {
-	return c == Unreachable || c == LimitReached || c == EndpointFailing || c == StatementsFailing
-}
-
-// IsUrgent reports whether somebody must act soon. A problem that can wait until the morning mentions nobody and has no reminders.
-func (c Condition) IsUrgent() bool { return c != BackupUnusual && c != LimitNear && c != TaskFailing }
-
-// Rule says when a condition becomes an alarm, and when the alarm is over.
-type Rule struct {
-	Condition Condition
-	// RaiseDelay is how long the condition must hold before it becomes an alarm. It is 0 for thresholds that are durations. A value of one
-	// moment, such as a number of connections, must be too high in two checks.
-	RaiseDelay time.Duration
-	// ClearDelay is how long the condition must be absent before the alarm is over. So a problem that comes and goes every minute is one alarm
-	// and not ten. The delay doubles each time the problem comes back after its end.
-	ClearDelay time.Duration
-}
 
 const (
 	// minCheckInterval is shorter than the minute between two checks, because these are not exactly on time.
 	minCheckInterval = 50 * time.Second
-	// defaultClearDelay lets an alarm end with the second check after the first good one.
-	defaultClearDelay = 2*time.Minute - 10*time.Second
-	// maxClearDelay limits the doubling of ClearDelay.
+	// maxClearDelay limits the ClearDelay of a kind, which doubles each time a problem comes back after its end.
 	maxClearDelay = time.Hour
-	// migrationRaiseDelay is how long a migration may run. golang-migrate marks a version as dirty before it starts, so a running migration
-	// looks like a failed one.
-	migrationRaiseDelay = 10 * time.Minute
-	// backupStoreRaiseDelay is how long a backup store may be unreadable. Nothing gets lost meanwhile.
-	backupStoreRaiseDelay = 10 * time.Minute
 )
 
-// Rules has one rule for each condition, in the order in which messages list them.
-var Rules = []Rule{
-	{Unreachable, 0, defaultClearDelay}, // the check itself has tried twice
-	{LimitReached, 0, 0},
-	{EndpointFailing, minCheckInterval, defaultClearDelay},
-	{StatementsFailing, 0, defaultClearDelay},
-	{ReleaseUnmigrated, 0, 0},
-	{ConnectionsFull, minCheckInterval, defaultClearDelay},
-	{SessionsBlocked, 0, defaultClearDelay},
-	{Overloaded, minCheckInterval, defaultClearDelay},
-	{IdleInTransaction, 0, defaultClearDelay},
-	{ReplicationBehind, minCheckInterval, defaultClearDelay},
-	{DatabaseTooLarge, 0, defaultClearDelay},
-	{TransactionIDsLow, 0, defaultClearDelay},
-	{MigrationUnfinished, migrationRaiseDelay, 0},
-	{BackupNotStarted, 0, 0}, // a backup exists or does not, so there is nothing to wait for
-	{BackupTooOld, 0, 0},
-	{BackupUnusual, 0, 0},
-	{BackupSpaceLow, minCheckInterval, defaultClearDelay},
-	{BackupStoreUnreadable, backupStoreRaiseDelay, 0},
-	{LimitNear, 0, maxClearDelay},
-	{TaskFailing, 0, 0}, // tasks.go has waited already
-}
-
-func findRule(condition Condition) Rule {
-	if i := urgencyRank(condition); i >= 0 {
-		return Rules[i]
-	}
-	return Rule{Condition: condition}
-}
-
-// urgencyRank returns the position of the condition in Rules: 0 for the most urgent one, and -1 for an unknown one.
-func urgencyRank(condition Condition) int {
-	return slices.IndexFunc(Rules, func(r Rule) bool { return r.Condition == condition })
-}
-
-// Observation is the result of one check of one condition. A check that could not read anything has no Observation.
-type Observation struct {
-	Database   string
-	Condition  Condition       `json:"What"`
-	Problem    string          `json:"Wrong"` // a sentence without full stop; empty if everything is well
-	Fix        string          // a sentence; may be empty
-	Suggestion *ops.Suggestion `json:"Next,omitempty"`  // command for a button; may be nil
-	Remark     string          `json:"Still,omitempty"` // a detail worth mentioning although nothing is wrong
-
-	Statement string `json:",omitempty"` // the statement of the application that causes the problem, without its values
-	Cause     string `json:",omitempty"` // sentences: why the problem exists, or why it matters
-	FixSQL    string `json:",omitempty"` // statements that solve the problem
-
-	// A condition may stand for several topics of a status. Topic is the one with the problem. An observation without a
-	// problem does not end an alarm whose topic is among its UnreadTopics.
-	Topic        string   `json:",omitempty"`
-	UnreadTopics []string `json:"-"`
-
-	// Culprit identifies the transaction that causes the problem. If RaiseDelay is set, the problem counts only when the same
-	// culprit has caused it for that long. Checks without the problem may lie in between.
-	Culprit    string        `json:",omitempty"`
-	RaiseDelay time.Duration `json:"-"`
-
-	Age time.Duration `json:"-"` // how long the problem has existed, if the server knows that
-
-	Task Task `json:",omitzero"` // the task of the condition TaskFailing
-}
-
-// IsAboutDbbot reports whether dbbot cannot do its own work. That says nothing about the application.
-func (o Observation) IsAboutDbbot() bool {
-	ownWork := []Condition{TaskFailing, BackupNotStarted, BackupTooOld, BackupSpaceLow, BackupStoreUnreadable}
-	return o.Topic == LoginTopic || slices.Contains(ownWork, o.Condition)
-}
+func urgencyRank(kind problem.Kind) int { return kind.Definition().Rank }
 
 // Alarm is a problem of a database, now or recently.
 type Alarm struct {
-	Observation
-	ShownProblem string     `json:"Told"` // the Problem that the message shows
+	problem.Problem
+	ShownProblem string     `json:"Told"` // the Summary that the message shows
 	FirstSeenAt  time.Time  `json:"Since"`
-	BeganAt      time.Time  `json:",omitzero"` // zero unless the problem is older than FirstSeenAt
 	LastSeenAt   time.Time  `json:"Last,omitzero"`
 	WatchedAt    time.Time  `json:"Kept,omitzero"`  // time of the last check by a process whose configuration watches this condition
 	GoodSince    *time.Time `json:"Good,omitempty"` // since when the condition is absent; nil while it holds
@@ -251,7 +124,7 @@ func (i Incident) ExpectedEnd() (at time.Time, ok bool) {
 		return time.Time{}, false
 	}
 	for _, a := range i.OpenAlarms() {
-		if end := a.GoodSince.Add(i.clearDelay(a.Condition)); end.After(at) {
+		if end := a.GoodSince.Add(i.clearDelay(a.Kind)); end.After(at) {
 			at = end
 		}
 	}
@@ -259,8 +132,8 @@ func (i Incident) ExpectedEnd() (at time.Time, ok bool) {
 }
 
 // clearDelay returns how long the condition must be absent before its alarm in this incident is over.
-func (i Incident) clearDelay(condition Condition) time.Duration {
-	return min(findRule(condition).ClearDelay<<min(i.RecurrenceCount, 10), maxClearDelay)
+func (i Incident) clearDelay(condition problem.Kind) time.Duration {
+	return min(condition.Definition().ClearDelay<<min(i.RecurrenceCount, 10), maxClearDelay)
 }
 
 func (i Incident) isSnoozed(now time.Time) bool {
@@ -284,16 +157,16 @@ func (i Incident) Databases() (names []string) {
 
 // IsUrgent reports whether an open alarm of the incident is urgent.
 func (i Incident) IsUrgent() bool {
-	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Condition.IsUrgent() })
+	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Kind.IsUrgent() })
 }
 
 // AffectsCustomers reports whether customers cannot use an application because of an open alarm.
 func (i Incident) AffectsCustomers() bool {
-	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Condition.AffectsCustomers() && a.Topic != LoginTopic })
+	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Kind.AffectsCustomers() && a.Topic != problem.LoginTopic })
 }
 
 func sortByUrgency(alarms []Alarm) {
-	slices.SortStableFunc(alarms, func(a, b Alarm) int { return urgencyRank(a.Condition) - urgencyRank(b.Condition) })
+	slices.SortStableFunc(alarms, func(a, b Alarm) int { return urgencyRank(a.Kind) - urgencyRank(b.Kind) })
 }
 
 // FindIncident returns the open incident with this button token.
@@ -313,6 +186,22 @@ func (state State) OpenAlarms(database string) (alarms []Alarm) {
 	}
 	sortByUrgency(alarms)
 	return alarms
+}
+
+// ListProblems returns the open problems of a database, the most urgent first. Each says since when it exists.
+func (state State) ListProblems(database string) (open []problem.Problem) {
+	for _, a := range state.OpenAlarms(database) {
+		if a.GoodSince == nil {
+			a.Since = cmp.Or(a.Since, a.FirstSeenAt)
+			open = append(open, a.Problem)
+		}
+	}
+	return open
+}
+
+// FindProblem returns a database's open problem of one kind.
+func (state State) FindProblem(database string, kind problem.Kind) (_ problem.Problem, isOpen bool) {
+	return ops.Find(state.ListProblems(database), func(p problem.Problem) bool { return p.Kind == kind })
 }
 
 // acknowledgedReminderDelay is how long dbbot leaves an incident to the person who has acknowledged it. That person may be asleep or gone.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 var startTime = time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
@@ -16,17 +18,17 @@ type alarmTest struct {
 	state   State
 	now     time.Time
 	tokens  int
-	ignored map[Condition]bool
+	ignored map[problem.Kind]bool
 	channel func(string) string
 }
 
 func newAlarmTest() *alarmTest {
-	return &alarmTest{now: startTime, ignored: map[Condition]bool{}, channel: func(string) string { return "C0OPS" }}
+	return &alarmTest{now: startTime, ignored: map[problem.Kind]bool{}, channel: func(string) string { return "C0OPS" }}
 }
 
-func (a *alarmTest) evaluate(observations ...Observation) string {
+func (a *alarmTest) evaluate(observations ...problem.Problem) string {
 	evaluation := a.state.Evaluate(CheckResult{
-		Observations: observations, IsWatched: func(_ string, condition Condition) bool { return !a.ignored[condition] }, ChannelOf: a.channel,
+		Observations: observations, IsWatched: func(_ string, condition problem.Kind) bool { return !a.ignored[condition] }, ChannelOf: a.channel,
 		NewToken: func() string { a.tokens++; return fmt.Sprint("token ", a.tokens) },
 	}, a.now)
 	a.state = evaluation.State
@@ -41,7 +43,7 @@ func (a *alarmTest) evaluate(observations ...Observation) string {
 func (i IncidentUpdate) String() string {
 	var alarms []string
 	for _, a := range i.Incident.OpenAlarms() {
-		text := a.Database + " " + string(a.Condition)
+		text := a.Database + " " + string(a.Kind)
 		if a.GoodSince != nil {
 			text += " (good)"
 		}
@@ -50,18 +52,18 @@ func (i IncidentUpdate) String() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s %d: %s", i.Kind, i.Incident.ID, strings.Join(alarms, ", ")), ": ")
 }
 
-func withProblem(database string, condition Condition) Observation {
-	return Observation{Database: database, Condition: condition, Problem: "it is wrong"}
+func withProblem(database string, condition problem.Kind) problem.Problem {
+	return problem.Problem{Database: database, Kind: condition, Summary: "it is wrong"}
 }
 
-func withoutProblem(database string, condition Condition) Observation {
-	return Observation{Database: database, Condition: condition}
+func withoutProblem(database string, condition problem.Kind) problem.Problem {
+	return problem.Problem{Database: database, Kind: condition}
 }
 
 // checkStep is a check some seconds after the previous one, with the expected updates.
 type checkStep struct {
 	after        int
-	observations []Observation
+	observations []problem.Problem
 	want         string
 }
 
@@ -82,7 +84,7 @@ func runSteps(t *testing.T, cases map[string][]checkStep) {
 }
 
 func TestIncidentBeginsRemindsEndsAndRecursOnSchedule(t *testing.T) {
-	blocked, healthy := []Observation{withProblem("orders", SessionsBlocked)}, []Observation{withoutProblem("orders", SessionsBlocked)}
+	blocked, healthy := []problem.Problem{withProblem("orders", problem.SessionsBlocked)}, []problem.Problem{withoutProblem("orders", problem.SessionsBlocked)}
 	runSteps(t, map[string][]checkStep{
 		"it begins, goes on and ends once": {
 			{0, blocked, "began 1: orders blocked"},
@@ -130,10 +132,10 @@ func TestIncidentBeginsRemindsEndsAndRecursOnSchedule(t *testing.T) {
 			{3601, blocked, "began 2: orders blocked"},
 		},
 		"a momentary condition must be observed twice": {
-			{0, []Observation{withProblem("orders", ConnectionsFull)}, ""},
-			{60, []Observation{withoutProblem("orders", ConnectionsFull)}, ""},
-			{60, []Observation{withProblem("orders", ConnectionsFull)}, ""},
-			{59, []Observation{withProblem("orders", ConnectionsFull)}, "began 1: orders connections"},
+			{0, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, ""},
+			{60, []problem.Problem{withoutProblem("orders", problem.ConnectionsFull)}, ""},
+			{60, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, ""},
+			{59, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, "began 1: orders connections"},
 		},
 		"reminders slow down to once a day": {
 			{0, blocked, "began 1: orders blocked"},
@@ -150,26 +152,26 @@ func TestIncidentBeginsRemindsEndsAndRecursOnSchedule(t *testing.T) {
 func TestRelatedAlarmsAreGroupedIntoOneIncident(t *testing.T) {
 	runSteps(t, map[string][]checkStep{
 		"an alarm soon after joins the incident": {
-			{0, []Observation{withProblem("orders", SessionsBlocked)}, "began 1: orders blocked"},
-			{300, []Observation{withProblem("orders", IdleInTransaction)}, "changed 1: orders blocked, orders idle_in_transaction"},
-			{299, []Observation{withProblem("orders", ConnectionsFull)}, ""},
-			{0, []Observation{withProblem("orders", Unreachable)}, "worse 1: orders unreachable, orders blocked, orders idle_in_transaction"},
-			{60, []Observation{withProblem("orders", ConnectionsFull)}, "changed 1: orders unreachable, orders connections, orders blocked, orders idle_in_transaction"},
+			{0, []problem.Problem{withProblem("orders", problem.SessionsBlocked)}, "began 1: orders blocked"},
+			{300, []problem.Problem{withProblem("orders", problem.IdleInTransaction)}, "changed 1: orders blocked, orders idle_in_transaction"},
+			{299, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, ""},
+			{0, []problem.Problem{withProblem("orders", problem.Unreachable)}, "worse 1: orders unreachable, orders blocked, orders idle_in_transaction"},
+			{60, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, "changed 1: orders unreachable, orders connections, orders blocked, orders idle_in_transaction"},
 		},
 		"a later alarm begins its own incident": {
-			{0, []Observation{withProblem("orders", BackupTooOld)}, "began 1: orders backup_age"},
-			{601, []Observation{withProblem("orders", Unreachable)}, "began 2: orders unreachable"},
+			{0, []problem.Problem{withProblem("orders", problem.BackupTooOld)}, "began 1: orders backup_age"},
+			{601, []problem.Problem{withProblem("orders", problem.Unreachable)}, "began 2: orders unreachable"},
 		},
 		"other conditions of other databases are separate": {
-			{0, []Observation{withProblem("orders", IdleInTransaction), withProblem("reporting", TransactionIDsLow)}, "began 1: orders idle_in_transaction; began 2: reporting transaction_ids"},
+			{0, []problem.Problem{withProblem("orders", problem.IdleInTransaction), withProblem("reporting", problem.TransactionIDsLow)}, "began 1: orders idle_in_transaction; began 2: reporting transaction_ids"},
 		},
 		"the same condition of other databases joins the incident": {
-			{0, []Observation{withProblem("orders", Unreachable), withProblem("reporting", Unreachable)}, "began 1: orders unreachable, reporting unreachable"},
-			{15, []Observation{withProblem("billing", Unreachable)}, "changed 1: orders unreachable, reporting unreachable, billing unreachable"},
-			{60, []Observation{withoutProblem("orders", Unreachable)}, "changed 1: orders unreachable (good), reporting unreachable, billing unreachable"},
-			{120, []Observation{withoutProblem("orders", Unreachable)}, "changed 1: reporting unreachable, billing unreachable"},
-			{60, []Observation{withoutProblem("reporting", Unreachable), withoutProblem("billing", Unreachable)}, "changed 1: reporting unreachable (good), billing unreachable (good)"},
-			{120, []Observation{withoutProblem("reporting", Unreachable), withoutProblem("billing", Unreachable)}, "ended 1"},
+			{0, []problem.Problem{withProblem("orders", problem.Unreachable), withProblem("reporting", problem.Unreachable)}, "began 1: orders unreachable, reporting unreachable"},
+			{15, []problem.Problem{withProblem("billing", problem.Unreachable)}, "changed 1: orders unreachable, reporting unreachable, billing unreachable"},
+			{60, []problem.Problem{withoutProblem("orders", problem.Unreachable)}, "changed 1: orders unreachable (good), reporting unreachable, billing unreachable"},
+			{120, []problem.Problem{withoutProblem("orders", problem.Unreachable)}, "changed 1: reporting unreachable, billing unreachable"},
+			{60, []problem.Problem{withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable)}, "changed 1: reporting unreachable (good), billing unreachable (good)"},
+			{120, []problem.Problem{withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable)}, "ended 1"},
 		},
 	})
 }
@@ -177,7 +179,7 @@ func TestRelatedAlarmsAreGroupedIntoOneIncident(t *testing.T) {
 func TestAlarmsInDifferentChannelsGetSeparateIncidents(t *testing.T) {
 	w := newAlarmTest()
 	w.channel = func(database string) string { return "C0" + strings.ToUpper(database[:1]) }
-	got := w.evaluate(withProblem("orders", Unreachable), withProblem("billing", Unreachable), withProblem("online", Unreachable))
+	got := w.evaluate(withProblem("orders", problem.Unreachable), withProblem("billing", problem.Unreachable), withProblem("online", problem.Unreachable))
 	if want := "began 1: orders unreachable, online unreachable; began 2: billing unreachable"; got != want {
 		t.Errorf("updates = %q, want %q", got, want)
 	}
@@ -186,8 +188,8 @@ func TestAlarmsInDifferentChannelsGetSeparateIncidents(t *testing.T) {
 func TestIncidentWithChangingTextIsEditedAtGrowingIntervals(t *testing.T) {
 	w, edits := newAlarmTest(), 0
 	for minute := range 24 * 60 {
-		if updates := w.evaluate(Observation{
-			Database: "orders", Condition: SessionsBlocked, Problem: fmt.Sprint("for ", minute, " min"),
+		if updates := w.evaluate(problem.Problem{
+			Database: "orders", Kind: problem.SessionsBlocked, Summary: fmt.Sprint("for ", minute, " min"),
 		}); strings.HasPrefix(updates, "changed") {
 			edits++
 		}
@@ -196,10 +198,10 @@ func TestIncidentWithChangingTextIsEditedAtGrowingIntervals(t *testing.T) {
 	if edits < 5 || edits > 10 {
 		t.Errorf("%d edits in a day, want 5 to 10", edits)
 	}
-	w.evaluate(Observation{Database: "orders", Condition: SessionsBlocked, Problem: "for a day"})
+	w.evaluate(problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "for a day"})
 	w.now = w.now.Add(48 * time.Hour)
-	if updates := w.evaluate(Observation{
-		Database: "orders", Condition: SessionsBlocked, Problem: w.state.Open[0].Alarms[0].ShownProblem,
+	if updates := w.evaluate(problem.Problem{
+		Database: "orders", Kind: problem.SessionsBlocked, Summary: w.state.Open[0].Alarms[0].ShownProblem,
 	}); strings.HasPrefix(updates, "changed") {
 		t.Errorf("updates for an unchanged text = %q, want no edit", updates)
 	}
@@ -209,11 +211,11 @@ func TestIncidentWithChangingTextIsEditedAtGrowingIntervals(t *testing.T) {
 func TestFlappingAlarmDoesNotGrowOpenIncident(t *testing.T) {
 	w := newAlarmTest()
 	for minute := range 2 * 24 * 60 {
-		idle := withoutProblem("orders", IdleInTransaction)
+		idle := withoutProblem("orders", problem.IdleInTransaction)
 		if minute%5 == 0 {
-			idle = withProblem("orders", IdleInTransaction)
+			idle = withProblem("orders", problem.IdleInTransaction)
 		}
-		w.evaluate(withProblem("orders", SessionsBlocked), idle)
+		w.evaluate(withProblem("orders", problem.SessionsBlocked), idle)
 		w.now = w.now.Add(time.Minute)
 	}
 	if open := w.state.Open; len(open) != 1 || len(open[0].Alarms) != 2 {
@@ -226,9 +228,9 @@ func TestFlappingAlarmCausesFewNotifications(t *testing.T) {
 	for _, period := range []int{2, 5, 7, 15, 30} {
 		w, notifications := newAlarmTest(), 0
 		for minute := range 24 * 60 {
-			observation := withoutProblem("orders", SessionsBlocked)
+			observation := withoutProblem("orders", problem.SessionsBlocked)
 			if minute%period == 0 {
-				observation = withProblem("orders", SessionsBlocked)
+				observation = withProblem("orders", problem.SessionsBlocked)
 			}
 			if update := w.evaluate(observation); update != "" && !strings.HasPrefix(update, "changed") {
 				notifications++
@@ -244,19 +246,19 @@ func TestFlappingAlarmCausesFewNotifications(t *testing.T) {
 // A snooze continues after the end of the problem, because people who work on a database restart it more than once.
 func TestSnoozeContinuesAfterIncidentEnds(t *testing.T) {
 	w := newAlarmTest()
-	w.evaluate(withProblem("orders", Unreachable))
+	w.evaluate(withProblem("orders", problem.Unreachable))
 	w.state, _, _ = w.state.Snooze("token 1", Response{At: w.now}, time.Hour)
-	advance := func(elapsed time.Duration, want string, observations ...Observation) {
+	advance := func(elapsed time.Duration, want string, observations ...problem.Problem) {
 		t.Helper()
 		w.now = w.now.Add(elapsed)
 		if got := w.evaluate(observations...); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	advance(time.Minute, "changed 1: orders unreachable (good)", withoutProblem("orders", Unreachable))
-	advance(2*time.Minute, "ended 1", withoutProblem("orders", Unreachable))
-	advance(10*time.Minute, "changed 1: orders blocked", withProblem("orders", SessionsBlocked))
-	advance(time.Minute, "began 2: reporting unreachable", withProblem("reporting", Unreachable))
+	advance(time.Minute, "changed 1: orders unreachable (good)", withoutProblem("orders", problem.Unreachable))
+	advance(2*time.Minute, "ended 1", withoutProblem("orders", problem.Unreachable))
+	advance(10*time.Minute, "changed 1: orders blocked", withProblem("orders", problem.SessionsBlocked))
+	advance(time.Minute, "began 2: reporting unreachable", withProblem("reporting", problem.Unreachable))
 	advance(46*time.Minute, "again 1: orders blocked; again 2: reporting unreachable")
 }
 
@@ -264,14 +266,14 @@ func TestSnoozeContinuesAfterIncidentEnds(t *testing.T) {
 // keeps it from starting. An alarm that no process watches any more ends.
 func TestAlarmEndsOnlyWhenNoProcessWatchesIt(t *testing.T) {
 	w := newAlarmTest()
-	evaluate := func(isWatched bool, want string, observations ...Observation) {
+	evaluate := func(isWatched bool, want string, observations ...problem.Problem) {
 		t.Helper()
-		w.ignored[ConnectionsFull] = !isWatched
+		w.ignored[problem.ConnectionsFull] = !isWatched
 		if got := w.evaluate(observations...); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	full := withProblem("orders", ConnectionsFull)
+	full := withProblem("orders", problem.ConnectionsFull)
 	evaluate(true, "", full)
 	for range 4 * 40 {
 		w.now = w.now.Add(15 * time.Second)
@@ -291,12 +293,12 @@ func TestAlarmEndsOnlyWhenNoProcessWatchesIt(t *testing.T) {
 // For any sequence of checks, every incident starts once, gets no updates between its end and its return, and ends at last. No alarm is in
 // two incidents.
 func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
-	databases, conditions := []string{"orders", "reporting", "billing"}, []Condition{Unreachable, ConnectionsFull, SessionsBlocked, MigrationUnfinished, BackupTooOld}
+	databases, conditions := []string{"orders", "reporting", "billing"}, []problem.Kind{problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.MigrationUnfinished, problem.BackupTooOld}
 	rapid.Check(t, func(t *rapid.T) {
 		w, lastKinds := newAlarmTest(), map[int64]UpdateKind{}
-		check := func(observations []Observation) {
+		check := func(observations []problem.Problem) {
 			evaluation := w.state.Evaluate(CheckResult{
-				Observations: observations, IsWatched: func(_ string, condition Condition) bool { return !w.ignored[condition] }, ChannelOf: w.channel, NewToken: func() string { return "x" },
+				Observations: observations, IsWatched: func(_ string, condition problem.Kind) bool { return !w.ignored[condition] }, ChannelOf: w.channel, NewToken: func() string { return "x" },
 			}, w.now)
 			w.state = evaluation.State
 			for _, n := range evaluation.Updates {
@@ -313,7 +315,7 @@ func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
 					t.Fatalf("ended incident %d is still open, want it closed", i.ID)
 				}
 				for _, a := range i.OpenAlarms() {
-					if key := a.Database + string(a.Condition); isOpen[key] {
+					if key := a.Database + string(a.Kind); isOpen[key] {
 						t.Fatalf("%s is in two incidents, want one", key)
 					} else {
 						isOpen[key] = true
@@ -323,8 +325,8 @@ func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 40).Draw(t, "looks") {
 			w.now = w.now.Add(time.Duration(rapid.SampledFrom([]int{0, 15, 60, 120, 700, 4000}).Draw(t, "later")) * time.Second)
-			w.ignored[BackupTooOld] = rapid.Bool().Draw(t, "off")
-			var observations []Observation
+			w.ignored[problem.BackupTooOld] = rapid.Bool().Draw(t, "off")
+			var observations []problem.Problem
 			for _, database := range databases {
 				for _, condition := range conditions {
 					switch rapid.IntRange(0, 2).Draw(t, "sight") {
@@ -338,7 +340,7 @@ func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
 			check(observations)
 		}
 		for range 3 { // everything is well for long enough
-			var observations []Observation
+			var observations []problem.Problem
 			for _, database := range databases {
 				for _, condition := range conditions {
 					observations = append(observations, withoutProblem(database, condition))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 const (
@@ -32,13 +33,13 @@ const customerReminderDelay = 10 * time.Minute
 
 // CheckResult is the result of a check of some or all databases.
 type CheckResult struct {
-	Observations   []Observation
+	Observations   []problem.Problem
 	IsComplete     bool // all databases were checked, which happens every minute
 	TaskResults    []TaskResult
 	TaskAlarmDelay time.Duration // how long a task must fail before it raises an alarm
 	// IsWatched reports whether this process's configuration watches a condition of a database. An alarm that no process watches ends
 	// silently.
-	IsWatched func(database string, condition Condition) bool
+	IsWatched func(database string, condition problem.Kind) bool
 	ChannelOf func(database string) string // channel for the database's alarms
 	NewToken  func() string                // returns a random token for buttons
 }
@@ -77,7 +78,7 @@ func (state State) Evaluate(result CheckResult, now time.Time) Evaluation {
 	observations := slices.Concat(result.Observations, s.recordTaskResults())
 	s.endUnwatchedAlarmsAndForgetOld()
 	for _, observation := range observations {
-		if !result.IsWatched(observation.Database, observation.Condition) {
+		if !result.IsWatched(observation.Database, observation.Kind) {
 			continue
 		}
 		if open := s.findOpenAlarm(observation); open != nil {
@@ -115,11 +116,11 @@ type openAlarm struct {
 	incident *Incident
 }
 
-func (e *evaluator) findOpenAlarm(observation Observation) *openAlarm {
+func (e *evaluator) findOpenAlarm(observation problem.Problem) *openAlarm {
 	for i := range e.Open {
 		for j := range e.Open[i].Alarms {
 			a := &e.Open[i].Alarms[j]
-			if a.isSameProblem(Alarm{Observation: observation}) && !a.IsOver {
+			if a.IsSame(observation) && !a.IsOver {
 				return &openAlarm{a, &e.Open[i]}
 			}
 		}
@@ -137,10 +138,10 @@ func (e *evaluator) endUnwatchedAlarmsAndForgetOld() {
 		for j := range e.Open[i].Alarms {
 			a := &e.Open[i].Alarms[j]
 			unwatchedFor := e.now.Sub(a.WatchedAt)
-			isForgottenTask := a.Condition == TaskFailing && e.findTask(a.Task) < 0
+			isForgottenTask := a.Kind == problem.TaskFailing && e.findTask(a.Task) < 0
 			switch {
 			case a.IsOver:
-			case e.IsWatched(a.Database, a.Condition) && !isForgottenTask || a.WatchedAt.IsZero():
+			case e.IsWatched(a.Database, a.Kind) && !isForgottenTask || a.WatchedAt.IsZero():
 				if unwatchedFor > minCheckInterval {
 					a.WatchedAt = e.now
 				}
@@ -165,20 +166,20 @@ func (e *evaluator) endAlarm(open *openAlarm) {
 }
 
 // updateAlarm updates an alarm with a new observation: the problem continues, has just disappeared, or has been absent for long enough.
-func (e *evaluator) updateAlarm(open *openAlarm, observation Observation) {
-	isUnconfirmed := observation.RaiseDelay > 0 && observation.Culprit != open.Culprit
-	if observation.Problem != "" && !isUnconfirmed {
+func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
+	if observation.Confirms(open.Problem) {
 		if open.GoodSince != nil {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
-		open.Observation, open.LastSeenAt, open.GoodSince = observation, e.now, nil
+		observation.Since = open.Since
+		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
 	}
 	if slices.Contains(observation.UnreadTopics, open.Topic) {
 		return
 	}
 
-	clearDelay := open.incident.clearDelay(open.Condition)
+	clearDelay := open.incident.clearDelay(open.Kind)
 	if open.GoodSince == nil {
 		if clearDelay > 0 && e.now.Sub(open.LastSeenAt) < recoveryDelay {
 			return
@@ -192,14 +193,14 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation Observation) {
 }
 
 // raiseAlarmIfDue raises an alarm if the problem has lasted for long enough. Otherwise it remembers the problem for the next check.
-func (e *evaluator) raiseAlarmIfDue(observation Observation) {
-	a := Alarm{Observation: observation, FirstSeenAt: e.now, LastSeenAt: e.now, WatchedAt: e.now}
+func (e *evaluator) raiseAlarmIfDue(observation problem.Problem) {
+	a := Alarm{Problem: observation, FirstSeenAt: e.now, LastSeenAt: e.now, WatchedAt: e.now}
 	if i := e.findTask(a.Task); i >= 0 {
 		a.FirstSeenAt = e.Tasks[i].FailingSince
 	}
 	if i := slices.IndexFunc(e.Pending, a.isSameProblem); i >= 0 {
 		earlier := e.Pending[i]
-		if observation.Problem == "" && earlier.Culprit != "" {
+		if !observation.IsOpen() && earlier.Culprit != "" {
 			return // the next request may wait for the same culprit
 		}
 		if earlier.Culprit == observation.Culprit {
@@ -207,13 +208,13 @@ func (e *evaluator) raiseAlarmIfDue(observation Observation) {
 		}
 		e.Pending = slices.Delete(e.Pending, i, i+1)
 	}
-	if observation.Age > e.now.Sub(a.FirstSeenAt) {
-		a.BeganAt = e.now.Add(-observation.Age)
+	if !a.Since.Before(a.FirstSeenAt) {
+		a.Since = time.Time{}
 	}
 
 	switch {
-	case observation.Problem == "":
-	case e.now.Sub(a.FirstSeenAt) < max(findRule(observation.Condition).RaiseDelay, observation.RaiseDelay):
+	case !observation.IsOpen():
+	case e.now.Sub(a.FirstSeenAt) < max(observation.Kind.Definition().RaiseDelay, observation.RaiseDelay):
 		e.Pending = append(e.Pending, a)
 	default:
 		e.assignToIncident(a)
@@ -225,6 +226,10 @@ func (e *evaluator) raiseAlarmIfDue(observation Observation) {
 // just ended continues if its problem comes back.
 func (e *evaluator) assignToIncident(a Alarm) {
 	channel := e.ChannelOf(a.Database)
+	if a.Kind.Definition().Urgency == problem.Silent {
+		channel = ""
+	}
+
 	e.raised = append(e.raised, a)
 	hasCause := func(i Incident) bool { return i.Channel == channel && i.hasCauseOf(a) }
 	if open := slices.IndexFunc(e.Open, hasCause); open >= 0 { // people know the cause, so they get no notification
@@ -310,19 +315,19 @@ func (i Incident) mustNotifyAgain(a Alarm, now time.Time) bool {
 	// A server takes all its databases with it, which should cause only one notification. So at first, alarms of other databases count too.
 	countsAllDatabases := now.Sub(i.NotifiedAt) < groupingWindow
 	isKnown := func(b Alarm) bool {
-		isAsUrgent := urgencyRank(b.Condition) <= urgencyRank(a.Condition)
+		isAsUrgent := urgencyRank(b.Kind) <= urgencyRank(a.Kind)
 		// People believe that a problem is solved if it was over for a while. Customers who are affected again are news.
-		isBack := a.Condition.AffectsCustomers() && b.IsOver && now.Sub(*b.GoodSince) > groupingWindow
+		isBack := a.Kind.AffectsCustomers() && b.IsOver && now.Sub(*b.GoodSince) > groupingWindow
 		return isAsUrgent && !isBack && b.isRecent(now) && (countsAllDatabases || b.Database == a.Database)
 	}
 	if slices.ContainsFunc(i.Alarms, isKnown) {
 		return false
 	}
-	return a.Condition.AffectsCustomers() || !i.isSnoozed(now)
+	return a.Kind.AffectsCustomers() || !i.isSnoozed(now)
 }
 
 func (a Alarm) isSameProblem(b Alarm) bool {
-	return b.Database == a.Database && b.Condition == a.Condition && b.Task.isSameTask(a.Task)
+	return a.IsSame(b.Problem)
 }
 
 // canReopenFor reports whether the alarm belongs to this ended incident: the incident had the same alarm, or somebody works on the database
@@ -336,7 +341,7 @@ func (i Incident) canReopenFor(a Alarm, now time.Time) bool {
 func (i Incident) canIncludeAlarm(a Alarm, now time.Time) bool {
 	// A response covers only the databases of the incident. The person may have no rights on others.
 	hasResponse := i.AcknowledgedBy != nil || i.isSnoozed(now)
-	isRelated := func(b Alarm) bool { return b.Database == a.Database || b.Condition == a.Condition && !hasResponse }
+	isRelated := func(b Alarm) bool { return b.Database == a.Database || b.Kind == a.Kind && !hasResponse }
 	if !slices.ContainsFunc(ops.Filter(i.Alarms, a.isSameKind), isRelated) {
 		return false
 	}

@@ -3,12 +3,14 @@ package alarm
 import (
 	"testing"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 func TestHistoryCountsOverlappingAlarmsOnceAndForgetsOldOnes(t *testing.T) {
 	start := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	ended := func(database string, from, until time.Duration) Alarm {
-		return Alarm{Observation: Observation{Database: database}, FirstSeenAt: start.Add(from), GoodSince: new(start.Add(until))}
+		return Alarm{Problem: problem.Problem{Database: database}, FirstSeenAt: start.Add(from), GoodSince: new(start.Add(until))}
 	}
 	now := start.Add(time.Hour)
 	state := State{History: History{}.add([]Alarm{

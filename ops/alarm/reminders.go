@@ -31,7 +31,7 @@ func (e *evaluator) decideUpdateAndScheduleReminder(i *Incident) UpdateKind {
 // refreshRemarks copies the remarks of the present observations into the incident's alarms.
 func (e *evaluator) refreshRemarks(i *Incident) {
 	for n, a := range i.Alarms {
-		present := slices.IndexFunc(e.Observations, func(o Observation) bool { return a.isSameProblem(Alarm{Observation: o}) })
+		present := slices.IndexFunc(e.Observations, a.IsSame)
 		if present >= 0 {
 			i.Alarms[n].Remark = e.Observations[present].Remark
 		}
@@ -42,14 +42,14 @@ func (e *evaluator) refreshRemarks(i *Incident) {
 // the incident, so a whole day has at most ten.
 func (i Incident) needsMessageUpdate(now time.Time) bool {
 	interval := max(i.MessageUpdatedAt.Sub(i.BeganAt), messageUpdateInterval)
-	hasNewText := slices.ContainsFunc(i.Alarms, func(a Alarm) bool { return a.Problem != a.ShownProblem })
+	hasNewText := slices.ContainsFunc(i.Alarms, func(a Alarm) bool { return a.Summary != a.ShownProblem })
 	return hasNewText && now.Sub(i.MessageUpdatedAt) >= interval
 }
 
 func (i *Incident) markMessageUpdated(now time.Time) {
 	i.MessageUpdatedAt = now
 	for n := range i.Alarms {
-		i.Alarms[n].ShownProblem = i.Alarms[n].Problem
+		i.Alarms[n].ShownProblem = i.Alarms[n].Summary
 	}
 }
 

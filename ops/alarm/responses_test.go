@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // dbbot sends no reminders while somebody takes care of the incident. After a snooze it sends one, and problems that start during the
@@ -12,7 +13,7 @@ import (
 func TestSnoozeAndAcknowledgeDelayIncidentReminders(t *testing.T) {
 	ana := ops.PersonID{Team: "T0DEMO", User: "U0ANA"}
 	w := newAlarmTest()
-	w.evaluate(withProblem("orders", SessionsBlocked))
+	w.evaluate(withProblem("orders", problem.SessionsBlocked))
 	w.now = w.now.Add(20 * time.Minute)
 	var n IncidentUpdate
 	var ok bool
@@ -20,7 +21,7 @@ func TestSnoozeAndAcknowledgeDelayIncidentReminders(t *testing.T) {
 		t.Errorf("Snooze = %v, %v; want incident 1 changed", n, ok)
 	}
 	w.now = w.now.Add(59 * time.Minute)
-	if got := w.evaluate(withProblem("orders", EndpointFailing), withProblem("orders", IdleInTransaction)); got != "changed 1: orders blocked, orders idle_in_transaction" {
+	if got := w.evaluate(withProblem("orders", problem.EndpointFailing), withProblem("orders", problem.IdleInTransaction)); got != "changed 1: orders blocked, orders idle_in_transaction" {
 		t.Errorf("during the snooze: got %q, want the new alarm to join incident 1", got)
 	}
 	w.now = w.now.Add(time.Minute)
@@ -50,13 +51,13 @@ func TestSnoozeAndAcknowledgeCoverOnlyDatabasesOfTheirIncident(t *testing.T) {
 		"snoozed":      func(b State, c Response) (State, IncidentUpdate, bool) { return b.Snooze("token 1", c, time.Hour) },
 	} {
 		w := newAlarmTest()
-		w.evaluate(withProblem("sandbox", Unreachable))
+		w.evaluate(withProblem("sandbox", problem.Unreachable))
 		w.state, _, _ = respond(w.state, Response{At: w.now})
 		w.now = w.now.Add(time.Minute)
-		if got := w.evaluate(withProblem("orders", Unreachable)); got != "began 2: orders unreachable" {
+		if got := w.evaluate(withProblem("orders", problem.Unreachable)); got != "began 2: orders unreachable" {
 			t.Errorf("%s: got %q, want a new incident for another database", name, got)
 		}
-		if got := w.evaluate(withProblem("sandbox", SessionsBlocked)); got != "changed 1: sandbox unreachable, sandbox blocked" {
+		if got := w.evaluate(withProblem("sandbox", problem.SessionsBlocked)); got != "changed 1: sandbox unreachable, sandbox blocked" {
 			t.Errorf("%s: got %q, want the alarm to join incident 1", name, got)
 		}
 	}

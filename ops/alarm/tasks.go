@@ -3,37 +3,22 @@ package alarm
 import (
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/problem"
 )
-
-// Task is a piece of dbbot's own regular work.
-type Task struct {
-	Name     string // the kind of work, in metrics and in the stored state
-	Database string `json:",omitempty"` // empty if the work is for dbbot itself
-	App      string `json:",omitempty"`
-	Activity string // the subject of a sentence: "Releasing web"
-	// Consequence says what a failure means: "No release of web can go live".
-	Consequence string
-	// IsSecondary means that the task needs the same services as other tasks of its database. It raises no alarm while one
-	// of those fails, so that one cause is one alarm.
-	IsSecondary bool `json:",omitempty"`
-}
-
-func (t Task) isSameTask(other Task) bool {
-	return t.Name == other.Name && t.Database == other.Database && t.App == other.App
-}
 
 // TaskResult is the result of one run of a task.
 type TaskResult struct {
-	Task
+	problem.Task
 	Problem     string // empty after a success
 	Fix         string
-	Topic       string // LoginTopic or empty
+	Topic       string // problem.LoginTopic or empty
 	HasOwnAlarm bool   // another condition reports the problem
 }
 
 // TaskRecord says how the runs of a task have ended.
 type TaskRecord struct {
-	Task
+	problem.Task
 	LastRunAt     time.Time
 	LastSuccessAt time.Time `json:",omitzero"`
 	LastErrorAt   time.Time `json:",omitzero"`
@@ -51,12 +36,12 @@ const (
 	taskTTL = 2 * time.Hour
 )
 
-func (state State) findTask(task Task) int {
-	return slices.IndexFunc(state.Tasks, func(r TaskRecord) bool { return r.isSameTask(task) })
+func (state State) findTask(task problem.Task) int {
+	return slices.IndexFunc(state.Tasks, func(r TaskRecord) bool { return r.IsSame(task) })
 }
 
 // recordTaskResults updates the records of the tasks. It returns the observations that raise and end their alarms.
-func (e *evaluator) recordTaskResults() (observations []Observation) {
+func (e *evaluator) recordTaskResults() (observations []problem.Problem) {
 	e.Tasks = slices.DeleteFunc(e.Tasks, func(r TaskRecord) bool { return e.now.Sub(r.LastRunAt) > taskTTL })
 	for _, result := range e.TaskResults {
 		if e.findTask(result.Task) < 0 {
@@ -72,9 +57,9 @@ func (e *evaluator) recordTaskResults() (observations []Observation) {
 			record.NeedsPerson = true
 		}
 
-		observation := Observation{Database: result.Database, Condition: TaskFailing, Task: result.Task}
+		observation := problem.Problem{Database: result.Database, Kind: problem.TaskFailing, Task: result.Task}
 		if record.NeedsPerson {
-			observation.Problem, observation.Fix, observation.Topic = result.Problem, result.Fix, result.Topic
+			observation.Summary, observation.Fix, observation.Topic = result.Problem, result.Fix, result.Topic
 		}
 		observations = append(observations, observation)
 	}
@@ -96,8 +81,8 @@ func (t *TaskRecord) addResult(result TaskResult, now time.Time) {
 }
 
 // hasOtherCause reports whether another problem of the task's database explains why the task fails.
-func (e *evaluator) hasOtherCause(task Task) bool {
-	stopsAllWork := func(a Alarm) bool { return a.Condition == Unreachable || a.Condition == LimitReached }
+func (e *evaluator) hasOtherCause(task problem.Task) bool {
+	stopsAllWork := func(a Alarm) bool { return a.Kind == problem.Unreachable || a.Kind == problem.LimitReached }
 	if slices.ContainsFunc(e.OpenAlarms(task.Database), stopsAllWork) {
 		return true
 	}
@@ -114,16 +99,16 @@ func (i Incident) hasCauseOf(a Alarm) bool {
 		switch {
 		case known.Database != a.Database:
 			return false
-		case a.Topic == LoginTopic && (known.Topic == LoginTopic || known.Topic == NewSessionsTopic):
+		case a.Topic == problem.LoginTopic && (known.Topic == problem.LoginTopic || known.Topic == problem.NewSessionsTopic):
 			return true
-		case a.Condition == BackupNotStarted, a.Condition == BackupTooOld:
-			return known.Condition == Unreachable || known.Condition == BackupNotStarted
+		case a.Kind == problem.BackupNotStarted, a.Kind == problem.BackupTooOld:
+			return known.Kind == problem.Unreachable || known.Kind == problem.BackupNotStarted
 		}
-		return a.Condition == TaskFailing && a.Problem == known.Problem
+		return a.Kind == problem.TaskFailing && a.Summary == known.Summary
 	})
 }
 
 // isSameKind separates the alarms of tasks from unrelated problems of a database, among which nobody would notice them.
 func (a Alarm) isSameKind(b Alarm) bool {
-	return (a.Condition == TaskFailing) == (b.Condition == TaskFailing)
+	return (a.Kind == problem.TaskFailing) == (b.Kind == problem.TaskFailing)
 }

@@ -29,9 +29,9 @@ func readNotices(t *testing.T, s *Store) (output string) {
 // newAlarmCheck returns an update function that evaluates a database with an old backup if down is true, and a healthy one
 // otherwise.
 func newAlarmCheck(down bool, notifications *atomic.Int64) func(alarm.State, time.Time) AlarmUpdate {
-	observation := alarm.Observation{Database: "orders", Condition: alarm.BackupTooOld}
+	observation := alarm.Observation{Database: "orders", Kind: alarm.BackupTooOld}
 	if down {
-		observation.Problem = "it is old"
+		observation.Summary = "it is old"
 	}
 	return func(b alarm.State, now time.Time) AlarmUpdate {
 		seen := b.Evaluate(alarm.CheckResult{

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // maxCheckpointInterval limits the time between two checkpoints, because nobody can prove that entries after the last
@@ -93,8 +93,8 @@ const allRules = "all"
 
 func (c *checker) checkAlarmSettings(path string, w AlarmSettings) {
 	words := []string{allRules}
-	for _, rule := range alarm.Rules {
-		words = append(words, string(rule.Condition))
+	for _, rule := range problem.ListRules() {
+		words = append(words, string(rule.Kind))
 	}
 	for i, word := range w.DisabledRules {
 		c.requireOneOf(fmt.Sprintf("%s.off[%d]", path, i), word, words...)
@@ -133,11 +133,11 @@ func (d Database) SuspendsWhenIdle() bool {
 	return fault == nil && address.SuspendsWhenIdle()
 }
 
-func (c Config) DisabledRules(d Database) (disabled []alarm.Condition) {
+func (c Config) DisabledRules(d Database) (disabled []problem.Kind) {
 	names := c.alarmSettingsOf(d).DisabledRules
-	for _, rule := range alarm.Rules {
-		if slices.Contains(names, string(rule.Condition)) || slices.Contains(names, allRules) {
-			disabled = append(disabled, rule.Condition)
+	for _, rule := range problem.ListRules() {
+		if slices.Contains(names, string(rule.Kind)) || slices.Contains(names, allRules) {
+			disabled = append(disabled, rule.Kind)
 		}
 	}
 	return disabled
