@@ -127,9 +127,9 @@ func listDependencies(importsByPackage map[string][]string, from string) []strin
 // itself lists all commands.
 var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
-	"commands/backups", "commands/migrations", "commands/rows", "commands/releases", "commands/incidents",
-	"commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/problems", "commands/weekly", "commands/queries",
-	"commands/overview", "commands",
+	"commands/backups", "commands/migrations", "commands/rows", "commands/releases", "commands/problems",
+	"commands/incidents", "commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly",
+	"commands/queries", "commands/overview", "commands",
 }
 
 // purePackages contact no other system. All packages under ops may import them.

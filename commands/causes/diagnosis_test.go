@@ -62,7 +62,7 @@ func TestMissingTableLeadsToPendingMigrations(t *testing.T) {
 
 func TestTimeoutLeadsToLoad(t *testing.T) {
 	database := newDatabase(HealthyStatus(Orders), "a:1")
-	database.Problems = []command.Problem{{
+	database.Problems = []command.Item{{
 		Topic: checks.LoadTopic, Severity: ops.Warning, Headline: answer.PlainText("12 sessions are busy"),
 		Buttons: []answer.Button{command.SlowInfo.Button(Orders)},
 	}}
@@ -72,7 +72,7 @@ func TestTimeoutLeadsToLoad(t *testing.T) {
 
 func TestUnrelatedProblemGetsLastLineAndButton(t *testing.T) {
 	production, staging := newDatabase(HealthyStatus(Orders), "a:1"), newDatabase(HealthyStatus(Reporting), "b:1")
-	staging.Problems = []command.Problem{{
+	staging.Problems = []command.Item{{
 		Topic: checks.BlockedTopic, Severity: ops.Critical, Headline: answer.PlainText("3 sessions are blocked."),
 		Advice: answer.NonEmptyLines("End the blocker."),
 	}}

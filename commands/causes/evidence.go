@@ -21,7 +21,7 @@ type Database struct {
 	Plan   explain.Report // of the statement in a pasted error
 
 	// The warnings and critical findings of its status, the worst first.
-	Problems        []command.Problem
+	Problems        []command.Item
 	ProblemSections []answer.Section // for the details
 
 	KnowsMigrations   bool // dbbot has compared the database with its migration folder
@@ -72,7 +72,7 @@ func (i inquiry) databaseName() string { return answer.ShortName(i.target().Data
 
 // findProblem returns the worst problem of the status on one of the topics.
 func (i inquiry) findProblem(topics ...ops.Topic) (_ evidence, found bool) {
-	index := slices.IndexFunc(i.Problems, func(p command.Problem) bool { return isAbout(p.Topic.ID, topics) })
+	index := slices.IndexFunc(i.Problems, func(p command.Item) bool { return isAbout(p.Topic.ID, topics) })
 	if index < 0 {
 		return evidence{}, false
 	}

@@ -87,7 +87,7 @@ func (d Diagnosis) buildButtons() []answer.Button {
 
 // problem is a problem of the status, with its database.
 type problem struct {
-	command.Problem
+	command.Item
 	target   ops.Target
 	isOutage bool
 }
@@ -96,15 +96,15 @@ func listProblems(databases []Database) (problems []problem) {
 	for _, database := range databases {
 		target := database.Status.Target
 		if down := database.Status.Down; down != nil {
-			outage := command.DownProblem("", down)
+			outage := command.NewDownItem("", down)
 			outage.Severity = checks.DownSeverity(down)
-			problems = append(problems, problem{Problem: outage, target: target, isOutage: true})
+			problems = append(problems, problem{Item: outage, target: target, isOutage: true})
 		}
 
 		for _, p := range database.Problems {
 			isPlainRestart := p.Topic == checks.ServerTopic && !checks.HasCrashed(database.Status.Server.Value)
 			if !isPlainRestart {
-				problems = append(problems, problem{Problem: p, target: target})
+				problems = append(problems, problem{Item: p, target: target})
 			}
 		}
 	}

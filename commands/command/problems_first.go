@@ -11,9 +11,9 @@ import (
 // the present state of ownTopics.
 func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ownTopics []ops.Topic) answer.View {
 	shownTopics := slices.Concat(ownTopics, view.ProblemTopics, view.FirstAnswer().ProblemTopics)
-	isShown := func(p Problem) bool {
+	isShown := func(p Item) bool {
 		isRead := p.Question == rq.Path || slices.Contains(shownTopics, p.Topic)
-		return isRead && !p.IsRecorded && view.Verdict() >= p.Severity
+		return isRead && p.Kind == "" && view.Verdict() >= p.Severity
 	}
 
 	all := listProblemsOfAll(reports)
@@ -58,13 +58,13 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 	view.Short, view.Parts = &short, slices.Clone(view.Parts)
 	view.AddWithSeverity(&answer.Section{
 		ID: "present_problems", Title: "Present problems", Severity: problems[0].Severity,
-		Summary: problems[0].FullText(), Lines: ops.Map(problems[1:], Problem.FullText),
+		Summary: problems[0].FullText(), Lines: ops.Map(problems[1:], Item.FullText),
 	})
 	return view
 }
 
 // listProblemsOfAll returns the worst first. Among several databases, each problem names its own.
-func listProblemsOfAll(reports []Report) (all []Problem) {
+func listProblemsOfAll(reports []Report) (all []Item) {
 	for _, r := range groupReports(reports).troubled {
 		for _, p := range r.ListProblems() {
 			if len(reports) > 1 {
@@ -78,13 +78,13 @@ func listProblemsOfAll(reports []Report) (all []Problem) {
 }
 
 // withPlace adds the name of the database or server that has the problem.
-func (p Problem) withPlace(r Report) Problem {
+func (p Item) withPlace(r Report) Item {
 	if p.Title == "" {
 		p.Headline = answer.Textf("%s: %v", r.shortName(), p.Headline)
 		return p
 	}
 
-	r.Problems = []Problem{p}
+	r.Problems = []Item{p}
 	p.Title, p.TitleIsNeeded = describeWorstProblem([]Report{r}), true
 	return p
 }

@@ -20,8 +20,8 @@ type Report struct {
 
 	// Fact is what was asked for, as half a sentence: "23 of 97 connections are in use". Every answer shows it.
 	Fact      string
-	IsNeutral bool      // the fact is neither good nor bad, so the report is not green without a problem
-	Problems  []Problem // they decide the severity
+	IsNeutral bool   // the fact is neither good nor bad, so the report is not green without a problem
+	Problems  []Item // they decide the severity
 
 	IsOptional bool // everything works without it, so its outage is only a warning
 
@@ -44,14 +44,14 @@ type Report struct {
 }
 
 // AddFinding adds a section, and a problem if the finding is worse than OK. The caller may reword the problem that it returns.
-func (r *Report) AddFinding(f ops.Finding, facts FindingFacts) *Problem {
+func (r *Report) AddFinding(f ops.Finding, facts FindingFacts) *Item {
 	facts.Buttons = append(fixButtons(f), facts.Buttons...)
 	r.Sections = append(r.Sections, facts.BuildSection(f))
 	if f.Severity <= ops.OK {
-		return &Problem{}
+		return &Item{}
 	}
 
-	p := NewProblem(f)
+	p := NewItem(f)
 	p.Buttons = facts.Buttons
 	r.Problems = append(r.Problems, p)
 	return &r.Problems[len(r.Problems)-1]
@@ -71,8 +71,8 @@ func (r *Report) AddUnread(topic ops.Topic, fault *ops.Error) {
 }
 
 // ListProblems returns the warnings and critical problems, the worst first.
-func (r Report) ListProblems() []Problem {
-	problems := ops.Filter(r.Problems, Problem.isKnown)
+func (r Report) ListProblems() []Item {
+	problems := ops.Filter(r.Problems, Item.isKnown)
 	for i := range problems {
 		problems[i].Target = r.Target
 	}
@@ -80,8 +80,8 @@ func (r Report) ListProblems() []Problem {
 	return problems
 }
 
-func (r Report) unknownChecks() []Problem {
-	return ops.Filter(r.Problems, func(p Problem) bool { return p.Severity == ops.Unknown })
+func (r Report) unknownChecks() []Item {
+	return ops.Filter(r.Problems, func(p Item) bool { return p.Severity == ops.Unknown })
 }
 
 // Severity is the verdict of both levels.
@@ -116,12 +116,12 @@ func (r Report) isDown() bool {
 
 // withDownProblem adds the problem that the database is down, unless the question has described that itself.
 func (r Report) withDownProblem() Report {
-	isDescribed := slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Topic == connectionTopic })
+	isDescribed := slices.ContainsFunc(r.Problems, func(p Item) bool { return p.Topic == connectionTopic })
 	if r.Down == nil || r.isUnread() || isDescribed {
 		return r
 	}
 
-	problem := DownProblem(r.shortName()+" is down", r.Down)
+	problem := NewDownItem(r.shortName()+" is down", r.Down)
 	if r.IsOptional {
 		problem.Severity = ops.Warning
 	}
@@ -129,7 +129,7 @@ func (r Report) withDownProblem() Report {
 		problem.Title = "dbbot cannot log in to " + r.shortName()
 		problem.Advice = append(problem.Advice, answer.PlainText("If you change dbbot's credentials, restart dbbot."))
 	}
-	r.Problems = append([]Problem{problem}, r.Problems...)
+	r.Problems = append([]Item{problem}, r.Problems...)
 	return r
 }
 

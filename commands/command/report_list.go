@@ -34,7 +34,7 @@ func groupReports(reports []Report) reportGroups {
 	all := slices.Concat(slices.DeleteFunc(slices.Clone(servers), isMinor), read, ops.Filter(servers, isMinor))
 	answer.SortWorstFirst(all, Report.Severity)
 
-	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Problems, Problem.isKnown) }
+	hasProblem := func(r Report) bool { return slices.ContainsFunc(r.Problems, Item.isKnown) }
 	troubled := ops.Filter(all, hasProblem)
 	return reportGroups{troubled: troubled, others: slices.DeleteFunc(all, hasProblem), unread: unread, count: len(reports)}
 }
@@ -94,7 +94,7 @@ func (r Report) OverviewSection(path string) answer.Section {
 	section := answer.Section{ID: cmp.Or(r.ID, "database"), Title: r.DisplayName(), Severity: r.Severity(), Database: r.Target.Database}
 
 	problems := r.ListProblems()
-	lines := ops.Map(problems, Problem.FullText)
+	lines := ops.Map(problems, Item.FullText)
 	if len(problems) > 0 {
 		lines = slices.Insert(lines, 1, problems[0].Advice...)
 		section.Buttons = ReportQuestion{Path: path}.problemButtons(problems[0])
@@ -187,7 +187,7 @@ func takeServerProblems(databases []*Report) Report {
 		}
 	}
 
-	isShared := func(p Problem) bool {
+	isShared := func(p Item) bool {
 		if p.Topic == connectionTopic {
 			return upCount == 0
 		}
@@ -195,7 +195,7 @@ func takeServerProblems(databases []*Report) Report {
 	}
 	for _, r := range databases {
 		for _, p := range ops.Filter(r.Problems, isShared) {
-			if slices.ContainsFunc(server.Problems, func(known Problem) bool { return known.Topic == p.Topic }) {
+			if slices.ContainsFunc(server.Problems, func(known Item) bool { return known.Topic == p.Topic }) {
 				continue
 			}
 			if p.Topic == connectionTopic {

@@ -84,7 +84,7 @@ func (rq ReportQuestion) answerAboutOne(r Report) *answer.View {
 }
 
 // addWorstProblem adds what the title does not say about its problem.
-func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Problem) {
+func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Item) {
 	worst.MarkShownIn(short)
 
 	lines := worst.Advice
@@ -101,7 +101,7 @@ func (rq ReportQuestion) addWorstProblem(short *answer.View, worst Problem) {
 }
 
 // addProblem leaves out the advice in a checklist, and if a button leads to the question that gives it.
-func (rq ReportQuestion) addProblem(short *answer.View, p Problem) {
+func (rq ReportQuestion) addProblem(short *answer.View, p Item) {
 	p.MarkShownIn(short)
 
 	buttons, lines := rq.problemButtons(p), []answer.Text{p.FullText()}
@@ -114,7 +114,7 @@ func (rq ReportQuestion) addProblem(short *answer.View, p Problem) {
 	paragraph.Buttons, paragraph.Database = buttons, p.Target.Database
 }
 
-func (rq ReportQuestion) problemButtons(p Problem) []answer.Button {
+func (rq ReportQuestion) problemButtons(p Item) []answer.Button {
 	hasOtherQuestion := p.Question != "" && p.Question != rq.Path && p.Target.Database != ""
 	if len(p.Buttons) == 0 && hasOtherQuestion {
 		return []answer.Button{FindInfo(p.Question).Button(p.Target)}
@@ -123,19 +123,19 @@ func (rq ReportQuestion) problemButtons(p Problem) []answer.Button {
 }
 
 // addProblemLines gives each problem one line, in one paragraph for each severity.
-func addProblemLines(short *answer.View, problems []Problem) {
+func addProblemLines(short *answer.View, problems []Item) {
 	for _, p := range problems {
 		p.MarkShownIn(short)
 	}
 
 	for _, severity := range []ops.Severity{ops.Critical, ops.Warning} {
-		equal := ops.Filter(problems, func(p Problem) bool { return p.Severity == severity })
-		short.AddParagraph(severity, ops.Map(equal, Problem.FullText)...)
+		equal := ops.Filter(problems, func(p Item) bool { return p.Severity == severity })
+		short.AddParagraph(severity, ops.Map(equal, Item.FullText)...)
 	}
 }
 
 // nameProblems names the topics of problems in one line. The worst problem must be the first.
-func nameProblems(short *answer.View, problems []Problem) {
+func nameProblems(short *answer.View, problems []Item) {
 	if len(problems) > 0 {
 		short.AddParagraph(problems[0].Severity, answer.Textf("Other problems: %s.", joinTopics(problems)))
 	}

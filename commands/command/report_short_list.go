@@ -84,8 +84,8 @@ func describeWorstProblem(troubled []Report) string {
 	return title + " on " + names
 }
 
-func (r Report) hasProblem(p Problem) bool {
-	return slices.ContainsFunc(r.Problems, func(other Problem) bool { return other.Headline.String() == p.Headline.String() })
+func (r Report) hasProblem(p Item) bool {
+	return slices.ContainsFunc(r.Problems, func(other Item) bool { return other.Headline.String() == p.Headline.String() })
 }
 
 // MaxNamedDatabases is how many names fit into a title.
@@ -143,11 +143,11 @@ func hasSectionButton(view answer.View, name string) bool {
 
 // addChecklists shows the most important problems of all reports, each topic once, and then one line for each listed database.
 func (rq ReportQuestion) addChecklists(short *answer.View, troubled, listed []Report) {
-	var items []Problem
+	var items []Item
 	all := slices.Concat(ops.Map(troubled, Report.ListProblems)...)
 	SortProblems(all)
 	for _, p := range all {
-		if !slices.ContainsFunc(items, func(item Problem) bool { return item.Topic == p.Topic }) {
+		if !slices.ContainsFunc(items, func(item Item) bool { return item.Topic == p.Topic }) {
 			items = append(items, p)
 		}
 	}
@@ -173,9 +173,9 @@ func (rq ReportQuestion) addChecklists(short *answer.View, troubled, listed []Re
 }
 
 // locateProblem names the reports that have the problem. The sentence names those with another problem on its topic.
-func locateProblem(p Problem, reports []Report) (names string, alsoOn answer.Text) {
+func locateProblem(p Item, reports []Report) (names string, alsoOn answer.Text) {
 	similar := ops.Filter(reports, func(r Report) bool {
-		return !r.hasProblem(p) && slices.ContainsFunc(r.ListProblems(), func(other Problem) bool { return other.Topic == p.Topic })
+		return !r.hasProblem(p) && slices.ContainsFunc(r.ListProblems(), func(other Item) bool { return other.Topic == p.Topic })
 	})
 	if len(similar) > 0 {
 		alsoOn = answer.Textf("Also on %s.", nameReports(similar))

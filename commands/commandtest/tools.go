@@ -40,7 +40,7 @@ type Tools struct {
 	Reader any
 
 	Endpoints     incidents.EndpointReader
-	Alarms        incidents.AlarmReader
+	Alarms        problems.AlarmReader
 	RedisPinger   databases.Pinger
 	RedisReader   databases.RedisReader
 	Trends        databases.TrendReader

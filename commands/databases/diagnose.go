@@ -79,7 +79,7 @@ func diagnosisReport(d diagnose.Diagnosis) command.Report {
 	r := command.Report{KeepsOrder: true}
 	r.Target, r.At, r.Took, r.Down, r.Short.Title = d.Target, d.At, d.Took, d.Cause, "dbbot can connect to "+name
 	if d.Cause != nil {
-		r.Problems = []command.Problem{command.DownProblem("dbbot cannot connect to "+name, d.Cause)}
+		r.Problems = []command.Item{command.NewDownItem("dbbot cannot connect to "+name, d.Cause)}
 	}
 
 	var passed []string

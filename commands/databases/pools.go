@@ -18,7 +18,7 @@ const maxClockDifference = time.Minute
 
 // takePoolProblems returns one problem for each pool that is full of open transactions, and the status without their sessions.
 // A session that blocks others stays, because that is another problem.
-func (s ServerStatus) takePoolProblems() (problems []command.Problem, rest postgres.Status) {
+func (s ServerStatus) takePoolProblems() (problems []command.Item, rest postgres.Status) {
 	rest = s.Status
 	for _, pool := range s.Status.Activity.Value.IdlePools {
 		f := checks.PoolFinding(pool, s.Status.Thresholds)
@@ -26,7 +26,7 @@ func (s ServerStatus) takePoolProblems() (problems []command.Problem, rest postg
 			continue
 		}
 
-		p := command.NewProblem(f)
+		p := command.NewItem(f)
 		p.Title, p.Question = "Open transactions fill a connection pool", command.ActivityInfo.Path
 		p.Advice, p.Buttons = append(p.Advice, statementLines(pool.Longest)...), s.endPoolButtons(pool)
 		p.Advice = append(p.Advice, ExplainMissingButton(s.Target, pool.Longest)...)

@@ -22,13 +22,13 @@ const maxSessionCauses = 3
 
 // SessionProblems returns one problem for each session that causes findings on these topics. The sessions that wait for
 // it belong to its problem.
-func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
+func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Item {
 	judge := func(status postgres.Status) []ops.Finding {
 		findings := checks.StatusFindings(status, status.Thresholds)
 		return ops.Filter(findings, func(f ops.Finding) bool { return slices.Contains(topics, f.Topic) })
 	}
 
-	var problems []command.Problem
+	var problems []command.Item
 	rest, hasProblem := s.Status, worstFinding(judge(s.Status)).Severity >= ops.Warning
 	if slices.Contains(topics, checks.IdleInTransactionTopic) {
 		problems, rest = s.takePoolProblems()
@@ -44,7 +44,7 @@ func (s ServerStatus) SessionProblems(topics ...ops.Topic) []command.Problem {
 	}
 
 	for _, f := range ops.Filter(judge(rest), func(f ops.Finding) bool { return f.Severity > ops.OK }) {
-		p := command.NewProblem(f)
+		p := command.NewItem(f)
 		p.Question = command.ActivityInfo.Path
 		if p.Topic == checks.BlockedTopic || p.Topic == checks.LocksTopic {
 			p.Question = command.LocksInfo.Path
@@ -112,9 +112,9 @@ func filterSessions(status postgres.Status, keeps func(pid int) bool) postgres.S
 }
 
 // describeCause says what a session does and whom it blocks. findings are those of the session and its waiters alone.
-func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops.Finding) command.Problem {
+func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops.Finding) command.Item {
 	worst, session, waiters := worstFinding(findings), cause.Session, cause.CountWaiters()
-	p := command.Problem{Topic: worst.Topic, Severity: worst.Severity, Question: command.ActivityInfo.Path}
+	p := command.Item{Topic: worst.Topic, Severity: worst.Severity, Question: command.ActivityInfo.Path}
 	if waiters == 0 && cause.Wait == nil {
 		p.Title = describeSessionKind(session) + " stays open"
 		if session.State == "active" && !session.IsBackup {
@@ -137,7 +137,7 @@ func (s ServerStatus) describeCause(cause *postgres.LockTreeNode, findings []ops
 		worst = findings[queueIndex]
 	}
 	if takeTurns || best == nil || cause.Wait != nil { // no single session is to blame
-		described := command.NewProblem(worst)
+		described := command.NewItem(worst)
 		p.Headline, p.Advice = described.Headline, described.Advice
 		return p
 	}

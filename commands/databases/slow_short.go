@@ -32,8 +32,8 @@ type slowStatements struct {
 	load          postgres.Load
 	plans         []explain.Report // of each of worst; empty for a fast statement
 	isLoadProblem bool
-	statsFault    *ops.Error        // why there are no statistics
-	running       []command.Problem // of running statements, such as locks; the worst first
+	statsFault    *ops.Error     // why there are no statistics
+	running       []command.Item // of running statements, such as locks; the worst first
 }
 
 // pickWorstStatements prefers the statements that cause a problem now to those of the statistics, which may be old.
@@ -152,7 +152,7 @@ func (s slowStatements) title() string {
 
 func (s slowStatements) addFindings(short *answer.View) {
 	if s.Down != nil {
-		command.DownProblem(short.Title, s.Down).MarkShownIn(short)
+		command.NewDownItem(short.Title, s.Down).MarkShownIn(short)
 		short.Lead = answer.PlainText(s.Down.MessageWithHint())
 		short.Buttons = []answer.Button{command.DiagnoseInfo.Button(s.Target)}
 		return

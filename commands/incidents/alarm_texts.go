@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -76,7 +77,7 @@ func (ag alarmGroup) headline() string {
 		return title
 	}
 	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
-		title, _ := answer.TitleFromSentence(answer.PlainText(alarmSentence(ag[0])))
+		title, _ := answer.TitleFromSentence(answer.PlainText(problems.FormatSummary(ag[0].Problem)))
 		return title + " on " + answer.ShortName(ag[0].Database)
 	}
 	if len(ag) == 1 {
@@ -91,7 +92,7 @@ func (ag alarmGroup) describe() string {
 	if len(ag.databases()) > command.MaxNamedDatabases {
 		names = "They are " + strings.Join(ops.Map(ag.databases(), answer.ShortName), ", ") + "."
 	}
-	sentence := alarmSentence(ag[0])
+	sentence := problems.FormatSummary(ag[0].Problem)
 	if ag[0].Task.Name != "" {
 		return answer.JoinNonEmpty(" ", names, ag.describeTasks())
 	}
@@ -109,7 +110,7 @@ func (ag alarmGroup) describe() string {
 // describeTasks has the cause, unless that is the headline, and the consequences. Of many databases, it has only the first.
 func (ag alarmGroup) describeTasks() string {
 	var sentences []string
-	if cause := alarmSentence(ag[0]); answer.StoredText(cause).String() != ag.headline()+"." {
+	if cause := problems.FormatSummary(ag[0].Problem); answer.StoredText(cause).String() != ag.headline()+"." {
 		sentences = append(sentences, cause)
 	}
 
@@ -119,15 +120,6 @@ func (ag alarmGroup) describeTasks() string {
 		}
 	}
 	return strings.Join(sentences, " ")
-}
-
-// alarmSentence does not capitalize a sentence that begins with the name of the database, or the error of a task.
-func alarmSentence(a alarm.Alarm) string {
-	sentence := strings.TrimSuffix(a.Summary, ".") + "."
-	if a.Task.Name != "" || strings.HasPrefix(a.Summary, a.Database+" ") {
-		return sentence
-	}
-	return answer.Capitalize(sentence)
 }
 
 func (ag alarmGroup) firstSeenAt() time.Time {

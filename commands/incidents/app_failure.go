@@ -21,6 +21,8 @@ type AppFailure struct {
 	timeline        *timelineData // nil if nothing fails
 }
 
+func (a AppFailure) IsFailing() bool { return a.timeline != nil }
+
 // CheckEndpointsAndFindCause checks the endpoints of a database's application. If one fails, CheckEndpointsAndFindCause also reads the recent events, which
 // may show the cause.
 func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target) (failure AppFailure) {
@@ -74,7 +76,7 @@ var serviceNames = []string{"database", "db", "postgres", "postgresql", "prisma"
 
 // describeFailure says what customers cannot do, and the likeliest cause. It returns false if nothing fails.
 func (a AppFailure) describeFailure() (summary string, likeliest releases.ErrorCause, isFailing bool) {
-	if a.timeline == nil {
+	if !a.IsFailing() {
 		return "", releases.ErrorCause{}, false
 	}
 
@@ -122,7 +124,7 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 }
 
 // Problem is the failure as the first item of a short answer.
-func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing bool) {
+func (a AppFailure) Problem(asker command.Asker) (p command.Item, isFailing bool) {
 	summary, likeliest, isFailing := a.describeFailure()
 	if !isFailing {
 		return p, false
@@ -140,7 +142,7 @@ func (a AppFailure) Problem(asker command.Asker) (p command.Problem, isFailing b
 		cause = answer.Textf("The health endpoint answers %sdbbot found no release or migration as the cause.", health)
 	}
 
-	return command.Problem{
+	return command.Item{
 		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: command.HealthInfo.Path,
 		Title: answer.Capitalize(summary), Headline: answer.JoinTexts(" ", cause, since),
 		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker), TitleIsNeeded: true,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -204,21 +205,22 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	return FollowUp{CardSection: card, ThreadView: thread}
 }
 
-// describeDatabaseRegressions says how the database is worse than before the change. problems has a half sentence for each
+// describeDatabaseRegressions says how the database is worse than before the change. summaries has a half sentence for each
 // line.
-func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, problems []string) {
+func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, summaries []string) {
 	for _, found := range c.alarms {
-		problems = append(problems, strings.TrimSuffix(found.Summary, "."))
-		lines = append(lines, answer.Textf("%v Detected %v.", answer.StoredText(alarmSentence(found)), answer.MomentSpan(found.FirstSeenAt)))
+		summaries = append(summaries, strings.TrimSuffix(found.Summary, "."))
+		sentence := answer.StoredText(problems.FormatSummary(found.Problem))
+		lines = append(lines, answer.Textf("%v Detected %v.", sentence, answer.MomentSpan(found.FirstSeenAt)))
 	}
 	for _, regression := range []string{c.readings.deadlocks, c.readings.rollbacks} {
 		if regression == "" {
 			continue
 		}
-		problems = append(problems, regression)
+		summaries = append(summaries, regression)
 		lines = append(lines, answer.PlainText(answer.Capitalize(regression)+"."))
 	}
-	return lines, problems
+	return lines, summaries
 }
 
 // describeErrorCount returns text like "7 new errors, usually 1".

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -166,7 +167,7 @@ func quoteLastProblems(groups []alarmGroup) (notes []answer.Text) {
 	for _, group := range groups {
 		problem := answer.JoinNonEmpty(" ", group.describe(), group[0].Statement)
 		if group[0].Task.Name != "" {
-			problem = alarmSentence(group[0])
+			problem = problems.FormatSummary(group[0].Problem)
 		}
 		if problem != "" {
 			notes = append(notes, answer.PlainText("The alarm said: "+answer.InCurlyQuotes(problem)))

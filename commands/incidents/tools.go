@@ -7,11 +7,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -23,17 +23,12 @@ type Tools struct {
 	Reader      postgres.JSONQuerier
 	Explain     databases.ExplainFunc
 	Endpoints   EndpointReader
-	Alarms      AlarmReader                // nil if changes are not configured
+	Alarms      problems.AlarmReader       // nil if changes are not configured
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
 	Releases    releases.Tools
 	Rows        rows.Tools
-}
-
-// AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
-type AlarmReader interface {
-	ReadAlarmState(ctx context.Context) (alarm.State, error)
 }
 
 // EndpointReader checks health endpoints, all in parallel. It returns when ctx ends, even if an

@@ -80,27 +80,35 @@ func (r Report) Findings() []ops.Finding {
 // alarmEndHorizon is longer than quota.AlarmHorizon, so that a date that moves from day to day causes only one alarm.
 const alarmEndHorizon = quota.AlarmHorizon * 3 / 2
 
-// Observations returns what the report says about the alarm rules. It says nothing if the provider did not answer.
-func (r Report) Observations(database string) []problem.Problem {
+// CheckLimits says whether a limit is reached or near. It says nothing if the provider did not answer.
+func (r Report) CheckLimits(database string) []problem.Problem {
 	if r.Fault != nil {
 		return nil
 	}
 
-	reached := r.observeFirst(database, problem.LimitReached, Limit.IsReached)
-	near := r.observeFirst(database, problem.LimitNear, func(l Limit) bool { return l.Severity() == ops.Critical && !l.IsReached() })
-
-	isStillNear := func(l Limit) bool { return l.Resource != quota.Disk && l.IsReachedWithin(alarmEndHorizon) }
-	if near.Summary == "" && slices.ContainsFunc(r.Limits, isStillNear) {
-		return []problem.Problem{reached}
+	isNear := func(l Limit) bool { return l.Severity() == ops.Critical && !l.IsReached() }
+	return []problem.Problem{
+		r.observeFirst(database, problem.LimitReached, Limit.IsReached),
+		r.observeFirst(database, problem.LimitNear, isNear),
 	}
-	return []problem.Problem{reached, near}
+}
+
+// Observations is CheckLimits for the alarms, which stay open until the limit is clearly far away.
+func (r Report) Observations(database string) []problem.Problem {
+	isStillNear := func(l Limit) bool { return l.Resource != quota.Disk && l.IsReachedWithin(alarmEndHorizon) }
+	return slices.DeleteFunc(r.CheckLimits(database), func(p problem.Problem) bool {
+		return p.Kind == problem.LimitNear && !p.IsOpen() && slices.ContainsFunc(r.Limits, isStillNear)
+	})
 }
 
 func (r Report) observeFirst(database string, condition problem.Kind, isProblem func(Limit) bool) problem.Problem {
 	observation := problem.Problem{Database: database, Kind: condition}
 	if i := slices.IndexFunc(r.Limits, isProblem); i >= 0 {
 		l := r.Limits[i]
-		observation.Summary, observation.Consequence, observation.Fix = l.Headline(), l.describeUseAndEffect(), l.Advice()
+		observation.Summary = l.Headline()
+		observation.Consequence = l.describeUseAndEffect()
+		observation.Fix = l.Advice()
+		observation.Topic = resourceTexts[l.Resource].topic.ID
 	}
 	return observation
 }

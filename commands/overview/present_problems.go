@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // topicsByQuestion has the questions whose answer is never green while a problem on one of these topics is open.
@@ -107,13 +108,13 @@ func (t Tools) readProblems(ctx context.Context, path string, asker command.Aske
 		asker.PartialAnswer = nil // it belongs to the question
 		r := t.ReadDatabaseStatus(ctx, asker, target).BuildReport()
 		if !asker.HasComplained && !checks.HasCrashed(r.Server.Value) { // a restart is over, but it may explain a complaint
-			r.Problems = ops.Filter(r.Problems, func(p command.Problem) bool { return p.Topic != checks.ServerTopic || p.Severity == ops.Critical })
+			r.Problems = ops.Filter(r.Problems, func(p command.Item) bool { return p.Topic != checks.ServerTopic || p.Severity == ops.Critical })
 		}
 		return r
 	}
 
 	topics := topicsByQuestion[path]
-	isWanted := func(topic ops.Topic) bool { return asker.IsGuessed || slices.Contains(topics, topic) }
+	wantsBackups := asker.IsGuessed || slices.Contains(topics, backups.BackupsTopic)
 	now := problems.Reading{Target: target}
 	if slices.Contains(topics, migrations.MigrationsTopic) {
 		now.ReadMigrations = func() migrations.MigrationState { return t.Migrations.ReadMigrationState(ctx, target) }
@@ -122,13 +123,18 @@ func (t Tools) readProblems(ctx context.Context, path string, asker command.Aske
 	}
 
 	records := t.readRecords()
-	if isWanted(backups.BackupsTopic) && t.Databases[target.Database].Backups != nil {
+	if wantsBackups && t.Databases[target.Database].Backups != nil {
 		state := t.Backups.ReadBackupState(ctx, target)
 		now.SetBackups(state)
-		now.AddFinding(state.Finding())
+		now.Findings = []ops.Finding{state.Finding()}
 	}
 
+	open := ops.Filter(t.Problems.List(ctx, records, now), func(p problem.Problem) bool {
+		isConcerned := func(topic ops.Topic) bool { return p.Concerns(problem.Subject(topic.ID)) }
+		return asker.IsGuessed || slices.ContainsFunc(topics, isConcerned)
+	})
+
 	r := command.Report{ReportHeader: postgres.ReportHeader{Target: target}}
-	r.Problems = ops.Filter(t.Problems.List(ctx, records, now), func(p command.Problem) bool { return isWanted(p.Topic) })
+	r.Problems = problems.ListItems(now.Findings, open)
 	return r
 }

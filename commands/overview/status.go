@@ -142,7 +142,7 @@ func (t Tools) reportDbbot(ctx context.Context) command.Report {
 	for _, s := range databases.RunProbes(ctx, t.Servers.BuildConnectionProbes(nil)) {
 		if s.Severity >= ops.Warning {
 			headline := command.Sentence(s.Title + ": " + s.Summary.String())
-			r.Problems = append(r.Problems, command.Problem{Severity: s.Severity, Headline: headline, Advice: s.Lines})
+			r.Problems = append(r.Problems, command.Item{Severity: s.Severity, Headline: headline, Advice: s.Lines})
 		}
 	}
 
@@ -150,7 +150,7 @@ func (t Tools) reportDbbot(ctx context.Context) command.Report {
 	if len(r.Problems) == 0 {
 		r.AddUnread(problems.AlarmsTopic, answer.ToOpsError(records.Err, "dbbot's own database did not answer."))
 	}
-	r.Problems = t.Problems.List(ctx, records, problems.Reading{Problems: r.Problems})
+	r.Problems = problems.AddItems(r.Problems, t.Problems.List(ctx, records, problems.Reading{}))
 	return r
 }
 

@@ -25,7 +25,7 @@ type DatabaseStatus struct {
 	backups    backups.BackupState
 	Findings   []ops.Finding
 	appFailure incidents.AppFailure // of the application on this database
-	problems   []command.Problem    // all present ones; nil until the records are read
+	problems   []problem.Problem    // the open ones that no finding shows
 
 	hasOnlyServer bool // all other fields are not read yet
 }
@@ -77,36 +77,35 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		s.Findings = append(s.Findings, secret)
 	}
 
-	now := t.summarizeReading(s)
-	if providerLimits.Fault == nil {
-		now.Checked = append(now.Checked, problem.LimitNear, problem.LimitReached)
-	}
-	if slices.ContainsFunc(releases, func(f ops.Finding) bool { return f.ID == "app_release" }) || s.Migrations.Finding().Severity == ops.OK {
-		now.Checked = append(now.Checked, problem.ReleaseUnmigrated)
-	}
+	now := t.repeatChecks(s, releases)
+	now.Results = append(now.Results, providerLimits.CheckLimits(target.Database)...)
 	s.problems = t.Problems.List(ctx, t.readRecords(), now)
 
 	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
 	return s
 }
 
-// summarizeReading says what the status has found, and about which alarms it knows better.
-func (t Tools) summarizeReading(s DatabaseStatus) problems.Reading {
+// repeatChecks runs the checks for which the status has read the facts anyway.
+func (t Tools) repeatChecks(s DatabaseStatus, releases []ops.Finding) problems.Reading {
 	down := s.Status.Down
 	now := problems.Reading{
-		Target: s.Target, Problems: s.BuildReport().Problems, HasComplaint: s.Asker.HasComplained,
-		IsUp: down == nil, IsDown: down != nil && checks.DownSeverity(down) != ops.Unknown,
+		Target: s.Target, Findings: s.Findings, Results: t.Incidents.ObserveStatus(s.Status),
+		HasComplaint: s.Asker.HasComplained,
+		IsUp:         down == nil, IsDown: down != nil && checks.DownSeverity(down) != ops.Unknown,
 	}
 	if now.IsUp {
 		now.ReadMigrations = func() migrations.MigrationState { return s.Migrations }
 	}
 
 	now.SetBackups(s.backups)
-	for _, observation := range t.Incidents.ObserveStatus(s.Status) {
-		now.Checked = append(now.Checked, observation.Kind)
+	if s.isAppChecked() && !s.appFailure.IsFailing() {
+		now.CloseProblem(problem.EndpointFailing)
 	}
-	if s.isAppChecked() {
-		now.Checked = append(now.Checked, problem.EndpointFailing)
+
+	live := ops.Filter(releases, func(f ops.Finding) bool { return f.ID == "app_release" })
+	isReleaseMigrated := len(live) > 0 && len(criticalFindings(live)) == 0
+	if isReleaseMigrated || s.Migrations.Finding().Severity == ops.OK {
+		now.CloseProblem(problem.ReleaseUnmigrated)
 	}
 	return now
 }
@@ -115,9 +114,11 @@ func (d DatabaseStatus) isAppChecked() bool {
 	return slices.ContainsFunc(d.appFailure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })
 }
 
-// addRecordedSections puts each recorded problem at the top of its topic's section in the details.
-func addRecordedSections(r *command.Report) {
-	for _, p := range ops.Filter(r.Problems, func(p command.Problem) bool { return p.IsRecorded }) {
+// addProblemSections puts each problem at the top of its topic's section in the details.
+func addProblemSections(r *command.Report) {
+	for _, p := range ops.Filter(r.Problems, func(p command.Item) bool { return p.Kind != "" }) {
+		removeAdvice(r.Sections, p.Kind.Definition().Hides)
+
 		i := slices.IndexFunc(r.Sections, func(s answer.Section) bool { return s.ID == p.Topic.ID })
 		if i < 0 {
 			r.AddFindings(ops.Finding{Topic: p.Topic})
@@ -131,6 +132,16 @@ func addRecordedSections(r *command.Report) {
 			section.Lines = append([]answer.Text{section.Summary}, section.Lines...)
 		}
 		section.Severity, section.Summary = max(section.Severity, p.Severity), p.FullText()
+	}
+}
+
+// removeAdvice leaves only the summary in the sections with these ids.
+func removeAdvice(sections []answer.Section, ids []string) {
+	for i, section := range sections {
+		if slices.Contains(ids, section.ID) {
+			sections[i].Lines = nil
+			sections[i].Buttons = nil
+		}
 	}
 }
 
@@ -177,10 +188,9 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	if !d.backups.Configured {
 		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})
 	}
-	if d.problems != nil {
-		r.Problems = slices.Clone(d.problems)
-		addRecordedSections(&r)
-	}
+
+	r.Problems = problems.AddItems(r.Problems, d.problems)
+	addProblemSections(&r)
 	d.addFigures(&r)
 	return r
 }
@@ -242,7 +252,7 @@ func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts comma
 
 	switch server := d.Status.Server.Value; f.Topic {
 	case migrations.MigrationsTopic:
-		p.Buttons = command.NewProblem(f).Buttons // the question's button replaces the advice
+		p.Buttons = command.NewItem(f).Buttons // the question's button replaces the advice
 		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
 			p.Question = command.MigratePlanInfo.Path
 		}

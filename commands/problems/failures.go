@@ -1,17 +1,21 @@
 package problems
 
 import (
+	"fmt"
+	"strings"
+	"time"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // findFailedBackup returns at most one problem.
-func (t Tools) findFailedBackup(records Records, now Reading) []command.Problem {
+func (t Tools) findFailedBackup(records Records, now Reading) []problem.Problem {
 	r, hasFailed := ops.Find(records.failures, func(r approval.Request) bool {
 		return r.Target.Database == now.Target.Database && r.Command == command.BackupNowInfo.Path
 	})
@@ -20,16 +24,16 @@ func (t Tools) findFailedBackup(records Records, now Reading) []command.Problem 
 	}
 
 	p := describeFailure("The last backup of ", r)
-	p.Topic, p.Severity = backups.BackupsTopic, ops.Critical
-	p.Buttons = []answer.Button{command.BackupNowInfo.Button(now.Target)}
+	p.Kind = problem.BackupFailed
+	p.Suggestion = &ops.Suggestion{Call: command.BackupNowInfo.DatabaseCall(p.Database)}
 	if attempt, due := backups.FindRetry(r); attempt > 0 && due.After(records.alarms.ReadAt) {
-		p.Advice = append(p.Advice, answer.Textf("dbbot tries again %v.", answer.MomentSpan(due)))
+		p.Steps = append(p.Steps, answer.Textf("dbbot tries again %v.", answer.MomentSpan(due)))
 	}
-	return []command.Problem{p}
+	return []problem.Problem{p}
 }
 
 // findFailedMigration returns at most one problem.
-func (t Tools) findFailedMigration(records Records, now Reading) []command.Problem {
+func (t Tools) findFailedMigration(records Records, now Reading) []problem.Problem {
 	r, hasFailed := ops.Find(records.failures, func(r approval.Request) bool {
 		hasRun := r.State == approval.Failed || r.State == approval.Interrupted
 		return hasRun && r.Target.Database == now.Target.Database && command.EffectOf(r) == command.RunsMigrations
@@ -44,21 +48,24 @@ func (t Tools) findFailedMigration(records Records, now Reading) []command.Probl
 	}
 
 	p := describeFailure("The last migration on ", r)
-	p.Topic, p.Severity = migrations.MigrationsTopic, ops.Warning
-	p.Advice = append(p.Advice, answer.Textf("Correct %v or the cause, then request it again.", answer.LiteralName(name)))
-	p.Buttons = []answer.Button{command.CallButton(command.RequestInfo.Call(r.ID.String()))}
-	return []command.Problem{p}
+	p.Kind = problem.MigrationFailed
+	p.Steps = append(p.Steps, answer.Textf("Correct %v or the cause, then request it again.", answer.LiteralName(name)))
+	p.Suggestion = &ops.Suggestion{Call: command.RequestInfo.Call(r.ID.String())}
+	return []problem.Problem{p}
 }
 
-func describeFailure(subject string, r approval.Request) command.Problem {
+func describeFailure(subject string, r approval.Request) problem.Problem {
 	outcome := " failed"
 	if r.State != approval.Failed {
 		outcome = " was " + string(r.State)
 	}
 
-	reason := answer.StoredText(command.Sentence(ops.Printable(r.StateReason, parse.MaxReasonRunes)).String())
-	return command.Problem{
-		Title: subject + answer.ShortName(r.Target.Database) + outcome, TitleIsNeeded: true, IsRecorded: true,
-		Headline: answer.JoinTexts(" ", answer.Textf("Request %s ended %v.", r.ID, answer.MomentSpan(r.EndedAt)), reason),
+	endedAt := r.EndedAt.UTC().Format(time.DateTime + " UTC")
+	reason := command.Sentence(ops.Printable(r.StateReason, parse.MaxReasonRunes))
+	return problem.Problem{
+		Database: r.Target.Database,
+		Title:    subject + answer.ShortName(r.Target.Database) + outcome,
+		Summary:  strings.TrimSpace(fmt.Sprintf("Request %s ended %s. %s", r.ID, endedAt, reason)),
+		Since:    r.EndedAt,
 	}
 }

@@ -1,5 +1,5 @@
-// Package problems makes the one list of a database's present problems. It joins what a caller has just read with what
-// dbbot has recorded: open alarms, failing tasks, and the last failed migration or backup. Begin with problems.go.
+// Package problems reads a database's open problems for an answer (problems.go), and turns them into items of a report
+// (items.go). Begin with problems.go.
 package problems
 
 import (
@@ -10,7 +10,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -20,10 +19,15 @@ import (
 )
 
 type Tools struct {
-	Alarms    incidents.AlarmReader // nil without a state database, like Failures
+	Alarms    AlarmReader // nil without a state database, like Failures
 	Failures  FailureReader
 	Databases map[string]command.Database // by name
 	Migrator  migrations.Migrator
+}
+
+// AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
+type AlarmReader interface {
+	ReadAlarmState(ctx context.Context) (alarm.State, error)
 }
 
 // FailureReader returns the last run of each command on each database, if it did not succeed. The newest comes first.
@@ -67,9 +71,9 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 
 // Reading is what a caller has just found out about a database. It is newer than the records, so it overrules them.
 type Reading struct {
-	Target   ops.Target // zero for the tasks of dbbot itself
-	Problems []command.Problem
-	Checked  []problem.Kind // those that hold are among Problems
+	Target   ops.Target        // zero for the tasks of dbbot itself
+	Results  []problem.Problem // of the checks that the caller has repeated
+	Findings []ops.Finding     // those that the answer shows
 	Backups  []backup.Backup
 	// ReadMigrations is called only after a failed migration. It is nil if the caller does not ask about migrations.
 	ReadMigrations func() migrations.MigrationState
@@ -78,47 +82,42 @@ type Reading struct {
 	HasComplaint bool // somebody says that the application fails
 }
 
-// List returns the problems of the reading, and the recorded ones that are not over. Each cause appears once.
-func (t Tools) List(ctx context.Context, records Records, now Reading) []command.Problem {
-	list := slices.Clone(now.Problems)
-	for _, failure := range slices.Concat(t.findFailedBackup(records, now), t.findFailedMigration(records, now)) {
-		list = addFailure(list, failure)
+// List returns the open problems, except those that a finding of the answer shows already.
+func (t Tools) List(ctx context.Context, records Records, now Reading) []problem.Problem {
+	stored := problem.Recheck(records.alarms.ListProblems(now.Target.Database), now.Results)
+	if now.IsDown { // that explains the others, and nobody can check them
+		stored = ops.Filter(stored, func(p problem.Problem) bool {
+			return p.Concerns(problem.Backups) && p.Kind != problem.TaskFailing
+		})
 	}
 
-	list = append(list, records.listAlarms(now)...)
-	if !now.IsDown { // otherwise that is why they fail
-		list = append(list, t.listFailingTasks(ctx, records, now)...)
-	}
-	return list
+	open := slices.Concat(t.findFailedBackup(records, now), t.findFailedMigration(records, now), stored)
+	open = t.addRefusedLogin(ctx, open, records, now)
+
+	return slices.DeleteFunc(open, func(p problem.Problem) bool {
+		return slices.ContainsFunc(now.Findings, p.IsShownBy)
+	})
 }
 
-// addFailure joins a failed run with its consequence, such as a migration that is still pending.
-func addFailure(list []command.Problem, failure command.Problem) []command.Problem {
-	i := slices.IndexFunc(list, func(p command.Problem) bool { return p.Topic == failure.Topic && p.Severity >= ops.Warning })
-	if i < 0 {
-		return append(list, failure)
-	}
-
-	failure.Severity = max(failure.Severity, list[i].Severity)
-	failure.Advice = append(failure.Advice, list[i].Headline)
-	list[i] = failure
-	return list
+// CloseProblem records that the caller has checked a kind, and found nothing wrong.
+func (r *Reading) CloseProblem(kind problem.Kind) {
+	r.Results = append(r.Results, kind.AbsentFrom(r.Target.Database))
 }
 
-// AddFinding adds the result of a check that covers these conditions. A check that was impossible adds nothing.
-func (r *Reading) AddFinding(f ops.Finding, conditions ...problem.Kind) {
-	if f.Severity != ops.Unknown {
-		r.Checked = append(r.Checked, conditions...)
-	}
-	if f.Severity >= ops.Warning {
-		r.Problems = append(r.Problems, command.NewProblem(f))
-	}
-}
-
-// SetBackups lets a store that has answered overrule the alarms about it.
+// SetBackups closes the problems that the contents of the store disprove.
 func (r *Reading) SetBackups(state backups.BackupState) {
 	r.Backups = state.Backups
-	if state.Fault == nil {
-		r.Checked = append(r.Checked, problem.BackupTooOld, problem.BackupSpaceLow, problem.BackupStoreUnreadable)
+	if state.Fault != nil {
+		return
+	}
+
+	r.CloseProblem(problem.BackupStoreUnreadable)
+	if state.SpaceWarning == "" {
+		r.CloseProblem(problem.BackupSpaceLow)
+	}
+
+	_, age := backups.DescribeNewestVerified(state.NewestVerified(), state.Rules.MaxAge, state.ReadAt)
+	if age == ops.OK || !state.Configured {
+		r.CloseProblem(problem.BackupTooOld)
 	}
 }

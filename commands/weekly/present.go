@@ -33,10 +33,11 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 	}
 
 	now := t.readPresentState(ctx, w, waiting)
-	if providerLimits.Fault == nil { // describeLimits has them
-		now.Checked = append(now.Checked, problem.LimitNear, problem.LimitReached)
-	}
-	for _, p := range t.Problems.List(ctx, records, now) {
+	ownFindings := now.Findings
+	now.Findings = slices.Concat(ownFindings, providerLimits.Findings()) // describeLimits shows them
+	now.Results = append(now.Results, providerLimits.CheckLimits(w.Target.Database)...)
+
+	for _, p := range problems.ListItems(ownFindings, t.Problems.List(ctx, records, now)) {
 		if len(p.Buttons) == 0 {
 			p.Buttons = w.buttons(command.FindInfo(cmp.Or(p.Question, command.StatusInfo.Path)))
 		}
@@ -53,10 +54,7 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 
 // readPresentState leaves the server to its alarms, because the load of one moment says nothing about a week.
 func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.Request) problems.Reading {
-	now := problems.Reading{Target: w.Target, Backups: w.Backups}
-	if f := w.judgeBackups(); f.Severity > ops.OK {
-		now.AddFinding(f, problem.BackupTooOld)
-	}
+	now := problems.Reading{Target: w.Target, Backups: w.Backups, Findings: []ops.Finding{w.judgeBackups()}}
 	if !t.Migrations.Databases[w.Target.Database].HasMigrations() {
 		return now
 	}
@@ -64,7 +62,10 @@ func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.
 	state := t.Migrations.ReadMigrationStateWithoutWaking(ctx, w.Target)
 	now.ReadMigrations = func() migrations.MigrationState { return state }
 	if !slices.ContainsFunc(waiting, runsMigrations) { // otherwise the request is the task
-		now.AddFinding(state.Finding(), problem.MigrationUnfinished)
+		now.Findings = append(now.Findings, state.Finding())
+	}
+	if state.Finding().Severity == ops.OK {
+		now.CloseProblem(problem.MigrationUnfinished)
 	}
 	return now
 }

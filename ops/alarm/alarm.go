@@ -4,7 +4,6 @@
 package alarm
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -186,22 +185,6 @@ func (state State) OpenAlarms(database string) (alarms []Alarm) {
 	}
 	sortByUrgency(alarms)
 	return alarms
-}
-
-// ListProblems returns the open problems of a database, the most urgent first. Each says since when it exists.
-func (state State) ListProblems(database string) (open []problem.Problem) {
-	for _, a := range state.OpenAlarms(database) {
-		if a.GoodSince == nil {
-			a.Since = cmp.Or(a.Since, a.FirstSeenAt)
-			open = append(open, a.Problem)
-		}
-	}
-	return open
-}
-
-// FindProblem returns a database's open problem of one kind.
-func (state State) FindProblem(database string, kind problem.Kind) (_ problem.Problem, isOpen bool) {
-	return ops.Find(state.ListProblems(database), func(p problem.Problem) bool { return p.Kind == kind })
 }
 
 // acknowledgedReminderDelay is how long dbbot leaves an incident to the person who has acknowledged it. That person may be asleep or gone.

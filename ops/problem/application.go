@@ -10,6 +10,7 @@ var EndpointFailing = declare(Definition{
 	Headline:       "The application on %s fails",
 	PluralHeadline: "The applications on %s fail",
 	Past:           "The application failed",
+	ShownBy:        "health_endpoint",
 	Question:       "timeline",
 })
 

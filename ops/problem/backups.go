@@ -25,6 +25,7 @@ var BackupTooOld = declare(Definition{
 	PluralHeadline: "%s have no recent verified backup",
 	Past:           "There was no recent verified backup",
 	Subjects:       []Subject{Backups},
+	ShownBy:        "backups",
 	Question:       "backup list",
 })
 
@@ -51,6 +52,7 @@ var BackupSpaceLow = declare(Definition{
 	Headline:     "Disk space for backups of %s is running out",
 	Past:         "Disk space for backups was running out",
 	Subjects:     []Subject{Backups},
+	ShownBy:      "backups",
 	Question:     "backup list",
 })
 
@@ -65,4 +67,14 @@ var BackupStoreUnreadable = declare(Definition{
 	Past:         "dbbot could not read the backups",
 	Subjects:     []Subject{Backups},
 	Question:     "backup list",
+})
+
+// BackupFailed is open from a failed request until a later backup exists.
+var BackupFailed = declare(Definition{
+	Kind:      "backup_failed",
+	Rank:      135,
+	Urgency:   Urgent,
+	IsDerived: true,
+	Explains:  []string{"backups"},
+	Subjects:  []Subject{Backups},
 })

@@ -18,6 +18,9 @@ type Definition struct {
 	Rank         int // messages list the lowest first
 	Urgency      Urgency
 	IsAboutDbbot bool // dbbot cannot do its own work
+	// IsDerived means that dbbot derives the problem from requests and tasks when somebody asks. It has no rule and no
+	// alarm, because those have their own messages.
+	IsDerived bool
 
 	// RaiseDelay is how long the problem must last before it counts. A value of one moment, such as a number of
 	// connections, must be too high in two checks.
@@ -38,6 +41,8 @@ type Definition struct {
 	// CriticalFinding is the id of a finding of the server's status. If set, it is the check: the problem is open while
 	// that finding is critical.
 	CriticalFinding string
+	ShownBy         string    // the id of another finding that says the same
+	Section         ops.Topic // where the details of a status have it; the default is the open alarms
 	Explains        []string  // ids of findings that are its consequence, and join its paragraph
 	Hides           []string  // ids of findings whose advice is wrong while it is open
 	Subjects        []Subject // answers about them begin with it
@@ -58,7 +63,7 @@ const (
 	StopsCustomers                    // critical: customers probably cannot use the application
 )
 
-// Subject is what a group of questions is about.
+// Subject is what a group of questions is about. It is the id of their topic.
 type Subject string
 
 // The subjects whose answers are never green while one of their problems is open.
@@ -83,8 +88,13 @@ func declare(d Definition) Kind {
 	return d.Kind
 }
 
+// ListKinds returns all kinds, the most urgent first.
+func ListKinds() []Definition { return slices.Clone(definitions) }
+
 // ListRules returns the kinds that dbbot checks in the background, the most urgent first.
-func ListRules() []Definition { return slices.Clone(definitions) }
+func ListRules() []Definition {
+	return slices.DeleteFunc(ListKinds(), func(d Definition) bool { return d.IsDerived })
+}
 
 // Definition also has words for a kind that a newer instance has stored during an upgrade.
 func (k Kind) Definition() Definition {

@@ -1,6 +1,10 @@
 package problem
 
-import "time"
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+)
 
 // ReleaseUnmigrated means that a migration of the live release has not run.
 var ReleaseUnmigrated = declare(Definition{
@@ -10,6 +14,7 @@ var ReleaseUnmigrated = declare(Definition{
 	Name:     "Live release",
 	Headline: "Live code lacks a migration on %s",
 	Past:     "Live code lacked a migration",
+	ShownBy:  "app_release",
 	Question: "migrate plan",
 })
 
@@ -23,5 +28,27 @@ var MigrationUnfinished = declare(Definition{
 	Past:            "A migration was unfinished",
 	Rule:            "a migration has been unfinished for 10 min",
 	NeedsMigrations: true,
+	ShownBy:         "migrations",
 	Question:        "migrate status",
+})
+
+// MigrationFailed is open from a failed request until its file runs, changes or is removed.
+var MigrationFailed = declare(Definition{
+	Kind:      "migration_failed",
+	Rank:      131,
+	Urgency:   CanWait,
+	IsDerived: true,
+	Section:   ops.Topic{ID: "migrations", Title: "Migrations"},
+	Explains:  []string{"migrations"},
+	Subjects:  []Subject{Migrations},
+})
+
+// LoginRefused is about the login for migrations, which most background tasks need.
+var LoginRefused = declare(Definition{
+	Kind:      "migration_login",
+	Rank:      195,
+	Urgency:   Urgent,
+	IsDerived: true,
+	Headline:  "The login for migrations fails on %s",
+	Section:   ops.Topic{ID: "migration_login", Title: "Login for migrations"},
 })

@@ -3,6 +3,8 @@
 package problem
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -37,6 +39,10 @@ type Problem struct {
 	RaiseDelay time.Duration `json:"-"`
 
 	Task Task `json:",omitzero"` // for the kind TaskFailing
+
+	// These fields are for derived kinds, which are not stored.
+	Title string     `json:"-"` // replaces the kind's headline
+	Steps []ops.Text `json:"-"` // continue Fix, with names and statements
 }
 
 const (
@@ -63,6 +69,20 @@ func (p Problem) Confirms(known Problem) bool {
 // IsAboutDbbot reports whether dbbot cannot do its own work. That says nothing about the application.
 func (p Problem) IsAboutDbbot() bool {
 	return p.Topic == LoginTopic || p.Kind.Definition().IsAboutDbbot
+}
+
+// Concerns reports whether answers about a subject begin with the problem.
+func (p Problem) Concerns(subject Subject) bool {
+	if p.Task.Name == BackupTaskName {
+		return subject == Backups
+	}
+	return slices.Contains(p.Kind.Definition().Subjects, subject)
+}
+
+// IsShownBy reports whether a finding says the same, so that an answer needs only one of them.
+func (p Problem) IsShownBy(f ops.Finding) bool {
+	d := p.Kind.Definition()
+	return f.Severity >= ops.Warning && f.ID == cmp.Or(d.CriticalFinding, d.ShownBy, p.Topic)
 }
 
 // ListSuggestions returns the commands that help, the best first.

@@ -1,5 +1,7 @@
 package problem
 
+import "github.com/dbbot/dbbot/ops"
+
 // TaskFailing means that a background task of dbbot keeps failing.
 var TaskFailing = declare(Definition{
 	Kind:         "task",
@@ -10,8 +12,12 @@ var TaskFailing = declare(Definition{
 	Headline:     "A background task of dbbot fails for %s",
 	Past:         "A background task failed",
 	Rule:         "a task of dbbot, such as releasing builds, fails for ten checks",
+	Section:      ops.Topic{ID: "background_tasks", Title: "Background tasks"},
 	Question:     "status",
 })
+
+// BackupTaskName is the name of the task that schedules and checks backups.
+const BackupTaskName = "backups"
 
 // Task is a piece of dbbot's own regular work.
 type Task struct {

@@ -107,7 +107,7 @@ type optionalTools struct {
 
 	state interface {
 		databases.TrendReader
-		incidents.AlarmReader
+		problems.AlarmReader
 		migrations.StatementReadings
 		problems.FailureReader
 		queries.AuditRecorder

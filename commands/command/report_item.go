@@ -6,11 +6,12 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
-// Problem is a finding that is worse than OK, as one item of an answer: one cause, what to do about it, and its buttons.
+// Item is the layout of one paragraph of a report: a problem, or a finding that is worse than OK, with its buttons.
 // With the severity Unknown, it is a check that was not possible.
-type Problem struct {
+type Item struct {
 	Topic         ops.Topic
 	Severity      ops.Severity
 	Title         string      // the title of the answer if this is its worst problem; the default is the headline
@@ -18,9 +19,9 @@ type Problem struct {
 	Headline      answer.Text // one sentence
 	Advice        []answer.Text
 	Buttons       []answer.Button
-	Question      string     // the path of the command that tells more; it gets a button if the problem has no other
-	Target        ops.Target // the database that has it; Report.ListProblems sets it
-	IsRecorded    bool       // dbbot knows it from an earlier run, so no finding describes it
+	Question      string       // the path of the command that tells more; it gets a button if the problem has no other
+	Target        ops.Target   // the database that has it; Report.ListProblems sets it
+	Kind          problem.Kind // of the problem that it presents; empty for a finding
 
 	unknownReason string // half a sentence
 }
@@ -28,9 +29,9 @@ type Problem struct {
 // maxFixLinesOfProblem is how many lines of a fix a short answer shows. The details have the others.
 const maxFixLinesOfProblem = 3
 
-// NewProblem says what a finding found, why it matters, and how to fix it.
-func NewProblem(f ops.Finding) Problem {
-	p := Problem{
+// NewItem says what a finding found, why it matters, and how to fix it.
+func NewItem(f ops.Finding) Item {
+	p := Item{
 		Topic: f.Topic, Severity: f.Severity, Headline: Sentence(f.Summary), Advice: answer.NonEmptyLines(f.Why),
 		Buttons: fixButtons(f), unknownReason: strings.TrimSuffix(f.Summary, "."),
 	}
@@ -46,7 +47,7 @@ func NewProblem(f ops.Finding) Problem {
 }
 
 // FullText describes the problem where it is not the title.
-func (p Problem) FullText() answer.Text {
+func (p Item) FullText() answer.Text {
 	if p.TitleIsNeeded {
 		return answer.JoinTexts(" ", answer.PlainText(p.Title+"."), p.Headline)
 	}
@@ -54,7 +55,7 @@ func (p Problem) FullText() answer.Text {
 }
 
 // FormatTitle returns the title of an answer whose worst problem this is.
-func (p Problem) FormatTitle() (title string, replacesHeadline bool) {
+func (p Item) FormatTitle() (title string, replacesHeadline bool) {
 	if p.Title != "" {
 		return p.Title, false
 	}
@@ -62,20 +63,20 @@ func (p Problem) FormatTitle() (title string, replacesHeadline bool) {
 }
 
 // MarkShownIn records that a view describes the problem.
-func (p Problem) MarkShownIn(view *answer.View) {
+func (p Item) MarkShownIn(view *answer.View) {
 	view.ProblemTopics = append(view.ProblemTopics, p.Topic)
 }
 
-func (p Problem) isKnown() bool { return p.Severity >= ops.Warning }
+func (p Item) isKnown() bool { return p.Severity >= ops.Warning }
 
 // SortProblems puts the worst first, and keeps the order otherwise.
-func SortProblems(problems []Problem) {
-	answer.SortWorstFirst(problems, func(p Problem) ops.Severity { return p.Severity })
+func SortProblems(problems []Item) {
+	answer.SortWorstFirst(problems, func(p Item) ops.Severity { return p.Severity })
 }
 
-// DownProblem says why a database or a service did not answer.
-func DownProblem(title string, down *ops.Error) Problem {
-	return Problem{
+// NewDownItem says why a database or a service did not answer.
+func NewDownItem(title string, down *ops.Error) Item {
+	return Item{
 		Topic: connectionTopic, Severity: ops.Critical, Title: title, Question: DiagnoseInfo.Path,
 		Headline: down.MessageText(), Advice: answer.NonEmptyTexts(down.HintText()),
 	}
@@ -123,15 +124,15 @@ func unknownLines(reports ...Report) []answer.Text {
 }
 
 // describeGaps returns a text like "configuration files, reload (no permission to read)" for each reason.
-func describeGaps(unknown []Problem) (gaps []string) {
+func describeGaps(unknown []Item) (gaps []string) {
 	for _, p := range unknown {
-		sameReason := ops.Filter(unknown, func(other Problem) bool { return other.unknownReason == p.unknownReason })
+		sameReason := ops.Filter(unknown, func(other Item) bool { return other.unknownReason == p.unknownReason })
 		gaps = appendIfNew(gaps, joinTopics(sameReason)+" ("+p.unknownReason+")")
 	}
 	return gaps
 }
 
-func joinTopics(problems []Problem) string {
+func joinTopics(problems []Item) string {
 	var topics []string
 	for _, p := range problems {
 		topics = appendIfNew(topics, answer.TitleInSentence(p.Topic.Title))
