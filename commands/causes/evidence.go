@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Database is what dbbot has read from one database in which the error may have happened.
@@ -53,6 +54,8 @@ type evidence struct {
 
 	// contrast replaces text if the answer is about another database. It is set for facts that are too important for small print.
 	contrast answer.Text
+
+	problemKind problem.Kind // of the open problem that it shows; may be empty
 
 	buttons    []answer.Button
 	isIndirect bool // title and text do not say what the error was

@@ -85,37 +85,41 @@ func (d Diagnosis) buildButtons() []answer.Button {
 	return []answer.Button{command.FindInfo(d.pasted.Question).NamedButton(best.databases[0].Status.Target)}
 }
 
-// problem is a problem of the status, with its database.
-type problem struct {
+// locatedItem is a problem of the status, with its database.
+type locatedItem struct {
 	command.Item
 	target   ops.Target
 	isOutage bool
 }
 
-func listProblems(databases []Database) (problems []problem) {
+func listProblems(databases []Database) (problems []locatedItem) {
 	for _, database := range databases {
 		target := database.Status.Target
 		if down := database.Status.Down; down != nil {
 			outage := command.NewDownItem("", down)
 			outage.Severity = checks.DownSeverity(down)
-			problems = append(problems, problem{Item: outage, target: target, isOutage: true})
+			problems = append(problems, locatedItem{Item: outage, target: target, isOutage: true})
 		}
 
 		for _, p := range database.Problems {
 			isPlainRestart := p.Topic == checks.ServerTopic && !checks.HasCrashed(database.Status.Server.Value)
 			if !isPlainRestart {
-				problems = append(problems, problem{Item: p, target: target})
+				problems = append(problems, locatedItem{Item: p, target: target})
 			}
 		}
 	}
 
-	answer.SortWorstFirst(problems, func(p problem) ops.Severity { return p.Severity })
+	answer.SortWorstFirst(problems, func(p locatedItem) ops.Severity { return p.Severity })
 	return problems
 }
 
 // listUnrelatedProblems leaves out the problems that the evidence covers.
-func (d Diagnosis) listUnrelatedProblems() []problem {
-	return slices.DeleteFunc(listProblems(d.databases), func(p problem) bool {
+func (d Diagnosis) listUnrelatedProblems() []locatedItem {
+	return slices.DeleteFunc(listProblems(d.databases), func(p locatedItem) bool {
+		if best := d.best(); p.Kind != "" && p.Kind == best.problemKind && p.target == best.databases[0].Status.Target {
+			return true
+		}
+
 		return slices.ContainsFunc(d.groups, func(group evidenceGroup) bool {
 			isInGroup := slices.ContainsFunc(group.databases, func(other Database) bool { return other.Status.Target == p.target })
 			isShownOutage := p.isOutage && group.weight >= fitsError
@@ -127,7 +131,7 @@ func (d Diagnosis) listUnrelatedProblems() []problem {
 
 // chooseShownProblem takes problems with the worst first. That the application fails says little to somebody who has
 // pasted its error, so a critical problem that can cause this comes first.
-func chooseShownProblem(problems []problem) problem {
+func chooseShownProblem(problems []locatedItem) locatedItem {
 	worst := problems[0]
 	if worst.Question != command.HealthInfo.Path {
 		return worst
@@ -135,14 +139,16 @@ func chooseShownProblem(problems []problem) problem {
 
 	causeTopics := slices.Concat(connectionTopics, lockTopics, diskTopics, []ops.Topic{checks.WritesTopic})
 	for _, p := range problems {
-		if p.target == worst.target && p.Severity == ops.Critical && isAbout(p.Topic.ID, causeTopics) {
+		isCause := p.Severity == ops.Critical && isAbout(p.Topic.ID, causeTopics)
+		causesErrors := len(p.Kind.Definition().ErrorCodes) > 0
+		if p.target == worst.target && (isCause || causesErrors) {
 			return p
 		}
 	}
 	return worst
 }
 
-func addUnrelatedProblem(short *answer.View, p problem) {
+func addUnrelatedProblem(short *answer.View, p locatedItem) {
 	sentence := answer.Textf("Also on %s: %v", answer.ShortName(p.target.Database), p.FullText())
 	short.AddUnrelatedProblem(p.Severity, sentence).Buttons = []answer.Button{command.StatusInfo.NamedButton(p.target)}
 }

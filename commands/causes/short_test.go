@@ -10,7 +10,7 @@ import (
 
 func TestPossibleCauseIsShownBeforeTheFailingApplication(t *testing.T) {
 	t.Parallel()
-	failure := problem{Item: command.Item{Severity: ops.Critical, Question: command.HealthInfo.Path}}
+	failure := locatedItem{Item: command.Item{Severity: ops.Critical, Question: command.HealthInfo.Path}}
 	for _, test := range []struct {
 		topic    ops.Topic
 		severity ops.Severity
@@ -21,8 +21,8 @@ func TestPossibleCauseIsShownBeforeTheFailingApplication(t *testing.T) {
 		{checks.ConnectionsTopic, ops.Warning, false},
 		{checks.AutovacuumTopic, ops.Critical, false},
 	} {
-		other := problem{Item: command.Item{Topic: test.topic, Severity: test.severity}}
-		if got := chooseShownProblem([]problem{failure, other}); (got.Topic == test.topic) != test.isShown {
+		other := locatedItem{Item: command.Item{Topic: test.topic, Severity: test.severity}}
+		if got := chooseShownProblem([]locatedItem{failure, other}); (got.Topic == test.topic) != test.isShown {
 			t.Errorf("%+v: the shown topic is %q", test, got.Topic.ID)
 		}
 	}

@@ -136,6 +136,7 @@ func (t Tools) Wire() commands.Tools {
 		Servers: w.Servers, Backups: w.Backups, Migrations: w.Migrations, Releases: w.Releases, Incidents: w.Incidents,
 	}
 	w.Overview.Problems = problems.Tools{Databases: t.Databases, Alarms: t.Records, Failures: t.Records, Migrator: t.Migrator}
+	w.Incidents.Problems = w.Overview.Problems
 	if reader, ok := t.Reader.(statusReader); ok {
 		w.Overview.ReadStatus = reader.Status
 	}

@@ -47,7 +47,7 @@ func TimelineCommand(t Tools) command.Command {
 			return wanted, []ops.Target{wanted.Target}, nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, wanted WantedTimeline, _ []ops.Target) (answer.View, error) {
-			return t.readTimeline(ctx, wanted).View(asker), nil
+			return t.readTimelineWithProblems(ctx, wanted).View(asker), nil
 		},
 	})
 }
@@ -160,6 +160,7 @@ func (t timelineData) View(asker command.Asker) answer.View {
 	}
 
 	view.Short = t.buildShortAnswer(asker, view.Severity)
+	t.addOpenProblems(&view)
 	return view
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // collectEvents returns everything that happened in the period in the order of time, except the releases: they are the LivePeriods.
@@ -63,7 +64,7 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 			if alert.Database != t.Target.Database {
 				continue
 			}
-			severity, suffix := ops.Critical, ""
+			severity, suffix := alert.Kind.Severity(), ""
 			if alert.GoodSince != nil {
 				severity, suffix = ops.NoSeverity, " It is OK again."
 			}
@@ -178,6 +179,7 @@ type timelineData struct {
 	UsualIssueCount int // new errors in the period before; negative if unknown
 	Requests        []approval.Request
 	Alarms          alarm.State
+	OpenProblems    []problem.Problem
 	AppErrors       []logsource.Line // logged by the application, newest first
 	ServerErrors    []logsource.Line // logged by PostgreSQL
 	Incidents       []statuspage.ProviderStatus

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -25,6 +26,11 @@ func (t timelineData) buildShortAnswer(asker command.Asker, severity ops.Severit
 	short.AddParagraph(ops.NoSeverity, ops.Map(latest, func(event releases.TimelineEvent) answer.Text {
 		return answer.Textf("%v · %v", answer.MomentSpan(event.At), event.Text)
 	})...)
+	for _, p := range t.OpenProblems {
+		if !t.isAmongEvents(p, latest) {
+			short.AddParagraph(p.Kind.Severity(), answer.Textf("Still open: %v", problems.Describe(p).FullText()))
+		}
+	}
 	short.AddParagraph(ops.Unknown, answer.NonEmptyLines(t.unreadNotes...)...)
 
 	earlier := ""
@@ -49,6 +55,8 @@ func (t timelineData) shortTitle(eventCount int) string {
 		return "Errors began, but no change explains them"
 	case eventCount > 0:
 		return ops.FormatCount(eventCount, "event") + " " + period
+	case len(t.OpenProblems) > 0:
+		return "No new events " + period
 	}
 	return "No known changes or errors " + period
 }

@@ -27,6 +27,7 @@ type Tools struct {
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
+	Problems    problems.Tools
 	Releases    releases.Tools
 	Rows        rows.Tools
 }

@@ -15,6 +15,7 @@ var ReleaseUnmigrated = declare(Definition{
 	Headline: "Live code lacks a migration on %s",
 	Past:     "Live code lacked a migration",
 	ShownBy:  "app_release",
+	Subjects: []Subject{Migrations},
 	Question: "migrate plan",
 })
 

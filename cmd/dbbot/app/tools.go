@@ -79,6 +79,9 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Endpoints: endpoint.NewChecker(), StatusPages: optional.statusPages,
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
 		Releases: t.Releases, Rows: t.Rows,
+		Problems: problems.Tools{
+			Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator,
+		},
 	}
 	t.Limits = limits.Tools{Databases: t.Databases, Trends: optional.state, Backups: t.Backups}
 	t.Overview = overview.Tools{
@@ -88,7 +91,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
 		Limits:   t.Limits,
-		Problems: problems.Tools{Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator},
+		Problems: t.Incidents.Problems,
 	}
 	return t
 }

@@ -101,6 +101,14 @@ func findByMessage(text string, among []Kind) (_ Error, ok bool) {
 	return Error{}, false
 }
 
+// HasCode reports whether errors of this kind have a SQLSTATE, even if a driver does not print it.
+func (k Kind) HasCode(code string) bool {
+	if k.Check == CheckPrivileges { // only a more general kind lists this code
+		return code == "42501"
+	}
+	return slices.Contains(strings.Fields(k.codes), code)
+}
+
 // findByCode knows only exact codes. The errors of one class have different causes.
 func findByCode(text string) (_ Error, ok bool) {
 	const maxCodes = 8
