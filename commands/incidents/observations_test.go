@@ -143,6 +143,7 @@ func TestAlarmStaysOpenWhileItsTopicIsUnread(t *testing.T) {
 
 func TestEndedAlarmCountsTheTimeBeforeItsDetection(t *testing.T) {
 	status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: Orders, Thresholds: postgres.DefaultThresholds()}}
+	status.At = Noon
 	status.Activity.Value.LongestIdle = []postgres.Session{{StateAge: 300 * Seconds}}
 
 	var state alarm.State
