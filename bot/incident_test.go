@@ -27,8 +27,10 @@ func TestOnlyOperatorsOfTheDatabaseCanAcknowledgeOrSnoozeAlarm(t *testing.T) {
 		return n.pressButtonAt(user, button, n.state.alarms.Open[0].ButtonToken, origin)
 	}
 	n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
-		Observations: []problem.Problem{{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session is blocked"}},
-		IsWatched:    func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
+		Observations: []problem.Problem{{
+			Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session is blocked",
+		}},
+		IsWatched: func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
 	}, time.Now()).State
 	for _, test := range []struct{ user, button, at, wantReply string }{
 		{"U0ANA", incidents.Acknowledge, message, "fault: Only leads can run operations on orders (production)."},
@@ -55,7 +57,12 @@ func TestAlarmQuestionButtonsWorkWithoutStateDatabase(t *testing.T) {
 	n.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
 		return answer.View{Lead: answer.PlainText("It waits for pid 42.")}, nil
 	}
-	i := alarm.Incident{Channel: "C0ORDERS", Alarms: []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"}}}}
+	i := alarm.Incident{
+		Channel: "C0ORDERS",
+		Alarms: []alarm.Alarm{{
+			Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"},
+		}},
+	}
 	var got MessageBody
 	if err := json.Unmarshal(n.IncidentMessages(alarm.IncidentUpdate{Kind: alarm.IncidentBegan, Incident: i}, time.Now())[0].Body, &got); err != nil {
 		t.Fatal(err)

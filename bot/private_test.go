@@ -36,7 +36,9 @@ func TestValuesOfPrivateDatabaseAppearOnlyInItsOwnChannel(t *testing.T) {
 		{"salaries", defaultChannel, false, true},
 	}
 	for _, test := range tests {
-		observation := problem.Problem{Database: test.database, Kind: problem.ConnectionsFull, Summary: secret, Fix: "End session 4242"}
+		observation := problem.Problem{
+			Database: test.database, Kind: problem.ConnectionsFull, Summary: secret, Fix: "End session 4242",
+		}
 		incident := alarm.Incident{Channel: test.channel, Alarms: []alarm.Alarm{{Problem: observation}}}
 		for _, m := range b.IncidentMessages(alarm.IncidentUpdate{Kind: alarm.IncidentWorsened, Incident: incident}, time.Now()) {
 			var body MessageBody

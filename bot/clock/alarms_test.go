@@ -79,7 +79,10 @@ func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
 	problem, isKnown := "customers cannot use checkout. Likely cause: release 1a2b3c", true
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ObserveApp = func(context.Context) (alarm.Observation, bool) {
-		return alarm.Observation{Database: "orders", Kind: alarm.EndpointFailing, Summary: problem, Suggestion: &ops.Suggestion{Name: "Roll back", Call: ops.CommandCall{Path: "deploy rollback"}}}, isKnown
+		return alarm.Observation{
+			Database: "orders", Kind: alarm.EndpointFailing, Summary: problem,
+			Suggestion: &ops.Suggestion{Name: "Roll back", Call: ops.CommandCall{Path: "deploy rollback"}},
+		}, isKnown
 	}
 	if messages := n.advanceAndTick(t, 0); messages != "" {
 		t.Errorf("messages after one failed check = %s, want none", messages)

@@ -87,7 +87,9 @@ type backupCheck struct {
 // addObservation records the result of a check. An empty problem means that all is well. If a check was impossible, there must be no
 // observation.
 func (bc *backupCheck) addObservation(condition alarm.Condition, problem string) {
-	bc.observations = append(bc.observations, alarm.Observation{Database: bc.Target.Database, Kind: condition, Summary: problem})
+	bc.observations = append(bc.observations, alarm.Observation{
+		Database: bc.Target.Database, Kind: condition, Summary: problem,
+	})
 }
 
 // addProblemWithButton records a problem, and the command that helps with it.

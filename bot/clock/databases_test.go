@@ -113,7 +113,9 @@ func TestTickStoresAlarmsForTwoHundredHangingDatabases(t *testing.T) {
 			}
 			d.ObserveApp = func(context.Context) (alarm.Observation, bool) {
 				time.Sleep(endpoint.CheckTimeout)
-				return alarm.Observation{Database: target.Database, Kind: alarm.EndpointFailing, Summary: "no answer"}, true
+				return alarm.Observation{
+					Database: target.Database, Kind: alarm.EndpointFailing, Summary: "no answer",
+				}, true
 			}
 			n.Databases = append(n.Databases, d)
 		}

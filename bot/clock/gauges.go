@@ -178,7 +178,8 @@ func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
 		for _, rule := range problem.ListRules() {
 			if d.Watches(rule.Kind) {
 				value := openAlarms[rule.Kind]
-				metrics <- prometheus.MustNewConstMetric(alarmDesc, prometheus.GaugeValue, value, d.Name, string(rule.Kind))
+				metrics <- prometheus.MustNewConstMetric(alarmDesc, prometheus.GaugeValue, value, d.Name,
+					string(rule.Kind))
 			}
 		}
 	}

@@ -219,7 +219,9 @@ func (o *outageFixture) runChecks(times int, down ...string) string {
 	o.t.Helper()
 	var observations []alarm.Observation
 	for _, name := range down {
-		observations = append(observations, alarm.Observation{Database: name, Kind: alarm.Unreachable, Summary: name + " does not answer."})
+		observations = append(observations, alarm.Observation{
+			Database: name, Kind: alarm.Unreachable, Summary: name + " does not answer.",
+		})
 	}
 	before := len(o.messenger.messages)
 	for range times {

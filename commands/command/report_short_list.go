@@ -85,7 +85,9 @@ func describeWorstProblem(troubled []Report) string {
 }
 
 func (r Report) hasProblem(p Item) bool {
-	return slices.ContainsFunc(r.Problems, func(other Item) bool { return other.Headline.String() == p.Headline.String() })
+	return slices.ContainsFunc(r.Problems, func(other Item) bool {
+		return other.Headline.String() == p.Headline.String()
+	})
 }
 
 // MaxNamedDatabases is how many names fit into a title.
@@ -175,7 +177,9 @@ func (rq ReportQuestion) addChecklists(short *answer.View, troubled, listed []Re
 // locateProblem names the reports that have the problem. The sentence names those with another problem on its topic.
 func locateProblem(p Item, reports []Report) (names string, alsoOn answer.Text) {
 	similar := ops.Filter(reports, func(r Report) bool {
-		return !r.hasProblem(p) && slices.ContainsFunc(r.ListProblems(), func(other Item) bool { return other.Topic == p.Topic })
+		return !r.hasProblem(p) && slices.ContainsFunc(r.ListProblems(), func(other Item) bool {
+			return other.Topic == p.Topic
+		})
 	})
 	if len(similar) > 0 {
 		alsoOn = answer.Textf("Also on %s.", nameReports(similar))

@@ -18,7 +18,9 @@ func (f fakeTasks) ReadAlarmState(context.Context) (alarm.State, error) {
 }
 
 func TestTaskProbeWarnsOnlyAboutLastingFailuresOfTheAskedDatabases(t *testing.T) {
-	task := problem.Task{Name: "releases", Database: "orders", Activity: "Releasing web", Consequence: "No release of web can go live"}
+	task := problem.Task{
+		Name: "releases", Database: "orders", Activity: "Releasing web", Consequence: "No release of web can go live",
+	}
 	lasting := alarm.TaskRecord{Task: task, FailureCount: 11, NeedsPerson: true, LastError: "Vercel refuses.", Fix: "Renew it."}
 	redis := alarm.TaskRecord{Task: problem.Task{Name: "redis"}, FailureCount: 11, NeedsPerson: true}
 	for name, tt := range map[string]struct {

@@ -76,7 +76,8 @@ func (ag alarmGroup) headline() string {
 		title, _ := answer.TitleFromSentence(answer.StoredText(ag[0].Summary))
 		return title
 	}
-	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 { // it has many causes: a missing replica, lag, or a slot
+	// it has many causes: a missing replica, lag, or a slot
+	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 {
 		title, _ := answer.TitleFromSentence(answer.PlainText(problems.FormatSummary(ag[0].Problem)))
 		return title + " on " + answer.ShortName(ag[0].Database)
 	}

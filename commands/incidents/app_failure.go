@@ -50,7 +50,9 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 
 // ObserveAppEndpoints reports a failing application to the alarms, with the same cause as a status. It returns false if no endpoint is
 // configured or none could be checked.
-func (t Tools) ObserveAppEndpoints(ctx context.Context, target ops.Target) (observation problem.Problem, wasChecked bool) {
+func (t Tools) ObserveAppEndpoints(
+	ctx context.Context, target ops.Target,
+) (observation problem.Problem, wasChecked bool) {
 	failure := t.CheckEndpointsAndFindCause(ctx, target)
 	observation = problem.Problem{Database: target.Database, Kind: problem.EndpointFailing}
 	wasChecked = slices.ContainsFunc(failure.EndpointAnswers, func(a endpoint.CheckResult) bool { return a.Health.Severity != ops.Unknown })
@@ -93,7 +95,8 @@ func (a AppFailure) describeFailure() (summary string, likeliest releases.ErrorC
 		}
 	}
 
-	summary = "customers cannot use " + cmp.Or(answer.JoinFewNames(features), answer.ShortName(a.timeline.App.Name), "the application")
+	summary = "customers cannot use " + cmp.Or(answer.JoinFewNames(features), answer.ShortName(a.timeline.App.Name),
+		"the application")
 	if len(features) == 0 && len(services) > 0 {
 		summary += ", because its " + strings.Join(services, " and ") + ops.Plural(len(services), " fails", " fail")
 	}

@@ -205,8 +205,8 @@ func (c changeEffects) buildFollowUp() FollowUp {
 	return FollowUp{CardSection: card, ThreadView: thread}
 }
 
-// describeDatabaseRegressions says how the database is worse than before the change. summaries has a half sentence for each
-// line.
+// describeDatabaseRegressions says how the database is worse than before the change. summaries has a half sentence
+// for each line.
 func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, summaries []string) {
 	for _, found := range c.alarms {
 		summaries = append(summaries, strings.TrimSuffix(found.Summary, "."))

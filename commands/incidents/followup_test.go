@@ -38,8 +38,14 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 	t.Parallel()
 	quiet := newCounters(1000, 1, 0)
 	note := sentry.Issue{ID: "WEB-2", Title: "PrismaClientKnownRequestError: P2022 The column `orders.note` does not exist", Culprit: "POST /api/checkout", Level: "error", EventCount: 3, UserCount: 2}
-	before := alarm.Alarm{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"}, FirstSeenAt: Noon.Add(30 * time.Second)}
-	blocked := alarm.Alarm{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"}, FirstSeenAt: Noon.Add(2 * time.Minute)}
+	before := alarm.Alarm{
+		Problem:     problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session waits"},
+		FirstSeenAt: Noon.Add(30 * time.Second),
+	}
+	blocked := alarm.Alarm{
+		Problem:     problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"},
+		FirstSeenAt: Noon.Add(2 * time.Minute),
+	}
 	own := []alarm.Alarm{blocked, blocked, blocked}
 	own[0].Kind, own[1].Kind = problem.TaskFailing, problem.BackupNotStarted
 	own[2].Kind, own[2].Topic = problem.Unreachable, problem.LoginTopic

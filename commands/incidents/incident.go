@@ -95,7 +95,8 @@ func describePast(group alarmGroup, i alarm.Incident) answer.Text {
 	if group[0].Kind == problem.EndpointFailing { // its errors may have begun long before its endpoint showed them
 		duration = "at least " + duration
 	}
-	return answer.Textf("%s%s for %s, until %v.", names, group.texts().Past, duration, answer.MomentSpan(group.recoveredAt()))
+	return answer.Textf("%s%s for %s, until %v.", names, group.texts().Past, duration,
+		answer.MomentSpan(group.recoveredAt()))
 }
 
 // findRemainingWarning is for alarms that have ended. A value that is no longer critical may still need attention.

@@ -45,8 +45,9 @@ func (o observationSeries) lastMessages() (output string) {
 			observations = append(observations, s)
 		}
 		seen := alarms.Evaluate(alarm.CheckResult{
-			Observations: observations, IsWatched: func(database string, _ problem.Kind) bool { return !slices.Contains(removed, database) },
-			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
+			Observations: observations,
+			IsWatched:    func(database string, _ problem.Kind) bool { return !slices.Contains(removed, database) },
+			ChannelOf:    func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
 		}, now)
 		alarms = seen.State
 		for _, news := range seen.Updates {

@@ -151,7 +151,8 @@ func observeMigrations(target ops.Target, history migrate.History) problem.Probl
 	observation := problem.Problem{Database: target.Database, Kind: problem.MigrationUnfinished}
 	failed := migrate.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
 	if len(failed) > 0 {
-		observation.Summary = "migration " + answer.JoinNames(failed) + " is unfinished, and no other migrations run until this is fixed"
+		observation.Summary = "migration " + answer.JoinNames(failed) +
+			" is unfinished, and no other migrations run until this is fixed"
 	}
 	return observation
 }

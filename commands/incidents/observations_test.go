@@ -26,8 +26,9 @@ func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
 	for range minutes {
 		ar.now = ar.now.Add(time.Minute)
 		evaluation := ar.state.Evaluate(alarm.CheckResult{
-			Observations: incidents.Tools{}.ObserveStatus(status), IsWatched: func(string, problem.Kind) bool { return true },
-			ChannelOf: func(string) string { return "C0OPS" }, NewToken: func() string { return "token" }, TaskResults: ar.tasks,
+			Observations: incidents.Tools{}.ObserveStatus(status),
+			IsWatched:    func(string, problem.Kind) bool { return true },
+			ChannelOf:    func(string) string { return "C0OPS" }, NewToken: func() string { return "token" }, TaskResults: ar.tasks,
 		}, ar.now)
 		ar.state = evaluation.State
 		for _, update := range evaluation.Updates {
@@ -109,7 +110,9 @@ func TestRefusedLoginJoinsTheAlarmOfALockedRole(t *testing.T) {
 		"no CONNECT":       {postgres.Logins{Roles: []postgres.Login{{LacksConnect: true}}}, 1},
 		"another cause":    {readOnlyLogins("database"), 2},
 	} {
-		refusal := alarm.TaskResult{Task: problem.Task{Name: "drift", Database: "orders"}, Problem: "Refused.", Topic: problem.LoginTopic}
+		refusal := alarm.TaskResult{
+			Task: problem.Task{Name: "drift", Database: "orders"}, Problem: "Refused.", Topic: problem.LoginTopic,
+		}
 		recorder := alarmRecorder{now: Noon, tasks: []alarm.TaskResult{refusal}}
 		status := HealthyStatus(Orders)
 		status.LatentRisks.Logins.Value = test.logins

@@ -39,9 +39,19 @@ func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 	}
 	good := hours(8)
 	p.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{
-		{Problem: problem.Problem{Database: "orders", Kind: problem.EndpointFailing, Summary: "the health endpoint says 500"}, FirstSeenAt: hours(7)},
-		{Problem: problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"}, FirstSeenAt: hours(1), GoodSince: &good},
-		{Problem: problem.Problem{Database: "reporting", Kind: problem.SessionsBlocked, Summary: "another one"}, FirstSeenAt: hours(1)},
+		{
+			Problem: problem.Problem{
+				Database: "orders", Kind: problem.EndpointFailing, Summary: "the health endpoint says 500",
+			}, FirstSeenAt: hours(7),
+		},
+		{
+			Problem:     problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"},
+			FirstSeenAt: hours(1), GoodSince: &good,
+		},
+		{
+			Problem:     problem.Problem{Database: "reporting", Kind: problem.SessionsBlocked, Summary: "another one"},
+			FirstSeenAt: hours(1),
+		},
 	}}}
 	line := func(at int, severity, message string) logsource.Line {
 		return logsource.Line{At: hours(at), Severity: severity, Message: message}

@@ -160,7 +160,8 @@ func describeReleaseRule(d command.Database) (condition, inactiveReason string) 
 // databaseQueryRules are the rules that cause regular queries to the database. Those with NeedsQueries never do, so a
 // configuration that turns these off keeps dbbot away from the database.
 var databaseQueryRules = []problem.Kind{
-	problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.IdleInTransaction, problem.ReplicationBehind,
+	problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.IdleInTransaction,
+	problem.ReplicationBehind,
 	problem.DatabaseTooLarge, problem.TransactionIDsLow, problem.MigrationUnfinished,
 }
 

@@ -28,7 +28,12 @@ func (f fakeAlarms) ReadAlarmState(context.Context) (alarm.State, error) { retur
 func TestWatchListsAlarmsFirstWithPermittedButtons(t *testing.T) {
 	at := time.Date(2026, 11, 23, 3, 0, 0, 0, time.UTC)
 	down := func(database string) alarm.Alarm {
-		return alarm.Alarm{FirstSeenAt: at, Problem: problem.Problem{Database: database, Kind: problem.Unreachable, Summary: database + " does not answer"}}
+		return alarm.Alarm{
+			FirstSeenAt: at,
+			Problem: problem.Problem{
+				Database: database, Kind: problem.Unreachable, Summary: database + " does not answer",
+			},
+		}
 	}
 	var targets []ops.Target
 	for _, name := range []string{"billing", "orders", "reporting"} {
@@ -120,7 +125,8 @@ func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 		status = test.status
 		answers := FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
 		s, seen := WithEndpoints(Tools{}, answers).Wire().Incidents.ObserveAppEndpoints(t.Context(), Orders)
-		if seen != test.seen || (s.Summary != "") != test.wrong || test.wrong && !strings.HasPrefix(s.Summary, "customers cannot use the application: its health endpoint answers 503 in") {
+		const want = "customers cannot use the application: its health endpoint answers 503 in"
+		if seen != test.seen || s.IsOpen() != test.wrong || test.wrong && !strings.HasPrefix(s.Summary, want) {
 			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
 		}
 	}

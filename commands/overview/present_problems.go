@@ -108,7 +108,9 @@ func (t Tools) readProblems(ctx context.Context, path string, asker command.Aske
 		asker.PartialAnswer = nil // it belongs to the question
 		r := t.ReadDatabaseStatus(ctx, asker, target).BuildReport()
 		if !asker.HasComplained && !checks.HasCrashed(r.Server.Value) { // a restart is over, but it may explain a complaint
-			r.Problems = ops.Filter(r.Problems, func(p command.Item) bool { return p.Topic != checks.ServerTopic || p.Severity == ops.Critical })
+			r.Problems = ops.Filter(r.Problems, func(p command.Item) bool {
+				return p.Topic != checks.ServerTopic || p.Severity == ops.Critical
+			})
 		}
 		return r
 	}

@@ -88,7 +88,8 @@ func TestFailedBackupIsAProblemUntilALaterOneExists(t *testing.T) {
 
 func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
 	for condition, count := range map[problem.Kind]int{
-		problem.BackupNotStarted: 1, problem.BackupUnusual: 1, problem.BackupTooOld: 0, problem.SessionsBlocked: 0, problem.Unreachable: 0,
+		problem.BackupNotStarted: 1, problem.BackupUnusual: 1, problem.BackupTooOld: 0, problem.SessionsBlocked: 0,
+		problem.Unreachable: 0,
 	} {
 		tools := newHealthyBackups()
 		open := []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: condition, Summary: "It is bad"}}}
@@ -102,7 +103,9 @@ func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
 
 func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testing.T) {
 	m := newTwoPendingMigrations(t)
-	task := alarm.TaskRecord{Task: problem.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused."}
+	task := alarm.TaskRecord{
+		Task: problem.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused.",
+	}
 	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
 	expectMentions(t, m.Tools, "Refused.", 0, "status")
 
@@ -123,7 +126,9 @@ func TestLockedOwnerIsOneProblemOfTheStatus(t *testing.T) {
 	} {
 		m := newTwoPendingMigrations(t)
 		m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28000")}
-		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{Task: problem.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused."}}
+		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{
+			Task: problem.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused.",
+		}}
 		status := HealthyStatus(Orders)
 		status.LatentRisks.Logins.Value.Roles = []postgres.Login{role}
 		m.Tools.Reader = FakeStatus{"orders": status}

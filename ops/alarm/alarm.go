@@ -161,7 +161,9 @@ func (i Incident) IsUrgent() bool {
 
 // AffectsCustomers reports whether customers cannot use an application because of an open alarm.
 func (i Incident) AffectsCustomers() bool {
-	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool { return a.Kind.AffectsCustomers() && a.Topic != problem.LoginTopic })
+	return slices.ContainsFunc(i.OpenAlarms(), func(a Alarm) bool {
+		return a.Kind.AffectsCustomers() && a.Topic != problem.LoginTopic
+	})
 }
 
 func sortByUrgency(alarms []Alarm) {

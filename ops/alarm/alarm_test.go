@@ -28,8 +28,10 @@ func newAlarmTest() *alarmTest {
 
 func (a *alarmTest) evaluate(observations ...problem.Problem) string {
 	evaluation := a.state.Evaluate(CheckResult{
-		Observations: observations, IsWatched: func(_ string, condition problem.Kind) bool { return !a.ignored[condition] }, ChannelOf: a.channel,
-		NewToken: func() string { a.tokens++; return fmt.Sprint("token ", a.tokens) },
+		Observations: observations,
+		IsWatched:    func(_ string, condition problem.Kind) bool { return !a.ignored[condition] },
+		ChannelOf:    a.channel,
+		NewToken:     func() string { a.tokens++; return fmt.Sprint("token ", a.tokens) },
 	}, a.now)
 	a.state = evaluation.State
 	var updates []string
@@ -84,7 +86,9 @@ func runSteps(t *testing.T, cases map[string][]checkStep) {
 }
 
 func TestIncidentBeginsRemindsEndsAndRecursOnSchedule(t *testing.T) {
-	blocked, healthy := []problem.Problem{withProblem("orders", problem.SessionsBlocked)}, []problem.Problem{withoutProblem("orders", problem.SessionsBlocked)}
+	blocked, healthy := []problem.Problem{withProblem("orders", problem.SessionsBlocked)}, []problem.Problem{
+		withoutProblem("orders", problem.SessionsBlocked),
+	}
 	runSteps(t, map[string][]checkStep{
 		"it begins, goes on and ends once": {
 			{0, blocked, "began 1: orders blocked"},
@@ -153,25 +157,74 @@ func TestRelatedAlarmsAreGroupedIntoOneIncident(t *testing.T) {
 	runSteps(t, map[string][]checkStep{
 		"an alarm soon after joins the incident": {
 			{0, []problem.Problem{withProblem("orders", problem.SessionsBlocked)}, "began 1: orders blocked"},
-			{300, []problem.Problem{withProblem("orders", problem.IdleInTransaction)}, "changed 1: orders blocked, orders idle_in_transaction"},
+			{
+				300,
+				[]problem.Problem{withProblem("orders", problem.IdleInTransaction)},
+				"changed 1: orders blocked, orders idle_in_transaction",
+			},
 			{299, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, ""},
-			{0, []problem.Problem{withProblem("orders", problem.Unreachable)}, "worse 1: orders unreachable, orders blocked, orders idle_in_transaction"},
-			{60, []problem.Problem{withProblem("orders", problem.ConnectionsFull)}, "changed 1: orders unreachable, orders connections, orders blocked, orders idle_in_transaction"},
+			{
+				0,
+				[]problem.Problem{withProblem("orders", problem.Unreachable)},
+				"worse 1: orders unreachable, orders blocked, orders idle_in_transaction",
+			},
+			{
+				60,
+				[]problem.Problem{withProblem("orders", problem.ConnectionsFull)},
+				"changed 1: orders unreachable, orders connections, orders blocked, orders idle_in_transaction",
+			},
 		},
 		"a later alarm begins its own incident": {
 			{0, []problem.Problem{withProblem("orders", problem.BackupTooOld)}, "began 1: orders backup_age"},
 			{601, []problem.Problem{withProblem("orders", problem.Unreachable)}, "began 2: orders unreachable"},
 		},
 		"other conditions of other databases are separate": {
-			{0, []problem.Problem{withProblem("orders", problem.IdleInTransaction), withProblem("reporting", problem.TransactionIDsLow)}, "began 1: orders idle_in_transaction; began 2: reporting transaction_ids"},
+			{
+				0,
+				[]problem.Problem{
+					withProblem("orders", problem.IdleInTransaction),
+					withProblem("reporting", problem.TransactionIDsLow),
+				},
+				"began 1: orders idle_in_transaction; began 2: reporting transaction_ids",
+			},
 		},
 		"the same condition of other databases joins the incident": {
-			{0, []problem.Problem{withProblem("orders", problem.Unreachable), withProblem("reporting", problem.Unreachable)}, "began 1: orders unreachable, reporting unreachable"},
-			{15, []problem.Problem{withProblem("billing", problem.Unreachable)}, "changed 1: orders unreachable, reporting unreachable, billing unreachable"},
-			{60, []problem.Problem{withoutProblem("orders", problem.Unreachable)}, "changed 1: orders unreachable (good), reporting unreachable, billing unreachable"},
-			{120, []problem.Problem{withoutProblem("orders", problem.Unreachable)}, "changed 1: reporting unreachable, billing unreachable"},
-			{60, []problem.Problem{withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable)}, "changed 1: reporting unreachable (good), billing unreachable (good)"},
-			{120, []problem.Problem{withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable)}, "ended 1"},
+			{
+				0,
+				[]problem.Problem{
+					withProblem("orders", problem.Unreachable), withProblem("reporting", problem.Unreachable),
+				},
+				"began 1: orders unreachable, reporting unreachable",
+			},
+			{
+				15,
+				[]problem.Problem{withProblem("billing", problem.Unreachable)},
+				"changed 1: orders unreachable, reporting unreachable, billing unreachable",
+			},
+			{
+				60,
+				[]problem.Problem{withoutProblem("orders", problem.Unreachable)},
+				"changed 1: orders unreachable (good), reporting unreachable, billing unreachable",
+			},
+			{
+				120,
+				[]problem.Problem{withoutProblem("orders", problem.Unreachable)},
+				"changed 1: reporting unreachable, billing unreachable",
+			},
+			{
+				60,
+				[]problem.Problem{
+					withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable),
+				},
+				"changed 1: reporting unreachable (good), billing unreachable (good)",
+			},
+			{
+				120,
+				[]problem.Problem{
+					withoutProblem("reporting", problem.Unreachable), withoutProblem("billing", problem.Unreachable),
+				},
+				"ended 1",
+			},
 		},
 	})
 }
@@ -179,7 +232,8 @@ func TestRelatedAlarmsAreGroupedIntoOneIncident(t *testing.T) {
 func TestAlarmsInDifferentChannelsGetSeparateIncidents(t *testing.T) {
 	w := newAlarmTest()
 	w.channel = func(database string) string { return "C0" + strings.ToUpper(database[:1]) }
-	got := w.evaluate(withProblem("orders", problem.Unreachable), withProblem("billing", problem.Unreachable), withProblem("online", problem.Unreachable))
+	got := w.evaluate(withProblem("orders", problem.Unreachable), withProblem("billing", problem.Unreachable),
+		withProblem("online", problem.Unreachable))
 	if want := "began 1: orders unreachable, online unreachable; began 2: billing unreachable"; got != want {
 		t.Errorf("updates = %q, want %q", got, want)
 	}
@@ -293,12 +347,17 @@ func TestAlarmEndsOnlyWhenNoProcessWatchesIt(t *testing.T) {
 // For any sequence of checks, every incident starts once, gets no updates between its end and its return, and ends at last. No alarm is in
 // two incidents.
 func TestEveryIncidentBeginsOnceAndEventuallyEnds(t *testing.T) {
-	databases, conditions := []string{"orders", "reporting", "billing"}, []problem.Kind{problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.MigrationUnfinished, problem.BackupTooOld}
+	databases, conditions := []string{"orders", "reporting", "billing"}, []problem.Kind{
+		problem.Unreachable, problem.ConnectionsFull, problem.SessionsBlocked, problem.MigrationUnfinished,
+		problem.BackupTooOld,
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		w, lastKinds := newAlarmTest(), map[int64]UpdateKind{}
 		check := func(observations []problem.Problem) {
 			evaluation := w.state.Evaluate(CheckResult{
-				Observations: observations, IsWatched: func(_ string, condition problem.Kind) bool { return !w.ignored[condition] }, ChannelOf: w.channel, NewToken: func() string { return "x" },
+				Observations: observations,
+				IsWatched:    func(_ string, condition problem.Kind) bool { return !w.ignored[condition] },
+				ChannelOf:    w.channel, NewToken: func() string { return "x" },
 			}, w.now)
 			w.state = evaluation.State
 			for _, n := range evaluation.Updates {

@@ -10,7 +10,10 @@ import (
 func TestHistoryCountsOverlappingAlarmsOnceAndForgetsOldOnes(t *testing.T) {
 	start := time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 	ended := func(database string, from, until time.Duration) Alarm {
-		return Alarm{Problem: problem.Problem{Database: database}, FirstSeenAt: start.Add(from), GoodSince: new(start.Add(until))}
+		return Alarm{
+			Problem: problem.Problem{Database: database}, FirstSeenAt: start.Add(from),
+			GoodSince: new(start.Add(until)),
+		}
 	}
 	now := start.Add(time.Hour)
 	state := State{History: History{}.add([]Alarm{

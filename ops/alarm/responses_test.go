@@ -21,7 +21,8 @@ func TestSnoozeAndAcknowledgeDelayIncidentReminders(t *testing.T) {
 		t.Errorf("Snooze = %v, %v; want incident 1 changed", n, ok)
 	}
 	w.now = w.now.Add(59 * time.Minute)
-	if got := w.evaluate(withProblem("orders", problem.EndpointFailing), withProblem("orders", problem.IdleInTransaction)); got != "changed 1: orders blocked, orders idle_in_transaction" {
+	got := w.evaluate(withProblem("orders", problem.EndpointFailing), withProblem("orders", problem.IdleInTransaction))
+	if got != "changed 1: orders blocked, orders idle_in_transaction" {
 		t.Errorf("during the snooze: got %q, want the new alarm to join incident 1", got)
 	}
 	w.now = w.now.Add(time.Minute)
@@ -57,7 +58,8 @@ func TestSnoozeAndAcknowledgeCoverOnlyDatabasesOfTheirIncident(t *testing.T) {
 		if got := w.evaluate(withProblem("orders", problem.Unreachable)); got != "began 2: orders unreachable" {
 			t.Errorf("%s: got %q, want a new incident for another database", name, got)
 		}
-		if got := w.evaluate(withProblem("sandbox", problem.SessionsBlocked)); got != "changed 1: sandbox unreachable, sandbox blocked" {
+		got := w.evaluate(withProblem("sandbox", problem.SessionsBlocked))
+		if got != "changed 1: sandbox unreachable, sandbox blocked" {
 			t.Errorf("%s: got %q, want the alarm to join incident 1", name, got)
 		}
 	}

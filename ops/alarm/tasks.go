@@ -96,10 +96,12 @@ func (e *evaluator) hasOtherCause(task problem.Task) bool {
 // at different intervals, so they may notice one cause hours apart.
 func (i Incident) hasCauseOf(a Alarm) bool {
 	return slices.ContainsFunc(i.ActiveAlarms(), func(known Alarm) bool {
+		isAboutLogin := known.Topic == problem.LoginTopic || known.Topic == problem.NewSessionsTopic
+
 		switch {
 		case known.Database != a.Database:
 			return false
-		case a.Topic == problem.LoginTopic && (known.Topic == problem.LoginTopic || known.Topic == problem.NewSessionsTopic):
+		case a.Topic == problem.LoginTopic && isAboutLogin:
 			return true
 		case a.Kind == problem.BackupNotStarted, a.Kind == problem.BackupTooOld:
 			return known.Kind == problem.Unreachable || known.Kind == problem.BackupNotStarted

@@ -17,14 +17,30 @@ func TestMoreUrgentAlarmNotifiesOnceDespiteSnoozeOrAcknowledge(t *testing.T) {
 		respond     func(State, Response) (State, IncidentUpdate, bool)
 		kind        UpdateKind
 	}{
-		"acknowledged, then unreachable":          {problem.IdleInTransaction, problem.Unreachable, acknowledge, IncidentWorsened},
-		"acknowledged, then blocked":              {problem.IdleInTransaction, problem.SessionsBlocked, acknowledge, IncidentWorsened},
-		"acknowledged, then less urgent":          {problem.SessionsBlocked, problem.IdleInTransaction, acknowledge, IncidentChanged},
-		"snoozed, then unreachable":               {problem.IdleInTransaction, problem.Unreachable, snooze, IncidentWorsened},
-		"snoozed, then blocked":                   {problem.IdleInTransaction, problem.SessionsBlocked, snooze, IncidentChanged},
-		"snoozed while unreachable, then blocked": {problem.Unreachable, problem.SessionsBlocked, snooze, IncidentChanged},
-		"unanswered, then unreachable":            {problem.IdleInTransaction, problem.Unreachable, nil, IncidentWorsened},
-		"unanswered, then blocked":                {problem.IdleInTransaction, problem.SessionsBlocked, nil, IncidentWorsened},
+		"acknowledged, then unreachable": {
+			problem.IdleInTransaction, problem.Unreachable, acknowledge, IncidentWorsened,
+		},
+		"acknowledged, then blocked": {
+			problem.IdleInTransaction, problem.SessionsBlocked, acknowledge, IncidentWorsened,
+		},
+		"acknowledged, then less urgent": {
+			problem.SessionsBlocked, problem.IdleInTransaction, acknowledge, IncidentChanged,
+		},
+		"snoozed, then unreachable": {
+			problem.IdleInTransaction, problem.Unreachable, snooze, IncidentWorsened,
+		},
+		"snoozed, then blocked": {
+			problem.IdleInTransaction, problem.SessionsBlocked, snooze, IncidentChanged,
+		},
+		"snoozed while unreachable, then blocked": {
+			problem.Unreachable, problem.SessionsBlocked, snooze, IncidentChanged,
+		},
+		"unanswered, then unreachable": {
+			problem.IdleInTransaction, problem.Unreachable, nil, IncidentWorsened,
+		},
+		"unanswered, then blocked": {
+			problem.IdleInTransaction, problem.SessionsBlocked, nil, IncidentWorsened,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newAlarmTest()

@@ -27,8 +27,8 @@ type Task struct {
 	Activity string // the subject of a sentence: "Releasing web"
 	// Consequence says what a failure means: "No release of web can go live".
 	Consequence string
-	// IsSecondary means that the task needs the same services as other tasks of its database. It raises no alarm while one
-	// of those fails, so that one cause is one alarm.
+	// IsSecondary means that the task needs the same services as other tasks of its database. It raises no alarm while
+	// one of those fails, so that one cause is one alarm.
 	IsSecondary bool `json:",omitempty"`
 }
 
