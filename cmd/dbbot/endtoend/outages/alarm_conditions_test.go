@@ -47,8 +47,8 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 			t.Fatalf("got %d observations, want 9: %+v; %v", len(observations), observations, status.Down)
 		}
 		for _, s := range observations {
-			if s.Problem != "" {
-				found[s.Condition] = s.Problem
+			if s.Summary != "" {
+				found[s.Kind] = s.Summary
 			}
 		}
 		return found
@@ -105,8 +105,8 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	clustertest.Connect(t, url) // the role cannot see what this session does
 	seen := func(what alarm.Condition) (observations []string) {
 		for _, s := range (incidents.Tools{}).ObserveStatus(reader.Status(t.Context(), "orders")) {
-			if s.Condition == what {
-				observations = append(observations, s.Problem)
+			if s.Kind == what {
+				observations = append(observations, s.Summary)
 			}
 		}
 		return observations

@@ -142,7 +142,7 @@ func (o *outageWorld) hasRaised(report string) bool {
 
 func (o *outageWorld) hasOnlyAlarmAboutLock() bool {
 	open := o.listOpenAlarms()
-	return len(open) == 1 && open[0].Condition == alarm.SessionsBlocked
+	return len(open) == 1 && open[0].Kind == alarm.SessionsBlocked
 }
 
 func (o *outageWorld) expectWorkDoneOnce(reportCount int) {
