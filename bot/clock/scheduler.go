@@ -35,7 +35,8 @@ type Options struct {
 	MergedMigrations MergedMigrations
 	DriftDatabases   []ops.Target // all that have migrations; dbbot looks for schema changes outside of those
 	ModelDatabases   []ops.Target // all whose migrations are Prisma's, and come from a repository
-	MoreTasks        []Task       // those that need nothing else of the scheduler
+	Heartbeat        Heartbeat
+	MoreTasks        []Task // those that need nothing else of the scheduler
 
 	Incidents  IncidentTools
 	Migrations MigrationTools

@@ -84,7 +84,7 @@ func TestEachTaskHasItsOwnKeyAndATimeoutAndFollowsWhatItWaitsFor(t *testing.T) {
 			t.Errorf("task = %+v, want a new key, a timeout, and an earlier task in After", listed)
 		}
 		if n.needsTimer(listed) {
-			t.Errorf("%s needs a timer, which only MoreTasks get", listed.Name)
+			t.Errorf("%s needs a timer, so it cannot use its tick", listed.Name)
 		}
 		keys[listed.formatKey()] = true
 		earlierNames[listed.Name] = true

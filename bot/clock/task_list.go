@@ -50,7 +50,7 @@ type tick struct {
 	openMigrations openMigrations
 }
 
-// listTasks returns all background tasks.
+// listTasks returns all background tasks. Those that need a timer run in no tick, so they may use only the Scheduler.
 func (t *tick) listTasks() []Task {
 	return slices.Concat(
 		t.listDatabaseTasks(),
@@ -65,6 +65,7 @@ func (t *tick) listTasks() []Task {
 			{Task: copiesTask, Interval: copyCleanupInterval, Timeout: copyCleanupTimeout, Run: t.deleteExpiredCopies},
 			{Task: messagesTask, Timeout: tickTimeout, Run: t.checkMessageDelivery},
 		},
+		t.listHeartbeatTasks(),
 		t.MoreTasks,
 	)
 }

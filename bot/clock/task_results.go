@@ -63,9 +63,13 @@ func (s *Scheduler) catchPanic(task alarm.Task, run func() error) error {
 
 // storeTaskResult is for work outside of Tick.
 func (s *Scheduler) storeTaskResult(ctx context.Context, task alarm.Task, err error) {
-	if !errors.Is(err, errSkipped) {
-		_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
+	if errors.Is(err, errSkipped) {
+		return
 	}
+	if _, stateErr := s.StateDB(); err == nil && stateErr != nil { // there is nothing to log, and no place to store it
+		return
+	}
+	_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
 }
 
 // storeTaskResults stores the results, which raises and ends the alarms about tasks. It logs and returns their errors.

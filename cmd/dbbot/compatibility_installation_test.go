@@ -52,6 +52,7 @@ type installation struct {
 	dir         string
 	store       string
 	databaseURL string
+	stateURL    string
 	httpAddress string
 	env         []string
 	slack       *workspace.Server
@@ -66,12 +67,13 @@ func newInstallation(t *testing.T) *installation {
 		"ANALYZE")
 
 	i := &installation{t: t, dir: t.TempDir(), databaseURL: url, httpAddress: fmt.Sprintf("127.0.0.1:%d", clustertest.FreePort(t))}
+	i.stateURL = clustertest.NewDatabase(t)
 	i.store = "file://" + filepath.Join(i.dir, "store")
 	i.env = append(os.Environ(),
 		programtest.AsProgramVariable+"=yes", "CACHE_DIRECTORY="+t.TempDir(),
 		"DBBOT_AUDIT_KEY="+strings.Repeat("a1b2c3d4", 8), "DBBOT_SERVER_URL="+url)
 
-	i.writeFile("dbbot.yml", fmt.Sprintf(configTemplate, url, i.store, clustertest.NewDatabase(t), i.httpAddress))
+	i.writeFile("dbbot.yml", fmt.Sprintf(configTemplate, url, i.store, i.stateURL, i.httpAddress))
 	i.writeFile("migrations/1_notes.up.sql", "CREATE TABLE notes (id int PRIMARY KEY, body text);")
 	i.writeFile("migrations/1_notes.down.sql", "DROP TABLE notes;")
 	i.startWorkspace()

@@ -32,7 +32,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
 			Problems:     tools.Overview.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},
-		MoreTasks: a.listTasks(tools),
+		MoreTasks: a.listTasks(tools), Heartbeat: a.newHeartbeat(),
 		StateDB:   func() (clock.StateDB, error) { return a.State.CurrentStore() },
 		Messenger: a.Slack, Coordinator: a.coordinator, ChannelOf: cfg.Channel,
 		CheckInterval: cfg.CheckInterval, Now: time.Now, Log: a.log, Registry: a.Metrics,

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 )
 
@@ -34,6 +36,18 @@ func (a *App) listTasks(tools commands.Tools) []clock.Task {
 		}
 	}
 	return slices.Concat(tasks, newCommentTasks(cfg, tools.Migrations), a.listCleanupTasks())
+}
+
+func (a *App) newHeartbeat() clock.Heartbeat {
+	if a.config.HeartbeatURL == "" {
+		return clock.Heartbeat{}
+	}
+
+	checker := endpoint.NewChecker()
+	return clock.Heartbeat{
+		Send:    func(ctx context.Context) error { return checker.SendHeartbeat(ctx, a.config.HeartbeatURL) },
+		IsReady: func() bool { return a.Health.CurrentReadiness().Ready },
+	}
 }
 
 func newStatusTask(target ops.Target, tools releases.Tools) clock.Task {

@@ -45,6 +45,7 @@ func (c *checker) checkAllSettings() {
 	c.checkPostgresURL("state.url", c.config.State.URL)
 	c.checkAudit()
 	c.checkSchedulerInterval()
+	c.checkHeartbeatURL()
 	c.checkHTTPAndLog()
 }
 

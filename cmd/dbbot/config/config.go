@@ -52,7 +52,8 @@ type Config struct {
 	HTTP      HTTP                    `yaml:"http"`      // health, metrics and coding agents
 	Log       Log                     `yaml:"log"`       // the format of dbbot's log
 
-	CheckInterval time.Duration `yaml:"check_every"` // the time between two checks of databases, merges and builds
+	CheckInterval time.Duration `yaml:"check_every"`   // the time between two checks of databases, merges and builds
+	HeartbeatURL  ops.Secret    `yaml:"heartbeat_url"` // of a monitor that notices when dbbot is gone
 
 	Path                      string        `yaml:"-"` // the configuration file; empty without one
 	literalSecrets            []string      `yaml:"-"` // settings whose secret is in the file itself

@@ -122,6 +122,8 @@ http:                                    # /healthz /readyz /metrics
 log:   {format: text, level: info}       # format: text or json. level: debug, info, warn or error
 check_every: 1min                        # time between two checks of databases, merges and builds: 1s to 1min. Each
                                          # check also calls Vercel and your git server, which limit requests
+heartbeat_url: ${DBBOT_HEARTBEAT_URL:-}  # secret address at Healthchecks, Better Stack or Uptime Kuma. dbbot calls it
+                                         # every minute while it is ready and no backup is overdue. Default: none
 
 # Limits for a warning (watch) and for critical (bad). These are the defaults. A database can have its own `status`, which takes
 # precedence.

@@ -80,7 +80,7 @@ func (c *checker) registerSecrets() {
 			names[SuggestDatabaseName(url)] = true
 		}
 	}
-	var values []string
+	values := c.config.listHeartbeatSecrets()
 	for _, secret := range all {
 		value := strings.TrimSpace(secret.Reveal())
 		if strings.Contains(value, "://") || strings.Contains(value, "host=") {
@@ -110,7 +110,8 @@ func (d *document) isLiteral(path string) bool {
 func (d *document) findLiteralSecrets() (paths []string) {
 	for path, n := range d.nodes {
 		password := findAddressPassword(cmp.Or(d.originalText[path], n.Value))
-		isLiteralSecret := secretSettingPattern.MatchString(path) && d.isLiteral(path)
+		isSecret := secretSettingPattern.MatchString(path) || path == heartbeatSetting
+		isLiteralSecret := isSecret && d.isLiteral(path)
 		hasLiteralPassword := secretFieldPattern.MatchString(path) && pureReferencePattern.ReplaceAllString(password, "") != ""
 		if isLiteralSecret || hasLiteralPassword {
 			paths = append(paths, path)
