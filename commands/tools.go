@@ -36,7 +36,7 @@
 // and its check in StatusFindings.
 //
 // A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task calls runTask in
-// bot/clock/tasks.go, which reports its failures.
+// bot/clock/task_list.go, which reports its failures.
 package commands
 
 import (

@@ -131,8 +131,10 @@ func (o *outageWorld) causeWork() {
 	o.earlierStatusCount = len(o.gitHub.Statuses())
 	o.Vercel.Deploy(o.Shop.NewestBuild(o.t))
 
-	const backdateSQL = "UPDATE dbbot.schedules SET since = since - interval '1 hour', last = NULL WHERE key ~ '^(backup|compute) '"
-	clustertest.Exec(o.t, o.State, backdateSQL)
+	clustertest.Exec(o.t, o.State,
+		"UPDATE dbbot.schedules SET since = since - interval '1 hour', last = NULL WHERE key LIKE 'backup %'",
+		`UPDATE dbbot.task_records SET value = value::jsonb || jsonb_build_object('CheckedAt', now() - interval '1h')
+			WHERE kind = 'compute'`)
 	o.blockSession()
 }
 
