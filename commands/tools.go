@@ -35,8 +35,8 @@
 // subject there, and its topic into ops/postgres/checks/topics.go. For the status, list its query in buildStatusQueries
 // and its check in StatusFindings.
 //
-// A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task calls runTask in
-// bot/clock/task_list.go, which reports its failures.
+// A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task belongs in
+// bot/clock/task_list.go, so that its failures are reported.
 package commands
 
 import (

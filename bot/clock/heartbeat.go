@@ -80,8 +80,8 @@ func (s *Scheduler) checkNoBackupIsOverdue(ctx context.Context) error {
 
 	for _, settings := range expected {
 		for _, open := range alarms.OpenAlarms(settings.Target.Database) {
-			if slices.Contains(heartbeatStoppers, open.Condition) {
-				return &ops.Error{Message: open.Problem, Hint: "Details: /db backup list " + open.Database}
+			if slices.Contains(heartbeatStoppers, open.Kind) {
+				return &ops.Error{Message: open.Summary, Hint: "Details: /db backup list " + open.Database}
 			}
 		}
 	}
