@@ -84,6 +84,11 @@ func (t Tools) answerWithProblems(
 	case err != nil && hasProblem && (asker.HasComplained || asker.IsGuessed): // the guess was wrong, or the outage prevents its answer
 		path = command.StatusInfo.Path
 		view = t.statusView(ctx, asker, checked).WithNotes(answer.PlainText(ops.ErrorMessageWithHint(err, "")))
+	case err != nil && slices.ContainsFunc(reports, hasUnreadableStore):
+		view = answer.View{
+			Title: "The backups are unknown", Notes: answer.NonEmptyLines(ops.ErrorMessageWithHint(err, "")),
+		}
+		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, nil)
 	case err != nil:
 		return view, err
 	default:
@@ -97,6 +102,12 @@ func (t Tools) answerWithProblems(
 		view = answerComplaint(view, statuses)
 	}
 	return view, nil
+}
+
+func hasUnreadableStore(r command.Report) bool {
+	return slices.ContainsFunc(r.Problems, func(item command.Item) bool {
+		return item.Kind == problem.BackupStoreUnreadable
+	})
 }
 
 // readProblems returns the problems that belong before the answer to a question. Only a complaint makes it wake a database.

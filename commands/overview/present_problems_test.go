@@ -237,3 +237,13 @@ func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmigratedReleaseIsAProblemOnlyUntilTheMigrationsHaveRun(t *testing.T) {
+	m := newTwoPendingMigrations(t)
+	open := problem.Problem{Database: "orders", Kind: problem.ReleaseUnmigrated, Summary: "It is live"}
+	m.Tools.Records.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}
+	expectMentions(t, m.Tools, "It is live", 1, "status", "migrate status")
+
+	m.History.Rows[0].Version = "5"
+	expectMentions(t, m.Tools, "It is live", 0, "status", "migrate status")
+}

@@ -103,8 +103,7 @@ func (t Tools) repeatChecks(s DatabaseStatus, releases []ops.Finding) problems.R
 	}
 
 	live := ops.Filter(releases, func(f ops.Finding) bool { return f.ID == "app_release" })
-	isReleaseMigrated := len(live) > 0 && len(criticalFindings(live)) == 0
-	if isReleaseMigrated || s.Migrations.Finding().Severity == ops.OK {
+	if len(live) > 0 && len(criticalFindings(live)) == 0 {
 		now.CloseProblem(problem.ReleaseUnmigrated)
 	}
 	return now

@@ -75,7 +75,7 @@ type Reading struct {
 	Results  []problem.Problem // of the checks that the caller has repeated
 	Findings []ops.Finding     // those that the answer shows
 	Backups  []backup.Backup
-	// ReadMigrations is called only after a failed migration. It is nil if the caller does not ask about migrations.
+	// ReadMigrations is called only for a problem with migrations. It is nil if the caller does not ask about them.
 	ReadMigrations func() migrations.MigrationState
 
 	IsUp, IsDown bool // both are false if the caller has not asked the server
@@ -85,6 +85,7 @@ type Reading struct {
 // List returns the open problems, except those that a finding of the answer shows already.
 func (t Tools) List(ctx context.Context, records Records, now Reading) []problem.Problem {
 	stored := problem.Recheck(records.alarms.ListProblems(now.Target.Database), now.Results)
+	stored = slices.DeleteFunc(stored, now.isEndedByMigration)
 	if now.IsDown { // that explains the others, and nobody can check them
 		stored = ops.Filter(stored, func(p problem.Problem) bool {
 			return p.Concerns(problem.Backups) && p.Kind != problem.TaskFailing
@@ -97,6 +98,14 @@ func (t Tools) List(ctx context.Context, records Records, now Reading) []problem
 	return slices.DeleteFunc(open, func(p problem.Problem) bool {
 		return slices.ContainsFunc(now.Findings, p.IsShownBy)
 	})
+}
+
+// isEndedByMigration reports whether the migration that a live release lacked has run since the last check.
+func (r *Reading) isEndedByMigration(p problem.Problem) bool {
+	if p.Kind != problem.ReleaseUnmigrated || r.ReadMigrations == nil {
+		return false
+	}
+	return r.ReadMigrations().Finding().Severity == ops.OK
 }
 
 // CloseProblem records that the caller has checked a kind, and found nothing wrong.
