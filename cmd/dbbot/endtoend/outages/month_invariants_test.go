@@ -182,7 +182,9 @@ func (m *month) checkBackups() []string {
 func (m *month) listActiveAlarms() (conditions []alarm.Condition) {
 	state := programtest.QueryValue[alarm.State](m.t, m.stateConn, "SELECT alarms::json FROM dbbot.board")
 	for _, incident := range state.Open {
-		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) alarm.Condition { return a.Kind })...)
+		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) alarm.Condition {
+			return a.Kind
+		})...)
 	}
 	return conditions
 }

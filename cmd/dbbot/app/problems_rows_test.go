@@ -1,0 +1,181 @@
+package app
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+const (
+	withFolder     = `migrations: {tool: golang-migrate, dir: "${REPOSITORY}/db", rehearse: false}`
+	withRepository = `migrations: {tool: golang-migrate, dir: db, git: {url: "${REPOSITORY}", quiet: true}}`
+	withBackups    = `backup: {store: "file://${STORE}", verify: never, limit: 24h}`
+	withNeon       = "provider: neon://shop/main"
+)
+
+var problemRows = map[problem.Kind]problemRow{
+	problem.Unreachable: {
+		pattern: "accept",
+		cause: onServer("ALTER DATABASE {shop} ALLOW_CONNECTIONS false",
+			"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{shop}'"),
+		repair: onServer("ALTER DATABASE {shop} ALLOW_CONNECTIONS true"),
+	},
+	problem.LimitReached: {
+		pattern:  "storage limit",
+		settings: []string{withNeon},
+		prepare:  startNeon,
+		cause:    useStoragePercent(100),
+		repair:   useStoragePercent(1),
+	},
+	problem.LimitNear: {
+		pattern:  "storage limit",
+		settings: []string{withNeon},
+		prepare:  startNeon,
+		cause:    useStoragePercent(97),
+		repair:   useStoragePercent(1),
+	},
+	problem.EndpointFailing: {
+		pattern:  "customers cannot use",
+		settings: []string{`health: ["${HEALTH_URL}"]`},
+		prepare:  startHealthEndpoint,
+		cause:    func(w *problemWorld) { w.isServiceDown.Store(true) },
+		repair:   func(w *problemWorld) { w.isServiceDown.Store(false) },
+	},
+	problem.StatementsFailing: {
+		pattern: "read-only",
+		cause:   onServer("ALTER DATABASE {shop} SET default_transaction_read_only = on"),
+		repair:  onServer("ALTER DATABASE {shop} RESET ALL"),
+	},
+	problem.ReleaseUnmigrated: {
+		pattern:  "is live",
+		settings: []string{withRepository},
+		prepare:  inOrder(createRepository, startVercel),
+		cause: inOrder(writeMigration("SELECT 1;"), func(w *problemWorld) {
+			w.shop.Commit(w.t, "Add prices")
+			w.vercel.Deploy(w.shop.NewestBuild(w.t))
+		}),
+		repair: asOwner("UPDATE schema_migrations SET version = 2"),
+	},
+	problem.ConnectionsFull: {
+		pattern:  "usable connections are in use",
+		settings: []string{"status: {connections_watch: 40, connections_bad: 40}"},
+		cause:    inOrder(slices.Repeat([]problemStep{openSession("SELECT 1")}, 40)...),
+		repair:   endSessions,
+	},
+	problem.SessionsBlocked: {
+		pattern:  "is blocked|keeps blocking|blocks 1",
+		settings: []string{"status: {blocked_watch: 1s, blocked_bad: 1s}"},
+		cause:    inOrder(openSession("BEGIN; INSERT INTO goods VALUES (1)"), startQuery("INSERT INTO goods VALUES (1)")),
+		repair:   endSessions,
+	},
+	problem.Overloaded: {
+		pattern:  "busy on average",
+		settings: []string{"status: {load_watch: 0.5, load_bad: 0.5}"},
+		cause: inOrder( // a session that waits for a cursor's page counts as busy, but needs no processor
+			asOwner("INSERT INTO goods VALUES (1), (2)"),
+			openSession("BEGIN; DECLARE c CURSOR FOR TABLE goods; FETCH c"),
+			startQuery("VACUUM (FREEZE) goods")),
+		repair: endSessions,
+	},
+	problem.IdleInTransaction: {
+		pattern:  "idle in a transaction|left a transaction open",
+		settings: []string{"status: {idle_in_transaction_watch: 1s, idle_in_transaction_bad: 1s}"},
+		cause:    openSession("BEGIN; INSERT INTO goods VALUES (1)"),
+		repair:   endSessions,
+	},
+	problem.ReplicationBehind: {
+		pattern:  "slot forgotten",
+		settings: []string{"status: {slot_bytes_bad: 1000000}"},
+		cause:    inOrder(onServer("SELECT pg_create_physical_replication_slot('forgotten', true)"), addTenMegabytes),
+		repair:   onServer("SELECT pg_drop_replication_slot('forgotten')"),
+	},
+	problem.DatabaseTooLarge: {
+		pattern:  "its limit is",
+		settings: []string{"status: {size_bad: 15000000}"},
+		cause:    addTenMegabytes,
+		repair:   asOwner("TRUNCATE goods"),
+	},
+	problem.TransactionIDsLow: {
+		pattern: "79% of the transaction ids",
+		cause:   setTransactionAge(1_700_000_000),
+		repair:  setTransactionAge(0),
+	},
+	problem.MigrationUnfinished: {
+		pattern:  "migration 1\\S* (is unfinished|failed)|dirty",
+		settings: []string{withFolder},
+		cause:    asOwner("UPDATE schema_migrations SET dirty = true"),
+		repair:   asOwner("UPDATE schema_migrations SET dirty = false"),
+	},
+	problem.MigrationFailed: {
+		pattern:  "The last migration on shop failed",
+		settings: []string{withFolder},
+		cause:    inOrder(writeMigration("SELECT 1 / count(*) FROM goods;"), requestMigration("approve")),
+		repair:   writeMigration("SELECT 1;"),
+	},
+	problem.LoginRefused: {
+		pattern:  "The login for migrations fails",
+		settings: []string{withRepository},
+		prepare:  inOrder(createRepository, startVercel),
+		cause:    inOrder(changePassword, endSessions, (*problemWorld).runChecks),
+		repair:   restorePassword,
+	},
+	problem.TaskFailing: {
+		pattern:  "Vercel",
+		settings: []string{withRepository},
+		prepare:  inOrder(createRepository, startVercel),
+		cause:    func(w *problemWorld) { w.isServiceDown.Store(true) },
+		repair:   func(w *problemWorld) { w.isServiceDown.Store(false) },
+	},
+	problem.BackupFailed: {
+		pattern:  "The last backup of shop failed",
+		settings: []string{withBackups},
+		cause:    inOrder(asSuperuser("REVOKE SELECT ON pg_transform FROM PUBLIC"), takeBackup), // pg_dump reads it
+		repair:   inOrder(asSuperuser("GRANT SELECT ON pg_transform TO PUBLIC"), takeBackup),
+	},
+	problem.BackupNotStarted: {
+		pattern:  "has not started",
+		settings: []string{`backup: {store: "file://${STORE}", verify: never, schedule: "${SCHEDULE}"}`},
+		prepare: func(w *problemWorld) {
+			w.vars["SCHEDULE"] = fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour())
+		},
+		cause: inOrder(takeBackup, changePassword, func(w *problemWorld) {
+			w.execOnState("UPDATE dbbot.schedules SET since = since - interval '1 day' WHERE key = 'backup shop'")
+		}),
+		repair: restorePassword,
+	},
+	problem.BackupTooOld: {
+		pattern:  "2 days",
+		settings: []string{withBackups},
+		cause:    inOrder(takeBackup, editManifest(func(m *backup.Manifest) { m.Started = m.Started.AddDate(0, 0, -2) })),
+		repair:   takeBackup,
+	},
+	problem.BackupUnusual: {
+		pattern:  "Missing tables",
+		settings: []string{withBackups},
+		cause:    inOrder(takeBackup, asOwner("DROP TABLE goods"), takeBackup),
+		repair:   inOrder(asOwner("CREATE TABLE goods (id bigint PRIMARY KEY, name text)"), takeBackup),
+	},
+	problem.BackupSpaceLow: {
+		pattern:  "The disk of the backup store has",
+		settings: []string{withBackups},
+		cause:    inOrder(takeBackup, editManifest(func(m *backup.Manifest) { m.Archive.Size += 1 << 42 })),
+		repair:   editManifest(func(m *backup.Manifest) { m.Archive.Size -= 1 << 42 }),
+	},
+	problem.BackupStoreUnreadable: {
+		pattern:  "cannot be read",
+		settings: []string{withBackups},
+		cause: func(w *problemWorld) {
+			testkit.FailOnError(w.t, os.RemoveAll(w.shop.Store))
+			testkit.FailOnError(w.t, os.Symlink(w.shop.Store, w.shop.Store))
+		},
+		repair: func(w *problemWorld) {
+			testkit.FailOnError(w.t, os.Remove(w.shop.Store))
+			testkit.FailOnError(w.t, os.Mkdir(w.shop.Store, 0o700))
+		},
+	},
+}

@@ -1,0 +1,147 @@
+package app
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
+)
+
+// problemStep prepares, causes or repairs a problem.
+type problemStep func(*problemWorld)
+
+var (
+	addTenMegabytes = asOwner("INSERT INTO goods SELECT n, repeat('x', 1900) FROM generate_series(1, 5000) n")
+	endSessions     = onServer("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{shop}'")
+	changePassword  = onServer("ALTER ROLE {shop} PASSWORD 'another one'")
+	restorePassword = onServer("ALTER ROLE {shop} PASSWORD '" + programtest.Password + "'")
+)
+
+func inOrder(steps ...problemStep) problemStep {
+	return func(w *problemWorld) {
+		for _, step := range steps {
+			step(w)
+		}
+	}
+}
+
+func asOwner(statements ...string) problemStep {
+	return func(w *problemWorld) { w.exec(statements...) }
+}
+
+func asSuperuser(sql string) problemStep {
+	return func(w *problemWorld) { clustertest.Exec(w.t, w.servers.Server.URL(w.shop.Database), sql) }
+}
+
+func onServer(statements ...string) problemStep {
+	return func(w *problemWorld) { w.execOnServer(statements...) }
+}
+
+func restart(w *problemWorld) {
+	w.stop()
+	w.start()
+}
+
+func openSession(sql string) problemStep {
+	return func(w *problemWorld) {
+		_, err := clustertest.Connect(w.t, w.shop.URL).Exec(w.t.Context(), sql)
+		testkit.FailOnError(w.t, err)
+	}
+}
+
+// startQuery does not wait for the end of the statement.
+func startQuery(sql string) problemStep {
+	return func(w *problemWorld) {
+		conn := clustertest.Connect(w.t, w.shop.URL)
+
+		var running sync.WaitGroup
+		running.Go(func() {
+			if _, err := conn.Exec(w.t.Context(), sql); err != nil {
+				w.t.Log(err) // the repair ends the session
+			}
+		})
+		w.t.Cleanup(running.Wait)
+	}
+}
+
+// setTransactionAge changes only the catalogue.
+func setTransactionAge(age int64) problemStep {
+	return onServer(fmt.Sprintf(`UPDATE pg_database
+		SET datfrozenxid = mod(txid_current() + 4294967296 - %d, 4294967296)::text::xid
+		WHERE datname = '{shop}'`, age))
+}
+
+func writeMigration(sql string) problemStep {
+	return func(w *problemWorld) { w.shop.WriteFile(w.t, "2_prices.up.sql", sql) }
+}
+
+func requestMigration(decision string) problemStep {
+	return func(w *problemWorld) {
+		w.request("migrate up shop")
+		w.decide(decision)
+	}
+}
+
+func takeBackup(w *problemWorld) { w.request("backup now shop") }
+
+func editManifest(edit func(*backup.Manifest)) problemStep {
+	return func(w *problemWorld) {
+		files, err := filepath.Glob(filepath.Join(w.shop.Store, "shop", "*", backup.ManifestFile))
+		if err != nil || len(files) != 1 {
+			w.t.Fatalf("manifests = %q, %v, want one", files, err)
+		}
+
+		var manifest backup.Manifest
+		content, err := os.ReadFile(files[0])
+		testkit.FailOnError(w.t, err)
+		testkit.FailOnError(w.t, json.Unmarshal(content, &manifest))
+
+		edit(&manifest)
+		content, err = json.Marshal(manifest)
+		testkit.FailOnError(w.t, err)
+		programtest.WriteFile(w.t, files[0], string(content))
+
+		archive := filepath.Join(filepath.Dir(files[0]), manifest.Archive.Name)
+		testkit.FailOnError(w.t, os.Truncate(archive, manifest.Archive.Size)) // a hole in a file takes no space
+	}
+}
+
+func createRepository(w *problemWorld) {
+	w.shop.RunGit(w.t, "init", "--quiet", "--initial-branch=main")
+	w.shop.Commit(w.t, "Add goods")
+}
+
+func startHealthEndpoint(w *problemWorld) {
+	w.vars["HEALTH_URL"] = w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), http.StatusBadGateway)
+}
+
+func startVercel(w *problemWorld) {
+	w.vercel = &emulator.Vercel{Token: rand.Text(), Team: "team_1", Project: "web", Domain: "shop.example.com"}
+	w.vercel.Deploy(w.shop.NewestBuild(w.t))
+
+	w.vars["VERCEL_TOKEN"] = w.vercel.Token
+	w.config += "apps: [{name: web, vercel: {project: web}}]\n"
+	w.config += fmt.Sprintf("platform: {vercel: {team: team_1, api: %q}}\n", w.serve(w.vercel, http.StatusForbidden))
+}
+
+func startNeon(w *problemWorld) {
+	w.neon = &emulator.Neon{Token: rand.Text(), Project: "shop", Plan: "launch", HistoryRetention: 48 * time.Hour}
+	w.vars["NEON_API_KEY"] = w.neon.Token
+	w.config += fmt.Sprintf("platform: {neon: {api: %q}}\n", w.serve(w.neon, http.StatusForbidden))
+}
+
+func useStoragePercent(percent int64) problemStep {
+	return func(w *problemWorld) {
+		w.neon.SetUsage(emulator.NeonUsage{BranchSize: percent << 20, BranchSizeLimit: 100 << 20})
+	}
+}
