@@ -17,6 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // gateConversation is a conversation in testdata/gates, about one way in which builds wait. It knows these steps too:
@@ -117,9 +119,22 @@ func (g *gateConversation) play(name string) {
 	for _, step := range worldtest.ReadSteps(g.T, file) {
 		g.Line = fmt.Sprintf("%s:%d: %s", file, step.Line, step.Text)
 		g.ResetRateLimits()
+		g.postponeFollowUps()
 		g.playGateStep(step.Text)
 	}
 	g.ExpectNoMoreMessages()
+}
+
+// postponeFollowUps keeps requests recent. Two minutes after its end, a card gets a section that no script expects.
+func (g *gateConversation) postponeFollowUps() {
+	g.T.Helper()
+	const sql = "UPDATE dbbot.requests SET ended = now() - interval '30 s' WHERE ended < now() - interval '30 s'"
+
+	update := func(conn *pgx.Conn) error {
+		_, err := conn.Exec(g.T.Context(), sql)
+		return err
+	}
+	g.PollState("the requests", update, func() bool { return true })
 }
 
 func (g *gateConversation) playGateStep(text string) {

@@ -101,8 +101,9 @@ var stepKinds = []stepKind{
 		c.World.Vercel.Deploy(c.World.Shop.NewestBuild(c.T))
 	}},
 	{regexp.MustCompile(`^visitors get "(.*)"$`), func(c *Conversation, w []string) {
-		if live := c.World.Vercel.Live().Message; live != w[1] {
-			c.T.Errorf("%s\nlive build = %s, want %s", c.Line, live, w[1])
+		isLive := func() bool { return c.World.Vercel.Live().Message == w[1] }
+		if !clustertest.Poll(c.T.Context(), programtest.WaitTimeout, isLive) {
+			c.T.Errorf("%s\nlive build = %s, want %s", c.Line, c.World.Vercel.Live().Message, w[1])
 		}
 	}},
 	{regexp.MustCompile(`^ana merges "(.*)"$`), func(c *Conversation, w []string) {
