@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 )
 
@@ -20,6 +21,7 @@ type fakeStateDB struct {
 	*approvaltest.MemoryStore
 	Outbox // nil; fakeOutbox has its own
 	HomeStore
+	task.Store   // nil unless a test sets it
 	mu           sync.Mutex
 	inbox        map[string]statedb.Invocation
 	outcomes     map[string]string

@@ -161,8 +161,9 @@ type incidentPress struct {
 	press        approval.ButtonPress
 	people       peopleSnapshot
 	incident     alarm.Incident
-	helpers      []string // the groups that may respond, if this person may not
-	confirmation string   // what to tell the person if they do not see the incident's message
+	intended     problem.Problem // what the press has closed; usually zero
+	helpers      []string        // the groups that may respond, if this person may not
+	confirmation string          // what to tell the person if they do not see the incident's message
 }
 
 func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
@@ -179,6 +180,9 @@ func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 	if err != nil {
 		return nil, err
 	}
+	if err := c.acceptIntendedLoss(); err != nil {
+		return nil, err
+	}
 	return c.confirmPressOutsideMessage, nil
 }
 
@@ -187,6 +191,9 @@ func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update
 	incident, isOpen := state.FindIncident(i.press.Token)
 	if !isOpen {
 		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
+	}
+	if strings.EqualFold(i.press.Button, incidents.Intended) {
+		return i.closeIntendedAlarm(state, incident, now)
 	}
 	if err := i.checkPermission(incident); err != nil {
 		return update, err

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // Invocation is a command that somebody typed (/db … or @dbbot … in a thread), or that a pressed button calls.
@@ -66,6 +67,7 @@ type StateDB interface {
 	Outbox
 	HomeStore
 	OfferStore
+	task.Store
 	HandleAlarmButton(ctx context.Context, press approval.ButtonPress, update func(alarm.State, time.Time) (statedb.AlarmUpdate, error)) error
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 }

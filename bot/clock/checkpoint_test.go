@@ -27,6 +27,16 @@ func (tr *threadRecorder) PostMessage(
 	return chat.MessageLocation{Timestamp: strconv.Itoa(len(tr.threads))}, nil
 }
 
+// lastEntryStore has the audit entry of the last checkpoint.
+type lastEntryStore struct {
+	*fakeStateDB
+	last []audit.Entry
+}
+
+func (l *lastEntryStore) ListAuditEntries(context.Context, audit.Filter) ([]audit.Entry, error) {
+	return l.last, nil
+}
+
 func TestCheckpointContinuesTheThreadOfTheLastOne(t *testing.T) {
 	newThread := []string{"", "1"}
 	for name, tt := range map[string]struct {

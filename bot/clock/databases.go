@@ -157,15 +157,15 @@ func (s *Scheduler) readStatus(ctx context.Context, d Database) (status postgres
 func (s *Scheduler) observeStatusesAndReleases(
 	ctx context.Context, databases []Database, statuses []postgres.Status,
 ) (observations []alarm.Observation) {
-	isDown := map[string]bool{}
+	isSkipped := map[string]bool{}
 	for _, status := range statuses {
 		observations = append(observations, s.Incidents.ObserveStatus(status)...)
-		isDown[status.Target.Database] = status.Down != nil
+		isSkipped[status.Target.Database] = status.Down != nil || s.hasLostHistory(ctx, status)
 	}
 
 	targets := ops.Filter(s.MergedMigrations.Databases, func(target ops.Target) bool {
 		isWatched := func(d Database) bool { return d.Name == target.Database && d.Watches(alarm.ReleaseUnmigrated) }
-		return !isDown[target.Database] && slices.ContainsFunc(databases, isWatched)
+		return !isSkipped[target.Database] && slices.ContainsFunc(databases, isWatched)
 	})
 
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)

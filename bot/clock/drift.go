@@ -1,49 +1,75 @@
 package clock
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
-// ticksPerDriftCheck makes this check rarer than others, because it reads the whole catalogue.
-const ticksPerDriftCheck = 5
+const (
+	// ticksPerDriftCheck makes this check rarer than others, because it reads the whole catalogue.
+	ticksPerDriftCheck = 5
+	// maxDriftRetries is for roles that can never record the schema.
+	maxDriftRetries = 5
+)
 
 // driftChecks has the last check of each database.
 var driftChecks = task.Kind[driftCheck]{Name: "drift_check", Version: 1}
 
 type driftCheck struct {
-	At      time.Time
-	History string // changes with each migration
+	Migrations      migrationProgress
+	SkippedTicks    int
+	IncompleteCount int // checks in a row that could not compare everything
+	HasProblem      bool
+}
+
+// migrationProgress changes when a migration begins and when it ends.
+type migrationProgress struct {
+	Position     migrate.Position
+	IsUnfinished bool
+}
+
+func findMigrationProgress(status postgres.Status) migrationProgress {
+	history, isRead := status.MigrationHistory.Value.(migrate.History)
+	if !isRead {
+		return migrationProgress{}
+	}
+
+	failed := migrate.MigrationSet{Tool: history.Tool}.CompareWith(history).Failed
+	return migrationProgress{Position: history.Position(), IsUnfinished: history.Running != nil || len(failed) > 0}
+}
+
+func (c driftCheck) isDue() bool {
+	needsRetry := c.IncompleteCount > 0 && c.IncompleteCount <= maxDriftRetries
+	return needsRetry || c.HasProblem || c.SkippedTicks+1 >= ticksPerDriftCheck
 }
 
 func (t *tick) newDriftTask(target ops.Target) Task {
 	name := target.Database
 	return Task{
-		Task: alarm.Task{
+		Task: problem.Task{
 			Name: "drift", Database: name, Activity: "Comparing the schema of " + name,
 			Consequence: "Schema changes outside migrations go unnoticed on " + name,
 		},
-		Timeout: tickTimeout, After: statusesTask.Name,
-		Run: func(ctx context.Context) error { return t.announceDriftIfDue(ctx, target) },
+		Timeout: tickTimeout, After: lossesTaskName,
+		Run: func(ctx context.Context) error { return t.checkDriftIfDue(ctx, target) },
 	}
 }
 
-// announceDriftIfDue checks only a database that dbbot has just read, so that it wakes none. After a migration it
-// checks at once, because it cannot notice edits until it has recorded the new schema.
-func (t *tick) announceDriftIfDue(ctx context.Context, target ops.Target) error {
+// checkDriftIfDue checks only a database that dbbot has just read, so that it wakes none. After a migration it checks
+// at once, because it cannot notice edits until it has recorded the new schema.
+func (t *tick) checkDriftIfDue(ctx context.Context, target ops.Target) error {
 	status, isRead := t.findStatus(target.Database)
 	if !isRead {
 		return errSkipped
@@ -53,60 +79,60 @@ func (t *tick) announceDriftIfDue(ctx context.Context, target ops.Target) error 
 		return err
 	}
 
-	check := driftCheck{At: last.ReadAt}
-	if history, isRead := status.MigrationHistory.Value.(migrate.History); isRead {
-		check.History = fmt.Sprint(history.Position(), history.Running != nil)
-	}
-	isRecent := check.At.Sub(last.Value.At) < ticksPerDriftCheck*cmp.Or(t.CheckInterval, time.Minute)
-	if isRecent && check.History == last.Value.History {
+	check := last.Value
+	switch progress := findMigrationProgress(status); {
+	case !last.IsStored, progress != check.Migrations:
+		check = driftCheck{Migrations: progress, HasProblem: check.HasProblem}
+	case !check.isDue():
+		check.SkippedTicks++
+		if err := driftChecks.Write(ctx, t.state, target.Database, check); err != nil {
+			return err
+		}
 		return errSkipped
 	}
 
-	return errors.Join(t.announceDrift(ctx, t.state, target), driftChecks.Write(ctx, t.state, target.Database, check))
+	isWiped, err := t.isWiped(ctx, target.Database, false)
+	if err != nil || isWiped { // an empty schema must not become the baseline
+		return err
+	}
+
+	check, err = t.checkDrift(ctx, target, check, last.ReadAt)
+	return errors.Join(err, driftChecks.Write(ctx, t.state, target.Database, check))
 }
 
-// announceDrift posts one message when the schema begins to differ, and updates it until that ends.
-func (s *Scheduler) announceDrift(ctx context.Context, state StateDB, target ops.Target) error {
-	notice, err := s.Migrations.CheckDrift(ctx, target)
+// checkDrift opens or closes the problem, and returns the next record.
+func (t *tick) checkDrift(ctx context.Context, target ops.Target, check driftCheck, now time.Time) (driftCheck, error) {
+	check.SkippedTicks = 0
+	check.IncompleteCount++
+
+	drift, err := t.Migrations.TrackDrift(ctx, target)
 	if connect.IsLockTimeout(err) { // usually a migration; a lock that lasts has its own alarm
-		return nil
-	}
-	if err != nil || s.ChannelOf(target.Database) == "" {
-		return err
-	}
-	announced, err := readAnnouncedDrift(ctx, state, target.Database)
-	if err != nil || announced == notice.Summary {
-		return err
-	}
-
-	if notice.Summary == "" {
-		notice.View.Notes = answer.NonEmptyLines("Last reported: " + announced)
-	}
-
-	slotKey := "drift " + target.Database + " "
-	_, now, err := state.RegisterSchedule(ctx, slotKey, audit.SchemaCompared)
-	key := slotKey + now.UTC().Format(time.RFC3339Nano)
-	if err == nil && announced != "" {
-		var lastKey string
-		lastKey, err = state.FindLastNoticeKey(ctx, slotKey)
-		key = cmp.Or(lastKey, key)
+		return check, nil
 	}
 	if err != nil {
-		return err
+		return check, err
 	}
 
-	m := statedb.Message{
-		Key: key, Kind: statedb.NoticeMessage, Recipient: s.ChannelOf(target.Database), Body: bot.MessageBody{View: notice.View}.Encode(),
+	result := migrations.DescribeDrift(target, drift)
+	isNew := result.IsOpen() && !check.HasProblem
+	if isNew && check.IncompleteCount <= maxDriftRetries {
+		mayBeApproved, err := t.hasRunStatementSince(ctx, target, now) // it updates the baseline only after its commit
+		if err != nil || mayBeApproved {
+			return check, err
+		}
 	}
-	entry := audit.Entry{Event: audit.SchemaCompared, Database: target.Database, Detail: notice.Summary}
-	return state.AddMessageUnlessSlotHandled(ctx, statedb.ScheduleSlot{Key: slotKey, Due: now.Add(time.Microsecond)}, m, entry)
+
+	check.HasProblem = result.IsOpen()
+	if drift.UncomparedReason == "" {
+		check.IncompleteCount = 0
+	}
+	return check, t.reportResults(ctx, result)
 }
 
-// readAnnouncedDrift returns "" if no message about changes outside of migrations is open.
-func readAnnouncedDrift(ctx context.Context, state StateDB, database string) (summary string, _ error) {
-	entries, err := state.ListAuditEntries(ctx, audit.Filter{Databases: []string{database}, Events: []string{audit.SchemaCompared}, Limit: 1})
-	if len(entries) == 0 || entries[0].Event != audit.SchemaCompared {
-		return "", err
-	}
-	return entries[0].Detail, err
+func (t *tick) hasRunStatementSince(ctx context.Context, target ops.Target, since time.Time) (bool, error) {
+	filter := approval.Filter{Databases: []string{target.Database}, Command: command.RunInfo.Path}
+	recent, err := t.state.ListRequests(ctx, filter)
+	return slices.ContainsFunc(recent, func(r approval.Request) bool {
+		return r.State == approval.Running || r.EndedAt.After(since)
+	}), err
 }

@@ -4,85 +4,84 @@ import (
 	"context"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/statedb"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
-// lastEntryStore remembers the audit entry of the last message.
-type lastEntryStore struct {
-	*fakeStateDB
-	last []audit.Entry
-}
-
-func (l *lastEntryStore) AddMessageUnlessSlotHandled(ctx context.Context, slot statedb.ScheduleSlot, m statedb.Message, e audit.Entry) error {
-	l.last = []audit.Entry{e}
-	return l.fakeStateDB.AddMessageUnlessSlotHandled(ctx, slot, m, e)
-}
-
-func (l *lastEntryStore) ListAuditEntries(context.Context, audit.Filter) ([]audit.Entry, error) {
-	return l.last, nil
-}
-
-func TestDriftIsPostedOnceAndWakesNoDatabase(t *testing.T) {
+func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 	n := newSchedulerFixture(t)
-	state := &lastEntryStore{fakeStateDB: n.fakeStateDB}
-	var summary string
+	var drift migrate.Drift
 	var checkCount int
 	n.DriftDatabases = []ops.Target{orders}
-	n.CheckDrift = func(context.Context, ops.Target) (migrations.DriftNotice, error) {
+	n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
 		checkCount++
-		return migrations.DriftNotice{Summary: summary, View: answer.View{Title: "Drift"}}, nil
+		return drift, nil
 	}
 
-	n.Databases = []Database{{Name: "orders", OnlyOnRequest: true, Watches: func(alarm.Condition) bool { return false }}}
-	current := &tick{Scheduler: n.Scheduler, state: state}
+	n.Databases = []Database{{
+		Name: "orders", OnlyOnRequest: true,
+		Watches: func(kind problem.Kind) bool { return kind == problem.SchemaChanged },
+	}}
+	current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
 	testkit.FailOnError(t, runTasksNamed(t.Context(), current, "statuses", "drift"))
 	if checkCount != 0 {
 		t.Errorf("%d checks of a sleeping database, want none", checkCount)
 	}
 
-	statuses := []postgres.Status{{ReportHeader: postgres.ReportHeader{Target: orders}}}
-	current.readings.statuses = statuses
-	for i, step := range []struct {
-		summary          string
-		posted, withEdit int
-	}{{"", 0, 0}, {"a", 1, 1}, {"a", 1, 1}, {"a, b", 1, 2}, {"", 1, 3}, {"", 1, 3}, {"a", 2, 4}} {
-		summary = step.summary
-		for range ticksPerDriftCheck {
+	objects := []migrate.DriftedObject{{Name: "column public.orders.note"}}
+	unrecorded := migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}
+	for _, step := range []struct {
+		name, version string
+		drift         migrate.Drift
+		ticks, checks int
+		isOpen        bool
+	}{
+		{"first check", "1", migrate.Drift{}, 1, 1, false},
+		{"added object", "1", migrate.Drift{Created: objects}, 5, 1, false},
+		{"dropped object", "1", migrate.Drift{Dropped: objects}, 5, 1, true},
+		{"changed object", "1", migrate.Drift{Changed: objects}, 2, 2, true},
+		{"repair", "1", migrate.Drift{}, 1, 1, false},
+		{"migration", "2", unrecorded, 2, 2, false},
+		{"recorded", "2", migrate.Drift{}, 3, 1, false},
+		{"never recorded", "1", unrecorded, 11, 7, false},
+	} {
+		status := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders}}
+		rows := []migrate.HistoryRow{{Version: step.version}}
+		status.MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: rows}
+		current.readings.statuses = []postgres.Status{status}
+		drift = step.drift
+		checkCount = 0
+
+		for range step.ticks {
 			n.now = n.now.Add(minute)
 			testkit.FailOnError(t, runTasksNamed(t.Context(), current, "drift"))
 		}
-		if len(n.messageKeys) != step.posted || len(n.messages) != step.withEdit || checkCount != i+1 {
-			t.Fatalf("step %d: %d checks and the messages %q, want %+v", i, checkCount, n.messages, step)
+
+		_, isOpen := pgtest.Must(n.ReadAlarmState(t.Context())).FindProblem("orders", problem.SchemaChanged)
+		if checkCount != step.checks || isOpen != step.isOpen {
+			t.Errorf("%s: %d checks, open = %t, want %d, %t", step.name, checkCount, isOpen, step.checks, step.isOpen)
 		}
 	}
-
-	checkCount = 0
-	for _, version := range []string{"1", "1", "2", "2"} {
-		statuses[0].MigrationHistory.Value = migrate.History{Tool: migrate.GolangMigrate, Rows: []migrate.HistoryRow{{Version: version}}}
-		testkit.FailOnError(t, runTasksNamed(t.Context(), current, "drift"))
-	}
-	if checkCount != 2 {
-		t.Errorf("%d checks after two migrations, want one for each", checkCount)
+	if len(n.messageKeys) != 1 {
+		t.Errorf("messages = %q, want one that is updated", n.messages)
 	}
 }
 
 func TestDriftCheckDoesNotFailBecauseOfALock(t *testing.T) {
 	for code, wantsFailure := range map[string]bool{"55P03": false, "42501": true} {
 		n := newSchedulerFixture(t)
-		n.CheckDrift = func(context.Context, ops.Target) (migrations.DriftNotice, error) {
-			return migrations.DriftNotice{}, &ops.Error{Cause: pgtest.NewServerError(code)}
+		n.TrackDrift = func(context.Context, ops.Target) (migrate.Drift, error) {
+			return migrate.Drift{}, &ops.Error{Cause: pgtest.NewServerError(code)}
 		}
-		if err := n.announceDrift(t.Context(), n.fakeStateDB, orders); (err != nil) != wantsFailure {
-			t.Errorf("%s: error = %v, want one: %t", code, err, wantsFailure)
+
+		current := &tick{Scheduler: n.Scheduler, state: n.fakeStateDB}
+		check, err := current.checkDrift(t.Context(), orders, driftCheck{}, n.now)
+		if (err != nil) != wantsFailure || !check.isDue() {
+			t.Errorf("%s: got %+v, %v, want a retry, and an error: %t", code, check, err, wantsFailure)
 		}
 	}
 }

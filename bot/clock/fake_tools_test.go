@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -27,7 +28,7 @@ type toolFuncs struct {
 	FindSlowerStatements func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
 	ListExpiredCopies    func(context.Context, string, time.Time) ([]backups.ExpiredCopy, error)
-	CheckDrift           func(context.Context, ops.Target) (migrations.DriftNotice, error)
+	TrackDrift           func(context.Context, ops.Target) (migrate.Drift, error)
 	merges               mergeFuncs
 	rehearsals           rehearsalFuncs
 }
@@ -95,8 +96,8 @@ func (f fakeTools) FindMerge(_ context.Context, m migrations.MergedMigrations) (
 	return migrate.Merge{Commit: m.Commit, MergerEmail: f.funcs.merges.mergerEmail}, nil
 }
 
-func (f fakeTools) CheckDrift(ctx context.Context, target ops.Target) (migrations.DriftNotice, error) {
-	return f.funcs.CheckDrift(ctx, target)
+func (f fakeTools) TrackDrift(ctx context.Context, target ops.Target) (migrate.Drift, error) {
+	return f.funcs.TrackDrift(ctx, target)
 }
 
 func (f fakeTools) CanRehearseOnRows(r approval.Request) bool {
@@ -128,3 +129,7 @@ func (f fakeTools) ListExpiredCopies(ctx context.Context, database string, now t
 func (fakeTools) ResumableRewindProviders() map[string]restorepoint.ResumableService { return nil }
 
 func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error { return nil }
+
+func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) ([]problem.Problem, error) {
+	return nil, nil
+}

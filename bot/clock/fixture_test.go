@@ -86,7 +86,7 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 			Policy: policy.Policy{Groups: map[string]policy.Group{"keepers": {Users: []string{"U0ANA"}}, "reporters": {Users: []string{"U0BEN"}}}},
 		}),
 		StateDB: func() (StateDB, error) { return n.fakeStateDB, nil }, Messenger: &fakeMessenger{}, Coordinator: newFakeCoordinator(), ChannelOf: channels,
-		Incidents: tools, Migrations: tools, Releases: tools, Copies: tools, UndoTables: tools,
+		Incidents: tools, Migrations: tools, Releases: tools, Copies: tools, UndoTables: tools, Losses: tools,
 		Now: func() time.Time { return n.now }, Log: log, Registry: n.registry,
 	})
 	return n

@@ -109,6 +109,12 @@ func (s *Scheduler) checkMergesAndUpdateCards(ctx context.Context, state StateDB
 	last := record.Value.Merged
 
 	m, err := s.Migrations.CheckMergedMigrations(ctx, target, last)
+	if err != nil || len(m.Due) > 0 {
+		lacksHistory := err == nil && m.CurrentVersion == ""
+		if isWiped, err := s.isWiped(ctx, target.Database, lacksHistory); err != nil || isWiped {
+			return err
+		}
+	}
 	if err != nil && s.announcesMerges(target) {
 		return err
 	}

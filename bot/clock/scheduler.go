@@ -39,6 +39,7 @@ type Options struct {
 	MoreTasks        []Task // those that need nothing else of the scheduler
 
 	Incidents  IncidentTools
+	Losses     LossTools
 	Migrations MigrationTools
 	Releases   ReleaseTools
 	Copies     CopyTools

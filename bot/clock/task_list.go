@@ -54,6 +54,7 @@ type tick struct {
 func (t *tick) listTasks() []Task {
 	return slices.Concat(
 		t.listDatabaseTasks(),
+		ops.Map(t.Databases, t.newLossesTask),
 		ops.Map(t.DriftDatabases, t.newDriftTask),
 		t.listLimitTasks(),
 		t.listBackupTasks(),

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -29,11 +30,16 @@ type IncidentTools interface {
 	DescribeIndexEffect(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
 }
 
+// LossTools is what the scheduler uses of losses.Tools.
+type LossTools interface {
+	CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error)
+}
+
 // MigrationTools is what the scheduler uses of migrations.Tools.
 type MigrationTools interface {
 	CheckMergedMigrations(context.Context, ops.Target, migrations.MergeSummary) (migrations.MergedMigrations, error)
 	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
-	CheckDrift(context.Context, ops.Target) (migrations.DriftNotice, error)
+	TrackDrift(context.Context, ops.Target) (migrate.Drift, error)
 	CanRehearseOnRows(approval.Request) bool
 	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)
 }

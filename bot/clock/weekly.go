@@ -62,12 +62,11 @@ func (bc *backupCheck) readWeek(ctx context.Context, endsAt time.Time) (weekly.W
 		week.NextBackupAt = bc.Schedule.Next(bc.now)
 	}
 
-	var errs [5]error
+	var errs [4]error
 	week.Succeeded, errs[0] = bc.listRequestsOfWeek(ctx, approval.Succeeded)
 	week.Failed, errs[1] = bc.listRequestsOfWeek(ctx, approval.Failed, approval.Interrupted, approval.Cancelled, approval.Invalidated)
 	week.Alarms, errs[2] = bc.stateDB.ReadAlarmState(ctx)
 	week.StatementReadings, errs[3] = bc.stateDB.ListAllStatementReadings(ctx, bc.Target.Database)
-	week.Drift, errs[4] = readAnnouncedDrift(ctx, bc.stateDB, bc.Target.Database)
 	return week, errors.Join(errs[:]...)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // StateBeforeLossCommand shows where deleted rows may still exist, and how to copy them back.
@@ -17,8 +18,9 @@ func StateBeforeLossCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[wantedPoint]{
 		CommandInfo: command.BackupBeforeInfo,
 		Parse: func(v command.Values) (wanted wantedPoint, _ []ops.Target, _ error) {
-			minutes, _ := v.Number(command.AgoArg.Name)
-			wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)
+			if minutes, _ := v.Number(command.AgoArg.Name); minutes > 0 {
+				wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)
+			}
 			if v.Word(command.LastReleaseWord) != "" {
 				wanted.TypedPoint = command.LastReleaseWord
 			}
@@ -36,13 +38,38 @@ func StateBeforeLossCommand(t Tools) command.Command {
 				view.AddSections(changes...)
 			}
 			states := ops.MapParallel(targets, func(target ops.Target) *answer.Section {
-				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, wanted.TypedPoint}))
+				point := wanted.TypedPoint
+				if point == "" {
+					point = t.findLastGoodTime(ctx, target).UTC().Format(time.RFC3339)
+				}
+				return new(t.stateBeforeLossSection(ctx, wantedPoint{target, point}))
 			})
 			view.AddSections(states...)
 			view.Short = t.stateBeforeLossShort(targets, states, changes)
 			return view, nil
 		},
 	})
+}
+
+// alarmsTimeout limits the wait for the state database, without which people must still find their data.
+const alarmsTimeout = 3 * time.Second
+
+// findLastGoodTime returns the present time unless dbbot has noticed that the database was wiped.
+func (t Tools) findLastGoodTime(ctx context.Context, target ops.Target) time.Time {
+	if t.Alarms == nil {
+		return time.Now()
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, alarmsTimeout)
+	defer cancel()
+
+	alarms, err := t.Alarms.ReadAlarmState(ctx)
+	wipe, isWiped := alarms.FindProblem(target.Database, problem.DataWiped)
+	if err != nil || !isWiped {
+		return time.Now()
+	}
+
+	return wipe.Since
 }
 
 // stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.

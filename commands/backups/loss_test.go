@@ -3,13 +3,17 @@ package backups_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -66,5 +70,24 @@ func TestRestoreCardWarnsOnlyOfBackupFromAfterLoss(t *testing.T) {
 		if card := planned.View.Short.FormatText(); strings.Contains(card, "use its id: "+string(kept)) != wantsWarning {
 			t.Errorf("%s: got\n%s\nwant a warning that names %s: %t", line, card, kept, wantsWarning)
 		}
+	}
+}
+
+func TestRestoreOfWipedDatabaseBeginsAtTheLastGoodTime(t *testing.T) {
+	contents, good := backupsAfterLoss()
+	contents.Backups[2].KeepReason = nil
+	wipe := problem.Problem{
+		Database: "orders", Kind: problem.DataWiped, Summary: "The migration history has vanished",
+		Since: contents.Backups[2].Started.Add(time.Hour),
+	}
+
+	tools := BackupTools(contents)
+	wired := tools.Wire().Backups
+	wired.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
+	tools.Use(backups.StateBeforeLossCommand(wired))
+
+	buttons := listButtons(Ask(t, tools, Ana, "restore orders").FirstAnswer())
+	if first := command.FormatCall(buttons[0].Call); !strings.Contains(first, string(good)) {
+		t.Errorf("first button = %q, want %s", first, good)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
@@ -24,7 +25,12 @@ type Tools struct {
 	Restores         Restorer
 	RequiredBackups  RequiredBackupTaker
 	Requests         requests.RequestReader // nil if changes are not configured
+	Alarms           AlarmReader            // nil without a state database
 	CanRunStatements bool                   // so that rows can be copied back
+}
+
+type AlarmReader interface {
+	ReadAlarmState(ctx context.Context) (alarm.State, error)
 }
 
 // BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnavailable if a later attempt

@@ -25,6 +25,7 @@ type Database struct {
 	CheckInterval    time.Duration // between two checks for alarms and waiting builds
 	SuspendsWhenIdle bool          // the provider suspends the database if nobody uses it, and reading it starts it again
 	HasQueryLogin    bool
+	IsProduction     bool
 
 	WritesCommitStatuses bool
 }

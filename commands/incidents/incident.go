@@ -18,6 +18,7 @@ import (
 const (
 	Acknowledge    = "Acknowledge" // the person who presses takes care of the incident, so dbbot stops its reminders
 	Snooze         = "Snooze 1 h"
+	Intended       = "This was intended"
 	SnoozeDuration = time.Hour
 )
 
@@ -89,6 +90,10 @@ func describePast(group alarmGroup, i alarm.Incident) answer.Text {
 	hasSeveral := slices.ContainsFunc(i.Alarms, func(a alarm.Alarm) bool { return a.Database != group[0].Database })
 	if hasSeveral && group[0].Database != "" {
 		names = command.NameDatabases(group.databases()) + ": "
+	}
+
+	if who := group[0].IntendedBy; who.User != "" {
+		return answer.Textf("%s. %v says that this was intended.", group[:1].headline(), answer.MentionSpan(who))
 	}
 
 	duration := answer.FormatElapsed(group.recoveredAt(), group.beganAt())
@@ -195,6 +200,20 @@ func acknowledgementButtons(i alarm.Incident) []answer.Button {
 	return nil
 }
 
+// listIntendedButtons returns at most one button.
+func listIntendedButtons(i alarm.Incident) []answer.Button {
+	a, isFound := i.FindPossiblyIntended()
+	if !isFound {
+		return nil
+	}
+
+	return []answer.Button{{Name: Intended, Confirm: &answer.Confirm{
+		Title: "Was this intended?",
+		Text:  alarmGroup{a}.headline() + ". dbbot stops reporting that, and repairs nothing.",
+		Yes:   "Close alarm", No: answer.GoBack,
+	}}}
+}
+
 // incidentButtons begins with the fixes, the worst problem's first. Only the first button is green.
 func incidentButtons(i alarm.Incident, groups []alarmGroup) (buttons []answer.Button) {
 	for _, group := range groups {
@@ -203,7 +222,7 @@ func incidentButtons(i alarm.Incident, groups []alarmGroup) (buttons []answer.Bu
 		}
 	}
 
-	buttons = slices.Concat(buttons, acknowledgementButtons(i), groups[0].questionButtons())
+	buttons = slices.Concat(buttons, acknowledgementButtons(i), groups[0].questionButtons(), listIntendedButtons(i))
 	for n := 1; n < len(buttons); n++ {
 		buttons[n].Style = answer.Ordinary
 	}

@@ -25,7 +25,7 @@ func acknowledgementButtonsFor(state alarm.State, target ops.Target, asker comma
 			continue
 		}
 		shownIncidents[incident.ID] = true
-		for _, button := range acknowledgementButtons(incident) {
+		for _, button := range append(acknowledgementButtons(incident), listIntendedButtons(incident)...) {
 			button.Token = incident.ButtonToken
 			buttons = append(buttons, button)
 		}
@@ -61,6 +61,9 @@ func describeRule(d command.Database, rule problem.Kind) (condition, inactiveRea
 		return "", "all other rules that read the database are turned off"
 	}
 
+	if definition.NeedsProduction && !d.IsProduction {
+		return "", "only in production"
+	}
 	if definition.NeedsMigrations && !d.HasMigrations() {
 		return "", "no migrations folder is configured"
 	}

@@ -174,3 +174,12 @@ func TestAlarmStoredByOlderVersionIsShownAndEnds(t *testing.T) {
 		t.Errorf("open incidents = %+v, want none", recorder.state.Open)
 	}
 }
+
+func TestResetOfStagingRaisesNoAlarm(t *testing.T) {
+	for _, isProduction := range []bool{true, false} {
+		got := incidents.HasRule(command.Database{IsProduction: isProduction}, problem.DataWiped)
+		if got != isProduction {
+			t.Errorf("production = %t: has the rule = %t", isProduction, got)
+		}
+	}
+}

@@ -8,16 +8,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // maxShownObjects applies to each of dropped, changed and created.
 const maxShownObjects = 5
-
-// maxDriftSummaryRunes is so small that the audit log stores a summary unchanged.
-const maxDriftSummaryRunes = 200
 
 // readMigrationsAndDrift stores the error of the drift, which is optional information. Only answers that show the drift call
 // it, because it reads the whole catalogue.
@@ -36,8 +33,14 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 	if d.drift.IsEmpty() {
 		return nil
 	}
+
+	severity := ops.NoSeverity
+	if canBreakStatements(d.drift) {
+		severity = ops.Warning
+	}
+
 	return &answer.Section{
-		ID: "changed_outside_migrations", Title: "Changed outside migrations", Severity: ops.Warning,
+		ID: "changed_outside_migrations", Title: "Changed outside migrations", Severity: severity,
 		Summary: answer.Textf("%s since %v", ops.FormatCount(len(d.drift.Objects()), "object"), describeBaseline(d.drift)),
 		Lines:   append(listDriftedObjects(d.drift), describeHowToEndDrift(d.Target)),
 	}
@@ -87,34 +90,27 @@ func describeHowToEndDrift(target ops.Target) answer.Text {
 		"If it is intended, or a migration has it already: %v.", accept)
 }
 
-// DriftNotice is the message for a database's channel.
-type DriftNotice struct {
-	Summary string // the changes in one line; empty if there are none, and View then ends an earlier message
-	View    answer.View
-}
-
-// CheckDrift connects to the database, and records its schema there if that is due.
-func (t Tools) CheckDrift(ctx context.Context, target ops.Target) (DriftNotice, error) {
+// TrackDrift connects to the database, and records its schema there if that is due.
+func (t Tools) TrackDrift(ctx context.Context, target ops.Target) (migrate.Drift, error) {
 	session := t.Migrator.NewSession(target.Database)
 	defer session.Close()
-	drift, err := session.TrackDrift(ctx)
-	name, database := answer.ShortName(target.Database), requests.DescribeTarget(target)
-	if drift.IsEmpty() {
-		lead := answer.Textf("They were undone, accepted, or followed by a migration on %v.", database)
-		if drift.UncomparedReason != "" {
-			lead = answer.Textf("They may still exist on %v. dbbot cannot tell after a migration, a restore or an upgrade.", database)
-		}
-		return DriftNotice{View: newNotice(ops.NoSeverity, "dbbot no longer reports the schema changes of "+name, lead)}, err
+	return session.TrackDrift(ctx)
+}
+
+// DescribeDrift opens a problem for dropped and changed objects. Created ones may be their new names.
+func DescribeDrift(target ops.Target, drift migrate.Drift) problem.Problem {
+	p := problem.SchemaChanged.AbsentFrom(target.Database)
+	if !canBreakStatements(drift) {
+		return p
 	}
 
-	lead := answer.Textf("%v has changed since %v.", database, describeBaseline(drift))
-	view := newNotice(ops.Warning, "The schema of "+name+" was changed outside migrations", lead)
-	objects := listDriftedObjects(drift)
-	view.AddParagraph(ops.NoSeverity, objects...)
-	view.AddParagraph(ops.NoSeverity, describeHowToEndDrift(target))
-	summary := ops.FormatCount(len(drift.Objects()), "object") + ". " + answer.JoinTexts(" · ", objects...).String()
-	return DriftNotice{Summary: ops.Printable(ops.Redact(summary), maxDriftSummaryRunes), View: view}, nil
+	p.Summary = ops.Redact(answer.JoinTexts(". ", listDriftedObjects(drift)...).String())
+	p.Consequence = "Statements that expect the earlier schema can fail."
+	p.Fix = describeHowToEndDrift(target).String()
+	return p
 }
+
+func canBreakStatements(drift migrate.Drift) bool { return len(drift.Dropped)+len(drift.Changed) > 0 }
 
 // newAcceptDifferencesEdit accepts the differences between files and history, and the changes outside of migrations.
 func newAcceptDifferencesEdit(s DatabaseMigrations, _ wantedHistoryEdit) (e historyEdit, err error) {

@@ -70,3 +70,18 @@ func listUnfinishedSteps(r approval.Request) []plannedStep {
 	}
 	return plan.Steps[finished : finished+1]
 }
+
+// ListStillPending returns the files of a request that are pending and unchanged. While the migration history is
+// unknown, they count for a week.
+func (m MigrationState) ListStillPending(r approval.Request, now time.Time) []string {
+	pending := m.Status.Pending
+	if m.fault != nil && now.Sub(r.EndedAt) < trend.Week {
+		pending = m.Set.Migrations
+	}
+
+	steps := readUpPlan(r).Steps
+	return migrate.Names(ops.Filter(pending, func(file migrate.Migration) bool {
+		isSame := func(step plannedStep) bool { return step.Name == file.Name && step.Sum == file.Up.Sum }
+		return file.Up != nil && slices.ContainsFunc(steps, isSame)
+	}))
+}

@@ -21,7 +21,9 @@ var sectionsWithOwnShortForm = []string{
 }
 
 // neutralEvidenceSections appear on the card even without a severity, because they say what is not proven.
-var neutralEvidenceSections = []string{"earlier_statements", "unchecked_values", "waiting_migrations", "other_databases"}
+var neutralEvidenceSections = []string{
+	"earlier_statements", "unchecked_values", "waiting_migrations", "other_databases", "changed_outside_migrations",
+}
 
 // moreInDetails ends a list that is too long for the card.
 const moreInDetails = "and %d more, in the details"

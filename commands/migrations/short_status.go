@@ -24,7 +24,7 @@ func (d DatabaseMigrations) shortStatusView(details answer.View) *answer.View {
 		case s == nil:
 		case s.ID == "pending":
 			short.AddParagraph(ops.NoSeverity, listPendingMigrations(migrate.Names(d.Status.Pending))...)
-		case s.Severity != ops.NoSeverity, s.ID == "after_the_release":
+		case s.Severity != ops.NoSeverity, s.ID == "after_the_release", s.ID == "changed_outside_migrations":
 			short.AddSections(requests.AsParagraph(*s))
 		}
 	}
@@ -55,7 +55,7 @@ func (d DatabaseMigrations) formatStatusTitle() string {
 		return formatNeverRunTitle(d.Status.OutOfOrder, name)
 	case d.Set.UnreachableReason() != "":
 		return "It is not known whether migrations are pending on " + name
-	case !d.drift.IsEmpty():
+	case canBreakStatements(d.drift):
 		return "No migration is pending on " + name + ", but its schema was changed"
 	}
 	return "No migration is pending on " + name

@@ -80,8 +80,10 @@ func (t Tools) answerWithProblems(
 		})
 
 	hasProblem := slices.ContainsFunc(reports, func(r command.Report) bool { return r.Severity() >= ops.Warning })
+	hasWipe := slices.ContainsFunc(reports, isWiped)
+	prefersStatus := asker.HasComplained || asker.IsGuessed || hasWipe
 	switch {
-	case err != nil && hasProblem && (asker.HasComplained || asker.IsGuessed): // the guess was wrong, or the outage prevents its answer
+	case err != nil && hasProblem && prefersStatus: // the guess was wrong, or the outage prevents its answer
 		path = command.StatusInfo.Path
 		view = t.statusView(ctx, asker, checked).WithNotes(answer.PlainText(ops.ErrorMessageWithHint(err, "")))
 	case err != nil && slices.ContainsFunc(reports, hasUnreadableStore):
@@ -92,6 +94,9 @@ func (t Tools) answerWithProblems(
 	case err != nil:
 		return view, err
 	default:
+		if hasWipe {
+			view = removeMigrationButtons(view)
+		}
 		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, topicsByQuestion[path])
 	}
 
@@ -133,6 +138,10 @@ func (t Tools) readProblems(ctx context.Context, path string, asker command.Aske
 		now.ReadMigrations = func() migrations.MigrationState { return t.Migrations.ReadMigrationState(ctx, target) }
 	} else if asker.IsGuessed {
 		now.ReadMigrations = func() migrations.MigrationState { return t.Migrations.ReadMigrationStateWithoutWaking(ctx, target) }
+	}
+
+	if path == command.MigrateStatusInfo.Path || path == command.MigratePlanInfo.Path {
+		now.CloseProblem(problem.SchemaChanged) // they compare the schema themselves
 	}
 
 	records := t.readRecords()

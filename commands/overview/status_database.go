@@ -62,6 +62,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 	if size := &s.Status.Size.Value; providerLimits.ReplaceStorageUse(size.BranchBytes) {
 		size.BranchLimit = 0 // the finding about the limit says the same, with a date
 	}
+	t.omitRecordedPrivileges(&s.Status)
 	s.Findings = slices.Concat( // what customers notice comes first
 		criticalFindings(endpoint.Findings(s.appFailure.EndpointAnswers)), criticalFindings(releases),
 		checks.StatusFindings(s.Status, s.Status.Thresholds), providerLimits.Findings())
@@ -95,6 +96,10 @@ func (t Tools) repeatChecks(s DatabaseStatus, releases []ops.Finding) problems.R
 	}
 	if now.IsUp {
 		now.ReadMigrations = func() migrations.MigrationState { return s.Migrations }
+	}
+
+	if t.hasRegainedPrivileges(s.Status) {
+		now.CloseProblem(problem.PrivilegeLost)
 	}
 
 	now.SetBackups(s.backups)

@@ -17,7 +17,8 @@ import (
 // findFailedBackup returns at most one problem.
 func (t Tools) findFailedBackup(records Records, now Reading) []problem.Problem {
 	r, hasFailed := ops.Find(records.failures, func(r approval.Request) bool {
-		return r.Target.Database == now.Target.Database && r.Command == command.BackupNowInfo.Path
+		isBackup := r.Target.Database == now.Target.Database && r.Command == command.BackupNowInfo.Path
+		return isBackup && r.State != approval.Rejected
 	})
 	if !hasFailed || t.Databases[now.Target.Database].Backups == nil || backups.IsFailureOver(r, now.Backups) {
 		return nil
@@ -50,6 +51,29 @@ func (t Tools) findFailedMigration(records Records, now Reading) []problem.Probl
 	p := describeFailure("The last migration on ", r)
 	p.Kind = problem.MigrationFailed
 	p.Steps = append(p.Steps, answer.Textf("Correct %v or the cause, then request it again.", answer.LiteralName(name)))
+	p.Suggestion = &ops.Suggestion{Call: command.RequestInfo.Call(r.ID.String())}
+	return []problem.Problem{p}
+}
+
+// findRejectedMigration returns at most one problem.
+func (t Tools) findRejectedMigration(records Records, now Reading) []problem.Problem {
+	r, isRejected := ops.Find(records.failures, func(r approval.Request) bool {
+		isMigration := r.Target.Database == now.Target.Database && r.Command == command.MigrateUpInfo.Path
+		return isMigration && r.State == approval.Rejected
+	})
+	if !isRejected || !t.Databases[now.Target.Database].HasMigrations() || now.ReadMigrations == nil {
+		return nil
+	}
+
+	names := now.ReadMigrations().ListStillPending(r, records.alarms.ReadAt)
+	if len(names) == 0 {
+		return nil
+	}
+
+	p := describeFailure("A pending migration on ", r)
+	p.Kind = problem.MigrationRejected
+	p.Consequence = "Later migrations, and releases that need them, wait for it."
+	p.Steps = append(p.Steps, answer.Textf("Correct or remove %v, or request it again.", answer.LiteralNames(names)))
 	p.Suggestion = &ops.Suggestion{Call: command.RequestInfo.Call(r.ID.String())}
 	return []problem.Problem{p}
 }

@@ -69,6 +69,11 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 	return r
 }
 
+// FindProblem finds a problem that a background check has opened.
+func (r Records) FindProblem(database string, kind problem.Kind) (_ problem.Problem, isOpen bool) {
+	return r.alarms.FindProblem(database, kind)
+}
+
 // Reading is what a caller has just found out about a database. It is newer than the records, so it overrules them.
 type Reading struct {
 	Target   ops.Target        // zero for the tasks of dbbot itself
@@ -92,7 +97,12 @@ func (t Tools) List(ctx context.Context, records Records, now Reading) []problem
 		})
 	}
 
-	open := slices.Concat(t.findFailedBackup(records, now), t.findFailedMigration(records, now), stored)
+	open := slices.Concat(
+		t.findFailedBackup(records, now),
+		t.findFailedMigration(records, now),
+		t.findRejectedMigration(records, now),
+		stored,
+	)
 	open = t.addRefusedLogin(ctx, open, records, now)
 
 	return slices.DeleteFunc(open, func(p problem.Problem) bool {

@@ -2,6 +2,7 @@ package rows
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -133,4 +134,14 @@ type wantedStatement struct {
 	target ops.Target
 	sql    string
 	series approval.RequestID // 0 if the statement needs its own approvals
+}
+
+// ReadPlannedSQL returns the statements of a request for /db run, or "" if its plan is unreadable.
+func ReadPlannedSQL(r approval.Request) string {
+	var plan rowChangePlan
+	if err := json.Unmarshal(r.Plan, &plan); err != nil {
+		return ""
+	}
+
+	return plan.SQL
 }

@@ -61,12 +61,7 @@ func (w Week) describeMigrations() subject {
 		figure = answer.JoinNonEmpty(", ", fmt.Sprint(appliedCount, " applied"), answer.CountIfAny(undoneCount, "undone"),
 			cmp.Or(answer.CountIfAny(len(failed), "failed"), "none failed"))
 	}
-	s := newSubject("Migrations", figure)
-	if w.Drift != "" {
-		s.addTask(ops.Warning, answer.PlainText("The schema was changed outside migrations."), answer.PlainText(w.Drift)).
-			Buttons = w.buttons(command.MigrateStatusInfo)
-	}
-	return s
+	return newSubject("Migrations", figure)
 }
 
 func (w Week) describeAlarms() subject {

@@ -20,7 +20,6 @@ type Week struct {
 	NextBackupAt      time.Time          // zero without a schedule
 	Succeeded, Failed []approval.Request // that ended in the week, the newest first
 	Alarms            alarm.State
-	Drift             string                   // the changes outside of migrations at the last check; empty if there were none
 	StatementReadings []trend.StatementReading // of two weeks, the oldest first
 }
 

@@ -131,9 +131,10 @@ var weekCases = map[string]struct {
 		"1 thing to do", "1 request waits for approval: #42.",
 	}},
 	"migration without a request": {func(wf *weekFixture) { wf.version = "3" }, []string{"1 thing to do", "1 migration pending"}},
-	"changed schema": {func(wf *weekFixture) { wf.Drift = "1 object. Created: table notes" }, []string{
-		"1 thing to do", "The schema was changed outside migrations.", "Created: table notes", "Backups",
-	}},
+	"changed schema": {func(wf *weekFixture) {
+		changed := problem.Problem{Database: "orders", Kind: problem.SchemaChanged, Summary: "Dropped: table notes"}
+		wf.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: changed, FirstSeenAt: daysAgo(0)}}}}
+	}, []string{"1 thing to do", "was changed outside migrations.", "Dropped: table notes", "Backups"}},
 	"new installation": {func(wf *weekFixture) {
 		wf.Backups, wf.StatementReadings, wf.Alarms.History = nil, wf.StatementReadings[11:], alarm.History{Since: daysAgo(2)}
 	}, []string{"no verified backup", "Backups none", "Alarms none (since December 19)", "Slower than before not compared"}},

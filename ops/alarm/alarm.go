@@ -31,6 +31,8 @@ type Alarm struct {
 	GoodSince    *time.Time `json:"Good,omitempty"` // since when the condition is absent; nil while it holds
 	IsOver       bool       `json:"Over,omitempty"` // the condition has been absent for long enough
 	IsUnwatched  bool       `json:"Left,omitempty"` // the alarm ended because no process watches the condition any more
+
+	IntendedBy ops.PersonID `json:",omitzero"` // who has ended it without a repair
 }
 
 // Incident is a group of alarms that share a message. All its databases report to the same channel.

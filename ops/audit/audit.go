@@ -59,11 +59,11 @@ const (
 	AlarmRaised          = "alarm"                 // Detail says what is wrong
 	AlarmCleared         = "alarm over"
 	AlarmAcknowledged    = "alarm taken"       // somebody takes care of it
+	AlarmIntended        = "alarm intended"    // an approver has said that a loss was intended
 	AlarmSnoozed         = "alarm snoozed"     // somebody wants no messages for a while
 	BackupSummaryPosted  = "digest"            // dbbot posted the summary of a database's backups
 	DeploymentWaiting    = "deployment waits"  // dbbot announced a deployment that is ready but not live
 	MigrationsMerged     = "merged"            // dbbot announced merged migrations that have not run
-	SchemaCompared       = "schema compared"   // Detail has the changes outside of migrations; it is empty when they have ended
 	ModelsCompared       = "models compared"   // IdempotencyKey is the last commit whose models lacked nothing; Detail and Digest have the problem
 	ModelsAnnounced      = "models announced"  // dbbot announced that problem or its end
 	BuildsStaged         = "builds staged"     // dbbot turns off Vercel's automatic assignment of domains; Detail names the application

@@ -17,6 +17,7 @@ type Role struct {
 
 	Lost          []postgres.TablePrivilege `json:"lost,omitempty"`
 	HasLostWrites bool                      `json:"has_lost_writes,omitempty"` // on all tables
+	IsAccepted    bool                      `json:"is_accepted,omitempty"`     // the loss was intended
 }
 
 func (r Role) HasLoss() bool { return len(r.Lost) > 0 || r.HasLostWrites }
@@ -27,6 +28,7 @@ func CompareRoles(earlier []Role, now postgres.Logins, at time.Time) (next []Rol
 	for i, login := range slices.Concat(now.Roles, now.OtherRoles) {
 		isInUse := i < len(now.Roles)
 		role, isKnown := ops.Find(earlier, func(role Role) bool { return role.Name == login.Name })
+		isKnown = isKnown && !role.IsAccepted
 		if isKnown {
 			role = role.compareWith(login, isInUse)
 		}
@@ -34,7 +36,7 @@ func CompareRoles(earlier []Role, now postgres.Logins, at time.Time) (next []Rol
 		hasTables := login.NewestTableOID != 0
 		switch {
 		case login.LacksLogin, !hasTables:
-		case role.HasLoss(), isKnown && login.LacksWrites:
+		case isKnown && role.HasLoss(), isKnown && login.LacksWrites:
 			next = append(next, role)
 		case isKnown, isInUse && !login.LacksWrites:
 			next = append(next, Role{

@@ -46,6 +46,10 @@ type Approved struct {
 	Rows, History, Privileges bool
 }
 
+func (a Approved) Add(b Approved) Approved {
+	return Approved{Rows: a.Rows || b.Rows, History: a.History || b.History, Privileges: a.Privileges || b.Privileges}
+}
+
 func (r Reading) hasHistory() bool {
 	if r.History == nil {
 		return false
@@ -54,11 +58,10 @@ func (r Reading) hasHistory() bool {
 	return len(r.History.Rows) > 0 || r.History.Position() != migrate.Position{}
 }
 
-func (c Contents) HadHistory() bool { return !c.HistoryGoodAt.IsZero() }
-
 func (c Contents) missesHistory(now Reading) bool {
 	isSettled := now.History != nil && now.History.Running == nil
-	return c.HadHistory() && isSettled && !now.hasHistory()
+	hadHistory := !c.HistoryGoodAt.IsZero()
+	return hadHistory && isSettled && !now.hasHistory()
 }
 
 // FindSuspicion returns the last good time if something seems to be newly missing.
@@ -121,8 +124,9 @@ func (t Table) isSame(other Table) bool { return t.OID == other.OID }
 
 // forgetExplained omits what approved changes have removed, and the tables that the team's own tool has dropped.
 func (c Contents) forgetExplained(now Reading) Contents {
-	if now.Approved.History {
+	if now.Approved.History && c.missesHistory(now) {
 		c.HistoryGoodAt = time.Time{}
+		c.Position = migrate.Position{}
 	}
 
 	hasMigrated := c.hasMigrated(now)

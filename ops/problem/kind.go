@@ -37,6 +37,8 @@ type Definition struct {
 	Rule            string // continues "Alarm if"; empty if that depends on the database's settings
 	NeedsQueries    bool   // it is checked only where dbbot queries the database regularly anyway
 	NeedsMigrations bool   // it is checked only where a folder of migrations is configured
+	NeedsProduction bool   // it is normal in other environments
+	MayBeIntended   bool   // its alarm has a button with which an approver closes it
 
 	// CriticalFinding is the id of a finding of the server's status. If set, it is the check: the problem is open while
 	// that finding is critical.

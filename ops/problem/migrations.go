@@ -44,6 +44,18 @@ var MigrationFailed = declare(Definition{
 	Subjects:  []Subject{Migrations},
 })
 
+// MigrationRejected is open while a rejected file is pending, unchanged and not requested again.
+var MigrationRejected = declare(Definition{
+	Kind:       "migration_rejected",
+	Rank:       132,
+	Urgency:    CanWait,
+	IsDerived:  true,
+	Section:    ops.Topic{ID: "migrations", Title: "Migrations"},
+	Explains:   []string{"migrations"},
+	Subjects:   []Subject{Migrations},
+	ErrorCodes: []string{"42703", "42P01"},
+})
+
 // LoginRefused is about the login for migrations, which most background tasks need.
 var LoginRefused = declare(Definition{
 	Kind:      "migration_login",

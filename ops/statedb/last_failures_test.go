@@ -29,3 +29,28 @@ func TestLastFailureEndsOnlyWithALaterRunOnItsDatabase(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectionIsListedUntilItIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	s := openStore(t, newStateDatabase(t))
+	expectCount := func(want int) {
+		t.Helper()
+		found, err := s.ListLastFailures(t.Context(), []string{"orders"}, []string{"migrate down"})
+		if err != nil || len(found) != want {
+			t.Errorf("got %d requests, %v, want %d", len(found), err, want)
+		}
+	}
+
+	mustUpdate(t, s, mustCreate(t, s).ID, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		return r.Reject(mia, "no", now)
+	})
+	expectCount(1)
+
+	again := mustCreate(t, s)
+	expectCount(0)
+
+	mustUpdate(t, s, again.ID, func(r approval.Request, now time.Time) (approval.Transition, error) {
+		return r.Withdraw(approval.Voter{ID: r.Requester}, now)
+	})
+	expectCount(1)
+}

@@ -117,6 +117,33 @@ var problemRows = map[problem.Kind]problemRow{
 		cause:    inOrder(writeMigration("SELECT 1 / count(*) FROM goods;"), requestMigration("approve")),
 		repair:   writeMigration("SELECT 1;"),
 	},
+	problem.MigrationRejected: {
+		pattern:  "A pending migration on shop was rejected",
+		settings: []string{withFolder},
+		cause:    inOrder(writeMigration("SELECT 1;"), rejectMigration),
+		repair:   requestMigration("approve"),
+	},
+	problem.SchemaChanged: {
+		pattern:  `Dropped: \W?column public.goods.name`,
+		settings: []string{withFolder},
+		pasted:   `ERROR: column "name" does not exist`,
+		cause:    asOwner("ALTER TABLE goods RENAME name TO title"),
+		repair:   asOwner("ALTER TABLE goods ADD name text"), // the added title is only a note
+	},
+	problem.PrivilegeLost: {
+		pattern: "has lost UPDATE on public.goods",
+		pasted:  "ERROR: permission denied for table goods",
+		cause:   asOwner("REVOKE UPDATE ON goods FROM CURRENT_USER"),
+		repair:  asOwner("GRANT UPDATE ON goods TO CURRENT_USER"),
+	},
+	problem.DataWiped: {
+		pattern:  "rows are gone from",
+		settings: []string{withFolder, withBackups},
+		pasted:   `ERROR: relation "stock" does not exist`,
+		prepare:  createLargeTables,
+		cause:    asSuperuser("DROP TABLE stock, prices; ALTER SCHEMA public RENAME TO gone"),
+		repair:   inOrder(asSuperuser("ALTER SCHEMA gone RENAME TO public"), createLargeTables),
+	},
 	problem.LoginRefused: {
 		pattern:  "The login for migrations fails",
 		settings: []string{withRepository},

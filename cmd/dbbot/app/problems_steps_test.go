@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -90,6 +92,23 @@ func requestMigration(decision string) problemStep {
 		w.request("migrate up shop")
 		w.decide(decision)
 	}
+}
+
+func rejectMigration(w *problemWorld) {
+	w.request("migrate up shop")
+
+	lee := approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, IsEntitled: true}
+	reject := func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Reject(lee, "no", now) }
+
+	state, err := w.app.Scheduler.StateDB()
+	testkit.FailOnError(w.t, err)
+	_, err = state.UpdateRequest(w.t.Context(), 1, reject)
+	testkit.FailOnError(w.t, err)
+}
+
+func createLargeTables(w *problemWorld) {
+	w.exec("CREATE TABLE stock AS SELECT generate_series(1, 2000)", "CREATE TABLE prices AS TABLE stock",
+		"ANALYZE stock, prices")
 }
 
 func takeBackup(w *problemWorld) { w.request("backup now shop") }

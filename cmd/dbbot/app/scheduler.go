@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -27,6 +28,10 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Apps:      tools.Apps,
 		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Backups,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
+		Losses: losses.Tools{
+			Databases: tools.Databases, Server: tools.Reader,
+			Requests: tools.Requests.Requests, Records: a.State.DeferredStore(),
+		},
 		Weekly: weekly.Tools{
 			Trends: tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,

@@ -54,7 +54,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Backups = backups.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: optional.state, CanRunStatements: true,
 		BackupReader: a.Backups, BackupTaker: a.Backups, BackupEditor: a.Backups, Restores: a.Backups,
-		RequiredBackups: a.Backups,
+		RequiredBackups: a.Backups, Alarms: optional.state,
 	}
 	t.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,
@@ -195,6 +195,7 @@ func newDatabases(cfg config.Config) map[string]command.Database {
 			CheckInterval:    cfg.CheckInterval,
 			SuspendsWhenIdle: d.SuspendsWhenIdle(),
 			HasQueryLogin:    d.QueryURL != "",
+			IsProduction:     d.Target().IsProduction(),
 
 			WritesCommitStatuses: d.WritesCommitStatuses(),
 		}

@@ -199,7 +199,7 @@ func (m *month) checkAlarms() []string {
 
 // checkAnswers checks that no answer is green during a problem of its subject, and that none keeps a problem that has ended.
 func (m *month) checkAnswers() (violations []string) {
-	expectVerdict := func(question string, hasProblem bool) {
+	expectVerdict := func(question string, hasProblem bool) string {
 		text := m.ask(question)
 		isGreen := strings.HasPrefix(text, "🟢")
 		isWarning := strings.HasPrefix(text, "🟠") || strings.HasPrefix(text, "🔴")
@@ -212,6 +212,7 @@ func (m *month) checkAnswers() (violations []string) {
 		if !isRight {
 			violations = append(violations, fmt.Sprintf("%s should show a problem: %t, got:\n%s", question, hasProblem, text))
 		}
+		return text
 	}
 
 	model := m.after
@@ -219,11 +220,13 @@ func (m *month) checkAnswers() (violations []string) {
 	expectVerdict("backup list", model.lacksBackup)
 
 	canNoticeEdit := model.hasBaseline || !m.isSleeping() // no background check records the schema of a sleeping database
-	switch {
-	case model.isDown, model.hasPending(), model.hasHandEdit && canNoticeEdit:
-		expectVerdict("migrate status", true)
-	case !model.hasHandEdit && !model.hasOlderEdit:
-		expectVerdict("migrate status", false)
+	text := expectVerdict("migrate status", model.isDown || model.hasPending())
+
+	hasNote := strings.Contains(text, "by_hand_") // an added column is no problem
+	needsNote := model.hasHandEdit && canNoticeEdit && !model.isDown && !model.hasPending()
+	mayHaveNote := model.hasHandEdit || model.hasOlderEdit || model.hasPending()
+	if hasNote != needsNote && hasNote != mayHaveNote {
+		violations = append(violations, fmt.Sprintf("migrate status should name an added column: %t", needsNote))
 	}
 	return violations
 }

@@ -1,0 +1,81 @@
+package clock
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+const lossesTaskName = "losses"
+
+func (t *tick) newLossesTask(d Database) Task {
+	return Task{
+		Task: problem.Task{
+			Name: lossesTaskName, Database: d.Name, Activity: "Looking for lost data on " + d.Name,
+			Consequence: "Lost data and privileges go unnoticed on " + d.Name,
+		},
+		Timeout: tickTimeout, After: statusesTask.Name,
+		Run: func(ctx context.Context) error { return t.checkLosses(ctx, d) },
+	}
+}
+
+// checkLosses checks only a database that dbbot has just read, so that it wakes none.
+func (t *tick) checkLosses(ctx context.Context, d Database) error {
+	status, isRead := t.findStatus(d.Name)
+	if !isRead {
+		return errSkipped
+	}
+
+	results, err := t.Losses.CheckLosses(ctx, status, d.Watches(problem.DataWiped))
+	return errors.Join(err, t.reportResults(ctx, results...))
+}
+
+// reportResults does not lock the alarms for a healthy database, because all databases report at the same time.
+func (t *tick) reportResults(ctx context.Context, results ...problem.Problem) error {
+	alarms, err := t.state.ReadAlarmState(ctx)
+	if err != nil {
+		return err
+	}
+
+	results = ops.Filter(results, func(result problem.Problem) bool {
+		_, wasOpen := alarms.FindProblem(result.Database, result.Kind)
+		return wasOpen || result.IsOpen()
+	})
+	if len(results) == 0 {
+		return nil
+	}
+
+	return t.updateAlarms(ctx, alarm.CheckResult{Observations: results})
+}
+
+// isWiped reports whether a database needs a restore. Migrations would only open an empty application.
+func (s *Scheduler) isWiped(ctx context.Context, database string, lacksHistory bool) (bool, error) {
+	if !s.isConditionWatched(database, problem.DataWiped) {
+		return false, nil
+	}
+
+	state, err := s.StateDB()
+	if err != nil {
+		return false, err
+	}
+
+	record, err := loss.Records.Read(ctx, state, database)
+	return record.Value.Contents.IsWiped(lacksHistory), err
+}
+
+// hasLostHistory is false if that is not known.
+func (s *Scheduler) hasLostHistory(ctx context.Context, status postgres.Status) bool {
+	history, isRead := status.MigrationHistory.Value.(migrate.History)
+	if !isRead || status.MigrationHistory.Fault != nil || history.Position().Version != "" {
+		return false
+	}
+
+	isWiped, err := s.isWiped(ctx, status.Target.Database, true)
+	return err == nil && isWiped
+}

@@ -1,0 +1,36 @@
+package clock
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+func TestWipedDatabaseGetsNoOfferUntilThatIsAccepted(t *testing.T) {
+	for name, contents := range map[string]loss.Contents{
+		"confirmed":            {Wipe: &loss.Wipe{}},
+		"since the last check": {Position: migrate.Position{Version: "85"}},
+	} {
+		n := newMergeFixture(t, &mergeCommands{}, "")
+		n.Databases = []Database{{
+			Name: "orders", OnlyOnRequest: true,
+			Watches: func(kind problem.Kind) bool { return kind == problem.DataWiped },
+		}}
+
+		record := loss.Record{Contents: contents}
+		testkit.FailOnError(t, loss.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		if messages := n.advanceAndTick(t, minute); strings.Contains(messages, "Merged") {
+			t.Errorf("%s: messages = %q, want no offer", name, messages)
+		}
+
+		record.Accept(problem.DataWiped)
+		testkit.FailOnError(t, loss.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Merged") {
+			t.Errorf("%s: messages = %q, want the offer", name, messages)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package bot
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/bot/chat"
+	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
+)
+
+func TestOnlyApproversCanCloseALossAsIntended(t *testing.T) {
+	n := newBackupFixture(t)
+	n.state.Store = &tasktest.MemoryStore{}
+	wiped := loss.Record{Contents: loss.Contents{Wipe: &loss.Wipe{}}}
+	testkit.FailOnError(t, loss.Records.Write(t.Context(), n.state, "orders", wiped))
+
+	n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
+		Observations: []problem.Problem{
+			{Database: "orders", Kind: problem.DataWiped, Summary: "The migration history has vanished"},
+			{Database: "orders", Kind: problem.SessionsBlocked, Summary: "1 session is blocked"},
+		},
+		IsWatched: func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
+	}, time.Now()).State
+	token := n.state.alarms.Open[0].ButtonToken
+	origin := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "18.1", IsEphemeral: true}
+
+	for _, step := range []struct {
+		user, reply string
+		openCount   int
+	}{
+		{"U0ANA", "Only leads can say that this was intended.", 2},
+		{"U0GUS", "fault: ", 2},
+		{"U0LEE", "dbbot no longer reports this.", 1},
+		{"U0MIA", "It is resolved.", 1},
+	} {
+		reply := n.pressButtonAt(step.user, incidents.Intended, token, origin)
+		open := n.state.alarms.OpenAlarms("orders")
+		if !strings.Contains(reply, step.reply) || len(open) != step.openCount {
+			t.Errorf("got %q and %d alarms, want %+v", reply, len(open), step)
+		}
+
+		record, err := loss.Records.Read(t.Context(), n.state, "orders")
+		if err != nil || record.Value.Contents.IsWiped(false) != (step.openCount == 2) {
+			t.Errorf("%s: record = %+v, %v, want it to agree with the alarm", step.user, record, err)
+		}
+	}
+}

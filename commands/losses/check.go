@@ -1,0 +1,139 @@
+// Package losses is the background check for lost data and lost privileges. It reads what ops/loss needs for its
+// decisions, and describes them as problems. Begin with check.go.
+package losses
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/task"
+)
+
+type Tools struct {
+	Databases map[string]command.Database // by name
+	Server    *postgres.Reader
+	Requests  requests.RequestReader
+	Records   task.Store
+}
+
+// CheckLosses compares a database with its record, and updates that. If only a part cannot be read, it returns the
+// problems together with the error.
+func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesData bool) ([]problem.Problem, error) {
+	database := status.Target.Database
+	if status.Server.Fault != nil {
+		return nil, status.Server.Fault
+	}
+
+	tool := t.Databases[database].Migrations.Tool
+	source := fmt.Sprint(status.ServerAddress, "/", status.Server.Value.Database, " ", tool)
+
+	var next loss.Record
+	var contentsErr, rolesErr error
+	err := loss.Records.Update(ctx, t.Records, database, func(record *loss.Record, now time.Time) {
+		if record.Source != source {
+			*record = loss.Record{Source: source}
+		}
+
+		readAt := now.Add(-time.Since(status.At))
+		next = loss.Record{Source: source}
+		next.Roles, rolesErr = t.compareRoles(ctx, status, record.Roles, readAt)
+		if watchesData {
+			next.Contents, contentsErr = t.compareContents(ctx, status, record.Contents, readAt)
+		}
+
+		*record = next
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if connect.IsLockTimeout(contentsErr) { // usually a migration; a lock that lasts has its own alarm
+		contentsErr = nil
+	}
+
+	results := []problem.Problem{t.describeWipe(database, next.Contents.Wipe), describeRoles(database, next.Roles)}
+	return results, errors.Join(contentsErr, rolesErr)
+}
+
+// compareContents returns the earlier contents if an error prevents the decision.
+func (t Tools) compareContents(
+	ctx context.Context, status postgres.Status, earlier loss.Contents, at time.Time,
+) (_ loss.Contents, err error) {
+	database := status.Target.Database
+	reader := loss.Reader{Server: t.Server}
+
+	now := loss.Reading{At: at}
+	history, isRead := status.MigrationHistory.Value.(migrate.History)
+	if isRead && status.MigrationHistory.Fault == nil {
+		now.History = &history
+	}
+
+	now.Estimates, err = reader.EstimateRows(ctx, database, earlier.Tables)
+	if err != nil {
+		return earlier, err
+	}
+
+	since, isSuspected := earlier.FindSuspicion(now)
+	if !isSuspected {
+		return earlier.Compare(now), nil
+	}
+
+	now.Approved, err = t.readApproved(ctx, database, since)
+	if err != nil {
+		return earlier, err
+	}
+
+	if limits := earlier.PlanCounts(now); len(limits) > 0 {
+		now.Counts, err = reader.CountRows(ctx, database, limits)
+	}
+
+	next := earlier.Compare(now)
+	if err != nil && next.Wipe == nil {
+		return earlier, err
+	}
+
+	return next, nil
+}
+
+// compareRoles returns the earlier roles if an error prevents the decision.
+func (t Tools) compareRoles(
+	ctx context.Context, status postgres.Status, earlier []loss.Role, at time.Time,
+) ([]loss.Role, error) {
+	database := status.Target.Database
+	logins := status.LatentRisks.Logins
+	if logins.Fault != nil {
+		return earlier, nil
+	}
+
+	for _, role := range ops.Filter(earlier, func(role loss.Role) bool { return role.IsAccepted }) {
+		t.Server.ForgetLostPrivileges(database, role.Name)
+	}
+
+	var next []loss.Role
+	for _, role := range loss.CompareRoles(earlier, logins.Value, at) {
+		old, _ := ops.Find(earlier, func(old loss.Role) bool { return old.Name == role.Name })
+		if role.HasLoss() && !old.HasLoss() {
+			approved, err := t.readApproved(ctx, database, role.GoodAt)
+			if err != nil {
+				return earlier, err
+			}
+			if approved.Privileges {
+				continue // the next check records the role as it is then
+			}
+		}
+
+		next = append(next, role)
+	}
+
+	return next, nil
+}

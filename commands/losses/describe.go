@@ -1,0 +1,110 @@
+package losses
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+const (
+	maxNamedTables = 3
+	maxTableRunes  = 140 // enough for a quoted name with its schema
+)
+
+func (t Tools) describeWipe(database string, wipe *loss.Wipe) problem.Problem {
+	p := problem.DataWiped.AbsentFrom(database)
+	if wipe == nil {
+		return p
+	}
+
+	var facts []string
+	if len(wipe.Tables) > 0 {
+		facts = append(facts, describeLostRows(wipe.Tables))
+	}
+	if wipe.HasLostHistory {
+		facts = append(facts, "The migration history has vanished")
+	}
+	facts = append(facts, "Last good time: "+ops.Time(wipe.LastGoodAt).Verbatim())
+
+	p.Summary = strings.Join(facts, ". ")
+	p.Since = wipe.LastGoodAt
+	p.Fix = "Stop what deleted the data, such as tests with this address. Then restore it."
+
+	settings := t.Databases[database]
+	if settings.Backups == nil && settings.Provider == nil {
+		p.Fix += " dbbot has no backup, so use your provider's."
+	} else {
+		restore := command.BackupBeforeInfo
+		p.Suggestion = &ops.Suggestion{Name: restore.ButtonText, Call: restore.DatabaseCall(database)}
+	}
+	if settings.HasMigrations() {
+		p.Fix += " dbbot offers no migrations until then."
+	}
+	if settings.Provider != nil {
+		look := command.RewindLookInfo.Call(wipe.LastGoodAt.UTC().Format(command.PointTimeFormat), database)
+		p.Fix += " Your provider may still have that time: /db " + command.FormatCall(look) + "."
+	}
+
+	return p
+}
+
+func describeLostRows(tables []loss.Table) string {
+	var rows int64
+	var names []string
+	for _, table := range tables {
+		rows += table.Rows
+		names = append(names, ops.PrintableName(strings.TrimPrefix(table.Name, "public.")))
+	}
+
+	named := ops.JoinNames(names[:min(len(names), maxNamedTables)], len(names))
+	return fmt.Sprintf("About %s are gone from %s", answer.FormatGroupedCount(rows, "row"), named)
+}
+
+// describeRoles is about the first role with a loss.
+func describeRoles(database string, roles []loss.Role) problem.Problem {
+	p := problem.PrivilegeLost.AbsentFrom(database)
+	role, hasLoss := ops.Find(roles, loss.Role.HasLoss)
+	if !hasLoss {
+		return p
+	}
+
+	subject := "the role " + ops.PrintableName(role.Name)
+	p.Culprit = role.Name
+	p.Consequence = "Statements that need it fail, also on open connections."
+	p.Fix = "Grant it again as an administrator."
+	if role.HasLostWrites {
+		p.Summary = subject + " has lost the privilege to write to any table"
+		return p
+	}
+
+	grants := formatPrivilegesByTable(role.Lost)
+	named := grants[:min(len(grants), maxNamedTables)]
+	for _, grant := range named {
+		p.FixSQL = answer.JoinNonEmpty("\n", p.FixSQL, "GRANT "+grant+" TO "+postgres.PrintableIdent(role.Name)+";")
+	}
+
+	p.Summary = subject + " has lost " + strings.Replace(grants[0], " ON ", " on ", 1)
+	if len(grants) > 1 {
+		p.Summary += ", and privileges on " + ops.FormatCount(len(grants)-1, "other table")
+	}
+
+	return p
+}
+
+// formatPrivilegesByTable returns texts like "SELECT, UPDATE ON public.orders". lost is sorted by table.
+func formatPrivilegesByTable(lost []postgres.TablePrivilege) []string {
+	tables := slices.Compact(ops.Map(lost, func(p postgres.TablePrivilege) string { return p.Table }))
+
+	return ops.Map(tables, func(table string) string {
+		onTable := ops.Filter(lost, func(p postgres.TablePrivilege) bool { return p.Table == table })
+		names := ops.Map(onTable, func(p postgres.TablePrivilege) string { return p.Privilege })
+		return strings.Join(names, ", ") + " ON " + ops.Printable(table, maxTableRunes)
+	})
+}

@@ -1,0 +1,37 @@
+package loss
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/task"
+)
+
+// Records has a record for each database, by its name in the configuration.
+var Records = task.Kind[Record]{Name: "losses", Version: 1}
+
+// Record is what the next check compares with.
+type Record struct {
+	Source   string   `json:"source"` // changes when the configuration names another database or migration tool
+	Contents Contents `json:"contents"`
+	Roles    []Role   `json:"roles,omitempty"`
+}
+
+// Accept makes the next check take the present state as the good one.
+func (r *Record) Accept(kind problem.Kind) {
+	switch kind {
+	case problem.DataWiped:
+		r.Contents = Contents{}
+	case problem.PrivilegeLost:
+		r.Roles = slices.Clone(r.Roles)
+		for i, role := range r.Roles {
+			r.Roles[i].IsAccepted = role.HasLoss()
+		}
+	}
+}
+
+// IsWiped also knows of a history that has vanished since the last check, if the caller has just found none.
+func (c Contents) IsWiped(lacksHistory bool) bool {
+	hasLostHistory := c.Position.Version != "" && lacksHistory
+	return c.Wipe != nil || hasLostHistory
+}

@@ -1,0 +1,50 @@
+package problem
+
+// DataWiped is open from a confirmed loss until the data is back. Its Since is the last good time.
+var DataWiped = declare(Definition{
+	Kind:            "wiped",
+	Rank:            25,
+	Urgency:         StopsCustomers,
+	Name:            "Lost data",
+	Headline:        "%s has lost data",
+	PluralHeadline:  "%s have lost data",
+	Past:            "Data was missing",
+	Rule:            "the migration history vanishes, or several large tables lose nearly all rows",
+	NeedsQueries:    true,
+	NeedsProduction: true,
+	MayBeIntended:   true,
+	Hides:           []string{"migrations", "app_release"},
+	Subjects:        []Subject{Backups, Migrations},
+	ErrorCodes:      []string{"42P01", "3F000", "23503"},
+	Question:        "timeline",
+})
+
+var PrivilegeLost = declare(Definition{
+	Kind:          "privilege",
+	Rank:          181,
+	Urgency:       CanWait,
+	Name:          "Privileges",
+	Headline:      "The application has lost a privilege on %s",
+	Past:          "A privilege was missing",
+	Rule:          "a role of the application can no longer read or write a table",
+	NeedsQueries:  true,
+	MayBeIntended: true,
+	ErrorCodes:    []string{"42501"},
+	Question:      "timeline",
+})
+
+// SchemaChanged is not about added objects, which break no statement of the application.
+var SchemaChanged = declare(Definition{
+	Kind:            "drift",
+	Rank:            182,
+	Urgency:         CanWait,
+	Name:            "Schema",
+	Headline:        "The schema of %s was changed outside migrations",
+	Past:            "The schema was different",
+	Rule:            "an object is dropped or changed outside migrations",
+	NeedsQueries:    true,
+	NeedsMigrations: true,
+	Subjects:        []Subject{Migrations},
+	ErrorCodes:      []string{"42703", "42P01", "42883", "42704", "42804", "42P10"},
+	Question:        "migrate status",
+})
