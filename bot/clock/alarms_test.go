@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
@@ -26,7 +26,7 @@ func newNearlyFullStatus(target ops.Target) postgres.Status {
 func TestDatabaseAndAlarmGaugesAreExportedUntilTheyExpire(t *testing.T) {
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
 	n.Databases[0].ReadStatus = func(context.Context) postgres.Status { return newNearlyFullStatus(orders) }
-	n.disabledAlarms = []alarm.Condition{alarm.DatabaseTooLarge}
+	n.disabledAlarms = []problem.Kind{problem.DatabaseTooLarge}
 	n.advanceAndTick(t, 0)
 	n.advanceAndTick(t, minute)
 	n.RaiseAlarmsOrPostStateDBOutage(t.Context(), nil)
@@ -76,11 +76,11 @@ func formatGauges(t *testing.T, n *schedulerFixture) string {
 }
 
 func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
-	problem, isKnown := "customers cannot use checkout. Likely cause: release 1a2b3c", true
+	summary, isKnown := "customers cannot use checkout. Likely cause: release 1a2b3c", true
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
-	n.Databases[0].ObserveApp = func(context.Context) (alarm.Observation, bool) {
-		return alarm.Observation{
-			Database: "orders", Kind: alarm.EndpointFailing, Summary: problem,
+	n.Databases[0].ObserveApp = func(context.Context) (problem.Problem, bool) {
+		return problem.Problem{
+			Database: "orders", Kind: problem.EndpointFailing, Summary: summary,
 			Suggestion: &ops.Suggestion{Name: "Roll back", Call: ops.CommandCall{Path: "deploy rollback"}},
 		}, isKnown
 	}
@@ -93,7 +93,7 @@ func TestFailingEndpointRaisesAlarmUntilItRecovers(t *testing.T) {
 	}
 	isKnown = false
 	n.advanceAndTick(t, 10*minute)
-	problem, isKnown = "", true
+	summary, isKnown = "", true
 	if messages := n.advanceAndTick(t, minute); strings.Contains(messages, ": OK") {
 		t.Errorf("messages after one good check = %s, want no OK yet", messages)
 	}

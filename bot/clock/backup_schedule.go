@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -123,7 +123,7 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 		return err
 	}
 	if work.Due.IsZero() {
-		bc.addObservation(alarm.BackupNotStarted, "")
+		bc.addObservation(problem.BackupNotStarted, "")
 		return nil
 	}
 	err = bc.createBackupRequest(ctx, work)
@@ -131,10 +131,10 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 		return nil // the next check finds no due slot and ends the alarm
 	}
 	if bc.now.Sub(work.Due) >= maxBackupDelay {
-		problem := fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
+		summary := fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
 			bc.Target.Database, bot.ErrorMessageWithHint(err))
-		bc.observations = append(bc.observations, alarm.Observation{
-			Database: bc.Target.Database, Kind: alarm.BackupNotStarted, Summary: problem, Topic: findAlarmTopic(err),
+		bc.observations = append(bc.observations, problem.Problem{
+			Database: bc.Target.Database, Kind: problem.BackupNotStarted, Summary: summary, Topic: findAlarmTopic(err),
 		})
 	}
 	return ownAlarmError{err}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/problem"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
@@ -164,7 +164,7 @@ func TestDisabledAlarmEndsWithoutNotification(t *testing.T) {
 	if n.advanceAndTick(t, minute); len(n.alarms.Open) != 1 {
 		t.Errorf("open incidents while the store is unreadable = %v, want 1", n.alarms.Open)
 	}
-	n.disabledAlarms = append(n.disabledAlarms, alarm.BackupTooOld)
+	n.disabledAlarms = append(n.disabledAlarms, problem.BackupTooOld)
 	if messages := n.advanceAndTick(t, 10*minute); !strings.HasPrefix(messages, "C0ORDERS, update: dbbot no longer checks this on orders") || strings.Contains(messages, "thread") || len(n.alarms.Open) != 0 {
 		t.Errorf("messages = %s, open incidents = %v, want only an update, and no incident", messages, n.alarms.Open)
 	}

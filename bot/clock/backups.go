@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type BackupSettings struct {
@@ -51,7 +52,7 @@ func (t *tick) listBackupTasks() []Task {
 func (bc *backupCheck) newTask() Task {
 	database := bc.Target.Database
 	return Task{
-		Task: alarm.Task{
+		Task: problem.Task{
 			Name: "backups", Database: database,
 			Activity: "Scheduling backups of " + database, Consequence: "Backups of " + database + " may be missing",
 		},
@@ -65,7 +66,7 @@ func (bc *backupCheck) requestAndCheckBackups(ctx context.Context) error {
 	err := errors.Join(bc.requestDueBackup(ctx), bc.checkStoredBackupsAndSpace(ctx))
 
 	if bc.DigestSchedule != nil {
-		weeklyTask := alarm.Task{
+		weeklyTask := problem.Task{
 			Name: "weekly", Database: database, IsSecondary: true,
 			Activity: "Writing the weekly message of " + database, Consequence: database + " gets no weekly message",
 		}
@@ -78,24 +79,24 @@ type backupCheck struct {
 	clock   *Scheduler
 	stateDB StateDB
 	BackupSettings
-	observations []alarm.Observation
+	observations []problem.Problem
 	now          time.Time // by the state database's clock
 	isStoreRead  bool
 	backups      []backup.Backup // newest first
 }
 
-// addObservation records the result of a check. An empty problem means that all is well. If a check was impossible, there must be no
-// observation.
-func (bc *backupCheck) addObservation(condition alarm.Condition, problem string) {
-	bc.observations = append(bc.observations, alarm.Observation{
-		Database: bc.Target.Database, Kind: condition, Summary: problem,
+// addObservation records the result of a check. An empty summary means that all is well. If a check was
+// impossible, there must be no observation.
+func (bc *backupCheck) addObservation(condition problem.Kind, summary string) {
+	bc.observations = append(bc.observations, problem.Problem{
+		Database: bc.Target.Database, Kind: condition, Summary: summary,
 	})
 }
 
 // addProblemWithButton records a problem, and the command that helps with it.
-func (bc *backupCheck) addProblemWithButton(condition alarm.Condition, problem string, button *ops.Suggestion) {
-	observation := alarm.Observation{Database: bc.Target.Database, Kind: condition, Summary: problem}
-	if problem != "" {
+func (bc *backupCheck) addProblemWithButton(condition problem.Kind, summary string, button *ops.Suggestion) {
+	observation := problem.Problem{Database: bc.Target.Database, Kind: condition, Summary: summary}
+	if summary != "" {
 		observation.Suggestion = button
 	}
 	bc.observations = append(bc.observations, observation)
@@ -110,19 +111,21 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 	defer cancel()
 	contents, err := bc.ReadStore(readCtx)
 	if err != nil {
-		problem := fmt.Sprintf("The backup store of %s cannot be read: %s", bc.Target.Database, bot.ErrorMessageWithHint(err))
-		bc.addObservation(alarm.BackupStoreUnreadable, problem)
+		summary := fmt.Sprintf("The backup store of %s cannot be read: %s", bc.Target.Database,
+			bot.ErrorMessageWithHint(err))
+		bc.addObservation(problem.BackupStoreUnreadable, summary)
 		return ownAlarmError{err}
 	}
 	bc.backups, bc.isStoreRead = contents.Backups, true
 	bc.clock.gauges.setBackups(bc.Target.Database, bc.backups)
-	bc.addObservation(alarm.BackupStoreUnreadable, "")
-	bc.addProblemWithButton(alarm.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups), bc.suggestCopyOfLostData())
+	bc.addObservation(problem.BackupStoreUnreadable, "")
+	bc.addProblemWithButton(problem.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups),
+		bc.suggestCopyOfLostData())
 	spaceProblem := contents.SpaceWarning
 	if spaceProblem != "" {
 		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", bc.Target.Database, spaceProblem)
 	}
-	bc.addObservation(alarm.BackupSpaceLow, spaceProblem)
+	bc.addObservation(problem.BackupSpaceLow, spaceProblem)
 	return bc.observeVerifiedBackupAge(ctx)
 }
 
@@ -145,8 +148,8 @@ func describeUnusualBackups(database string, stored []backup.Backup) string {
 				"If the deletion was intended, type /db backup release %s.", database, ops.RedactedExcerpt(b.KeepReason.Why), b.ID))
 		}
 	}
-	if problem := backup.DescribeWrongClock(stored); problem != "" {
-		sentences = append(sentences, problem)
+	if summary := backup.DescribeWrongClock(stored); summary != "" {
+		sentences = append(sentences, summary)
 	}
 	return strings.Join(sentences, " ")
 }
@@ -174,15 +177,15 @@ func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
 		return err
 	}
 	newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification)
-	problem := ""
+	summary := ""
 	switch {
 	case newest < 0 && now.Sub(since) > bc.MaxAge:
-		problem = fmt.Sprintf("There is no verified backup of %s.", bc.Target.Database)
+		summary = fmt.Sprintf("There is no verified backup of %s.", bc.Target.Database)
 	case newest >= 0 && now.Sub(bc.backups[newest].Started) > bc.MaxAge:
-		problem = fmt.Sprintf("The latest verified backup of %s is %s old. The limit is %s.",
+		summary = fmt.Sprintf("The latest verified backup of %s is %s old. The limit is %s.",
 			bc.Target.Database, ops.Duration(now.Sub(bc.backups[newest].Started)), ops.Duration(bc.MaxAge))
 	}
 	takeBackup := &ops.Suggestion{Name: "Take backup", Call: command.BackupNowInfo.DatabaseCall(bc.Target.Database)}
-	bc.addProblemWithButton(alarm.BackupTooOld, problem, takeBackup)
+	bc.addProblemWithButton(problem.BackupTooOld, summary, takeBackup)
 	return nil
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -38,7 +38,7 @@ func (t *tick) deleteExpiredCopies(ctx context.Context) error {
 	}
 
 	for database, ids := range expired {
-		step := alarm.Task{
+		step := problem.Task{
 			Name: "cleanup", Database: database, IsSecondary: true, Activity: "Deleting expired copies of " + database,
 			Consequence: "Expired copies of " + database + " are not deleted",
 		}
@@ -133,7 +133,7 @@ func (s *Scheduler) resumeProviderRestores(ctx context.Context, state StateDB) e
 		provider, isPending := providers[r.Target.Database]
 		if isPending && r.Command == command.RewindLiveInfo.Path {
 			delete(providers, r.Target.Database) // only the newest request of a database counts
-			step := alarm.Task{
+			step := problem.Task{
 				Name: "provider_restore", Database: r.Target.Database, Activity: "Finishing the restore of " + r.Target.Database,
 				Consequence: "The restore of " + r.Target.Database + " may be unfinished",
 			}

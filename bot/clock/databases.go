@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -28,9 +29,9 @@ type Database struct {
 	// check.
 	ReadStatus func(context.Context) postgres.Status
 	// ObserveApp checks the health endpoint of the application on this database. ok is false if the check was impossible.
-	ObserveApp func(context.Context) (s alarm.Observation, ok bool)
+	ObserveApp func(context.Context) (s problem.Problem, ok bool)
 	// Watches reports whether alarms of this kind are on for the database. If they are turned off, open ones end silently.
-	Watches func(alarm.Condition) bool
+	Watches func(problem.Kind) bool
 	// OnlyOnRequest is for databases that dbbot reads only when people ask.
 	OnlyOnRequest bool
 	// SuspendsWhenIdle makes the calls of ObserveApp rare (endpoints.go).
@@ -38,15 +39,15 @@ type Database struct {
 	// Activity lets dbbot check a database with OnlyOnRequest while its application uses it. It may be nil.
 	Activity neon.ActivityReader
 	// ObserveLimits asks the provider about its limits. It may be nil.
-	ObserveLimits func(context.Context) ([]alarm.Observation, error)
+	ObserveLimits func(context.Context) ([]problem.Problem, error)
 
 	compute       neon.Activity // what Activity has said for the present check
 	isEndpointDue bool          // the present check has a reason to call a resting endpoint
 }
 
-func (s *Scheduler) isConditionWatched(database string, condition alarm.Condition) bool {
+func (s *Scheduler) isConditionWatched(database string, condition problem.Kind) bool {
 	if database == "" {
-		return condition == alarm.TaskFailing
+		return condition == problem.TaskFailing
 	}
 	i := slices.IndexFunc(s.Databases, func(d Database) bool { return d.Name == database })
 	return i >= 0 && s.Databases[i].Watches(condition)
@@ -56,7 +57,7 @@ func (s *Scheduler) isConditionWatched(database string, condition alarm.Conditio
 type databaseReadings struct {
 	databases    []Database
 	statuses     []postgres.Status
-	observations []alarm.Observation // of health endpoints and suspended databases
+	observations []problem.Problem // of health endpoints and suspended databases
 }
 
 func (t *tick) listDatabaseTasks() []Task {
@@ -111,9 +112,9 @@ func (t *tick) updateDatabaseAlarms(ctx context.Context) error {
 // checks the health endpoints that need it.
 func (s *Scheduler) readStatusesAndCheckEndpoints(
 	ctx context.Context, databases []Database,
-) (databaseStatuses []postgres.Status, endpointObservations []alarm.Observation) {
+) (databaseStatuses []postgres.Status, endpointObservations []problem.Problem) {
 	readable := slices.DeleteFunc(slices.Clone(databases), func(d Database) bool { return d.OnlyOnRequest })
-	statuses, observations := make([]postgres.Status, len(readable)), make([]alarm.Observation, len(databases))
+	statuses, observations := make([]postgres.Status, len(readable)), make([]problem.Problem, len(databases))
 	var group errgroup.Group
 	for i, d := range readable {
 		group.Go(func() error {
@@ -135,7 +136,9 @@ func (s *Scheduler) readStatusesAndCheckEndpoints(
 		})
 	}
 	_ = group.Wait() // only panics, which are in the log and say nothing about the endpoint
-	return statuses, slices.DeleteFunc(observations, func(observation alarm.Observation) bool { return observation.Database == "" })
+	return statuses, slices.DeleteFunc(observations, func(observation problem.Problem) bool {
+		return observation.Database == ""
+	})
 }
 
 // readStatus turns a panic into a status that says that the database could not be read.
@@ -156,7 +159,7 @@ func (s *Scheduler) readStatus(ctx context.Context, d Database) (status postgres
 // on the databases lack migrations, even if dbbot has not read their status.
 func (s *Scheduler) observeStatusesAndReleases(
 	ctx context.Context, databases []Database, statuses []postgres.Status,
-) (observations []alarm.Observation) {
+) (observations []problem.Problem) {
 	isSkipped := map[string]bool{}
 	for _, status := range statuses {
 		observations = append(observations, s.Incidents.ObserveStatus(status)...)
@@ -164,21 +167,23 @@ func (s *Scheduler) observeStatusesAndReleases(
 	}
 
 	targets := ops.Filter(s.MergedMigrations.Databases, func(target ops.Target) bool {
-		isWatched := func(d Database) bool { return d.Name == target.Database && d.Watches(alarm.ReleaseUnmigrated) }
+		isWatched := func(d Database) bool { return d.Name == target.Database && d.Watches(problem.ReleaseUnmigrated) }
 		return !isSkipped[target.Database] && slices.ContainsFunc(databases, isWatched)
 	})
 
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	releases := ops.MapParallel(targets, func(target ops.Target) []alarm.Observation { return s.observeReleases(ctx, target) })
+	releases := ops.MapParallel(targets, func(target ops.Target) []problem.Problem {
+		return s.observeReleases(ctx, target)
+	})
 	return append(observations, slices.Concat(releases...)...)
 }
 
 // observeReleases returns no observation if the check was impossible, so that an open alarm stays open.
-func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []alarm.Observation {
-	observation := alarm.Observation{Database: target.Database, Kind: alarm.ReleaseUnmigrated}
+func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []problem.Problem {
+	observation := problem.Problem{Database: target.Database, Kind: problem.ReleaseUnmigrated}
 	findings, err := s.Releases.FindUnmigratedReleases(ctx, target)
-	s.taskResults.add(alarm.Task{
+	s.taskResults.add(problem.Task{
 		Name: "live_release", Database: target.Database, IsSecondary: true,
 		Activity:    "Checking the live release on " + target.Database,
 		Consequence: "dbbot would not notice live code that lacks a migration on " + target.Database,
@@ -192,7 +197,7 @@ func (s *Scheduler) observeReleases(ctx context.Context, target ops.Target) []al
 	case err != nil:
 		return nil
 	}
-	return []alarm.Observation{observation}
+	return []problem.Problem{observation}
 }
 
 // updateAlarmsTimeout is for one transaction in the state database.
@@ -228,15 +233,17 @@ const recheckTimeout = 20 * time.Second
 
 // recheckDatabasesWithAlarms checks the databases with open alarms between the complete checks, so that people see a repair within half a minute. For
 // the databases in down, which do not answer, it uses the given observations.
-func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm.State, down []alarm.Observation) error {
+func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm.State, down []problem.Problem) error {
 	if len(alarms.Open)+len(down) == 0 {
 		return nil
 	}
 	readCtx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	faulty := slices.DeleteFunc(slices.Clone(s.Databases), func(d Database) bool {
-		isDown := slices.ContainsFunc(down, func(observation alarm.Observation) bool { return observation.Database == d.Name })
-		isAboutDatabase := func(a alarm.Alarm) bool { return a.Kind != alarm.TaskFailing }
+		isDown := slices.ContainsFunc(down, func(observation problem.Problem) bool {
+			return observation.Database == d.Name
+		})
+		isAboutDatabase := func(a alarm.Alarm) bool { return a.Kind != problem.TaskFailing }
 		return isDown || !slices.ContainsFunc(alarms.OpenAlarms(d.Name), isAboutDatabase)
 	})
 	for i, d := range faulty {

@@ -16,13 +16,13 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // A database that is down, or whose check panics, still gets a status. The others are not affected.
@@ -46,7 +46,7 @@ func TestEveryDatabaseIsSampledEvenIfOthersAreDownOrPanic(t *testing.T) {
 			}
 			return s
 		}
-		d.ObserveApp = func(context.Context) (s alarm.Observation, ok bool) {
+		d.ObserveApp = func(context.Context) (s problem.Problem, ok bool) {
 			if i == 3 {
 				panic("observing panics")
 			}
@@ -111,10 +111,10 @@ func TestTickStoresAlarmsForTwoHundredHangingDatabases(t *testing.T) {
 				time.Sleep(2 * ask.DefaultAnswerTimeout) // for its turn, and for the login
 				return postgres.Status{ReportHeader: postgres.ReportHeader{Target: target, Down: &ops.Error{Message: "silent"}}}
 			}
-			d.ObserveApp = func(context.Context) (alarm.Observation, bool) {
+			d.ObserveApp = func(context.Context) (problem.Problem, bool) {
 				time.Sleep(endpoint.CheckTimeout)
-				return alarm.Observation{
-					Database: target.Database, Kind: alarm.EndpointFailing, Summary: "no answer",
+				return problem.Problem{
+					Database: target.Database, Kind: problem.EndpointFailing, Summary: "no answer",
 				}, true
 			}
 			n.Databases = append(n.Databases, d)

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
@@ -29,14 +30,14 @@ type endpointCall struct{ At time.Time }
 
 // hasRestingEndpoint reports whether dbbot needs a reason to call the database's health endpoints.
 func (d Database) hasRestingEndpoint() bool {
-	return d.SuspendsWhenIdle && !d.compute.NeverSuspends && d.Watches(alarm.EndpointFailing)
+	return d.SuspendsWhenIdle && !d.compute.NeverSuspends && d.Watches(problem.EndpointFailing)
 }
 
 func (d Database) needsEndpointCheck() bool {
 	if d.hasRestingEndpoint() {
 		return d.isEndpointDue
 	}
-	return d.Watches(alarm.EndpointFailing)
+	return d.Watches(problem.EndpointFailing)
 }
 
 // markDueEndpoints decides which resting endpoints the present check calls. It stores the time of the call, so that
@@ -114,6 +115,6 @@ func isCallScheduled(database string, changes []incidents.DatabaseChange, called
 // backup or about the provider's limits can last for days.
 func hasFailingEndpoint(alarms alarm.State, database string) bool {
 	return slices.ContainsFunc(slices.Concat(alarms.Pending, alarms.OpenAlarms(database)), func(a alarm.Alarm) bool {
-		return a.Database == database && a.Kind == alarm.EndpointFailing
+		return a.Database == database && a.Kind == problem.EndpointFailing
 	})
 }

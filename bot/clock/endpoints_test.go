@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -30,9 +31,9 @@ func newSleepingApp(t *testing.T) *sleepingApp {
 	database := &app.Databases[0]
 	database.OnlyOnRequest = true
 	database.SuspendsWhenIdle = true
-	database.ObserveApp = func(context.Context) (alarm.Observation, bool) {
+	database.ObserveApp = func(context.Context) (problem.Problem, bool) {
 		app.callMinutes = append(app.callMinutes, int(app.now.Sub(testStart).Minutes()))
-		return alarm.Observation{Database: "orders", Kind: alarm.EndpointFailing, Summary: app.problem}, true
+		return problem.Problem{Database: "orders", Kind: problem.EndpointFailing, Summary: app.problem}, true
 	}
 
 	app.advanceAndTick(t, 0)
@@ -58,8 +59,8 @@ func TestRestingEndpointIsCalledHourlyDespiteRestartsUseAndOtherAlarms(t *testin
 	t.Parallel()
 	app := newSleepingApp(t)
 	app.Databases[0].Activity = &fakeCompute{activity: neon.Activity{IsActive: true, SuspendTimeout: 5 * minute}}
-	limit := alarm.Observation{Database: "orders", Kind: alarm.LimitNear, Summary: "Little compute time is left"}
-	testkit.FailOnError(t, app.updateAlarms(t.Context(), alarm.CheckResult{Observations: []alarm.Observation{limit}}))
+	limit := problem.Problem{Database: "orders", Kind: problem.LimitNear, Summary: "Little compute time is left"}
+	testkit.FailOnError(t, app.updateAlarms(t.Context(), alarm.CheckResult{Observations: []problem.Problem{limit}}))
 
 	for range 5 {
 		options := app.Options

@@ -64,7 +64,7 @@ func newToolFuncs() *toolFuncs {
 // fakeTools implements the tools of all subjects.
 type fakeTools struct{ funcs *toolFuncs }
 
-func (fakeTools) ObserveStatus(s postgres.Status) []alarm.Observation {
+func (fakeTools) ObserveStatus(s postgres.Status) []problem.Problem {
 	return incidents.Tools{}.ObserveStatus(s)
 }
 

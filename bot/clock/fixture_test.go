@@ -15,12 +15,12 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit/approvaltest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
@@ -50,7 +50,7 @@ type schedulerFixture struct {
 	storeErr       error
 	planErr        error         // error of every plan
 	planGate       chan struct{} // every plan waits for it and ignores its context
-	disabledAlarms []alarm.Condition
+	disabledAlarms []problem.Kind
 	alertGroups    map[string][]string // database → groups to notify
 }
 
@@ -99,8 +99,8 @@ func (s *schedulerFixture) newWatchedDatabase(target ops.Target) Database {
 		ReadStatus: func(context.Context) postgres.Status {
 			return postgres.Status{ReportHeader: postgres.ReportHeader{Target: target, Down: &ops.Error{}}}
 		},
-		ObserveApp: func(context.Context) (alarm.Observation, bool) { return alarm.Observation{}, false },
-		Watches:    func(what alarm.Condition) bool { return !slices.Contains(s.disabledAlarms, what) },
+		ObserveApp: func(context.Context) (problem.Problem, bool) { return problem.Problem{}, false },
+		Watches:    func(what problem.Kind) bool { return !slices.Contains(s.disabledAlarms, what) },
 	}
 }
 

@@ -171,7 +171,7 @@ func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(taskSuccessDesc, prometheus.GaugeValue, succeededAt, r.Database, r.Name, r.App)
 	}
 	for _, d := range g.clock.Databases {
-		openAlarms := map[alarm.Condition]float64{}
+		openAlarms := map[problem.Kind]float64{}
 		for _, a := range g.alarmState.OpenAlarms(d.Name) {
 			openAlarms[a.Kind] = 1
 		}

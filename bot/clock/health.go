@@ -15,8 +15,8 @@ import (
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 const (
@@ -209,14 +209,14 @@ func (h *HealthMonitor) WaitUntilReady(ctx context.Context) bool {
 const minFailedPings = 2
 
 // UnreachableDatabases returns an observation for each database that has not answered minFailedPings times in a row.
-func (h *HealthMonitor) UnreachableDatabases() (observations []alarm.Observation) {
+func (h *HealthMonitor) UnreachableDatabases() (observations []problem.Problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, name := range h.Databases {
 		ping := h.lastPings[name]
 		if ping.failuresInARow >= minFailedPings {
-			observations = append(observations, alarm.Observation{
-				Database: name, Kind: alarm.Unreachable, Summary: ping.problem, Fix: ping.hint, Topic: ping.topic,
+			observations = append(observations, problem.Problem{
+				Database: name, Kind: problem.Unreachable, Summary: ping.problem, Fix: ping.hint, Topic: ping.topic,
 			})
 		}
 	}

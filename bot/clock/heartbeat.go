@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Heartbeat tells an external monitor that dbbot works, so that somebody notices when it is gone.
@@ -19,7 +19,7 @@ type Heartbeat struct {
 const heartbeatReadyTimeout = 20 * time.Second
 
 // heartbeatStoppers mean that a backup is overdue, or that dbbot has long been unable to tell.
-var heartbeatStoppers = []alarm.Condition{alarm.BackupNotStarted, alarm.BackupTooOld, alarm.BackupStoreUnreadable}
+var heartbeatStoppers = []problem.Kind{problem.BackupNotStarted, problem.BackupTooOld, problem.BackupStoreUnreadable}
 
 // listHeartbeatTasks returns a local task, because an installation that only answers questions has no ticks.
 func (s *Scheduler) listHeartbeatTasks() []Task {
@@ -27,7 +27,7 @@ func (s *Scheduler) listHeartbeatTasks() []Task {
 		return nil
 	}
 	return []Task{{
-		Task: alarm.Task{
+		Task: problem.Task{
 			Name: "heartbeat", Activity: "Sending the heartbeat", Consequence: "An outage of dbbot may go unnoticed",
 		},
 		Interval: time.Minute, Timeout: tickTimeout, IsLocal: true, Run: s.sendHeartbeat,

@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
@@ -34,7 +34,7 @@ func (t *tick) listMergeTasks() []Task {
 	return ops.Map(slices.Concat(t.MergedMigrations.Databases, inFolders), func(target ops.Target) Task {
 		name := target.Database
 		return Task{
-			Task: alarm.Task{
+			Task: problem.Task{
 				Name: "merges", Database: name,
 				Activity: "Announcing merges for " + name, Consequence: "Merged migrations get no card for " + name,
 			},

@@ -7,14 +7,14 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 func (t *tick) newModelTask(target ops.Target) Task {
 	name := target.Database
 	return Task{
-		Task: alarm.Task{
+		Task: problem.Task{
 			Name: "models", Database: name,
 			Activity: "Checking schema.prisma for " + name, Consequence: "Missing migrations go unnoticed for " + name,
 		},

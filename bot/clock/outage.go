@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -40,7 +41,7 @@ type outage struct {
 // RaiseAlarmsOrPostStateDBOutage takes the databases that this process cannot reach, and raises alarms about them. If dbbot's own database cannot store
 // the alarms, it posts about the outage. Every process calls it a few times a minute, because one process alone may have lost the
 // connection. It logs its own errors.
-func (s *Scheduler) RaiseAlarmsOrPostStateDBOutage(ctx context.Context, unreachable []alarm.Observation) {
+func (s *Scheduler) RaiseAlarmsOrPostStateDBOutage(ctx context.Context, unreachable []problem.Problem) {
 	o := &s.outage
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -85,7 +86,7 @@ func innermostError(err error) *ops.Error {
 }
 
 // storeObservationsAndRecheckAlarms stores the observations in dbbot's own database, and checks the other databases with open alarms.
-func (s *Scheduler) storeObservationsAndRecheckAlarms(ctx context.Context, down []alarm.Observation) error {
+func (s *Scheduler) storeObservationsAndRecheckAlarms(ctx context.Context, down []problem.Problem) error {
 	o := &s.outage
 	canRecheck := o.failedChecks == 0 || o.refusesWrites
 	o.refusesWrites = false
@@ -132,9 +133,9 @@ func (s *Scheduler) readFreshAlarmState(ctx context.Context) (alarms alarm.State
 
 // announceStateDBOutage posts in the channels of the databases that are down at the same time. If there are none, it posts in the channel for
 // messages about dbbot itself.
-func (s *Scheduler) announceStateDBOutage(ctx context.Context, unreachableDatabases []alarm.Observation) {
+func (s *Scheduler) announceStateDBOutage(ctx context.Context, unreachableDatabases []problem.Problem) {
 	o := &s.outage
-	downByChannel := map[string][]alarm.Observation{}
+	downByChannel := map[string][]problem.Problem{}
 	for _, observation := range unreachableDatabases {
 		if s.isConditionWatched(observation.Database, observation.Kind) {
 			channel := s.alarmChannel(observation.Database)
@@ -179,7 +180,7 @@ func (s *Scheduler) forEachOutageMessage(ctx context.Context, failureLogText str
 }
 
 // databaseNames returns the names of the databases, without duplicates.
-func databaseNames(down []alarm.Observation) (names []string) {
+func databaseNames(down []problem.Problem) (names []string) {
 	for _, s := range down {
 		if !slices.Contains(names, s.Database) {
 			names = append(names, s.Database)

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // stateDBOutageMessage is the message about an outage in one channel. The instances share it through the coordinator. If the coordinator loses it,
@@ -47,7 +47,9 @@ func outageEndKey(channel string) string { return outageMessageKey(channel) + " 
 
 // maintainOutageMessage posts the message of a channel or updates it. If the message was deleted, it posts a new one in the same channel.
 // If that is impossible, it posts in the channel for messages about dbbot itself.
-func (s *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
+func (s *Scheduler) maintainOutageMessage(
+	ctx context.Context, channel string, m *stateDBOutageMessage, down []problem.Problem,
+) error {
 	stored, isStored := s.loadOutageMessage(ctx, channel)
 	switch {
 	case isStored && stored.EndedAt.After(s.outage.beganAt):
@@ -74,8 +76,10 @@ func (s *Scheduler) maintainOutageMessage(ctx context.Context, channel string, m
 	}
 }
 
-func (s *Scheduler) postOrUpdateOutage(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
-	down = ops.Map(down, func(o alarm.Observation) alarm.Observation {
+func (s *Scheduler) postOrUpdateOutage(
+	ctx context.Context, channel string, m *stateDBOutageMessage, down []problem.Problem,
+) error {
+	down = ops.Map(down, func(o problem.Problem) problem.Problem {
 		return s.Bot.HidePrivateDetails(o, s.outageChannel(channel, m))
 	})
 	post := chat.Post{View: incidents.StateDatabaseDownView(down, s.outage.beganAt, s.outage.shownReason)}
@@ -132,8 +136,10 @@ func (s *Scheduler) addAlertMentions(ctx context.Context, post *chat.Post, datab
 }
 
 // alertNewlyDownDatabases notifies people about databases that have gone down since the last notification.
-func (s *Scheduler) alertNewlyDownDatabases(ctx context.Context, channel string, m *stateDBOutageMessage, down []alarm.Observation) error {
-	wasAlerted := func(observation alarm.Observation) bool {
+func (s *Scheduler) alertNewlyDownDatabases(
+	ctx context.Context, channel string, m *stateDBOutageMessage, down []problem.Problem,
+) error {
+	wasAlerted := func(observation problem.Problem) bool {
 		return slices.Contains(m.AlertedDatabases, observation.Database)
 	}
 	newlyDown := slices.DeleteFunc(slices.Clone(down), wasAlerted)

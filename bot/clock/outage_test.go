@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // fakeMessenger is a Messenger that remembers all messages.
@@ -135,10 +135,10 @@ func TestStateDatabaseOutageIsPostedOnceAcrossInstances(t *testing.T) {
 	var stateErr error
 	messenger, shared := &fakeMessenger{}, newFakeCoordinator()
 	instances := []*schedulerFixture{newInstance(t, messenger, shared, &stateErr), newInstance(t, messenger, shared, &stateErr)}
-	down := []alarm.Observation{
-		{Database: "orders", Kind: alarm.Unreachable, Summary: "orders does not answer.", Fix: "Is the server up?"},
+	down := []problem.Problem{
+		{Database: "orders", Kind: problem.Unreachable, Summary: "orders does not answer.", Fix: "Is the server up?"},
 	}
-	runChecks := func(times int, down ...alarm.Observation) string {
+	runChecks := func(times int, down ...problem.Problem) string {
 		before := len(messenger.messages)
 		for range times {
 			for _, n := range instances {
@@ -217,10 +217,10 @@ func newOutageFixture(t *testing.T) *outageFixture {
 // runChecks runs a number of checks, and returns the new messages.
 func (o *outageFixture) runChecks(times int, down ...string) string {
 	o.t.Helper()
-	var observations []alarm.Observation
+	var observations []problem.Problem
 	for _, name := range down {
-		observations = append(observations, alarm.Observation{
-			Database: name, Kind: alarm.Unreachable, Summary: name + " does not answer.",
+		observations = append(observations, problem.Problem{
+			Database: name, Kind: problem.Unreachable, Summary: name + " does not answer.",
 		})
 	}
 	before := len(o.messenger.messages)

@@ -4,40 +4,46 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // These tasks do not belong to one database.
 var (
-	statusesTask = alarm.Task{
+	statusesTask = problem.Task{
 		Name: "statuses", Activity: "Reading the databases", Consequence: "Some databases may go unchecked",
 	}
-	backupAlarmsTask = alarm.Task{
+	backupAlarmsTask = problem.Task{
 		Name:     "backup_alarms",
 		Activity: "Storing alarms about backups", Consequence: "Alarms about backups may be missing",
 	}
-	copiesTask = alarm.Task{
+	copiesTask = problem.Task{
 		Name: "copies", IsSecondary: true,
 		Activity: "Looking for expired copies", Consequence: "Expired copies are not deleted",
 	}
-	alarmsTask = alarm.Task{
+	alarmsTask = problem.Task{
 		Name: "alarms", Activity: "Checking the databases", Consequence: "Alarms about the databases may be missing",
 	}
-	samplesTask  = alarm.Task{Name: "samples", Activity: "Storing samples", Consequence: "Trends get no new samples"}
-	requestsTask = alarm.Task{
+	samplesTask  = problem.Task{Name: "samples", Activity: "Storing samples", Consequence: "Trends get no new samples"}
+	requestsTask = problem.Task{
 		Name: "requests", Activity: "Following up on requests", Consequence: "dbbot does not follow up on requests",
 	}
-	rehearsalsTask = alarm.Task{
+	rehearsalsTask = problem.Task{
 		Name: "row_rehearsals", Activity: "Rehearsing on real rows", Consequence: "Requests are not rehearsed on real rows",
 	}
-	messagesTask = alarm.Task{Name: "messages", Activity: "Posting in Slack", Consequence: "dbbot's messages are delayed"}
+	messagesTask = problem.Task{
+		Name: "messages", Activity: "Posting in Slack", Consequence: "dbbot's messages are delayed",
+	}
 
-	StateBackupTask = alarm.Task{
+	StateBackupTask = problem.Task{
 		Name: "state_backup", Activity: "Backing up dbbot's own tables", Consequence: "dbbot's own tables get no backup",
 	}
-	RedisTask      = alarm.Task{Name: "redis", Activity: "Using Redis", Consequence: "dbbot's instances do not share their limits"}
-	PruneTask      = alarm.Task{Name: "prune", Activity: "Deleting old records", Consequence: "dbbot's own tables keep growing"}
-	CheckpointTask = alarm.Task{
+	RedisTask = problem.Task{
+		Name: "redis", Activity: "Using Redis", Consequence: "dbbot's instances do not share their limits",
+	}
+	PruneTask = problem.Task{
+		Name: "prune", Activity: "Deleting old records", Consequence: "dbbot's own tables keep growing",
+	}
+	CheckpointTask = problem.Task{
 		Name: "checkpoint", Activity: "Publishing audit checkpoints", Consequence: "The audit log gets no checkpoint",
 	}
 )

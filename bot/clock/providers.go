@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
@@ -17,7 +18,9 @@ import (
 const providerTimeout = 10 * time.Second
 
 // sessionConditions cannot hold in a suspended database, because it has no sessions.
-var sessionConditions = []alarm.Condition{alarm.ConnectionsFull, alarm.SessionsBlocked, alarm.Overloaded, alarm.IdleInTransaction}
+var sessionConditions = []problem.Kind{
+	problem.ConnectionsFull, problem.SessionsBlocked, problem.Overloaded, problem.IdleInTransaction,
+}
 
 // includeDatabasesInUse returns all databases. Those that suspend when idle lose OnlyOnRequest if their application uses
 // them now. The observations end alarms about the sessions of suspended databases.
@@ -26,7 +29,7 @@ var sessionConditions = []alarm.Condition{alarm.ConnectionsFull, alarm.SessionsB
 // on one compute, would take each other's checks for use.
 func (s *Scheduler) includeDatabasesInUse(
 	ctx context.Context, state StateDB,
-) (databases []Database, observations []alarm.Observation, err error) {
+) (databases []Database, observations []problem.Problem, err error) {
 	databases = slices.Clone(s.Databases)
 	activities := ops.MapParallel(databases, func(d Database) neon.Activity { return s.readActivity(ctx, d) })
 
@@ -34,7 +37,7 @@ func (s *Scheduler) includeDatabasesInUse(
 	for i, activity := range activities {
 		if activity.IsSuspended {
 			for _, condition := range sessionConditions {
-				observations = append(observations, alarm.Observation{Database: databases[i].Name, Kind: condition})
+				observations = append(observations, problem.Problem{Database: databases[i].Name, Kind: condition})
 			}
 		}
 		if !activity.IsActive {
@@ -58,7 +61,7 @@ func (s *Scheduler) readActivity(ctx context.Context, d Database) (activity neon
 
 	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
-	step := alarm.Task{
+	step := problem.Task{
 		Name: "activity", Database: d.Name,
 		Activity: "Asking if " + d.Name + " is in use", Consequence: "dbbot cannot raise alarms about " + d.Name,
 	}
@@ -156,7 +159,7 @@ func (t *tick) listLimitTasks() []Task {
 	limited := ops.Filter(t.Databases, func(d Database) bool { return d.ObserveLimits != nil })
 	return ops.Map(limited, func(d Database) Task {
 		return Task{
-			Task: alarm.Task{
+			Task: problem.Task{
 				Name: "limits", Database: d.Name, IsSecondary: true, Activity: "Reading the limits of " + d.Name,
 				Consequence: "dbbot cannot warn before " + d.Name + " reaches a limit",
 			},

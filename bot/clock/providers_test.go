@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type fakeCompute struct {
@@ -62,8 +63,8 @@ func TestSleepingDatabasesAreCheckedOnlyAfterSomebodyElsesQuery(t *testing.T) {
 
 func TestAlarmAboutSessionsEndsWhenDatabaseIsSuspended(t *testing.T) {
 	n, compute := newComputeFixture(t)
-	blocked := alarm.Observation{Database: "orders", Kind: alarm.SessionsBlocked, Summary: "3 sessions wait"}
-	if err := n.updateAlarms(t.Context(), alarm.CheckResult{Observations: []alarm.Observation{blocked}}); err != nil {
+	blocked := problem.Problem{Database: "orders", Kind: problem.SessionsBlocked, Summary: "3 sessions wait"}
+	if err := n.updateAlarms(t.Context(), alarm.CheckResult{Observations: []problem.Problem{blocked}}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -79,10 +80,10 @@ func TestAlarmAboutSessionsEndsWhenDatabaseIsSuspended(t *testing.T) {
 func TestNearLimitIsAnnouncedOnceAndReachedLimitAgain(t *testing.T) {
 	n := newSchedulerFixture(t)
 	n.Backups = nil
-	readCount, condition := 0, alarm.LimitNear
-	n.Databases[0].ObserveLimits = func(context.Context) ([]alarm.Observation, error) {
+	readCount, condition := 0, problem.LimitNear
+	n.Databases[0].ObserveLimits = func(context.Context) ([]problem.Problem, error) {
 		readCount++
-		return []alarm.Observation{{Database: "orders", Kind: condition, Summary: "Neon's storage limit"}}, nil
+		return []problem.Problem{{Database: "orders", Kind: condition, Summary: "Neon's storage limit"}}, nil
 	}
 
 	if got := n.advanceAndTick(t, 0); !strings.Contains(got, "orders is close to a limit of its provider") {
@@ -92,7 +93,7 @@ func TestNearLimitIsAnnouncedOnceAndReachedLimitAgain(t *testing.T) {
 		t.Errorf("later: got %q after %d reads, want no message after 2", got, readCount)
 	}
 
-	condition = alarm.LimitReached
+	condition = problem.LimitReached
 	if got := n.advanceAndTick(t, time.Hour); !strings.Contains(got, "C0ORDERS: orders has reached a limit of its provider") {
 		t.Errorf("messages at the limit = %q, want a new alarm", got)
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // newReleaseTask returns one task for all work on an application, because all steps need the same services.
 func (t *tick) newReleaseTask(app command.App) Task {
-	words := alarm.Task{
+	words := problem.Task{
 		Name: "releases", Database: app.Target.Database, App: app.Name,
 		Activity: "Watching the releases of " + app.Name, Consequence: "dbbot cannot watch the releases of " + app.Name,
 	}

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // Task is work that dbbot starts by itself. What it must remember belongs in a record (ops/task).
 type Task struct {
-	alarm.Task // its name, and the words for its alarm
+	problem.Task // its name, and the words for its alarm
 
 	// Interval is zero for a task of every tick. Otherwise, one of all instances runs the task once in each interval,
 	// counted in UTC from midnight.

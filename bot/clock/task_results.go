@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // A task raises an alarm when it has failed for failedChecksUntilAlarm check intervals, and at least for minTaskAlarmDelay.
@@ -28,10 +29,10 @@ const (
 // taskResults has the last result of each task that has run since results were last stored.
 type taskResults struct {
 	mu     sync.Mutex
-	byTask map[alarm.Task]error
+	byTask map[problem.Task]error
 }
 
-func (t *taskResults) add(task alarm.Task, err error) {
+func (t *taskResults) add(task problem.Task, err error) {
 	if errors.Is(err, errSkipped) {
 		return
 	}
@@ -39,12 +40,12 @@ func (t *taskResults) add(task alarm.Task, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byTask == nil {
-		t.byTask = map[alarm.Task]error{}
+		t.byTask = map[problem.Task]error{}
 	}
 	t.byTask[task] = err
 }
 
-func (t *taskResults) take() map[alarm.Task]error {
+func (t *taskResults) take() map[problem.Task]error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	taken := t.byTask
@@ -53,32 +54,32 @@ func (t *taskResults) take() map[alarm.Task]error {
 }
 
 // runStep runs a part of a task whose failure has its own consequence, and therefore its own alarm.
-func (s *Scheduler) runStep(step alarm.Task, run func() error) {
+func (s *Scheduler) runStep(step problem.Task, run func() error) {
 	s.taskResults.add(step, s.catchPanic(step, run))
 }
 
-func (s *Scheduler) catchPanic(task alarm.Task, run func() error) error {
+func (s *Scheduler) catchPanic(task problem.Task, run func() error) error {
 	return bot.CatchPanic(s.Log.With("task", task.Name, "database", task.Database), run)
 }
 
 // storeTaskResult is for work outside of Tick.
-func (s *Scheduler) storeTaskResult(ctx context.Context, task alarm.Task, err error) {
+func (s *Scheduler) storeTaskResult(ctx context.Context, task problem.Task, err error) {
 	if errors.Is(err, errSkipped) {
 		return
 	}
 	if _, stateErr := s.StateDB(); err == nil && stateErr != nil { // there is nothing to log, and no place to store it
 		return
 	}
-	_ = s.storeTaskResults(ctx, map[alarm.Task]error{task: err}) // outage.go reports if the state database fails
+	_ = s.storeTaskResults(ctx, map[problem.Task]error{task: err}) // outage.go reports if the state database fails
 }
 
 // storeTaskResults stores the results, which raises and ends the alarms about tasks. It logs and returns their errors.
-func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task]error) error {
+func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[problem.Task]error) error {
 	if isStopping(ctx) { // then errors say nothing about the tasks
 		return nil
 	}
 
-	tasks := slices.SortedFunc(maps.Keys(errorOf), func(a, b alarm.Task) int {
+	tasks := slices.SortedFunc(maps.Keys(errorOf), func(a, b problem.Task) int {
 		return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Name, b.Name), cmp.Compare(a.App, b.App))
 	})
 
@@ -104,7 +105,7 @@ func (s *Scheduler) storeTaskResults(ctx context.Context, errorOf map[alarm.Task
 	return errors.Join(append(errs, err)...)
 }
 
-func newTaskResult(task alarm.Task, err error) alarm.TaskResult {
+func newTaskResult(task problem.Task, err error) alarm.TaskResult {
 	if err == nil {
 		return alarm.TaskResult{Task: task}
 	}
@@ -132,7 +133,7 @@ func newTaskResult(task alarm.Task, err error) alarm.TaskResult {
 
 func findAlarmTopic(err error) string {
 	if connect.IsLoginRefused(err) {
-		return alarm.LoginTopic
+		return problem.LoginTopic
 	}
 	return ""
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
@@ -83,12 +83,12 @@ func TestTaskRaisesNoAlarmForFailuresThatAreShortOrExplained(t *testing.T) {
 			return messages + n.tickEachMinute(t, 1)
 		},
 		"the rule is turned off": func(t *testing.T, n *schedulerFixture, _ *error) string {
-			n.disabledAlarms = []alarm.Condition{alarm.TaskFailing}
+			n.disabledAlarms = []problem.Kind{problem.TaskFailing}
 			return n.tickEachMinute(t, 20)
 		},
 		"the database does not answer": func(t *testing.T, n *schedulerFixture, _ *error) string {
-			down := alarm.Observation{Database: "orders", Kind: alarm.Unreachable, Summary: "refused"}
-			n.RaiseAlarmsOrPostStateDBOutage(t.Context(), []alarm.Observation{down})
+			down := problem.Problem{Database: "orders", Kind: problem.Unreachable, Summary: "refused"}
+			n.RaiseAlarmsOrPostStateDBOutage(t.Context(), []problem.Problem{down})
 			return n.tickEachMinute(t, 20)
 		},
 	} {
@@ -147,7 +147,7 @@ func TestRefusedPasswordIsOneMessageForTasksAndBackup(t *testing.T) {
 
 	var messages string
 	for _, name := range []string{"drift", "merges"} { // the backup is due during the second half hour
-		task := alarm.Task{Name: name, Database: "orders", Consequence: "No " + name}
+		task := problem.Task{Name: name, Database: "orders", Consequence: "No " + name}
 		run := func(context.Context) error { return n.planErr }
 		n.MoreTasks = append(n.MoreTasks, Task{Task: task, Timeout: minute, Run: run})
 		messages += n.tickEachMinute(t, 30)

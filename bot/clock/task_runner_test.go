@@ -9,7 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -25,7 +25,7 @@ func TestPlanThatOutlastsItsTickContinuesOnceUntilItsDeadline(t *testing.T) {
 				}
 				return ctx.Err()
 			}
-			n.MoreTasks = []Task{{Task: alarm.Task{Name: "comments"}, Timeout: bot.AnswerTimeout, Run: run}}
+			n.MoreTasks = []Task{{Task: problem.Task{Name: "comments"}, Timeout: bot.AnswerTimeout, Run: run}}
 
 			testkit.FailOnError(t, n.Tick(t.Context()))
 			testkit.FailOnError(t, n.Tick(t.Context()))

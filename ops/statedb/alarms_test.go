@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -29,13 +30,13 @@ func readNotices(t *testing.T, s *Store) (output string) {
 // newAlarmCheck returns an update function that evaluates a database with an old backup if down is true, and a healthy one
 // otherwise.
 func newAlarmCheck(down bool, notifications *atomic.Int64) func(alarm.State, time.Time) AlarmUpdate {
-	observation := alarm.Observation{Database: "orders", Kind: alarm.BackupTooOld}
+	observation := problem.Problem{Database: "orders", Kind: problem.BackupTooOld}
 	if down {
 		observation.Summary = "it is old"
 	}
 	return func(b alarm.State, now time.Time) AlarmUpdate {
 		seen := b.Evaluate(alarm.CheckResult{
-			Observations: []alarm.Observation{observation}, IsWatched: func(string, alarm.Condition) bool { return true },
+			Observations: []problem.Problem{observation}, IsWatched: func(string, problem.Kind) bool { return true },
 			ChannelOf: func(string) string { return "C0ORDERS" }, NewToken: func() string { return "a token of the first" },
 		}, now)
 		step := AlarmUpdate{State: seen.State}

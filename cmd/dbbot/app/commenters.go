@@ -5,8 +5,8 @@ import (
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // newCommentTasks returns one for each repository, so that a pull request gets one comment about all databases.
@@ -22,7 +22,7 @@ func newCommentTasks(cfg config.Config, tools migrations.Tools) (tasks []clock.T
 		if commenter == nil {
 			commenter = &migrations.Commenter{Tools: tools, GitHub: git.NewPullRequestClient(repository)}
 			byRepository[repository.String()] = commenter
-			tasks = append(tasks, clock.Task{Run: commenter.UpdateComments, Task: alarm.Task{
+			tasks = append(tasks, clock.Task{Run: commenter.UpdateComments, Task: problem.Task{
 				Name: "pull_requests", Database: d.Name,
 				Activity: "Commenting on pull requests for " + d.Name, Consequence: "Pull requests get no comment about " + d.Name,
 			}, Timeout: bot.AnswerTimeout})

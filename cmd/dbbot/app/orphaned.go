@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
-	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 const (
@@ -44,7 +44,7 @@ func (a *App) listCleanupTasks() (tasks []clock.Task) {
 
 func newCleanupTask(name, things string, d config.Database, remove func(context.Context) error) clock.Task {
 	return clock.Task{
-		Task: alarm.Task{
+		Task: problem.Task{
 			Name: name, Database: d.Name, IsSecondary: true,
 			Activity: "Deleting orphaned " + things, Consequence: "Orphaned " + things + " may remain for " + d.Name,
 		},

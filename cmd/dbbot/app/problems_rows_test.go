@@ -70,8 +70,9 @@ var problemRows = map[problem.Kind]problemRow{
 	problem.SessionsBlocked: {
 		pattern:  "is blocked|keeps blocking|blocks 1",
 		settings: []string{"status: {blocked_watch: 1s, blocked_bad: 1s}"},
-		cause:    inOrder(openSession("BEGIN; INSERT INTO goods VALUES (1)"), startQuery("INSERT INTO goods VALUES (1)")),
-		repair:   endSessions,
+		cause: inOrder(openSession("BEGIN; INSERT INTO goods VALUES (1)"),
+			startQuery("INSERT INTO goods VALUES (1)")),
+		repair: endSessions,
 	},
 	problem.Overloaded: {
 		pattern:  "busy on average",
@@ -178,8 +179,10 @@ var problemRows = map[problem.Kind]problemRow{
 	problem.BackupTooOld: {
 		pattern:  "2 days",
 		settings: []string{withBackups},
-		cause:    inOrder(takeBackup, editManifest(func(m *backup.Manifest) { m.Started = m.Started.AddDate(0, 0, -2) })),
-		repair:   takeBackup,
+		cause: inOrder(takeBackup, editManifest(func(m *backup.Manifest) {
+			m.Started = m.Started.AddDate(0, 0, -2)
+		})),
+		repair: takeBackup,
 	},
 	problem.BackupUnusual: {
 		pattern:  "Missing tables",

@@ -140,7 +140,9 @@ func (w *problemWorld) readOpenAlarms() (text string, _ error) {
 
 func (w *problemWorld) readHomeTab() (string, error) {
 	ana := ops.PersonID{Team: "T0DEMO", User: problemUser}
-	w.app.Bot.HandleHomeVisit(w.t.Context(), bot.HomeVisit{Who: ana, IdempotencyKey: rand.Text(), ReceivedAt: time.Now()})
+	w.app.Bot.HandleHomeVisit(w.t.Context(), bot.HomeVisit{
+		Who: ana, IdempotencyKey: rand.Text(), ReceivedAt: time.Now(),
+	})
 
 	var home struct{ Blocks json.RawMessage }
 	err := json.Unmarshal(w.slack.Home(problemUser, w.slackAppID), &home)

@@ -12,11 +12,11 @@ import (
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -64,17 +64,17 @@ func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database 
 	name := target.Database
 	settings := tools.Databases[name]
 	d := clock.Database{
-		Name: name, Watches: func(rule alarm.Condition) bool { return incidents.HasRule(settings, rule) },
+		Name: name, Watches: func(rule problem.Kind) bool { return incidents.HasRule(settings, rule) },
 		OnlyOnRequest: !incidents.QueriesDatabase(settings), Activity: incidents.FindActivityReader(settings),
 		ReadStatus: func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatusForAlarms(ctx, name) },
-		ObserveApp: func(ctx context.Context) (alarm.Observation, bool) {
+		ObserveApp: func(ctx context.Context) (problem.Problem, bool) {
 			return tools.Incidents.ObserveAppEndpoints(ctx, target)
 		},
 		SuspendsWhenIdle: settings.SuspendsWhenIdle,
 	}
 
-	if d.Watches(alarm.LimitNear) || d.Watches(alarm.LimitReached) {
-		d.ObserveLimits = func(ctx context.Context) ([]alarm.Observation, error) {
+	if d.Watches(problem.LimitNear) || d.Watches(problem.LimitReached) {
+		d.ObserveLimits = func(ctx context.Context) ([]problem.Problem, error) {
 			report := tools.Limits.ReadReport(ctx, target)
 			if report.Fault != nil {
 				return nil, report.Fault

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // listTasks returns the end of the scheduler's list: the tasks whose work is outside of bot/clock.
@@ -54,7 +54,7 @@ func newStatusTask(target ops.Target, tools releases.Tools) clock.Task {
 	name := target.Database
 	repository := tools.Databases[name].Migrations.Repository.(*git.Repository)
 	statuses := &releases.CommitStatuses{Tools: tools, Target: target, Repository: repository}
-	return clock.Task{Timeout: bot.AnswerTimeout, Run: statuses.Update, Task: alarm.Task{
+	return clock.Task{Timeout: bot.AnswerTimeout, Run: statuses.Update, Task: problem.Task{
 		Name: "commit_statuses", Database: name, Activity: "Writing commit statuses for " + name,
 		Consequence: "Deployments that wait for " + name + " cannot start",
 	}}

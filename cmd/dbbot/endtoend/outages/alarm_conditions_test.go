@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -39,8 +39,8 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(reader.Close)
-	findProblems := func() map[alarm.Condition]string {
-		found := map[alarm.Condition]string{}
+	findProblems := func() map[problem.Kind]string {
+		found := map[problem.Kind]string{}
 		status := reader.Status(t.Context(), "orders")
 		observations := (incidents.Tools{}).ObserveStatus(status)
 		if len(observations) != 9 {
@@ -57,24 +57,28 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 		t.Fatalf("problems of a new server = %v, want none", found)
 	}
 	for _, fault := range []struct {
-		what     alarm.Condition
+		what     problem.Kind
 		wantText string
 		make     func() (undo func())
 	}{
-		{alarm.IdleInTransaction, "a session has been idle in a transaction for", func() func() { return openTransaction(t, url, "SELECT 1") }},
-		{alarm.SessionsBlocked, "1 session is blocked", func() func() { return createLockWait(t, url) }},
-		{alarm.ConnectionsFull, "of 13 usable connections are in use", func() func() { return openConnections(t, url, 12) }},
-		{alarm.MigrationUnfinished, "migration 7 is unfinished", func() func() {
+		{problem.IdleInTransaction, "a session has been idle in a transaction for", func() func() {
+			return openTransaction(t, url, "SELECT 1")
+		}},
+		{problem.SessionsBlocked, "1 session is blocked", func() func() { return createLockWait(t, url) }},
+		{problem.ConnectionsFull, "of 13 usable connections are in use", func() func() {
+			return openConnections(t, url, 12)
+		}},
+		{problem.MigrationUnfinished, "migration 7 is unfinished", func() func() {
 			return execWithUndo(t, url, "UPDATE schema_migrations SET dirty = true", "UPDATE schema_migrations SET dirty = false")
 		}},
-		{alarm.ReplicationBehind, "slot forgotten keeps", func() func() {
+		{problem.ReplicationBehind, "slot forgotten keeps", func() func() {
 			clustertest.Exec(t, url, "SELECT pg_create_physical_replication_slot('forgotten', true)")
 			return execWithUndo(t, url, "CREATE TABLE much AS SELECT repeat('x', 1000) FROM generate_series(1, 5000)", "SELECT pg_drop_replication_slot('forgotten')")
 		}},
-		{alarm.TransactionIDsLow, "79% of the transaction ids are used", func() func() { // changes only the catalogue
+		{problem.TransactionIDsLow, "79% of the transaction ids are used", func() func() { // changes only the catalogue
 			return execWithUndo(t, url, "UPDATE pg_database SET datfrozenxid = (txid_current() + 2594967296)::text::xid WHERE datname = current_database()", "VACUUM (FREEZE)")
 		}},
-		{alarm.DatabaseTooLarge, "its limit is 64 MB", func() func() {
+		{problem.DatabaseTooLarge, "its limit is 64 MB", func() func() {
 			return execWithUndo(t, url, "CREATE TABLE more AS SELECT repeat(md5(n::text), 60) FROM generate_series(1, 40000) n", "DROP TABLE more")
 		}},
 	} {
@@ -103,7 +107,7 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	}
 	t.Cleanup(reader.Close)
 	clustertest.Connect(t, url) // the role cannot see what this session does
-	seen := func(what alarm.Condition) (observations []string) {
+	seen := func(what problem.Kind) (observations []string) {
 		for _, s := range (incidents.Tools{}).ObserveStatus(reader.Status(t.Context(), "orders")) {
 			if s.Kind == what {
 				observations = append(observations, s.Summary)
@@ -111,17 +115,20 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 		}
 		return observations
 	}
-	for _, what := range []alarm.Condition{alarm.ConnectionsFull, alarm.IdleInTransaction, alarm.ReplicationBehind} {
+	for _, what := range []problem.Kind{problem.ConnectionsFull, problem.IdleInTransaction, problem.ReplicationBehind} {
 		if got := seen(what); !slices.Equal(got, []string{""}) {
 			t.Errorf("%s: problems = %q, want one observation without a problem", what, got)
 		}
 	}
 	release := openConnections(t, url, 11)
-	if got := seen(alarm.ConnectionsFull); len(got) != 1 || !strings.Contains(got[0], "usable connections are in use") {
+	got := seen(problem.ConnectionsFull)
+	if len(got) != 1 || !strings.Contains(got[0], "usable connections are in use") {
 		t.Errorf("problems = %q, want one about connections", got)
 	}
 	release()
-	clustertest.WaitUntil(t, "the alarm is over", func() bool { return slices.Equal(seen(alarm.ConnectionsFull), []string{""}) })
+	clustertest.WaitUntil(t, "the alarm is over", func() bool {
+		return slices.Equal(seen(problem.ConnectionsFull), []string{""})
+	})
 }
 
 func execWithUndo(t *testing.T, url, sql, undo string) func() {

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -167,7 +168,8 @@ func (m *month) checkBackups() []string {
 	last := m.findLastRequest("backup now")
 	hasFailed := m.hasRow("requests WHERE state IN ('failed', 'interrupted', 'invalidated') AND id = " + last)
 	if m.after.lacksBackup {
-		isReported := hasFailed && len(m.listCards(last)) == 1 || slices.Contains(m.listActiveAlarms(), alarm.BackupNotStarted)
+		isReported := hasFailed && len(m.listCards(last)) == 1 || slices.Contains(m.listActiveAlarms(),
+			problem.BackupNotStarted)
 		return describeDifference("the missing backup is reported", isReported, true)
 	}
 
@@ -179,10 +181,10 @@ func (m *month) checkBackups() []string {
 }
 
 // listActiveAlarms omits alarms that have recovered, and only wait whether their problem returns.
-func (m *month) listActiveAlarms() (conditions []alarm.Condition) {
+func (m *month) listActiveAlarms() (conditions []problem.Kind) {
 	state := programtest.QueryValue[alarm.State](m.t, m.stateConn, "SELECT alarms::json FROM dbbot.board")
 	for _, incident := range state.Open {
-		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) alarm.Condition {
+		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) problem.Kind {
 			return a.Kind
 		})...)
 	}
@@ -190,10 +192,11 @@ func (m *month) listActiveAlarms() (conditions []alarm.Condition) {
 }
 
 func (m *month) checkAlarms() []string {
-	hasCause := map[alarm.Condition]bool{
-		alarm.Unreachable: m.after.isDown, alarm.TaskFailing: m.after.isDown, alarm.BackupNotStarted: m.after.lacksBackup,
+	hasCause := map[problem.Kind]bool{
+		problem.Unreachable: m.after.isDown, problem.TaskFailing: m.after.isDown,
+		problem.BackupNotStarted: m.after.lacksBackup,
 	}
-	unfounded := ops.Filter(m.listActiveAlarms(), func(condition alarm.Condition) bool { return !hasCause[condition] })
+	unfounded := ops.Filter(m.listActiveAlarms(), func(condition problem.Kind) bool { return !hasCause[condition] })
 	return describeDifference("alarms without a problem", unfounded, []string{})
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
@@ -142,7 +142,7 @@ func (o *outageWorld) hasRaised(report string) bool {
 
 func (o *outageWorld) hasOnlyAlarmAboutLock() bool {
 	open := o.listOpenAlarms()
-	return len(open) == 1 && open[0].Kind == alarm.SessionsBlocked
+	return len(open) == 1 && open[0].Kind == problem.SessionsBlocked
 }
 
 func (o *outageWorld) expectWorkDoneOnce(reportCount int) {
