@@ -159,7 +159,7 @@ func (c *Conversation) ResetRateLimits() {
 	}
 
 	client := redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(c.World.redis, "redis://")})
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 
 	keys, err := client.Keys(c.T.Context(), "rate:*").Result()
 	if err == nil && len(keys) > 0 {

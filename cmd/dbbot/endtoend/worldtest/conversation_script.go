@@ -39,7 +39,7 @@ func ReadSteps(t *testing.T, file string) (steps []step) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	lines := bufio.NewScanner(f)
 	for n := 1; lines.Scan(); n++ {
 		text := lines.Text()
