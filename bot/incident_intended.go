@@ -3,11 +3,11 @@ package bot
 import (
 	"time"
 
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
-	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -72,7 +72,7 @@ func (i *incidentPress) acceptIntendedLoss() error {
 		return nil
 	}
 
-	return loss.Records.Update(i.ctx, i.stateDB, i.intended.Database, func(record *loss.Record, _ time.Time) {
+	return losses.Records.Update(i.ctx, i.stateDB, i.intended.Database, func(record *losses.Record, _ time.Time) {
 		record.Accept(i.intended.Kind)
 	})
 }

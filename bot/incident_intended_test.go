@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -17,8 +18,8 @@ import (
 func TestOnlyApproversCanCloseALossAsIntended(t *testing.T) {
 	n := newBackupFixture(t)
 	n.state.Store = &tasktest.MemoryStore{}
-	wiped := loss.Record{Contents: loss.Contents{Wipe: &loss.Wipe{}}}
-	testkit.FailOnError(t, loss.Records.Write(t.Context(), n.state, "orders", wiped))
+	wiped := losses.Record{Contents: loss.Contents{Wipe: &loss.Wipe{}}}
+	testkit.FailOnError(t, losses.Records.Write(t.Context(), n.state, "orders", wiped))
 
 	n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
 		Observations: []problem.Problem{
@@ -45,7 +46,7 @@ func TestOnlyApproversCanCloseALossAsIntended(t *testing.T) {
 			t.Errorf("got %q and %d alarms, want %+v", reply, len(open), step)
 		}
 
-		record, err := loss.Records.Read(t.Context(), n.state, "orders")
+		record, err := losses.Records.Read(t.Context(), n.state, "orders")
 		if err != nil || record.Value.Contents.IsWiped(false) != (step.openCount == 2) {
 			t.Errorf("%s: record = %+v, %v, want it to agree with the alarm", step.user, record, err)
 		}

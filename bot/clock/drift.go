@@ -50,9 +50,9 @@ func findMigrationProgress(status postgres.Status) migrationProgress {
 	return migrationProgress{Position: history.Position(), IsUnfinished: history.Running != nil || len(failed) > 0}
 }
 
-func (c driftCheck) isDue() bool {
-	needsRetry := c.IncompleteCount > 0 && c.IncompleteCount <= maxDriftRetries
-	return needsRetry || c.HasProblem || c.SkippedTicks+1 >= ticksPerDriftCheck
+func (d driftCheck) isDue() bool {
+	needsRetry := d.IncompleteCount > 0 && d.IncompleteCount <= maxDriftRetries
+	return needsRetry || d.HasProblem || d.SkippedTicks+1 >= ticksPerDriftCheck
 }
 
 func (t *tick) newDriftTask(target ops.Target) Task {

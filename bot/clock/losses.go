@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
-	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -65,7 +65,7 @@ func (s *Scheduler) isWiped(ctx context.Context, database string, lacksHistory b
 		return false, err
 	}
 
-	record, err := loss.Records.Read(ctx, state, database)
+	record, err := losses.Records.Read(ctx, state, database)
 	return record.Value.Contents.IsWiped(lacksHistory), err
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -21,14 +22,14 @@ func TestWipedDatabaseGetsNoOfferUntilThatIsAccepted(t *testing.T) {
 			Watches: func(kind problem.Kind) bool { return kind == problem.DataWiped },
 		}}
 
-		record := loss.Record{Contents: contents}
-		testkit.FailOnError(t, loss.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		record := losses.Record{Contents: contents}
+		testkit.FailOnError(t, losses.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
 		if messages := n.advanceAndTick(t, minute); strings.Contains(messages, "Merged") {
 			t.Errorf("%s: messages = %q, want no offer", name, messages)
 		}
 
 		record.Accept(problem.DataWiped)
-		testkit.FailOnError(t, loss.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
+		testkit.FailOnError(t, losses.Records.Write(t.Context(), n.fakeStateDB, "orders", record))
 		if messages := n.advanceAndTick(t, minute); !strings.Contains(messages, "Merged") {
 			t.Errorf("%s: messages = %q, want the offer", name, messages)
 		}

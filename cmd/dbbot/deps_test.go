@@ -129,7 +129,7 @@ var commandPackages = []string{
 	"commands/answer", "commands/command", "commands/parse", "commands/databases", "commands/requests",
 	"commands/backups", "commands/migrations", "commands/rows", "commands/releases", "commands/problems",
 	"commands/incidents", "commands/causes/errorfacts", "commands/causes", "commands/limits", "commands/weekly",
-	"commands/queries", "commands/overview", "commands",
+	"commands/losses", "commands/queries", "commands/overview", "commands",
 }
 
 // purePackages contact no other system. All packages under ops may import them.

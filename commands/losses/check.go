@@ -1,5 +1,5 @@
-// Package losses is the background check for lost data and lost privileges. It reads what ops/loss needs for its
-// decisions, and describes them as problems. Begin with check.go.
+// Package losses is the background check for lost data and lost privileges. It reads what the packages loss and
+// grants need, and describes their decisions as problems. Begin with check.go.
 package losses
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/grants"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -37,15 +38,15 @@ func (t Tools) CheckLosses(ctx context.Context, status postgres.Status, watchesD
 	tool := t.Databases[database].Migrations.Tool
 	source := fmt.Sprint(status.ServerAddress, "/", status.Server.Value.Database, " ", tool)
 
-	var next loss.Record
+	var next Record
 	var contentsErr, rolesErr error
-	err := loss.Records.Update(ctx, t.Records, database, func(record *loss.Record, now time.Time) {
+	err := Records.Update(ctx, t.Records, database, func(record *Record, now time.Time) {
 		if record.Source != source {
-			*record = loss.Record{Source: source}
+			*record = Record{Source: source}
 		}
 
 		readAt := now.Add(-time.Since(status.At))
-		next = loss.Record{Source: source}
+		next = Record{Source: source}
 		next.Roles, rolesErr = t.compareRoles(ctx, status, record.Roles, readAt)
 		if watchesData {
 			next.Contents, contentsErr = t.compareContents(ctx, status, record.Contents, readAt)
@@ -70,7 +71,6 @@ func (t Tools) compareContents(
 	ctx context.Context, status postgres.Status, earlier loss.Contents, at time.Time,
 ) (_ loss.Contents, err error) {
 	database := status.Target.Database
-	reader := loss.Reader{Server: t.Server}
 
 	now := loss.Reading{At: at}
 	history, isRead := status.MigrationHistory.Value.(migrate.History)
@@ -78,7 +78,7 @@ func (t Tools) compareContents(
 		now.History = &history
 	}
 
-	now.Estimates, err = reader.EstimateRows(ctx, database, earlier.Tables)
+	now.Estimates, err = t.estimateRows(ctx, database, earlier.Tables)
 	if err != nil {
 		return earlier, err
 	}
@@ -94,7 +94,7 @@ func (t Tools) compareContents(
 	}
 
 	if limits := earlier.PlanCounts(now); len(limits) > 0 {
-		now.Counts, err = reader.CountRows(ctx, database, limits)
+		now.Counts, err = t.countRows(ctx, database, limits)
 	}
 
 	next := earlier.Compare(now)
@@ -107,21 +107,21 @@ func (t Tools) compareContents(
 
 // compareRoles returns the earlier roles if an error prevents the decision.
 func (t Tools) compareRoles(
-	ctx context.Context, status postgres.Status, earlier []loss.Role, at time.Time,
-) ([]loss.Role, error) {
+	ctx context.Context, status postgres.Status, earlier []grants.Role, at time.Time,
+) ([]grants.Role, error) {
 	database := status.Target.Database
 	logins := status.LatentRisks.Logins
 	if logins.Fault != nil {
 		return earlier, nil
 	}
 
-	for _, role := range ops.Filter(earlier, func(role loss.Role) bool { return role.IsAccepted }) {
+	for _, role := range ops.Filter(earlier, func(role grants.Role) bool { return role.IsAccepted }) {
 		t.Server.ForgetLostPrivileges(database, role.Name)
 	}
 
-	var next []loss.Role
-	for _, role := range loss.CompareRoles(earlier, logins.Value, at) {
-		old, _ := ops.Find(earlier, func(old loss.Role) bool { return old.Name == role.Name })
+	var next []grants.Role
+	for _, role := range grants.CompareRoles(earlier, logins.Value, at) {
+		old, _ := ops.Find(earlier, func(old grants.Role) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
 			approved, err := t.readApproved(ctx, database, role.GoodAt)
 			if err != nil {

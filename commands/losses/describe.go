@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/grants"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -68,9 +69,9 @@ func describeLostRows(tables []loss.Table) string {
 }
 
 // describeRoles is about the first role with a loss.
-func describeRoles(database string, roles []loss.Role) problem.Problem {
+func describeRoles(database string, roles []grants.Role) problem.Problem {
 	p := problem.PrivilegeLost.AbsentFrom(database)
-	role, hasLoss := ops.Find(roles, loss.Role.HasLoss)
+	role, hasLoss := ops.Find(roles, grants.Role.HasLoss)
 	if !hasLoss {
 		return p
 	}
@@ -84,15 +85,15 @@ func describeRoles(database string, roles []loss.Role) problem.Problem {
 		return p
 	}
 
-	grants := formatPrivilegesByTable(role.Lost)
-	named := grants[:min(len(grants), maxNamedTables)]
+	byTable := formatPrivilegesByTable(role.Lost)
+	named := byTable[:min(len(byTable), maxNamedTables)]
 	for _, grant := range named {
 		p.FixSQL = answer.JoinNonEmpty("\n", p.FixSQL, "GRANT "+grant+" TO "+postgres.PrintableIdent(role.Name)+";")
 	}
 
-	p.Summary = subject + " has lost " + strings.Replace(grants[0], " ON ", " on ", 1)
-	if len(grants) > 1 {
-		p.Summary += ", and privileges on " + ops.FormatCount(len(grants)-1, "other table")
+	p.Summary = subject + " has lost " + strings.Replace(byTable[0], " ON ", " on ", 1)
+	if len(byTable) > 1 {
+		p.Summary += ", and privileges on " + ops.FormatCount(len(byTable)-1, "other table")
 	}
 
 	return p

@@ -8,7 +8,7 @@ import (
 
 // The values are dbbot's own choice.
 const (
-	minLargeRows     = 1000
+	MinLargeRows     = 1000
 	minEmptiedTables = 2 // a single one may be a queue
 	maxLeftPercent   = 5
 	maxLeftRows      = 10_000 // keeps the count cheap
@@ -28,7 +28,7 @@ type Estimate struct {
 
 func (e Estimate) isWorthWatching() bool {
 	isQueue := e.Inserted >= minQueueTurnover*e.Rows
-	return e.Rows >= minLargeRows && !isQueue
+	return e.Rows >= MinLargeRows && !isQueue
 }
 
 // Table is a large table at the last check that found its rows.

@@ -1,5 +1,5 @@
-// Package loss notices what a database had at an earlier check, and has no more: its data, or privileges of its
-// application. Only read.go does I/O. Callers store the results for the next check. Begin with wipe.go.
+// Package loss decides whether a database has lost the data that it had at an earlier check. It does no I/O, and
+// callers store its result for the next check. Begin with wipe.go.
 package loss
 
 import (
@@ -189,4 +189,10 @@ func (w Wipe) isRepaired(now Reading) bool {
 	}
 
 	return len(w.Tables) == 0 || now.hasRowsAgain(w.Tables)
+}
+
+// IsWiped also knows of a history that has vanished since the last check, if the caller has just found none.
+func (c Contents) IsWiped(lacksHistory bool) bool {
+	hasLostHistory := c.Position.Version != "" && lacksHistory
+	return c.Wipe != nil || hasLostHistory
 }

@@ -43,7 +43,7 @@ type Login struct {
 
 	NewestTableOID   int64            `json:"newest_table"`
 	DeniedPrivileges []TablePrivilege `json:"denied"` // the first maxDeniedPrivileges
-	LostPrivileges   []TablePrivilege `json:"-"`      // for retiredRoleTTL; package loss remembers them for longer
+	LostPrivileges   []TablePrivilege `json:"-"`      // for retiredRoleTTL; package grants knows older ones
 
 	HasLostPath  bool `json:"-"` // the first of Schemas was on its previous search path
 	MayBeRetired bool `json:"-"` // it has no session, and another role works

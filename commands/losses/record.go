@@ -1,8 +1,10 @@
-package loss
+package losses
 
 import (
 	"slices"
 
+	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/postgres/grants"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -12,26 +14,20 @@ var Records = task.Kind[Record]{Name: "losses", Version: 1}
 
 // Record is what the next check compares with.
 type Record struct {
-	Source   string   `json:"source"` // changes when the configuration names another database or migration tool
-	Contents Contents `json:"contents"`
-	Roles    []Role   `json:"roles,omitempty"`
+	Source   string        `json:"source"` // changes when the configuration names another database or migration tool
+	Contents loss.Contents `json:"contents"`
+	Roles    []grants.Role `json:"roles,omitempty"`
 }
 
 // Accept makes the next check take the present state as the good one.
 func (r *Record) Accept(kind problem.Kind) {
 	switch kind {
 	case problem.DataWiped:
-		r.Contents = Contents{}
+		r.Contents = loss.Contents{}
 	case problem.PrivilegeLost:
 		r.Roles = slices.Clone(r.Roles)
 		for i, role := range r.Roles {
 			r.Roles[i].IsAccepted = role.HasLoss()
 		}
 	}
-}
-
-// IsWiped also knows of a history that has vanished since the last check, if the caller has just found none.
-func (c Contents) IsWiped(lacksHistory bool) bool {
-	hasLostHistory := c.Position.Version != "" && lacksHistory
-	return c.Wipe != nil || hasLostHistory
 }

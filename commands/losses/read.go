@@ -1,4 +1,4 @@
-package loss
+package losses
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
@@ -14,20 +15,17 @@ import (
 // countTimeout leaves time to pass the dead rows of a large DELETE.
 const countTimeout = 10 * time.Second
 
-type Reader struct {
-	Server *postgres.Reader
-}
-
-// EstimateRows reads the statistics of the largest tables and of the watched ones, in one round trip.
-func (r Reader) EstimateRows(ctx context.Context, database string, watched []Table) ([]Estimate, error) {
+// estimateRows reads the statistics of the largest tables and of the watched ones, in one round trip.
+func (t Tools) estimateRows(ctx context.Context, database string, watched []loss.Table) ([]loss.Estimate, error) {
 	var keys []string
 	for _, table := range watched {
 		keys = append(keys, table.Name, strconv.FormatInt(table.OID, 10))
 	}
 
-	var estimates postgres.Reading[[]Estimate]
-	query := postgres.QueryInto("row_estimates", &estimates).WithListArgs(keys).WithArgs(strconv.Itoa(minLargeRows))
-	header := r.Server.RunQueries(ctx, database, query)
+	var estimates postgres.Reading[[]loss.Estimate]
+	minRows := strconv.Itoa(loss.MinLargeRows)
+	query := postgres.QueryInto("row_estimates", &estimates).WithListArgs(keys).WithArgs(minRows)
+	header := t.Server.RunQueries(ctx, database, query)
 	if fault := cmp.Or(header.Down, estimates.Fault); fault != nil {
 		return nil, fault
 	}
@@ -35,9 +33,9 @@ func (r Reader) EstimateRows(ctx context.Context, database string, watched []Tab
 	return estimates.Value, nil
 }
 
-// CountRows reads each table up to its limit, as the owner if possible. It omits tables that it may not read.
-func (r Reader) CountRows(ctx context.Context, database string, limits RowsByOID) (RowsByOID, error) {
-	_, conns, fault := r.Server.FindDatabase(database)
+// countRows reads each table up to its limit, as the owner if possible. It omits tables that it may not read.
+func (t Tools) countRows(ctx context.Context, database string, limits loss.RowsByOID) (loss.RowsByOID, error) {
+	_, conns, fault := t.Server.FindDatabase(database)
 	if fault != nil {
 		return nil, fault
 	}
@@ -52,9 +50,9 @@ func (r Reader) CountRows(ctx context.Context, database string, limits RowsByOID
 		return nil, err
 	}
 
-	var counts postgres.Reading[RowsByOID]
+	var counts postgres.Reading[loss.RowsByOID]
 	query := postgres.QueryInto("row_counts", &counts).WithRawArgs(encoded).WithTimeout(countTimeout)
-	header := r.Server.RunQueriesAs(ctx, database, role, query)
+	header := t.Server.RunQueriesAs(ctx, database, role, query)
 	if fault := cmp.Or(header.Down, counts.Fault); fault != nil {
 		return nil, fault
 	}

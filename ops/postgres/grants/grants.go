@@ -1,4 +1,5 @@
-package loss
+// Package grants decides which privileges the roles of an application have lost since an earlier check. It does no I/O.
+package grants
 
 import (
 	"slices"

@@ -1,8 +1,9 @@
-package loss
+package grants
 
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -44,7 +45,7 @@ func TestPrivilegeIsLostUntilItIsRepaired(t *testing.T) {
 	} {
 		var roles []Role
 		for day, logins := range test.checks {
-			roles = CompareRoles(roles, logins, firstCheck.AddDate(0, 0, day))
+			roles = CompareRoles(roles, logins, time.Time{}.AddDate(0, 0, day))
 		}
 
 		if slices.ContainsFunc(roles, Role.HasLoss) != test.isLost {

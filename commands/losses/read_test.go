@@ -1,10 +1,11 @@
-package loss
+package losses
 
 import (
 	"log/slog"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -44,18 +45,19 @@ func TestCountConfirmsOnlyRealLosses(t *testing.T) {
 		{owner, `TRUNCATE events; ALTER TABLE "User's %s" ENABLE ROW LEVEL SECURITY`, false},
 	} {
 		clustertest.Exec(t, url, "DROP SCHEMA public CASCADE; CREATE SCHEMA public", largeTablesSQL)
-		reader := newReader(t, url, test.role)
-		contents := Contents{}.Compare(Reading{Estimates: pgtest.Must(reader.EstimateRows(t.Context(), "shop", nil))})
+		tools := newTools(t, url, test.role)
+		estimates := pgtest.Must(tools.estimateRows(t.Context(), "shop", nil))
+		contents := loss.Contents{}.Compare(loss.Reading{Estimates: estimates})
 		if len(contents.Tables) != 2 {
 			t.Fatalf("watched tables = %+v, want two", contents.Tables)
 		}
 
 		clustertest.Exec(t, url, test.sql)
-		now := Reading{Estimates: pgtest.Must(reader.EstimateRows(t.Context(), "shop", contents.Tables))}
+		now := loss.Reading{Estimates: pgtest.Must(tools.estimateRows(t.Context(), "shop", contents.Tables))}
 		for i := range now.Estimates {
 			now.Estimates[i].Rows = 0 // only the count may decide
 		}
-		now.Counts = pgtest.Must(reader.CountRows(t.Context(), "shop", contents.PlanCounts(now)))
+		now.Counts = pgtest.Must(tools.countRows(t.Context(), "shop", contents.PlanCounts(now)))
 
 		if wipe := contents.Compare(now).Wipe; (wipe != nil) != test.isWipe {
 			t.Errorf("%s, %s: wipe = %+v, want one: %t", test.sql, test.role, wipe, test.isWipe)
@@ -63,7 +65,7 @@ func TestCountConfirmsOnlyRealLosses(t *testing.T) {
 	}
 }
 
-func newReader(t *testing.T, url, roleOptions string) Reader {
+func newTools(t *testing.T, url, roleOptions string) Tools {
 	t.Helper()
 	_, roleURL := clustertest.NewRole(t, url, "reader", roleOptions)
 	database := postgres.Database{
@@ -72,5 +74,5 @@ func newReader(t *testing.T, url, roleOptions string) Reader {
 
 	server := pgtest.Must(postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler)))
 	t.Cleanup(server.Close)
-	return Reader{Server: server}
+	return Tools{Server: server}
 }
