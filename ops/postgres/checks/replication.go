@@ -116,11 +116,12 @@ func judgeSlot(f *ops.Finding, s postgres.Slot, t postgres.Thresholds) {
 }
 
 // Consumers of logical slots restart with each deployment, and some read only a few times a day. A replica should be
-// back after a restart. The values are dbbot's own choice.
+// back after a restart, and only its slot shows that it is gone. The values are dbbot's own choice.
 const (
-	maxPausedSlotWAL = 256 << 20
-	maxConsumerPause = ops.Duration(24 * time.Hour)
-	maxReplicaPause  = ops.Duration(10 * time.Minute)
+	maxPausedSlotWAL    = 256 << 20
+	maxPausedReplicaWAL = 16 << 20
+	maxConsumerPause    = ops.Duration(24 * time.Hour)
+	maxReplicaPause     = ops.Duration(10 * time.Minute)
 )
 
 // IsHarmlessPause reports whether a slot is inactive, but keeps little WAL, and its consumer can be expected back.
@@ -132,10 +133,13 @@ func IsHarmlessPause(s postgres.Slot, t postgres.Thresholds) bool {
 		return false
 	}
 
-	if s.Kind == "physical" { // nothing else shows that a replica is gone, so an unknown time counts as long
-		return s.InactiveFor > 0 && s.InactiveFor < maxReplicaPause
+	switch {
+	case s.Kind != "physical":
+		return s.InactiveFor < maxConsumerPause
+	case s.InactiveFor == 0: // the server does not know the time
+		return s.KeptWAL < maxPausedReplicaWAL
 	}
-	return s.InactiveFor < maxConsumerPause
+	return s.InactiveFor < maxReplicaPause
 }
 
 func keepsTooMuchWAL(s postgres.Slot, t postgres.Thresholds) bool {

@@ -44,14 +44,13 @@ func TestInactiveSlotWarnsAndLostSlotIsCritical(t *testing.T) {
 		r := newTestReader(t, postgres.Database{URL: ops.Secret(url)})
 		ask := func() postgres.ReplicationReport { return r.Replication(t.Context(), "orders") }
 		conn := clustertest.Connect(t, url)
-		pgtest.ExecSQL(t, conn, "SELECT pg_create_physical_replication_slot('old_warehouse', true)")
+		pgtest.ExecSQL(t, conn, "CHECKPOINT", "SELECT pg_create_physical_replication_slot('old_warehouse', true)")
 		v := ask()
-		if slot := &v.Replication.Value.Slots[0]; slot.InactiveFor > 0 {
-			if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.OK {
-				t.Errorf("finding = %+v, want OK after a short pause", f)
-			}
-			slot.InactiveFor += maxReplicaPause
+		if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.OK {
+			t.Errorf("finding = %+v, want OK for a small slot", f)
 		}
+
+		v.Replication.Value.Slots[0].KeptWAL += maxPausedSlotWAL
 		if f := findFinding(ReplicationFindings(v), SlotsTopic); f.Severity != ops.Warning ||
 			!strings.Contains(f.Summary, "slot old_warehouse is inactive and keeps") {
 			t.Errorf("finding = %+v, want a warning about the inactive slot", f)
@@ -179,7 +178,8 @@ func TestInactiveSlotIsAWarningOnlyIfLargeOrOld(t *testing.T) {
 		"near its limit":        {postgres.Slot{KeptWAL: 90 << 20, RemainingWAL: new(ops.Bytes(1 << 20))}, ops.Warning},
 		"a replica restarts":    {postgres.Slot{Kind: "physical", InactiveFor: minutes}, ops.OK},
 		"a replica is gone":     {postgres.Slot{Kind: "physical", InactiveFor: hours}, ops.Warning},
-		"a replica may be gone": {postgres.Slot{Kind: "physical"}, ops.Warning},
+		"a replica may be gone": {postgres.Slot{Kind: "physical", KeptWAL: 20 << 20}, ops.Warning},
+		"a replica may restart": {postgres.Slot{Kind: "physical", KeptWAL: 372 << 10}, ops.OK},
 	} {
 		test.slot.WALStatus = "reserved"
 		f := ops.Finding{Severity: ops.OK}
