@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -86,7 +87,6 @@ func (m *month) migrateWithTool() {
 }
 
 // waitForBaseline is needed because ticks of the same second share one status, so the last one may have missed a migration.
-// A new process repeats the check at once, even if it has failed.
 func (m *month) waitForBaseline() {
 	const sql = "SELECT FROM dbbot_migrations.steps WHERE starts_with(objects #>> '{position,version}', $1)"
 	last := monthFile{kind: initialFile}
@@ -97,7 +97,6 @@ func (m *month) waitForBaseline() {
 	m.waitUntil("dbbot has recorded the schema", func() bool {
 		found, _ := m.app.Exec(m.t.Context(), sql, last.version()) // the table may not exist yet
 		if found.RowsAffected() == 0 {
-			m.restart()
 			m.tick()
 		}
 		return found.RowsAffected() > 0
@@ -172,9 +171,16 @@ func (m *month) killAt(crashPoint string, beginWork func()) {
 	m.startInstance("")
 }
 
-func (m *month) beginOutage() { m.network.Stop() }
+// beginOutage waits for the alarm, because dbbot's pings do not follow the ticks.
+func (m *month) beginOutage() {
+	m.network.Stop()
+	m.waitUntil("the channel has the alarm for the outage", func() bool { return len(m.checkOutageAlarm()) == 0 })
+}
 
 func (m *month) endOutage() {
 	worldtest.SuspendNeonBranches(hosted.NeonColdStart, m.server)
 	testkit.FailOnError(m.t, m.network.Start())
+	m.waitUntil("the alarm for the outage has recovered", func() bool {
+		return !slices.Contains(m.listActiveAlarms(), problem.Unreachable)
+	})
 }

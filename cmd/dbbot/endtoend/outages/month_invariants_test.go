@@ -34,7 +34,7 @@ func (m *month) settleAndCheck() {
 			m.fail(strings.Join(harm, "\n"))
 		}
 
-		violations := slices.Concat(m.checkCards(), m.checkBackups(), m.checkAlarms())
+		violations := slices.Concat(m.checkCards(), m.checkBackups(), m.checkAlarms(), m.checkOutageAlarm())
 		if len(violations) == 0 {
 			violations = m.checkAnswers()
 		}
@@ -180,10 +180,13 @@ func (m *month) checkBackups() []string {
 	)
 }
 
+func (m *month) listOpenIncidents() []alarm.Incident {
+	return programtest.QueryValue[alarm.State](m.t, m.stateConn, "SELECT alarms::json FROM dbbot.board").Open
+}
+
 // listActiveAlarms omits alarms that have recovered, and only wait whether their problem returns.
 func (m *month) listActiveAlarms() (conditions []problem.Kind) {
-	state := programtest.QueryValue[alarm.State](m.t, m.stateConn, "SELECT alarms::json FROM dbbot.board")
-	for _, incident := range state.Open {
+	for _, incident := range m.listOpenIncidents() {
 		conditions = append(conditions, ops.Map(incident.ActiveAlarms(), func(a alarm.Alarm) problem.Kind {
 			return a.Kind
 		})...)
@@ -198,6 +201,26 @@ func (m *month) checkAlarms() []string {
 	}
 	unfounded := ops.Filter(m.listActiveAlarms(), func(condition problem.Kind) bool { return !hasCause[condition] })
 	return describeDifference("alarms without a problem", unfounded, []string{})
+}
+
+// checkOutageAlarm requires one message in the channel during an outage. dbbot does not ping a database that sleeps.
+func (m *month) checkOutageAlarm() []string {
+	if !m.after.isDown || m.isSleeping() {
+		return nil
+	}
+
+	isOutage := func(a alarm.Alarm) bool { return a.Kind == problem.Unreachable }
+	var messages []workspace.Message
+	for _, incident := range m.listOpenIncidents() {
+		if slices.ContainsFunc(incident.ActiveAlarms(), isOutage) {
+			messages = append(messages, m.listStoredMessages("key = "+ops.QuoteLiteral(incident.MessageKey()))...)
+		}
+	}
+
+	namesOutage := func(message workspace.Message) bool {
+		return strings.Contains(programtest.MessageText(message), "shop does not answer")
+	}
+	return describeDifference("alarms for the outage", len(ops.Filter(messages, namesOutage)), 1)
 }
 
 // checkAnswers checks that no answer is green during a problem of its subject, and that none keeps a problem that has ended.

@@ -85,9 +85,10 @@ func listMissingSituations(seeds []int) []string {
 		formerLead    = "an approval after a change of leads"
 		failedRun     = "an approved file that fails"
 		lossyRun      = "an approved file that loses data"
+		watchedOutage = "an outage of a database that does not sleep"
 	)
 	missing := slices.Concat(
-		[]string{lateApproval, blockedBackup, ownTable, formerLead, failedRun, lossyRun},
+		[]string{lateApproval, blockedBackup, ownTable, formerLead, failedRun, lossyRun, watchedOutage},
 		ops.Map(monthEvents, func(e monthEvent) string { return e.name }),
 		ops.Map(monthServers, func(s monthServer) string { return s.name }),
 		ops.Map(monthTools, func(tool monthTool) string { return tool.name }),
@@ -106,6 +107,7 @@ func listMissingSituations(seeds []int) []string {
 				formerLead:    step.event.name == approveEvent && before.formerLead != "",
 				failedRun:     approves(failingFile),
 				lossyRun:      approves(lossyFile),
+				watchedOutage: step.after.isDown && server.name != "neon",
 			}
 			missing = slices.DeleteFunc(missing, func(name string) bool { return occurs[name] })
 		}
