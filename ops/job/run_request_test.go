@@ -139,7 +139,8 @@ func TestInvalidRunStateBecomesInterruptedAndInvalidOutcomeIsDropped(t *testing.
 		outcome string
 	}{
 		{
-			"valid result", RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: []byte(`{"a":1}`)}},
+			"valid result",
+			RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: []byte(`{"a":1}`)}},
 			approval.Succeeded, `{"a":1}`,
 		},
 		{"empty result", RunResult{}, approval.Interrupted, ""},
@@ -150,7 +151,8 @@ func TestInvalidRunStateBecomesInterruptedAndInvalidOutcomeIsDropped(t *testing.
 			approval.Failed, "",
 		},
 		{
-			"outcome is too long", RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: long}},
+			"outcome is too long",
+			RunResult{State: approval.Succeeded, Outcome: approval.Outcome{View: long}},
 			approval.Succeeded, "",
 		},
 	} {

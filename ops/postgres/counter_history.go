@@ -28,12 +28,12 @@ type counterHistory struct {
 }
 
 // fillRecent records a read, and adds the change in the period to it.
-func (h *counterHistory) fillRecent(c *Counters, now time.Time) {
+func (ch *counterHistory) fillRecent(c *Counters, now time.Time) {
 	current := timedValue[CounterValues]{c.CounterValues, now}
-	h.recordRead(current)
-	h.dropOldReads(now)
+	ch.recordRead(current)
+	ch.dropOldReads(now)
 
-	first := h.reads[0]
+	first := ch.reads[0]
 	period := now.Sub(first.readAt)
 	if period < minRatePeriod {
 		return
@@ -41,37 +41,37 @@ func (h *counterHistory) fillRecent(c *Counters, now time.Time) {
 
 	c.Recent = new(c.minus(first.value))
 	c.RecentPeriod = ops.Duration(period)
-	c.PeakTempBytes = findPeakTempBytes(append(slices.Clone(h.reads), current))
+	c.PeakTempBytes = findPeakTempBytes(append(slices.Clone(ch.reads), current))
 }
 
-func (h *counterHistory) recordRead(current timedValue[CounterValues]) {
+func (ch *counterHistory) recordRead(current timedValue[CounterValues]) {
 	var last timedValue[CounterValues]
-	if len(h.reads) > 0 {
-		last = h.reads[len(h.reads)-1]
+	if len(ch.reads) > 0 {
+		last = ch.reads[len(ch.reads)-1]
 	}
 
 	wasReset := current.value.minus(last.value).hasNegative()
 	if wasReset {
-		h.reads = nil
+		ch.reads = nil
 	}
 
 	isNewMinute := !current.readAt.Truncate(time.Minute).Equal(last.readAt.Truncate(time.Minute))
-	if len(h.reads) == 0 || isNewMinute {
-		h.reads = append(h.reads, current)
+	if len(ch.reads) == 0 || isNewMinute {
+		ch.reads = append(ch.reads, current)
 	}
 }
 
-func (h *counterHistory) dropOldReads(now time.Time) {
-	for len(h.reads) > 1 {
+func (ch *counterHistory) dropOldReads(now time.Time) {
+	for len(ch.reads) > 1 {
 		minPeriod := CounterPeriod
-		if now.Sub(h.reads[0].readAt) > maxCounterPeriod {
+		if now.Sub(ch.reads[0].readAt) > maxCounterPeriod {
 			minPeriod = minPeriodAfterPause
 		}
 
-		if now.Sub(h.reads[1].readAt) < minPeriod {
+		if now.Sub(ch.reads[1].readAt) < minPeriod {
 			return
 		}
-		h.reads = h.reads[1:]
+		ch.reads = ch.reads[1:]
 	}
 }
 
