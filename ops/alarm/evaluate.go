@@ -339,6 +339,11 @@ func (i Incident) canReopenFor(a Alarm, now time.Time) bool {
 
 // canIncludeAlarm reports whether the alarm belongs to this open incident.
 func (i Incident) canIncludeAlarm(a Alarm, now time.Time) bool {
+	isOfOtherDatabase := func(b Alarm) bool { return b.Kind == a.Kind && b.Database != a.Database }
+	if a.Kind.Definition().HasOwnMessage && slices.ContainsFunc(i.Alarms, isOfOtherDatabase) {
+		return false
+	}
+
 	// A response covers only the databases of the incident. The person may have no rights on others.
 	hasResponse := i.AcknowledgedBy != nil || i.isSnoozed(now)
 	isRelated := func(b Alarm) bool { return b.Database == a.Database || b.Kind == a.Kind && !hasResponse }

@@ -63,3 +63,14 @@ func TestAlarmStaysOpenBesideAnInstanceThatDoesNotKnowItsKind(t *testing.T) {
 		}
 	}
 }
+
+func TestEachDatabaseGetsItsOwnAlarmAboutALoss(t *testing.T) {
+	for _, kind := range []problem.Kind{problem.DataWiped, problem.PrivilegeLost, problem.SchemaChanged} {
+		alarms := newAlarmTest()
+		alarms.evaluate(withProblem("orders", kind), withProblem("reporting", kind))
+
+		if got := len(alarms.state.Open); got != 2 {
+			t.Errorf("%s: got %d messages, want one for each database", kind, got)
+		}
+	}
+}

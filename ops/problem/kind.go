@@ -38,6 +38,7 @@ type Definition struct {
 	NeedsQueries    bool   // it is checked only where dbbot queries the database regularly anyway
 	NeedsMigrations bool   // it is checked only where a folder of migrations is configured
 	NeedsProduction bool   // it is normal in other environments
+	HasOwnMessage   bool   // databases do not share its alarm, because each has its own details and buttons
 	MayBeIntended   bool   // its alarm has a button with which an approver closes it
 
 	// CriticalFinding is the id of a finding of the server's status. If set, it is the check: the problem is open while

@@ -15,6 +15,7 @@ var DataWiped = declare(Definition{
 	MayBeIntended:   true,
 	Hides:           []string{"migrations", "app_release"},
 	Subjects:        []Subject{Backups, Migrations},
+	HasOwnMessage:   true,
 	ErrorCodes:      []string{"42P01", "3F000", "23503"},
 	Question:        "timeline",
 })
@@ -29,6 +30,7 @@ var PrivilegeLost = declare(Definition{
 	Rule:          "a role of the application can no longer read or write a table",
 	NeedsQueries:  true,
 	MayBeIntended: true,
+	HasOwnMessage: true,
 	ErrorCodes:    []string{"42501"},
 	Question:      "timeline",
 })
@@ -45,6 +47,7 @@ var SchemaChanged = declare(Definition{
 	NeedsQueries:    true,
 	NeedsMigrations: true,
 	Subjects:        []Subject{Migrations},
+	HasOwnMessage:   true,
 	ErrorCodes:      []string{"42703", "42P01", "42883", "42704", "42804", "42P10"},
 	Question:        "migrate status",
 })
