@@ -85,6 +85,9 @@ func (v *View) AddUnrelatedProblem(severity ops.Severity, sentence Text) *Sectio
 // maxSentenceTitleRunes is the length up to which a sentence can be a title: four lines on a phone.
 const maxSentenceTitleRunes = 100
 
+// minShortenedTitleBytes keeps a title from ending after its first word.
+const minShortenedTitleBytes = 12
+
 // TitleFromSentence shortens a long sentence, between two clauses if possible.
 func TitleFromSentence(sentence Text) (title string, isComplete bool) {
 	runes := []rune(strings.TrimSuffix(sentence.String(), "."))
@@ -97,7 +100,7 @@ func TitleFromSentence(sentence Text) (title string, isComplete bool) {
 		return title[:end], false
 	}
 	for _, separator := range []string{", ", " "} {
-		if end := strings.LastIndex(title, separator); end > 0 {
+		if end := strings.LastIndex(title, separator); end >= minShortenedTitleBytes {
 			title = title[:end]
 			break
 		}

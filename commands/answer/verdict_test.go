@@ -62,6 +62,8 @@ func TestLongSentenceBecomesTitleOfWholeWords(t *testing.T) {
 		"1 migration pending.": "1 migration pending",
 		"Migration 20250102000000_add_a_nickname_to_each_customer failed. Nothing more is applied until this is fixed.": "Migration 20250102000000_add_a_nickname_to_each_customer failed",
 		strings.Repeat("größer, ", 20): strings.Repeat("größer, ", 11) + "größer …",
+
+		"dbbot, " + strings.Repeat("word ", 30): "dbbot, " + strings.Repeat("word ", 18) + "…",
 	} {
 		if got, _ := answer.TitleFromSentence(answer.PlainText(sentence)); got != want {
 			t.Errorf("title of %q = %q, want %q", sentence, got, want)
