@@ -39,7 +39,7 @@ func (c *Checker) SendHeartbeat(ctx context.Context, address ops.Secret) error {
 		message := fmt.Sprintf("The heartbeat monitor answers with HTTP %d.", p.response.StatusCode)
 		return &ops.Error{Message: message, Hint: heartbeatAddressHint}
 	case strings.TrimSpace(string(p.body)) == unknownCheckAnswer:
-		return &ops.Error{Message: "The heartbeat monitor does not know this address.", Hint: heartbeatAddressHint}
+		return &ops.Error{Message: "The monitor does not know dbbot's heartbeat_url.", Hint: heartbeatAddressHint}
 	}
 	return nil
 }

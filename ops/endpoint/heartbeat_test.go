@@ -21,7 +21,7 @@ func TestHeartbeatReportsRefusalsWithoutItsAddress(t *testing.T) {
 	}{
 		"Healthchecks":                {200, "OK", ""},
 		"Healthchecks, many calls":    {200, "OK (rate limited)", ""},
-		"Healthchecks, deleted check": {200, "OK (not found)", "does not know this address"},
+		"Healthchecks, deleted check": {200, "OK (not found)", "does not know"},
 		"Uptime Kuma":                 {200, `{"ok":true}`, ""},
 		"an empty answer":             {204, "", ""},
 		"an error with the path":      {404, "Cannot GET " + path, "HTTP 404"},
