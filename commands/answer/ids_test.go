@@ -60,7 +60,8 @@ func scanIDs(t *testing.T) *idScanner {
 		positions: token.NewFileSet(), constants: map[string]string{}, idFunctions: map[string]bool{},
 	}
 	commands := s.parseFolders(t, "..")
-	checks := s.parseFolders(t, "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets")
+	checks := s.parseFolders(t, "../../ops/postgres", "../../ops/redis", "../../ops/endpoint", "../../ops/secrets",
+		"../../ops/problem")
 
 	inspectFiles(slices.Concat(checks, commands), s.collectDeclaration)
 	inspectFiles(slices.Concat(checks, commands), s.checkTopic)

@@ -78,13 +78,13 @@ func listProblemsOfAll(reports []Report) (all []Item) {
 }
 
 // withPlace adds the name of the database or server that has the problem.
-func (p Item) withPlace(r Report) Item {
-	if p.Title == "" {
-		p.Headline = answer.Textf("%s: %v", r.shortName(), p.Headline)
-		return p
+func (i Item) withPlace(r Report) Item {
+	if i.Title == "" {
+		i.Headline = answer.Textf("%s: %v", r.shortName(), i.Headline)
+		return i
 	}
 
-	r.Problems = []Item{p}
-	p.Title, p.TitleIsNeeded = describeWorstProblem([]Report{r}), true
-	return p
+	r.Problems = []Item{i}
+	i.Title, i.TitleIsNeeded = describeWorstProblem([]Report{r}), true
+	return i
 }

@@ -47,27 +47,27 @@ func NewItem(f ops.Finding) Item {
 }
 
 // FullText describes the problem where it is not the title.
-func (p Item) FullText() answer.Text {
-	if p.TitleIsNeeded {
-		return answer.JoinTexts(" ", answer.PlainText(p.Title+"."), p.Headline)
+func (i Item) FullText() answer.Text {
+	if i.TitleIsNeeded {
+		return answer.JoinTexts(" ", answer.PlainText(i.Title+"."), i.Headline)
 	}
-	return p.Headline
+	return i.Headline
 }
 
 // FormatTitle returns the title of an answer whose worst problem this is.
-func (p Item) FormatTitle() (title string, replacesHeadline bool) {
-	if p.Title != "" {
-		return p.Title, false
+func (i Item) FormatTitle() (title string, replacesHeadline bool) {
+	if i.Title != "" {
+		return i.Title, false
 	}
-	return answer.TitleFromSentence(p.Headline)
+	return answer.TitleFromSentence(i.Headline)
 }
 
 // MarkShownIn records that a view describes the problem.
-func (p Item) MarkShownIn(view *answer.View) {
-	view.ProblemTopics = append(view.ProblemTopics, p.Topic)
+func (i Item) MarkShownIn(view *answer.View) {
+	view.ProblemTopics = append(view.ProblemTopics, i.Topic)
 }
 
-func (p Item) isKnown() bool { return p.Severity >= ops.Warning }
+func (i Item) isKnown() bool { return i.Severity >= ops.Warning }
 
 // SortProblems puts the worst first, and keeps the order otherwise.
 func SortProblems(problems []Item) {

@@ -145,7 +145,8 @@ func (ag alarmGroup) questionButtons() []answer.Button {
 	if ag[0].Kind == problem.TaskFailing {
 		return []answer.Button{command.CallButton(command.PingInfo.Call())}
 	}
-	return ops.Map(slices.Compact([]string{ag.texts().Question, command.StatusInfo.Path}), func(path string) answer.Button {
+	paths := slices.Compact([]string{ag.texts().Question, command.StatusInfo.Path})
+	return ops.Map(paths, func(path string) answer.Button {
 		return command.CallButton(command.FindInfo(path).DatabaseCall(ag[0].Database))
 	})
 }

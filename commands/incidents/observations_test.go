@@ -28,7 +28,8 @@ func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
 		evaluation := ar.state.Evaluate(alarm.CheckResult{
 			Observations: incidents.Tools{}.ObserveStatus(status),
 			IsWatched:    func(string, problem.Kind) bool { return true },
-			ChannelOf:    func(string) string { return "C0OPS" }, NewToken: func() string { return "token" }, TaskResults: ar.tasks,
+			ChannelOf:    func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
+			TaskResults: ar.tasks,
 		}, ar.now)
 		ar.state = evaluation.State
 		for _, update := range evaluation.Updates {

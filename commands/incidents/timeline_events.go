@@ -8,7 +8,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
@@ -68,7 +67,7 @@ func (t timelineData) collectEvents() (events []releases.TimelineEvent) {
 			if alert.GoodSince != nil {
 				severity, suffix = ops.NoSeverity, " It is OK again."
 			}
-			add(alert.FirstSeenAt, severity, answer.StoredText(problems.FormatSummary(alert.Problem)+suffix)...)
+			add(alert.FirstSeenAt, severity, answer.StoredText(describeAlarmEvent(alert)+suffix)...)
 		}
 	}
 	for _, event := range slices.Concat(t.loggedErrorEvents(), t.providerIncidentEvents()) {

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -28,6 +29,16 @@ func (t Tools) readTimelineWithProblems(ctx context.Context, wanted WantedTimeli
 
 	timeline.OpenProblems = open
 	return timeline
+}
+
+// describeAlarmEvent names the kind of a problem that causes errors. Its summary alone, such as a list of dropped
+// columns, would seem to belong to the migration before it.
+func describeAlarmEvent(a alarm.Alarm) string {
+	summary := problems.FormatSummary(a.Problem)
+	if len(a.Kind.Definition().ErrorCodes) > 0 {
+		return problems.Describe(a.Problem).Title + ". " + summary
+	}
+	return summary
 }
 
 // isAmongEvents reports whether the latest events have the beginning of a problem's alarm.

@@ -43,8 +43,8 @@ var problemRows = map[problem.Kind]problemRow{
 		pattern:  "customers cannot use",
 		settings: []string{`health: ["${HEALTH_URL}"]`},
 		prepare:  startHealthEndpoint,
-		cause:    func(w *problemWorld) { w.isServiceDown.Store(true) },
-		repair:   func(w *problemWorld) { w.isServiceDown.Store(false) },
+		cause:    func(w *world) { w.isServiceDown.Store(true) },
+		repair:   func(w *world) { w.isServiceDown.Store(false) },
 	},
 	problem.StatementsFailing: {
 		pattern: "read-only",
@@ -55,7 +55,7 @@ var problemRows = map[problem.Kind]problemRow{
 		pattern:  "is live",
 		settings: []string{withRepository},
 		prepare:  inOrder(createRepository, startVercel),
-		cause: inOrder(writeMigration("SELECT 1;"), func(w *problemWorld) {
+		cause: inOrder(writeMigration("SELECT 1;"), func(w *world) {
 			w.shop.Commit(w.t, "Add prices")
 			w.vercel.Deploy(w.shop.NewestBuild(w.t))
 		}),
@@ -149,15 +149,15 @@ var problemRows = map[problem.Kind]problemRow{
 		pattern:  "The login for migrations fails",
 		settings: []string{withRepository},
 		prepare:  inOrder(createRepository, startVercel),
-		cause:    inOrder(changePassword, endSessions, (*problemWorld).runChecks),
+		cause:    inOrder(changePassword, endSessions, (*world).runChecks),
 		repair:   restorePassword,
 	},
 	problem.TaskFailing: {
 		pattern:  "Vercel",
 		settings: []string{withRepository},
 		prepare:  inOrder(createRepository, startVercel),
-		cause:    func(w *problemWorld) { w.isServiceDown.Store(true) },
-		repair:   func(w *problemWorld) { w.isServiceDown.Store(false) },
+		cause:    func(w *world) { w.isServiceDown.Store(true) },
+		repair:   func(w *world) { w.isServiceDown.Store(false) },
 	},
 	problem.BackupFailed: {
 		pattern:  "The last backup of shop failed",
@@ -168,10 +168,10 @@ var problemRows = map[problem.Kind]problemRow{
 	problem.BackupNotStarted: {
 		pattern:  "has not started",
 		settings: []string{`backup: {store: "file://${STORE}", verify: never, schedule: "${SCHEDULE}"}`},
-		prepare: func(w *problemWorld) {
+		prepare: func(w *world) {
 			w.vars["SCHEDULE"] = fmt.Sprintf("0 %d * * *", time.Now().UTC().Add(-time.Hour).Hour())
 		},
-		cause: inOrder(takeBackup, changePassword, func(w *problemWorld) {
+		cause: inOrder(takeBackup, changePassword, func(w *world) {
 			w.execOnState("UPDATE dbbot.schedules SET since = since - interval '1 day' WHERE key = 'backup shop'")
 		}),
 		repair: restorePassword,
@@ -199,11 +199,11 @@ var problemRows = map[problem.Kind]problemRow{
 	problem.BackupStoreUnreadable: {
 		pattern:  "cannot be read",
 		settings: []string{withBackups},
-		cause: func(w *problemWorld) {
+		cause: func(w *world) {
 			testkit.FailOnError(w.t, os.RemoveAll(w.shop.Store))
 			testkit.FailOnError(w.t, os.Symlink(w.shop.Store, w.shop.Store))
 		},
-		repair: func(w *problemWorld) {
+		repair: func(w *world) {
 			testkit.FailOnError(w.t, os.Remove(w.shop.Store))
 			testkit.FailOnError(w.t, os.Mkdir(w.shop.Store, 0o700))
 		},

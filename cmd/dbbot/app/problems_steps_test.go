@@ -20,7 +20,7 @@ import (
 )
 
 // problemStep prepares, causes or repairs a problem.
-type problemStep func(*problemWorld)
+type problemStep func(*world)
 
 var (
 	addTenMegabytes = asOwner("INSERT INTO goods SELECT n, repeat('x', 1900) FROM generate_series(1, 5000) n")
@@ -30,7 +30,7 @@ var (
 )
 
 func inOrder(steps ...problemStep) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		for _, step := range steps {
 			step(w)
 		}
@@ -38,24 +38,24 @@ func inOrder(steps ...problemStep) problemStep {
 }
 
 func asOwner(statements ...string) problemStep {
-	return func(w *problemWorld) { w.exec(statements...) }
+	return func(w *world) { w.exec(statements...) }
 }
 
 func asSuperuser(sql string) problemStep {
-	return func(w *problemWorld) { clustertest.Exec(w.t, w.servers.Server.URL(w.shop.Database), sql) }
+	return func(w *world) { clustertest.Exec(w.t, w.servers.Server.URL(w.shop.Database), sql) }
 }
 
 func onServer(statements ...string) problemStep {
-	return func(w *problemWorld) { w.execOnServer(statements...) }
+	return func(w *world) { w.execOnServer(statements...) }
 }
 
-func restart(w *problemWorld) {
+func restart(w *world) {
 	w.stop()
 	w.start()
 }
 
 func openSession(sql string) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		_, err := clustertest.Connect(w.t, w.shop.URL).Exec(w.t.Context(), sql)
 		testkit.FailOnError(w.t, err)
 	}
@@ -63,7 +63,7 @@ func openSession(sql string) problemStep {
 
 // startQuery does not wait for the end of the statement.
 func startQuery(sql string) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		conn := clustertest.Connect(w.t, w.shop.URL)
 
 		var running sync.WaitGroup
@@ -84,17 +84,17 @@ func setTransactionAge(age int64) problemStep {
 }
 
 func writeMigration(sql string) problemStep {
-	return func(w *problemWorld) { w.shop.WriteFile(w.t, "2_prices.up.sql", sql) }
+	return func(w *world) { w.shop.WriteFile(w.t, "2_prices.up.sql", sql) }
 }
 
 func requestMigration(decision string) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		w.request("migrate up shop")
 		w.decide(decision)
 	}
 }
 
-func rejectMigration(w *problemWorld) {
+func rejectMigration(w *world) {
 	w.request("migrate up shop")
 
 	lee := approval.Voter{ID: ops.PersonID{Team: "T0DEMO", User: "U0LEE"}, IsEntitled: true}
@@ -106,15 +106,15 @@ func rejectMigration(w *problemWorld) {
 	testkit.FailOnError(w.t, err)
 }
 
-func createLargeTables(w *problemWorld) {
+func createLargeTables(w *world) {
 	w.exec("CREATE TABLE stock AS SELECT generate_series(1, 2000)", "CREATE TABLE prices AS TABLE stock",
 		"ANALYZE stock, prices")
 }
 
-func takeBackup(w *problemWorld) { w.request("backup now shop") }
+func takeBackup(w *world) { w.request("backup now shop") }
 
 func editManifest(edit func(*backup.Manifest)) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		files, err := filepath.Glob(filepath.Join(w.shop.Store, "shop", "*", backup.ManifestFile))
 		if err != nil || len(files) != 1 {
 			w.t.Fatalf("manifests = %q, %v, want one", files, err)
@@ -135,16 +135,16 @@ func editManifest(edit func(*backup.Manifest)) problemStep {
 	}
 }
 
-func createRepository(w *problemWorld) {
+func createRepository(w *world) {
 	w.shop.RunGit(w.t, "init", "--quiet", "--initial-branch=main")
 	w.shop.Commit(w.t, "Add goods")
 }
 
-func startHealthEndpoint(w *problemWorld) {
+func startHealthEndpoint(w *world) {
 	w.vars["HEALTH_URL"] = w.serve(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), http.StatusBadGateway)
 }
 
-func startVercel(w *problemWorld) {
+func startVercel(w *world) {
 	w.vercel = &emulator.Vercel{Token: rand.Text(), Team: "team_1", Project: "web", Domain: "shop.example.com"}
 	w.vercel.Deploy(w.shop.NewestBuild(w.t))
 
@@ -153,14 +153,14 @@ func startVercel(w *problemWorld) {
 	w.config += fmt.Sprintf("platform: {vercel: {team: team_1, api: %q}}\n", w.serve(w.vercel, http.StatusForbidden))
 }
 
-func startNeon(w *problemWorld) {
+func startNeon(w *world) {
 	w.neon = &emulator.Neon{Token: rand.Text(), Project: "shop", Plan: "launch", HistoryRetention: 48 * time.Hour}
 	w.vars["NEON_API_KEY"] = w.neon.Token
 	w.config += fmt.Sprintf("platform: {neon: {api: %q}}\n", w.serve(w.neon, http.StatusForbidden))
 }
 
 func useStoragePercent(percent int64) problemStep {
-	return func(w *problemWorld) {
+	return func(w *world) {
 		w.neon.SetUsage(emulator.NeonUsage{BranchSize: percent << 20, BranchSizeLimit: 100 << 20})
 	}
 }

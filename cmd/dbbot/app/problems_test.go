@@ -47,7 +47,7 @@ func TestProblemIsEverywhereAfterRestartAndNowhereAfterRepair(t *testing.T) {
 	for kind, row := range problemRows {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			w := newProblemWorld(t, kind, row)
+			w := newWorld(t, kind, row)
 			w.start()
 			w.createAgentToken()
 
@@ -65,7 +65,7 @@ func TestProblemIsEverywhereAfterRestartAndNowhereAfterRepair(t *testing.T) {
 }
 
 // checkUntilAlarmIs runs the background checks until the alarm is open or over. A derived kind has none.
-func (w *problemWorld) checkUntilAlarmIs(wantsOpen bool) {
+func (w *world) checkUntilAlarmIs(wantsOpen bool) {
 	if w.kind.Definition().IsDerived {
 		return
 	}
@@ -78,7 +78,7 @@ func (w *problemWorld) checkUntilAlarmIs(wantsOpen bool) {
 }
 
 // listPlaces returns a reader for each place that the problem concerns.
-func (w *problemWorld) listPlaces() map[string]func() (string, error) {
+func (w *world) listPlaces() map[string]func() (string, error) {
 	definition := w.kind.Definition()
 	places := map[string]func() (string, error){"home tab": w.readHomeTab, "MCP": w.readStatusAsAgent}
 	if !definition.IsDerived && definition.Urgency != problem.Silent {
@@ -107,7 +107,7 @@ func (w *problemWorld) listPlaces() map[string]func() (string, error) {
 // pastEventPattern matches the lines of a timeline about problems that have ended.
 var pastEventPattern = regexp.MustCompile(`.* It is OK again\.`)
 
-func (w *problemWorld) expectInAllPlaces(wantsOpen bool) {
+func (w *world) expectInAllPlaces(wantsOpen bool) {
 	pattern := regexp.MustCompile("(?i)" + w.row.pattern)
 
 	var readers sync.WaitGroup // at the same time, they share a reading of the database
@@ -123,13 +123,13 @@ func (w *problemWorld) expectInAllPlaces(wantsOpen bool) {
 	readers.Wait()
 }
 
-func (w *problemWorld) ask(question string) (string, error) {
+func (w *world) ask(question string) (string, error) {
 	view, err := w.app.Bot.AnswerTerminalQuestion(w.t.Context(), ops.Person{}, question)
 	return view.FirstAnswer().FormatText(), err
 }
 
 // readOpenAlarms returns the messages that people can acknowledge.
-func (w *problemWorld) readOpenAlarms() (text string, _ error) {
+func (w *world) readOpenAlarms() (text string, _ error) {
 	for _, message := range w.slack.Messages(problemChannel, "") {
 		if strings.Contains(string(message.Blocks), incidents.Acknowledge) {
 			text += programtest.MessageText(message)
@@ -138,7 +138,7 @@ func (w *problemWorld) readOpenAlarms() (text string, _ error) {
 	return text, nil
 }
 
-func (w *problemWorld) readHomeTab() (string, error) {
+func (w *world) readHomeTab() (string, error) {
 	ana := ops.PersonID{Team: "T0DEMO", User: problemUser}
 	w.app.Bot.HandleHomeVisit(w.t.Context(), bot.HomeVisit{
 		Who: ana, IdempotencyKey: rand.Text(), ReceivedAt: time.Now(),
@@ -149,7 +149,7 @@ func (w *problemWorld) readHomeTab() (string, error) {
 	return programtest.BlocksText(home.Blocks), err
 }
 
-func (w *problemWorld) readStatusAsAgent() (string, error) {
+func (w *world) readStatusAsAgent() (string, error) {
 	const call = `{"jsonrpc": "2.0", "id": 1, "method": "tools/call",
 		"params": {"name": "read", "arguments": {"command": "status"}}}`
 
@@ -173,7 +173,7 @@ func (w *problemWorld) readStatusAsAgent() (string, error) {
 	return reply.Result.Content[0].Text, nil
 }
 
-func (w *problemWorld) createAgentToken() {
+func (w *world) createAgentToken() {
 	w.typeCommand("agent")
 	clustertest.WaitUntil(w.t, "the agent has a token", func() bool {
 		texts := ops.Map(w.slack.Messages(problemChannel, problemUser), programtest.MessageText)

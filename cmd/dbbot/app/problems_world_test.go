@@ -64,8 +64,8 @@ var problemServers = clustertest.Pool{
 	Fill:     func(t testing.TB, server *privateserver.Cluster) { programtest.CreateDatabases(t, server) },
 }
 
-// problemWorld is dbbot with one database, whose owner is no superuser. No other test uses its server meanwhile.
-type problemWorld struct {
+// world is dbbot with one database, whose owner is no superuser. No other test uses its server meanwhile.
+type world struct {
 	t    *testing.T
 	kind problem.Kind
 	row  problemRow
@@ -87,8 +87,8 @@ type problemWorld struct {
 	agentToken string
 }
 
-func newProblemWorld(t *testing.T, kind problem.Kind, row problemRow) *problemWorld {
-	w := &problemWorld{t: t, kind: kind, row: row, config: problemConfig}
+func newWorld(t *testing.T, kind problem.Kind, row problemRow) *world {
+	w := &world{t: t, kind: kind, row: row, config: problemConfig}
 	w.servers = programtest.Databases{Server: problemServers.TakeServer(t)}
 	for _, line := range row.settings {
 		w.config += "    " + line + "\n"
@@ -114,7 +114,7 @@ func newProblemWorld(t *testing.T, kind problem.Kind, row problemRow) *problemWo
 	return w
 }
 
-func (w *problemWorld) createShop() {
+func (w *world) createShop() {
 	const tableSQL = "CREATE TABLE goods (id bigint PRIMARY KEY, name text);"
 
 	name := "shop_" + strings.ToLower(rand.Text())
@@ -135,7 +135,7 @@ func (w *problemWorld) createShop() {
 }
 
 // start returns after dbbot's first checks. They are not due again right after a restart.
-func (w *problemWorld) start() {
+func (w *world) start() {
 	t := w.t
 	file := filepath.Join(t.TempDir(), "dbbot.yml")
 	programtest.WriteFile(t, file, w.config)
@@ -166,7 +166,7 @@ func (w *problemWorld) start() {
 }
 
 // runChecks does what dbbot does in the background, as if all delays had passed.
-func (w *problemWorld) runChecks() {
+func (w *world) runChecks() {
 	ctx := w.t.Context()
 	state, err := w.app.Scheduler.StateDB()
 	testkit.FailOnError(w.t, err)
@@ -202,30 +202,30 @@ func skipAlarmDelays(state alarm.State, now time.Time) statedb.AlarmUpdate {
 	return statedb.AlarmUpdate{State: state}
 }
 
-func (w *problemWorld) hasAlarm() bool {
+func (w *world) hasAlarm() bool {
 	state, err := w.app.State.DeferredStore().ReadAlarmState(w.t.Context())
 	testkit.FailOnError(w.t, err)
 	return slices.ContainsFunc(state.OpenAlarms("shop"), func(a alarm.Alarm) bool { return a.Kind == w.kind })
 }
 
-func (w *problemWorld) waitForState(condition string) {
+func (w *world) waitForState(condition string) {
 	clustertest.WaitUntil(w.t, condition, func() bool {
 		return programtest.QueryValue[bool](w.t, w.stateConn, "SELECT "+condition)
 	})
 }
 
-func (w *problemWorld) waitUntilIdle() {
+func (w *world) waitUntilIdle() {
 	w.waitForState(`NOT EXISTS (SELECT FROM dbbot.requests WHERE state IN ('approved', 'running'))
 		AND NOT EXISTS (SELECT FROM dbbot.messages WHERE sent < wanted AND NOT lost)`)
 }
 
-func (w *problemWorld) typeCommand(line string) {
+func (w *world) typeCommand(line string) {
 	_, err := w.slack.Slash(w.t.Context(), problemUser, problemChannel, "/db "+line)
 	testkit.FailOnError(w.t, err)
 }
 
 // request returns when the request has ended, or waits for a decision.
-func (w *problemWorld) request(line string) {
+func (w *world) request(line string) {
 	count := programtest.QueryValue[int](w.t, w.stateConn, "SELECT count(*) FROM dbbot.requests")
 	w.typeCommand(line)
 	w.waitForState(fmt.Sprintf("count(*) > %d FROM dbbot.requests", count))
@@ -233,7 +233,7 @@ func (w *problemWorld) request(line string) {
 }
 
 // decide presses a button of the open request as a lead.
-func (w *problemWorld) decide(actionID string) {
+func (w *world) decide(actionID string) {
 	for _, message := range w.slack.Messages(problemChannel, "") {
 		if strings.Contains(string(message.Blocks), `"action_id":"`+actionID+`"`) {
 			_, err := w.slack.Click(w.t.Context(), "U0LEE", problemChannel, message.TS, actionID)
@@ -245,21 +245,21 @@ func (w *problemWorld) decide(actionID string) {
 	w.waitUntilIdle()
 }
 
-func (w *problemWorld) exec(statements ...string) { clustertest.Exec(w.t, w.shop.URL, statements...) }
+func (w *world) exec(statements ...string) { clustertest.Exec(w.t, w.shop.URL, statements...) }
 
 // execOnServer runs statements as a superuser. {shop} stands for the database, and for its owner.
-func (w *problemWorld) execOnServer(statements ...string) {
+func (w *world) execOnServer(statements ...string) {
 	addName := strings.NewReplacer("{shop}", w.shop.Database).Replace
 	clustertest.Exec(w.t, w.servers.Server.URL("postgres"), ops.Map(statements, addName)...)
 }
 
-func (w *problemWorld) execOnState(sql string) {
+func (w *world) execOnState(sql string) {
 	_, err := w.stateConn.Exec(w.t.Context(), sql)
 	testkit.FailOnError(w.t, err)
 }
 
 // serve answers with failureStatus while isServiceDown is set.
-func (w *problemWorld) serve(service http.Handler, failureStatus int) (address string) {
+func (w *world) serve(service http.Handler, failureStatus int) (address string) {
 	site := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if w.isServiceDown.Load() {
 			out.WriteHeader(failureStatus)
