@@ -56,20 +56,28 @@ const alarmsTimeout = 3 * time.Second
 
 // findLastGoodTime returns the present time unless dbbot has noticed that the database was wiped.
 func (t Tools) findLastGoodTime(ctx context.Context, target ops.Target) time.Time {
+	if wipe, isWiped := t.FindWipe(ctx, target); isWiped {
+		return wipe.Since
+	}
+
+	return time.Now()
+}
+
+// FindWipe returns the open problem of a database that has lost its data. It finds none if the state database fails.
+func (t Tools) FindWipe(ctx context.Context, target ops.Target) (_ problem.Problem, isWiped bool) {
 	if t.Alarms == nil {
-		return time.Now()
+		return problem.Problem{}, false
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, alarmsTimeout)
 	defer cancel()
 
 	alarms, err := t.Alarms.ReadAlarmState(ctx)
-	wipe, isWiped := alarms.FindProblem(target.Database, problem.DataWiped)
-	if err != nil || !isWiped {
-		return time.Now()
+	if err != nil {
+		return problem.Problem{}, false
 	}
 
-	return wipe.Since
+	return alarms.FindProblem(target.Database, problem.DataWiped)
 }
 
 // stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.

@@ -80,6 +80,9 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
 	}
+	if wipe, isWiped := m.tools.Backups.FindWipe(ctx, wanted.target); isWiped {
+		addWipeWarning(&view, wipe)
+	}
 
 	return command.PlannedChange[MigrationPlan]{
 		Plan: a.buildPlan(), View: view, DatabaseIdentity: a.server.Identity(), Severe: a.isSevere(),
