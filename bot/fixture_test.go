@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -93,6 +94,8 @@ func (b *botFixture) ParseLine(words string) (command.BoundCall, error) {
 		call.Targets = []ops.Target{orders}
 	case "status reporting":
 		call.Targets = []ops.Target{reporting}
+	case "vouchers look funny":
+		return call, &ops.Error{Message: "Not sure.", Cause: parse.ErrUnclearSentence}
 	case "whoami":
 		call.Path = "whoami"
 	case "up":

@@ -31,6 +31,9 @@ func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error)
 	if guess, isGuess := errors.AsType[parse.RefusedGuess](err); isGuess {
 		return i.answerWithProblemsOrRefuse(err, guess.MinSeverity)
 	}
+	if errors.Is(err, parse.ErrUnclearSentence) {
+		return i.answerUnclearSentence(err)
+	}
 	if err != nil {
 		return questionAnswer{}, err
 	}
@@ -47,6 +50,30 @@ func (i *interaction) answerWithProblemsOrRefuse(refusal error, minSeverity ops.
 	reason := errorView(refusal, i.reference)
 	status.view.Short.AddParagraph(ops.NoSeverity, reason.Lead).Buttons = reason.Buttons
 	return status, nil
+}
+
+// answerUnclearSentence puts the open problems before the refusal. It has the permissions of a status, but wakes no
+// database.
+func (i *interaction) answerUnclearSentence(refusal error) (questionAnswer, error) {
+	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
+	i.commandPath = "" // the person has named no command
+	if err != nil {
+		return questionAnswer{}, refusal
+	}
+
+	authorised.asker.WantsOnlyProblems = true
+	problems, err := i.answerAuthorisedQuestion(authorised)
+	if err != nil || problems.view.Verdict() < ops.Warning {
+		return questionAnswer{}, refusal
+	}
+
+	reason := errorView(refusal, i.reference)
+	problems.view.AddParagraph(ops.NoSeverity, reason.Lead)
+	for _, button := range reason.Buttons {
+		problems.view.Buttons = append(removeButton(problems.view.Buttons, button.Name), button)
+	}
+
+	return problems, nil
 }
 
 // answerAuthorisedQuestion runs a question and notes which databases it left out.

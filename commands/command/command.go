@@ -113,6 +113,8 @@ type Asker struct {
 	HasComplained bool     // typed that something does not work, instead of a command or a question
 	IsGuessed     bool     // typed a sentence, from which dbbot has guessed the command
 	Groups        []string // the policy's groups to which the person certainly belongs
+	// WantsOnlyProblems replaces the answer by the open problems of its databases. It is empty if there are none.
+	WantsOnlyProblems bool
 	// PartialAnswer takes the reports that are ready before the whole answer. It may be nil.
 	PartialAnswer *PartialAnswer
 	// CheckPermission says whether the person may run commands of this risk on a database. If not, explanation is the reason. If so,

@@ -42,7 +42,7 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 		rq.addProblem(&short, p)
 	}
 	nameProblems(&short, others[itemCount:])
-	if takesTitle {
+	if takesTitle && own.Title != "" {
 		short.AddParagraph(ops.NoSeverity, answer.Text{answer.StrongSpan(own.Title)}, own.Lead)
 	}
 

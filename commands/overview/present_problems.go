@@ -34,6 +34,9 @@ func (t Tools) WithPresentProblems(c command.Command) command.Command {
 		bound, err := bind(v)
 		if question := bound; bound.Answer != nil {
 			bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+				if asker.WantsOnlyProblems {
+					return t.answerOnlyProblems(ctx, asker, targets), nil
+				}
 				return t.answerWithProblems(ctx, question, asker, targets)
 			}
 		}
@@ -48,6 +51,14 @@ func (t Tools) withRecords(ctx context.Context, targets []ops.Target) Tools {
 		t.readRecords = sync.OnceValue(func() problems.Records { return t.Problems.ReadRecords(ctx, targets...) })
 	}
 	return t
+}
+
+// answerOnlyProblems returns the problems that would precede the answer to a guessed question.
+func (t Tools) answerOnlyProblems(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
+	asker.IsGuessed = true
+	reports := t.withRecords(ctx, targets).readProblemsOfAll(ctx, "", asker, targets)
+
+	return statusQuestion.PutProblemsFirst(answer.View{}, reports, nil).FirstAnswer()
 }
 
 func (t Tools) answerWithProblems(
@@ -66,13 +77,9 @@ func (t Tools) answerWithProblems(
 
 	var reports []command.Report
 	var statuses []postgres.Status
-	readReport := func(target ops.Target) (r command.Report) {
-		_ = ops.CapturePanic(func() { r = t.readProblems(ctx, path, asker, target) }) // the answer is useful without them
-		return r
-	}
 	ops.RunParallel(
 		func() { view, err = question.Answer(ctx, asker, targets) },
-		func() { reports = ops.MapParallel(checked, readReport) },
+		func() { reports = t.readProblemsOfAll(ctx, path, asker, checked) },
 		func() {
 			if asker.HasComplained {
 				statuses = t.readStatuses(ctx, checked)
@@ -112,6 +119,16 @@ func (t Tools) answerWithProblems(
 func hasUnreadableStore(r command.Report) bool {
 	return slices.ContainsFunc(r.Problems, func(item command.Item) bool {
 		return item.Kind == problem.BackupStoreUnreadable
+	})
+}
+
+// readProblemsOfAll ignores a panic, because the answer is useful without the problems.
+func (t Tools) readProblemsOfAll(
+	ctx context.Context, path string, asker command.Asker, targets []ops.Target,
+) []command.Report {
+	return ops.MapParallel(targets, func(target ops.Target) (r command.Report) {
+		_ = ops.CapturePanic(func() { r = t.readProblems(ctx, path, asker, target) })
+		return r
 	})
 }
 

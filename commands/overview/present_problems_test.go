@@ -215,6 +215,28 @@ func TestGuessedQuestionWakesNoDatabase(t *testing.T) {
 	AskAsText(t, commands.All(wired), "when was the last backup")
 }
 
+func TestOnlyProblemsOfSleepingDatabaseComeFromRecords(t *testing.T) {
+	tools := newHealthyBackups()
+	tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+	tools.Reader = FakeStatus{"orders": DownStatus(Orders)} // a reading would show this
+	asker := Ana
+	asker.WantsOnlyProblems = true
+
+	if view := Ask(t, tools, asker, "status"); view.Verdict() != ops.NoSeverity {
+		t.Errorf("got\n%s\nwant no problem", view.FormatText())
+	}
+
+	for _, kind := range []problem.Kind{problem.SchemaChanged, problem.DataWiped, problem.BackupNotStarted} {
+		open := problem.Problem{Database: "orders", Kind: kind, Summary: "It is bad"}
+		tools.Records.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}
+
+		view := Ask(t, tools, asker, "status")
+		if text := view.FormatText(); strings.Count(text, "It is bad") != 1 || view.Verdict() != kind.Severity() {
+			t.Errorf("%s: got\n%s\nwant the problem once", kind, text)
+		}
+	}
+}
+
 func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
 	all := AllCommands(Tools{Targets: ShopTargets})
 	for line, path := range map[string]string{
@@ -246,4 +268,18 @@ func TestUnmigratedReleaseIsAProblemOnlyUntilTheMigrationsHaveRun(t *testing.T) 
 
 	m.History.Rows[0].Version = "5"
 	expectMentions(t, m.Tools, "It is live", 0, "status", "migrate status")
+}
+
+func TestSingleWordAndThanksAreNoUnclearSentences(t *testing.T) {
+	all := AllCommands(Tools{Targets: ShopTargets})
+	for line, want := range map[string]bool{
+		"marketing says the vouchers look funny": true, "Warum ist alles leer": true, "orders nonsense": true,
+		"frobnicate": false, "thank you": false, "status ordrs": false,
+	} {
+		_, err := all.ParseLine(line)
+		_, readsWholeStatus := errors.AsType[parse.RefusedGuess](err)
+		if errors.Is(err, parse.ErrUnclearSentence) != want || readsWholeStatus {
+			t.Errorf("%s: got %#v, want an unclear sentence: %t", line, err, want)
+		}
+	}
 }

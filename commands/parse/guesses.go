@@ -2,6 +2,7 @@ package parse
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ func (c CommandSet) markRefusedGuess(words []Word, refusal error) error {
 	case !c.isSentence(words):
 	case complains:
 		return RefusedGuess{refusal, ops.Warning}
-	case asksQuestion:
+	case asksQuestion && !errors.Is(refusal, ErrUnclearSentence):
 		return RefusedGuess{refusal, ops.Critical}
 	}
 	return refusal

@@ -19,6 +19,9 @@ const maxLikelyCommands = 3
 // commonQuestions are offered if the words point to too few commands.
 var commonQuestions = []string{command.StatusInfo.Path, command.SlowInfo.Path, command.HelpInfo.Path}
 
+// ErrUnclearSentence is the cause of the refusal of several words in which dbbot finds no command.
+var ErrUnclearSentence = errors.New("the sentence is unclear")
+
 // unclearWordsError offers the most likely commands as buttons. It says nothing about arguments, because it is not known
 // that any word was meant as one.
 func (c CommandSet) unclearWordsError(words []Word) error {
@@ -36,6 +39,8 @@ func (c CommandSet) unclearWordsError(words []Word) error {
 	}
 	if len(words) == 1 {
 		err.Message = fmt.Sprintf("Unknown command: “%s”.", FormatTypedWords(words))
+	} else {
+		err.Cause = ErrUnclearSentence
 	}
 	if len(calls) > 0 {
 		err.Hint = "Try " + joinAvailableNames(ops.Map(calls, formatSlashCommand), "or") + "."
