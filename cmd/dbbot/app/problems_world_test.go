@@ -60,8 +60,13 @@ databases:
 
 // problemServers write durably, because otherwise every status would begin with that finding.
 var problemServers = clustertest.Pool{
-	Settings: map[string]string{"fsync": "on", "full_page_writes": "on", "max_connections": "100"},
-	Fill:     func(t testing.TB, server *privateserver.Cluster) { programtest.CreateDatabases(t, server) },
+	Settings: map[string]string{
+		"fsync":              "on",
+		"full_page_writes":   "on",
+		"max_connections":    "100",
+		"autovacuum_naptime": "1d", // it would repair the age of transaction ids
+	},
+	Fill: func(t testing.TB, server *privateserver.Cluster) { programtest.CreateDatabases(t, server) },
 }
 
 // world is dbbot with one database, whose owner is no superuser. No other test uses its server meanwhile.
