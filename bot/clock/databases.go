@@ -243,7 +243,9 @@ func (s *Scheduler) recheckDatabasesWithAlarms(ctx context.Context, alarms alarm
 		isDown := slices.ContainsFunc(down, func(observation problem.Problem) bool {
 			return observation.Database == d.Name
 		})
-		isAboutDatabase := func(a alarm.Alarm) bool { return a.Kind != problem.TaskFailing }
+		isAboutDatabase := func(a alarm.Alarm) bool {
+			return a.Kind != problem.TaskFailing && !a.Kind.Definition().HasOwnTask
+		}
 		return isDown || !slices.ContainsFunc(alarms.OpenAlarms(d.Name), isAboutDatabase)
 	})
 	for i, d := range faulty {

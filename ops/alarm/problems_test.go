@@ -74,3 +74,16 @@ func TestEachDatabaseGetsItsOwnAlarmAboutALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestReminderOfLostDataWaitsForItsCheck(t *testing.T) {
+	lost := []problem.Problem{withProblem("orders", problem.DataWiped)}
+	back := []problem.Problem{withoutProblem("orders", problem.DataWiped)}
+	begin := checkStep{0, lost, "began 1: orders wiped"}
+	otherCheck := checkStep{int(customerReminderDelay.Seconds()), nil, ""}
+
+	runSteps(t, map[string][]checkStep{
+		"restored":        {begin, otherCheck, {1, back, "ended 1"}},
+		"still lost":      {begin, otherCheck, {1, lost, "again 1: orders wiped"}},
+		"its check fails": {begin, otherCheck, {90, nil, "again 1: orders wiped"}},
+	})
+}

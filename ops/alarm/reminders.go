@@ -19,13 +19,29 @@ func (e *evaluator) decideUpdateAndScheduleReminder(i *Incident) UpdateKind {
 		return IncidentUnwatched
 	case isOver:
 		return IncidentEnded
-	case isReminderDue && !hasRecovered:
+	case isReminderDue && !hasRecovered && !e.awaitsOwnTask(*i):
 		i.scheduleReminder(e.now)
 		return IncidentReminder
 	case kind == "" && i.needsMessageUpdate(e.now):
 		return IncidentChanged
 	}
 	return kind
+}
+
+// maxReminderWait covers the time until the next check.
+const maxReminderWait = 90 * time.Second
+
+// awaitsOwnTask reports whether a reminder must wait for the only task that can see a repair.
+func (e *evaluator) awaitsOwnTask(i Incident) bool {
+	isConfirmed := func(a Alarm) bool {
+		isCurrent := !a.Kind.Definition().HasOwnTask || slices.ContainsFunc(e.Observations, a.IsSame)
+		return a.Kind.IsUrgent() && isCurrent
+	}
+	hasOwnTask := func(a Alarm) bool { return a.Kind.Definition().HasOwnTask }
+
+	active := i.ActiveAlarms()
+	mayBeRepaired := slices.ContainsFunc(active, hasOwnTask) && !slices.ContainsFunc(active, isConfirmed)
+	return mayBeRepaired && e.now.Sub(i.RemindAt) < maxReminderWait
 }
 
 // refreshRemarks copies the remarks of the present observations into the incident's alarms.

@@ -38,6 +38,7 @@ type Definition struct {
 	NeedsQueries    bool   // it is checked only where dbbot queries the database regularly anyway
 	NeedsMigrations bool   // it is checked only where a folder of migrations is configured
 	NeedsProduction bool   // it is normal in other environments
+	HasOwnTask      bool   // only that task closes it, so reading the status again does not help
 	HasOwnMessage   bool   // databases do not share its alarm, because each has its own details and buttons
 	MayBeIntended   bool   // its alarm has a button with which an approver closes it
 
