@@ -100,6 +100,13 @@ func (m mergeCheck) removeOutdated(pendingIDs []approval.RequestID, startedAt ti
 
 // checkMergesAndUpdateCards ends the pending requests that cannot run any more, and announces what no request covers.
 func (s *Scheduler) checkMergesAndUpdateCards(ctx context.Context, state StateDB, target ops.Target, pending []approval.Request) error {
+	sleeps := func(d Database) bool { return d.Name == target.Database && d.SuspendsWhenIdle }
+	if slices.ContainsFunc(s.Databases, sleeps) { // no check is recorded during a wipe, so each would wake it
+		if isWiped, err := s.isWiped(ctx, target.Database, false); err != nil || isWiped {
+			return err
+		}
+	}
+
 	record, err := mergeChecks.Read(ctx, state, target.Database)
 	if err != nil {
 		return err
