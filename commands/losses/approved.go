@@ -110,6 +110,9 @@ func mayRemoveRows(s script.Statement) bool {
 	}
 
 	mayMoveRows := s.Node.GetInsertStmt().GetWithClause() != nil
-	mayReplaceTable := s.Node.GetRenameStmt() != nil || s.Node.GetAlterObjectSchemaStmt() != nil
+	rename := s.Node.GetRenameStmt()
+	renamesPartOfTable := rename.GetRelation() != nil && rename.GetSubname() != "" // such as a column
+	mayRenameTable := rename != nil && !renamesPartOfTable && s.Tag != "ALTER INDEX"
+	mayReplaceTable := mayRenameTable || s.Node.GetAlterObjectSchemaStmt() != nil
 	return mayMoveRows || mayReplaceTable || slices.Contains(deletingTags, s.Tag)
 }

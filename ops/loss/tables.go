@@ -83,8 +83,10 @@ func (r Reading) updateTables(watched []Table) (next []Table) {
 	for _, table := range watched {
 		estimate, _ := r.findEstimate(table)
 		hasRows := !r.seemsEmptied(table) || r.Counts[estimate.OID] >= table.countLimit()
+		isShrinking := estimate.Rows < table.Rows/2 && !table.isNearlyEmptyWith(estimate.Rows)
 
 		switch {
+		case isShrinking && r.At.Sub(table.GoodAt) <= emptiedTableTTL: // a deletion in batches may continue
 		case !table.isNearlyEmptyWith(estimate.Rows):
 			continue
 		case hasRows:
