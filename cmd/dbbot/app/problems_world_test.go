@@ -167,7 +167,18 @@ func (w *world) start() {
 
 	programtest.WaitForLog(t, log, "msg=working")
 	clustertest.WaitUntil(t, "Slack is connected", func() bool { return a.Slack.ConnectionState().OpenSockets > 0 })
-	w.waitForState("EXISTS (SELECT FROM dbbot.schedules WHERE key = 'tick' AND expression = 'done')")
+	w.stopTicks()
+}
+
+// stopTicks leaves all checks to runChecks. A parallel one could store a reading from before a repair.
+func (w *world) stopTicks() {
+	const sql = "UPDATE dbbot.schedules SET last = now() + interval '1 day' WHERE key = 'tick' AND expression = 'done'"
+
+	clustertest.WaitUntil(w.t, "the first checks have ended", func() bool {
+		tag, err := w.stateConn.Exec(w.t.Context(), sql)
+		testkit.FailOnError(w.t, err)
+		return tag.RowsAffected() == 1
+	})
 }
 
 // runChecks does what dbbot does in the background, as if all delays had passed.
