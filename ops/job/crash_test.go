@@ -3,6 +3,7 @@ package job
 import (
 	"flag"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"syscall"
@@ -134,7 +135,7 @@ func TestSuspendedWorkerWritesNothingAfterTakeover(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if fmt.Sprint(after) != fmt.Sprint(r) {
+			if !reflect.DeepEqual(after, r) {
 				t.Errorf("request after the worker resumed:\n%+v\nwant it unchanged:\n%+v", after, r)
 			}
 			if got := h.listEffects(two, id); len(got) > 1 || step != "running" && len(got) != len(before) {
