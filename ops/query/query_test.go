@@ -45,14 +45,15 @@ var hiddenColumnAnswers = map[string]string{
 	`SELECT "public"."User"."id", "public"."User".* FROM "public"."User" WHERE id = 1`: "1,1,Ana,5",
 	`SELECT to_jsonb(u) FROM "User" u WHERE id = 1`:                                    `{"id": 1, "name": "Ana", "tokensUsed": 5}`,
 	`SELECT u.*, o.id FROM orders o JOIN "User" u ON u.id = o.user_id WHERE o.id = 3`:  "2,NULL,0,3",
-	`SELECT email FROM "User"`:                                                         "The column User.email is hidden.",
-	`SELECT * FROM "User" WHERE email LIKE 'a%'`:                                       "The column User.email is hidden.",
-	`SELECT id FROM "User" ORDER BY "passwordHash"`:                                    "The column User.passwordHash is hidden.",
-	`WITH "User" AS (SELECT * FROM "User") SELECT * FROM "User"`:                       "dbbot cannot hide…",
-	`SELECT * FROM "User" TABLESAMPLE system (100)`:                                    "dbbot cannot hide…",
-	`SELECT histogram_bounds FROM pg_stats`:                                            "A query cannot read pg_stats…",
-	`SELECT rolpassword FROM pg_authid`:                                                "A query cannot read pg_authid…",
-	`SELECT table_to_xml('"User"', true, true, '')`:                                    "A query cannot call table_to_xml()…",
+
+	`SELECT email FROM "User"`:                                   "The column User.email is hidden.",
+	`SELECT * FROM "User" WHERE email LIKE 'a%'`:                 "The column User.email is hidden.",
+	`SELECT id FROM "User" ORDER BY "passwordHash"`:              "The column User.passwordHash is hidden.",
+	`WITH "User" AS (SELECT * FROM "User") SELECT * FROM "User"`: "dbbot cannot hide…",
+	`SELECT * FROM "User" TABLESAMPLE system (100)`:              "dbbot cannot hide…",
+	`SELECT histogram_bounds FROM pg_stats`:                      "A query cannot read pg_stats…",
+	`SELECT rolpassword FROM pg_authid`:                          "A query cannot read pg_authid…",
+	`SELECT table_to_xml('"User"', true, true, '')`:              "A query cannot call table_to_xml()…",
 }
 
 func TestHiddenColumnsStayHiddenEvenFromLoginWithTooManyRights(t *testing.T) {

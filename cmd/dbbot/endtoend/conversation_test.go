@@ -66,8 +66,8 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 					testkit.SkipIfShort(t)
 				}
 				databases := programtest.TakeDatabases(t)
-				with := conversationWorld(t, filepath.Base(file), databases, instances)
-				world := worldtest.NewWorld(t, databases, instances, with, func(w *worldtest.World) {
+				world := worldtest.NewWorld(t, databases, instances, func(w *worldtest.World) {
+					prepareWorld(t, w, filepath.Base(file), instances)
 					if strings.HasPrefix(file, "testdata/merge_") { // dbbot checks merged migrations every minute
 						w.StartWithStoppedClock(t)
 					}

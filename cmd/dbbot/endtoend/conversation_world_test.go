@@ -11,98 +11,70 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// conversationWorld returns what a conversation needs: its configuration, and often a shop.
-func conversationWorld(
-	t *testing.T, name string, databases programtest.Databases, instances int,
-) (with func(*worldtest.World)) {
+// prepareWorld adds what a conversation needs: its configuration, and often a shop.
+func prepareWorld(t *testing.T, w *worldtest.World, name string, instances int) {
 	t.Helper()
-	with = func(*worldtest.World) {}
+	databases := w.Databases
+
 	switch {
 	case name == "migrate_prisma.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate.yml", programtest.NewPrismaShop(t, databases)
-		}
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewPrismaShop(t, databases)
 	case name == "migrate_drizzle.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate.yml", programtest.NewDrizzleShop(t, databases)
-		}
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewDrizzleShop(t, databases)
 	case name == "migrate_supabase.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate.yml", programtest.NewSupabaseShop(t, databases)
-		}
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewSupabaseShop(t, databases)
 	case name == "backup_quiet.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
-			w.Shop.Schedule, w.Shop.Notify = "*/5 * * * *", "failures"
-		}
+		w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
+		w.Shop.Schedule, w.Shop.Notify = "*/5 * * * *", "failures"
 	case strings.HasPrefix(name, "backup_"):
-		with = func(w *worldtest.World) { w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases) }
+		w.File, w.Shop = "testdata/backup.yml", programtest.NewShop(t, databases)
 	case name == "migrate_on_rows.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/rehearse.yml", programtest.NewShop(t, databases)
-			w.Shop.RehearsalURL = strings.Replace(clustertest.Start(t, nil).URL("postgres"), "sslmode=disable",
-				"sslmode=prefer", 1)
-		}
+		w.File, w.Shop = "testdata/rehearse.yml", programtest.NewShop(t, databases)
+		w.Shop.RehearsalURL = strings.Replace(clustertest.Start(t, nil).URL("postgres"), "sslmode=disable",
+			"sslmode=prefer", 1)
 	case name == "migrate_drift.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
-			w.StartWithStoppedClock(t)
-		}
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
+		w.StartWithStoppedClock(t)
 	case name == "migrate_staging.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate_staging.yml", programtest.NewShop(t, databases)
-			w.Shop.RehearsalURL = programtest.NewShop(t, databases).URL
-		}
+		w.File, w.Shop = "testdata/migrate_staging.yml", programtest.NewShop(t, databases)
+		w.Shop.RehearsalURL = programtest.NewShop(t, databases).URL
 	case name == "migrate_policy.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate_policy.yml", programtest.NewShop(t, databases)
-		}
+		w.File, w.Shop = "testdata/migrate_policy.yml", programtest.NewShop(t, databases)
 	case name == "rewind_rds.txt": // the provider restores a whole server, so dbbot's own tables must be on another one
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/rewind.yml", programtest.NewShop(t, databases)
-			// Without the proxy that stands for a managed service.
-			w.State = strings.Replace(clustertest.Start(t, nil).URL("postgres"), "sslmode=disable", "sslmode=prefer", 1)
-		}
+		w.File, w.Shop = "testdata/rewind.yml", programtest.NewShop(t, databases)
+		// Without the proxy that stands for a managed service.
+		w.State = strings.Replace(clustertest.Start(t, nil).URL("postgres"), "sslmode=disable", "sslmode=prefer", 1)
 	case strings.HasPrefix(name, "rewind_"):
-		with = func(w *worldtest.World) { w.File, w.Shop = "testdata/rewind.yml", programtest.NewShop(t, databases) }
+		w.File, w.Shop = "testdata/rewind.yml", programtest.NewShop(t, databases)
 	case name == "merge_release.txt":
-		with = func(w *worldtest.World) { w.FollowReleasesPage(t, databases) }
+		w.FollowReleasesPage(t, databases)
 	case strings.HasPrefix(name, "merge_release"):
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/merge_release.yml", programtest.NewMergedShop(t, databases)
-			w.Vercel.Deploy(w.Shop.NewestBuild(t))
-		}
+		w.File, w.Shop = "testdata/merge_release.yml", programtest.NewMergedShop(t, databases)
+		w.Vercel.Deploy(w.Shop.NewestBuild(t))
 	case name == "merge_slower.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/merge.yml", programtest.NewMergedShop(t, databases)
-			w.Shop.CountStatements(t, databases)
-		}
+		w.File, w.Shop = "testdata/merge.yml", programtest.NewMergedShop(t, databases)
+		w.Shop.CountStatements(t, databases)
 	case strings.HasPrefix(name, "merge_"):
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/merge.yml", programtest.NewMergedShop(t, databases)
-			w.Shop.Quiet = name == "merge_commits.txt"
-		}
+		w.File, w.Shop = "testdata/merge.yml", programtest.NewMergedShop(t, databases)
+		w.Shop.Quiet = name == "merge_commits.txt"
 	case strings.HasPrefix(name, "deploy_"):
-		with = func(w *worldtest.World) { w.File, w.Shop = "testdata/deploy.yml", programtest.NewShop(t, databases) }
+		w.File, w.Shop = "testdata/deploy.yml", programtest.NewShop(t, databases)
 	case name == "release.txt":
-		with = func(w *worldtest.World) { w.File, w.Shop = "testdata/release.yml", programtest.NewShop(t, databases) }
+		w.File, w.Shop = "testdata/release.yml", programtest.NewShop(t, databases)
 	case name == "slow.txt":
-		with = func(w *worldtest.World) {
-			w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
-			w.Shop.CountStatements(t, databases)
-		}
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
+		w.Shop.CountStatements(t, databases)
 	case strings.HasPrefix(name, "query"):
-		with = func(w *worldtest.World) { w.AddQueryShop(t, databases) }
+		w.AddQueryShop(t, databases)
 	case name == "usergroups.txt":
-		with = func(w *worldtest.World) { w.File = "testdata/usergroups.yml" }
+		w.File = "testdata/usergroups.yml"
 	case name == "watch.txt" && instances > 1: // instances share the answers behind buttons through Redis
-		with = func(w *worldtest.World) { w.File = writeConfigWithRedis(t, "testdata/watch.yml") }
+		w.File = writeConfigWithRedis(t, "testdata/watch.yml")
 	case name == "watch.txt":
-		with = func(w *worldtest.World) { w.File = "testdata/watch.yml" }
+		w.File = "testdata/watch.yml"
 	case strings.HasPrefix(name, "migrate_"), strings.HasPrefix(name, "run_"), name == "indexes.txt":
-		with = func(w *worldtest.World) { w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases) }
+		w.File, w.Shop = "testdata/migrate.yml", programtest.NewShop(t, databases)
 	}
-	return with
 }
 
 // writeConfigWithRedis returns the path of a copy of a configuration, which also names Redis.

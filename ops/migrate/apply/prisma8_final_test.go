@@ -48,8 +48,10 @@ func TestPrisma8FinalNeedsKnownSignatureAndFormat(t *testing.T) {
 		"DELETE FROM prisma.signatures":                      "does not know",
 		"DROP TABLE prisma.config":                           "does not know",
 		"ALTER TABLE prisma.config RENAME policies TO rules": "does not know",
+
 		candidateSQL:                 "does not know",
 		"DROP SCHEMA prisma CASCADE": "prisma db migrate yourself once",
+
 		"DROP SCHEMA prisma CASCADE; " + candidateSQL:         "prisma db migrate yourself once",
 		`INSERT INTO prisma.config VALUES ('{"change": []}')`: "forbid migrations",
 	} {
