@@ -41,7 +41,7 @@
 //	bot/slack/messenger.go            calls Slack's API
 //	bot/blockkit/message.go           converts the message to Slack's blocks
 //
-// Before the card, commands/migrations/plan.go asks ops/migrate/review what the files will do.
+// Before the card, commands/migrations/plan.go asks ops/review what the files will do.
 //
 // Below this package, chat has the types of messages and forms, picture draws charts, blockkit converts messages, slack
 // connects to Slack, agent serves coding agents, and clock starts work on a schedule. workspace is a local Slack for

@@ -38,8 +38,6 @@ func TestAllImportsFollowLayerRules(t *testing.T) {
 	}
 }
 
-// Migrations build on ops/postgres, so its callers pass the query of the migration history. Package checks judges what
-// ops/postgres has read.
 // listOwnImports returns the imports of each of our packages among ours, without those of tests.
 func listOwnImports(t *testing.T) map[string][]string {
 	t.Helper()
@@ -63,7 +61,7 @@ func TestRunningMigrationsDependsOnNoPartOfTheReview(t *testing.T) {
 		t.Fatalf("dependencies = %q, want those of ops/migrate/apply", dependencies)
 	}
 	for _, to := range dependencies {
-		if strings.HasPrefix(to, "ops/migrate/review") {
+		if strings.HasPrefix(to, "ops/review") {
 			t.Errorf("ops/migrate/apply depends on %s", to)
 		}
 	}
@@ -95,6 +93,8 @@ func TestBlockKitDependsOnlyOnTypesOfMessages(t *testing.T) {
 	}
 }
 
+// Migrations build on ops/postgres, so its callers pass the query of the migration history. Package checks judges what
+// ops/postgres has read.
 func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
 	t.Parallel()
 	importsByPackage := listOwnImports(t)
@@ -202,6 +202,10 @@ func checkImportWithinLayer(from, to string) string {
 	case isWithinCommands && slices.Index(commandPackages, to) >= slices.Index(commandPackages, from):
 		return "the packages of commands import only those before them in commandPackages"
 	case from == "ops/alarm" && to == "ops/problem":
+		return ""
+	case groupOf(from) == "ops/review" && groupOf(to) == "ops/migrate":
+		return ""
+	case from == "ops/migrate/service" && groupOf(to) == "ops/review":
 		return ""
 	case slices.Contains(purePackages, groupOf(from)) && isOtherGroup:
 		return "a pure package imports only ops"

@@ -13,10 +13,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/report"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/review/livefacts"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/report"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/livefacts"
 )
 
 type lintNewMigrationsCommand struct {

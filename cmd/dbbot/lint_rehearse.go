@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/report"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/report"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // rehearseOnRows runs the new migrations on a copy of the rows, as dbbot.yml configures it for the database of --rehearse.

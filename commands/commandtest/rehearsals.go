@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // FakeRehearser enables rehearsals. FakeMigrator has the trace of the one on the schema.

@@ -13,10 +13,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // optionalReadTimeout keeps a store, a provider or another database that hangs from using up the deadline of a plan.

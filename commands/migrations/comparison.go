@@ -7,10 +7,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/access"
-	"github.com/dbbot/dbbot/ops/migrate/review/compare"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

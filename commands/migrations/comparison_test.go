@@ -9,11 +9,11 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/access"
-	"github.com/dbbot/dbbot/ops/migrate/review/compare"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // newComparedFixture has one pending migration, whose single statement succeeded in a rehearsal.

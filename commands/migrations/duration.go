@@ -9,9 +9,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 // planDefer lists the last pending migrations that only drop and rename. It returns an error if there are none.

@@ -10,9 +10,9 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/compare"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/compare"
+	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

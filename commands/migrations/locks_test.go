@@ -13,8 +13,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 // Approvers see which session blocks the migration, and can end this session first.

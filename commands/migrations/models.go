@@ -11,8 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/migrate/models"
-	"github.com/dbbot/dbbot/ops/migrate/review"
 	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/review"
 )
 
 // ModelCheck compares what a change adds to Prisma's models with the schema after the pending migrations.

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review"
+	"github.com/dbbot/dbbot/ops/review"
 )
 
 // PlanCommand shows what migrate up would do, without creating a request.

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // sectionsWithOwnShortForm are the ids of the details that shortPlanView writes in its own words. Every other section

@@ -2,7 +2,7 @@ package migrations
 
 import (
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // isSevere ignores a failure that rows decide. Otherwise a new row could invalidate an approval.

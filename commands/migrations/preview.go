@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

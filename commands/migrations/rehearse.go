@@ -12,8 +12,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review"
-	"github.com/dbbot/dbbot/ops/migrate/review/compare"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/compare"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // CanRehearseOnRows reports whether the change of a request can be tried on a copy of the rows before somebody approves it.

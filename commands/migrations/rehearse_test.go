@@ -10,8 +10,8 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 func TestRehearsalAppearsInViewButNotInApprovedPlan(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // fakeRepository has a branch, and a pull request that lacks the newest commits of this branch.

@@ -15,10 +15,10 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
 	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
 // folderTimeout limits the reading of a folder on this machine, which may be on a slow network disk. A repository has a

@@ -11,11 +11,11 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 

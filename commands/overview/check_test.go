@@ -10,8 +10,8 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 func TestCheckAnswersMatchGoldenFiles(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 type CustomerError struct {

@@ -10,8 +10,8 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/breaking"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 // SchemaHistory lists the migrations that ran on an application's database, in the order in which they ran.

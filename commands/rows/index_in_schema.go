@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )

@@ -26,9 +26,9 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/coordination"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/statedb"
 
 	"github.com/prometheus/client_golang/prometheus"

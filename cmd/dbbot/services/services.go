@@ -21,11 +21,11 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-	"github.com/dbbot/dbbot/ops/migrate/review/rehearse"
 	migrateservice "github.com/dbbot/dbbot/ops/migrate/service"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // NewBackups creates the service for all databases with backups. It opens no store.

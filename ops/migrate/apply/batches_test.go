@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/safersql"
-	"github.com/dbbot/dbbot/ops/migrate/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/lint/safersql"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"

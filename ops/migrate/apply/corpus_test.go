@@ -28,7 +28,7 @@ const objectsSQL = `SELECT string_agg(line, E'\n' ORDER BY line) FROM (
 
 func corpusFolder(tool string) migrate.Folder {
 	kind := map[string]migrate.Tool{"golang": migrate.GolangMigrate, "prisma": migrate.Prisma}[tool]
-	dir, _ := filepath.Abs("../review/lint/testdata/corpus/" + tool) // fails only without a working directory
+	dir, _ := filepath.Abs("../../review/lint/testdata/corpus/" + tool) // fails only without a working directory
 	return migrate.Folder{Tool: kind, Dir: dir}
 }
 

@@ -1,0 +1,97 @@
+package compare
+
+import (
+	_ "embed"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint"
+)
+
+//go:embed calls.sql
+var callsSQL string
+
+// call is a statement with which code may call a function.
+type call struct {
+	function     string // without its schema
+	sql          string
+	isPositional bool // the same call with the names of the arguments is in the list too
+	outcome      outcome
+}
+
+func scanCall(row pgx.CollectableRow) (c call, err error) {
+	err = row.Scan(&c.function, &c.sql, &c.isPositional)
+	return c, err
+}
+
+func (s *Snapshot) callAttempts() (attempts []attempt) {
+	for i, c := range s.calls {
+		attempts = append(attempts, attempt{role: s.application.OwnerRole, sql: c.sql, outcome: &s.calls[i].outcome})
+	}
+	return attempts
+}
+
+// findBrokenFunctions finds those of which a call worked before the migration, and fails after it. It expects the same calls in both lists.
+func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
+	var failing, lackingColumn []call
+	for i, c := range after {
+		switch {
+		case !c.failsSince(before[i]):
+		case c.lacksResultColumn():
+			lackingColumn = append(lackingColumn, c)
+		default:
+			failing = append(failing, c)
+		}
+	}
+
+	for _, c := range slices.Concat(failing, lackingColumn) {
+		if !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
+			broken = append(broken, c.describeFailure())
+		}
+	}
+	return broken
+}
+
+// lacksResultColumn is false for a missing column in the function's body, which PostgreSQL reads only after it has
+// prepared the call.
+func (c call) lacksResultColumn() bool {
+	return c.outcome.err.Code == pgerrcode.UndefinedColumn && len(c.outcome.resultTypes) == 0
+}
+
+func (c call) describeFailure() lint.Finding {
+	name := ops.PrintableName(c.function)
+	f := lint.Finding{
+		Rule: "function-dropped", Level: lint.Warning, Name: c.function,
+		Message: "Calls of " + name + " fail after the migration.",
+		Why:     "PostgreSQL says: " + strings.TrimSuffix(c.outcome.err.Message, ".") + ".",
+		Plural:  access.NewPlural("After the migration, calls of these functions fail:", "", c.function),
+	}
+	if c.lacksResultColumn() {
+		f.Message = "The result of " + name + " loses a column that code may read."
+		f.Plural.Opening = "The results of these functions lose a column that code may read:"
+	}
+	return f
+}
+
+// listBrokenNamedCalls returns the functions that also fail for callers who name the arguments.
+func listBrokenNamedCalls(before, after []call) (functions []string) {
+	for i, c := range after {
+		if !c.isPositional && c.failsSince(before[i]) {
+			functions = append(functions, c.function)
+		}
+	}
+	return functions
+}
+
+func (c call) failsSince(before call) bool {
+	oldErr, err := before.outcome.err, c.outcome.err
+	if err == nil || oldErr != nil && oldErr.Code == err.Code {
+		return false
+	}
+	return pgerrcode.IsSyntaxErrororAccessRuleViolation(err.Code) || err.Code == pgerrcode.InvalidSchemaName
+}

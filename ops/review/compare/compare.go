@@ -1,0 +1,178 @@
+// Package compare asks PostgreSQL what a migration changes for the application. It examines a scratch database before
+// and after the migration, and reports the difference. Never give it the real database: it runs functions, and writes
+// rows that it rolls back. Read compare.go first.
+package compare
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/livefacts"
+	"github.com/dbbot/dbbot/ops/review/probe"
+	"github.com/dbbot/dbbot/ops/sql/script"
+)
+
+// Application describes the users of the real database.
+type Application struct {
+	probe.Options
+	Workload    Workload
+	NamedTables []string           // by the migration, without their schemas
+	Migration   []script.Statement // nil if a file could not be parsed
+	Copy        Copy               // nil if the scratch database lacks nothing, and cannot act outside
+}
+
+// Copy is the scratch database, as far as it differs from the real one.
+type Copy interface {
+	// Isolate drops what could act outside the database.
+	Isolate(ctx context.Context) error
+	// ExplainsError reports whether the error names an object that only the real database has.
+	ExplainsError(code, message string) bool
+}
+
+// Report is what a migration changes for the application.
+type Report struct {
+	lint.Comparison
+
+	AccessFailures []AccessFailure
+	UntriedRoles   []string // the session could not act as these roles
+	UntriedCode    []string // tables and functions that the probes could not try
+	LostKeys       []LostKey
+	Statements     StatementReport
+	Restrictions   []Restriction // if no recorded statement can be planned, all of them; otherwise those that the statements may meet
+
+	TablesWithNewChecks []string // the application may update their rows, which a new trigger or constraint has never met
+}
+
+// Snapshot is the state of a scratch database at one moment.
+type Snapshot struct {
+	application  Application
+	tables       []table
+	access       schema.Facts
+	catalogue    *probe.Catalogue
+	probes       *probe.Examination
+	calls        []call    // of the functions that existed before the migration
+	statements   []outcome // in the order of the workload
+	untriedRoles []string
+}
+
+// TakeSnapshot examines the database before the migration. It changes nothing.
+func TakeSnapshot(ctx context.Context, conn *pgx.Conn, application Application) (*Snapshot, error) {
+	return takeSnapshot(ctx, conn, application, nil)
+}
+
+// CompareWithPresent examines the database again, after the migration. It changes nothing.
+func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Report, error) {
+	after, err := takeSnapshot(ctx, conn, s.application, s)
+	if err != nil {
+		return Report{}, err
+	}
+
+	report := Report{UntriedRoles: after.untriedRoles}
+	report.Before, report.After = s.access, after.access
+	report.ActiveRoles = s.application.Workload.listActiveRoles()
+	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
+	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
+
+	changedTables := s.listChangedTables(after)
+	s.addFailures(&report, after.probes.ListNewFailures(s.probes))
+	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)
+
+	hasStatements := slices.ContainsFunc(s.statements, func(o outcome) bool { return o.wasTried && o.err == nil })
+	for _, pair := range pairTables(s.tables, after.tables) {
+		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
+		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
+		hasOtherRows := slices.ContainsFunc(report.RowChanges, func(c access.RowChange) bool { return c.Table == string(pair.before.Key) })
+		if hasOtherRows || s.hasOtherAccess(after, pair.before.Key) {
+			report.LiveUses = append(report.LiveUses, listLiveUses(s.application.Workload, pair.before.Key)...)
+		}
+		if key := pair.before.Key; after.catalogue.HasNewUpdateChecks(s.catalogue, string(key)) {
+			isUpdated := slices.ContainsFunc(findTableUses(s.application.Workload, key), func(use tableUse) bool { return use.updates })
+			if isUpdated || !hasStatements {
+				report.TablesWithNewChecks = append(report.TablesWithNewChecks, string(key))
+			}
+		}
+		if pair.before.StoresRows {
+			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
+		} else if !hasStatements { // otherwise these show whether the application reads the columns
+			report.Findings = append(report.Findings, pair.findLostViewColumns()...)
+		}
+	}
+
+	if hasStatements {
+		report.Restrictions = ops.Filter(report.Restrictions, func(r Restriction) bool { return r.IsUsed })
+	}
+	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements, changedTables)
+	return report, nil
+}
+
+func (s *Snapshot) hasOtherAccess(after *Snapshot, key TableKey) bool {
+	return !reflect.DeepEqual(s.access.Tables[string(key)].Access, after.access.Tables[string(key)].Access)
+}
+
+// listChangedTables returns the existing tables that the migration names or changes, without their schemas.
+func (s *Snapshot) listChangedTables(after *Snapshot) (names []string) {
+	for _, old := range s.tables {
+		_, name := schema.SplitKey(string(old.Key))
+		present, _ := ops.Find(after.tables, func(t table) bool { return t.OID == old.OID })
+		if slices.Contains(s.application.NamedTables, name) || !reflect.DeepEqual(old, present) || s.hasOtherAccess(after, old.Key) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// takeSnapshot repeats the calls of the earlier snapshot, which may be nil.
+func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, earlier *Snapshot) (*Snapshot, error) {
+	application.SearchPaths = application.Workload.SearchPaths
+	s := &Snapshot{application: application}
+	var batch pgx.Batch
+	batch.Queue("SET search_path = pg_catalog, public") // PostgreSQL writes the names of this search path without their schema
+	batch.Queue("SET jit = off")
+	batch.Queue(tablesSQL).Query(connect.CollectInto(&s.tables, pgx.RowTo[table]))
+	livefacts.QueueAccess(&batch, &s.access)
+	if earlier != nil {
+		s.calls = slices.Clone(earlier.calls)
+	} else {
+		batch.Queue(callsSQL).Query(connect.CollectInto(&s.calls, scanCall))
+	}
+	s.catalogue = probe.QueueCatalogue(&batch, application.Options)
+	err := conn.SendBatch(ctx, &batch).Close()
+	if err != nil {
+		return nil, err
+	}
+
+	if earlier != nil {
+		s.catalogue.KeepConditions(earlier.catalogue)
+	} else {
+		s.catalogue.LimitToAffected(application.Migration)
+	}
+	s.statements = make([]outcome, len(application.Workload.Statements))
+	s.untriedRoles, err = s.tryAsRoles(ctx, conn, append(s.callAttempts(), s.statementAttempts()...))
+	if err == nil && earlier != nil && application.Copy != nil { // the migration may have created such objects
+		err = application.Copy.Isolate(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	s.probes, err = probe.Examine(ctx, conn.PgConn(), s.catalogue, application.Options)
+	s.untriedRoles = appendNew(s.untriedRoles, s.probes.UntriedRoles...)
+	return s, err
+}
+
+// TableKey is the schema and the name of a table, as the linter writes them: "public.orders".
+type TableKey string
+
+// String returns the name for people.
+func (t TableKey) String() string {
+	return ops.PrintableName(strings.TrimPrefix(string(t), "public."))
+}

@@ -1,0 +1,173 @@
+package compare
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/probe"
+)
+
+const (
+	// maxStatements limits the statements that are planned twice for each rehearsal.
+	maxStatements = 1000
+	// maxStatementLength omits bulk inserts and similar texts, in characters.
+	maxStatementLength = 32 << 10
+)
+
+//go:embed workload.sql
+var workloadSQL string
+
+// Workload is what pg_stat_statements has recorded of the application in the real database.
+type Workload struct {
+	Statements   []RecordedStatement // the most frequent ones
+	Total        int                 // includes the statements beyond the limits
+	HiddenCount  int                 // further statements, whose texts dbbot's role may not read
+	SearchPaths  map[string]string   // of the roles that have their own
+	UnreadReason string              // a sentence if pg_stat_statements could not be read
+}
+
+// listActiveRoles returns nothing if some statements are unknown.
+func (w Workload) listActiveRoles() []string {
+	if w.HiddenCount > 0 || w.Total > len(w.Statements) {
+		return nil
+	}
+
+	roles := ops.Map(w.Statements, func(s RecordedStatement) string { return s.Role })
+	return slices.Compact(slices.Sorted(slices.Values(roles)))
+}
+
+// RecordedStatement is a statement as one role has sent it.
+type RecordedStatement struct {
+	ID   int64
+	Role string
+	Text string // may contain values, which must be removed before it is shown
+	Usage
+}
+
+// Usage is how often a statement has run. PostgreSQL does not record when it last ran.
+type Usage struct {
+	Calls           int64
+	CallsOfAllRoles int64
+	CallsPerMinute  float64   // on average
+	Since           time.Time // when PostgreSQL began to count
+}
+
+// ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
+// must be pg_catalog.
+func ReadWorkload(ctx context.Context, conn connect.RowQuerier) (workload Workload) {
+	const extensionSchemaSQL = `SELECT /* dbbot */ extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_stat_statements'`
+
+	var schema string
+	err := conn.QueryRow(ctx, extensionSchemaSQL).Scan(&schema)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return Workload{UnreadReason: "The extension pg_stat_statements is not installed."}
+	}
+
+	if err == nil {
+		sql := strings.ReplaceAll(workloadSQL, "{{schema}}", schema)
+		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength).Scan(&workload)
+	}
+	if err != nil {
+		return Workload{UnreadReason: "pg_stat_statements could not be read."}
+	}
+	return workload
+}
+
+func (s *Snapshot) statementAttempts() (attempts []attempt) {
+	for i, statement := range s.application.Workload.Statements {
+		attempts = append(attempts, attempt{role: statement.Role, sql: repairSyntax(statement.Text), outcome: &s.statements[i]})
+	}
+	return attempts
+}
+
+var (
+	typedParameter   = lazyregexp.New(`(?i)\b(interval|date|timestamp|timestamptz)\s+(\$\d+)`)
+	extractParameter = lazyregexp.New(`(?i)\bextract\s*\((\$\d+)\s+FROM\b`)
+	// requestBody matches the parameter in which PostgREST, Supabase's API, sends the values of a write or a call.
+	requestBody = lazyregexp.New(`\(SELECT (\$\d+) AS json_data\)`)
+)
+
+// repairSyntax rewrites the places where pg_stat_statements puts a parameter although PostgreSQL only accepts a constant. It
+// also adds the type that PostgREST sends beside the text.
+func repairSyntax(text string) string {
+	bodyType := "json"
+	if strings.Contains(text, " jsonb_to_record") { // with `Prefer: missing=default`
+		bodyType = "jsonb"
+	}
+
+	text = requestBody.ReplaceAllString(text, "(SELECT ${1}::"+bodyType+" AS json_data)")
+	text = typedParameter.ReplaceAllString(text, "${2}::${1}")
+	return extractParameter.ReplaceAllString(text, "pg_catalog.extract(${1},")
+}
+
+// StatementReport says which statements of the application worked before the migration and fail after it.
+type StatementReport struct {
+	Total        int             // the statements that dbbot could read
+	Checked      int             // those that PostgreSQL could plan before the migration
+	Skipped      int             // the others, as far as they may use a changed table
+	Failing      []LiveStatement // the most frequent first
+	Retyped      []LiveStatement // they still work, but their parameters or results have other types
+	HiddenCount  int             // see Workload
+	UnreadReason string
+}
+
+// LiveStatement is a statement of the application that the migration affects.
+type LiveStatement struct {
+	RecordedStatement
+	Error ServerError // zero if the statement still works
+}
+
+func compareStatements(workload Workload, before, after []outcome, changedTables []string) StatementReport {
+	report := StatementReport{Total: workload.Total, HiddenCount: workload.HiddenCount, UnreadReason: workload.UnreadReason}
+	if len(changedTables) > 0 { // their texts are unknown
+		report.Skipped = workload.HiddenCount + max(0, workload.Total-len(workload.Statements))
+	}
+
+	for i, recorded := range workload.Statements {
+		old, present := before[i], after[i]
+		if !old.wasTried || old.err != nil || !present.wasTried {
+			if slices.ContainsFunc(changedTables, func(name string) bool { return probe.HasWord(recorded.Text, name) }) {
+				report.Skipped++
+			}
+			continue
+		}
+
+		report.Checked++
+		hasSameTypes := slices.Equal(old.parameterTypes, present.parameterTypes) && slices.Equal(old.resultTypes, present.resultTypes)
+		followsNewType := present.err != nil && present.err.Code == pgerrcode.DatatypeMismatch && requestBody.MatchString(recorded.Text)
+		if present.err == nil && hasSameTypes || followsNewType { // PostgREST writes the types of the columns into its text
+			continue
+		}
+
+		statement := LiveStatement{RecordedStatement: recorded}
+		if present.err == nil {
+			report.Retyped = append(report.Retyped, statement)
+			continue
+		}
+
+		statement.Error = *present.err
+		report.Failing = append(report.Failing, statement)
+	}
+	return report
+}
+
+// UpdateUsage gives the failing statements of a stored report their present numbers of calls.
+func (s *StatementReport) UpdateUsage(workload Workload) {
+	s.Failing = slices.Clone(s.Failing)
+	for i, failing := range s.Failing {
+		isSame := func(r RecordedStatement) bool { return r.ID == failing.ID && r.Role == failing.Role }
+		if n := slices.IndexFunc(workload.Statements, isSame); n >= 0 {
+			s.Failing[i].Usage = workload.Statements[n].Usage
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package lint
+
+import (
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// compatibilityRules report names that live code may use. What counts is which names exist at the end of the file.
+var compatibilityRules = []string{"rename-column", "rename", "function-dropped", "enum-replaced"}
+
+// removeRepairedFindings removes findings about names that exist again at the end of the file. For example, the file may rename a table
+// and create a view with the old name, or drop a function and create it again.
+func (j *judgedStatement) removeRepairedFindings(findings []Finding) []Finding {
+	changedBy := map[int]bool{}
+	for _, change := range j.changes.CollectChanges() {
+		changedBy[change.Statement] = true
+	}
+	return slices.DeleteFunc(findings, func(f Finding) bool {
+		isDrop := j.file.Script.Statements[max(0, f.Statement)].Node.GetCreateEnumStmt() == nil // Prisma's way to remove values begins with a new enum
+		return slices.Contains(compatibilityRules, f.Rule) && !changedBy[f.Statement] && isDrop
+	})
+}
+
+func (j *judgedStatement) createsRelationLater(key string) bool {
+	return slices.ContainsFunc(j.file.Script.Statements[j.index:], func(later script.Statement) bool {
+		created := sqltree.CreatedRelation(later.Node)
+		return created != nil && j.schema.KeyOfNewRelation(created) == key
+	})
+}
+
+// tableStateRules report what changes for the users of a table. That does not matter if the table is gone.
+var tableStateRules = []string{
+	"drop-column", "drop-index-blocks", "used-index-dropped", "closes-for-a-moment", "default-changed", "drop-not-null",
+	"rename-column", "triggers-off", "drop-locks-referenced",
+}
+
+// removeDroppedTableFindings leaves only the drop itself as a finding about a table that is gone at the end of the file.
+func (j *judgedStatement) removeDroppedTableFindings(findings []Finding) []Finding {
+	isDropped := map[string]bool{}
+	for _, f := range findings {
+		if f.Rule == "drop-table" && !j.schema.HasObject(f.Table) {
+			isDropped[f.Table] = true
+		}
+	}
+	return slices.DeleteFunc(findings, func(f Finding) bool {
+		return isDropped[f.Table] && slices.Contains(tableStateRules, f.Rule)
+	})
+}
+
+// checkRequiredColumns finds columns that live code leaves out, but that have neither a default nor NULL at the end of the file.
+func checkRequiredColumns(s *judgedStatement) {
+	for _, change := range s.changes.CollectChanges() {
+		if change.Kind != breaking.Required || s.schema.IsCreated(change.Table) || s.file.Rehearsal.Comparison.StillWorks(change.Table, change.Name) {
+			continue
+		}
+		statement := s.file.Script.Statements[change.Statement]
+		isRefused := slices.ContainsFunc(sqltree.AlterCommands(statement.Node), func(c *pg.AlterTableCmd) bool {
+			d := c.GetDef().GetColumnDef()
+			return c.GetSubtype() == pg.AlterTableType_AT_AddColumn && sqltree.IsNotNullColumn(d) && !sqltree.HasAutomaticValue(d)
+		})
+		if isRefused { // the rule not-null-without-default reports it
+			continue
+		}
+		f := Finding{Table: change.Table, Name: change.Name, Statement: change.Statement}
+		f.SaferSQL = "-- give it a default, or require it only after a release that fills it"
+		f.Plural = access.NewPlural("These columns are NOT NULL and have no default after the migration:",
+			"INSERTs of live code that leave them out then fail.", change.Object)
+		s.addRelevantFinding(f.withMessage("%s is NOT NULL and has no default after the migration.", change.Object))
+	}
+}

@@ -1,0 +1,137 @@
+package livefacts
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/safersql"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+func findWarnings(t *testing.T, r *Reader, files ...string) []lint.Finding {
+	t.Helper()
+	steps := lint.ParseSteps(ops.Map(files, func(sql string) migrate.Step {
+		return migrate.Step{Migration: migrate.Migration{Up: &migrate.File{SQL: []byte(sql)}}}
+	}))
+	facts, err := r.ReadPlanFacts(t.Context(), lint.MentionedRelations(steps), steps)
+	testkit.FailOnError(t, err)
+	return ops.Filter(lint.Check(steps, facts), func(f lint.Finding) bool { return f.Level != lint.Note })
+}
+
+func TestBackfillOfNewColumnWarnsWithItsRowsUnlessItWorksInBatches(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TYPE state AS ENUM ('sent')", "CREATE TABLE shops AS SELECT 1 AS id, 'EUR' AS money",
+		"CREATE TABLE orders (id int PRIMARY KEY, shop int DEFAULT 1, state state DEFAULT 'sent') WITH (autovacuum_enabled = off)",
+		"INSERT INTO orders SELECT generate_series(1, 200000)", "ANALYZE",
+		"ALTER TABLE orders ADD currency text, ADD rank int NOT NULL DEFAULT 0", "INSERT INTO orders VALUES (0, 1, 'sent', 'USD', 1)")
+	r := openReader(t, url, migrate.GolangMigrate)
+
+	const addNote = "ALTER TABLE orders ADD note text;"
+	for _, files := range [][]string{
+		{"UPDATE orders SET currency = 'EUR' WHERE currency IS NULL"},
+		{"UPDATE orders SET currency = 'EUR' WHERE currency IS NULL AND state = 'sent'"},
+		{"UPDATE orders o SET currency = s.money FROM shops s WHERE s.id = o.shop AND o.currency IS NULL"},
+		{"UPDATE orders SET rank = 2 WHERE rank = 0"},
+		{addNote + "UPDATE orders SET note = '' WHERE note IS NULL"},
+		{addNote, "UPDATE orders SET note = '' WHERE note IS NULL"},
+		{addNote, "WITH s AS (SELECT * FROM shops) UPDATE orders SET note = money FROM s WHERE s.id = shop"},
+	} {
+		warnings := findWarnings(t, r, files...)
+		f, _ := ops.Find(warnings, func(f lint.Finding) bool { return f.Rule == "many-rows" })
+		if !strings.Contains(f.Message, "about 200,000 rows") || f.BatchedSQL == "" {
+			t.Errorf("%s: got %+v, want the rows and a migration", files, warnings)
+		}
+
+		left := findWarnings(t, r, addNote, f.BatchedSQL)
+		if f.LosesData != (len(left) > 0) || slices.ContainsFunc(left, func(f lint.Finding) bool { return !f.LosesData }) {
+			t.Errorf("%s in batches: got %+v, want only the statement's loss of data", files, left)
+		}
+	}
+
+	const fill = "UPDATE orders SET currency = 'EUR' WHERE currency IS NULL"
+	const someRows = " AND id IN (SELECT id FROM orders WHERE currency IS NULL LIMIT 5000); EXIT WHEN NOT FOUND;"
+	for sql, wantsWarning := range map[string]bool{
+		"UPDATE orders SET currency = 'usd' WHERE currency = 'USD'":                                 false,
+		"DELETE FROM orders WHERE currency IS NOT NULL":                                             false,
+		fill + " AND id < 20000":                                                                    false,
+		"DO $$ BEGIN LOOP " + fill + someRows + " COMMIT; END LOOP; END $$":                         false,
+		"DO $$ BEGIN FOR i IN 0..200 LOOP " + fill + " AND id / 1000 = i; COMMIT; END LOOP; END $$": false,
+
+		"DELETE FROM orders WHERE id < 20000":                                                     true,
+		"DO $$ BEGIN LOOP " + fill + someRows + " /* COMMIT; */ END LOOP; END $$":                 true,
+		"DO $$ BEGIN LOOP " + fill + someRows + " END LOOP; COMMIT; END $$":                       true,
+		"DO $$ BEGIN LOOP " + fill + "; EXIT WHEN NOT FOUND; COMMIT; END LOOP; END $$":            true,
+		"DO $$ BEGIN LOOP DELETE FROM orders WHERE true" + someRows + " COMMIT; END LOOP; END $$": true,
+	} {
+		if warnings := findWarnings(t, r, sql); wantsWarning != (len(warnings) > 0) {
+			t.Errorf("%s: got %+v, want a warning: %t", sql, warnings, wantsWarning)
+		}
+	}
+}
+
+func TestMigrationInBatchesLeavesSameRowsAsItsStatement(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	r := openReader(t, url, migrate.GolangMigrate)
+	for _, key := range []string{"PRIMARY KEY (id)", "PRIMARY KEY (u)", `PRIMARY KEY (size, "Name")`, `UNIQUE ("Name"), ALTER "Name" SET NOT NULL`} {
+		clustertest.Exec(t, url, `DROP TABLE IF EXISTS "My Order", expected`,
+			`CREATE TABLE "My Order" AS SELECT n * 977 - 5000 AS id, md5(n::text)::uuid AS u, n % 2 AS size, 'n' || n AS "Name", 0 AS found, NULL AS note
+			FROM generate_series(1, 2500) n`, `CREATE TABLE expected AS TABLE "My Order"`, `ALTER TABLE "My Order" ADD `+key)
+		facts, err := r.ReadFacts(t.Context(), nil)
+		testkit.FailOnError(t, err)
+		inBatches := func(sql string) string {
+			return safersql.InBatches(script.Parse([]byte(sql)).Statements[0].Node, facts)
+		}
+
+		for _, sql := range []string{
+			`UPDATE "My Order" SET found = found + 1, note = NULL WHERE note IS NULL OR size = 1 RETURNING id`,
+			`UPDATE public."My Order" o SET note = '$$ 100%s' FROM (VALUES (1)) v (id) WHERE v.id = o.size`,
+			`DELETE FROM "My Order" WHERE id % 3 = 0`,
+		} {
+			clustertest.Exec(t, url, inBatches(sql), strings.Replace(sql, `"My Order"`, "expected", 1))
+			const sameSQL = `SELECT (ARRAY(SELECT t::text FROM "My Order" t ORDER BY id) = ARRAY(SELECT t::text FROM expected t ORDER BY id))::text`
+			if clustertest.QueryText(t, url, sameSQL) != "true" {
+				t.Errorf("%s: the rows differ from those of %s", key, sql)
+			}
+		}
+
+		for _, sql := range []string{
+			`UPDATE "My Order" SET id = id + 1, u = NULL, "Name" = ''`, `UPDATE "My Order" SET note = '$batches$'`,
+			`UPDATE "My Order" SET found = (SELECT max(found) + 1 FROM "My Order")`, `INSERT INTO "My Order" TABLE expected`,
+			`WITH gone AS (DELETE FROM expected) DELETE FROM "My Order"`, "DELETE FROM expected",
+		} {
+			if got := inBatches(sql); got != "" {
+				t.Errorf("%s: got %s, want no migration", sql, got)
+			}
+		}
+	}
+}
+
+func TestWidenedKeyWarnsAboutItsSequenceWithoutRehearsal(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE SEQUENCE free AS int",
+		`CREATE TABLE "T" (id serial PRIMARY KEY, small smallserial, shared int DEFAULT nextval('free'), own int GENERATED ALWAYS AS IDENTITY)`)
+	r := openReader(t, url, migrate.GolangMigrate)
+	for change, want := range map[string]bool{
+		`DROP CONSTRAINT "T_pkey", ALTER COLUMN "id" SET DATA TYPE BIGINT, ADD CONSTRAINT "T_pkey" PRIMARY KEY ("id")`: true,
+
+		"ALTER id SET DATA TYPE bigserial": true, "ALTER id TYPE numeric": true, "ALTER small TYPE int": true, "ALTER shared TYPE int8": true,
+		"ALTER own TYPE bigint": false, "ALTER id TYPE int": false, `ALTER id TYPE bigint; ALTER SEQUENCE "T_id_seq" AS bigint`: false,
+	} {
+		warnings := findWarnings(t, r, `ALTER TABLE "T" `+change)
+		if slices.ContainsFunc(warnings, func(f lint.Finding) bool { return strings.Contains(f.SaferSQL, "ALTER SEQUENCE") }) != want {
+			t.Errorf("%s: got %+v, want advice about the sequence: %t", change, warnings, want)
+		}
+	}
+}
