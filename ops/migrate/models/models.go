@@ -1,5 +1,5 @@
-// Package models finds the columns that the models in `schema.prisma` need. Read models.go first. files.go finds the
-// files of a schema, and missing.go compares it with a database.
+// Package models finds the columns and enum values that the models in `schema.prisma` need. Read models.go first.
+// files.go finds the files of a schema, and missing.go compares it with a database.
 package models
 
 import (
@@ -14,6 +14,7 @@ import (
 type Column struct {
 	Schema      string // empty for the schema of the connection
 	Table, Name string
+	IsEnumValue bool // Table is an enum, and Name is one of its values
 }
 
 var scalarTypes = strings.Fields("String Boolean Int BigInt Float Decimal DateTime Json Bytes Unsupported")
@@ -30,9 +31,10 @@ func listColumns(blocks []block) ([]Column, error) {
 	}
 
 	columns := []Column{}
+	isUsedType := map[string]bool{}
 	firstLists := map[relation]string{} // the model and the field
 	for _, model := range ops.Filter(blocks, block.isUsedByClient) {
-		schema, table := model.attributes.findName("@@schema"), cmp.Or(model.attributes.findName("@@map"), model.name)
+		schema, table := model.findDatabaseName()
 
 		for _, field := range model.fields {
 			fieldName := model.name + "." + field[0]
@@ -44,7 +46,9 @@ func listColumns(blocks []block) ([]Column, error) {
 			switch {
 			case field.has("@ignore"):
 			case !other.hasRows():
-				columns = append(columns, Column{schema, table, cmp.Or(field.findName("@map"), field[0])})
+				name := cmp.Or(field.findName("@map"), field[0])
+				columns = append(columns, Column{Schema: schema, Table: table, Name: name})
+				isUsedType[other.name] = true
 			case isList && model.kind == "model":
 				r := relation{min(model.name, other.name), max(model.name, other.name), field.findName("@relation")}
 				firstLists[r] = cmp.Or(firstLists[r], fieldName)
@@ -54,7 +58,29 @@ func listColumns(blocks []block) ([]Column, error) {
 			}
 		}
 	}
+
+	for _, b := range blocks {
+		if b.kind == "enum" && isUsedType[b.name] {
+			columns = append(columns, b.listEnumValues()...)
+		}
+	}
 	return columns, nil
+}
+
+func (b block) findDatabaseName() (schema, name string) {
+	return b.attributes.findName("@@schema"), cmp.Or(b.attributes.findName("@@map"), b.name)
+}
+
+func (b block) listEnumValues() (values []Column) {
+	schema, enum := b.findDatabaseName()
+	for _, field := range b.fields {
+		name := field[0]
+		if field.has("@map") {
+			name = field.findName("@map") // it may be empty
+		}
+		values = append(values, Column{Schema: schema, Table: enum, Name: name, IsEnumValue: true})
+	}
+	return values
 }
 
 func (b block) hasRows() bool { return b.kind == "model" || b.kind == "view" }
@@ -64,7 +90,7 @@ func (b block) isUsedByClient() bool { return b.hasRows() && !b.attributes.has("
 // listJoinColumns returns the table that Prisma expects if both sides of a relation are lists.
 func (r relation) listJoinColumns(first block) []Column {
 	schema, table := first.attributes.findName("@@schema"), "_"+cmp.Or(r.name, r.first+"To"+r.second)
-	return []Column{{schema, table, "A"}, {schema, table, "B"}}
+	return []Column{{Schema: schema, Table: table, Name: "A"}, {Schema: schema, Table: table, Name: "B"}}
 }
 
 // Change has the columns of the models at two commits. A side is nil if no schema was read.

@@ -30,7 +30,9 @@ var schemas = map[string]struct{ text, want string }{
 	"mapped":           {`model A {; b Int @map("c"); d Int @map(name: "e\"f"); @@map("a"); @@schema("s");}`, `s.a.c s.a.e"f`},
 	"other maps":       {`model A {; b Int @unique(map: "x") @default("@map"); @@index([b], map: "y", name: "z");}`, "A.b"},
 	"ignored":          {`model A {; b Int @ignore; c Int;}; model B {; d Int; @@ignore;}`, "A.c"},
-	"enums":            {`model A {; b R @default(X); c R[];}; enum R {; X @map("x"); @@map("r");}`, "A.b A.c"},
+	"enums":            {`model A {; b R @default(X); c R[];}; enum R {; X @map("x"); @@map("r");}`, "A.b A.c r.x"},
+	"enum in a schema": {`model A {; b R;}; enum R {; X // Z; Y @map(""); @@schema("s");}`, "A.b s.R.X s.R."},
+	"unused enums":     {`model A {; b R @ignore;}; enum R {; X;}; enum S {; Y;}`, ""},
 	"view":             {`view V {; b Int; @@map("v");}`, "v.b"},
 	"unsupported":      {`model A {; b Unsupported("vector(3)")?;}`, "A.b"},
 	"comments":         {`/* model X {; */; model A { // }; /// c Int; b Int // @ignore; /* d Int */;}`, "A.b"},
@@ -81,6 +83,11 @@ func TestOnlyTheSchemaOfTheMigrationsIsRead(t *testing.T) {
 		"another provider": {[]string{"db/schema.prisma", strings.ReplaceAll(source, "postgresql", "mysql") + a}, ErrNoSchema.Message},
 		"ambiguous":        {[]string{"db/a.prisma", source, "db/b.prisma", source}, "Several schemas may belong to the migrations."},
 		"too large":        {[]string{"db/schema.prisma", source + strings.Repeat(" ", maxSchemaBytes)}, "The schema has more than 2 megabytes."},
+
+		"enum in another file": {
+			[]string{"db/schema.prisma", source + "model A {\n x R\n}\n", "db/enums.prisma", "enum R {\n Y\n}\n"},
+			"A.x R.Y",
+		},
 	} {
 		if got := describeFiles("./db/migrations/", tt.files...); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
@@ -96,7 +103,7 @@ func FuzzAnySchemaGivesNamedColumnsOrAnError(f *testing.F) {
 		blocks, _ := parseBlocks("schema.prisma", content)
 		columns, _ := listColumns(blocks)
 		for _, c := range columns {
-			if c.Table == "" || c.Name == "" {
+			if c.Table == "" || c.Name == "" && !c.IsEnumValue {
 				t.Errorf("got %+v, want names", c)
 			}
 		}

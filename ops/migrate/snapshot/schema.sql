@@ -100,6 +100,9 @@ WITH members AS MATERIALIZED (
     UNION ALL SELECT 'schema', nspname::text, '' FROM schemas
     UNION ALL SELECT 'extension', quote_ident(extname), extversion FROM pg_extension
     UNION ALL SELECT 'order of columns', parent, string_agg(attname, ',' ORDER BY attnum) FROM columns GROUP BY parent
+    UNION ALL SELECT 'enum value', enumtypid::regtype || '.' || quote_ident(enumlabel), ''
+      FROM pg_enum JOIN pg_type t ON t.oid = enumtypid JOIN schemas s ON s.oid = typnamespace
+      WHERE t.oid NOT IN (SELECT objid FROM members WHERE classid = 'pg_type'::regclass)
     UNION ALL SELECT 'parent of', inhrelid::regclass::text, string_agg(inhparent::regclass::text, ',' ORDER BY inhseqno)
       FROM pg_inherits GROUP BY inhrelid
   ) untracked (kind, name, definition)

@@ -151,13 +151,14 @@ func (s Schema) hasParentOf(o Object) bool {
 	})
 }
 
-// CompareColumns returns, by name, true for each created column and false for each dropped one. Unlike Compare, it
-// includes those of created and dropped tables.
+// CompareColumns returns, by name, true for each created column or enum value, and false for each dropped one.
+// Unlike Compare, it includes those of created and dropped tables.
 func CompareColumns(before, after Schema) map[string]bool {
 	exists := map[string]bool{}
 	for _, schema := range []Schema{before, after} {
 		for key, o := range schema {
-			if o.Kind == "column" && before[key].Name != after[key].Name {
+			isCompared := o.Kind == "column" || o.Kind == "enum value"
+			if isCompared && before[key].Name != after[key].Name {
 				_, exists[o.Name] = after[key]
 			}
 		}

@@ -198,7 +198,7 @@ func readSchemaAndClearSearchPath(ctx context.Context, c *pgx.Conn) (snapshot.Sc
 }
 
 // unreportedKinds are kinds of objects whose changes are only a part of other changes.
-var unreportedKinds = []string{"version", "order of columns", "parent of"}
+var unreportedKinds = []string{"version", "order of columns", "parent of", "enum value"}
 
 type Change struct {
 	Action Action
