@@ -176,6 +176,9 @@ func (a appCheck) announceDeploymentHeldByRollback(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := hold.Deployments.RecordLastChange(ctx); err != nil {
+		return err
+	}
 	a.record.addRelease(incidents.ReleasedChange(hold.Deployments), a.Now())
 
 	last := &a.record.Rollback

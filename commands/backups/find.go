@@ -13,7 +13,6 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // wantedBackup is a backup as a person named it.
@@ -178,12 +177,8 @@ func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, wo
 		if err != nil {
 			return at, false, err
 		}
-		release := r.Production.LiveDeployment
-		if last := r.Production.LastChange; last.Kind == vercel.Rollback && last.To == release {
-			release = last.From
-		}
-		if i := r.IndexOf(release); i >= 0 {
-			return r.Builds[i].ReadyAt.UTC(), true, nil
+		if releasedAt := r.FindLastReleaseTime(); !releasedAt.IsZero() {
+			return releasedAt.UTC(), true, nil
 		}
 	}
 	return at, false, &ops.Error{

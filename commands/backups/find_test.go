@@ -37,7 +37,9 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		}
 	}
 	live := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
-	bad, good := vercel.Deployment{ID: "bad", ReadyAt: live}, vercel.Deployment{ID: "good", ReadyAt: live.AddDate(0, 0, -5)}
+	builtAt := live.AddDate(0, 0, -2)
+	bad := vercel.Deployment{ID: "bad", State: vercel.Ready, WasLive: true, ReadyAt: builtAt, ChecksCompletedAt: live}
+	good := vercel.Deployment{ID: "good", ReadyAt: live.AddDate(0, 0, -5)}
 	for name, now := range map[string]vercel.Production{
 		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
 	} {

@@ -11,6 +11,8 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/logsource"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // App is an application that uses a database. The policy of this database also decides who may change the application.
@@ -20,6 +22,7 @@ type App struct {
 	RequiredVariables []string // names of environment variables
 	Deployments       deploymentService
 	Issues            issueReader // nil if no service collects the application's errors
+	Records           task.Store  // nil without a state database
 
 	ReleaseAfterMigrations bool // builds go live when their migrations have run
 }
@@ -77,12 +80,16 @@ type AppDeployments struct {
 	App        App
 	Production vercel.Production
 	Builds     []vercel.Deployment // production builds, the newest first
+
+	switches    []release.Switch // see switchRecords
+	switchesErr error
 }
 
 func FetchDeployments(ctx context.Context, a App) (AppDeployments, error) {
 	r := AppDeployments{App: a}
 	var productionErr, listErr error
 	ops.RunParallel(
+		func() { r.switches, r.switchesErr = a.readSwitches(ctx) },
 		func() { r.Production, productionErr = a.Deployments.ReadProduction(ctx) },
 		func() { r.Builds, listErr = a.Deployments.ListDeployments(ctx) })
 	return r, cmp.Or(productionErr, listErr)
@@ -95,16 +102,6 @@ func (a AppDeployments) LiveDeployment() (d vercel.Deployment, isListed bool) {
 		return vercel.Deployment{ID: a.Production.LiveDeployment}, false
 	}
 	return a.Builds[i], true
-}
-
-// LiveSince returns the time since when visitors get the live deployment, or zero if this is unknown.
-func (a AppDeployments) LiveSince() time.Time {
-	live, _ := a.LiveDeployment()
-	last := a.Production.LastChange
-	if last.To == live.ID && last.At.After(live.ReadyAt) {
-		return last.At
-	}
-	return live.ReadyAt
 }
 
 func (a AppDeployments) IndexOf(id string) int {

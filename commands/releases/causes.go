@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
@@ -88,10 +89,10 @@ func (e ErrorCause) isSameCause(o ErrorCause) bool {
 
 func (a AppReleases) findReleaseAndMigrationBehindError(c CustomerError, live []LivePeriod) ErrorCause {
 	found := ErrorCause{CustomerError: c}
-	var liveSince time.Time
+	var current LivePeriod
 	for _, period := range live {
 		if !period.StartedAt.After(c.FirstAt) {
-			found.Release, liveSince = period.Deployment, period.StartedAt
+			found.Release, current = period.Deployment, period
 		}
 	}
 	isNamed := false
@@ -100,9 +101,7 @@ func (a AppReleases) findReleaseAndMigrationBehindError(c CustomerError, live []
 		return found
 	}
 	// A rollback brings back a release that visitors had before, so that release is not the cause.
-	last := a.Production.LastChange
-	cameByRollback := last.Kind == vercel.Rollback && last.At.Equal(liveSince)
-	if cameByRollback || !isShortlyBefore(liveSince, c.FirstAt) {
+	if current.IsRollback || !isShortlyBefore(current.StartedAt, c.FirstAt) {
 		found.Release = vercel.Deployment{}
 	}
 	for _, applied := range a.Schema.Applied {
@@ -280,8 +279,9 @@ func (s SchemaHistory) findMigrationBehindError(message string) (migration, effe
 }
 
 type LivePeriod struct {
+	release.Period // zero before the first known deployment
+
 	Deployment vercel.Deployment // zero before the first known deployment, and for a database without an application
-	StartedAt  time.Time         // zero if it began before the first known deployment
 	Events     []TimelineEvent
 }
 
@@ -294,14 +294,11 @@ func (l LivePeriod) Severity() (worst ops.Severity) {
 
 // LivePeriods returns the releases that visitors had, oldest first.
 func (a AppReleases) LivePeriods() (periods []LivePeriod) {
-	released := ops.Filter(a.Builds, func(d vercel.Deployment) bool { return d.WasLive && d.State == vercel.Ready })
-	periods = ops.Map(released, func(d vercel.Deployment) LivePeriod { return LivePeriod{Deployment: d, StartedAt: d.ReadyAt} })
-	if last := a.Production.LastChange; last.Status == "succeeded" {
-		if i := a.IndexOf(last.To); i >= 0 {
-			periods = append(periods, LivePeriod{Deployment: a.Builds[i], StartedAt: last.At})
+	for _, period := range a.ListPeriods() {
+		if i := a.IndexOf(period.BuildID); i >= 0 {
+			periods = append(periods, LivePeriod{Deployment: a.Builds[i], Period: period})
 		}
 	}
-	slices.SortFunc(periods, func(a, b LivePeriod) int { return a.StartedAt.Compare(b.StartedAt) })
 	return periods
 }
 

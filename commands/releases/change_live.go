@@ -220,11 +220,11 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	}
 	view.AddSection(answer.Section{
 		ID: "goes_live", Title: "Goes live",
-		Summary: slices.Concat(DeploymentName(to), answer.PlainText(", "), describeBuild(to)),
+		Summary: slices.Concat(DeploymentName(to), answer.PlainText(", "), r.describeBuild(to)),
 	})
 	current := answer.Section{
 		ID: "live_now", Title: "Live now",
-		Summary: slices.Concat(DeploymentName(live), answer.PlainText(", "), describeBuild(live)),
+		Summary: slices.Concat(DeploymentName(live), answer.PlainText(", "), r.describeBuild(live)),
 	}
 	if liveCauses := r.errorsOfRelease(live.ID); kind == vercel.Rollback && len(liveCauses) > 0 {
 		current.Summary, current.Lines = liveCauses[0].DescribeCause(), []answer.Text{liveCauses[0].DescribeOccurrences()}

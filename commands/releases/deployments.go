@@ -12,7 +12,7 @@ import (
 )
 
 // describeBuild says who built a deployment, from which branch, and when.
-func describeBuild(d vercel.Deployment) answer.Text {
+func (a AppReleases) describeBuild(d vercel.Deployment) answer.Text {
 	source := ""
 	if d.Commit.Dirty {
 		source = "with uncommitted changes, "
@@ -32,6 +32,9 @@ func describeBuild(d vercel.Deployment) answer.Text {
 		branch = d.Commit.Branch + ", "
 	}
 
+	if releasedAt := a.ListPeriods().FindReleaseTime(d.ID); !releasedAt.IsZero() {
+		return answer.Textf("%s%s%sreleased %v", author, branch, source, answer.MomentSpan(releasedAt))
+	}
 	return answer.Textf("%s%s%s%v", author, branch, source, answer.MomentSpan(d.CreatedAt))
 }
 
@@ -92,7 +95,7 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 		Buttons: []answer.Button{promote, command.CallButton(command.DeployListInfo.AppCall(a.Name))},
 		Lead: answer.Textf("%v is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
 			DeploymentName(newest), answer.MomentSpan(hold.Since)),
-		Notes: []answer.Text{answer.Textf("Built %v", describeBuild(newest))},
+		Notes: []answer.Text{answer.Textf("Built %v", r.describeBuild(newest))},
 	}
 	if len(waiting) > 1 {
 		hold.View.Notes = append(hold.View.Notes, answer.Textf("%d deployments are waiting. This is the newest one.", len(waiting)))
@@ -259,7 +262,7 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 
 // deploymentSection describes a deployment. For older deployments it also says whether their code still fits the database.
 func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
-	section := answer.Section{ID: "deployment", Title: DeploymentName(d).String(), Summary: describeBuild(d)}
+	section := answer.Section{ID: "deployment", Title: DeploymentName(d).String(), Summary: a.describeBuild(d)}
 	addState := func(severity ops.Severity, state string) {
 		section.Severity, section.Summary = severity, append(answer.PlainText(state+", "), section.Summary...)
 	}
@@ -344,7 +347,7 @@ func (a AppReleases) deploymentsShort(asker command.Asker) *answer.View {
 	case !isListed:
 		short.Lead = answer.PlainText("This deployment is too old for Vercel's list.")
 	default:
-		short.Lead = answer.Textf("%v is live, built %v.", DeploymentName(live), describeBuild(live))
+		short.Lead = answer.Textf("%v is live, built %v.", DeploymentName(live), a.describeBuild(live))
 		if section := a.deploymentSection(live); len(section.Lines) > 0 {
 			short.AddWithSeverity(answer.Paragraph(max(section.Severity, ops.Warning), section.Lines...))
 		}

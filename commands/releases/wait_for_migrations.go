@@ -86,6 +86,7 @@ func (t Tools) releaseBuild(
 	}
 
 	older := ops.Map(builds[1:], func(o vercel.Deployment) string { return o.ID })
+	startedAt := time.Now()
 	release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error {
 		if err := t.confirmStoredCheck(ctx, app.Target, newWaitingBuildKey(releases, d)); err != nil {
 			return err
@@ -103,7 +104,9 @@ func (t Tools) releaseBuild(
 	outcome.Released, outcome.HasDeferredMigrations = d, err == nil && len(status.DeferredMigrations()) > 0
 	if release.IsLive {
 		outcome.Live = d
-	} else if reason := explainWhyVercelWaits(releases.Production, d, release); reason != "" {
+		return releases.RecordRelease(ctx, d.ID, startedAt)
+	}
+	if reason := explainWhyVercelWaits(releases.Production, d, release); reason != "" {
 		outcome.block(d, reason)
 		outcome.CanPromoteBlocked = !release.IsQueued
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // NewTools returns everything that commands work with. Tools stay nil if they are not configured, or if a terminal does not
@@ -40,6 +41,9 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	}
 	migrator := services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard)
 	optional := a.newOptionalTools(cfg)
+	for i := range t.Apps {
+		t.Apps[i].Records = optional.state
+	}
 	t.LoadMeter = load.NewMeter(a.reader, optional.state)
 
 	t.Servers = databases.Tools{
@@ -116,6 +120,7 @@ type optionalTools struct {
 		queries.AuditRecorder
 		requests.AuditReader
 		requests.RequestReader
+		task.Store
 	}
 }
 

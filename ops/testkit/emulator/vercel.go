@@ -51,6 +51,8 @@ type Build struct {
 	FailureReason                    string    // empty if the build succeeded
 	LogLines                         []string  // the output of the build
 	Staged                           bool      // it was never in production
+
+	checksPassedAt time.Time
 }
 
 // Variable is an environment variable. Its value is always UnrequestedSecret.

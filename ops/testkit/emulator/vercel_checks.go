@@ -107,7 +107,12 @@ func checksState(runs []*checkRun) string {
 
 func (v *Vercel) releaseCheckedBuild(deployment string) {
 	b := slices.IndexFunc(v.builds, func(b Build) bool { return b.ID == deployment })
-	if b >= 0 && checksState(v.checkRuns[deployment]) == "succeeded" && v.deploysAutomatically {
+	if b < 0 || checksState(v.checkRuns[deployment]) != "succeeded" {
+		return
+	}
+
+	v.builds[b].checksPassedAt = time.Now()
+	if v.deploysAutomatically {
 		v.builds[b].Staged, v.liveID = false, deployment
 	}
 }

@@ -109,7 +109,11 @@ func (v *Vercel) describeBuild(b Build) map[string]any {
 		fields["ready"] = unixMillis(b.ReadyAt)
 	}
 	if state := checksState(v.checkRuns[b.ID]); state != "" {
-		fields["checks"] = map[string]any{"deployment-alias": map[string]any{"state": state, "startedAt": unixMillis(b.Created)}}
+		checks := map[string]any{"state": state, "startedAt": unixMillis(b.Created)}
+		if !b.checksPassedAt.IsZero() {
+			checks["completedAt"] = unixMillis(b.checksPassedAt)
+		}
+		fields["checks"] = map[string]any{"deployment-alias": checks}
 	}
 	if b.FailureReason != "" {
 		fields["errorCode"], fields["errorMessage"] = "BUILD_FAILED", b.FailureReason
