@@ -113,6 +113,7 @@ func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Pr
 	}
 	if facts.Tables == nil {
 		facts = schema.FolderFacts(folder.Tool == migrate.Supabase)
+		facts.Tool = folder.Tool
 	} else {
 		earlier = nil // the server has them
 	}

@@ -33,7 +33,7 @@ func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
 		groupAccessFailures(report.AccessFailures),
 		m.groupLiveStatements(*report),
 		groupUncheckedValues(*report),
-		groupLostKeys(report.LostKeys),
+		m.groupLostKeys(report.LostKeys),
 	} {
 		section, rest := group.toSection()
 		sections, further = append(sections, section), append(further, rest...)
@@ -175,8 +175,8 @@ func formatCondition(sql string) answer.Text {
 	return answer.Text{answer.LiteralSpan(ops.Printable(sql, maxConditionRunes))}
 }
 
-func groupLostKeys(keys []compare.LostKey) effectGroup {
-	return effectGroup{
+func (m migrationPreview) groupLostKeys(keys []compare.LostKey) effectGroup {
+	group := effectGroup{
 		section: answer.Section{ID: "lost_unique_keys", Title: "Unique key is dropped", Severity: ops.Warning},
 		effects: ops.Map(keys, func(key compare.LostKey) effect {
 			harm := "Upserts on this key then fail."
@@ -186,8 +186,11 @@ func groupLostKeys(keys []compare.LostKey) effectGroup {
 			columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
 			return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
 		}),
-		advice: "If live code uses it, drop it after the release.",
 	}
+	if !m.hasRenames() {
+		group.advice = "If live code uses it, drop it after the release."
+	}
+	return group
 }
 
 func tableSpan(table compare.TableKey) answer.Span { return answer.LiteralName(table.String()) }

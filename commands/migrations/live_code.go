@@ -56,6 +56,9 @@ func (m migrationPreview) liveCodeWarningSection() *answer.Section {
 		ID: "live_code", Title: "Live code", Severity: ops.Warning, Summary: answer.PlainText(problem),
 	}
 
+	if m.hasRenames() {
+		return section
+	}
 	if slices.ContainsFunc(breaks, func(b breaking.Change) bool { return b.Kind == breaking.Renamed }) {
 		section.Lines = answer.NonEmptyLines("A new name breaks the live code once the migration has run. " +
 			"Until then, it breaks the new code. Keep both names until the release is live.")

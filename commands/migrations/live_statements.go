@@ -90,7 +90,7 @@ func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup
 	switch {
 	case slices.ContainsFunc(failing, isRepeated):
 		group.section.Severity = ops.Warning
-		if !m.releases.reading.At.After(m.releases.since) {
+		if !m.releases.reading.At.After(m.releases.since) && !m.hasRenames() && m.liveCode == nil {
 			group.advice = "Check that the live release no longer sends it. These statistics include earlier releases."
 		}
 	case len(failing) > 0, report.Statements.Skipped > 0, len(report.UntriedCode) > 0:

@@ -158,4 +158,7 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 			view.AddProblem(severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
 		}
 	}
+	if section := newRenameSection(result.Findings, set.Tool); section != nil {
+		view.AddWithSeverity(requests.AsParagraph(*section))
+	}
 }

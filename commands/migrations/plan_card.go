@@ -114,14 +114,14 @@ func (m migrationPreview) earlierLossParagraph() *answer.Section {
 	})...)
 }
 
-// describeLoss adds how many rows a statement without a condition changes, and how to keep the values of a renamed column.
+// describeLoss adds how many rows a statement without a condition changes, and that a drop may be a rename.
 func (m migrationPreview) describeLoss(f lint.Finding) answer.Text {
 	_, hasSize := m.Facts.Tables[f.Table]
 	switch {
 	case f.Rule == "change-without-where" && hasSize:
 		return answer.Textf("%s (%s).", strings.TrimSuffix(f.Message, "."), m.Facts.TableWithPartitions(f.Table).Size())
-	case f.Rule == "drop-column" && f.SaferSQL != "":
-		return answer.Textf("%s %s To rename it, write: %v", f.Message, f.Why, answer.LiteralSpan(ops.Printable(f.SaferSQL, maxSQLRunes)))
+	case f.Rename != nil:
+		return answer.PlainText(f.Message + " " + f.Why)
 	}
 	return answer.PlainText(f.Message)
 }

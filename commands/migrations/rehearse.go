@@ -52,6 +52,9 @@ func (m migrationPreview) checkCanSucceed() error {
 	}
 	file := ops.Printable(m.steps[f.Step].Step.File().Path, answer.MaxNameRunes) + lineNumberSuffix(f.Line)
 	hint := "Fix the file, then request it again. For the full plan: /db migrate plan " + command.QuoteArg(m.Target.Database) + "."
+	if advice := m.renameSection(); advice != nil {
+		hint = advice.Summary.String()
+	}
 	return &ops.Error{
 		Message: fmt.Sprintf("%s would fail: %s. dbbot tried it in %s.", file, formatServerError(f.Message, f.Code), m.describeScratchDatabase()),
 		Hint:    cmp.Or(m.suggestBaseline(), hint),

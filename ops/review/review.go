@@ -69,6 +69,7 @@ func Run(ctx context.Context, request Request) (Result, error) {
 	r.Unchecked.DistrustReason = request.DistrustReason
 	if request.Database == nil {
 		r.Facts = schema.FolderFacts(request.Tool == migrate.Supabase)
+		r.Facts.Tool = request.Tool
 		r.Findings = lint.CheckHistory(lint.ParseSteps(request.EarlierSteps), [][]lint.ParsedStep{r.TracedSteps}, r.Facts)
 		return r, nil
 	}

@@ -46,7 +46,7 @@ func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
 	const mistake = "Request #4 · pending"
 	card := lee.waitForMessage(mistake)
 	lee.waitUntil(`!` + findMessageJS(mistake) + `.innerText.includes("is trying it")`)
-	lee.expectText(card, `Data will be lost`, `1 fails`, `RENAME COLUMN`)
+	lee.expectText(card, `Data will be lost`, `1 fails`, `SELECT stock AS in_stock`)
 	counts := regexp.MustCompile(`(\d+) of (\d+) live statements`).FindStringSubmatch(lee.readText(card))
 	if counts == nil || counts[1] != counts[2] {
 		t.Errorf("checked statements = %q, want all, and none of dbbot's backups", counts)

@@ -108,7 +108,9 @@ func (p *planCheck) checkFile(step ParsedStep) (findings []Finding, work []State
 	}
 	file.applyRules()
 	findings = file.removeDroppedTableFindings(append(file.removeRepairedFindings(findings), file.findings...))
-	return step.judgeBlockedTimes(findings, work), work
+	findings = step.judgeBlockedTimes(findings, work)
+	file.addRenameAdvice(findings)
+	return findings, work
 }
 
 // checkStatement checks a statement of the file or, for a DO block, the statements that it may run.

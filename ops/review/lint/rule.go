@@ -64,6 +64,7 @@ type Finding struct {
 	Effect           access.Effect  // empty for most findings
 	Before, After    string         // the rule of a policy or a part of a view, as SQL; may be empty
 	Plural           access.Plural
+	Rename           *Rename // nil for most findings
 
 	command       *pg.AlterTableCmd // the command of ALTER TABLE that the finding is about
 	lockedTable   *schema.Table     // before the statement; nil unless the blocked time decides the level

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/access"
-	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -60,9 +59,8 @@ func checkDropColumn(s *judgedStatement, table string, c *pg.AlterTableCmd) {
 	if !f.LosesData {
 		f.Plural = access.NewPlural("These empty columns are dropped:", usersOfAllFailText, tableName+"."+name)
 	}
-	if newName := s.findPossibleNewName(table, c.GetName()); newName != "" && f.LosesData {
-		f.SaferSQL = safersql.AlterTable(table, "RENAME COLUMN %s TO %s", sqltree.QuoteIdentifier(c.GetName()), sqltree.QuoteIdentifier(newName))
-		f.Why = "This may be a rename to " + truncateName(newName) + ". A rename keeps the values."
+	if newName := s.findPossibleNewName(table, c.GetName()); newName != "" {
+		f.Rename = &Rename{OldName: c.GetName(), NewName: newName, IsGuess: true}
 	}
 	s.addRelevantFinding(f)
 }
@@ -129,6 +127,7 @@ func checkDropTable(s *judgedStatement) {
 		f := s.markDataLoss(Finding{Table: key, Message: message})
 		switch n.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TABLE:
+			f.Rename = s.guessTableRename(key)
 			if !f.LosesData {
 				f.Plural = access.NewPlural("These empty tables are dropped:", usersOfAllFailText, schema.DisplayName(key))
 			}
@@ -199,16 +198,11 @@ func checkTruncate(s *judgedStatement) {
 func checkRenameColumn(s *judgedStatement) {
 	r := s.Node.GetRenameStmt()
 	key := s.schema.KeyOfRelation(r.GetRelation())
-	old, known := s.schema.Tables[key].Column(r.GetSubname())
+	old, _ := s.schema.Tables[key].Column(r.GetSubname())
 	if r.GetRenameType() != pg.ObjectType_OBJECT_COLUMN || s.schema.IsCreated(key) || old.AddedByPlan {
 		return
 	}
-	f := Finding{Table: key, SaferSQL: "-- add a column with the new name"}
-	if known {
-		f.SaferSQL = safersql.AlterTable(key, "ADD COLUMN %s %s", sqltree.QuoteIdentifier(r.GetNewname()), old.Type)
-	}
-	f.SaferSQL = safersql.JoinLines(f.SaferSQL,
-		"-- copy the values with a trigger and in batches, release code that uses the new name, and then drop the old column")
+	f := Finding{Table: key, Rename: &Rename{OldName: r.GetSubname(), NewName: r.GetNewname()}}
 	oldName := schema.DisplayName(key) + "." + truncateName(r.GetSubname())
 	f.Plural = access.NewPlural("These columns are renamed:", s.rule.why, oldName)
 	s.addRelevantFinding(f.withMessage("The column %s of %s becomes %s.", truncateName(r.GetSubname()), schema.DisplayName(key), truncateName(r.GetNewname())))
@@ -251,13 +245,7 @@ func checkRenameObject(s *judgedStatement, r *pg.RenameStmt) {
 		f.Level = Warning
 		f.Why = "Code that names the type, for example in a cast, fails."
 	case pg.ObjectType_OBJECT_TABLE:
-		schemaName, _ := schema.SplitKey(key)
-		newKey := schema.RelationKey(schemaName, r.GetNewname())
-		f.SaferSQL = safersql.JoinLines(
-			safersql.AlterTable(key, "RENAME TO %s", sqltree.QuoteIdentifier(r.GetNewname())),
-			"-- in the same transaction, until nobody uses the old name:",
-			"CREATE VIEW "+safersql.Relation(key)+" AS SELECT * FROM "+safersql.Relation(newKey)+";",
-		)
+		f.Rename = &Rename{OldName: r.GetRelation().GetRelname(), NewName: r.GetNewname(), IsTable: true}
 	}
 	s.addRelevantFinding(f)
 }

@@ -46,15 +46,18 @@ func TestDroppedColumnSaysHowManyValuesAreLost(t *testing.T) {
 
 func TestDroppedColumnBesideSimilarNewOneSuggestsRename(t *testing.T) {
 	for sql, want := range map[string]string{
-		"ALTER TABLE small DROP note, ADD remark varchar(20)":                                      "RENAME COLUMN note TO remark;",
-		`ALTER TABLE small ADD "giftNote" varchar(50), ADD x varchar; ALTER TABLE small DROP note`: `RENAME COLUMN note TO "giftNote";`,
+		"ALTER TABLE small DROP note, ADD remark varchar(20)":                                      "remark",
+		`ALTER TABLE small ADD "giftNote" varchar(50), ADD x varchar; ALTER TABLE small DROP note`: "giftNote",
 		"ALTER TABLE small DROP note, ADD a varchar, ADD b varchar":                                "",
 		"ALTER TABLE small DROP note, ADD remark int":                                              "",
 		"ALTER TABLE small DROP note; ALTER TABLE big ADD remark varchar":                          "",
 		"ALTER TABLE small ADD x varchar; UPDATE small SET x = note; ALTER TABLE small DROP note":  "",
 	} {
-		got := findingsOfRule("drop-column", checkFiles(sampleFacts(), sql))[0].SaferSQL
-		if strings.TrimPrefix(got, "ALTER TABLE small ") != want {
+		got := ""
+		if rename := findingsOfRule("drop-column", checkFiles(sampleFacts(), sql))[0].Rename; rename != nil {
+			got = rename.NewName
+		}
+		if got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}

@@ -35,12 +35,13 @@ func removeRepeatedSaferSQLLines(findings []Finding) []Finding {
 	return findings
 }
 
-// addOtherCommandsToSaferSQL completes the advice for an ALTER TABLE with several commands, unless it is a rename. Commands without advice of their own go
-// first. But if a new constraint replaces one that the statement drops, the old constraint stays until the new index exists.
+// addOtherCommandsToSaferSQL completes the advice for an ALTER TABLE with several commands. Commands without advice of
+// their own go first. But if a new constraint replaces one that the statement drops, the old constraint stays until the
+// new index exists.
 func (j *judgedStatement) addOtherCommandsToSaferSQL() {
 	alter, findings := j.Node.GetAlterTableStmt(), j.findings
 	hasSQL := func(f Finding) bool {
-		return f.command != nil && f.Rule != "drop-column" && f.SaferSQL != "" && !strings.HasPrefix(f.SaferSQL, "--")
+		return f.command != nil && f.SaferSQL != "" && !strings.HasPrefix(f.SaferSQL, "--")
 	}
 	first := slices.IndexFunc(findings, hasSQL)
 	if len(alter.GetCmds()) < 2 || first < 0 {

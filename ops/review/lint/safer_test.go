@@ -64,7 +64,7 @@ var statementsWithSaferSQL = []string{
 	"ALTER TABLE events DETACH PARTITION events_1", "ALTER TABLE areas DETACH PARTITION areas_north", "CREATE TABLE events_3 PARTITION OF events FOR VALUES FROM ('2028-01-01') TO ('2029-01-01')",
 	"CREATE TABLE areas_2 PARTITION OF areas FOR VALUES IN ('east')", "ALTER TABLE events ATTACH PARTITION loose FOR VALUES FROM ('2027-01-01') TO ('2028-01-01')",
 	"ALTER TABLE areas ATTACH PARTITION areas_loose FOR VALUES IN ('south')", "REFRESH MATERIALIZED VIEW totals", "VACUUM FULL big",
-	"ALTER TABLE big RENAME COLUMN total TO sum", "ALTER TABLE nokey RENAME TO keyless", "CREATE OR REPLACE VIEW seen AS SELECT kind FROM events",
+	"CREATE OR REPLACE VIEW seen AS SELECT kind FROM events",
 	"ALTER TABLE big DROP CONSTRAINT big_pkey, ADD CONSTRAINT big_pkey PRIMARY KEY (id, total)", "ALTER TABLE big DROP CONSTRAINT big_pkey, ADD PRIMARY KEY (total), ADD COLUMN x int, ALTER at TYPE text",
 	"ALTER TABLE big DROP COLUMN code, ADD COLUMN code uuid NOT NULL DEFAULT gen_random_uuid()", "ALTER TABLE big ALTER price DROP DEFAULT, ALTER price TYPE numeric(12,3)",
 	"ALTER TABLE counted ALTER id TYPE bigint", "ALTER TABLE counted ALTER id TYPE bigserial",
