@@ -144,7 +144,7 @@ var sharedAdapters = []string{
 	"ops/sql/sideeffects",    // checks SQL over the connection of its caller
 	"ops/postgres/connect",   // opens connections to PostgreSQL
 	"ops/postgres/scratchdb", // creates temporary databases
-	"ops/postgres/ownership", // defines the application's objects, and opens no connection
+	"ops/catalog/ownership",  // defines the application's objects, and opens no connection
 	"ops/pgtools",            // runs PostgreSQL's own programs
 	"ops/redis",              // parses addresses and limits connections
 	"ops/amazon",             // signs requests with dbbot's login

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/postgres/ownership"
 )
 
 // The oldest and newest versions that dbbot is tested with. An older server gets the queries of the oldest version, a newer

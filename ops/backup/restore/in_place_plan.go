@@ -6,7 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
-	"github.com/dbbot/dbbot/ops/postgres/ownership"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dumpfile"
-	"github.com/dbbot/dbbot/ops/postgres/ownership"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 // A backup also has objects of the provider, of extensions and of dbbot. A customer's role cannot restore all of them, which says

@@ -3,8 +3,8 @@ package apply
 import (
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/ownership"
 )
 
 const roleSetting = "role"
