@@ -151,7 +151,7 @@ var sharedAdapters = []string{
 	"ops/platform/rest",      // calls web APIs
 	"ops/migrate",            // knows the history tables and locks of migration tools, and opens no connection
 	"ops/migrate/history",    // reads a migration history over the connection of its caller
-	"ops/backup/dumpfile",    // reads pg_dump's archives, and opens no connection
+	"ops/archive",            // reads pg_dump's archives, and opens no connection
 	"ops/tablerows",          // uses the connections of migrations
 }
 

@@ -10,15 +10,15 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
 	"github.com/dbbot/dbbot/ops/pgtools"
 )
 
 // dumpArchive dumps the database into the store, and returns the contents of the archive.
-func (b *backupRun) dumpArchive(ctx context.Context) (contents dumpfile.Contents, err error) {
+func (b *backupRun) dumpArchive(ctx context.Context) (contents archive.Contents, err error) {
 	maxSize := b.preflight.preview.Server.Bytes // the archive is smaller than the database
 	b.manifest.Archive, err = b.storeFile(ctx, "archive.dump", "custom", maxSize, func(ctx context.Context, u *upload) (err error) {
 		contents, err = b.dumpAndParseArchive(ctx, u)
@@ -46,7 +46,7 @@ func (b *backupRun) dumpArguments(format string) []string {
 
 // dumpAndParseArchive runs pg_dump and uploads its archive. Meanwhile it reads the archive to check that it is complete,
 // and to count and hash its rows.
-func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (contents dumpfile.Contents, _ error) {
+func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (contents archive.Contents, _ error) {
 	dump := b.runSingleDump
 	if b.options.ParallelSessions > 1 {
 		dump = b.runParallelDump
@@ -62,7 +62,7 @@ func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (content
 		}
 		pipeWriter.CloseWithError(dumpErr)
 	}, func() {
-		contents, readErr = dumpfile.ReadContents(io.TeeReader(pipeReader, u), b.startReadingRows)
+		contents, readErr = archive.ReadContents(io.TeeReader(pipeReader, u), b.startReadingRows)
 		if readErr != nil {
 			readErr = damagedArchiveError{readErr}
 		}
@@ -73,7 +73,7 @@ func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (content
 }
 
 // startReadingRows returns the writer for the rows of a table in the archive.
-func (b *backupRun) startReadingRows(e *dumpfile.Entry) io.Writer {
+func (b *backupRun) startReadingRows(e *archive.Entry) io.Writer {
 	progress := b.preflight.copyProgress.startTable(e.OID)
 	if !b.snapshot.dumpsCanonicalText {
 		return progress
@@ -122,7 +122,7 @@ func addCrashPoint(ctx context.Context, w io.Writer) io.Writer {
 
 // checkArchiveAndCopyRowCounts compares the contents of the archive with the inventory of its snapshot, and copies the row counts and
 // hashes into the manifest.
-func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents dumpfile.Contents) error {
+func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents archive.Contents) error {
 	if err := b.checkStoredSizes(ctx); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents d
 		want.Tables = tablesInArchive(contents, b.manifest.Server.Encoding)
 		want.LargeObjects = contents.LargeObjectCount
 	}
-	byOID := map[uint32]*dumpfile.Entry{}
+	byOID := map[uint32]*archive.Entry{}
 	for _, entry := range contents.Tables {
 		byOID[entry.OID] = entry
 	}
@@ -162,7 +162,7 @@ func (b *backupRun) checkArchiveAndCopyRowCounts(ctx context.Context, contents d
 
 // tablesInArchive returns the tables with data in the archive. It replaces the inventory if the server refused to list
 // the tables.
-func tablesInArchive(c dumpfile.Contents, encoding string) (tables []backup.Table) {
+func tablesInArchive(c archive.Contents, encoding string) (tables []backup.Table) {
 	for _, t := range c.Tables {
 		tables = append(tables, backup.Table{Schema: inventory.DecodeName(t.Schema, encoding), Name: inventory.DecodeName(t.Name, encoding), OID: t.OID})
 	}

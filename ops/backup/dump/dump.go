@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/pgtools"
@@ -179,7 +179,7 @@ func (b *backupRun) initManifest() {
 
 // dumpArchiveAndGlobals dumps the archive and the globals and lists the contents of the snapshot, all in parallel. The first
 // failure stops the others.
-func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents dumpfile.Contents, _ error) {
+func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents archive.Contents, _ error) {
 	b.manifest.DumpProgram = b.preflight.programs.Version
 	b.dumpStarted = time.Now()
 	if connect.AcceptsStartupSettings(b.preflight.lockSession) {

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 	"github.com/dbbot/dbbot/ops/pgtools"
 )
@@ -105,15 +105,15 @@ func (d *dumpFolder) sendArchiveWhileDumping(ctx context.Context, w io.Writer, s
 		}
 	}
 
-	err := dumpfile.DirectoryArchive{
+	err := archive.DirectoryArchive{
 		Dir: d.dir,
-		CompletionOrder: func(e *dumpfile.Entry) int64 {
-			if e.Kind == dumpfile.KindLargeObjects {
+		CompletionOrder: func(e *archive.Entry) int64 {
+			if e.Kind == archive.KindLargeObjects {
 				return math.MaxInt64 // no size says when they are complete
 			}
 			return sessionBytesAtCompletion[e.OID]
 		},
-		AwaitData: func(e *dumpfile.Entry) (bool, error) {
+		AwaitData: func(e *archive.Entry) (bool, error) {
 			if _, isFinished := d.finishedEntries.Load(strconv.Itoa(e.ID)); isFinished || d.isComplete.Load() {
 				return true, nil
 			}
@@ -122,12 +122,12 @@ func (d *dumpFolder) sendArchiveWhileDumping(ctx context.Context, w io.Writer, s
 		},
 	}.WriteAsCustomAndDelete(w)
 	switch {
-	case errors.Is(err, dumpfile.ErrUnknownFormat):
+	case errors.Is(err, archive.ErrUnknownFormat):
 		return &ops.Error{
 			Message: "This version of dbbot cannot read the parallel format of this pg_dump.",
 			Hint:    "Update dbbot, or remove parallel: from dbbot.yml.", Cause: err,
 		}
-	case errors.Is(err, dumpfile.ErrNoArchive):
+	case errors.Is(err, archive.ErrNoArchive):
 		return damagedArchiveError{err}
 	}
 	return err

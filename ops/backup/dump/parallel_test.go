@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
 
@@ -33,7 +33,7 @@ func buildTableOfContents(needs ...string) []byte {
 		id := strconv.Itoa(i + 1)
 		number(i + 1)
 		number(1) // it has data
-		texts("1259", "1638"+id, "t"+id, dumpfile.KindTableData)
+		texts("1259", "1638"+id, "t"+id, archive.KindTableData)
 		number(3) // section
 		texts("", "", "COPY t"+id+" FROM stdin;", "public", "", "", "shop", "false")
 		if need != "" {
@@ -52,16 +52,16 @@ func TestParallelArchiveOrdersDataByCompletionAndDependencies(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err := dumpfile.DirectoryArchive{
-		Dir: dir, CompletionOrder: func(e *dumpfile.Entry) int64 { return int64(e.ID % 4) },
-		AwaitData: func(e *dumpfile.Entry) (bool, error) {
+	err := archive.DirectoryArchive{
+		Dir: dir, CompletionOrder: func(e *archive.Entry) int64 { return int64(e.ID % 4) },
+		AwaitData: func(e *archive.Entry) (bool, error) {
 			return true, os.WriteFile(dir+"/"+e.DataFile, []byte("1\n\\.\n\n\n"), 0o600)
 		},
 	}.WriteAsCustomAndDelete(&out)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := dumpfile.Open(&out)
+	r, err := archive.Open(&out)
 	order := ""
 	for _, e := range r.Entries {
 		order += e.Name

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -28,21 +28,21 @@ func TestArchiveReaderCountsRowsAndLargeObjects(t *testing.T) {
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1", "9"} {
-		got, err := dumpfile.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress="+compress)), nil)
+		got, err := archive.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress="+compress)), nil)
 		if err != nil || !got.IsKnownFormat || got.LargeObjectCount != 2 || len(got.Tables) != 5 {
 			t.Fatalf("compression %s: contents = %+v, %v; want 5 tables and 2 large objects", compress, got, err)
 		}
 		for _, one := range got.Tables {
 			want := map[string]int64{"orders": 2000, "empty": 0, "bare": 3, "a.b c": 2, "parts_26": 1}[one.Name]
 			if compress != "0" {
-				want = dumpfile.UnknownRows
+				want = archive.UnknownRows
 			}
 			if !one.IsComplete || one.Rows != want {
 				t.Errorf("compression %s: entry = %+v, want it complete with %d rows", compress, one, want)
 			}
 		}
 	}
-	got, err := dumpfile.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress=0", "--schema-only")), nil)
+	got, err := archive.ReadContents(bytes.NewReader(runPgDump(t, url, "--compress=0", "--schema-only")), nil)
 	if err != nil || len(got.Tables) != 0 || got.LargeObjectCount != 0 {
 		t.Errorf("contents of a schema dump = %+v, %v; want no data", got, err)
 	}
@@ -54,16 +54,16 @@ func TestTruncatedArchiveNeverPassesAsComplete(t *testing.T) {
 	t.Parallel()
 	url := shopTemplate.NewDatabase(t)
 	for _, compress := range []string{"0", "1"} {
-		archive := runPgDump(t, url, "--compress="+compress)
-		for n := 0; n < len(archive); n += 1 + len(archive)/199 {
-			got, err := dumpfile.ReadContents(bytes.NewReader(archive[:n]), nil)
+		dump := runPgDump(t, url, "--compress="+compress)
+		for n := 0; n < len(dump); n += 1 + len(dump)/199 {
+			got, err := archive.ReadContents(bytes.NewReader(dump[:n]), nil)
 			lacks := got.LargeObjectCount != 2
 			for _, one := range got.Tables {
 				lacks = lacks || !one.IsComplete
 			}
 			if err == nil && !lacks {
 				t.Errorf("compression %s: %d of %d bytes pass as complete, want an error or missing data",
-					compress, n, len(archive))
+					compress, n, len(dump))
 			}
 		}
 	}
@@ -74,11 +74,11 @@ func TestUnknownArchiveVersionIsReadWithoutParsing(t *testing.T) {
 	t.Parallel()
 	later := append([]byte("PGDMP\x01\x11\x00\x04\x08\x01"), bytes.Repeat([]byte("x"), 1<<20)...)
 	from := bytes.NewReader(later)
-	if got, err := dumpfile.ReadContents(from, nil); err != nil || got.IsKnownFormat || from.Len() != 0 {
+	if got, err := archive.ReadContents(from, nil); err != nil || got.IsKnownFormat || from.Len() != 0 {
 		t.Errorf("contents = %+v, %v, with %d unread bytes; want an unknown format, read to the end",
 			got, err, from.Len())
 	}
-	if _, err := dumpfile.ReadContents(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull}), nil); err == nil {
+	if _, err := archive.ReadContents(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull}), nil); err == nil {
 		t.Error("error = nil, want that of the reader")
 	}
 }
@@ -87,7 +87,7 @@ func FuzzArchiveReaderRejectsShortInputWithoutPanic(f *testing.F) {
 	f.Add([]byte("PGDMP\x01\x0e\x00\x04\x08\x01"))
 	f.Add([]byte("PGDMP\x01\x10\x00\x04\x08\x05\x01\x00\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		got, err := dumpfile.ReadContents(bytes.NewReader(text), nil)
+		got, err := archive.ReadContents(bytes.NewReader(text), nil)
 		if err == nil && got.IsKnownFormat && len(text) < 20 {
 			t.Errorf("%q is read as %+v, want an error or an unknown format", text, got)
 		}

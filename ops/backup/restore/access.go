@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -24,7 +24,7 @@ const stateDifferent = "not as in the backup"
 // compareAccessAndSettings is the last step of every restore. It compares privileges, row security and settings in the
 // database of conn with the backup, in one round trip, and adds the differences that the report lacks. It compares only the
 // application's objects that both sides have, and the policies of all tables. conn may have an open transaction.
-func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a *archive, report *Report) error {
+func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a *backupArchive, report *Report) error {
 	restored, properties, err := inventory.ReadAccessAndProperties(ctx, conn)
 	if err != nil {
 		return explainServerError(err)
@@ -47,7 +47,7 @@ func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a
 }
 
 type accessComparison struct {
-	archive       *archive
+	archive       *backupArchive
 	report        *Report
 	isSameMajor   bool // otherwise, PostgreSQL may write the same policy differently
 	isCopy        bool
@@ -224,11 +224,11 @@ func (ac accessComparison) comparePolicies(want, got backup.ObjectAccess) {
 }
 
 // decodeText converts a text of the archive to the encoding of the manifest.
-func (a *archive) decodeText(text string) string {
+func (a *backupArchive) decodeText(text string) string {
 	return inventory.DecodeName(text, a.source.Backup.Server.Encoding)
 }
 
-func (a *archive) findPolicySQL(table backup.ObjectAccess, policy string) string {
+func (a *backupArchive) findPolicySQL(table backup.ObjectAccess, policy string) string {
 	for _, e := range a.Entries {
 		if e.Kind == "POLICY" && a.decodeText(e.Schema) == table.Schema && a.decodeText(e.Name) == table.Table+" "+policy {
 			return a.decodeText(strings.TrimSpace(e.CreateSQL))
@@ -239,15 +239,15 @@ func (a *archive) findPolicySQL(table backup.ObjectAccess, policy string) string
 
 // listRowSecurity lists the tables of the archive with their row security and the names of their policies, for a manifest
 // without Inventory.ObjectAccess.
-func (a *archive) listRowSecurity() (tables []backup.ObjectAccess) {
-	dependents := map[int][]*dumpfile.Entry{}
+func (a *backupArchive) listRowSecurity() (tables []backup.ObjectAccess) {
+	dependents := map[int][]*archive.Entry{}
 	for _, e := range a.Entries {
 		for _, id := range e.Dependencies {
 			dependents[id] = append(dependents[id], e)
 		}
 	}
 
-	for _, e := range ops.Filter(a.Entries, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" }) {
+	for _, e := range ops.Filter(a.Entries, func(e *archive.Entry) bool { return e.Kind == "TABLE" }) {
 		table := backup.ObjectAccess{
 			Name:   a.decodeText(strings.TrimSuffix(strings.TrimPrefix(e.DropSQL, "DROP "), ";\n")),
 			Schema: a.decodeText(e.Schema), Table: a.decodeText(e.Name), Policies: map[string]string{},

@@ -8,14 +8,14 @@ import (
 	"sync"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
-// archive is the archive of a backup during a restore. It is a temporary file, or a stream from the store if no disk
+// backupArchive is the archive of a backup during a restore. It is a temporary file, or a stream from the store if no disk
 // has room for the file.
-type archive struct {
-	*dumpfile.Reader
+type backupArchive struct {
+	*archive.Reader
 	source          Source
 	tempFolder      tempFolder
 	localFile       *growingFile       // a file that may still be growing; nil if the archive is a stream
@@ -28,9 +28,9 @@ type archive struct {
 
 // startFetchingArchive starts to copy the archive from the store to a temporary file, and returns as soon as the table of
 // contents was read. waitUntilFetched waits for the rest.
-func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress) (a *archive, err error) {
+func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress) (a *backupArchive, err error) {
 	f := s.Backup.Archive
-	a = &archive{source: s, dataOffsets: map[int]int64{}}
+	a = &backupArchive{source: s, dataOffsets: map[int]int64{}}
 	ctx, a.stopFetching = context.WithCancel(ctx)
 	defer func() {
 		if err != nil {
@@ -64,7 +64,7 @@ func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress)
 	}
 	if isStream {
 		a.stream = source
-		a.Reader, err = dumpfile.Open(source)
+		a.Reader, err = archive.Open(source)
 	} else {
 		a.localFile, err = createGrowingFile(a.tempFolder.archivePath() + ".dump")
 		if err != nil {
@@ -76,7 +76,7 @@ func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress)
 			convert = func(w io.Writer) error { return a.tempFolder.writeAsCustom(source, w) }
 		}
 		go a.localFile.writeFrom(ctx, source, convert)
-		a.Reader, err = dumpfile.Open(&growingFileReader{growingFile: a.localFile})
+		a.Reader, err = archive.Open(&growingFileReader{growingFile: a.localFile})
 	}
 	ops.MarkCrashPoint(ctx, "unpacked")
 	a.setProgressMuted(true)
@@ -92,7 +92,7 @@ func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress)
 	return a, nil
 }
 
-func (a *archive) close() {
+func (a *backupArchive) close() {
 	a.stopFetching()
 	if a.stream != nil {
 		a.stream.Close()
@@ -107,7 +107,7 @@ func (a *archive) close() {
 }
 
 // waitUntilFetched waits until the whole archive has arrived and its checksum was compared.
-func (a *archive) waitUntilFetched() error {
+func (a *backupArchive) waitUntilFetched() error {
 	a.setProgressMuted(false)
 	defer a.setProgressMuted(true)
 	if a.stream != nil {
@@ -116,7 +116,7 @@ func (a *archive) waitUntilFetched() error {
 	return a.localFile.waitUntilComplete()
 }
 
-func (a *archive) setProgressMuted(isMuted bool) {
+func (a *backupArchive) setProgressMuted(isMuted bool) {
 	a.progressMu.Lock()
 	defer a.progressMu.Unlock()
 	a.isProgressMuted = isMuted
@@ -124,7 +124,7 @@ func (a *archive) setProgressMuted(isMuted bool) {
 
 // explainReadError explains why the archive cannot be read. It waits for the rest of the archive, because an error of
 // the store or a wrong checksum is a better explanation.
-func (a *archive) explainReadError(err error) error {
+func (a *backupArchive) explainReadError(err error) error {
 	if err := a.waitUntilFetched(); err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (a *archive) explainReadError(err error) error {
 }
 
 // nextData finds the next data in the archive and remembers their position.
-func (a *archive) nextData() (*dumpfile.Entry, error) {
+func (a *backupArchive) nextData() (*archive.Entry, error) {
 	e, offset, err := a.NextData()
 	if err == nil {
 		a.dataOffsets[e.ID] = offset
@@ -142,7 +142,7 @@ func (a *archive) nextData() (*dumpfile.Entry, error) {
 
 // reopenData returns a reader that begins with the data of an entry, even if they were read before. If there is no
 // error, the caller must call closeData.
-func (a *archive) reopenData(ctx context.Context, e *dumpfile.Entry) (data io.Reader, closeData func(), err error) {
+func (a *backupArchive) reopenData(ctx context.Context, e *archive.Entry) (data io.Reader, closeData func(), err error) {
 	for a.dataOffsets[e.ID] == 0 { // no data begin at 0
 		if _, err := a.nextData(); err != nil {
 			return nil, nil, a.explainReadError(err)
@@ -160,7 +160,7 @@ func (a *archive) reopenData(ctx context.Context, e *dumpfile.Entry) (data io.Re
 
 // openCurrentData returns a reader that begins with the data of an entry. If the archive is a stream, nextData must just
 // have found them.
-func (a *archive) openCurrentData(e *dumpfile.Entry) io.Reader {
+func (a *backupArchive) openCurrentData(e *archive.Entry) io.Reader {
 	if a.stream != nil {
 		return a.TakeRemainingInput()
 	}

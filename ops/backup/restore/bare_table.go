@@ -11,7 +11,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -81,7 +81,7 @@ func (r *restoreRun) createBareTable(ctx context.Context, script entryScript) (i
 func (r *restoreRun) addTablePartsLater(ctx context.Context, script entryScript, parts []string) {
 	for _, sql := range append(parts, script.ownerSQL) {
 		if sql != "" && r.execWithSearchPath(ctx, sql, "") != nil {
-			entry := &dumpfile.Entry{Name: "part of " + script.displayName()}
+			entry := &archive.Entry{Name: "part of " + script.displayName()}
 			if addConstraintPattern.MatchString(sql) {
 				entry.Kind, entry.Name = kindDroppedConstraint, describeRecreateStatement(sql)
 			}
@@ -151,8 +151,8 @@ func removeTableParts(create *pg.CreateStmt, typeExists func(*pg.TypeName) bool)
 
 // createTextTable creates a table with the columns that its rows in the archive have, all as text. That always succeeds if the schema exists.
 func (r *restoreRun) createTextTable(ctx context.Context, script entryScript) (isCreated bool) {
-	data, hasData := ops.Find(r.archive.Entries, func(e *dumpfile.Entry) bool {
-		return e.Kind == dumpfile.KindTableData && e.Schema == script.Schema && e.Name == script.Name
+	data, hasData := ops.Find(r.archive.Entries, func(e *archive.Entry) bool {
+		return e.Kind == archive.KindTableData && e.Schema == script.Schema && e.Name == script.Name
 	})
 	if !hasData {
 		return false

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -45,7 +45,7 @@ func (r *restoreRun) estimateScannedBytes(script entryScript) (size int64) {
 		return maxBatchBytes
 	}
 
-	counted := map[*dumpfile.Entry]bool{} // an index depends on its table once for each column
+	counted := map[*archive.Entry]bool{} // an index depends on its table once for each column
 	for _, table := range tables {
 		saved, isKnown := r.findSavedTable(table)
 		if !isKnown || r.archive.source.Backup.Contents.ListingError != "" {

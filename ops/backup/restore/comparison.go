@@ -7,15 +7,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // startHashingIfLarge hashes a table that has its rows, while other sessions still copy rows and build indexes. It does nothing if the table
 // may still get columns. analyseAndReadInventory hashes all tables that have no hash by then.
-func (r *restoreRun) startHashingIfLarge(ctx context.Context, e *dumpfile.Entry) {
+func (r *restoreRun) startHashingIfLarge(ctx context.Context, e *archive.Entry) {
 	saved, _ := r.findSavedTable(e)
 	isCompared := r.selectedTables == nil
 	if !isCompared || !r.isWorthSeveralSessions(saved) || len(r.missingParts) > 0 {

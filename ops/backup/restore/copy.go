@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 )
 
 // restoreRun restores an archive into a scratch database. One session creates most objects, and several sessions copy
@@ -22,8 +22,8 @@ import (
 // The outcome names the objects that cannot be created.
 type restoreRun struct {
 	*scratchDatabase
-	archive               *archive
-	entriesByID           map[int]*dumpfile.Entry
+	archive               *backupArchive
+	entriesByID           map[int]*archive.Entry
 	omissions             omissions
 	selectedTables        map[int]bool   // the data entries that are restored, by ID; nil: all, and the archive is read to its end
 	unloggedTables        map[int]string // "schema.table" of the tables that only this run creates as unlogged, by entry ID
@@ -42,11 +42,11 @@ type restoreRun struct {
 	progress         ops.Progress
 	restoredEntries  map[int]bool               // by entry ID
 	copiedTables     map[[2]string]backup.Table // by schema and name, with only the rows that the server has reported for COPY, and sometimes their hash
-	refusedTables    []*dumpfile.Entry
-	hasIndexes       bool              // all indexes exist
-	awaitingIndexes  []*dumpfile.Entry // tables with a value that may name an index, such as one of type regclass
-	missingParts     []entryScript     // parts of tables that createBareTables left out
-	unanalysedTables []string          // with the reason
+	refusedTables    []*archive.Entry
+	hasIndexes       bool             // all indexes exist
+	awaitingIndexes  []*archive.Entry // tables with a value that may name an index, such as one of type regclass
+	missingParts     []entryScript    // parts of tables that createBareTables left out
+	unanalysedTables []string         // with the reason
 	copiedRows       int64
 	totalRows        int64 // according to the manifest
 	builtCount       int64
@@ -55,11 +55,11 @@ type restoreRun struct {
 
 // newRun opens the sessions of a restore. Their number depends on the size of the database and on the server's free
 // connections.
-func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissions, progress ops.Progress) (*restoreRun, error) {
+func (s *scratchDatabase) newRun(ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress) (*restoreRun, error) {
 	m := &restoreRun{
 		scratchDatabase: s, archive: a, omissions: omitted, progress: progress, restoredEntries: map[int]bool{},
 		savedTables: map[[2]string]backup.Table{}, copiedTables: map[[2]string]backup.Table{},
-		entriesByID: map[int]*dumpfile.Entry{},
+		entriesByID: map[int]*archive.Entry{},
 	}
 	for _, e := range a.Entries {
 		m.entriesByID[e.ID] = e
@@ -99,8 +99,8 @@ func (s *scratchDatabase) newRun(ctx context.Context, a *archive, omitted omissi
 }
 
 // shouldOmit reports whether an entry is not restored.
-func (r *restoreRun) shouldOmit(e *dumpfile.Entry) bool {
-	isData := e.Kind == dumpfile.KindTableData || e.Kind == dumpfile.KindLargeObjects
+func (r *restoreRun) shouldOmit(e *archive.Entry) bool {
+	isData := e.Kind == archive.KindTableData || e.Kind == archive.KindLargeObjects
 	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.shouldOmit(e) || r.needsOmittedRows(e)
 }
 
@@ -122,7 +122,7 @@ func (r *restoreRun) copyAllData(ctx context.Context, indexes map[int][]entryScr
 		copied++
 		data := r.archive.openCurrentData(e)
 		load := func(conn *pgx.Conn) error {
-			if e.Kind == dumpfile.KindLargeObjects {
+			if e.Kind == archive.KindLargeObjects {
 				return r.copyLargeObjects(ctx, conn, data)
 			}
 			ops.MarkCrashPoint(ctx, "copying a table")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 )
 
 // findExtensionData returns the data entries whose tables an extension creates. pg_dump does not dump such a table, but
@@ -17,7 +17,7 @@ func (r *restoreRun) findExtensionData() (dataEntryIDs map[int]bool) {
 	for _, e := range r.archive.Entries { // the archive has tables before their data
 		name := [2]string{e.Schema, e.Name}
 		isDumped[name] = isDumped[name] || e.Kind == "TABLE"
-		if e.Kind == dumpfile.KindTableData && !isDumped[name] && !r.shouldOmit(e) {
+		if e.Kind == archive.KindTableData && !isDumped[name] && !r.shouldOmit(e) {
 			extensionData[e.ID] = true
 		}
 	}

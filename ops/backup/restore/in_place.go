@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -146,7 +146,7 @@ func (s *server) restoreInPlace(ctx context.Context, source Source, preview Prev
 }
 
 // locateAllData reads the archive to its end, so that no damage is found while the application waits.
-func (a *archive) locateAllData() error {
+func (a *backupArchive) locateAllData() error {
 	for {
 		_, err := a.nextData()
 		if errors.Is(err, io.EOF) {
@@ -159,8 +159,8 @@ func (a *archive) locateAllData() error {
 }
 
 // copyData copies the rows of data entries, and returns how many each table has got.
-func (a *archive) copyData(ctx context.Context, to *pgx.Conn, entries []*dumpfile.Entry) ([]int64, error) {
-	statements := ops.Map(entries, func(e *dumpfile.Entry) string { return e.CopySQL })
+func (a *backupArchive) copyData(ctx context.Context, to *pgx.Conn, entries []*archive.Entry) ([]int64, error) {
+	statements := ops.Map(entries, func(e *archive.Entry) string { return e.CopySQL })
 	return copyIntoTables(ctx, to, statements, func(i int, w io.Writer) error {
 		data, closeData, err := a.reopenData(ctx, entries[i])
 		if err != nil {
@@ -176,12 +176,12 @@ func (a *archive) copyData(ctx context.Context, to *pgx.Conn, entries []*dumpfil
 }
 
 // loadArchiveRows fills the application's tables, and compares their numbers of rows with the manifest.
-func (r *replacementRun) loadArchiveRows(ctx context.Context, a *archive, fillSQL []string) error {
+func (r *replacementRun) loadArchiveRows(ctx context.Context, a *backupArchive, fillSQL []string) error {
 	if err := connect.ExecScript(ctx, r.live, fillSQL...); err != nil {
 		return err
 	}
 
-	entries := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == dumpfile.KindTableData })
+	entries := ops.Filter(r.plan.created, func(e *archive.Entry) bool { return e.Kind == archive.KindTableData })
 	counts, err := a.copyData(ctx, r.live, entries)
 	if err != nil {
 		return err
@@ -263,7 +263,7 @@ func (s *scratchDatabase) dropOrReport(ctx context.Context, report *Report) {
 	}
 }
 
-func quoteEntryName(e *dumpfile.Entry) string {
+func quoteEntryName(e *archive.Entry) string {
 	return connect.QuoteIdent(e.Schema) + "." + connect.QuoteIdent(e.Name)
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
@@ -23,14 +23,14 @@ const queueSchema = "pgmq"
 
 // archiveIndex knows which entries of an archive are the application's.
 type archiveIndex struct {
-	byID          map[int]*dumpfile.Entry
+	byID          map[int]*archive.Entry
 	schemas       map[string]bool // those of the application
 	isApplication map[int]bool
-	application   []*dumpfile.Entry // in the archive's order
+	application   []*archive.Entry // in the archive's order
 }
 
-func indexArchive(entries []*dumpfile.Entry) archiveIndex {
-	index := archiveIndex{byID: map[int]*dumpfile.Entry{}, schemas: map[string]bool{"public": true}, isApplication: map[int]bool{}}
+func indexArchive(entries []*archive.Entry) archiveIndex {
+	index := archiveIndex{byID: map[int]*archive.Entry{}, schemas: map[string]bool{"public": true}, isApplication: map[int]bool{}}
 	providerFunctions := map[int]bool{} // older projects gave them to the role postgres
 	for _, e := range entries {
 		index.byID[e.ID] = e
@@ -54,17 +54,17 @@ func indexArchive(entries []*dumpfile.Entry) archiveIndex {
 }
 
 // findDependencies omits objects without an entry, such as those of extensions.
-func (a archiveIndex) findDependencies(e *dumpfile.Entry) []*dumpfile.Entry {
-	entries := ops.Map(e.Dependencies, func(id int) *dumpfile.Entry { return a.byID[id] })
-	return ops.Filter(entries, func(dependency *dumpfile.Entry) bool { return dependency != nil })
+func (a archiveIndex) findDependencies(e *archive.Entry) []*archive.Entry {
+	entries := ops.Map(e.Dependencies, func(id int) *archive.Entry { return a.byID[id] })
+	return ops.Filter(entries, func(dependency *archive.Entry) bool { return dependency != nil })
 }
 
 // belongsToApplication needs the answers for the entries before e.
-func (a archiveIndex) belongsToApplication(e *dumpfile.Entry) bool {
-	isOwnObject := func(d *dumpfile.Entry) bool {
+func (a archiveIndex) belongsToApplication(e *archive.Entry) bool {
+	isOwnObject := func(d *archive.Entry) bool {
 		return a.isApplication[d.ID] && !slices.Contains(sharedKinds, d.Kind) && !slices.Contains(serviceSchemas, d.Schema)
 	}
-	isServiceFunction := func(d *dumpfile.Entry) bool {
+	isServiceFunction := func(d *archive.Entry) bool {
 		return d.Kind == "FUNCTION" && slices.Contains(serviceSchemas, d.Schema) && ownership.IsProviderRole(d.Owner)
 	}
 	isOnServiceTable := slices.Contains(serviceSchemas, e.Schema)
@@ -74,7 +74,7 @@ func (a archiveIndex) belongsToApplication(e *dumpfile.Entry) bool {
 		return a.schemas[e.Name]
 	case "EXTENSION", "CAST":
 		return true
-	case "ACL", "COMMENT", "SECURITY LABEL", "EVENT TRIGGER", "SEQUENCE SET", dumpfile.KindTableData:
+	case "ACL", "COMMENT", "SECURITY LABEL", "EVENT TRIGGER", "SEQUENCE SET", archive.KindTableData:
 		return e.Name == "SCHEMA public" || slices.ContainsFunc(a.findDependencies(e), isOwnObject)
 	case "DEFAULT ACL":
 		return !ownership.IsProviderRole(e.Owner) && (e.Schema == "" || a.schemas[e.Schema])
@@ -90,18 +90,18 @@ func (a archiveIndex) belongsToApplication(e *dumpfile.Entry) bool {
 // inPlacePlan is the way from the application in one archive to that in another. Entries have the order of their archive.
 type inPlacePlan struct {
 	current, wanted archiveIndex
-	dropped         []*dumpfile.Entry // of the current archive
+	dropped         []*archive.Entry // of the current archive
 	isDropped       map[int]bool
-	created         []*dumpfile.Entry // of the wanted archive
-	extendedTables  [][2]string       // schema and name of the provider's tables whose triggers, policies or references change
+	created         []*archive.Entry // of the wanted archive
+	extendedTables  [][2]string      // schema and name of the provider's tables whose triggers, policies or references change
 }
 
 // planInPlace keeps an unchanged object if that is safe and useful. Clients remember the OID of an enum, and a change of a policy or
 // trigger would lock one of the provider's tables.
-func planInPlace(current, wanted []*dumpfile.Entry) inPlacePlan {
+func planInPlace(current, wanted []*archive.Entry) inPlacePlan {
 	p := inPlacePlan{current: indexArchive(current), wanted: indexArchive(wanted), isDropped: map[int]bool{}}
-	keyOf := func(e *dumpfile.Entry) [3]string { return [3]string{e.Kind, e.Schema, e.Name} }
-	wantedByKey := map[[3]string]*dumpfile.Entry{}
+	keyOf := func(e *archive.Entry) [3]string { return [3]string{e.Kind, e.Schema, e.Name} }
+	wantedByKey := map[[3]string]*archive.Entry{}
 	for _, e := range p.wanted.application {
 		wantedByKey[keyOf(e)] = e
 	}
@@ -119,17 +119,17 @@ func planInPlace(current, wanted []*dumpfile.Entry) inPlacePlan {
 			p.isDropped[e.ID] = true
 		}
 	}
-	p.created = ops.Filter(p.wanted.application, func(e *dumpfile.Entry) bool { return !isKept[keyOf(e)] })
+	p.created = ops.Filter(p.wanted.application, func(e *archive.Entry) bool { return !isKept[keyOf(e)] })
 
 	p.extendedTables = slices.Concat(p.current.findExtendedTables(p.dropped), p.wanted.findExtendedTables(p.created))
 	return p
 }
 
-func (i inPlacePlan) isDroppedByCascade(e *dumpfile.Entry) bool {
+func (i inPlacePlan) isDroppedByCascade(e *archive.Entry) bool {
 	return slices.ContainsFunc(e.Dependencies, func(id int) bool { return i.isDropped[id] })
 }
 
-func (a archiveIndex) findExtendedTables(entries []*dumpfile.Entry) (tables [][2]string) {
+func (a archiveIndex) findExtendedTables(entries []*archive.Entry) (tables [][2]string) {
 	for _, e := range entries {
 		for _, d := range a.findDependencies(e) {
 			isAttached := e.Kind == "FK CONSTRAINT" || (e.Kind == "TRIGGER" || e.Kind == "POLICY") && e.Schema == d.Schema

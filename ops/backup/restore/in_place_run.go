@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -41,12 +41,12 @@ type replacementRun struct {
 	report   *Report
 	progress ops.Progress
 
-	currentDump     []byte       // the live database's schema
-	current         *archive     // of currentDump, with a manifest that has the privileges and settings
-	serviceTables   []savedTable // the tables of Supabase's services whose rows the role may change
-	maySkipTriggers bool         // the role may set session_replication_role
+	currentDump     []byte         // the live database's schema
+	current         *backupArchive // of currentDump, with a manifest that has the privileges and settings
+	serviceTables   []savedTable   // the tables of Supabase's services whose rows the role may change
+	maySkipTriggers bool           // the role may set session_replication_role
 
-	wanted               *archive
+	wanted               *backupArchive
 	wantedProperties     backup.DatabaseProperties // only its settings are applied
 	changedServiceTables []savedTable
 	loadRows             func() error // fills the new tables and changedServiceTables
@@ -235,7 +235,7 @@ func explainLockFailure(err error) error {
 
 // analyseNewTables runs after the commit, so that the application does not wait for it.
 func (r *replacementRun) analyseNewTables(ctx context.Context) {
-	tables := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" || e.Kind == "MATERIALIZED VIEW" })
+	tables := ops.Filter(r.plan.created, func(e *archive.Entry) bool { return e.Kind == "TABLE" || e.Kind == "MATERIALIZED VIEW" })
 	if len(tables) == 0 {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -25,10 +25,10 @@ const serviceTablesSQL = `nspname IN ('auth', 'storage') AND relkind = 'r' AND r
 	AND has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'DELETE') AND NOT row_security_active(c.oid)`
 
 // findDataWithRows returns the data entries outside the application that have rows, in the archive's order.
-func (a *archive) findDataWithRows(ctx context.Context) (entries []*dumpfile.Entry, _ error) {
+func (a *backupArchive) findDataWithRows(ctx context.Context) (entries []*archive.Entry, _ error) {
 	index := indexArchive(a.Entries)
 	for _, e := range a.Entries {
-		if e.Kind != dumpfile.KindTableData || index.isApplication[e.ID] || slices.Contains(serviceHistories, copiedTableName(e.CopySQL)) {
+		if e.Kind != archive.KindTableData || index.isApplication[e.ID] || slices.Contains(serviceHistories, copiedTableName(e.CopySQL)) {
 			continue
 		}
 		hasRows, err := a.hasRows(ctx, e)
@@ -53,12 +53,12 @@ func (r *replacementRun) findTablesInUse(ctx context.Context, names []string) (m
 
 // stageServiceRows copies the backup's rows of unused services into temporary tables, before anything is locked. It returns the
 // statements that insert them. It reports the rows outside the application that will still be missing.
-func (r *replacementRun) stageServiceRows(ctx context.Context, a *archive) (fillSQL []string, _ error) {
+func (r *replacementRun) stageServiceRows(ctx context.Context, a *backupArchive) (fillSQL []string, _ error) {
 	entries, err := a.findDataWithRows(ctx)
 	if err != nil {
 		return nil, err
 	}
-	nameOf := func(e *dumpfile.Entry) string { return copiedTableName(e.CopySQL) }
+	nameOf := func(e *archive.Entry) string { return copiedTableName(e.CopySQL) }
 	isInUse, err := r.findTablesInUse(ctx, append(ops.Map(entries, nameOf), mainServiceTables["auth"], mainServiceTables["storage"]))
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *archive) (fill
 
 	var staging stagedTables
 	for _, t := range r.serviceTables {
-		e, hasRows := ops.Find(entries, func(e *dumpfile.Entry) bool { return nameOf(e) == t.QuotedName })
+		e, hasRows := ops.Find(entries, func(e *archive.Entry) bool { return nameOf(e) == t.QuotedName })
 		if hasRows && isFilled[t.Schema] {
 			fillSQL = append(fillSQL, staging.add(e, t))
 			isInUse[t.QuotedName] = true
@@ -94,15 +94,15 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *archive) (fill
 		return nil, err
 	}
 
-	r.reportMissingRows(ops.Filter(entries, func(e *dumpfile.Entry) bool { return !isInUse[nameOf(e)] }), isFilled)
-	if slices.ContainsFunc(staging.entries, func(e *dumpfile.Entry) bool { return e.Schema == "auth" }) && !isFilled["auth"] {
+	r.reportMissingRows(ops.Filter(entries, func(e *archive.Entry) bool { return !isInUse[nameOf(e)] }), isFilled)
+	if slices.ContainsFunc(staging.entries, func(e *archive.Entry) bool { return e.Schema == "auth" }) && !isFilled["auth"] {
 		err = r.reportMissingUsers(ctx)
 	}
 	return fillSQL, err
 }
 
 // buildServiceSequenceSQL sets a sequence if this version of the service has it, and if the role may.
-func buildServiceSequenceSQL(e *dumpfile.Entry) string {
+func buildServiceSequenceSQL(e *archive.Entry) string {
 	condition := " WHERE has_sequence_privilege(to_regclass(" + ops.QuoteLiteral(quoteEntryName(e)) + "), 'UPDATE')"
 	return "DO " + ops.QuoteLiteral("BEGIN IF EXISTS (SELECT"+condition+") THEN EXECUTE "+ops.QuoteLiteral(e.CreateSQL)+"; END IF; END")
 }
@@ -110,11 +110,11 @@ func buildServiceSequenceSQL(e *dumpfile.Entry) string {
 // stagedTables are temporary tables with the columns of the backup. A newer version of a service may have other columns.
 type stagedTables struct {
 	createSQL []string
-	entries   []*dumpfile.Entry
+	entries   []*archive.Entry
 }
 
 // add returns the statement that inserts the staged rows into the live table.
-func (s *stagedTables) add(e *dumpfile.Entry, live savedTable) (insertSQL string) {
+func (s *stagedTables) add(e *archive.Entry, live savedTable) (insertSQL string) {
 	var definitions, common []string
 	_, columns, _ := strings.Cut(e.CopySQL, " (")
 	columns, _, _ = strings.Cut(columns, ") FROM stdin")
@@ -137,7 +137,7 @@ func (s *stagedTables) add(e *dumpfile.Entry, live savedTable) (insertSQL string
 }
 
 // reportMissingRows names tables that have rows only in the backup. Those of a service in use change all the time.
-func (r *replacementRun) reportMissingRows(entries []*dumpfile.Entry, isFilled map[string]bool) {
+func (r *replacementRun) reportMissingRows(entries []*archive.Entry, isFilled map[string]bool) {
 	var names []string
 	for _, e := range entries {
 		switch {
@@ -169,7 +169,7 @@ func (r *replacementRun) addRemainingWork(sentence string) {
 }
 
 // listRemainingWork reports what else the team must bring back. dbbot starts no cron job, because a job may call the old project.
-func (r *replacementRun) listRemainingWork(ctx context.Context, a *archive) error {
+func (r *replacementRun) listRemainingWork(ctx context.Context, a *backupArchive) error {
 	b := a.source.Backup
 	if b.Server.SystemID != r.SystemID {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage, Edge Functions, or the settings of Auth and the API. "+

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -25,11 +25,11 @@ const maxBatchSteps = 1000
 // step is SQL in the transaction of a restore in place. If it fails and has no entry, the restore fails.
 type step struct {
 	sql         string
-	entry       *dumpfile.Entry
+	entry       *archive.Entry
 	failedState string // of the entry's object if the step fails; empty: the failure does not matter
 }
 
-func newOptionalStep(sql string) step { return step{sql: sql, entry: &dumpfile.Entry{}} }
+func newOptionalStep(sql string) step { return step{sql: sql, entry: &archive.Entry{}} }
 
 const stateNotDropped = "not dropped"
 
@@ -143,7 +143,7 @@ func (r *replacementRun) buildSettingSteps() (steps []step) {
 	return steps
 }
 
-func (r *replacementRun) buildEntrySteps(e *dumpfile.Entry) (steps []step) {
+func (r *replacementRun) buildEntrySteps(e *archive.Entry) (steps []step) {
 	if e.Kind != "SCHEMA" && e.CreateSQL != "" {
 		sql := strings.TrimSpace(e.CreateSQL)
 		if e.AccessMethod != "" {
@@ -169,7 +169,7 @@ const changingChecksSQL = `SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', co
 
 // suspendChangingChecks drops the checks that may refuse rows which they once accepted. It returns the steps that add them again.
 func (r *replacementRun) suspendChangingChecks(ctx context.Context) (steps []step, _ error) {
-	tables := ops.Filter(r.plan.created, func(e *dumpfile.Entry) bool { return e.Kind == "TABLE" })
+	tables := ops.Filter(r.plan.created, func(e *archive.Entry) bool { return e.Kind == "TABLE" })
 	rows, _ := r.live.Query(ctx, changingChecksSQL, ops.Map(tables, quoteEntryName)) // CollectMap has the error
 	statements, err := connect.CollectMap[string, string](rows)
 	if err != nil {
@@ -177,7 +177,7 @@ func (r *replacementRun) suspendChangingChecks(ctx context.Context) (steps []ste
 	}
 
 	for _, sql := range slices.Sorted(maps.Values(statements)) {
-		entry := &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
+		entry := &archive.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
 		steps = append(steps, step{sql: sql, entry: entry, failedState: stateLeftOut})
 	}
 	return steps, connect.ExecScript(ctx, r.live, slices.Collect(maps.Keys(statements))...)

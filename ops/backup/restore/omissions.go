@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 )
 
 // omissions decides which entries cannot or need not be restored on this server.
@@ -38,7 +38,7 @@ type omissions struct {
 var singleDatabaseExtensions = map[string]string{"pg_cron": "cron"}
 
 // isOfSingleDatabaseExtension reports whether an entry belongs to an omitted extension in singleDatabaseExtensions.
-func (o omissions) isOfSingleDatabaseExtension(e *dumpfile.Entry) bool {
+func (o omissions) isOfSingleDatabaseExtension(e *archive.Entry) bool {
 	for name, schema := range singleDatabaseExtensions {
 		if _, isOmitted := o.extensions[name]; isOmitted && (e.Schema == schema || e.Name == "SCHEMA "+schema) {
 			return true
@@ -49,7 +49,7 @@ func (o omissions) isOfSingleDatabaseExtension(e *dumpfile.Entry) bool {
 
 // subjectKind returns the kind of the object that a comment or privilege belongs to. It only knows the kinds that
 // omissions needs.
-func subjectKind(e *dumpfile.Entry) string {
+func subjectKind(e *archive.Entry) string {
 	for _, kind := range []string{"DATABASE", "EXTENSION", "EVENT TRIGGER", "SUBSCRIPTION", "PUBLICATION", "POLICY"} {
 		if strings.HasPrefix(e.Name, kind+" ") {
 			return kind
@@ -58,7 +58,7 @@ func subjectKind(e *dumpfile.Entry) string {
 	return ""
 }
 
-func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
+func (o omissions) shouldOmit(e *archive.Entry) bool {
 	if o.isProviderAccess(e) {
 		return true
 	}
@@ -66,7 +66,7 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	switch e.Kind {
 	case "DATABASE", "DATABASE PROPERTIES", "ENCODING", "STDSTRINGS", "SEARCHPATH": // applyProperties sets these
 		return true
-	case dumpfile.KindTableData, "SEQUENCE SET":
+	case archive.KindTableData, "SEQUENCE SET":
 		return o.isOfSingleDatabaseExtension(e)
 	case "ACL":
 		return o.isScratch || o.isOfSingleDatabaseExtension(e) || subjectKind(e) == "DATABASE"
@@ -75,7 +75,7 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 	case "COMMENT", "SECURITY LABEL":
 		kind := subjectKind(e)
 		// Creating an extension also writes its comment, which only its owner may change.
-		return kind == "EXTENSION" || o.shouldOmit(&dumpfile.Entry{Kind: kind})
+		return kind == "EXTENSION" || o.shouldOmit(&archive.Entry{Kind: kind})
 	case "SUBSCRIPTION", "SUBSCRIPTION TABLE": // two databases would receive the same changes
 		return true
 	case "PUBLICATION", "PUBLICATION TABLE", "PUBLICATION TABLES IN SCHEMA":
@@ -89,22 +89,22 @@ func (o omissions) shouldOmit(e *dumpfile.Entry) bool {
 }
 
 // isProviderAccess reports whether an entry of a copy at Supabase has privileges on objects outside the application.
-func (o omissions) isProviderAccess(e *dumpfile.Entry) bool {
+func (o omissions) isProviderAccess(e *archive.Entry) bool {
 	isAccess := e.Kind == "DEFAULT ACL" || e.Kind == "ACL" && (e.Schema != "" || strings.HasPrefix(e.Name, "SCHEMA "))
 	return isAccess && o.supabaseCopy != nil && !o.supabaseCopy.isApplication[e.ID]
 }
 
-func (o omissions) hasForeignOwner(e *dumpfile.Entry) bool {
+func (o omissions) hasForeignOwner(e *archive.Entry) bool {
 	return !o.isSuperuser && slices.Contains(o.foreignRoles, e.Owner)
 }
 
 // detectForeignPublications sets omitsPublications, for which the archive's table of contents is needed.
-func (o *omissions) detectForeignPublications(entries []*dumpfile.Entry) {
-	o.omitsPublications = slices.ContainsFunc(entries, func(e *dumpfile.Entry) bool { return e.Kind == "PUBLICATION" && o.hasForeignOwner(e) })
+func (o *omissions) detectForeignPublications(entries []*archive.Entry) {
+	o.omitsPublications = slices.ContainsFunc(entries, func(e *archive.Entry) bool { return e.Kind == "PUBLICATION" && o.hasForeignOwner(e) })
 }
 
 // omissionNotes returns a sentence about each omission that people should know.
-func (o omissions) omissionNotes(entries []*dumpfile.Entry) (notes []string) {
+func (o omissions) omissionNotes(entries []*archive.Entry) (notes []string) {
 	for _, e := range entries {
 		if !o.shouldOmit(e) || o.isProviderAccess(e) {
 			continue
@@ -133,7 +133,7 @@ const jobsOmittedReason = "with its jobs, because only one database of a server 
 
 // expectedInventory returns the part of a backup's inventory that a restore should produce. Definitions can only be
 // compared between servers of the same major version.
-func (o omissions) expectedInventory(saved backup.Inventory, entries []*dumpfile.Entry, sameMajor bool) backup.Inventory {
+func (o omissions) expectedInventory(saved backup.Inventory, entries []*archive.Entry, sameMajor bool) backup.Inventory {
 	want := saved
 	want.ObjectCounts = maps.Clone(saved.ObjectCounts)
 	want.ObjectDigests = maps.Clone(saved.ObjectDigests)
@@ -157,9 +157,9 @@ var inventoryKinds = map[string]string{"PUBLICATION": "publication", "POLICY": "
 
 // listCronJobs returns the jobs of pg_cron in the backup. No restore brings them back, because only one database of a
 // server can have pg_cron.
-func (a *archive) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
-	jobTable, hasJobs := ops.Find(a.Entries, func(e *dumpfile.Entry) bool {
-		return e.Kind == dumpfile.KindTableData && e.Schema == "cron" && e.Name == "job"
+func (a *backupArchive) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
+	jobTable, hasJobs := ops.Find(a.Entries, func(e *archive.Entry) bool {
+		return e.Kind == archive.KindTableData && e.Schema == "cron" && e.Name == "job"
 	})
 	if !hasJobs {
 		return nil, nil

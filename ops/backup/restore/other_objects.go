@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
@@ -17,7 +17,7 @@ import (
 // nothing about the backup.
 
 // belongsToApplication reports whether the application may lack something without the entry's object.
-func (r *restoreRun) belongsToApplication(e *dumpfile.Entry) bool {
+func (r *restoreRun) belongsToApplication(e *archive.Entry) bool {
 	schema := e.Schema
 	switch e.Kind {
 	case "TRIGGER", "POLICY": // applications add them to the provider's tables, and the archive has only the table's owner
@@ -35,7 +35,7 @@ func (r *restoreRun) belongsToApplication(e *dumpfile.Entry) bool {
 	}
 
 	schemaOwner := ""
-	if i := slices.IndexFunc(r.archive.Entries, func(s *dumpfile.Entry) bool { return s.Kind == "SCHEMA" && s.Name == schema }); i >= 0 {
+	if i := slices.IndexFunc(r.archive.Entries, func(s *archive.Entry) bool { return s.Kind == "SCHEMA" && s.Name == schema }); i >= 0 {
 		schemaOwner = r.archive.Entries[i].Owner
 	}
 	return ownership.IsApplicationObject(schema, schemaOwner, e.Owner)
@@ -43,7 +43,7 @@ func (r *restoreRun) belongsToApplication(e *dumpfile.Entry) bool {
 
 // addRefusedRows reports a table whose rows PostgreSQL has refused. Rows outside the application count as missing only if people
 // will use the restored database.
-func (r *restoreRun) addRefusedRows(ctx context.Context, e *dumpfile.Entry, failure error) error {
+func (r *restoreRun) addRefusedRows(ctx context.Context, e *archive.Entry, failure error) error {
 	r.outcome.refusedTables = append(r.outcome.refusedTables, [2]string{e.Schema, e.Name})
 	object := newIncompleteObject("table "+e.Schema+"."+e.Name, "not filled", "", failure)
 	sentence := fmt.Sprintf("The rows of %s are missing: %s (%s).", object.Object, object.Why, object.SQLState)
@@ -70,14 +70,14 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *dumpfile.Entry, fail
 	return nil
 }
 
-func (a *archive) hasRows(ctx context.Context, e *dumpfile.Entry) (bool, error) {
+func (a *backupArchive) hasRows(ctx context.Context, e *archive.Entry) (bool, error) {
 	data, closeData, err := a.reopenData(ctx, e)
 	if err != nil {
 		return false, err
 	}
 	defer closeData()
 
-	start := make([]byte, len(dumpfile.EndMarker))
+	start := make([]byte, len(archive.EndMarker))
 	err = a.ReadRows(data, func(rows io.Reader) error {
 		_, err := io.ReadFull(rows, start)
 		return err
@@ -85,7 +85,7 @@ func (a *archive) hasRows(ctx context.Context, e *dumpfile.Entry) (bool, error) 
 	if err != nil {
 		return false, a.explainReadError(err)
 	}
-	return string(start) != dumpfile.EndMarker, nil
+	return string(start) != archive.EndMarker, nil
 }
 
 // maxNamedOtherObjects limits the note, because a provider's schemas can have hundreds of objects.

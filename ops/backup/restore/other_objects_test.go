@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -70,9 +70,9 @@ func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 }
 
 func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {
-	run := &restoreRun{archive: &archive{Reader: &dumpfile.Reader{}}}
+	run := &restoreRun{archive: &backupArchive{Reader: &archive.Reader{}}}
 	for kind, want := range map[string]bool{"TRIGGER": true, "POLICY": true, "INDEX": false} {
-		if got := run.belongsToApplication(&dumpfile.Entry{Kind: kind, Schema: "auth", Owner: "supabase_auth_admin"}); got != want {
+		if got := run.belongsToApplication(&archive.Entry{Kind: kind, Schema: "auth", Owner: "supabase_auth_admin"}); got != want {
 			t.Errorf("%s belongs to the application = %t, want %t", kind, got, want)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -147,19 +147,19 @@ func estimateCopyBytes(b backup.Backup, tables tableSet) int64 {
 }
 
 // needsOmittedRows reports whether a partial copy omits the entry.
-func (r *restoreRun) needsOmittedRows(e *dumpfile.Entry) bool {
+func (r *restoreRun) needsOmittedRows(e *archive.Entry) bool {
 	filled := r.omissions.filledTables
-	isEmpty := func(table *dumpfile.Entry) bool { return !filled[r.archive.decodeText(table.Schema+"."+table.Name)] }
+	isEmpty := func(table *archive.Entry) bool { return !filled[r.archive.decodeText(table.Schema+"."+table.Name)] }
 	switch {
 	case filled == nil:
 		return false
-	case e.Kind == dumpfile.KindTableData:
+	case e.Kind == archive.KindTableData:
 		_, isInManifest := r.findSavedTable(e) // otherwise it configures an extension
 		return isInManifest && isEmpty(e)
 	case e.Kind == "FK CONSTRAINT":
 		return slices.ContainsFunc(findTablesOfConstraint(e, r.entriesByID), isEmpty)
 	}
-	return e.Kind == "MATERIALIZED VIEW DATA" || e.Kind == dumpfile.KindLargeObjects
+	return e.Kind == "MATERIALIZED VIEW DATA" || e.Kind == archive.KindLargeObjects
 }
 
 // limitInventory removes what needsOmittedRows changes.

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 )
 
@@ -37,7 +37,7 @@ func (e entryScript) isSlow() bool { return slices.Contains(slowKinds, e.Kind) }
 
 // phaseOf returns the phase of an entry. isAfterRows says whether the entry follows the first data entry in the
 // archive.
-func phaseOf(e *dumpfile.Entry, isAfterRows bool) int {
+func phaseOf(e *archive.Entry, isAfterRows bool) int {
 	switch {
 	case e.Kind == "EVENT TRIGGER" || subjectKind(e) == "EVENT TRIGGER":
 		return phaseEventTriggers
@@ -67,17 +67,17 @@ func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 	if !r.omissions.isScratch && r.Major > 14 && strings.HasPrefix(r.archive.source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
 		// Before version 15, everybody could create objects in the schema public. Dumps contain only differences from
 		// the server's default.
-		publicSchema := &dumpfile.Entry{Kind: "ACL", Name: "SCHEMA public"}
+		publicSchema := &archive.Entry{Kind: "ACL", Name: "SCHEMA public"}
 		phases[phaseGrants] = append(phases[phaseGrants], entryScript{Entry: publicSchema, statements: []string{"GRANT CREATE ON SCHEMA public TO PUBLIC;"}})
 	}
 	for _, e := range r.archive.Entries {
-		if e.Kind == dumpfile.KindTableData {
+		if e.Kind == archive.KindTableData {
 			if len(e.Dependencies) == 1 {
 				dataEntries[e.Dependencies[0]] = e.ID
 			}
 			continue
 		}
-		if r.shouldOmit(e) || e.Kind == dumpfile.KindLargeObjects {
+		if r.shouldOmit(e) || e.Kind == archive.KindLargeObjects {
 			continue
 		}
 		script := r.buildEntryScript(e)
@@ -163,7 +163,7 @@ func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [ph
 	return r.retryEntries(ctx, failed)
 }
 
-func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*archive.Entry) (recreateScripts []entryScript, _ error) {
 	for _, e := range tables {
 		scripts, err := r.retryRowsDroppingObstacles(ctx, e)
 		if err != nil {
@@ -175,7 +175,7 @@ func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*dumpfile.
 }
 
 // restoreAndCompareArchive restores an archive into the scratch database and compares the result with the manifest.
-func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *archive, omitted omissions, progress ops.Progress) (restoreOutcome, error) {
+func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress) (restoreOutcome, error) {
 	if err := s.applySourceSettings(ctx, a.source.Backup); err != nil {
 		return restoreOutcome{}, err
 	}

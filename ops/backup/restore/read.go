@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
@@ -79,9 +79,9 @@ func (s Source) verifyArchive(ctx context.Context, progress ops.Progress) (found
 }
 
 // readArchiveContents also reads an archive in the directory format, which is stored as a tar.
-func readArchiveContents(in *backupFileReader) (contents dumpfile.Contents, err error) {
+func readArchiveContents(in *backupFileReader) (contents archive.Contents, err error) {
 	if in.file.Format != directoryFormat {
-		return dumpfile.ReadContents(in, nil)
+		return archive.ReadContents(in, nil)
 	}
 
 	folder, err := workdir.Create(0)
@@ -91,14 +91,14 @@ func readArchiveContents(in *backupFileReader) (contents dumpfile.Contents, err 
 	defer folder.Remove()
 	pipeReader, pipeWriter := io.Pipe()
 	go func() { pipeWriter.CloseWithError(tempFolder{folder}.writeAsCustom(in, pipeWriter)) }()
-	contents, err = dumpfile.ReadContents(pipeReader, nil)
+	contents, err = archive.ReadContents(pipeReader, nil)
 	pipeReader.Close()
 	return contents, err
 }
 
 // inventoryOfArchive returns the tables and large objects in an archive as an inventory. It takes from the manifest what
 // cannot be counted there.
-func inventoryOfArchive(c dumpfile.Contents, b backup.Backup) backup.Inventory {
+func inventoryOfArchive(c archive.Contents, b backup.Backup) backup.Inventory {
 	got := b.Contents
 	if !c.IsKnownFormat {
 		return got

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -32,7 +32,7 @@ type refusedTable struct {
 
 // retryRowsDroppingObstacles copies the rows of a rejected table again, after all other tables have theirs. It drops whatever rejects
 // the rows, and returns scripts that recreate it later. If the table stays empty, the outcome says so.
-func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *archive.Entry) (recreateScripts []entryScript, _ error) {
 	t := &refusedTable{name: copiedTableName(e.CopySQL)}
 	var failure error
 	for range maxRelaxations {
@@ -79,7 +79,7 @@ func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *dumpfile
 			r.recreateGeneratedColumn(ctx, e, sql)
 			continue
 		}
-		entry := &dumpfile.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
+		entry := &archive.Entry{Kind: kindDroppedConstraint, Name: describeRecreateStatement(sql)}
 		scripts = append(scripts, entryScript{Entry: entry, statements: []string{sql}})
 	}
 	return scripts, nil
@@ -93,7 +93,7 @@ const conflictClauseSQL = `SELECT coalesce((SELECT 'ON CONFLICT ('
 	WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped), 'ON CONFLICT DO NOTHING')`
 
 // mergeRows copies the rows of a table to which an extension has added some of the same rows.
-func (r *restoreRun) mergeRows(ctx context.Context, e *dumpfile.Entry, data io.Reader, name string) error {
+func (r *restoreRun) mergeRows(ctx context.Context, e *archive.Entry, data io.Reader, name string) error {
 	var onConflict string
 	if err := r.mainSession.QueryRow(ctx, conflictClauseSQL, name).Scan(&onConflict); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (r *restoreRun) mergeRows(ctx context.Context, e *dumpfile.Entry, data io.R
 }
 
 // recreateGeneratedColumn computes a column again. If its function still fails, the column is left out, or stays empty if a view needs it.
-func (r *restoreRun) recreateGeneratedColumn(ctx context.Context, e *dumpfile.Entry, sql string) {
+func (r *restoreRun) recreateGeneratedColumn(ctx context.Context, e *archive.Entry, sql string) {
 	failure := r.execWithSearchPath(ctx, sql, "")
 	if failure == nil {
 		return

@@ -3,7 +3,7 @@ package restore
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -20,7 +20,7 @@ func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
 	defer a.close()
 	run := &restoreRun{archive: a, mainSession: clustertest.Connect(t, url), progress: ignoreProgress}
 	for _, e := range a.Entries {
-		if e.Kind == dumpfile.KindTableData {
+		if e.Kind == archive.KindTableData {
 			_, err := run.retryRowsDroppingObstacles(t.Context(), e)
 			must(t, err)
 		}

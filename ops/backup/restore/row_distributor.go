@@ -7,7 +7,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 )
 
 func neverPause() bool { return false }
@@ -127,7 +127,7 @@ func (pr *partReader) fillBuffer(beginsInRow bool) (part []byte, err error) {
 
 // cutEndMarker returns the rows before the line "\.", which pg_dump writes after the last row. No row has such a line.
 func cutEndMarker(part []byte, beginsInRow bool) (rows []byte, hasEnd bool) {
-	const marker = dumpfile.EndMarker
+	const marker = archive.EndMarker
 	if !beginsInRow && bytes.HasPrefix(part, []byte(marker)) {
 		return nil, true
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 )
 
 // sampleTOC is the output of pg_restore -l for a small archive.
@@ -36,16 +36,16 @@ const sampleTOC = `;
 var tocLinePattern = regexp.MustCompile(`(?m)^(\d+); \d+ \d+ (TABLE DATA|TABLE|EXTENSION|COMMENT|EVENT TRIGGER|SUBSCRIPTION|PUBLICATION TABLE|PUBLICATION|POLICY|DEFAULT ACL|INDEX|CONSTRAINT|SEQUENCE SET|ACL) (\S+) (.*) (\S*)$`)
 
 // parseTOC parses lines of pg_restore -l.
-func parseTOC(text string) (all []*dumpfile.Entry) {
+func parseTOC(text string) (all []*archive.Entry) {
 	for _, part := range tocLinePattern.FindAllStringSubmatch(text, -1) {
 		id, _ := strconv.Atoi(part[1])
-		all = append(all, &dumpfile.Entry{ID: id, Kind: part[2], Schema: part[3], Name: part[4], Owner: part[5]})
+		all = append(all, &archive.Entry{ID: id, Kind: part[2], Schema: part[3], Name: part[4], Owner: part[5]})
 	}
 	return all
 }
 
 // filterEntryIDs returns the numbers of the entries that are omitted, or of those that are not.
-func filterEntryIDs(all []*dumpfile.Entry, omit func(*dumpfile.Entry) bool, omitted bool) string {
+func filterEntryIDs(all []*archive.Entry, omit func(*archive.Entry) bool, omitted bool) string {
 	var those []string
 	for _, e := range all {
 		if omit(e) == omitted {

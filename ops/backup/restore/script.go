@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 type entryScript struct {
-	*dumpfile.Entry
+	*archive.Entry
 	placementSQL string   // sets the tablespace and access method; may be empty
 	statements   []string // can fail independently of each other
 	ownerSQL     string   // sets the owner; may be empty
@@ -19,7 +19,7 @@ type entryScript struct {
 }
 
 // buildEntryScript builds the SQL for an entry (like _printTocEntry in pg_backup_archiver.c).
-func (r *restoreRun) buildEntryScript(e *dumpfile.Entry) entryScript {
+func (r *restoreRun) buildEntryScript(e *archive.Entry) entryScript {
 	e = r.applyShortcuts(e)
 	p := entryScript{Entry: e, statements: []string{strings.TrimSpace(e.CreateSQL)}}
 	if !r.omissions.isScratch {
@@ -68,7 +68,7 @@ const alterLargeObject = "ALTER LARGE OBJECT "
 func (e entryScript) isLargeObject() bool { return e.Kind == "BLOB" || e.Kind == "BLOB METADATA" }
 
 // largeObjectIDs returns the OIDs of the large objects of an entry, separated by spaces.
-func largeObjectIDs(e *dumpfile.Entry) string {
+func largeObjectIDs(e *archive.Entry) string {
 	if e.Kind == "BLOB" {
 		return e.Name
 	}
@@ -77,11 +77,11 @@ func largeObjectIDs(e *dumpfile.Entry) string {
 
 // expandLargeObjectGrants returns the privileges of an entry for each of its large objects. The archive contains them
 // only for the first one.
-func (r *restoreRun) expandLargeObjectGrants(e *dumpfile.Entry) string {
+func (r *restoreRun) expandLargeObjectGrants(e *archive.Entry) string {
 	if !strings.HasPrefix(e.Name, "LARGE OBJECTS ") {
 		return e.CreateSQL
 	}
-	metadata, hasMetadata := ops.Find(r.archive.Entries, func(m *dumpfile.Entry) bool { return slices.Index(e.Dependencies, m.ID) == 0 })
+	metadata, hasMetadata := ops.Find(r.archive.Entries, func(m *archive.Entry) bool { return slices.Index(e.Dependencies, m.ID) == 0 })
 	if !hasMetadata {
 		return ""
 	}
@@ -97,7 +97,7 @@ func (r *restoreRun) expandLargeObjectGrants(e *dumpfile.Entry) string {
 var kindNames = map[string]string{
 	"FK CONSTRAINT": "foreign key", "CHECK CONSTRAINT": "constraint", "MATERIALIZED VIEW DATA": "materialized view", "DEFAULT ACL": "",
 	"ACL": "access to", "BLOB": "large object", "BLOB METADATA": "large objects", "ROW SECURITY": "row level security of", "SEQUENCE SET": "sequence",
-	"SEQUENCE OWNED BY": "sequence", "INDEX ATTACH": "index", "TABLE ATTACH": "partition", dumpfile.KindTableData: "table",
+	"SEQUENCE OWNED BY": "sequence", "INDEX ATTACH": "index", "TABLE ATTACH": "partition", archive.KindTableData: "table",
 }
 
 // kindsNamedByTable are the kinds whose entry names begin with the name of their table.

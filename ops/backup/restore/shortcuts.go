@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
@@ -20,7 +20,7 @@ const knownMethod = ` USING (` + builtInMethods + `|hnsw|ivfflat) \(`
 const builtInMethods = "btree|hash|gin|gist|spgist|brin"
 
 // applyShortcuts returns the entry with the SQL that this run uses for it.
-func (r *restoreRun) applyShortcuts(e *dumpfile.Entry) *dumpfile.Entry {
+func (r *restoreRun) applyShortcuts(e *archive.Entry) *archive.Entry {
 	changed := *e
 	switch {
 	case r.unloggedTables[e.ID] != "":
@@ -44,7 +44,7 @@ var changedCompressionPattern = lazyregexp.New(` SET (STORAGE|COMPRESSION) `)
 // chooseEmptyIndexes returns the indexes that a verification creates without their rows, by entry ID. No row may be able to make them
 // fail, so they must depend only on their table: the code of an extension or an operator class can refuse rows, or need more memory for
 // them. Indexes of partitions must match their parent's, and materialized views may need any index to be filled in time.
-func (a *archive) chooseEmptyIndexes() map[int]bool {
+func (a *backupArchive) chooseEmptyIndexes() map[int]bool {
 	isPlainTable := map[int]bool{}
 	for _, e := range a.Entries {
 		isPlainTable[e.ID] = e.Kind == "TABLE" && !changedCompressionPattern.MatchString(e.CreateSQL)
@@ -73,14 +73,14 @@ var knownMethodPattern = lazyregexp.New(knownMethod)
 
 // chooseUnloggedTables returns the tables that a verification creates as unlogged, by entry ID. Their rows and indexes then write no
 // write-ahead log, which replicas and the provider's history would receive. Partitioned tables cannot be unlogged, but their partitions can.
-func (a *archive) chooseUnloggedTables() (names map[int]string) {
+func (a *backupArchive) chooseUnloggedTables() (names map[int]string) {
 	hasRows := map[[2]string]bool{}
 	for _, e := range a.Tables {
 		hasRows[[2]string{e.Schema, e.Name}] = true
 	}
 
 	names = map[int]string{}
-	logged := map[int]*dumpfile.Entry{}
+	logged := map[int]*archive.Entry{}
 	for _, e := range a.Entries {
 		if e.Kind != "TABLE" || !strings.HasPrefix(e.CreateSQL, createTable) {
 			continue
@@ -99,8 +99,8 @@ func (a *archive) chooseUnloggedTables() (names map[int]string) {
 }
 
 // omitTablesThatNeedLog moves tables from unlogged to logged: those with an index of another method, and those that a logged table refers to.
-func (a *archive) omitTablesThatNeedLog(unlogged map[int]string, logged map[int]*dumpfile.Entry) {
-	byID := map[int]*dumpfile.Entry{}
+func (a *backupArchive) omitTablesThatNeedLog(unlogged map[int]string, logged map[int]*archive.Entry) {
+	byID := map[int]*archive.Entry{}
 	for _, e := range a.Entries {
 		byID[e.ID] = e
 	}
@@ -124,7 +124,7 @@ func (a *archive) omitTablesThatNeedLog(unlogged map[int]string, logged map[int]
 
 // isForeignKeyOf reports whether the entry is a foreign key of one of the tables. Such an entry depends on both of its tables, and its
 // name begins with that of its own.
-func isForeignKeyOf(tables map[int]*dumpfile.Entry, e *dumpfile.Entry) bool {
+func isForeignKeyOf(tables map[int]*archive.Entry, e *archive.Entry) bool {
 	if e.Kind != "FK CONSTRAINT" {
 		return false
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -64,7 +64,7 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 	a, err := s.startFetchingArchive(t.Context(), ignoreProgress)
 	must(t, err)
 	isEmpty := a.chooseEmptyIndexes()
-	empty := ops.Map(ops.Filter(a.Entries, func(e *dumpfile.Entry) bool { return isEmpty[e.ID] }), func(e *dumpfile.Entry) string { return e.Name })
+	empty := ops.Map(ops.Filter(a.Entries, func(e *archive.Entry) bool { return isEmpty[e.ID] }), func(e *archive.Entry) string { return e.Name })
 	a.close()
 	if want := []string{"covering", "plain", "search"}; !slices.Equal(empty, want) {
 		t.Errorf("empty indexes = %q, want %q", empty, want)

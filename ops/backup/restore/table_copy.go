@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 )
 
@@ -32,7 +32,7 @@ type tableCopy struct {
 
 // copyTable copies all rows of a table, or none. If mayTruncate is set, the table has no other rows afterwards. It then has as many rows as
 // the server reports, and they need not be counted.
-func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *dumpfile.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
+func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *archive.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
 	c := tableCopy{
 		table: copiedTableName(e.CopySQL), settingsSQL: setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}
@@ -68,7 +68,7 @@ func (r *restoreRun) isWorthSeveralSessions(saved backup.Table) bool {
 }
 
 // findSavedTable returns what the manifest says about the table of a data entry.
-func (r *restoreRun) findSavedTable(e *dumpfile.Entry) (saved backup.Table, isKnown bool) {
+func (r *restoreRun) findSavedTable(e *archive.Entry) (saved backup.Table, isKnown bool) {
 	encoding := r.archive.source.Backup.Server.Encoding
 	if !inventory.CanDecodeName(e.Schema+e.Name, encoding) {
 		return saved, false

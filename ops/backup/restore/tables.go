@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
@@ -75,7 +75,7 @@ func explainDamage(err error) error {
 }
 
 // restoreTables restores everything except for owners, privileges, event triggers, large objects, and the rows of other tables.
-func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables map[int]bool) error {
+func (s *scratchDatabase) restoreTables(ctx context.Context, a *backupArchive, tables map[int]bool) error {
 	omitted, err := s.findOmissions(ctx, a.source.Backup)
 	if err == nil {
 		err = s.applySourceSettings(ctx, a.source.Backup)
@@ -106,11 +106,11 @@ func (s *scratchDatabase) restoreTables(ctx context.Context, a *archive, tables 
 
 // chooseTableData returns the data entries of all tables or, if these do not fit, of the selected ones.
 func (s *server) chooseTableData(
-	ctx context.Context, b backup.Backup, entries []*dumpfile.Entry, selection scratchdb.TableSelection,
+	ctx context.Context, b backup.Backup, entries []*archive.Entry, selection scratchdb.TableSelection,
 ) (map[int]bool, error) {
 	all := map[int]bool{}
 	for _, e := range entries {
-		if e.Kind == dumpfile.KindTableData {
+		if e.Kind == archive.KindTableData {
 			all[e.ID] = true
 		}
 	}
@@ -123,9 +123,9 @@ func (s *server) chooseTableData(
 }
 
 // listOmittedTables returns the tables whose data entries were not chosen, with their schema.
-func listOmittedTables(entries []*dumpfile.Entry, chosen map[int]bool) (tables []string) {
+func listOmittedTables(entries []*archive.Entry, chosen map[int]bool) (tables []string) {
 	for _, e := range entries {
-		if e.Kind == dumpfile.KindTableData && !chosen[e.ID] {
+		if e.Kind == archive.KindTableData && !chosen[e.ID] {
 			tables = append(tables, e.Schema+"."+e.Name)
 		}
 	}
@@ -133,7 +133,7 @@ func listOmittedTables(entries []*dumpfile.Entry, chosen map[int]bool) (tables [
 }
 
 // checkRoomForTables refuses tables that are too large for the server's disk or for the limit of the selection.
-func (s *server) checkRoomForTables(ctx context.Context, b backup.Backup, entries []*dumpfile.Entry, tables map[int]bool, maxBytes int64) error {
+func (s *server) checkRoomForTables(ctx context.Context, b backup.Backup, entries []*archive.Entry, tables map[int]bool, maxBytes int64) error {
 	var size int64
 	for _, e := range entries {
 		i := slices.IndexFunc(b.Contents.Tables, func(t backup.Table) bool { return t.Schema == e.Schema && t.Name == e.Name })
@@ -160,8 +160,8 @@ const rewriteFactor = 3
 
 // selectTableData returns the data entries of the selected tables, by ID. It follows the dependencies in the archive's table of contents:
 // from views to tables, from parents to partitions, and along foreign keys.
-func selectTableData(entries []*dumpfile.Entry, selection scratchdb.TableSelection) map[int]bool {
-	byID, selected := map[int]*dumpfile.Entry{}, map[int]bool{}
+func selectTableData(entries []*archive.Entry, selection scratchdb.TableSelection) map[int]bool {
+	byID, selected := map[int]*archive.Entry{}, map[int]bool{}
 	for _, e := range entries {
 		byID[e.ID] = e
 		if isRelation(e) && selection.IsUsed(e.Schema, e.Name) {
@@ -181,8 +181,8 @@ func selectTableData(entries []*dumpfile.Entry, selection scratchdb.TableSelecti
 			continue
 		}
 		tables := findTablesOfConstraint(e, byID)
-		isOwnTable := func(t *dumpfile.Entry) bool { return t.Schema == e.Schema && strings.HasPrefix(e.Name, t.Name+" ") }
-		isSelected := slices.ContainsFunc(tables, func(t *dumpfile.Entry) bool {
+		isOwnTable := func(t *archive.Entry) bool { return t.Schema == e.Schema && strings.HasPrefix(e.Name, t.Name+" ") }
+		isSelected := slices.ContainsFunc(tables, func(t *archive.Entry) bool {
 			return used[t.ID] && (isOwnTable(t) || selection.WithReferringTables)
 		})
 		for _, t := range tables {
@@ -191,19 +191,19 @@ func selectTableData(entries []*dumpfile.Entry, selection scratchdb.TableSelecti
 	}
 	data := map[int]bool{}
 	for _, e := range entries {
-		if e.Kind == dumpfile.KindTableData && slices.ContainsFunc(e.Dependencies, func(id int) bool { return selected[id] }) {
+		if e.Kind == archive.KindTableData && slices.ContainsFunc(e.Dependencies, func(id int) bool { return selected[id] }) {
 			data[e.ID] = true
 		}
 	}
 	return data
 }
 
-func isRelation(e *dumpfile.Entry) bool {
+func isRelation(e *archive.Entry) bool {
 	return slices.Contains([]string{"TABLE", "VIEW", "MATERIALIZED VIEW"}, e.Kind)
 }
 
 // selectPartsOfRelation selects the relations that a selected view reads, and the partitions and children of a selected table.
-func selectPartsOfRelation(e *dumpfile.Entry, byID map[int]*dumpfile.Entry, selected map[int]bool) {
+func selectPartsOfRelation(e *archive.Entry, byID map[int]*archive.Entry, selected map[int]bool) {
 	isView := isRelation(e) && e.Kind != "TABLE"
 	for _, id := range e.Dependencies {
 		other := byID[id]
@@ -220,7 +220,7 @@ func selectPartsOfRelation(e *dumpfile.Entry, byID map[int]*dumpfile.Entry, sele
 }
 
 // findTablesOfConstraint returns the tables that a foreign key connects. It may depend on the referenced table only through its primary key.
-func findTablesOfConstraint(e *dumpfile.Entry, byID map[int]*dumpfile.Entry) (tables []*dumpfile.Entry) {
+func findTablesOfConstraint(e *archive.Entry, byID map[int]*archive.Entry) (tables []*archive.Entry) {
 	for _, id := range e.Dependencies {
 		switch other := byID[id]; {
 		case other == nil:

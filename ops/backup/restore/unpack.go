@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
@@ -37,7 +37,7 @@ func (t tempFolder) writeAsCustom(in *backupFileReader, w io.Writer) error {
 	if err := t.unpackTar(in); err != nil {
 		return err
 	}
-	return dumpfile.DirectoryArchive{Dir: t.archivePath()}.WriteAsCustomAndDelete(w)
+	return archive.DirectoryArchive{Dir: t.archivePath()}.WriteAsCustomAndDelete(w)
 }
 
 func (t tempFolder) archivePath() string { return filepath.Join(t.Dir, "archive") }

@@ -3,7 +3,7 @@ package rehearse
 import (
 	"testing"
 
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -11,7 +11,7 @@ func TestRefusedEntryLeavesOthersOfItsBatch(t *testing.T) {
 	t.Parallel()
 	for _, refused := range []string{"CREATE TABLE x (a nothing);", "CREATE TABEL x ();", "CREATE TABLE x (); SELECT 1 / 0;"} {
 		url := clustertest.NewDatabase(t)
-		entries := []*dumpfile.Entry{
+		entries := []*archive.Entry{
 			{CreateSQL: "CREATE TABLE a (); -- comment"},
 			{CreateSQL: refused},
 			{CreateSQL: "CREATE TABLE b ();", AccessMethod: "heap"},

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -134,20 +134,20 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 		r.hasNoDump = true
 		return err
 	}
-	archive, err := dumpfile.Open(bytes.NewReader(r.trace.dump))
-	if err != nil || !archive.IsKnownFormat {
+	dump, err := archive.Open(bytes.NewReader(r.trace.dump))
+	if err != nil || !dump.IsKnownFormat {
 		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
 	}
-	settingsSQL := archive.SessionSQL + restoreSettingsSQL + "; " + r.limitTempFilesSQL()
+	settingsSQL := dump.SessionSQL + restoreSettingsSQL + "; " + r.limitTempFilesSQL()
 	if err := conn.PgConn().Exec(ctx, settingsSQL).Close(); err != nil {
 		return err
 	}
 
-	entries := ops.Filter(archive.Entries, func(e *dumpfile.Entry) bool {
+	entries := ops.Filter(dump.Entries, func(e *archive.Entry) bool {
 		existsAlready := e.Kind == "SCHEMA" && e.Name == "public"
 		return e.CreateSQL != "" && !existsAlready && !slices.Contains(kindsWithoutObject, e.Kind)
 	})
-	isMaterializedView := func(e *dumpfile.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
+	isMaterializedView := func(e *archive.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
 	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
 
 	if err := restore(ctx, conn, entries); err != nil {
@@ -156,7 +156,7 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	return connect.ExecScript(ctx, conn, "RESET ALL", r.settingsSQL())
 }
 
-func (r *rehearsalRun) restoreInBatches(ctx context.Context, conn *pgx.Conn, entries []*dumpfile.Entry) error {
+func (r *rehearsalRun) restoreInBatches(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
 	for batch := range slices.Chunk(entries, restoreBatchSize) {
 		if err := r.restoreEntries(ctx, conn, batch); err != nil {
 			return err
@@ -166,7 +166,7 @@ func (r *rehearsalRun) restoreInBatches(ctx context.Context, conn *pgx.Conn, ent
 }
 
 // restoreEntries sends all entries in one message, and after a refused entry the rest in the next one.
-func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*dumpfile.Entry) error {
+func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
 	for len(entries) > 0 {
 		createdCount, hasBegun, err := sendEntries(ctx, conn, entries)
 		refusal, isRefused := errors.AsType[*pgconn.PgError](err)
@@ -192,7 +192,7 @@ func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entri
 }
 
 // sendEntries gives each entry its own transaction, so that its locks do not add up, and an error undoes no other entry.
-func sendEntries(ctx context.Context, conn *pgx.Conn, entries []*dumpfile.Entry) (createdCount int, hasBegun bool, err error) {
+func sendEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) (createdCount int, hasBegun bool, err error) {
 	var sql strings.Builder
 	for _, e := range entries {
 		sql.WriteString("BEGIN;\n")
@@ -212,7 +212,7 @@ func sendEntries(ctx context.Context, conn *pgx.Conn, entries []*dumpfile.Entry)
 	return createdCount, hasBegun, results.Close()
 }
 
-func (m *missingObjects) addEntry(e *dumpfile.Entry, refusal *pgconn.PgError) {
+func (m *missingObjects) addEntry(e *archive.Entry, refusal *pgconn.PgError) {
 	if e.Kind == "EXTENSION" {
 		m.extensions = append(m.extensions, e.Name)
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/dumpfile"
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
@@ -126,8 +126,8 @@ const bypassRowSecuritySQL = `DO $$ DECLARE t regclass; BEGIN
 	END LOOP; END $$`
 
 // restoreWithSmallTables copies the rows before it creates indexes, triggers and policies, as pg_restore does.
-func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Conn, entries []*dumpfile.Entry) error {
-	if err := r.restoreInBatches(ctx, conn, ops.Filter(entries, func(e *dumpfile.Entry) bool { return !e.IsAfterSchema })); err != nil {
+func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
+	if err := r.restoreInBatches(ctx, conn, ops.Filter(entries, func(e *archive.Entry) bool { return !e.IsAfterSchema })); err != nil {
 		return err
 	}
 	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil { // a CHECK or an index could call one with a row
@@ -140,7 +140,7 @@ func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Con
 		return err
 	}
 
-	entries = ops.Filter(entries, func(e *dumpfile.Entry) bool { return e.IsAfterSchema })
+	entries = ops.Filter(entries, func(e *archive.Entry) bool { return e.IsAfterSchema })
 	for _, e := range entries {
 		if e.Kind == "FK CONSTRAINT" { // the referenced table may lack its rows
 			addKey := strings.TrimRight(e.CreateSQL, ";\n")
@@ -148,7 +148,7 @@ func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Con
 		}
 	}
 	if slices.Contains(r.real.exemptRoles, r.real.role) {
-		entries = append(entries, &dumpfile.Entry{CreateSQL: bypassRowSecuritySQL})
+		entries = append(entries, &archive.Entry{CreateSQL: bypassRowSecuritySQL})
 	}
 	return r.restoreInBatches(ctx, conn, entries)
 }

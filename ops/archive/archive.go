@@ -1,6 +1,6 @@
-// Package dumpfile reads and writes archives of pg_dump in their own format. It counts the rows of each table, and
-// gives the definitions and data to a restore. It imports none of our packages. Read dumpfile.go first.
-package dumpfile
+// Package archive reads and writes archives of pg_dump in their own format. It counts the rows of each table, and
+// gives the definitions and data to a restore. It imports none of our packages. Read archive.go first.
+package archive
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package dumpfile
+package archive
 
 import (
 	"slices"
