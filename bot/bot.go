@@ -33,7 +33,7 @@
 //	ops/job/run_request.go            claims the request, so that it runs once: check, start, run, finish
 //	bot/run.go                        checks everything again, then runs the command
 //	commands/migrations/run.go        runs the command with the approved files
-//	ops/migrate/service/service.go    connects to the approved server and takes the locks
+//	ops/migrator/service.go           connects to the approved server and takes the locks
 //	ops/migrate/apply/apply.go        applies the files one after the other
 //	ops/migrate/apply/transaction.go  applies one file and adds its row to the migration history
 //	bot/announce.go                   builds the messages about the result, and the card

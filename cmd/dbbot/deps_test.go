@@ -54,17 +54,35 @@ func listOwnImports(t *testing.T) map[string][]string {
 	return importsByPackage
 }
 
-func TestRunningMigrationsDependsOnNoPartOfTheReview(t *testing.T) {
+func TestFoldersOfOpsImportOneWay(t *testing.T) {
 	t.Parallel()
-	dependencies := listDependencies(listOwnImports(t), "ops/migrate/apply")
-	if !slices.Contains(dependencies, "ops/migrate/history") {
-		t.Fatalf("dependencies = %q, want those of ops/migrate/apply", dependencies)
-	}
-	for _, to := range dependencies {
-		if strings.HasPrefix(to, "ops/review") {
-			t.Errorf("ops/migrate/apply depends on %s", to)
+	importsByFolder := map[string][]string{}
+	for from, imports := range listOwnImports(t) {
+		for _, to := range imports {
+			if layerOf(from) == "ops" && folderOf(from) != folderOf(to) {
+				importsByFolder[folderOf(from)] = append(importsByFolder[folderOf(from)], folderOf(to))
+			}
 		}
 	}
+	if !slices.Contains(importsByFolder["ops/review"], "ops/migrate") {
+		t.Fatalf("imports = %q, want those of ops/review among them", importsByFolder)
+	}
+
+	for from := range importsByFolder {
+		for _, dependency := range listDependencies(importsByFolder, from) {
+			if slices.Contains(importsByFolder[dependency], from) {
+				t.Errorf("%s imports %s, which depends on it", dependency, from)
+			}
+		}
+	}
+}
+
+// folderOf is groupOf, except for the rules of ownership. They import no adapter, and all adapters need them.
+func folderOf(path string) string {
+	if path == "ops/catalog/ownership" {
+		return path
+	}
+	return groupOf(path)
 }
 
 func TestConfigDependsOnNoClientOfSlackProvidersOrStores(t *testing.T) {
@@ -93,20 +111,11 @@ func TestBlockKitDependsOnlyOnTypesOfMessages(t *testing.T) {
 	}
 }
 
-// Migrations build on ops/postgres, so its callers pass the query of the migration history. Package checks judges what
-// ops/postgres has read.
-func TestPostgresPackagesDependOnNoPackageThatBuildsOnThem(t *testing.T) {
+// Package checks judges what ops/postgres has read.
+func TestPostgresDoesNotDependOnItsChecks(t *testing.T) {
 	t.Parallel()
-	importsByPackage := listOwnImports(t)
-	for from := range importsByPackage {
-		if groupOf(from) != "ops/postgres" {
-			continue
-		}
-		for _, to := range listDependencies(importsByPackage, from) {
-			if groupOf(to) == "ops/migrate" || from == "ops/postgres" && to == "ops/postgres/checks" {
-				t.Errorf("%s depends on %s, which builds on it", from, to)
-			}
-		}
+	if slices.Contains(listDependencies(listOwnImports(t), "ops/postgres"), "ops/postgres/checks") {
+		t.Error("ops/postgres depends on ops/postgres/checks, which builds on it")
 	}
 }
 
@@ -140,19 +149,25 @@ var purePackages = []string{
 
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{
-	"ops/sql/script",         // parses SQL, and opens no connection
-	"ops/sql/sideeffects",    // checks SQL over the connection of its caller
-	"ops/postgres/connect",   // opens connections to PostgreSQL
-	"ops/postgres/scratchdb", // creates temporary databases
-	"ops/catalog/ownership",  // defines the application's objects, and opens no connection
-	"ops/pgtools",            // runs PostgreSQL's own programs
-	"ops/redis",              // parses addresses and limits connections
-	"ops/amazon",             // signs requests with dbbot's login
-	"ops/platform/rest",      // calls web APIs
-	"ops/migrate",            // knows the history tables and locks of migration tools, and opens no connection
-	"ops/migrate/history",    // reads a migration history over the connection of its caller
-	"ops/archive",            // reads pg_dump's archives, and opens no connection
-	"ops/tablerows",          // uses the connections of migrations
+	"ops/sql/script",           // parses SQL, and opens no connection
+	"ops/postgres/sideeffects", // checks SQL over the connection of its caller
+	"ops/postgres/connect",     // opens connections to PostgreSQL
+	"ops/postgres/scratchdb",   // creates temporary databases
+	"ops/catalog/ownership",    // defines the application's objects, and opens no connection
+	"ops/pgtools",              // runs PostgreSQL's own programs
+	"ops/redis",                // parses addresses and limits connections
+	"ops/amazon",               // signs requests with dbbot's login
+	"ops/platform/rest",        // calls web APIs
+	"ops/migrate",              // knows the history tables and locks of migration tools, and opens no connection
+	"ops/migrate/history",      // reads a migration history over the connection of its caller
+	"ops/archive",              // reads pg_dump's archives, and loads them over the connection of its caller
+}
+
+// foldersBelow has the folders of ops on which a folder builds. It may import all their packages.
+var foldersBelow = map[string][]string{
+	"ops/alarm":    {"ops/problem"},
+	"ops/review":   {"ops/migrate"},
+	"ops/migrator": {"ops/migrate", "ops/review", "ops/tablerows"},
 }
 
 const (
@@ -201,11 +216,7 @@ func checkImportWithinLayer(from, to string) string {
 	switch {
 	case isWithinCommands && slices.Index(commandPackages, to) >= slices.Index(commandPackages, from):
 		return "the packages of commands import only those before them in commandPackages"
-	case from == "ops/alarm" && to == "ops/problem":
-		return ""
-	case groupOf(from) == "ops/review" && groupOf(to) == "ops/migrate":
-		return ""
-	case from == "ops/migrate/service" && groupOf(to) == "ops/review":
+	case slices.Contains(foldersBelow[groupOf(from)], groupOf(to)):
 		return ""
 	case slices.Contains(purePackages, groupOf(from)) && isOtherGroup:
 		return "a pure package imports only ops"
@@ -297,6 +308,9 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"ops/statedb", "ops/postgres/connect", false, false},
 		{"ops/statedb", "ops/postgres", false, true},
 		{"ops/redis", "ops/coordination", false, true},
+		{"ops/migrator", "ops/review/rehearse", false, false},
+		{"ops/migrate/apply", "ops/review/lint", false, true},
+		{"ops/review/rehearse", "ops/backup/restore", false, true},
 		{"ops/backup", "ops/migrate", false, false},
 		{"ops/postgres", "ops/migrate/apply", false, true},
 		{"ops/statedb", "ops/approval", false, false},

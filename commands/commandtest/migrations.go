@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review"
@@ -66,7 +66,7 @@ func (f *FakeMigrator) ReadHistory(context.Context, string) (apply.Server, migra
 	return f.Server, f.History, f.HistoryErr
 }
 
-func (f *FakeMigrator) NewSession(string) service.Session { return fakeSession{f} }
+func (f *FakeMigrator) NewSession(string) migrator.Session { return fakeSession{f} }
 
 type fakeSession struct{ migrator *FakeMigrator }
 

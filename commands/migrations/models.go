@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/migrate/models"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/review"
 )
 
@@ -99,7 +99,7 @@ func (t Tools) CheckModels(ctx context.Context, target ops.Target, set migrate.M
 
 // rehearsePendingColumns shares its rehearsal with the plan of the same files.
 func (t Tools) rehearsePendingColumns(
-	ctx context.Context, session service.Session, target ops.Target, status migrate.Status,
+	ctx context.Context, session migrator.Session, target ops.Target, status migrate.Status,
 ) (existsAfterwards map[string]bool, unknownReason string) {
 	const notRehearsed = "The pending migrations have not passed a rehearsal."
 	switch {

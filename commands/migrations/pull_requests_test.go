@@ -17,7 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -44,7 +44,7 @@ type readCounter struct {
 	count int
 }
 
-func (r *readCounter) NewSession(database string) service.Session {
+func (r *readCounter) NewSession(database string) migrator.Session {
 	r.count++
 	return r.FakeMigrator.NewSession(database)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/lint"
@@ -47,7 +47,7 @@ func (t Tools) ReadDatabaseMigrations(ctx context.Context, target ops.Target) (D
 // readDatabaseMigrationsAfterMerge reads the files of a revision: a branch, a commit or an unmerged pull request. An empty revision means
 // the configured branch.
 func (t Tools) readDatabaseMigrationsAfterMerge(
-	ctx context.Context, session service.Session, wanted wantedSteps,
+	ctx context.Context, session migrator.Session, wanted wantedSteps,
 ) (DatabaseMigrations, error) {
 	target := wanted.target
 	s := DatabaseMigrations{Target: target}

@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review/lint"
@@ -35,7 +35,7 @@ type Tools struct {
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.
 // They wrap ops.ErrUnavailable or ops.ErrOutcomeUnclear where these apply.
 type Migrator interface {
-	NewSession(database string) service.Session
+	NewSession(database string) migrator.Session
 	// ReadHistory is for callers that read nothing else of the database.
 	ReadHistory(ctx context.Context, database string) (apply.Server, migrate.History, error)
 	// RunSteps refuses to run on another server than the approved one.
@@ -50,7 +50,7 @@ type Migrator interface {
 
 // Rehearser runs migrations in a scratch database and reports the locks, errors and schema changes that it observed.
 type Rehearser interface {
-	// CanRehearse reports whether service.Session can rehearse on the schema.
+	// CanRehearse reports whether migrator.Session can rehearse on the schema.
 	CanRehearse(database string) bool
 	CanRehearseOnRows(database string) bool
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.

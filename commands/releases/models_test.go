@@ -22,7 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -66,13 +66,13 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	url := ops.Secret(ownerURL + "&schema=Shop")
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	database := service.Database{URL: url, Tool: migrate.Prisma, Rehearsal: &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}}
-	migrator := service.New(map[string]service.Database{"orders": database}, rehearser, func(approval.Request, *apply.Blocker) {})
+	database := migrator.Database{URL: url, Tool: migrate.Prisma, Rehearsal: &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}}
+	service := migrator.New(map[string]migrator.Database{"orders": database}, rehearser, func(approval.Request, *apply.Blocker) {})
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
 	p.tools = releases.Tools{
-		Databases: databases, Audit: p, Migrations: migrations.Tools{Databases: databases, Migrator: migrator, Rehearsals: migrator},
+		Databases: databases, Audit: p, Migrations: migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service},
 	}
 	p.restart()
 

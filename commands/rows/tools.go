@@ -11,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -36,7 +36,7 @@ type StatementRunner interface {
 	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
 	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
-	NewSession(database string) service.Session
+	NewSession(database string) migrator.Session
 	RunSteps(
 		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,
 		progress ops.Progress,

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/sideeffects"
+	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/sql/sideeffects"
+	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 )
 
 // The limits of a query.

@@ -8,7 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/sql/sideeffects"
+	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 )
 
 // sampleCatalogs have values of other tables, or passwords. PostgreSQL filters them by the login's rights, which does

@@ -21,7 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-	migrateservice "github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -136,10 +136,10 @@ type copyPasswordReader interface {
 // showOnCard shows on the card of a running request what people can do about it.
 func NewMigrations(
 	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.RowSource, showOnCard func(approval.Request, answer.View),
-) migrateservice.Service {
-	databasesByName := map[string]migrateservice.Database{}
+) migrator.Service {
+	databasesByName := map[string]migrator.Database{}
 	for _, d := range cfg.Databases {
-		database := migrateservice.Database{
+		database := migrator.Database{
 			URL: d.MigrateURL, URLSetting: "migrate_url", RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
 		}
 		if d.MigrateURL == "" {
@@ -163,7 +163,7 @@ func NewMigrations(
 		}
 		databasesByName[d.Name] = database
 	}
-	return migrateservice.New(databasesByName, rehearser, func(r approval.Request, blocker *apply.Blocker) {
+	return migrator.New(databasesByName, rehearser, func(r approval.Request, blocker *apply.Blocker) {
 		showOnCard(r, databases.MigrationBlockerView(r.Target, blocker))
 	})
 }

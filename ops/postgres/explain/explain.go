@@ -18,7 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/sql/sideeffects"
+	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 )
 
 // Explainer plans statements over the connections of a Reader.

@@ -20,7 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/markdown"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
-	"github.com/dbbot/dbbot/ops/migrate/service"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -37,7 +37,7 @@ type shopWithReviews struct {
 	gitHub    *emulator.GitHub
 	config    git.Config
 	tools     migrations.Tools
-	services  map[string]service.Database
+	services  map[string]migrator.Database
 	databases []migrations.BranchDatabase
 }
 
@@ -50,7 +50,7 @@ const (
 func newReviewedShop(t *testing.T) *shopWithReviews {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	s := &shopWithReviews{t: t, dir: t.TempDir(), services: map[string]service.Database{}}
+	s := &shopWithReviews{t: t, dir: t.TempDir(), services: map[string]migrator.Database{}}
 	s.gitHub = &emulator.GitHub{Token: "token", Repository: "acme/shop"}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = strings.Replace(r.URL.Path, s.dir, "/acme/shop", 1)
@@ -65,8 +65,8 @@ func newReviewedShop(t *testing.T) *shopWithReviews {
 
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	migrator := service.New(s.services, rehearser, nil)
-	s.tools = migrations.Tools{Migrator: migrator, Rehearsals: migrator, Databases: map[string]command.Database{}}
+	service := migrator.New(s.services, rehearser, nil)
+	s.tools = migrations.Tools{Migrator: service, Rehearsals: service, Databases: map[string]command.Database{}}
 	clustertest.Exec(t, s.addDatabase("shop", "production", "main"), twinsSQL)
 	return s
 }
@@ -84,7 +84,7 @@ func createCustomersAsOwner(t *testing.T, adminURL string) (ownerURL string) {
 
 func (s *shopWithReviews) addDatabase(name, environment, branch string) (url string) {
 	url = createCustomersAsOwner(s.t, clustertest.NewDatabase(s.t))
-	s.services[name] = service.Database{
+	s.services[name] = migrator.Database{
 		URL: ops.Secret(url), Tool: migrate.GolangMigrate,
 		Rehearsal: &rehearse.Options{Alias: name, URL: ops.Secret(url), Tool: migrate.GolangMigrate},
 	}
@@ -211,7 +211,7 @@ func TestPullRequestIntoStagingIsJudgedForProduction(t *testing.T) {
 	s.expectComment("### 🔴 Drop column customers.phone", "trial (staging) has not applied this file")
 
 	down := fmt.Sprintf("postgres://owner@%s/trial", clustertest.UnusedAddress(t))
-	s.services["trial"] = service.Database{URL: ops.Secret(down), Tool: migrate.GolangMigrate}
+	s.services["trial"] = migrator.Database{URL: ops.Secret(down), Tool: migrate.GolangMigrate}
 	s.pushPullRequest("staging", "staging", fileEdits{"4_label.up.sql": addLabelSQL})
 	s.expectComment("### 🟢 Add column", "(staging)", "⚪ trial (staging): not checked.")
 }

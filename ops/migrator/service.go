@@ -1,6 +1,6 @@
-// Package service runs migrations and other changes on the configured databases, for Slack and for terminals.
+// Package migrator runs migrations and other changes on the configured databases, for Slack and for terminals.
 // Read service.go first.
-package service
+package migrator
 
 import (
 	"context"
