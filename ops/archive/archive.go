@@ -1,5 +1,5 @@
 // Package archive reads and writes archives of pg_dump in their own format. It counts the rows of each table, and
-// gives the definitions and data to a restore. It imports none of our packages. Read archive.go first.
+// loads the definitions into a database, for restores and rehearsals. Read archive.go first, then load.go.
 package archive
 
 import (

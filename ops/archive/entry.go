@@ -27,6 +27,14 @@ type Entry struct {
 // The kinds of entries that have data.
 const KindTableData, KindLargeObjects = "TABLE DATA", "BLOBS"
 
+// sessionKinds are the kinds of entries that make up Reader.SessionSQL.
+var sessionKinds = []string{"ENCODING", "STDSTRINGS", "SEARCHPATH"}
+
+// IsOfSessionOrDatabase reports whether the entry describes the session or the database itself, and no object in it.
+func (e *Entry) IsOfSessionOrDatabase() bool {
+	return slices.Contains(sessionKinds, e.Kind) || e.Kind == "DATABASE" || e.Kind == "DATABASE PROPERTIES"
+}
+
 // dataSection is the number of the section between the first part of the schema and its indexes.
 const dataSection = 3
 
@@ -58,7 +66,7 @@ func (r *Reader) readEntry() *Entry {
 	switch {
 	case hasData && e.Kind == KindTableData:
 		r.Tables[e.ID] = e
-	case slices.Contains([]string{"ENCODING", "STDSTRINGS", "SEARCHPATH"}, e.Kind):
+	case slices.Contains(sessionKinds, e.Kind):
 		r.SessionSQL += e.CreateSQL
 	}
 	return e

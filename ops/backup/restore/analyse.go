@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
 )
 
 // analysableTablesSQL lists the tables that have planner statistics, largest first. A partitioned table gets the size $1.
@@ -40,7 +41,7 @@ func (r *restoreRun) analyseTables(ctx context.Context) error {
 
 // analyseBatch sets the application's search path, because ANALYZE evaluates the expressions of indexes.
 func (r *restoreRun) analyseBatch(ctx context.Context, conn *pgx.Conn, tables []analysableTable) {
-	failures, err := execBatch(ctx, conn, ops.Map(tables, func(t analysableTable) string {
+	failures, err := archive.ExecBatch(ctx, conn, ops.Map(tables, func(t analysableTable) string {
 		return setSearchPathSQL(r.applicationSearchPath) + "ANALYZE " + t.QuotedName
 	}))
 	if err != nil {

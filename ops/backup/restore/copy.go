@@ -86,7 +86,7 @@ func (s *scratchDatabase) newRun(ctx context.Context, a *backupArchive, omitted 
 			break
 		}
 		m.idleSessions <- m.mainSession
-		_, err = m.mainSession.Exec(ctx, a.SessionSQL+restoreSessionSQL)
+		_, err = m.mainSession.Exec(ctx, a.LoadSettingsSQL()+restoreSessionSQL)
 		if err == nil {
 			_, err = m.mainSession.Exec(ctx, indexMemorySQL, sessions)
 		}

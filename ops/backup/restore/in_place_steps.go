@@ -191,7 +191,8 @@ func (r *replacementRun) runSteps(ctx context.Context, steps []step) error {
 
 	for len(steps) > 0 {
 		batch := steps[:min(len(steps), maxBatchSteps)]
-		failures, err := execBatch(ctx, r.live, ops.Map(batch, func(s step) string { return s.sql + keepStepSQL }))
+		scripts := ops.Map(batch, func(s step) string { return s.sql + keepStepSQL })
+		failures, err := archive.ExecBatch(ctx, r.live, scripts)
 		if err != nil {
 			return err
 		}

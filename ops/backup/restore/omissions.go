@@ -63,9 +63,11 @@ func (o omissions) shouldOmit(e *archive.Entry) bool {
 		return true
 	}
 
-	switch e.Kind {
-	case "DATABASE", "DATABASE PROPERTIES", "ENCODING", "STDSTRINGS", "SEARCHPATH": // applyProperties sets these
+	if e.IsOfSessionOrDatabase() { // applyProperties sets these
 		return true
+	}
+
+	switch e.Kind {
 	case archive.KindTableData, "SEQUENCE SET":
 		return o.isOfSingleDatabaseExtension(e)
 	case "ACL":

@@ -97,6 +97,38 @@ func (r *restoreRun) buildScriptsByPhase() (phases [phaseCount][]entryScript, ta
 	return phases, tableIndexes
 }
 
+// tryRestoreEntries restores entries in their order, with the same statements as pg_restore. If PostgreSQL rejects an
+// entry, that is no error, because retryEntries tries it again later.
+func (r *restoreRun) tryRestoreEntries(ctx context.Context, conn *pgx.Conn, scripts []entryScript) error {
+	buildSQL := func(script entryScript) string {
+		createSQL := strings.Join(script.statements, "\n")
+		return r.limitWorkersSQL() + script.placementSQL + createSQL + "\n" + script.ownerSQL
+	}
+
+	return archive.Load(ctx, conn, scripts, buildSQL, func(script entryScript, failure error) error {
+		ops.MarkCrashPoint(ctx, "filling")
+		if isServerFailure(failure) {
+			return failure
+		}
+		if failure == nil {
+			r.markRestored(script)
+		}
+		return nil
+	})
+}
+
+func (r *restoreRun) markRestored(script entryScript) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.restoredEntries[script.ID] = true
+	if script.isSlow() {
+		r.builtCount++
+		if r.copiedRows >= r.totalRows {
+			r.progress("building indexes and constraints", r.builtCount, r.buildTotal)
+		}
+	}
+}
+
 // restoreEntriesOfPhase restores entries in the order of the archive, or in all sessions if they are all slow ones. It
 // returns those that PostgreSQL rejected.
 func (r *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []entryScript) (rejected []entryScript, _ error) {

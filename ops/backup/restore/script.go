@@ -30,9 +30,7 @@ func (r *restoreRun) buildEntryScript(e *archive.Entry) entryScript {
 			p.placementSQL = "SET LOCAL default_tablespace = " + connect.QuoteIdent(e.Tablespace) + "; "
 		}
 	}
-	if e.AccessMethod != "" && e.AccessMethod != "heap" {
-		p.placementSQL += "SET LOCAL default_table_access_method = " + connect.QuoteIdent(e.AccessMethod) + "; "
-	}
+	p.placementSQL += e.AccessMethodSQL()
 	switch {
 	case slices.Contains(kindsWithColumns, e.Kind):
 		// Separate statements, so that the table exists even if the server lacks something that a column needs.

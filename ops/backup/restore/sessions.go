@@ -34,11 +34,10 @@ func (t Target) wantedSessions(size int64) int {
 const indexMemorySQL = `SELECT set_config('maintenance_work_mem', greatest(pg_size_bytes(current_setting('maintenance_work_mem')),
 	least(1 << 30, pg_size_bytes(current_setting('shared_buffers')) / 2 / $1::int)) / 1024 || 'kB', false)`
 
-// restoreSessionSQL has the settings that pg_restore uses for its sessions. Asynchronous commits are safe: if the
-// server crashes, the restore begins again.
-const restoreSessionSQL = `; SET check_function_bodies = off; SET row_security = off; SET xmloption = content;
-	SET lock_timeout = 0; SET client_min_messages = warning;
-	SET synchronous_commit = off; SET default_tablespace = ''; SET default_table_access_method = heap`
+// restoreSessionSQL follows the settings of the archive. Asynchronous commits are safe: if the server crashes, the
+// restore begins again.
+const restoreSessionSQL = `; SET lock_timeout = 0; SET client_min_messages = warning;
+	SET synchronous_commit = off; SET default_tablespace = ''`
 
 func (r *restoreRun) closeSessions() {
 	for len(r.idleSessions) > 0 {

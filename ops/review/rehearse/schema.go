@@ -108,22 +108,13 @@ func (m *missingObjects) describe() (descriptions []string) {
 	return descriptions
 }
 
-// restoreBatchSize limits the objects that one message creates.
-const restoreBatchSize = 200
-
-// restoreSettingsSQL completes the settings of the archive to those that pg_restore uses.
-const restoreSettingsSQL = "SET check_function_bodies = off; SET xmloption = content; SET row_security = off"
-
-// kindsWithoutObject are the entries of an archive that describe the session or the database itself.
-var kindsWithoutObject = []string{"ENCODING", "STDSTRINGS", "SEARCHPATH", "DATABASE", "DATABASE PROPERTIES"}
-
 // restoreSchema restores the schema into the scratch database in few round trips. It adds objects that cannot be created
 // there to r.missing, and continues.
 func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDatabase, waitForDump func() ([]byte, error)) (err error) {
 	conn, restore := r.conn, r.restoreWithSmallTables // readUseCounters needs a single session
 	if r.smallTables == nil {
 		r.helperConn, err = r.openSession(ctx, scratch)
-		conn, restore = r.helperConn, r.restoreInBatches
+		conn, restore = r.helperConn, r.restoreEntries
 	}
 	if err != nil {
 		return err
@@ -138,14 +129,14 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	if err != nil || !dump.IsKnownFormat {
 		return &ops.Error{Message: "dbbot cannot read the format of this pg_dump.", Hint: "Upgrade dbbot.", Cause: err}
 	}
-	settingsSQL := dump.SessionSQL + restoreSettingsSQL + "; " + r.limitTempFilesSQL()
+	settingsSQL := dump.LoadSettingsSQL() + "; " + r.limitTempFilesSQL()
 	if err := conn.PgConn().Exec(ctx, settingsSQL).Close(); err != nil {
 		return err
 	}
 
 	entries := ops.Filter(dump.Entries, func(e *archive.Entry) bool {
 		existsAlready := e.Kind == "SCHEMA" && e.Name == "public"
-		return e.CreateSQL != "" && !existsAlready && !slices.Contains(kindsWithoutObject, e.Kind)
+		return e.CreateSQL != "" && !existsAlready && !e.IsOfSessionOrDatabase()
 	})
 	isMaterializedView := func(e *archive.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
 	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
@@ -156,60 +147,16 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	return connect.ExecScript(ctx, conn, "RESET ALL", r.settingsSQL())
 }
 
-func (r *rehearsalRun) restoreInBatches(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
-	for batch := range slices.Chunk(entries, restoreBatchSize) {
-		if err := r.restoreEntries(ctx, conn, batch); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// restoreEntries sends all entries in one message, and after a refused entry the rest in the next one.
+// restoreEntries adds the entries that PostgreSQL refuses to r.missing.
 func (r *rehearsalRun) restoreEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
-	for len(entries) > 0 {
-		createdCount, hasBegun, err := sendEntries(ctx, conn, entries)
-		refusal, isRefused := errors.AsType[*pgconn.PgError](err)
-		switch {
-		case !isRefused || ctx.Err() != nil || conn.IsClosed():
-			return err
-		case hasBegun:
-			err = conn.PgConn().Exec(ctx, "ROLLBACK").Close()
-		case len(entries) > 1: // an older server cannot parse one of the entries, and has run none
-			half := len(entries) / 2
-			return errors.Join(r.restoreEntries(ctx, conn, entries[:half]), r.restoreEntries(ctx, conn, entries[half:]))
-		default:
-			err = nil
-		}
-		if err != nil {
-			return err
-		}
+	buildSQL := func(e *archive.Entry) string { return e.AccessMethodSQL() + e.CreateSQL }
 
-		r.missing.addEntry(entries[createdCount], refusal)
-		entries = entries[createdCount+1:]
-	}
-	return nil
-}
-
-// sendEntries gives each entry its own transaction, so that its locks do not add up, and an error undoes no other entry.
-func sendEntries(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) (createdCount int, hasBegun bool, err error) {
-	var sql strings.Builder
-	for _, e := range entries {
-		sql.WriteString("BEGIN;\n")
-		if e.AccessMethod != "" {
-			sql.WriteString("SET LOCAL default_table_access_method = " + connect.QuoteIdent(e.AccessMethod) + ";\n")
+	return archive.Load(ctx, conn, entries, buildSQL, func(e *archive.Entry, failure error) error {
+		if refusal, isRefused := errors.AsType[*pgconn.PgError](failure); isRefused {
+			r.missing.addEntry(e, refusal)
 		}
-		sql.WriteString(e.CreateSQL + "\n;COMMIT;\n")
-	}
-
-	results := conn.PgConn().Exec(ctx, sql.String())
-	for results.NextResult() {
-		hasBegun = true
-		if tag, _ := results.ResultReader().Close(); tag.String() == "COMMIT" { // results.Close has the error
-			createdCount++
-		}
-	}
-	return createdCount, hasBegun, results.Close()
+		return nil
+	})
 }
 
 func (m *missingObjects) addEntry(e *archive.Entry, refusal *pgconn.PgError) {

@@ -127,7 +127,8 @@ const bypassRowSecuritySQL = `DO $$ DECLARE t regclass; BEGIN
 
 // restoreWithSmallTables copies the rows before it creates indexes, triggers and policies, as pg_restore does.
 func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Conn, entries []*archive.Entry) error {
-	if err := r.restoreInBatches(ctx, conn, ops.Filter(entries, func(e *archive.Entry) bool { return !e.IsAfterSchema })); err != nil {
+	beforeRows := ops.Filter(entries, func(e *archive.Entry) bool { return !e.IsAfterSchema })
+	if err := r.restoreEntries(ctx, conn, beforeRows); err != nil {
 		return err
 	}
 	if err := dropExternalObjects(ctx, conn, &r.missing); err != nil { // a CHECK or an index could call one with a row
@@ -150,7 +151,7 @@ func (r *rehearsalRun) restoreWithSmallTables(ctx context.Context, conn *pgx.Con
 	if slices.Contains(r.real.exemptRoles, r.real.role) {
 		entries = append(entries, &archive.Entry{CreateSQL: bypassRowSecuritySQL})
 	}
-	return r.restoreInBatches(ctx, conn, entries)
+	return r.restoreEntries(ctx, conn, entries)
 }
 
 // copySettingsSQL makes both sides of a COPY agree on the form of values. Unlike a SELECT, SET takes no snapshot.

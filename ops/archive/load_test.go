@@ -1,9 +1,10 @@
-package restore
+package archive
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,32 +13,35 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestBatchesAreLimitedByCountAndBytes(t *testing.T) {
-	const half, large = maxBatchBytes / 2, maxBatchBytes
-	for _, test := range []struct {
-		bytes       []int64
-		wantLengths []int
-	}{
-		{nil, nil},
-		{make([]int64, 2*maxBatchScripts+1), []int{maxBatchScripts, maxBatchScripts, 1}},
-		{[]int64{0, 1, large, 0, 1}, []int{2, 1, 2}},
-		{[]int64{large, large}, []int{1, 1}},
-		{[]int64{half, 1, half, 1}, []int{2, 2}},
-	} {
-		batches := splitIntoBatches(test.bytes, func(size int64) int64 { return size })
-		lengths := ops.Map(batches, func(batch []int64) int { return len(batch) })
-		if !slices.Equal(lengths, test.wantLengths) || !slices.Equal(slices.Concat(batches...), test.bytes) {
-			t.Errorf("batches of %v = %v, want the lengths %v", test.bytes, batches, test.wantLengths)
+func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
+
+func TestLoadRecordsRefusalsWithTheirEntriesInAllBatches(t *testing.T) {
+	t.Parallel()
+	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
+	entries := slices.Repeat([]string{"SELECT 1"}, maxBatchEntries+2)
+	entries[1] = "SELECT 1 / 0"
+	entries[maxBatchEntries] = "no statement"
+
+	var refused []string
+	err := Load(t.Context(), conn, entries, strings.TrimSpace, func(entry string, failure error) error {
+		if failure != nil {
+			refused = append(refused, entry)
 		}
+		return nil
+	})
+
+	if want := []string{"SELECT 1 / 0", "no statement"}; err != nil || !slices.Equal(refused, want) {
+		t.Errorf("refused = %q, error = %v; want %q", refused, err, want)
 	}
 }
 
 func TestEachScriptOfBatchIsItsOwnTransaction(t *testing.T) {
 	t.Parallel()
-	conn := clustertest.Connect(t, newExclusiveDatabase(t))
+	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
 	scripts := [][2]string{ // with the SQLSTATE that each must get
 		{"SET LOCAL search_path = ''; CREATE TABLE public.first ()", ""},
 		{"CREATE TABLE undone (); SELECT 1 / 0", pgerrcode.DivisionByZero},
@@ -47,23 +51,23 @@ func TestEachScriptOfBatchIsItsOwnTransaction(t *testing.T) {
 		{"DO $$BEGIN ASSERT NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'first'::regclass); END$$", ""},
 	}
 
-	failures, err := execBatch(t.Context(), conn, ops.Map(scripts, func(script [2]string) string { return script[0] }))
-	must(t, err)
+	failures, err := ExecBatch(t.Context(), conn, ops.Map(scripts, func(script [2]string) string { return script[0] }))
+	testkit.FailOnError(t, err)
 
 	for i, script := range scripts {
 		if connect.SQLState(failures[i]) != script[1] {
 			t.Errorf("%s: error = %v, want the SQLSTATE %q", script[0], failures[i], script[1])
 		}
 	}
-	must(t, conn.Ping(t.Context()))
+	testkit.FailOnError(t, conn.Ping(t.Context()))
 }
 
 func TestBatchMayExceedNetworkBuffersInBothDirections(t *testing.T) {
 	t.Parallel()
-	conn := clustertest.Connect(t, newExclusiveDatabase(t))
+	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
 	scripts := slices.Repeat([]string{"SELECT '" + strings.Repeat("x", 1<<20) + "'"}, 24)
 
-	failures, err := execBatch(t.Context(), conn, scripts)
+	failures, err := ExecBatch(t.Context(), conn, scripts)
 
 	if err != nil || len(failures) != len(scripts) || errors.Join(failures...) != nil {
 		t.Errorf("failures = %v, error = %v; want none", failures, err)
@@ -72,7 +76,7 @@ func TestBatchMayExceedNetworkBuffersInBothDirections(t *testing.T) {
 
 func TestInterruptedBatchClosesItsSession(t *testing.T) {
 	t.Parallel()
-	url := newExclusiveDatabase(t)
+	url := clustertest.NewDatabase(t)
 	unread := slices.Repeat([]string{"-- " + strings.Repeat("x", 1<<20)}, 24) // the write blocks
 	for _, interruption := range []string{"cancelled", "terminated"} {
 		conn := clustertest.Connect(t, url)
@@ -80,10 +84,12 @@ func TestInterruptedBatchClosesItsSession(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			_, err := execBatch(ctx, conn, append([]string{"SELECT pg_sleep(600)"}, unread...))
+			_, err := ExecBatch(ctx, conn, append([]string{"SELECT pg_sleep(600)"}, unread...))
 			ended <- err
 		}()
-		clustertest.WaitUntil(t, "the batch runs", func() bool { return queryText(t, url, "SELECT count(*)::text "+session) == "1" })
+		clustertest.WaitUntil(t, "the batch runs", func() bool {
+			return clustertest.QueryText(t, url, "SELECT count(*)::text "+session) == "1"
+		})
 
 		if interruption == "cancelled" {
 			cancel()
@@ -91,8 +97,12 @@ func TestInterruptedBatchClosesItsSession(t *testing.T) {
 			clustertest.Exec(t, url, "SELECT pg_terminate_backend(pid) "+session)
 		}
 
-		if err := <-ended; !isServerFailure(err) || !conn.IsClosed() {
-			t.Errorf("%s: error = %v, closed = %t; want a failure of the server and a closed session", interruption, err, conn.IsClosed())
+		err := <-ended
+		isInterrupted := errors.Is(err, context.Canceled) || connect.SQLState(err) == pgerrcode.AdminShutdown
+		isBroken := err != nil && connect.SQLState(err) == ""
+		hasFailed := isInterrupted || isBroken
+		if !hasFailed || !conn.IsClosed() {
+			t.Errorf("%s: error = %v, closed = %t; want both", interruption, err, conn.IsClosed())
 		}
 		cancel()
 	}
