@@ -72,12 +72,15 @@ func copyTables(ctx context.Context, from, into pgx.Tx) error {
 	if err != nil {
 		return err
 	}
+
+	var reads, writes []string
 	for _, name := range tables {
 		table := pgx.Identifier{"dbbot", name}.Sanitize()
-		readSQL, writeSQL := "COPY "+table+" TO STDOUT (FORMAT binary)", "COPY "+table+" FROM STDIN (FORMAT binary)"
-		if err := connect.PipeCopy(ctx, from.Conn(), readSQL, into.Conn(), writeSQL); err != nil {
-			return err
-		}
+		reads = append(reads, "COPY "+table+" TO STDOUT (FORMAT binary)")
+		writes = append(writes, "COPY "+table+" FROM STDIN (FORMAT binary)")
+	}
+	if err := connect.PipeCopies(ctx, from.Conn(), reads, into.Conn(), writes); err != nil {
+		return err
 	}
 	return copySequences(ctx, from, into)
 }

@@ -161,7 +161,7 @@ func (a *backupArchive) locateAllData() error {
 // copyData copies the rows of data entries, and returns how many each table has got.
 func (a *backupArchive) copyData(ctx context.Context, to *pgx.Conn, entries []*archive.Entry) ([]int64, error) {
 	statements := ops.Map(entries, func(e *archive.Entry) string { return e.CopySQL })
-	return copyIntoTables(ctx, to, statements, func(i int, w io.Writer) error {
+	counts, err := connect.CopyIntoTables(ctx, to, statements, func(i int, w io.Writer) error {
 		data, closeData, err := a.reopenData(ctx, entries[i])
 		if err != nil {
 			return err
@@ -173,6 +173,7 @@ func (a *backupArchive) copyData(ctx context.Context, to *pgx.Conn, entries []*a
 			return err
 		})
 	})
+	return counts, explainRefusedRows(err)
 }
 
 // loadArchiveRows fills the application's tables, and compares their numbers of rows with the manifest.

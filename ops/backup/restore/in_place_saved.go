@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5"
@@ -228,5 +227,5 @@ func pipeTables(ctx context.Context, from, to *pgx.Conn, tables []savedTable) er
 		}
 		writes = append(writes, "COPY "+t.QuotedName+columns+" FROM STDIN;")
 	}
-	return pipeCopies(ctx, from, strings.Join(reads, "\n"), to, writes)
+	return explainRefusedRows(connect.PipeCopies(ctx, from, reads, to, writes))
 }

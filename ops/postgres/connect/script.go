@@ -1,16 +1,10 @@
 package connect
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"errors"
-	"io"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/dbbot/dbbot/ops"
 )
 
 // ExecScript runs statements in one round trip, and stops at the first error.
@@ -26,29 +20,6 @@ func ExecScript(ctx context.Context, conn *pgx.Conn, statements ...string) error
 // database may have set. It is a SELECT, so more values can follow after a comma.
 const CatalogSettingsSQL = `SELECT pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true), pg_catalog.set_config('jit', 'off', true),
 pg_catalog.set_config('standard_conforming_strings', 'on', true), pg_catalog.set_config('quote_all_identifiers', 'off', true)`
-
-// PipeCopy streams the output of a COPY TO STDOUT in one session into a COPY FROM STDIN in another. It returns the error of the side
-// that failed first.
-func PipeCopy(ctx context.Context, from *pgx.Conn, readSQL string, to *pgx.Conn, writeSQL string) error {
-	reader, writer := io.Pipe()
-	var readErr, writeErr error
-	ops.RunParallel(func() {
-		rows := bufio.NewWriterSize(writer, 32<<10) // otherwise each row would be a message of its own
-		_, readErr = from.PgConn().CopyTo(ctx, rows, readSQL)
-		if readErr == nil {
-			readErr = rows.Flush()
-		}
-		writer.CloseWithError(readErr)
-	}, func() {
-		_, writeErr = to.PgConn().CopyFrom(ctx, reader, writeSQL)
-		reader.Close()
-	})
-
-	if errors.Is(readErr, io.ErrClosedPipe) {
-		return cmp.Or(writeErr, readErr)
-	}
-	return cmp.Or(readErr, writeErr)
-}
 
 // CollectMap reads rows that have a key and a value.
 func CollectMap[K comparable, V any](rows pgx.Rows) (map[K]V, error) {

@@ -205,11 +205,14 @@ func (r *rehearsalRun) streamTables(ctx context.Context, target *pgx.Conn) error
 		return err
 	}
 
+	var reads, writes []string
 	for _, t := range tables {
 		copySQL := "COPY " + t.NameSQL + " " + t.ColumnsSQL
-		if err := connect.PipeCopy(ctx, live, copySQL+" TO stdout", target, copySQL+" FROM stdin"); err != nil {
-			return err
-		}
+		reads = append(reads, copySQL+" TO stdout")
+		writes = append(writes, copySQL+" FROM stdin")
+	}
+	if err := connect.PipeCopies(ctx, live, reads, target, writes); err != nil {
+		return err
 	}
 
 	// With statistics, PostgreSQL reads an empty table without an index. The counters of a new index would be lost after an error.
