@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 // These limits define an unusual backup, compared with the median of up to seven verified backups before it. The
@@ -109,7 +110,7 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 		name := t.Schema + "." + t.Name
 		tables[name] = t
 		surplus[removeDigits(name)]++
-		if t.Rows != 0 && !t.isMigrationHistory() {
+		if t.Rows != 0 && !b.isMigrationHistory(t) {
 			schemasWithRows[t.Schema] = true
 		}
 	}
@@ -136,16 +137,18 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 }
 
 // isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.
-func (t Table) isMigrationHistory() bool {
-	return strings.HasSuffix(t.Name, "_migrations") || t.Schema == "dbbot_migrations"
+func (b Backup) isMigrationHistory(t Table) bool {
+	var configured ownership.HistoryTable
+	if b.Migration != nil {
+		configured = b.Migration.Table
+	}
+	return ownership.MayBeHistoryTable(t.Schema, t.Name, configured)
 }
 
 // tablesAndLargeObjects returns the tables of b. It adds pg_largeobject, whose rows are the large objects.
 func (b Backup) tablesAndLargeObjects() []Table {
 	largeObjects := Table{Schema: "pg_catalog", Name: "pg_largeobject", Rows: b.Contents.LargeObjects}
-	isOfOlderDbbot := func(t Table) bool { // the rows that it kept, and the tables of its queue
-		return t.Schema == "dbbot_migrations" && strings.HasPrefix(t.Name, "kept_") || t.Schema == "dbbot" && strings.HasPrefix(t.Name, "river_")
-	}
+	isOfOlderDbbot := func(t Table) bool { return ownership.IsOnlyInOlderBackups(t.Schema, t.Name) }
 	return append(slices.DeleteFunc(slices.Clone(b.Contents.Tables), isOfOlderDbbot), largeObjects)
 }
 

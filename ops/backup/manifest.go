@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 // ManifestFormat is the version of the manifest's format. A reader refuses later versions with an error that names the
@@ -101,6 +103,9 @@ type MigrationState struct {
 	Tool    string
 	Version string // a version number, or the name of the last migration
 	Dirty   bool
+
+	// Table is set if the history has no default name. Manifests of 0.8 and older lack it.
+	Table ownership.HistoryTable `json:",omitzero"`
 }
 
 // Inventory lists and counts what a database holds, in one snapshot. After a restore, dbbot compares the inventories

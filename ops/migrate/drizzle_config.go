@@ -57,7 +57,7 @@ func (d *DrizzleConfig) readSettings(text []byte) {
 	if match := drizzleSchemaSetting.FindSubmatch(settings[1]); match != nil {
 		schema = string(match[1])
 	}
-	if (HistoryTable{schema, table}) != drizzleDefinition.HistoryTable {
+	if (HistoryTable{Schema: schema, Name: table}) != drizzleDefinition.HistoryTable {
 		d.Table = schema + "." + table
 	}
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/golang-migrate/migrate/v4/source"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 // golangMigrateDefinition describes golang-migrate, whose table has one row: the current version, and whether it is dirty.
 var golangMigrateDefinition = ToolDefinition{
-	DisplayName: "golang-migrate", HistoryTable: HistoryTable{Name: "schema_migrations"},
+	DisplayName: "golang-migrate", HistoryTable: ownership.GolangMigrateHistory,
 	StoresOnlyVersion: true,
 	missingDownReason: "has no down file. golang-migrate would mark it as undone and run nothing",
 	missingDownHint:   "Write one, or restore a backup.",

@@ -13,16 +13,16 @@ func TestHistoryTableComesFromSettingURLOrToolDefault(t *testing.T) {
 		want         HistoryTable
 		fails        bool
 	}{
-		{tool: GolangMigrate, want: HistoryTable{"", "schema_migrations"}},
-		{tool: Prisma, url: "?x-migrations-table=a", want: HistoryTable{"", "_prisma_migrations"}},
-		{tool: GolangMigrate, url: "?x-migrations-table=a.b", want: HistoryTable{"", "a.b"}},
-		{tool: GolangMigrate, url: "?x-migrations-table=", want: HistoryTable{"", "schema_migrations"}},
-		{tool: GolangMigrate, url: "?sslmode=disable&x-migrations-table=%22a%22.%22b%22&x-migrations-table-quoted=1", want: HistoryTable{"a", "b"}},
-		{tool: GolangMigrate, url: "?x-migrations-table=%22b%22&x-migrations-table-quoted=true", want: HistoryTable{"", "b"}},
-		{tool: GolangMigrate, url: "?x-migrations-table=b", setting: "Own.versions", want: HistoryTable{"Own", "versions"}},
-		{tool: GolangMigrate, setting: ` "a.b"."c d" `, want: HistoryTable{"a.b", "c d"}},
+		{tool: GolangMigrate, want: HistoryTable{Name: "schema_migrations"}},
+		{tool: Prisma, url: "?x-migrations-table=a", want: HistoryTable{Name: "_prisma_migrations"}},
+		{tool: GolangMigrate, url: "?x-migrations-table=a.b", want: HistoryTable{Name: "a.b"}},
+		{tool: GolangMigrate, url: "?x-migrations-table=", want: HistoryTable{Name: "schema_migrations"}},
+		{tool: GolangMigrate, url: "?sslmode=disable&x-migrations-table=%22a%22.%22b%22&x-migrations-table-quoted=1", want: HistoryTable{Schema: "a", Name: "b"}},
+		{tool: GolangMigrate, url: "?x-migrations-table=%22b%22&x-migrations-table-quoted=true", want: HistoryTable{Name: "b"}},
+		{tool: GolangMigrate, url: "?x-migrations-table=b", setting: "Own.versions", want: HistoryTable{Schema: "Own", Name: "versions"}},
+		{tool: GolangMigrate, setting: ` "a.b"."c d" `, want: HistoryTable{Schema: "a.b", Name: "c d"}},
 		{tool: GolangMigrate, setting: "a.b.c", fails: true},
-		{tool: Supabase, want: HistoryTable{"supabase_migrations", "schema_migrations"}},
+		{tool: Supabase, want: HistoryTable{Schema: "supabase_migrations", Name: "schema_migrations"}},
 		{tool: GolangMigrate, setting: `"a`, fails: true},
 		{tool: GolangMigrate, setting: "a b", fails: true},
 	} {

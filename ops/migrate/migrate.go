@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -172,13 +173,8 @@ func (s Status) IsPendingUnknown() bool {
 	return len(s.Pending) == 0 && s.set.UnreachableReason() != ""
 }
 
-// HistoryTable is the table in which a tool keeps its migration history. Schema is empty if the search path decides.
-type HistoryTable struct{ Schema, Name string }
-
-func (h HistoryTable) String() string { return h.Schema + "." + h.Name }
-
-// DbbotSchema is the schema in which dbbot records what it ran.
-const DbbotSchema = "dbbot_migrations"
+// HistoryTable is the table in which a tool keeps its migration history.
+type HistoryTable = ownership.HistoryTable
 
 // RequiredSchema returns the schema that must exist before a migration runs: the schema of the tool's table. For Prisma, the
 // result is dbbot's own schema, since Prisma reports a table of dbbot among the application's tables as drift. The result is
@@ -186,7 +182,7 @@ const DbbotSchema = "dbbot_migrations"
 func (t Tool) RequiredSchema() string {
 	definition := t.Definition()
 	if definition.ReportsOtherTables {
-		return DbbotSchema
+		return ownership.RecordSchema
 	}
 	return definition.HistoryTable.Schema
 }
@@ -229,7 +225,7 @@ func parseTableName(text string) (HistoryTable, error) {
 		rest = rest[len(match[0]):]
 	}
 	if len(parts) == 2 {
-		return HistoryTable{parts[0], parts[1]}, nil
+		return HistoryTable{Schema: parts[0], Name: parts[1]}, nil
 	}
 	return HistoryTable{Name: strings.Join(parts, "")}, nil
 }

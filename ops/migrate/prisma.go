@@ -14,12 +14,13 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // prismaDefinition describes Prisma, whose table has a row for each attempt to apply a migration.
 var prismaDefinition = ToolDefinition{
-	DisplayName: "Prisma", HistoryTable: HistoryTable{Name: "_prisma_migrations"},
+	DisplayName: "Prisma", HistoryTable: ownership.PrismaHistory,
 	UsesNames: true, ReportsOtherTables: true, IgnoresSearchPath: true,
 	existingTablesRefusal: "Prisma has no history here and refuses to start (P3005)",
 	missingDownReason:     "cannot be undone: it has no down.sql next to its migration.sql",

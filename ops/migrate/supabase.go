@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -30,7 +31,7 @@ var (
 // supabaseDefinition describes the Supabase CLI, whose table has a row with the statements of each applied migration. The CLI takes no
 // lock, and writes nothing about a failed migration.
 var supabaseDefinition = ToolDefinition{
-	DisplayName: "The Supabase CLI", HistoryTable: HistoryTable{Schema: "supabase_migrations", Name: "schema_migrations"},
+	DisplayName: "The Supabase CLI", HistoryTable: ownership.SupabaseHistory,
 	OmitsFailures: true, AddedColumns: []string{"name", "statements"}, NeedsAppliedFiles: true,
 	missingDownReason: "cannot be undone: the Supabase CLI has no down migrations",
 	missingDownHint:   "Write a new migration that reverts it, or restore a backup.",

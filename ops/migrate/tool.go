@@ -4,6 +4,8 @@ import (
 	"io/fs"
 	"slices"
 	"time"
+
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 // Tool is the tool that writes and applies a migration folder, with its name in the configuration.
@@ -151,7 +153,7 @@ func (r RowCount) Allows(n int64) bool {
 
 // noToolDefinition has a table that never exists.
 var noToolDefinition = ToolDefinition{
-	HistoryTable: HistoryTable{Schema: DbbotSchema, Name: "statements"},
+	HistoryTable: HistoryTable{Schema: ownership.RecordSchema, Name: "statements"},
 	folderFormat: golangMigrate{}, HistoryFormat: noHistory{},
 }
 

@@ -58,6 +58,7 @@ func (s Service) ConnectionOptions(database string, r approval.Request) apply.Op
 		Alias: database, URL: d.URL, Setting: d.URLSetting, Tool: d.Tool, Table: d.Table, Request: int64(r.ID), RequestedAt: r.RequestedAt,
 	}
 	if s.runsOnlySQL {
+		o.HistoryOfTool = o.HistoryTable()
 		o.Tool, o.Table = migrate.NoTool, ""
 	}
 	if r.ID != 0 {
@@ -102,7 +103,9 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 			Cause: err,
 		}
 	}
-	return tablerows.CopyConnection{Conn: conn}, err
+
+	history := s.ConnectionOptions(database, approval.Request{}).HistoryTable()
+	return tablerows.CopyConnection{Conn: conn, History: history}, err
 }
 
 // DropExpiredUndoTables drops the tables with old rows that are kept for a week, so that people can undo a change.

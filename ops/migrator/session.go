@@ -103,6 +103,7 @@ func (s *session) ReadFacts(ctx context.Context, names []string, steps []lint.Pa
 		if err == nil {
 			facts, err = s.facts.ReadPlanFacts(ctx, names, steps)
 		}
+		facts.History = c.HistoryTable()
 		return err
 	})
 	return facts, err

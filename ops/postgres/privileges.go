@@ -196,8 +196,12 @@ const setupTimeout = 10 * time.Second
 
 // CheckSetup finds out what is missing for the duties, in one round trip. It changes nothing.
 func (r *Reader) CheckSetup(ctx context.Context, name string, duties []Duty) (s SetupReport) {
-	dutiesJSON, _ := json.Marshal(duties) // strings cannot fail
-	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON)).WithTimeout(setupTimeout)
+	dutiesJSON, _ := json.Marshal(duties)  // strings cannot fail
+	database, _, _ := r.FindDatabase(name) // RunQueries reports an unknown name
+	history := database.HistoryTable
+
+	query := QueryInto("setup", &s.Missing).WithArgs(string(dutiesJSON), history.Schema, history.Name).
+		WithTimeout(setupTimeout)
 	s.ReportHeader = r.RunQueries(ctx, name, query)
 	return s
 }

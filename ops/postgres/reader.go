@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -29,6 +30,8 @@ type Database struct {
 	SuspendsWhenIdle bool          // its service suspends the database when idle, so dbbot keeps no connection
 	AnswerTimeout    time.Duration // a server that is silent for this time is down; 0 means ask.DefaultAnswerTimeout
 	IsShortLived     bool          // see ask.ConnConfig
+
+	HistoryTable ownership.HistoryTable // as configured
 }
 
 // Reader reads databases. It keeps one connection to each of them open, so that it can still answer when the server has no

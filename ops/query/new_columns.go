@@ -48,7 +48,8 @@ func (s *Service) GrantNewColumns(ctx context.Context, database string, old Colu
 				}
 				return !c.IsReadable
 			}
-			if slices.ContainsFunc(table.Columns, isNew) && !ownership.IsHistoryTable(table.Name) {
+			isHistory := ownership.IsHistoryTable(table.Schema, table.Name, d.History)
+			if slices.ContainsFunc(table.Columns, isNew) && !isHistory {
 				table.Columns = slices.DeleteFunc(table.Columns, staysClosed)
 				grants.addTable(table)
 			}

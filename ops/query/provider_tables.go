@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
@@ -14,7 +15,7 @@ var supabaseUserColumns = []string{"id", "email", "phone", "created_at", "last_s
 // customers grant the schema auth, so its users need a view. The API does not serve the view's schema.
 func (s *session) explainForeignTable(table Table) *ops.Error {
 	message := "The table " + ops.PrintableName(table.DisplayName()) + " is not the application's, so dbbot does not grant it."
-	if table.Schema != "auth" || table.Name != "users" {
+	if table.Schema != ownership.AuthSchema || table.Name != "users" {
 		return statementError(message, "To read some of its columns, create a view of them in a migration, and grant the view.")
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 )
@@ -49,6 +50,8 @@ type Database struct {
 	Show     []Pattern // columns that only a guess of dbbot would hide
 	// Timeout replaces MaxDuration if it is not zero.
 	Timeout time.Duration
+	// History is the configured migration history, whose new columns dbbot does not grant.
+	History ownership.HistoryTable
 }
 
 // Service runs queries, one at a time for each database.

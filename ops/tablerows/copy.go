@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -19,6 +20,9 @@ type CopyConnection struct {
 	// LastFileNode is the highest `relfilenode` of the live database at that time. If it is 0, dbbot takes that of the copy, which is
 	// the same for a copy at a provider.
 	LastFileNode int64
+
+	// History is the configured migration history. Its rows never return, because the schema stays as it is.
+	History ownership.HistoryTable
 
 	pageRows int // 0 for defaultPageRows
 }
@@ -172,20 +176,21 @@ type comparison struct {
 
 // selectedTablesSQL selects the tables of a copy, without those of migration tools and of dbbot. $1 is the name of one table, or
 // empty. If a name means several tables, the one that a statement would use is enough.
-const selectedTablesSQL = `SELECT oid::bigint FROM (SELECT c.oid, n.nspname, c.relname,
+func selectedTablesSQL(history ownership.HistoryTable) string {
+	return `SELECT oid::bigint FROM (SELECT c.oid, n.nspname, c.relname,
 		rank() OVER (ORDER BY $1 <> '' AND pg_catalog.pg_table_is_visible(c.oid) DESC) AS place
 	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 	WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_'
-		AND n.nspname <> ALL ('{information_schema,dbbot,dbbot_migrations,supabase_migrations}')
-		AND c.relname <> ALL ('{schema_migrations,_prisma_migrations,__drizzle_migrations}')
+		AND n.nspname <> 'information_schema' AND c.oid NOT IN (` + ownership.RecordsSQL(history) + `)
 		AND ($1 = '' OR lower($1) IN (lower(c.relname), lower(n.nspname || '.' || c.relname)))) found
 	WHERE place = 1 ORDER BY nspname, relname`
+}
 
 func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selection Selection) (*comparison, error) {
 	if err := c.adoptTextSettings(ctx, live.conn); err != nil {
 		return nil, err
 	}
-	found, _ := c.Conn.Query(ctx, selectedTablesSQL, strings.ReplaceAll(selection.Table, `"`, ""))
+	found, _ := c.Conn.Query(ctx, selectedTablesSQL(c.History), strings.ReplaceAll(selection.Table, `"`, ""))
 	oids, err := pgx.CollectRows(found, pgx.RowTo[int64])
 	if err != nil {
 		return nil, err
@@ -243,26 +248,6 @@ type tablePair struct {
 	changedColumns                     []string
 	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
 	nextPage                           string // the key after which the next page begins; empty if there is none
-}
-
-// keySet has keys in the order in which they were added.
-type keySet struct {
-	ordered []string
-	has     map[string]bool
-}
-
-// add returns the keys that are new.
-func (k *keySet) add(keys ...string) (added []string) {
-	if k.has == nil {
-		k.has = map[string]bool{}
-	}
-	for _, key := range keys {
-		if !k.has[key] {
-			k.has[key], added = true, append(added, key)
-		}
-	}
-	k.ordered = append(k.ordered, added...)
-	return added
 }
 
 // pairTable finds the live table for a table of the copy, once. It compares no rows.

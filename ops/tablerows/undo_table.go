@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -19,7 +20,7 @@ const (
 	maxUndoBytes       = 256 << 20
 	maxUndoBytesPerRow = 1 << 10
 
-	undoSchema, undoTablePrefix = "dbbot_migrations", "kept_"
+	undoSchema, undoTablePrefix = ownership.RecordSchema, ownership.UndoTablePrefix
 )
 
 // UndoTable is the table with the saved rows of one request: before the change (was) and after it (became). was is null for a new row, and

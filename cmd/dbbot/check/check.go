@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
@@ -279,7 +280,7 @@ func checkMigrationFiles(report checkReport, folder migrate.Folder) {
 func checkDrizzleConfig(report checkReport, migrationsDir string) {
 	config, err := migrate.FindDrizzleConfig(migrationsDir)
 	if err == nil && config.Path != "" && !config.HasSchemaFilter {
-		report.addWarning("drizzle-kit push would drop the schema "+migrate.DbbotSchema+", in which dbbot records its migrations",
+		report.addWarning("drizzle-kit push would drop the schema "+ownership.RecordSchema+", in which dbbot records its migrations",
 			"Add schemaFilter: ['public'] to "+config.Path+".")
 	}
 }

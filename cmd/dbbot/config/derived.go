@@ -24,13 +24,22 @@ func (c Config) PostgresDatabases() (databases []postgres.Database) {
 		}
 		if d.Migrations != nil {
 			dsn := cmp.Or(d.MigrateURL, d.URL)
-			// If the table is invalid, migrate status reports it.
-			table, _ := migrate.ConfiguredHistoryTable(d.Migrations.Tool, dsn, d.Migrations.Table)
-			database.History = history.NewBriefSource(d.Migrations.Tool, table, d.Name, dsn)
+			database.HistoryTable = d.historyTable()
+			database.History = history.NewBriefSource(d.Migrations.Tool, database.HistoryTable, d.Name, dsn)
 		}
 		databases = append(databases, database)
 	}
 	return databases
+}
+
+// historyTable is empty without migrations. If the table is invalid, migrate status reports it.
+func (d Database) historyTable() migrate.HistoryTable {
+	if d.Migrations == nil {
+		return migrate.HistoryTable{}
+	}
+
+	table, _ := migrate.ConfiguredHistoryTable(d.Migrations.Tool, cmp.Or(d.MigrateURL, d.URL), d.Migrations.Table)
+	return table
 }
 
 // Target returns the database's name and environment, as requests store them.

@@ -25,7 +25,7 @@ func parseColumnPattern(text string) query.Pattern {
 func (c Config) QueryDatabases() (databases []query.Database) {
 	for _, d := range ops.Filter(c.Databases, func(d Database) bool { return d.QueryURL != "" }) {
 		databases = append(databases, query.Database{
-			Name: d.Name, URL: d.QueryURL, WatchURL: d.URL, OwnerURL: d.MigrateURL,
+			Name: d.Name, URL: d.QueryURL, WatchURL: d.URL, OwnerURL: d.MigrateURL, History: d.historyTable(),
 			Hide: ops.Map(d.Hide, parseColumnPattern), Show: ops.Map(d.Show, parseColumnPattern),
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pgtools"
 )
 
@@ -38,7 +39,7 @@ func (b *backupRun) dumpArguments(format string) []string {
 		"--compress=0",
 		"--encoding=" + b.preflight.preview.Server.Encoding,
 		"--snapshot=" + b.manifest.Snapshot,
-		"--exclude-table=dbbot_migrations.kept_*", // old rows that dbbot keeps for a week to undo changes; inventory.sql omits them, too
+		"--exclude-table=" + ownership.UndoTablesPattern, // inventory.sql omits them, too
 		"--verbose",
 		"--lock-wait-timeout=" + strconv.FormatInt(b.timeouts.tableLocks.Milliseconds(), 10),
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -134,5 +135,12 @@ func readMigrationState(ctx context.Context, tx pgx.Tx, source history.Source) (
 	if reading.TableMissing && status.CurrentVersion == "" {
 		return nil, nil
 	}
-	return &backup.MigrationState{Tool: string(source.Tool), Version: status.CurrentVersion, Dirty: len(status.Failed) > 0}, nil
+
+	state := &backup.MigrationState{
+		Tool: string(source.Tool), Version: status.CurrentVersion, Dirty: len(status.Failed) > 0,
+	}
+	if !ownership.IsHistoryTable(reading.Table.Schema, reading.Table.Name, ownership.HistoryTable{}) {
+		state.Table = reading.Table
+	}
+	return state, nil
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -58,12 +57,12 @@ func (d *DataLoss) compareTablesWithBackup(saved, live backup.Inventory, exactly
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
 	backupRows := map[[2]string]int64{}
 	for _, t := range saved.Tables {
-		if !isRecordOfDbbot(t) {
+		if !ownership.IsRecordOfDbbot(t.Schema, t.Name) {
 			backupRows[[2]string{t.Schema, t.Name}] = t.Rows
 		}
 	}
 	for i, t := range live.Tables {
-		if isRecordOfDbbot(t) {
+		if ownership.IsRecordOfDbbot(t.Schema, t.Name) {
 			continue
 		}
 		name := ops.PrintableName(t.Schema) + "." + ops.PrintableName(t.Name)
@@ -105,10 +104,6 @@ func (d *DataLoss) markCascadedTables(ctx context.Context, tx pgx.Tx) error {
 
 // HasLostRows reports whether the live table has fewer rows than the backup.
 func (t TableChange) HasLostRows() bool { return 0 <= t.LiveRows && t.LiveRows < t.BackupRows }
-
-func isRecordOfDbbot(t backup.Table) bool {
-	return t.Schema == migrate.DbbotSchema || t.Name == history.OlderStepsTable
-}
 
 func (t TableChange) difference() int64 {
 	if t.LiveRows == unknownRows {

@@ -86,7 +86,7 @@ func (d *DataLoss) compareApplicationTables(saved, live backup.Inventory, exactl
 
 	isReplaced := func(t backup.Table) bool {
 		isOther := slices.Contains(otherSchemas, t.Schema) || !ownership.IsApplicationObject(t.Schema, "", "")
-		return !isOther || slices.Contains(historySchemas, t.Schema)
+		return !isOther || ownership.IsHistorySchema(t.Schema)
 	}
 	exactlyCounted = len(ops.Filter(live.Tables[:exactlyCounted], isReplaced))
 	saved.Tables, live.Tables = ops.Filter(saved.Tables, isReplaced), ops.Filter(live.Tables, isReplaced)

@@ -9,17 +9,13 @@ import (
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
-var (
-	// serviceSchemas belong to Supabase's services. Applications add triggers and policies to their tables.
-	serviceSchemas = []string{"auth", "storage", "realtime"}
-	// historySchemas have migration histories, which must fit the schema.
-	historySchemas = []string{"supabase_migrations", "dbbot_migrations"}
-	// sharedKinds are created if they are missing, but never dropped, because the provider may use them too.
-	sharedKinds = []string{"EXTENSION", "PUBLICATION", "PUBLICATION TABLES IN SCHEMA", "FOREIGN DATA WRAPPER", "SERVER", "USER MAPPING"}
-)
+// sharedKinds are created if they are missing, but never dropped, because the provider may use them too.
+var sharedKinds = []string{
+	"EXTENSION", "PUBLICATION", "PUBLICATION TABLES IN SCHEMA", "FOREIGN DATA WRAPPER", "SERVER", "USER MAPPING",
+}
 
 // queueSchema has the tables of Supabase Queues. A restore leaves them, because their old messages would be processed again.
-const queueSchema = "pgmq"
+const queueSchema = ownership.QueueSchema
 
 // archiveIndex knows which entries of an archive are the application's.
 type archiveIndex struct {
@@ -36,10 +32,10 @@ func indexArchive(entries []*archive.Entry) archiveIndex {
 		index.byID[e.ID] = e
 		switch {
 		case e.Kind == "SCHEMA" && e.Name != queueSchema:
-			index.schemas[e.Name] = ownership.IsApplicationObject(e.Name, e.Owner, "") || slices.Contains(historySchemas, e.Name)
+			index.schemas[e.Name] = ownership.IsApplicationObject(e.Name, e.Owner, "") || ownership.IsHistorySchema(e.Name)
 		case e.Kind == "EVENT TRIGGER" && ownership.IsProviderRole(e.Owner):
 			for _, function := range index.findDependencies(e) {
-				providerFunctions[function.ID] = function.Schema == "extensions"
+				providerFunctions[function.ID] = function.Schema == ownership.ExtensionsSchema
 			}
 		}
 	}
@@ -62,12 +58,12 @@ func (a archiveIndex) findDependencies(e *archive.Entry) []*archive.Entry {
 // belongsToApplication needs the answers for the entries before e.
 func (a archiveIndex) belongsToApplication(e *archive.Entry) bool {
 	isOwnObject := func(d *archive.Entry) bool {
-		return a.isApplication[d.ID] && !slices.Contains(sharedKinds, d.Kind) && !slices.Contains(serviceSchemas, d.Schema)
+		return a.isApplication[d.ID] && !slices.Contains(sharedKinds, d.Kind) && !ownership.IsServiceSchema(d.Schema)
 	}
 	isServiceFunction := func(d *archive.Entry) bool {
-		return d.Kind == "FUNCTION" && slices.Contains(serviceSchemas, d.Schema) && ownership.IsProviderRole(d.Owner)
+		return d.Kind == "FUNCTION" && ownership.IsServiceSchema(d.Schema) && ownership.IsProviderRole(d.Owner)
 	}
-	isOnServiceTable := slices.Contains(serviceSchemas, e.Schema)
+	isOnServiceTable := ownership.IsServiceSchema(e.Schema)
 
 	switch e.Kind {
 	case "SCHEMA":

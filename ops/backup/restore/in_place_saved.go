@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -72,7 +73,7 @@ func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
 		OmitSettings: !connect.AcceptsStartupSettings(r.live),
 		Args: []string{
 			"--format=custom", "--compress=0", "--encoding=UTF8", "--section=pre-data", "--section=post-data", "--no-blobs",
-			"--no-subscriptions", "--exclude-table=dbbot_migrations.kept_*", "--lock-wait-timeout=10000",
+			"--no-subscriptions", "--exclude-table=" + ownership.UndoTablesPattern, "--lock-wait-timeout=10000",
 		},
 	})
 	if failed, isFailure := errors.AsType[*pgtools.Failure](err); isFailure {

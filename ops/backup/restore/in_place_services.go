@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,24 +12,26 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // mainServiceTables say by schema whether a service of Supabase is in use. A restore fills only a service that is not.
-var mainServiceTables = map[string]string{"auth": "auth.users", "storage": "storage.objects"}
-
-// serviceHistories record the version of a service's own schema, which a restore does not change.
-var serviceHistories = []string{"auth.schema_migrations", "storage.migrations"}
+var mainServiceTables = map[string]string{
+	ownership.AuthSchema:    "auth.users",
+	ownership.StorageSchema: "storage.objects",
+}
 
 // serviceTablesSQL is the condition for the tables of these services whose rows the role may change.
-const serviceTablesSQL = `nspname IN ('auth', 'storage') AND relkind = 'r' AND relname NOT IN ('schema_migrations', 'migrations')
+const serviceTablesSQL = `c.oid IN (` + ownership.ServiceDataTablesSQL + `)
 	AND has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'DELETE') AND NOT row_security_active(c.oid)`
 
 // findDataWithRows returns the data entries outside the application that have rows, in the archive's order.
 func (a *backupArchive) findDataWithRows(ctx context.Context) (entries []*archive.Entry, _ error) {
 	index := indexArchive(a.Entries)
 	for _, e := range a.Entries {
-		if e.Kind != archive.KindTableData || index.isApplication[e.ID] || slices.Contains(serviceHistories, copiedTableName(e.CopySQL)) {
+		isOtherData := e.Kind == archive.KindTableData && !index.isApplication[e.ID]
+		if !isOtherData || ownership.IsServiceHistory(copiedTableName(e.CopySQL)) {
 			continue
 		}
 		hasRows, err := a.hasRows(ctx, e)
@@ -59,7 +62,7 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *backupArchive)
 		return nil, err
 	}
 	nameOf := func(e *archive.Entry) string { return copiedTableName(e.CopySQL) }
-	isInUse, err := r.findTablesInUse(ctx, append(ops.Map(entries, nameOf), mainServiceTables["auth"], mainServiceTables["storage"]))
+	isInUse, err := r.findTablesInUse(ctx, slices.AppendSeq(ops.Map(entries, nameOf), maps.Values(mainServiceTables)))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +80,7 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *backupArchive)
 		if hasRows && isFilled[t.Schema] {
 			fillSQL = append(fillSQL, staging.add(e, t))
 			isInUse[t.QuotedName] = true
-		} else if hasRows && t.QuotedName == mainServiceTables["auth"] {
+		} else if hasRows && t.QuotedName == mainServiceTables[ownership.AuthSchema] {
 			staging.add(e, t)
 		}
 	}
@@ -95,7 +98,8 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *backupArchive)
 	}
 
 	r.reportMissingRows(ops.Filter(entries, func(e *archive.Entry) bool { return !isInUse[nameOf(e)] }), isFilled)
-	if slices.ContainsFunc(staging.entries, func(e *archive.Entry) bool { return e.Schema == "auth" }) && !isFilled["auth"] {
+	isOfAuth := func(e *archive.Entry) bool { return e.Schema == ownership.AuthSchema }
+	if slices.ContainsFunc(staging.entries, isOfAuth) && !isFilled[ownership.AuthSchema] {
 		err = r.reportMissingUsers(ctx)
 	}
 	return fillSQL, err
@@ -141,9 +145,10 @@ func (r *replacementRun) reportMissingRows(entries []*archive.Entry, isFilled ma
 	var names []string
 	for _, e := range entries {
 		switch {
-		case e.Schema == "vault":
+		case e.Schema == ownership.VaultSchema:
 			r.addRemainingWork("The secrets in Vault are not restored. Enter them again in Supabase's dashboard")
-		case e.Schema == "cron", e.Schema == "dbbot", slices.Contains(serviceSchemas, e.Schema) && !isFilled[e.Schema]:
+		case e.Schema == ownership.CronSchema, e.Schema == ownership.StateSchema:
+		case ownership.IsServiceSchema(e.Schema) && !isFilled[e.Schema]:
 		default:
 			names = append(names, e.Schema+"."+e.Name)
 		}
@@ -171,10 +176,11 @@ func (r *replacementRun) addRemainingWork(sentence string) {
 // listRemainingWork reports what else the team must bring back. dbbot starts no cron job, because a job may call the old project.
 func (r *replacementRun) listRemainingWork(ctx context.Context, a *backupArchive) error {
 	b := a.source.Backup
+	isOfStorage := func(t savedTable) bool { return t.Schema == ownership.StorageSchema }
 	if b.Server.SystemID != r.SystemID {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage, Edge Functions, or the settings of Auth and the API. "+
 			"Bring them into this project, and give the application its new address and keys.")
-	} else if slices.ContainsFunc(r.changedServiceTables, func(t savedTable) bool { return t.Schema == "storage" }) {
+	} else if slices.ContainsFunc(r.changedServiceTables, isOfStorage) {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage. Upload those that were deleted.")
 	}
 	if b.Contents.LargeObjects > 0 {

@@ -261,7 +261,7 @@ func (s step) buildFallbackSQL(failure error) string {
 // isEssential reports whether the restore must fail with the step. Without a permissive policy, users of a service can do less
 // than before, but not more.
 func (s step) isEssential() bool {
-	if slices.Contains(serviceSchemas, s.entry.Schema) {
+	if ownership.IsServiceSchema(s.entry.Schema) {
 		return s.failedState == stateLeftOut && strings.Contains(s.sql, " AS RESTRICTIVE ")
 	}
 	protectsOrHasData := s.entry.Kind == "TABLE" || slices.Contains(protectingKinds, s.entry.Kind)

@@ -57,7 +57,7 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *archive.Entry, failu
 		}
 	}
 
-	isUnused := r.omissions.isScratch || r.omissions.supabaseCopy != nil && !slices.Contains(serviceSchemas, e.Schema)
+	isUnused := r.omissions.isScratch || r.omissions.supabaseCopy != nil && !ownership.IsServiceSchema(e.Schema)
 	if isOwn || isLoss && !isUnused {
 		r.outcome.incompleteTables = append(r.outcome.incompleteTables, sentence)
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -99,7 +100,8 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, saved []backup.Table) 
 	for _, was := range saved {
 		now, exists := liveTables[qualifyTable(was)]
 		hasLostRows := TableChange{BackupRows: was.Rows, LiveRows: now.Rows}.HasLostRows()
-		if (!exists || hasLostRows || now.DroppedColumns > was.DroppedColumns) && !isRecordOfDbbot(was) {
+		hasLostData := !exists || hasLostRows || now.DroppedColumns > was.DroppedColumns
+		if hasLostData && !ownership.IsRecordOfDbbot(was.Schema, was.Name) {
 			names = append(names, qualifyTable(was))
 		}
 	}

@@ -3,15 +3,19 @@ package ownership
 // OwnerSQL selects the role as which the team migrates: the owner of the tool's history, else of most tables, else of the
 // database. Tables of superusers and of dbbot's roles count for the owner of the database. There is no row if that role is a
 // superuser, or if the histories of several applications have different owners.
-const OwnerSQL = `WITH home_owner AS (SELECT datdba FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()),
+// historiesSQL is a result of HistoriesSQL.
+func OwnerSQL(historiesSQL string) string {
+	return `WITH home_owner AS (
+    SELECT datdba FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()),
   candidate AS (
     SELECT CASE WHEN rolsuper OR rolname ~ '^dbbot_(migrate|restore)' THEN datdba ELSE relowner END AS oid, count(*) AS tables,
-      bool_or(relname = ANY ('{` + historyTables + `}')) AS has_history
+      bool_or(c.oid IN (` + historiesSQL + `)) AS has_history
     FROM pg_catalog.pg_class c JOIN pg_catalog.pg_roles r ON r.oid = relowner, home_owner
     WHERE relkind IN ('r', 'p') AND c.oid IN (` + RelationsSQL + `) GROUP BY 1
     UNION ALL SELECT datdba, 0, false FROM home_owner)
   SELECT oid FROM pg_catalog.pg_roles WHERE NOT rolsuper AND (SELECT count(*) FROM candidate WHERE has_history) <= 1
     AND oid = (SELECT oid FROM candidate ORDER BY has_history DESC, tables DESC, oid LIMIT 1)`
+}
 
 // HasOwnRightsSQL is true for a row of pg_roles with the alias login, if that role would lose rights by acting as another.
 const HasOwnRightsSQL = `(login.rolsuper OR login.rolcreaterole OR login.rolbypassrls)`

@@ -1,10 +1,10 @@
-// Package ownership defines which objects of a database are the application's: all that belong neither to PostgreSQL, the
-// provider, an extension nor dbbot. Its queries ask the server who owns what. Each selects OIDs, for conditions such as
-// "c.oid IN (…)", and works with any search path. The package opens no connection. Begin with ownership.go.
+// Package ownership defines which objects of a database are the application's: all that belong neither to PostgreSQL,
+// the provider, an extension, a migration tool nor dbbot. No other package lists such objects. Its queries ask the
+// server who owns what. Each selects OIDs, for conditions such as "c.oid IN (…)", and works with any search path. The
+// package opens no connection. Begin with ownership.go.
 package ownership
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -15,7 +15,8 @@ const providerRolePattern = `^(supabase_([a-z]+_)?admin|pgbouncer|rdsadmin|cloud
 
 // reservedSchemaPattern matches the schemas that are known by their names. The customer's role owns those of dbbot and of
 // Supabase's command line.
-const reservedSchemaPattern = `^(pg_.*|information_schema|dbbot|dbbot_migrations|supabase_migrations|supabase_functions)$`
+const reservedSchemaPattern = `^(pg_.*|information_schema|supabase_functions|` +
+	StateSchema + `|` + RecordSchema + `|` + supabaseHistorySchema + `)$`
 
 // defaultSchema is always the application's. Before PostgreSQL 15, the provider's superuser may own it.
 const defaultSchema = "public"
@@ -39,7 +40,7 @@ const isApplicationHomeSQL = `home.oid IN (` + SchemasSQL + `) AND home.oid NOT 
 const RelationsSQL = `SELECT own.oid FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
   WHERE ` + isApplicationHomeSQL + `
     AND (home.nspname = '` + defaultSchema + `' OR own.relowner NOT IN (` + ProviderRolesSQL + `))
-    AND own.relname <> 'dbbot_migrations' AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
+    AND own.relname <> '` + OlderRecordTable + `' AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
       WHERE classid = 'pg_catalog.pg_class'::pg_catalog.regclass AND objid = own.oid AND deptype = 'e')`
 
 // FunctionsSQL selects the application's functions, and those of extensions beside them. Older projects at Supabase gave
@@ -57,9 +58,6 @@ const TypesSQL = `SELECT own.oid FROM pg_catalog.pg_type own JOIN pg_catalog.pg_
 const ServiceFunctionsSQL = `SELECT own.oid FROM pg_catalog.pg_proc own JOIN pg_catalog.pg_namespace home ON home.oid = own.pronamespace
   WHERE own.proowner IN (` + ProviderRolesSQL + `) AND home.nspname NOT IN ('` + defaultSchema + `', 'supabase_functions')`
 
-// historyTables are the default names of the tables in which migration tools and older versions of dbbot record migrations.
-const historyTables = "__drizzle_migrations,_prisma_migrations,schema_migrations,dbbot_migrations"
-
 var (
 	providerRole   = lazyregexp.New(providerRolePattern)
 	reservedSchema = lazyregexp.New(reservedSchemaPattern)
@@ -75,7 +73,7 @@ func IsApplicationObject(schema, schemaOwner, owner string) bool {
 	return schema == defaultSchema || !reservedSchema.MatchString(schema) && !isProviders
 }
 
-// IsHistoryTable reports whether the name is the default one of a migration history.
-func IsHistoryTable(name string) bool {
-	return slices.Contains(strings.Split(historyTables, ","), name)
+// IsApplicationRole reports whether the role belongs neither to the provider, its dashboard nor dbbot.
+func IsApplicationRole(name string) bool {
+	return !IsProviderRole(name) && name != "dashboard_user" && !strings.HasPrefix(name, "dbbot_")
 }

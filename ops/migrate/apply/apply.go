@@ -28,6 +28,8 @@ type Options struct {
 	Tool    migrate.Tool
 	// Table is the tool's history table, as schema.name. If it is empty, dbbot finds the table as the tool does.
 	Table string
+	// HistoryOfTool is the configured history table for SQL that runs with migrate.NoTool.
+	HistoryOfTool migrate.HistoryTable
 	// Request is the number of the request, and RequestedAt its time. The time distinguishes requests of the same
 	// number after somebody has started with a new state database. Both are zero if nothing is run.
 	Request     int64

@@ -21,20 +21,23 @@ type applicationOwner struct {
 
 // applicationOwnerSQL has no row while the login owns objects, because the owner could not change them. /db setup prints the
 // statements that transfer them.
-const applicationOwnerSQL = `SELECT owner.rolname::text,
+func applicationOwnerSQL(history ownership.HistoryTable) string {
+	return `SELECT owner.rolname::text,
 		ARRAY(SELECT nspname::text FROM pg_namespace n WHERE has_schema_privilege(owner.oid, n.oid, 'CREATE'))
 	FROM pg_roles login, pg_roles owner
 	WHERE login.rolname = session_user AND current_user = session_user AND owner.oid <> login.oid AND CASE
 		WHEN ` + ownership.HasOwnRightsSQL + ` OR owner.rolname ~ '^pg_' THEN false
 		WHEN NOT pg_has_role(owner.oid, CASE WHEN current_setting('server_version_num')::int < 160000 THEN 'MEMBER' ELSE 'SET' END)
 			THEN false
-		ELSE owner.oid = (` + ownership.OwnerSQL + `) AND NOT EXISTS (` + ownership.OwnedObjectsSQL + `) END`
+		ELSE owner.oid = (` + ownership.OwnerSQL(ownership.HistoriesSQL(history)) + `)
+			AND NOT EXISTS (` + ownership.OwnedObjectsSQL + `) END`
+}
 
 // queueOwnerRead changes the search path for the rest of the batch. The result stays empty if migrations run as the login.
-func queueOwnerRead(batch *pgx.Batch) *applicationOwner {
+func queueOwnerRead(batch *pgx.Batch, history ownership.HistoryTable) *applicationOwner {
 	var owner applicationOwner
 	batch.Queue(connect.TransactionSettingsSQL(map[string]string{searchPathSetting: safeSearchPath, "jit": "off"}))
-	batch.Queue(applicationOwnerSQL).QueryRow(connect.ScanIfFound(&owner.name, &owner.writableSchemas))
+	batch.Queue(applicationOwnerSQL(history)).QueryRow(connect.ScanIfFound(&owner.name, &owner.writableSchemas))
 	return &owner
 }
 

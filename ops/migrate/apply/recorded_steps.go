@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -98,7 +99,7 @@ func (c *Conn) queueUnfinishedMarkRemoval(b *pgx.Batch, m migrate.Migration) {
 // recordedStepsTable has dbbot's own record of each step. It is in a schema of its own, so that no tool takes it for a
 // part of the application. If the role may not create a schema, the record is in olderStepsTable, in the schema of the
 // tool's table, where earlier versions of dbbot always had it.
-var recordedStepsTable = tableName{migrate.DbbotSchema, history.StepsTable}
+var recordedStepsTable = tableName{ownership.RecordSchema, history.StepsTable}
 
 const olderStepsTable = history.OlderStepsTable
 

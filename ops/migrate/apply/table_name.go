@@ -23,6 +23,24 @@ func (t tableName) oidSQL() string {
 
 func (t tableName) String() string { return t.schema + "." + t.table }
 
+// HistoryTable returns the configured table of the database's migration tool.
+func (o Options) HistoryTable() migrate.HistoryTable {
+	if o.Tool == migrate.NoTool {
+		return o.HistoryOfTool
+	}
+
+	table, _ := migrate.ConfiguredHistoryTable(o.Tool, o.URL, o.Table) // locateToolTable reports the error
+	return table
+}
+
+// HistoryTable returns the table of the database's migration tool. It has a schema once the history was located.
+func (c *Conn) HistoryTable() migrate.HistoryTable {
+	if c.options.Tool == migrate.NoTool || c.toolTable.table == "" {
+		return c.options.HistoryTable()
+	}
+	return migrate.HistoryTable{Schema: c.toolTable.schema, Name: c.toolTable.table}
+}
+
 // locateToolTable finds the tool's history table. The choice stays the same for the lifetime of the connection, because
 // a migration file may change the search path.
 func (c *Conn) locateToolTable(ctx context.Context) error {

@@ -2,6 +2,7 @@ package history
 
 import (
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
@@ -94,7 +95,7 @@ func (s Source) stepsFormat() format {
 // that dbbot ran outside of migrations.
 func (s Source) lastUsedTableSQL() string {
 	return `(SELECT to_json(history) FROM {table} WHERE alias = ` + ops.QuoteLiteral(s.Alias) + `
-		AND history NOT LIKE '"` + migrate.DbbotSchema + `"%' ORDER BY started DESC, step DESC LIMIT 1)`
+		AND history NOT LIKE '"` + ownership.RecordSchema + `"%' ORDER BY started DESC, step DESC LIMIT 1)`
 }
 
 // acceptedFormat has the differences between folder and history that somebody has accepted.

@@ -12,16 +12,17 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// The tables of dbbot's own record. They are in migrate.DbbotSchema, except OlderStepsTable, which is in the schema of
+// The tables of dbbot's own record. They are in ownership.RecordSchema, except OlderStepsTable, which is in the schema of
 // the tool's table.
 const (
 	StepsTable      = "steps"
 	AcceptedTable   = "accepted"
-	OlderStepsTable = "dbbot_migrations"
+	OlderStepsTable = ownership.OlderRecordTable
 )
 
 // Source says where a migration history is, and how much of it to read.

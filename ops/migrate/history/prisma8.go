@@ -4,23 +4,12 @@ import (
 	"encoding/json"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 // The configuration does not say which version of Prisma a team uses. So dbbot reads the tables of Prisma 8 together
 // with the older one, and the folder decides which of them count.
-
-// prisma8TablesSQL finds the tables of any version of Prisma 8, whose schema and names have changed between versions.
-// An application may have a schema prisma or a table ledger of its own, so the columns count, too.
-const prisma8TablesSQL = `SELECT c.oid, nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-	WHERE relkind IN ('r', 'p', 'v') AND nspname !~ '^pg_' AND CASE
-		WHEN nspname IN ('prisma_contract', '_prisma') THEN relname NOT IN ('_prisma_migrations', '` + OlderStepsTable + `')
-		WHEN nspname = 'prisma' AND relname IN ('config', 'contract') THEN (
-			SELECT count(*) = 2 FROM pg_class s JOIN pg_attribute ON attrelid = s.oid
-			WHERE s.relnamespace = n.oid AND s.relname = 'signatures' AND attname IN ('space', 'core_hash'))
-		WHEN nspname ~ 'prisma' OR relname IN ('marker', 'signatures', 'ledger') THEN (
-			SELECT bool_or(attname = 'space') AND bool_or(attname ~ '(core|storage|migration)_hash$') FROM pg_attribute WHERE attrelid = c.oid)
-		END`
 
 var prisma8MarkerFormat = format{
 	columns: []string{"space", "core_hash"},
@@ -50,7 +39,7 @@ func (s Source) prisma8AnswerSQL() string {
 	read := func(f format, name string) string {
 		return readTablesSQL(f, f.findSQL(name, "c.oid IN (SELECT oid FROM prisma8)"), "NULL")
 	}
-	return `(WITH prisma8 AS MATERIALIZED (` + prisma8TablesSQL + `) SELECT json_build_object(
+	return `(WITH prisma8 AS MATERIALIZED (` + ownership.Prisma8TablesSQL + `) SELECT json_build_object(
 		'Tables', (SELECT json_object_agg(nspname || '.' || relname, ARRAY(
 			SELECT attname FROM pg_attribute WHERE attrelid = prisma8.oid AND attnum > 0 AND NOT attisdropped ORDER BY attname)) FROM prisma8),
 		'Markers', coalesce(` + read(prisma8MarkerFormat, "signatures") + `, ` + read(prisma8MarkerFormat, "marker") + `),

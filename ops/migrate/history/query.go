@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
 const (
@@ -64,7 +64,8 @@ func (s Source) statementsFor(query string) []string {
 func (s Source) locationSQL(expectedSchemaSQL string) string {
 	table, tool := s.table(), s.toolFormat()
 	isOtherSQL := fmt.Sprintf(`%t AND nspname IS DISTINCT FROM (TABLE expected)
-		AND nspname !~ '^pg_' AND nspname NOT IN ('information_schema', 'dbbot')`, table.Schema == "")
+		AND nspname !~ '^pg_' AND nspname NOT IN ('information_schema', '%s')`,
+		table.Schema == "", ownership.StateSchema)
 	isLastUsedSQL := "name = (SELECT " + readSQL(s.lastUsedTableSQL(), "NULL") + " #>> '{}' FROM steps)"
 
 	return `WITH expected AS (SELECT ` + expectedSchemaSQL + `::name AS schema),
@@ -79,7 +80,7 @@ func (s Source) locationSQL(expectedSchemaSQL string) string {
 	`
 }
 
-const inDbbotSchemaSQL = "nspname = '" + migrate.DbbotSchema + "'"
+const inDbbotSchemaSQL = "nspname = '" + ownership.RecordSchema + "'"
 
 // answerSQL returns an expression with the JSON of the type answer.
 func (s Source) answerSQL() string {

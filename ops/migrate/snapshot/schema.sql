@@ -9,11 +9,12 @@
 WITH members AS MATERIALIZED (
   SELECT classid, objid FROM pg_depend WHERE deptype = 'e' -- the extension itself represents them
 ), schemas AS MATERIALIZED (
-  SELECT oid, nspname, nspname NOT IN ('dbbot_log', 'prisma_contract', '_prisma') AS is_tracked FROM pg_namespace
-  WHERE nspname NOT LIKE 'pg\_%' AND nspname NOT IN ('information_schema', 'dbbot_migrations', 'supabase_migrations')
+  SELECT oid, nspname, nspname NOT IN ({untracked schemas}) AS is_tracked FROM pg_namespace
+  WHERE nspname NOT LIKE 'pg\_%' AND nspname NOT IN ('information_schema', {history schemas})
     AND oid NOT IN (SELECT objid FROM members WHERE classid = 'pg_namespace'::regclass)
 ), journals AS MATERIALIZED (
-  SELECT oid FROM pg_class WHERE relname IN ('schema_migrations', '_prisma_migrations', '__drizzle_migrations', 'dbbot_migrations')
+  {default histories}
+  UNION ALL SELECT oid FROM pg_class WHERE relname = {older record}
 ), relations AS MATERIALIZED (
   SELECT c.*, c.oid::regclass::text AS name, s.is_tracked AND NOT relispartition AND c.oid IN ({relations}) AS is_tracked,
     relowner IN ({provider roles}) AND NOT relispartition AS is_providers

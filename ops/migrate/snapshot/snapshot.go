@@ -21,6 +21,10 @@ var schemaTemplateSQL string
 var schemaSQL = strings.NewReplacer(
 	"{relations}", ownership.RelationsSQL, "{functions}", ownership.FunctionsSQL, "{types}", ownership.TypesSQL,
 	"{provider roles}", ownership.ProviderRolesSQL, "{service functions}", ownership.ServiceFunctionsSQL,
+	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+ownership.Prisma8SchemaNamesSQL,
+	"{history schemas}", ownership.HistorySchemaNamesSQL,
+	"{default histories}", ownership.HistoriesSQL(ownership.HistoryTable{}),
+	"{older record}", ops.QuoteLiteral(ownership.OlderRecordTable),
 ).Replace(schemaTemplateSQL)
 
 // Schema has the objects of a database, by their kind and name: "column public.orders.note".
@@ -80,7 +84,7 @@ var constantFormats = map[string]string{
 
 // prismaTablesSQL has the names of Prisma 8's own tables, if it has created them. An application may use their schema, too.
 // Baselines of earlier versions contain these tables, so both sides of a comparison omit them.
-const prismaTablesSQL = `(SELECT ARRAY['prisma.signatures', 'prisma.config', 'prisma.ledger', 'prisma.contract']
+const prismaTablesSQL = `(SELECT ARRAY[` + ownership.Prisma8TableNamesSQL + `]
 	FROM columns WHERE parent = 'prisma.signatures' AND attname IN ('space', 'core_hash') HAVING count(*) = 2)`
 
 const differencesSQL = `, present AS MATERIALIZED (

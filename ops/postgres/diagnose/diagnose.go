@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
@@ -56,6 +57,7 @@ func (d *Diagnoser) Diagnose(ctx context.Context, name string) Diagnosis {
 
 	return runDiagnosis(ctx, database.Target, conns.Reader, func(ctx context.Context, run *diagnosisRun) {
 		run.readsMigrations = database.History != nil && conns.Owner == nil
+		run.history = database.HistoryTable
 		if run.checkNetwork(ctx) {
 			run.checkLoginAndSession(ctx, database.Thresholds)
 		}
@@ -76,6 +78,7 @@ func runDiagnosis(ctx context.Context, target ops.Target, l *ask.Conn, check fun
 type diagnosisRun struct {
 	*ask.Conn
 	readsMigrations bool // the connection must also be able to read the migration history
+	history         ownership.HistoryTable
 	steps           []Step
 	cause           *ops.Error
 }
@@ -162,7 +165,8 @@ func (d *diagnosisRun) checkRightsPoolerAndSlots(ctx context.Context, t postgres
 		postgres.QueryInto(postgres.ServerQueryFile, &readings.Server),
 		postgres.QueryInto("connections", &readings.Connections),
 		postgres.QueryInto("diagnose", &readings.WriteMode),
-		postgres.QueryInto("rights", &readings.MissingPrivileges).WithArgs(strconv.FormatBool(d.readsMigrations)))
+		postgres.QueryInto("rights", &readings.MissingPrivileges).
+			WithArgs(strconv.FormatBool(d.readsMigrations), d.history.Schema, d.history.Name))
 	start := time.Now()
 	err := d.Run(ctx, queries)
 	took := time.Since(start)

@@ -1,6 +1,6 @@
 -- The missing statements for everything that dbbot does in this database, in the order in which they can run. $1 are these
 -- duties, each with the role in its URL. The role is empty if no URL is configured, and "other" is the role that dbbot uses
--- then, if it already has the rights.
+-- then, if it already has the rights. $2 and $3 are the schema and the name of the configured history table.
 -- named: the role for each duty. A configured role with too many rights is replaced: superusers always, and owners of tables
 -- if the role is for reading.
 -- heir: the new owner of everything that belongs to superusers, because no other role should be a member of a superuser.
@@ -82,7 +82,8 @@ maker AS MATERIALIZED (
   FROM owner WHERE oid IN (SELECT relowner FROM relation WHERE relkind = 'S')
   UNION SELECT name FROM worker WHERE duty = 'migrate'),
 history AS MATERIALIZED (
-  SELECT * FROM relation WHERE relname IN ('schema_migrations', '_prisma_migrations', '__drizzle_migrations') AND EXISTS (SELECT FROM wanted WHERE duty = 'migrate' AND role = '')),
+  SELECT * FROM relation WHERE oid IN ({{histories}})
+    AND EXISTS (SELECT FROM wanted WHERE duty = 'migrate' AND role = '')),
 lacking AS MATERIALIZED ({{lacking rights}}),
 step AS (
   SELECT 10 AS place, min(duty) AS duty, format('CREATE ROLE %I LOGIN', name) AS sql FROM account WHERE oid IS NULL GROUP BY name

@@ -5,7 +5,8 @@ WITH heap AS MATERIALIZED (
     c.relpages::bigint + coalesce(t.relpages, 0) AS pages,
     coalesce(nullif(pg_stat_get_live_tuples(c.oid), 0), greatest(c.reltuples, 0)::bigint) AS rows
   FROM pg_class c LEFT JOIN pg_class t ON t.oid = c.reltoastrelid
-  WHERE c.relkind IN ('r', 'm') AND c.relnamespace NOT IN (SELECT oid FROM pg_namespace WHERE nspname IN ('pg_catalog', 'information_schema', 'dbbot'))),
+  WHERE c.relkind IN ('r', 'm') AND c.relnamespace NOT IN (
+    SELECT oid FROM pg_namespace WHERE nspname IN ('pg_catalog', 'information_schema', {{state schema}}))),
 index AS MATERIALIZED (
   SELECT i.indrelid AS oid, sum(c.relpages)::bigint AS pages FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid GROUP BY 1),
 largest AS MATERIALIZED (

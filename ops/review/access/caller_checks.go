@@ -7,6 +7,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -19,7 +20,7 @@ func listFunctionBodies(c schema.Catalogue) functionBodies {
 	bodies := functionBodies{}
 	for _, key := range c.ListKeys("function ") {
 		_, qualifiedName, _ := schema.SplitObjectKey(key)
-		if schemaName, name := schema.SplitKey(qualifiedName); schemaName != "auth" && schemaName != "storage" { // of Supabase
+		if schemaName, name := schema.SplitKey(qualifiedName); !ownership.IsServiceDataSchema(schemaName) {
 			a, _ := c.Find(key)
 			bodies[name] = append(bodies[name], sqltree.RemoveComments(a.Function.Body))
 		}

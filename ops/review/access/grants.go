@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -231,7 +232,7 @@ func (r *review) checkMissingGrants() {
 		name := schema.DisplayObject(o.Key)
 
 		commonGrants, others := r.findCommonGrants(o)
-		commonGrants = ops.Filter(commonGrants, func(g schema.Grant) bool { return !isRoleOfSupabaseService(g.Role) })
+		commonGrants = ops.Filter(commonGrants, func(g schema.Grant) bool { return !ownership.IsServiceRole(g.Role) })
 		if roles, sql := r.findMissingGrants(o, commonGrants); roles != "" {
 			f := Finding{Severity: ops.Warning, Why: "Code that connects with this role cannot use it.", SaferSQL: sql}
 			add(f, "%s has no rights on %s, but on all %s.", roles, name, others)
@@ -264,9 +265,6 @@ func (r *review) checkMissingGrants() {
 		}
 	}
 }
-
-// isRoleOfSupabaseService is true for a role such as supabase_auth_admin, which needs only the objects of its hooks.
-func isRoleOfSupabaseService(role string) bool { return strings.HasPrefix(role, "supabase_") }
 
 // findCommonGrants returns the grants that a new table, function or schema should have, and which objects all have them.
 func (r *review) findCommonGrants(o changedObject) (_ []schema.Grant, others string) {

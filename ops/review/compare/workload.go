@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
@@ -64,7 +65,7 @@ type Usage struct {
 
 // ReadWorkload only reads, and is the one function of this package for the real database. The session's search path
 // must be pg_catalog.
-func ReadWorkload(ctx context.Context, conn connect.RowQuerier) (workload Workload) {
+func ReadWorkload(ctx context.Context, conn connect.RowQuerier, history ownership.HistoryTable) (workload Workload) {
 	const extensionSchemaSQL = `SELECT /* dbbot */ extnamespace::regnamespace::text FROM pg_extension WHERE extname = 'pg_stat_statements'`
 
 	var schema string
@@ -75,7 +76,8 @@ func ReadWorkload(ctx context.Context, conn connect.RowQuerier) (workload Worklo
 
 	if err == nil {
 		sql := strings.ReplaceAll(workloadSQL, "{{schema}}", schema)
-		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength).Scan(&workload)
+		historyPattern := ownership.HistoryStatementPattern(history)
+		err = conn.QueryRow(ctx, sql, maxStatements, maxStatementLength, historyPattern).Scan(&workload)
 	}
 	if err != nil {
 		return Workload{UnreadReason: "pg_stat_statements could not be read."}

@@ -8,7 +8,9 @@ WITH /* dbbot */ recorded AS MATERIALIZED (
   SELECT r.*, rolname FROM recorded r JOIN pg_roles ON pg_roles.oid = userid
   WHERE left(query, 2000) ~* '^(\s|\(|--[^\n]*\n|/\*([^*]|\*[^/])*\*/)*(select|insert|update|delete|merge|with)\M'
     AND left(query, 100) !~* '^\s*select\s+((\$\d+(::\w+)?[\s,;]*)+$|pg_|set_config|current_|(version|now)\()'
-    AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|_prisma_migrations|schema_migrations|__drizzle_migrations|\minformation_schema\.|\mfrom\s+only\s|\m(from|join)[\s(]+(pg_catalog\.)?pg_'
+    AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|\minformation_schema\.'
+    AND query !~* $3 -- matches statements on migration histories
+    AND query !~* '\mfrom\s+only\s|\m(from|join)[\s(]+(pg_catalog\.)?pg_'
     AND query !~ '\m(to_regclass|has_[a-z]+_privilege|pg_(try_)?advisory_(un)?lock)\('
     AND query !~ 'last_value, is_called FROM |\mpg_is_in_recovery\(|^SELECT coalesce\(pg_catalog\.'
 ), listed AS (

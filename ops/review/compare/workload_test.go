@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -33,7 +34,8 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 	t.Parallel()
 	url := startServer(t)
 	owner, web := connectAs(t, url, "app"), connectAs(t, url, "web")
-	if got := ReadWorkload(t.Context(), owner).UnreadReason; !strings.Contains(got, "not installed") {
+	history := ownership.GolangMigrateHistory
+	if got := ReadWorkload(t.Context(), owner, history).UnreadReason; !strings.Contains(got, "not installed") {
 		t.Errorf("without the extension: got %q, want that it is not installed", got)
 	}
 
@@ -45,10 +47,10 @@ func TestLiveStatementsThatFailAfterMigrationAreReported(t *testing.T) {
 		}
 	}
 
-	if own := ReadWorkload(t.Context(), owner); own.Total != 0 || own.HiddenCount == 0 {
+	if own := ReadWorkload(t.Context(), owner, history); own.Total != 0 || own.HiddenCount == 0 {
 		t.Errorf("as the owner: got %+v, want only hidden statements", own)
 	}
-	workload := ReadWorkload(t.Context(), clustertest.Connect(t, url))
+	workload := ReadWorkload(t.Context(), clustertest.Connect(t, url), history)
 	if workload.Total != len(applicationStatements) || workload.Statements[0].Calls != 2 || workload.Statements[0].CallsPerMinute <= 0 {
 		t.Fatalf("got %+v, want the application's statements, the most frequent first", workload)
 	}

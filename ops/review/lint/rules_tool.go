@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -31,12 +32,10 @@ func checkFileEmpty(s *judgedStatement) {
 	}
 }
 
-// historyTableNames are the tables in which the tools and dbbot record the applied migrations.
-var historyTableNames = []string{"schema_migrations", "_prisma_migrations", "__drizzle_migrations", "dbbot_migrations"}
-
 func checkHistoryTable(s *judgedStatement) {
 	for _, l := range s.locks {
-		if _, name := schema.SplitKey(l.Relation); slices.Contains(historyTableNames, name) {
+		schemaName, name := schema.SplitKey(l.Relation)
+		if ownership.IsHistoryTable(schemaName, name, s.schema.History) {
 			f := Finding{Table: l.Relation}
 			s.addRelevantFinding(f.withMessage("%s changes %s, the migration history.", s.Tag, schema.DisplayName(l.Relation)))
 			return

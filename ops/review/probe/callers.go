@@ -51,7 +51,7 @@ func (c *Catalogue) isSupabase() bool { return c.findRelation(UsersTable).OID !=
 func (c *Catalogue) listCallers(o Options) []Caller {
 	callers := []Caller{{Role: o.OwnerRole}}
 	for _, role := range c.Roles {
-		isOfApplication := !ownership.IsProviderRole(role) && !strings.HasPrefix(role, "dbbot_") && role != "dashboard_user"
+		isOfApplication := ownership.IsApplicationRole(role)
 		if !isOfApplication && role != authRole {
 			continue
 		}

@@ -36,6 +36,8 @@ type realDatabase struct {
 	exemptRoles    []string // row security never applies to them
 
 	providerSchemas []string // and the others that are not the application's
+
+	history ownership.HistoryTable
 }
 
 const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = session_user),
@@ -49,6 +51,7 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 	r := &realDatabase{
 		Reader: live.Reader(), database: server.Database, version: server.Version, role: server.Role, isRoleOfOwner: live.ActsAsOwner(),
 		searchPath: path.Setting, schemaNames: path.Schemas, currentSchemas: strings.Join(ops.Map(path.Schemas, connect.QuoteIdent), ", "),
+		history: live.HistoryTable(),
 	}
 	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
 

@@ -3,10 +3,15 @@
 // relations, see names.go. The package opens no connection. Read facts.go and state.go first.
 package schema
 
-import "github.com/dbbot/dbbot/ops/migrate"
+import (
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
 
 // Facts describes a database. The zero value means that nothing is known.
 type Facts struct {
+	History ownership.HistoryTable `json:"-"` // the table of the configured migration tool
+
 	Tool migrate.Tool // the configured migration tool
 
 	Version           int      // the server's major version, for example 15; 0 if unknown

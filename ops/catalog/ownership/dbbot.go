@@ -1,0 +1,27 @@
+package ownership
+
+import "strings"
+
+// The objects that dbbot keeps in databases.
+const (
+	StateSchema      = "dbbot"            // requests, the audit log and the queue
+	RecordSchema     = "dbbot_migrations" // what dbbot has run in this database
+	LogSchema        = "dbbot_log"        // gives access to the server's log
+	OlderRecordTable = "dbbot_migrations" // the record of older versions, beside the tool's history
+	UndoTablePrefix  = "kept_"            // of the tables in RecordSchema that keep old rows for a week
+)
+
+// UndoTablesPattern is the pattern with which pg_dump omits the tables with old rows.
+const UndoTablesPattern = RecordSchema + "." + UndoTablePrefix + "*"
+
+// IsRecordOfDbbot reports whether dbbot records in the table what it has run.
+func IsRecordOfDbbot(schema, name string) bool {
+	return schema == RecordSchema || name == OlderRecordTable
+}
+
+// IsOnlyInOlderBackups is true for dbbot's tables with old rows, and for those of its former queue.
+func IsOnlyInOlderBackups(schema, name string) bool {
+	isUndoTable := schema == RecordSchema && strings.HasPrefix(name, UndoTablePrefix)
+	isQueueTable := schema == StateSchema && strings.HasPrefix(name, "river_")
+	return isUndoTable || isQueueTable
+}
