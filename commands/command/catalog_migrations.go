@@ -42,7 +42,7 @@ var MigrateBaselineInfo = declare(CommandInfo{
 var MigrateDeferInfo = declare(CommandInfo{
 	Path: "migrate defer", Chapter: "Migrations", Risk: ops.RiskOperate, Effect: EditsMigrationHistory,
 	HelpParent: MigrateUpInfo.Path,
-	Summary:    "run migrations that only drop or rename after the next release",
+	Summary:    "run migrations that only drop after the next release",
 	Example:    "migrate defer orders", Needs: NeedsMigrations,
 	Args: []Arg{RequiredDatabaseArg},
 })

@@ -1,21 +1,93 @@
 package migrations
 
 import (
+	"context"
+	"slices"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
-// DeferUntilReleaseCommand postpones the pending migrations that only drop and rename until after the next release.
+const deferEffect = "The release does not wait for it. After the release, dbbot offers to run it."
+
+// DeferUntilReleaseCommand postpones the last pending migrations until after the next release, if they only drop what
+// its code does not need.
 func DeferUntilReleaseCommand(t Tools) command.Command {
-	const effect = "The release does not wait for it. When the release is live, dbbot offers to run it."
-	return historyEditChange{tools: t, doneText: effect, newEdit: func(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error) {
-		e, err := s.newAcceptEdit(s.planDefer())
-		e.view = answer.View{Title: "After the release: " + answer.JoinNames(migrate.Names(e.migrations)), Lead: answer.PlainText(effect)}
-		if err == nil {
-			e.view.Short = new(newNotice(ops.NoSeverity, "Run "+formatNameRange(migrate.Names(e.migrations))+" after the release", e.view.Lead))
+	change := historyEditChange{tools: t, doneText: deferEffect, isDeferral: true, newEdit: newDeferEdit}
+	return change.newCommand(command.MigrateDeferInfo, parseVersion)
+}
+
+func newDeferEdit(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error) {
+	names, effect := migrate.Names(s.deferrable), answer.PlainText(deferEffect)
+
+	edit, err := s.newAcceptEdit(s.deferrable, nil)
+	edit.view = answer.View{Title: "After the release: " + answer.JoinNames(names), Lead: effect}
+	edit.view.Short = new(newNotice(ops.NoSeverity, "Run "+formatNameRange(names)+" after the release", effect))
+	return edit, err
+}
+
+// readDeferrable returns an error if no migration can be deferred.
+func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {
+	session := t.Migrator.NewSession(target.Database)
+	defer session.Close()
+
+	s, err := t.readDatabaseMigrationsAfterMerge(ctx, session, wantedSteps{target: target})
+	if err != nil {
+		return s, err
+	}
+	pending, err := planUpSteps(s.Status, wantedSteps{})
+	if err != nil {
+		return s, err
+	}
+
+	steps := apply.ParseSteps(pending)
+	facts, err := session.ReadFacts(ctx, lint.MentionedRelations(review.ToParsedSteps(steps)), nil)
+	if err != nil {
+		return s, err
+	}
+
+	s.deferrable, err = listDeferrable(steps, facts)
+	if len(s.deferrable) == 0 {
+		return s, err
+	}
+	return s, nil
+}
+
+// listDeferrable returns the last migrations that can run after the release, and why the one before them cannot.
+func listDeferrable(steps []apply.PreparedStep, facts schema.Facts) (_ []migrate.Migration, refusal error) {
+	migrations := ops.Map(steps, func(s apply.PreparedStep) migrate.Migration { return s.Step.Migration })
+	files := ops.Map(steps, func(s apply.PreparedStep) script.Script { return s.Script })
+
+	for i, need := range slices.Backward(breaking.ListNeeds(facts, files)) {
+		if need.Kind != "" {
+			return migrations[i+1:], explainNeed(migrations[i], need)
 		}
-		return e, err
-	}}.newCommand(command.MigrateDeferInfo, parseVersion)
+	}
+	return migrations, nil
+}
+
+func explainNeed(m migrate.Migration, need breaking.Need) error {
+	reason := "it does more than drop."
+	hint := "Put the DROP into a migration of its own, and make that the newest."
+
+	switch need.Kind {
+	case breaking.NeedsNewName:
+		reason = "the new code needs the new name."
+		hint = "Keep the old name in the database, and rename it only in the code."
+	case breaking.NeedsNoValue:
+		reason = need.Name + " is NOT NULL, so the new code could not insert rows."
+		hint = "Add a migration before it, with DROP NOT NULL for that column."
+	case breaking.NeedsNoRestriction:
+		reason = need.Name + " may refuse what the new code does."
+		hint = "Drop that in a migration before it."
+	}
+	return &ops.Error{Message: answer.ShortName(m.Name) + " cannot run after the release: " + reason, Hint: hint}
 }

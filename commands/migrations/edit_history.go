@@ -121,6 +121,7 @@ func newResolveEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, e
 // historyEditChange is the common part of the commands force, resolve, baseline, accept and defer.
 type historyEditChange struct {
 	readsDrift bool
+	isDeferral bool
 	tools      Tools
 	newEdit    func(DatabaseMigrations, wantedHistoryEdit) (historyEdit, error) // builds the new entry, or says why it is impossible
 	isBaseline bool                                                             // the database has no history yet
@@ -183,6 +184,9 @@ func (h historyEditChange) newCommand(about command.CommandInfo, parse func(comm
 
 func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (planned command.PlannedChange[HistoryEditPlan], err error) {
 	read := h.tools.ReadDatabaseMigrations
+	if h.isDeferral {
+		read = h.tools.readDeferrable
+	}
 	if h.readsDrift {
 		read = h.tools.readMigrationsAndDrift
 	}

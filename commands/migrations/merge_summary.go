@@ -14,6 +14,7 @@ type MergeSummary struct {
 	IsConfirmed  bool // the repository has answered, so requests could be compared with the files
 	Fingerprint  string
 	History      SeenHistory
+	Deferral     SeenDeferral `json:",omitzero"`
 }
 
 // SeenHistory has the migrations that a database had passed at a check.
@@ -26,6 +27,10 @@ func (m MergedMigrations) Summarize() MergeSummary {
 	return MergeSummary{
 		CommitID: m.Commit.ID, FolderDigest: m.FolderDigest, IsConfirmed: m.set.UnreachableReason() == "",
 		Fingerprint: m.Fingerprint,
+		Deferral: SeenDeferral{
+			LastRequest: m.lastDeferRequest, Names: migrate.Names(m.status.DeferredMigrations()),
+			ReleaseIsLive: m.ReleaseIsLive,
+		},
 		History: SeenHistory{
 			AppliedVersions: ops.Map(m.status.Applied, func(m migrate.Migration) uint64 { return m.Version }),
 			OtherNames:      slices.Concat(m.status.MissingFromFolder, m.status.OutOfOrder),

@@ -37,20 +37,31 @@ type MergedMigrations struct {
 	set       migrate.MigrationSet
 	status    migrate.Status
 	lateNames []string // see listLateMigrations
+
+	lastDeferRequest approval.RequestID // only for a database that suspends when idle
 }
 
 // CheckMergedMigrations compares the repository with the database. Some providers pause a database that nobody uses. dbbot queries
-// such a database only after a new commit, so as not to wake it up.
+// such a database only after a new commit, a deferral or its release, so as not to wake it up.
 func (t Tools) CheckMergedMigrations(
 	ctx context.Context, target ops.Target, last MergeSummary,
 ) (MergedMigrations, error) {
 	folder := t.Databases[target.Database].Migrations
+	var lastDeferRequest approval.RequestID
 	if t.Databases[target.Database].SuspendsWhenIdle {
 		files := t.ReadMigrationFiles(ctx, folder)
 		if err := cmp.Or(files.Err, checkBranchIsRecent(files.Set)); err != nil {
 			return MergedMigrations{}, err
 		}
-		if last.coversFiles(files.Set) {
+
+		var err error
+		lastDeferRequest, err = t.findLastDeferRequest(ctx, target)
+		if err != nil {
+			return MergedMigrations{}, err
+		}
+
+		isUnchanged := last.coversFiles(files.Set) && lastDeferRequest == last.Deferral.LastRequest
+		if isUnchanged && !t.hasReleaseChanged(ctx, target, last.Deferral) {
 			return MergedMigrations{IsSkipped: true}, nil
 		}
 	}
@@ -62,7 +73,7 @@ func (t Tools) CheckMergedMigrations(
 	m := MergedMigrations{
 		Target: target, CurrentVersion: s.Status.CurrentVersion, IsRunning: s.Status.Running != nil,
 		Due: s.Status.Pending, FolderDigest: digestFolder(s.Set), set: s.Set, status: s.Status,
-		lateNames: listLateMigrations(last.History, s.Status),
+		lateNames: listLateMigrations(last.History, s.Status), lastDeferRequest: lastDeferRequest,
 	}
 	if s.Set.Commit != nil {
 		m.Commit = *s.Set.Commit
@@ -162,6 +173,8 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 			return name + " has changed since this request."
 		case followsRelease && !m.ReleaseIsLive && slices.ContainsFunc(m.status.DeferredMigrations(), hasName):
 			return name + " now runs after the next release."
+		case !step.WasDeferred && m.status.WasDeferred(current):
+			return name + " now runs after the release, and gets a new card."
 		}
 	}
 

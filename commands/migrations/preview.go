@@ -63,6 +63,9 @@ type plannedStep struct {
 	Resume            bool     `json:"resume"`  // the migration failed earlier and continues
 	AppliedStatements int      `json:"skip"`    // the first statements, which are applied already and not run again
 	IndexesToRemove   []string `json:"removes"` // half-built indexes whose names the step needs
+
+	// WasDeferred keeps an approval from before the deferral from counting after it.
+	WasDeferred bool `json:"deferred,omitempty"`
 }
 
 type migrationPreview struct {

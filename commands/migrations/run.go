@@ -47,6 +47,8 @@ func describeMigrationDifference(approvedPlan, newPlan MigrationPlan) string {
 			return ops.Printable(s.File, answer.MaxNameRunes) + " has changed since the approval."
 		case newPlan.Steps[i].Resume != s.Resume || newPlan.Steps[i].AppliedStatements != s.AppliedStatements:
 			return "The applied part of " + ops.Printable(s.Name, answer.MaxNameRunes) + " has changed since the approval."
+		case newPlan.Steps[i].WasDeferred != s.WasDeferred:
+			return answer.ShortName(s.Name) + " now runs after the release."
 		case !slices.Equal(newPlan.Steps[i].IndexesToRemove, s.IndexesToRemove):
 			return "The unfinished indexes have changed since the approval."
 		}
@@ -101,6 +103,7 @@ func (m migrationPreview) buildPlan() MigrationPlan {
 			Name: s.Step.Migration.Name, Down: s.Step.Down, From: s.Step.From, To: s.Step.To,
 			File: file.Path, Sum: file.Sum, Bytes: len(file.SQL), Mode: s.Script.Mode,
 			Resume: s.Step.Resume, AppliedStatements: s.Step.AppliedStatements, IndexesToRemove: m.halfBuiltIndexes(s),
+			WasDeferred: m.wasDeferred(s),
 		}
 	})
 	return p

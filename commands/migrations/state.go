@@ -34,6 +34,8 @@ type DatabaseMigrations struct {
 	RecordedSteps []migrate.RecordedStep
 	HistoryRows   []migrate.HistoryRow // rows of the migration tool's own table
 
+	deferrable []migrate.Migration // only after readDeferrable
+
 	drift    migrate.Drift // only in plans, and after readMigrationsAndDrift
 	driftErr error
 }

@@ -199,35 +199,20 @@ func (s *Status) removeAcceptedDifferences() {
 	}
 }
 
-// DeferredMigrations returns the migrations at the end of Pending that somebody has accepted to run only after a release. Migrations that
-// ran before and were undone do not count, since the application needs them.
+// DeferredMigrations returns the migrations at the end of Pending that run only after a release.
 func (s Status) DeferredMigrations() []Migration {
-	return s.trailingPending(func(m Migration) bool {
-		ran := slices.ContainsFunc(s.history.RecordedSteps, func(step RecordedStep) bool { return step.Name == m.Name })
-		return !ran && s.isAccepted(m.Name)
-	})
-}
-
-// PlanDeferTrailingPending returns the migrations at the end of Pending that can run after a release, since the new code does not need them.
-// Errors are *ops.Error.
-func (s Status) PlanDeferTrailingPending(canRunAfterRelease func(Migration) bool) ([]Migration, error) {
-	deferrable := s.trailingPending(canRunAfterRelease)
-	if len(deferrable) == 0 {
-		return nil, &ops.Error{
-			Message: "No pending migration can run after the release: the last one does more than drop and rename.",
-			Hint:    "Put the DROP into a separate migration, and merge that last.",
-		}
-	}
-	return deferrable, nil
-}
-
-// trailingPending returns the longest end of Pending in which all migrations match.
-func (s Status) trailingPending(matches func(Migration) bool) []Migration {
 	n := len(s.Pending)
-	for n > 0 && matches(s.Pending[n-1]) {
+	for n > 0 && s.WasDeferred(s.Pending[n-1]) {
 		n--
 	}
 	return s.Pending[n:]
+}
+
+// WasDeferred reports whether somebody has accepted that a pending migration runs only after a release. One that ran
+// before and was undone does not count, since the application needs it.
+func (s Status) WasDeferred(m Migration) bool {
+	ran := slices.ContainsFunc(s.history.RecordedSteps, func(step RecordedStep) bool { return step.Name == m.Name })
+	return !ran && s.isAccepted(m.Name)
 }
 
 var ErrNothingToAccept = errors.New("the folder matches the history")

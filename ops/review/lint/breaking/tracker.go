@@ -39,29 +39,6 @@ func FindChanges(steps []AppliedFile) (changes []Change, unread []string) {
 	return tracker.CollectChanges(), unread
 }
 
-// OnlyDropsAndRenames reports whether a file only drops and renames objects. New code does not need such a file to run before
-// its release.
-func OnlyDropsAndRenames(sql []byte) bool {
-	parsed := script.Parse(sql)
-	for _, s := range parsed.Statements {
-		switch n := s.Node.GetNode().(type) {
-		case *pg.Node_DropStmt, *pg.Node_RenameStmt, *pg.Node_TransactionStmt, *pg.Node_VariableSetStmt:
-		case *pg.Node_AlterTableStmt:
-			if slices.ContainsFunc(n.AlterTableStmt.GetCmds(), isNoDrop) {
-				return false
-			}
-		default:
-			return false
-		}
-	}
-	return parsed.ParseError == "" && parsed.RefusalReason == "" && len(parsed.Statements) > 0
-}
-
-func isNoDrop(command *pg.Node) bool {
-	kind := command.GetAlterTableCmd().GetSubtype()
-	return kind != pg.AlterTableType_AT_DropColumn && kind != pg.AlterTableType_AT_DropConstraint
-}
-
 // Tracker tracks what happens to the objects that older code uses.
 type Tracker struct {
 	migration string

@@ -1,0 +1,80 @@
+package migrations
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// liveApp is the live release of an application.
+type liveApp struct {
+	name       string
+	since      time.Time // zero if unknown
+	migrations []string  // the names of those in its commit; nil if unknown
+	isAssumed  bool      // its commit has a successful status, but dbbot cannot see the deployment
+}
+
+// readLiveApps omits the applications of the database that have no release yet.
+func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []liveApp) {
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	defer cancel()
+	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
+		folder := t.Databases[target.Database].Migrations
+		if folder.Repository == nil {
+			continue
+		}
+
+		r, err := command.FetchDeployments(ctx, app)
+		live, _ := r.LiveDeployment()
+		if err == nil && live.ID == "" {
+			continue
+		}
+
+		found := liveApp{name: app.Name, since: r.LiveSince()}
+		folder.Revision = live.Commit.SHA
+		if folder.Revision != "" {
+			found.migrations = migrate.Names(t.ReadMigrationFiles(ctx, folder).Set.Migrations)
+		}
+		apps = append(apps, found)
+	}
+	return apps
+}
+
+// listAppsThatLackMigrations returns the applications whose live code is older than at least one of these migrations.
+func listAppsThatLackMigrations(apps []liveApp, migrationNames []string) (names []string) {
+	for _, app := range apps {
+		if slices.ContainsFunc(migrationNames, func(name string) bool { return !slices.Contains(app.migrations, name) }) {
+			names = append(names, app.name)
+		}
+	}
+	return names
+}
+
+// excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release, unless the person named a migration or a number of them. It
+// returns an error if nothing else is pending.
+func (t Tools) excludeMigrationsAwaitingRelease(ctx context.Context, s DatabaseMigrations, w wantedSteps) (wantedSteps, error) {
+	deferred := s.Status.DeferredMigrations()
+	if w.count != 0 || w.toVersion != "" || len(deferred) == 0 {
+		return w, nil
+	}
+	apps := listAppsThatLackMigrations(t.readLiveApps(ctx, s.Target), migrate.Names(deferred))
+	if len(apps) == 0 {
+		return w, nil
+	}
+	w.count = len(s.Status.Failed) + len(s.Status.Pending) - len(deferred)
+	if w.count > 0 {
+		return w, nil
+	}
+	last := deferred[len(deferred)-1]
+	return w, &ops.Error{
+		Message: answer.JoinNames(migrate.Names(deferred)) + " runs after the next release of " + answer.JoinNames(apps) + ".",
+		Hint: fmt.Sprintf("dbbot offers it then. To run it now: /db migrate up to %s %s.",
+			s.Status.RecordedVersion(last), command.QuoteArg(s.Target.Database)),
+	}
+}
