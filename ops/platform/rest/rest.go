@@ -350,6 +350,10 @@ var refusalTexts = ops.ErrorTexts[int]{
 
 func (s *Service) explainRefusal(refusal *Refusal, cause error) error {
 	status, wait, reason := min(refusal.Status, http.StatusInternalServerError), "a minute", ""
+	// For a renamed repository, GitHub answers a read with 301 and a write with 307.
+	if status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect {
+		status = http.StatusMovedPermanently
+	}
 	if refusal.RetryAfter > 0 {
 		wait = ops.Duration(max(refusal.RetryAfter, time.Second)).String()
 	}

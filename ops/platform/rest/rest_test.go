@@ -26,3 +26,19 @@ func TestForbiddenWithHeaderOfRateLimitDoesNotBlameToken(t *testing.T) {
 		server.Close()
 	}
 }
+
+func TestRedirectOfChangeIsExplainedAndNotFollowed(t *testing.T) {
+	redirects := []int{http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect}
+	for _, status := range redirects {
+		routes := http.NewServeMux()
+		routes.Handle("/old", http.RedirectHandler("/new", status))
+		server := httptest.NewServer(routes)
+		service := Service{Name: "GitHub", BaseURL: server.URL}
+
+		err := service.SendChange(t.Context(), http.MethodPost, "/old", nil, nil)
+		if RefusalStatus(err) != status || !strings.Contains(err.Error(), "has moved") {
+			t.Errorf("%d: error = %v, want that it has moved", status, err)
+		}
+		server.Close()
+	}
+}
