@@ -253,6 +253,9 @@ func (d *delivery) attachFileOrAddHint(
 		return nil
 	}
 	thread := chat.MessageLocation{Channel: message.Channel, Timestamp: cmp.Or(to.Thread, message.Timestamp)}
+	if message.HasLostThread {
+		thread.Timestamp = message.Timestamp
+	}
 	attachment := chat.Attachment{Name: file.Name, Title: file.Title, Content: []byte(file.Text)}
 	err := d.bot.Messenger.AttachFiles(ctx, thread, attachment)
 	canRetry := isTemporary(err) && d.message.Attempts < maxFindAttempts

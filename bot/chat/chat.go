@@ -62,4 +62,7 @@ type MessageLocation struct {
 	Channel   string
 	Timestamp string `json:"Stamp"`
 	Link      string // permalink for people; empty if Slack gave none
+
+	// HasLostThread marks a new reply that Slack has put into the channel, because its parent was deleted.
+	HasLostThread bool `json:"-"`
 }

@@ -83,6 +83,9 @@ func (c *CheckpointPublisher) postView(ctx context.Context, thread string, view 
 
 	to := chat.Destination{Channel: c.Channel, Thread: thread}
 	location, err := c.Messenger.PostMessage(ctx, to, ops.NewReference(), chat.Post{View: view})
+	if location.HasLostThread {
+		return "", chat.ErrDestinationGone
+	}
 	return location.Timestamp, err
 }
 

@@ -21,6 +21,9 @@ func (tr *threadRecorder) PostMessage(
 	_ context.Context, to chat.Destination, _ string, _ chat.Post,
 ) (chat.MessageLocation, error) {
 	if to.Thread == "deleted" {
+		return chat.MessageLocation{Timestamp: "9", HasLostThread: true}, nil
+	}
+	if to.Thread == "locked" {
 		return chat.MessageLocation{}, chat.ErrDestinationGone
 	}
 	tr.threads = append(tr.threads, to.Thread)
@@ -48,6 +51,7 @@ func TestCheckpointContinuesTheThreadOfTheLastOne(t *testing.T) {
 		"entry of an older version": {[]audit.Entry{{Detail: "of entry 3"}}, newThread},
 		"another channel":           {[]audit.Entry{{Channel: "C1", Message: "7"}}, newThread},
 		"a deleted thread":          {[]audit.Entry{{Channel: "C0", Message: "deleted"}}, newThread},
+		"a locked thread":           {[]audit.Entry{{Channel: "C0", Message: "locked"}}, newThread},
 	} {
 		posts := &threadRecorder{}
 		publisher := CheckpointPublisher{StateDB: &lastEntryStore{last: tt.last}, Messenger: posts, Channel: "C0"}

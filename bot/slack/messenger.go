@@ -46,7 +46,11 @@ func (c *Client) PostMessage(
 	}
 	var location chat.MessageLocation
 	err := c.sendWithTextFallback(method, newMessage(post), func(m message) (err error) {
-		location.Channel, location.Timestamp, err = c.web.PostMessageContext(ctx, to.Channel, append(m.options(to.Thread), extraOptions...)...)
+		var posted slackgo.Message
+		options := append(m.options(to.Thread), extraOptions...)
+		location.Channel, location.Timestamp, posted, err = c.web.PostMessageWithResponseContext(
+			ctx, to.Channel, options...)
+		location.HasLostThread = to.Thread != "" && posted.Timestamp != "" && posted.ThreadTimestamp == ""
 		return requireTimestamp(method, location.Timestamp, err)
 	})
 	if err != nil {

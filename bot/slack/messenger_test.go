@@ -217,11 +217,27 @@ func TestLongRateLimitReturnsRetryLaterError(t *testing.T) {
 }
 
 // If the message or its channel is gone, the error says that the message must be posted elsewhere.
+func TestReplyToDeletedMessageAppearsInChannel(t *testing.T) {
+	t.Parallel()
+	w := newFakeSlack(t, nil)
+	for _, isDeleted := range []bool{false, true} {
+		parent := w.postCard(ordersChannel, "card")
+		if isDeleted {
+			w.callWebAPI("chat.delete", url.Values{"channel": {parent.Channel}, "ts": {parent.Timestamp}})
+		}
+
+		reply := w.postCard(chat.Destination{Channel: parent.Channel, Thread: parent.Timestamp}, "reply")
+		_, isInChannel := w.locateMessage(ordersChannel, "reply")
+		if reply.HasLostThread != isDeleted || isInChannel != isDeleted {
+			t.Errorf("deleted: %t, got %+v, in the channel: %t", isDeleted, reply, isInChannel)
+		}
+	}
+}
+
 func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 	t.Parallel()
 	w := newFakeSlack(t, nil)
 	at := w.postCard(ordersChannel, "1:card")
-	thread := chat.Destination{Channel: at.Channel, Thread: at.Timestamp}
 	post := func(to chat.Destination) func() error {
 		return func() error { _, err := w.client.PostMessage(t.Context(), to, "2:card", cardPost); return err }
 	}
@@ -251,7 +267,7 @@ func TestUnreachableDestinationReturnsErrDestinationGone(t *testing.T) {
 			err := w.SetArchived("C0ORDERS", false)
 			w.callWebAPI("chat.delete", url.Values{"channel": {at.Channel}, "ts": {at.Timestamp}})
 			return err
-		}, []attempt{{"edit", edit}, {"reply", post(thread)}, {"attach", attach}}},
+		}, []attempt{{"edit", edit}, {"attach", attach}}},
 		{
 			"the person is deactivated",
 			func() error { return w.SetKind("U0ANA", workspace.Deleted) },

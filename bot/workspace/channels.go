@@ -14,6 +14,8 @@ type channel struct {
 	Channel
 	created  time.Time
 	messages []*Message
+
+	deletedStamps []string // of the messages that left no tombstone
 }
 
 func (c *channel) hasMember(user string) bool { return slices.Contains(c.Members, user) }

@@ -32,7 +32,11 @@ func (s *Server) requireWritableChannel(r *apiRequest, argument string) *channel
 func chatPostMessage(s *Server, r *apiRequest) fields {
 	c := s.requireWritableChannel(r, "channel")
 	content := readNonEmptyContent(r.arguments)
-	m := s.newBotMessage(r, c)
+	m := s.newBotMessage(r)
+	// A reply to a deleted message appears in the channel (https://github.com/slack-go/slack/issues/1571).
+	if thread := r.text("thread_ts"); !slices.Contains(c.deletedStamps, thread) {
+		s.setThread(c, m, thread)
+	}
 	if m.ThreadTS != "" && r.isTrue("reply_broadcast") {
 		m.Subtype, m.isBroadcast = "thread_broadcast", true
 	}
@@ -45,12 +49,10 @@ func chatPostMessage(s *Server, r *apiRequest) fields {
 	return fields{"channel": c.ID, "ts": m.TS, "message": m.apiObject()}
 }
 
-// newBotMessage returns a message of the app's bot, with the author and the thread that the call asks for. It does not
-// post the message.
-func (s *Server) newBotMessage(r *apiRequest, c *channel) *Message {
+// newBotMessage returns a message of the app's bot, with the author that the call asks for. It does not post it.
+func (s *Server) newBotMessage(r *apiRequest) *Message {
 	m := r.app.newEmptyBotMessage(s)
 	r.customizeAuthor(m)
-	s.setThread(c, m, r.text("thread_ts"))
 	return m
 }
 
@@ -87,7 +89,8 @@ func chatPostEphemeral(s *Server, r *apiRequest) fields {
 	refuseIf(!c.hasMember(p.ID), "user_not_in_channel")
 	refuseIf(len(r.text("text")) > maxUpdateTextLength, "msg_too_long") // Slack counts bytes here, and code points elsewhere
 	content := readNonEmptyContent(r.arguments)
-	m := s.newBotMessage(r, c)
+	m := s.newBotMessage(r)
+	s.setThread(c, m, r.text("thread_ts"))
 	content.applyTo(m)
 	m.ephemeralTo, m.Metadata = p.ID, nil
 	s.postMessage(c, m)
@@ -168,6 +171,7 @@ func (s *Server) deleteMessage(c *channel, m *Message) {
 		s.sendMessageToPages("changed", c, m)
 	} else {
 		c.messages = slices.Delete(c.messages, i, i+1)
+		c.deletedStamps = append(c.deletedStamps, m.TS)
 		to := audience{user: m.ephemeralTo, channel: c}
 		s.pageHub.publish("deleted", to, func() any { return fields{"channel": c.ID, "ts": m.TS} })
 	}
