@@ -78,8 +78,7 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 		addList("never_run", "Never run", ops.Warning, v.OutOfOrder, neverRunAdvice)
 	}
 
-	addList("ignored_files", "Ignored files", ops.Warning, v.IgnoredFiles,
-		string(d.Set.Tool)+" ignores files with such names.")
+	addList("ignored_files", "Ignored files", ops.Warning, v.IgnoredFiles, d.Set.Tool.ExplainIgnoredFiles())
 	if len(v.Pending) > 0 {
 		view.Buttons = append([]answer.Button{command.MigratePlanInfo.Button(d.Target)}, view.Buttons...)
 	}

@@ -263,3 +263,11 @@ func (t Tool) ParseFileVersion(fileName string) (version uint64, ok bool) {
 	}
 	return 0, false
 }
+
+// ExplainIgnoredFiles says in sentences why the tool does not run MigrationSet.IgnoredFiles.
+func (t Tool) ExplainIgnoredFiles() string {
+	if t == Drizzle {
+		return "drizzle runs only the files that " + drizzleJournal + " lists. Create them with drizzle-kit generate."
+	}
+	return string(t) + " ignores files with such names."
+}

@@ -209,7 +209,7 @@ func (b BranchChanges) FileChangeFindings(set migrate.MigrationSet) (findings []
 	for _, name := range set.IgnoredFiles {
 		if b.Files[b.FolderPrefix+name].status == gitAdded {
 			add("ignored-file", lint.Warning, b.FolderPrefix+name, string(set.Tool)+" ignores "+ops.PrintableName(name)+".",
-				"Its name is not one of a migration, so it never runs.")
+				"It never runs. "+set.Tool.ExplainIgnoredFiles())
 		}
 	}
 	findings = append(findings, b.drizzleSkipFindings(set)...)
