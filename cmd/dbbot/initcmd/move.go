@@ -100,6 +100,10 @@ func listAddresses(d config.Database) []ops.Secret {
 
 // createMissingRoles is for a new server, and for roles that an earlier run has postponed.
 func (s *setupRun) createMissingRoles(ctx context.Context, d *databaseSetup) error {
+	if err := s.storeInheritedPasswords(ctx, d); err != nil {
+		return err
+	}
+
 	plan, err := s.chooseAndPlanRoles(ctx, d)
 	if err != nil {
 		return err

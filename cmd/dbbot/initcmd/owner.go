@@ -65,6 +65,28 @@ func (s *setupRun) storeNewPassword(ctx context.Context, d databaseSetup) error 
 	return nil
 }
 
+// storeInheritedPasswords is for a branch that was reset, whose roles now have the passwords of its parent. If init
+// set the old ones again, the next reset would lock dbbot out again.
+func (s *setupRun) storeInheritedPasswords(ctx context.Context, d *databaseSetup) error {
+	for _, url := range listAddresses(d.Database) {
+		address, fault := connect.ParseAddress(url)
+		if fault != nil || !isOwnRole(address.RoleName()) {
+			continue
+		}
+
+		password := s.tryConfiguredPasswords(ctx, *d, address.RoleName())
+		if password == "" {
+			continue
+		}
+		if err := s.storeNewPassword(ctx, d.withPassword(address.RoleName(), password)); err != nil {
+			return err
+		}
+	}
+
+	d.Database = s.cfg.Database(d.Name)
+	return nil
+}
+
 // reuseAdministrator gives d the administrator whom this run has already got for the same server.
 func (s *setupRun) reuseAdministrator(ctx context.Context, d *databaseSetup) {
 	if s.administrator == nil || config.ServerKey(s.administrator) != config.ServerKey(d.owner) {
@@ -78,7 +100,11 @@ func (s *setupRun) reuseAdministrator(ctx context.Context, d *databaseSetup) {
 }
 
 func (ds databaseSetup) withLogin(login *connect.Address) databaseSetup {
-	ds.ownerURL = ops.Secret(ds.urlForRole(login.RoleName(), login.Password()))
+	return ds.withPassword(login.RoleName(), login.Password())
+}
+
+func (ds databaseSetup) withPassword(role, password string) databaseSetup {
+	ds.ownerURL = ops.Secret(ds.urlForRole(role, password))
 	ds.owner, _ = connect.ParseAddress(ds.ownerURL) // it is made of two valid addresses
 	return ds
 }

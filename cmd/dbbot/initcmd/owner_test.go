@@ -34,6 +34,26 @@ func TestInitTakesNewPasswordAndCreatesLostRole(t *testing.T) {
 	}
 }
 
+func TestInitTakesPasswordOfParentAfterResetOfBranch(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	parent, branch := hosted.StartNeon(t), hosted.StartNeon(t)
+	in, _ := newInstaller(t, parent.OwnerURL())
+	in.runInit(t, "\n\n", "name", "shop")
+	in.vars["DIRECT_URL"] = branch.OwnerURL()
+	in.runInit(t, "\n\n\n", "name", "staging", "environment", "staging")
+
+	const verifierSQL = "SELECT quote_literal(rolpassword) FROM pg_authid WHERE rolname = 'dbbot'"
+	resetSQL := "ALTER ROLE dbbot PASSWORD " + clustertest.QueryText(t, parent.SuperuserURL(), verifierSQL)
+	clustertest.Exec(t, branch.SuperuserURL(), resetSQL)
+	expectParts(t, in.runInit(t, "\n"), "Stored the new password of dbbot")
+
+	clustertest.Exec(t, branch.SuperuserURL(), resetSQL)
+	for _, variable := range []string{"DATABASE_URL", "STAGING_DATABASE_URL"} {
+		clustertest.Exec(t, strings.TrimSpace(in.readFile(t, "credentials/"+variable)), "SELECT")
+	}
+}
+
 func TestInitAsksForAdministratorIfLoginCannotChangeRoles(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -62,7 +62,11 @@ func (s *setupRun) findWorkingPassword(ctx context.Context, d databaseSetup, rol
 	if password := s.findConfiguredPassword(d.owner, role); password != "" {
 		return password
 	}
+	return s.tryConfiguredPasswords(ctx, d, role)
+}
 
+// tryConfiguredPasswords returns the password of any configured database with which the role can log in to d, or "".
+func (s *setupRun) tryConfiguredPasswords(ctx context.Context, d databaseSetup, role string) string {
 	for _, other := range s.cfg.Databases {
 		server, fault := connect.ParseAddress(other.URL)
 		if fault != nil {
