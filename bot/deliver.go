@@ -344,7 +344,7 @@ func (d *delivery) threadDestination() (chat.Destination, error) {
 	return chat.Destination{
 		Channel:   d.card.Channel,
 		Thread:    d.card.Timestamp,
-		Broadcast: d.message.RequestID == 0 && !d.isAboutOffer(),
+		Broadcast: d.message.RequestID == 0 && !d.isAboutOffer() && !strings.HasPrefix(d.message.Key, HoldKeyPrefix),
 	}, nil
 }
 

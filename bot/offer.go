@@ -20,6 +20,8 @@ import (
 const (
 	// OfferKeyPrefix begins the key of an offer, and of the replies to it. The database's name and a space follow.
 	OfferKeyPrefix = "merged "
+	// HoldKeyPrefix begins the keys of notices and replies about releases that wait.
+	HoldKeyPrefix = "held "
 	// MergeRequestKeyPrefix begins the idempotency key of a request that dbbot made on behalf of the person who merged.
 	MergeRequestKeyPrefix = "merged/"
 	// OfferVersion is the format of Offer. Version 1 was a notice with buttons and without an Offer.

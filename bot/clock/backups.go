@@ -46,7 +46,9 @@ func (t *tick) listBackupTasks() []Task {
 	}
 
 	tasks := ops.Map(checks, (*backupCheck).newTask)
-	return append(tasks, Task{Task: backupAlarmsTask, Timeout: tickTimeout, After: tasks[0].Name, Run: storeAlarms})
+	return append(tasks, Task{
+		Task: backupAlarmsTask, Timeout: tickTimeout, After: []string{tasks[0].Name}, Run: storeAlarms,
+	})
 }
 
 func (bc *backupCheck) newTask() Task {

@@ -66,8 +66,8 @@ func (t *tick) listDatabaseTasks() []Task {
 	}
 	return []Task{
 		{Task: statusesTask, Timeout: tickTimeout, Run: t.readDatabases},
-		{Task: samplesTask, Timeout: tickTimeout, After: statusesTask.Name, Run: t.storeSamples},
-		{Task: alarmsTask, Timeout: tickTimeout, After: statusesTask.Name, Run: t.updateDatabaseAlarms},
+		{Task: samplesTask, Timeout: tickTimeout, After: []string{statusesTask.Name}, Run: t.storeSamples},
+		{Task: alarmsTask, Timeout: tickTimeout, After: []string{statusesTask.Name}, Run: t.updateDatabaseAlarms},
 	}
 }
 

@@ -132,7 +132,7 @@ func (f *fakeStateDB) FindLastNoticeKey(_ context.Context, prefix string) (newes
 }
 
 func (f *fakeStateDB) FindMessage(_ context.Context, key string) (statedb.Message, error) {
-	return statedb.Message{Key: key}, nil
+	return statedb.Message{Key: key, Recipient: "C0ORDERS"}, nil
 }
 
 func (f *fakeStateDB) ReadOlderMarks(context.Context, ...string) (map[string]time.Time, error) {

@@ -133,3 +133,5 @@ func (fakeTools) DropExpiredUndoTables(context.Context, string, time.Time) error
 func (fakeTools) CheckLosses(context.Context, postgres.Status, bool) ([]problem.Problem, error) {
 	return nil, nil
 }
+
+func (fakeTools) FindAuthorEmail(context.Context, ops.Target, string) string { return "" }

@@ -147,7 +147,9 @@ func (*rolledBackApp) IsHeldOnlyByDbbot(context.Context, string) (bool, error) {
 
 func (r *rolledBackApp) KeepBuildsStaged(context.Context, func() error) error { return r.stagingErr }
 
-func (*rolledBackApp) ReportWaitingBuild(context.Context, vercel.Deployment) error { return nil }
+func (*rolledBackApp) ReportWaitingBuild(context.Context, vercel.Deployment, string, string) error {
+	return nil
+}
 
 func (*rolledBackApp) WaitsForMigrations(context.Context) (bool, error) { return false, nil }
 func (*rolledBackApp) SetWaitForMigrations(context.Context, bool) error { return nil }

@@ -30,7 +30,7 @@ func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB
 		return err
 	}
 
-	prefix := "models " + target.Database + " "
+	prefix := formatModelKeyPrefix(target)
 	post := func(key string, view answer.View) error {
 		if key == "" || view.Title == "" || s.ChannelOf(target.Database) == "" {
 			return nil
@@ -50,3 +50,5 @@ func (s *Scheduler) announceMissingMigrations(ctx context.Context, state StateDB
 	}
 	return state.RecordAuditEntry(ctx, notice.Record)
 }
+
+func formatModelKeyPrefix(target ops.Target) string { return "models " + target.Database + " " }

@@ -90,7 +90,7 @@ func (a announcementOfMerges) announceOvertaken(ctx context.Context) error {
 		return nil
 	}
 
-	key := "overtaken " + digestValues(a.merged.Target, subject)
+	key := formatOvertakenKey(a.merged.Target, subject)
 	if _, err := a.state.FindMessage(ctx, key); !errors.Is(err, approval.ErrNotFound) {
 		return err
 	}
@@ -246,6 +246,10 @@ func (a announcementOfMerges) storeMessage(ctx context.Context, m statedb.Messag
 
 func (a announcementOfMerges) formatKey(suffix string) string {
 	return bot.OfferKeyPrefix + a.merged.Target.Database + " " + suffix
+}
+
+func formatOvertakenKey(target ops.Target, subject string) string {
+	return "overtaken " + digestValues(target, subject)
 }
 
 func digestValues(values ...any) string {

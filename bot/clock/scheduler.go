@@ -35,6 +35,7 @@ type Options struct {
 	MergedMigrations MergedMigrations
 	DriftDatabases   []ops.Target // all that have migrations; dbbot looks for schema changes outside of those
 	ModelDatabases   []ops.Target // all whose migrations are Prisma's, and come from a repository
+	GatedDatabases   []GatedDatabase
 	Heartbeat        Heartbeat
 	MoreTasks        []Task // those that need nothing else of the scheduler
 

@@ -80,7 +80,8 @@ func TestEachTaskHasItsOwnKeyAndATimeoutAndFollowsWhatItWaitsFor(t *testing.T) {
 	keys := map[string]bool{}
 	earlierNames := map[string]bool{"": true}
 	for _, listed := range (&tick{Scheduler: n.Scheduler}).listTasks() {
-		if keys[listed.formatKey()] || listed.Timeout <= 0 || !earlierNames[listed.After] {
+		isLater := func(name string) bool { return !earlierNames[name] }
+		if keys[listed.formatKey()] || listed.Timeout <= 0 || slices.ContainsFunc(listed.After, isLater) {
 			t.Errorf("task = %+v, want a new key, a timeout, and an earlier task in After", listed)
 		}
 		if n.needsTimer(listed) {

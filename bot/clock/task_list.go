@@ -20,8 +20,8 @@ type Task struct {
 	Interval time.Duration
 	// Timeout limits one run. With more than tickTimeout, the run may continue after its tick.
 	Timeout time.Duration
-	// After is the name of the tasks that must end first. They come earlier in the list.
-	After string
+	// After has the names of the tasks that must end first. They come earlier in the list.
+	After []string
 
 	// IsLocal makes every instance run the task, at its start and then after each Interval, which must be positive.
 	// Such a task also runs without the state database.
@@ -68,5 +68,6 @@ func (t *tick) listTasks() []Task {
 		},
 		t.listHeartbeatTasks(),
 		t.MoreTasks,
+		ops.Map(t.GatedDatabases, t.newHoldTask),
 	)
 }

@@ -50,14 +50,16 @@ func (s *Scheduler) runConcurrently(ctx context.Context, tasks []Task) {
 
 		group := ops.Filter(tasks, func(t Task) bool { return t.Name == first.Name })
 		s.runs.sortFastestFirst(group)
-		awaited := endOf[first.After]
+		awaited := ops.Map(first.After, func(name string) chan struct{} { return endOf[name] })
 		ended := make(chan struct{})
 		endOf[first.Name] = ended
 
 		go func() {
 			defer close(ended)
-			if awaited != nil {
-				<-awaited
+			for _, end := range awaited {
+				if end != nil {
+					<-end
+				}
 			}
 			forEachConcurrently(group, func(t Task) { s.runDuringTick(ctx, t) })
 		}()

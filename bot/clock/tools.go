@@ -48,6 +48,7 @@ type MigrationTools interface {
 type ReleaseTools interface {
 	ReleaseNewestMigratedBuild(context.Context, command.App, func(vercel.Deployment) error) (releases.ReleaseOutcome, error)
 	CheckMergedModels(context.Context, ops.Target) (releases.ModelNotice, error)
+	FindAuthorEmail(ctx context.Context, target ops.Target, commit string) string
 	FindUnmigratedReleases(context.Context, ops.Target) ([]ops.Finding, error)
 }
 

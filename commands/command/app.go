@@ -44,8 +44,8 @@ type deploymentService interface {
 	IsHeldOnlyByDbbot(ctx context.Context, deployment string) (bool, error)
 	// KeepBuildsStaged makes new builds wait again if they wait for dbbot's promotion, and somebody has changed that.
 	KeepBuildsStaged(ctx context.Context, beforeChange func() error) error
-	// ReportWaitingBuild tells the git host that a build waits for its migrations.
-	ReportWaitingBuild(ctx context.Context, build vercel.Deployment) error
+	// ReportWaitingBuild tells the git host why a build waits.
+	ReportWaitingBuild(ctx context.Context, build vercel.Deployment, reason, link string) error
 	// ReleaseDeployment stops holding a build back, and returns what visitors get then. The older ones can no longer be released.
 	ReleaseDeployment(ctx context.Context, deployment string, older []string, beforeChange func() error) (vercel.BuildRelease, error)
 	// FindBuildMigration returns the command with which a build migrated the database, or an empty string.

@@ -28,6 +28,7 @@ type Database struct {
 	IsProduction     bool
 
 	WritesCommitStatuses bool
+	ReleaseGates         []string // where releases wait for it: the names of apps, and release.StatusGate
 }
 
 func (d Database) HasMigrations() bool { return d.Migrations.Tool != "" }

@@ -40,7 +40,9 @@ func (*FakeDeployments) IsHeldOnlyByDbbot(context.Context, string) (bool, error)
 
 func (*FakeDeployments) KeepBuildsStaged(context.Context, func() error) error { return nil }
 
-func (*FakeDeployments) ReportWaitingBuild(context.Context, vercel.Deployment) error { return nil }
+func (*FakeDeployments) ReportWaitingBuild(context.Context, vercel.Deployment, string, string) error {
+	return nil
+}
 
 func (*FakeDeployments) ReleaseDeployment(context.Context, string, []string, func() error) (r vercel.BuildRelease, err error) {
 	return r, nil

@@ -115,7 +115,7 @@ func canBreakStatements(drift migrate.Drift) bool { return len(drift.Dropped)+le
 // newAcceptDifferencesEdit accepts the differences between files and history, and the changes outside of migrations.
 func newAcceptDifferencesEdit(s DatabaseMigrations, _ wantedHistoryEdit) (e historyEdit, err error) {
 	objects := s.drift.Objects()
-	e, err = s.newAcceptEdit(s.Status.PlanAcceptDifferences())
+	e, err = s.newAcceptEdit(s.Status.PlanAcceptDifferences(s.releaseHolders...))
 	switch hasNoOthers := errors.Is(err, migrate.ErrNothingToAccept); {
 	case hasNoOthers && s.driftErr != nil:
 		return e, s.driftErr
@@ -136,6 +136,9 @@ func newAcceptDifferencesEdit(s DatabaseMigrations, _ wantedHistoryEdit) (e hist
 	}
 
 	e.view.Short = new(newNotice(ops.NoSeverity, "Accept "+describeAccepted(len(e.migrations), len(objects)), e.view.Lead))
+	if len(s.releaseHolders) > 0 {
+		warnOfFreedReleases(&e.view, s.releaseHolders)
+	}
 	if len(e.migrations) > 0 {
 		addMigrationNames(&e.view, e.migrations)
 	}

@@ -191,6 +191,9 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 		read = h.tools.readMigrationsAndDrift
 	}
 	s, err := read(ctx, w.target)
+	if err == nil && h.readsDrift {
+		s.releaseHolders, err = h.tools.listReleaseHolders(ctx, s)
+	}
 	if err != nil {
 		return planned, err
 	}

@@ -38,6 +38,8 @@ type DatabaseMigrations struct {
 
 	drift    migrate.Drift // only in plans, and after readMigrationsAndDrift
 	driftErr error
+
+	releaseHolders []string // only for an acceptance; see listReleaseHolders
 }
 
 func (t Tools) ReadDatabaseMigrations(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {

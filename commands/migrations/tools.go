@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
+	"github.com/dbbot/dbbot/ops/task"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -29,6 +30,7 @@ type Tools struct {
 	RequiredBackups backups.RequiredBackupTaker
 	Policy          policy.Policy
 	Requests        requests.RequestReader // nil if changes are not configured
+	TaskRecords     task.Store             // nil like Requests
 	Backups         backups.Tools
 }
 

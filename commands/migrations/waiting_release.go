@@ -6,6 +6,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // addWaitingReleases tells in the outcome of a migration what happens to the builds that waited for it. It adds nothing if
@@ -18,8 +19,8 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 
 	ctx, cancel := context.WithTimeout(ctx, outcomeReadTimeout)
 	defer cancel()
-	s, err := t.ReadDatabaseMigrations(ctx, target)
-	if err != nil || s.Set.Commit == nil || len(s.Status.Pending) > len(s.Status.DeferredMigrations()) {
+	branch := t.ReadFilesOfCommit(ctx, target, "").Set
+	if branch.Commit == nil {
 		return
 	}
 
@@ -29,13 +30,16 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 			continue
 		}
 
-		section, isFound := deployments.MigratedBuildSection(s.Set.Commit.ID)
+		section, isFound := deployments.MigratedBuildSection(branch.Commit.ID)
 		if !isFound {
 			continue
 		}
 
 		live, _ := deployments.LiveDeployment()
-		if check, err := t.CheckModels(ctx, target, s.Set, live.Commit.SHA); err == nil && len(check.Missing) == 0 {
+		candidate := ReleaseCandidate{Commit: branch.Commit.ID, Released: live.Commit.SHA, ModelBase: live.Commit.SHA}
+		facts, _, err := t.ReadReleaseFacts(ctx, target, candidate)
+		facts.IsBuild = true
+		if err == nil && !release.Decide(facts).IsHeld() {
 			outcome.AddSection(section)
 			outcome.Short.AddParagraph(section.Severity, section.Summary).Buttons = section.Buttons
 		}

@@ -105,7 +105,8 @@ func describeFacts(p problem.Problem) answer.Text {
 func FormatSummary(p problem.Problem) string {
 	sentence := strings.TrimSuffix(p.Summary, ".") + "."
 	isError := p.Task.Name != "" || p.Kind == problem.LoginRefused
-	if isError || strings.HasPrefix(p.Summary, p.Database+" ") {
+	mayBeginWithFile := p.Kind == problem.ReleaseHeld
+	if isError || mayBeginWithFile || strings.HasPrefix(p.Summary, p.Database+" ") {
 		return sentence
 	}
 	return answer.Capitalize(sentence)

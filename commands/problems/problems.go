@@ -11,11 +11,14 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 type Tools struct {
@@ -23,6 +26,10 @@ type Tools struct {
 	Failures  FailureReader
 	Databases map[string]command.Database // by name
 	Migrator  migrations.Migrator
+
+	// These are needed only for databases with release gates.
+	TaskRecords task.Store
+	Requests    requests.RequestReader
 }
 
 // AlarmReader reads the current alarms. Its errors are *ops.Error if people can do something about the problem.
@@ -37,15 +44,16 @@ type FailureReader interface {
 
 // Records is what the state database knows about problems.
 type Records struct {
-	alarms   alarm.State
-	failures []approval.Request
-	Err      error // why a part is missing
+	alarms       alarm.State
+	failures     []approval.Request
+	heldReleases map[string]release.Queue // by database
+	Err          error                    // why a part is missing
 }
 
 // recordsTimeout limits the wait for the state database, because every answer is useful without it.
 const recordsTimeout = 8 * time.Second
 
-// ReadRecords needs two parallel queries for any number of databases.
+// ReadRecords needs up to three parallel queries for any number of databases, and one more for each held one.
 func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Records) {
 	if t.Alarms == nil || t.Failures == nil {
 		return r
@@ -57,12 +65,13 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 	paths := []string{
 		command.BackupNowInfo.Path, command.MigrateUpInfo.Path, command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path,
 	}
-	var alarmsErr, failuresErr error
+	var alarmsErr, failuresErr, releasesErr error
 	ops.RunParallel(
 		func() { r.alarms, alarmsErr = t.Alarms.ReadAlarmState(ctx) },
+		func() { r.heldReleases, releasesErr = t.readHeldReleases(ctx, names) },
 		func() { r.failures, failuresErr = t.Failures.ListLastFailures(ctx, names, paths) })
 
-	r.Err = cmp.Or(alarmsErr, failuresErr)
+	r.Err = cmp.Or(alarmsErr, failuresErr, releasesErr)
 	if r.alarms.CheckFreshness() != nil { // no instance has been able to end them
 		r.alarms = alarm.State{ReadAt: r.alarms.ReadAt}
 	}
@@ -103,6 +112,7 @@ func (t Tools) List(ctx context.Context, records Records, now Reading) []problem
 		t.findRejectedMigration(records, now),
 		stored,
 	)
+	open = addHeldReleases(open, records, now)
 	open = t.addRefusedLogin(ctx, open, records, now)
 
 	return slices.DeleteFunc(open, func(p problem.Problem) bool {

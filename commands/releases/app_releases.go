@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // AppReleases are the deployments of an application, with the migrations of its database and the errors of its latest releases.
@@ -20,6 +21,8 @@ type AppReleases struct {
 	command.AppDeployments
 	Schema SchemaHistory
 	Issues []sentry.Issue // the errors of the latest releases
+
+	held []release.WaitingCommit
 }
 
 const (
@@ -34,6 +37,7 @@ func (t Tools) FetchDeploymentsMigrationsAndErrors(ctx context.Context, app comm
 	var issues []sentry.Issue
 	ops.RunParallel(
 		func() { r.AppDeployments, err = command.FetchDeployments(ctx, app) },
+		func() { r.held = t.listHeldBuilds(ctx, app) },
 		func() { schema = t.ReadSchemaHistory(ctx, app.Target) },
 		func() {
 			if app.Issues == nil {

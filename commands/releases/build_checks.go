@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // BuildChecks remembers whether the migrations of waiting and live builds have run, so that a build does not keep a database awake
@@ -17,22 +18,20 @@ type BuildChecks struct {
 
 type buildKey struct {
 	database, deployment string
-	commit, base         string    // the arguments of checkCommit
+	commit, base         string    // base is for the models
+	released             string    // the base for the files
 	purpose              string    // of a check that decides about no release
 	liveSince            time.Time // zero for a waiting build
 }
 
 type buildCheck struct {
+	facts     release.Facts
 	hasRun    bool
 	missing   []string // names of the migrations that a live build lacks
 	models    migrations.ModelCheck
 	err       error
 	lastRunAt time.Time // end of the last request that ran on the database before the check
 	expiresAt time.Time
-}
-
-func (b buildCheck) allowsRelease() bool {
-	return b.hasRun && b.err == nil && len(b.models.Missing) == 0
 }
 
 func (bc *BuildChecks) find(key buildKey, lastRunAt, now time.Time) (check buildCheck, isValid bool) {

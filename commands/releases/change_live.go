@@ -189,7 +189,7 @@ func (t Tools) deploymentChangePlanView(ctx context.Context, kind vercel.ChangeK
 	if kind == vercel.Rollback {
 		view.Title = fmt.Sprintf("Roll %s back to %s", answer.ShortName(r.App.Name), to.ShortName())
 	}
-	view.AddWithSeverity(cmp.Or(t.missingMigrationSection(ctx, r, to), &database))
+	view.AddWithSeverity(cmp.Or(t.missingSQLSection(ctx, r, to), &database))
 	for _, c := range causes {
 		if c.IsCertain() {
 			continue

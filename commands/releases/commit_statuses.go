@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // maxWaitingCommits limits the calls of GitHub. Older commits keep their status.
@@ -24,42 +26,61 @@ type CommitStatuses struct {
 	Target     ops.Target
 	Repository *git.Repository
 
-	head    string
-	base    string          // for the comparison of models
-	waiting []waitingCommit // the newest first
+	head      string
+	released  string // the newest commit with a successful status; empty if dbbot knows none
+	firstSeen string
+	modelBase string
+	waiting   []waitingCommit         // the newest first
+	older     []release.WaitingCommit // they wait beyond maxWaitingCommits
 }
 
 type waitingCommit struct {
-	id     string
+	release.WaitingCommit
 	status git.Status
 }
 
 // Update gives a status to the head of the branch, and updates the commits before it that are pending. It never repeats
 // or replaces a success, because that starts a deployment, and a person may have written it.
-func (c *CommitStatuses) Update(ctx context.Context) (err error) {
-	branch := c.Tools.Migrations.ReadMigrationFiles(ctx, c.Tools.Databases[c.Target.Database].Migrations)
+func (c *CommitStatuses) Update(ctx context.Context) error {
+	gate, err := c.Tools.beginGateCheck(ctx, c.Target, release.StatusGate)
+	if err != nil {
+		return err
+	}
+	branch := gate.readBranch()
 	if branch.Err != nil {
 		return branch.Err
 	}
-	head := branch.Set.Commit
-	if head.ID != c.head {
-		if err := c.findWaitingCommits(ctx, head.ID); err != nil {
+	if head := branch.Set.Commit.ID; head != c.head {
+		if err := c.findWaitingCommits(ctx, head, gate.record.Gates[release.StatusGate]); err != nil {
 			return err
 		}
 	}
 
 	for i := range slices.Backward(c.waiting) {
-		commitErr := c.updateCommit(ctx, &c.waiting[i], time.Since(head.At))
-		err = cmp.Or(commitErr, err)
+		err = cmp.Or(c.updateCommit(ctx, gate, i), err)
 	}
 
-	if i := slices.IndexFunc(c.waiting, func(w waitingCommit) bool { return w.status.State == git.StatusSuccess }); i >= 0 {
+	isReleased := func(w waitingCommit) bool { return w.status.State == git.StatusSuccess }
+	if i := slices.IndexFunc(c.waiting, isReleased); i >= 0 {
+		c.setReleased(ctx, c.waiting[i].ID)
 		c.waiting = c.waiting[:i] // older ones must not be deployed after it
 	}
-	return err
+	return cmp.Or(err, gate.storeDecisions(ctx, c.summarize()))
 }
 
-func (c *CommitStatuses) findWaitingCommits(ctx context.Context, head string) error {
+func (c *CommitStatuses) summarize() release.Gate {
+	gate := release.Gate{Released: c.released, FirstSeen: c.firstSeen}
+	for _, commit := range c.waiting {
+		if commit.IsHeld() {
+			gate.Waiting = append(gate.Waiting, commit.WaitingCommit)
+		}
+	}
+
+	gate.Waiting = append(gate.Waiting, c.older...)
+	return gate
+}
+
+func (c *CommitStatuses) findWaitingCommits(ctx context.Context, head string, last release.Gate) error {
 	record, err := c.Tools.readModelRecord(ctx, c.Target)
 	if err != nil {
 		return err
@@ -69,57 +90,95 @@ func (c *CommitStatuses) findWaitingCommits(ctx context.Context, head string) er
 		return err
 	}
 
-	c.head, c.base, c.waiting = "", record.IdempotencyKey, nil
+	*c = CommitStatuses{
+		Tools: c.Tools, Target: c.Target, Repository: c.Repository,
+		released: last.Released, firstSeen: cmp.Or(last.FirstSeen, head), modelBase: record.IdempotencyKey,
+		older: ops.Filter(last.Waiting, func(w release.WaitingCommit) bool { return !slices.Contains(commits, w.ID) }),
+	}
 	for _, id := range commits {
 		status, err := c.Repository.ReadStatus(ctx, id, StatusName(c.Target.Database))
 		if err != nil {
 			return err
 		}
 		if status.State == git.StatusSuccess {
-			c.preferReleasedBase(ctx, id)
+			c.setReleased(ctx, id)
 			break
 		}
+
 		if id == head || status.State != "" {
-			c.waiting = append(c.waiting, waitingCommit{id, status})
+			commit, _ := ops.Find(last.Waiting, func(w release.WaitingCommit) bool { return w.ID == id })
+			commit.ID = id
+			c.waiting = append(c.waiting, waitingCommit{commit, status})
 		}
 	}
 	c.head = head
 	return nil
 }
 
-// preferReleasedBase keeps the models that a person has released from holding later commits.
-func (c *CommitStatuses) preferReleasedBase(ctx context.Context, commit string) {
+// setReleased keeps the files and models of a released commit from holding later ones.
+func (c *CommitStatuses) setReleased(ctx context.Context, commit string) {
+	c.released = commit
+	c.older = nil
+
 	folder := c.Tools.Databases[c.Target.Database].Migrations
 	if folder.Tool != migrate.Prisma {
 		return
 	}
 	if _, err := c.Repository.ReadModels(ctx, folder.Dir, commit); err == nil || errors.Is(err, ops.ErrUnavailable) {
-		c.base = commit
+		c.modelBase = commit
 	}
 }
 
-func (c *CommitStatuses) updateCommit(ctx context.Context, commit *waitingCommit, waited time.Duration) (err error) {
-	key := buildKey{database: c.Target.Database, commit: commit.id, base: c.base}
-	check := c.Tools.checkWaitingCommit(ctx, c.Target, key, waited)
-	wanted := git.Status{Name: StatusName(c.Target.Database), State: git.StatusPending, Description: "It waits for its migrations."}
-	switch {
-	case check.allowsRelease():
-		wanted.State, wanted.Description = git.StatusSuccess, "Its migrations have run."
-		err = c.Tools.confirmStoredCheck(ctx, c.Target, key)
-	case len(check.models.Missing) > 0:
-		wanted.Description = "schema.prisma needs a table or column that no migration creates."
-	}
-	if err != nil || wanted == commit.status {
-		return cmp.Or(err, check.err)
+func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int) error {
+	commit := &c.waiting[i]
+	candidate := migrations.ReleaseCandidate{
+		Commit: commit.ID, Released: cmp.Or(c.released, c.firstSeen), ModelBase: c.modelBase,
+		Earlier: ops.Map(c.waiting[i+1:], func(w waitingCommit) string { return w.ID }),
 	}
 
-	commit.status, err = c.Repository.ReadStatus(ctx, commit.id, wanted.Name)
+	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))
+	decision := release.Decide(facts)
+	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
+		commit.Decision = decision
+		commit.Subject = facts.Files.Commit.Subject
+	}
+	commit.Since = facts.ReadyAt
+
+	wanted := git.Status{Name: StatusName(c.Target.Database), State: git.StatusPending}
+	if decision.IsHeld() {
+		wanted.Description, wanted.Link = gate.describeForGitHub(ctx, decision)
+		return cmp.Or(c.writeStatus(ctx, commit, wanted), readErr)
+	}
+
+	if err := gate.confirmRelease(ctx, candidate); err != nil {
+		return err
+	}
+	wanted.State = git.StatusSuccess
+	wanted.Description = "Its migrations have run."
+	if len(facts.Status.DeferredMigrations()) > 0 {
+		wanted.Description = "Its remaining migrations run after the release."
+	}
+	return c.writeStatus(ctx, commit, wanted)
+}
+
+// writeStatus reads the status of the head in every check, because a person may set it to success.
+func (c *CommitStatuses) writeStatus(ctx context.Context, commit *waitingCommit, wanted git.Status) (err error) {
+	if wanted == commit.status && commit.ID != c.head {
+		return nil
+	}
+
+	commit.status, err = c.Repository.ReadStatus(ctx, commit.ID, wanted.Name)
 	if err != nil || commit.status == wanted || commit.status.State == git.StatusSuccess {
 		return err
 	}
-	if err := c.Repository.WriteStatus(ctx, commit.id, wanted.Name, wanted.State, wanted.Description); err != nil {
-		return err
+
+	if wanted.State == git.StatusPending {
+		err = c.Repository.WritePendingStatus(ctx, commit.ID, wanted.Name, wanted.Description, wanted.Link)
+	} else {
+		err = c.Repository.WriteStatus(ctx, commit.ID, wanted.Name, wanted.State, wanted.Description)
 	}
-	commit.status = wanted
-	return check.err
+	if err == nil {
+		commit.status = wanted
+	}
+	return err
 }

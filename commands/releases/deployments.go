@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // describeBuild says who built a deployment, from which branch, and when.
@@ -306,13 +307,16 @@ func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 
 // explainNotLive says why a ready build is not live. It returns "" if no new build goes live, because the view explains that first.
 func (a AppReleases) explainNotLive(d vercel.Deployment) string {
+	held, isHeld := ops.Find(a.held, func(c release.WaitingCommit) bool { return c.Build == d.ID })
 	switch {
 	case a.describeHeldPushes() != nil || !a.isNewerThanLive(d):
 		return ""
+	case isHeld:
+		return describeHold(held.Decision)
 	case a.Production.IsStaged:
-		return "dbbot promotes it when its migrations have run."
+		return "dbbot has not promoted it yet."
 	case d.WaitsForChecks:
-		return "It waits for Vercel's checks, for example until its migrations have run."
+		return "It waits for Vercel's checks."
 	case d.FailedChecks:
 		return "One of Vercel's checks has failed. Open the deployment at Vercel to see which one."
 	}

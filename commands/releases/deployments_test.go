@@ -58,7 +58,7 @@ func TestDeployListShowsDeploymentsDespiteUnreachableSources(t *testing.T) {
 func TestDeployListExplainsWhyReadyBuildIsNotLive(t *testing.T) {
 	t.Parallel()
 	for wantText, stage := range map[string]func(*FakeDeployments){
-		"It waits for Vercel's checks, for example until its migrations have run.":                                                func(f *FakeDeployments) { f.Builds[0].WaitsForChecks = true },
+		"It waits for Vercel's checks.": func(f *FakeDeployments) { f.Builds[0].WaitsForChecks = true },
 		"Vercel has not given it the domains: it was built with --skip-domain, or https://www.vercel-status.com has an incident.": func(*FakeDeployments) {},
 		"New pushes go live only when someone promotes them: /db deploy promote web":                                              func(f *FakeDeployments) { f.Production.DeploysAutomatically = false },
 		"new pushes do not go live. To change that: /db deploy promote web": func(f *FakeDeployments) {

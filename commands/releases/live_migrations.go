@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -53,13 +54,14 @@ func (t Tools) checkMigrationsOfLiveBuild(ctx context.Context, target ops.Target
 		return buildCheck{hasRun: true}
 	}
 
-	set, status, err := t.compareCommitWithHistory(ctx, target, live.Commit.SHA)
+	facts, _, err := t.Migrations.ReadReleaseFacts(ctx, target, migrations.ReleaseCandidate{Commit: live.Commit.SHA})
 	if err != nil {
 		return buildCheck{err: err}
 	}
 
+	status := facts.Status
 	pending, deferred := migrate.Names(status.Pending), migrate.Names(status.DeferredMigrations())
-	missing := ops.Filter(set.Migrations, func(m migrate.Migration) bool {
+	missing := ops.Filter(facts.Files.Migrations, func(m migrate.Migration) bool {
 		hasFailed := slices.Contains(status.Failed, m.Name) || slices.Contains(status.Failed, status.RecordedVersion(m))
 		return hasFailed || slices.Contains(pending, m.Name) && !slices.Contains(deferred, m.Name)
 	})

@@ -14,7 +14,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // ModelNotice is news about the models on the branch of a database. Each part may be zero.
@@ -86,7 +85,7 @@ func (t Tools) checkModelsOfBranch(ctx context.Context, target ops.Target, set m
 
 	key := buildKey{database: target.Database, commit: set.Commit.ID, base: base, purpose: "notice"}
 	return t.checkBuildSparingly(ctx, target, key, time.Since(set.Commit.At), func() buildCheck {
-		check := t.checkCommit(ctx, target, set.Commit.ID, base)
+		check := t.checkCommit(ctx, target, migrations.ReleaseCandidate{Commit: set.Commit.ID, ModelBase: base})
 		if check.hasRun || check.err != nil {
 			return check
 		}
@@ -124,7 +123,9 @@ func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check mi
 		}
 	}
 	if t.Databases[target.Database].WritesCommitStatuses {
-		effects = append(effects, "The commit status stays pending, unless somebody sets it to success.")
+		effects = append(effects, "The commit status stays pending, unless somebody accepts the difference.")
+		accept := command.MigrateAcceptInfo.DatabaseCall(target.Database)
+		view.Buttons = append(view.Buttons, answer.Button{Name: "Accept", Call: accept})
 	}
 	if effects == nil {
 		effects = []string{"No release waits for dbbot, so queries of this code fail when it is live."}
@@ -139,29 +140,4 @@ func endedModelProblemView(target ops.Target, oldProblem, newProblem string) ans
 		title = "A newer message about schema.prisma replaces this one"
 	}
 	return newNotice(target, ops.NoSeverity, title, answer.PlainText("Last reported: "+oldProblem))
-}
-
-// explainUnannouncedHold is for a build that lacks a migration although the branch has no message about that, as when
-// the model is older than dbbot's first check.
-func (t Tools) explainUnannouncedHold(ctx context.Context, target ops.Target, readyAt time.Time, check migrations.ModelCheck) string {
-	last, err := t.readModelRecord(ctx, target)
-	if err != nil || last.Digest != "" || time.Since(readyAt) < releaseWarningDelay {
-		return ""
-	}
-	return check.DescribeProblem() + " " + migrations.MissingMigrationFix
-}
-
-// missingMigrationSection warns the people who promote a build that dbbot holds for its models. It is nil for other builds.
-func (t Tools) missingMigrationSection(ctx context.Context, r AppReleases, to vercel.Deployment) *answer.Section {
-	folder := t.Databases[r.App.Target.Database].Migrations
-	if folder.Tool != migrate.Prisma || folder.Repository == nil || !r.isNewerThanLive(to) {
-		return nil
-	}
-
-	live, _ := r.LiveDeployment()
-	check := t.checkCommit(ctx, r.App.Target, to.Commit.SHA, live.Commit.SHA).models
-	if len(check.Missing) == 0 {
-		return nil
-	}
-	return &answer.Section{ID: "database", Title: "Database", Severity: ops.Critical, Summary: answer.PlainText(check.DescribeProblem())}
 }

@@ -3,10 +3,7 @@ package releases_test
 import (
 	"context"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
@@ -34,14 +32,11 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 // prismaProject has a repository, and a database whose tables are in the schema Shop. It is also dbbot's audit log.
 type prismaProject struct {
 	FakeAudit
-	t          *testing.T
-	dir        string
-	repository *git.Repository
-	gitHub     *emulator.GitHub
-	tools      releases.Tools
-	statuses   *releases.CommitStatuses
-	record     audit.Entry
-	runCount   int
+	gitHubProject
+	tools    releases.Tools
+	statuses *releases.CommitStatuses
+	record   audit.Entry
+	runCount int
 }
 
 // cartModel has the field old, which has never had a column.
@@ -50,13 +45,7 @@ const cartModel = "model Cart {; id Int; old Int;"
 func newPrismaProject(t *testing.T) *prismaProject {
 	testkit.SkipIfShort(t)
 	t.Setenv("CACHE_DIRECTORY", t.TempDir())
-	p := &prismaProject{t: t, dir: t.TempDir(), gitHub: &emulator.GitHub{Token: "token", Repository: "acme/shop"}}
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = strings.Replace(r.URL.Path, p.dir, "/acme/shop", 1)
-		p.gitHub.ServeHTTP(w, r)
-	}))
-	t.Cleanup(api.Close)
-	p.repository = git.New(git.Config{URL: p.dir, Token: "token", GitHubAPI: api.URL})
+	p := &prismaProject{gitHubProject: newGitHubProject(t)}
 
 	adminURL := clustertest.NewDatabase(t)
 	owner, ownerURL := clustertest.NewRole(t, adminURL, "owner", "CREATEDB")
@@ -74,9 +63,9 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	p.tools = releases.Tools{
 		Databases: databases, Audit: p, Migrations: migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service},
 	}
+	p.tools.TaskRecords = &tasktest.MemoryStore{}
 	p.restart()
 
-	p.runGit("init", "--quiet", "--initial-branch=main")
 	p.commit(cartModel+"}", "1_carts", `CREATE TABLE "Cart" (id int, spare int);`)
 	p.migrateUp()
 	return p
@@ -91,12 +80,6 @@ func (p *prismaProject) restart() {
 	p.statuses = &releases.CommitStatuses{Tools: p.tools, Target: Orders, Repository: p.repository}
 }
 
-func (p *prismaProject) runGit(args ...string) string {
-	out, err := exec.Command("git", append([]string{"-C", p.dir, "-c", "user.name=Ana", "-c", "user.email=ana@home.example"}, args...)...).Output()
-	testkit.FailOnError(p.t, err)
-	return strings.TrimSpace(string(out))
-}
-
 // commit takes models with semicolons for line breaks. Without SQL, it adds no migration.
 func (p *prismaProject) commit(models, migration, sql string) string {
 	folder := MigrationFixture{Dir: filepath.Join(p.dir, "prisma")}
@@ -104,9 +87,7 @@ func (p *prismaProject) commit(models, migration, sql string) string {
 	if sql != "" {
 		folder.WriteFile(p.t, "migrations/"+migration+"/migration.sql", sql)
 	}
-	p.runGit("add", "--all")
-	p.runGit("commit", "--quiet", "--allow-empty", "--message", "Step")
-	return p.runGit("rev-parse", "HEAD")
+	return p.commitAll()
 }
 
 func (p *prismaProject) migrateUp() {

@@ -13,7 +13,7 @@ type Tools struct {
 	Apps        []command.App
 	Requests    requests.RequestReader // nil if changes are not configured, as Audit
 	Audit       requests.AuditReader
-	TaskRecords task.Store // only needed for ReleaseNewestMigratedBuild
+	TaskRecords task.Store
 	Migrations  migrations.Tools
 
 	BuildChecks *BuildChecks // only needed for databases that suspend when idle, and for CheckMergedModels

@@ -8,9 +8,10 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // ReleaseOutcome says what visitors of an application get, and which builds wait.
@@ -23,7 +24,7 @@ type ReleaseOutcome struct {
 
 	HasDeferredMigrations bool  // some migrations of Released run only after it is live
 	CanPromoteBlocked     bool  // a person may solve it with a promotion
-	StatusErr             error // why the git host does not show that a build waits; the build waits anyway
+	StatusErr             error // why the git host or Slack does not show that a build waits; the build waits anyway
 }
 
 func (r *ReleaseOutcome) block(d vercel.Deployment, reason string) {
@@ -40,108 +41,22 @@ func (t Tools) ReleaseNewestMigratedBuild(
 	if err != nil {
 		return outcome, err
 	}
-	live, hasLive := releases.LiveDeployment()
-	outcome.Live = live
-	last := releases.Production.LastChange
-	if releases.Production.HoldsPushesSinceRollback() || last.IsRunning() && time.Since(last.At) < releaseWarningDelay {
+	outcome.Live, _ = releases.LiveDeployment()
+	if last := releases.Production.LastChange; last.IsRunning() && time.Since(last.At) < releaseWarningDelay {
 		return outcome, nil
 	}
-	waiting := slices.DeleteFunc(slices.Clone(releases.Builds), func(d vercel.Deployment) bool {
-		isOlder := hasLive && !d.CreatedAt.After(live.CreatedAt)
-		return d.State != vercel.Ready || d.WasLive || d.IsRolling || d.ID == live.ID || isOlder
-	})
-	for i, d := range waiting {
-		check := t.checkWaitingCommit(ctx, app.Target, newWaitingBuildKey(releases, d), time.Since(d.ReadyAt))
-		err := check.err
-		if isRetriedSilently(err, time.Since(d.ReadyAt)) {
-			return outcome, err
-		}
-		if check.allowsRelease() {
-			err = t.releaseBuild(ctx, releases, waiting[i:], beforeRelease, &outcome)
-			return outcome, err
-		}
 
-		outcome.WaitingIDs = append(outcome.WaitingIDs, d.ID)
-		if err == nil {
-			outcome.StatusErr = cmp.Or(outcome.StatusErr, app.Deployments.ReportWaitingBuild(ctx, d))
-		}
-		if reason := t.explainWhyBuildWaits(ctx, app.Target, d, check); i == 0 && reason != "" {
-			outcome.block(d, reason)
-			outcome.CanPromoteBlocked = err != nil || d.Commit.SHA == "" || check.hasRun // otherwise its migrations must run first
-		}
-	}
-	return outcome, nil
-}
-
-// releaseBuild releases the first of the builds, whose migrations have run. The others are older.
-func (t Tools) releaseBuild(
-	ctx context.Context, releases command.AppDeployments, builds []vercel.Deployment,
-	beforeRelease func(vercel.Deployment) error, outcome *ReleaseOutcome,
-) error {
-	app, d := releases.App, builds[0]
-	reason, err := t.explainWhyPersonMustRelease(ctx, releases, d)
-	if err != nil || reason != "" {
-		outcome.block(d, reason)
-		return err
-	}
-
-	older := ops.Map(builds[1:], func(o vercel.Deployment) string { return o.ID })
-	startedAt := time.Now()
-	release, err := app.Deployments.ReleaseDeployment(ctx, d.ID, older, func() error {
-		if err := t.confirmStoredCheck(ctx, app.Target, newWaitingBuildKey(releases, d)); err != nil {
-			return err
-		}
-		if err := beforeRelease(d); err != nil {
-			return err
-		}
-		return t.recordOwnRelease(ctx, app, d.ID)
-	})
+	gate, err := t.beginGateCheck(ctx, app.Target, app.Name)
 	if err != nil {
-		return err
+		return outcome, err
 	}
 
-	_, status, err := t.compareCommitWithHistory(ctx, app.Target, d.Commit.SHA)
-	outcome.Released, outcome.HasDeferredMigrations = d, err == nil && len(status.DeferredMigrations()) > 0
-	if release.IsLive {
-		outcome.Live = d
-		return releases.RecordRelease(ctx, d.ID, startedAt)
+	check := buildGateCheck{gateCheck: gate, releases: releases, beforeRelease: beforeRelease, outcome: &outcome}
+	held, err := check.releaseNewestAllowedBuild(ctx)
+	if err == nil {
+		outcome.StatusErr = cmp.Or(outcome.StatusErr, gate.storeDecisions(ctx, release.Gate{Waiting: held}))
 	}
-	if reason := explainWhyVercelWaits(releases.Production, d, release); reason != "" {
-		outcome.block(d, reason)
-		outcome.CanPromoteBlocked = !release.IsQueued
-	}
-	return nil
-}
-
-// explainWhyPersonMustRelease says why dbbot must not replace the live deployment with a build. It returns an empty string if it may.
-func (t Tools) explainWhyPersonMustRelease(ctx context.Context, releases command.AppDeployments, d vercel.Deployment) (string, error) {
-	live, _ := releases.LiveDeployment()
-	if live.ID == "" { // every build is newer
-		return "", nil
-	}
-	last := releases.Production.LastChange
-	if last.To == live.ID && d.CreatedAt.Before(last.At) {
-		isOwnRelease, err := t.hasReleased(ctx, releases.App, live.ID)
-		if err != nil || !isOwnRelease {
-			return "Someone put " + live.ShortName() + " live after this build. Only a person can replace it.", err
-		}
-	}
-	// Vercel may not list its last change. Then only this shows a rollback, which has no other effect on staged builds.
-	newer := releases.Builds[:max(releases.IndexOf(live.ID), 0)]
-	if releases.Production.IsStaged && last.At.IsZero() && slices.ContainsFunc(newer, func(b vercel.Deployment) bool { return b.WasLive }) {
-		return "Someone went back to " + live.ShortName() + ". Only a person can replace it.", nil
-	}
-
-	isNewer, err := t.Databases[releases.App.Target.Database].Migrations.Repository.HasRecentAncestor(ctx, d.Commit.SHA, live.Commit.SHA)
-	switch {
-	case isRetriedSilently(err, time.Since(d.ReadyAt)):
-		return "", err
-	case err != nil:
-		return "Could not check if its commit is based on the live commit. " + ops.ErrorMessage(err, "See dbbot's log."), nil
-	case !isNewer:
-		return "Its commit is not based on the live commit.", nil
-	}
-	return "", nil
+	return outcome, err
 }
 
 // explainWhyVercelWaits says why visitors do not get a build that dbbot no longer holds back. It returns an empty string if Vercel may only
@@ -163,42 +78,11 @@ func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, re
 	return ""
 }
 
-// explainWhyBuildWaits says why a build waits. It returns an empty string if the card about the merged migrations already explains it.
-func (t Tools) explainWhyBuildWaits(ctx context.Context, target ops.Target, d vercel.Deployment, check buildCheck) string {
-	if d.Commit.SHA == "" {
-		return "It was built without a commit, so dbbot cannot know which migrations it needs."
-	}
-	if check.err != nil {
-		return "Could not check if its migrations have run. " + ops.ErrorMessageWithHint(check.err, "See dbbot's log.")
-	}
-	if len(check.models.Missing) > 0 {
-		return t.explainUnannouncedHold(ctx, target, d.ReadyAt, check.models)
-	}
-
-	dir := t.Databases[target.Database].Migrations
-	branch := t.Migrations.ReadMigrationFiles(ctx, dir)
-	dir.Revision = d.Commit.SHA
-	own := t.Migrations.ReadMigrationFiles(ctx, dir)
-	if own.Err != nil || branch.Err != nil {
-		return "" // the task that announces merges reports a repository that keeps failing
-	}
-
-	merged := migrate.Names(branch.Set.Migrations)
-	missing := ops.Filter(migrate.Names(own.Set.Migrations), func(name string) bool { return !slices.Contains(merged, name) })
-	switch {
-	case len(own.Set.Faults) > 0:
-		return own.Set.Faults[0]
-	case len(missing) > 0 && branch.Set.UnreachableReason() == "": // if the branch was not read, it may have them by now
-		return "It needs " + answer.JoinNames(missing) + ". Merge that into the branch from which dbbot migrates."
-	}
-	return ""
-}
-
 // checkMigrationsRan refuses to release a build before its migrations, even if people ask for it. If dbbot cannot know, people
 // may decide.
 func (t Tools) checkMigrationsRan(ctx context.Context, releases command.AppDeployments, d vercel.Deployment) error {
 	app := releases.App
-	check := t.checkCommit(ctx, app.Target, d.Commit.SHA, "")
+	check := t.checkCommit(ctx, app.Target, migrations.ReleaseCandidate{Commit: d.Commit.SHA})
 	if check.hasRun || check.err != nil || d.Commit.SHA == "" {
 		return nil
 	}
@@ -211,6 +95,23 @@ func (t Tools) checkMigrationsRan(ctx context.Context, releases command.AppDeplo
 		Message: DeploymentName(d).String() + " needs migrations that have not run.",
 		Hint:    next + " To see them: /db migrate plan " + command.QuoteArg(app.Target.Database),
 	}
+}
+
+// missingSQLSection warns the people who promote a build whose SQL will never run. It is nil for other builds.
+func (t Tools) missingSQLSection(ctx context.Context, r AppReleases, to vercel.Deployment) *answer.Section {
+	if t.Databases[r.App.Target.Database].Migrations.Repository == nil || !r.isNewerThanLive(to) {
+		return nil
+	}
+
+	check := t.checkCommit(ctx, r.App.Target, newCandidate(r.AppDeployments, to))
+	check.facts.IsBuild = true
+	decision := release.Decide(check.facts)
+	if !check.hasRun || !decision.IsHeld() {
+		return nil
+	}
+
+	reason := answer.PlainText(describeHold(decision))
+	return &answer.Section{ID: "database", Title: "Database", Severity: ops.Critical, Summary: reason}
 }
 
 // ReleaseFindings checks the live releases on a database: whether their migrations ran, whether their variables fit, and whether

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
 // A stored check is valid for as long as its build had waited, within these limits. The shorter one lets the database
@@ -21,10 +18,6 @@ const (
 
 // migratedLiveBuildTTL only frees memory, because a live build does not lose its migrations by itself.
 const migratedLiveBuildTTL = 30 * 24 * time.Hour
-
-func (t Tools) checkWaitingCommit(ctx context.Context, target ops.Target, key buildKey, waited time.Duration) buildCheck {
-	return t.checkBuildSparingly(ctx, target, key, waited, func() buildCheck { return t.checkCommit(ctx, target, key.commit, key.base) })
-}
 
 // checkBuildSparingly reads a database that suspends when idle only for a new build, after a request has run on
 // it, and otherwise rarely. waited is how long the build has been in its state.
@@ -73,26 +66,6 @@ func (t Tools) findLastRunTime(ctx context.Context, target ops.Target) (last tim
 		}
 	}
 	return last, err
-}
-
-// confirmStoredCheck reads the database again, so that no commit goes live because of an old answer.
-func (t Tools) confirmStoredCheck(ctx context.Context, target ops.Target, key buildKey) error {
-	if !t.Databases[target.Database].SuspendsWhenIdle {
-		return nil
-	}
-
-	check := t.checkCommit(ctx, target, key.commit, key.base)
-	if check.err != nil || check.allowsRelease() {
-		return check.err
-	}
-
-	t.BuildChecks.store(key, buildCheck{}) // the zero value has expired
-	return &ops.Error{Message: "The migrations of " + migrate.Commit{ID: key.commit}.ShortID() + " are no longer applied."}
-}
-
-func newWaitingBuildKey(releases command.AppDeployments, d vercel.Deployment) buildKey {
-	live, _ := releases.LiveDeployment()
-	return buildKey{database: releases.App.Target.Database, deployment: d.ID, commit: d.Commit.SHA, base: live.Commit.SHA}
 }
 
 // releaseWarningDelay is how long a build may wait for anything but its migrations, before dbbot notifies people.

@@ -181,8 +181,8 @@ type AcceptedDifference struct {
 	Sum  string // of the file at that time; empty if there was no file
 }
 
-// isAccepted reports whether somebody has accepted the migration with its present file.
-func (s Status) isAccepted(name string) bool {
+// IsAccepted reports whether somebody has accepted the migration with its present file.
+func (s Status) IsAccepted(name string) bool {
 	return slices.ContainsFunc(s.history.Accepted, func(a AcceptedDifference) bool {
 		m, found := s.findMigration(name)
 		return a.Name == name && (!found || m.Up == nil || !isEdited(a.Sum, m.Up))
@@ -192,10 +192,10 @@ func (s Status) isAccepted(name string) bool {
 // removeAcceptedDifferences removes accepted differences from the status. A difference appears again if its file has changed since.
 func (s *Status) removeAcceptedDifferences() {
 	for _, names := range []*[]string{&s.MissingFromFolder, &s.Edited, &s.Unconfirmed} {
-		*names = slices.DeleteFunc(*names, s.isAccepted)
+		*names = slices.DeleteFunc(*names, s.IsAccepted)
 	}
 	if s.Tool.Definition().StoresOnlyVersion { // the other tools still apply these migrations
-		s.OutOfOrder = slices.DeleteFunc(s.OutOfOrder, s.isAccepted)
+		s.OutOfOrder = slices.DeleteFunc(s.OutOfOrder, s.IsAccepted)
 	}
 }
 
@@ -212,14 +212,14 @@ func (s Status) DeferredMigrations() []Migration {
 // before and was undone does not count, since the application needs it.
 func (s Status) WasDeferred(m Migration) bool {
 	ran := slices.ContainsFunc(s.history.RecordedSteps, func(step RecordedStep) bool { return step.Name == m.Name })
-	return !ran && s.isAccepted(m.Name)
+	return !ran && s.IsAccepted(m.Name)
 }
 
 var ErrNothingToAccept = errors.New("the folder matches the history")
 
 // PlanAcceptDifferences returns the differences between the folder and the migration history. Once accepted, the status no longer shows
-// them. Errors are *ops.Error.
-func (s Status) PlanAcceptDifferences() (differing []Migration, err error) {
+// them. others are more names to accept. Errors are *ops.Error.
+func (s Status) PlanAcceptDifferences(others ...string) (differing []Migration, err error) {
 	if err := s.checkCanChangeHistory(); err != nil {
 		return nil, err
 	}
@@ -233,6 +233,7 @@ func (s Status) PlanAcceptDifferences() (differing []Migration, err error) {
 	if s.Tool.Definition().StoresOnlyVersion {
 		names = append(names, s.OutOfOrder...)
 	}
+	names = append(names, ops.Filter(others, func(name string) bool { return !slices.Contains(names, name) })...)
 	for _, name := range names {
 		m, _ := s.findMigration(name)
 		m.Name = name

@@ -50,6 +50,21 @@ type Status struct {
 // HistoryRows returns the rows of the tool's own table or, for Prisma 8, of its ledger.
 func (s Status) HistoryRows() []HistoryRow { return s.history.Rows }
 
+// HasChecksum reports whether the history says with which content an applied migration ran. golang-migrate and old
+// versions of the Supabase CLI do not record that.
+func (s Status) HasChecksum(m Migration) bool {
+	if s.Tool.Definition().StoresOnlyVersion {
+		return slices.ContainsFunc(s.history.RecordedSteps, func(step RecordedStep) bool {
+			version, hasVersion := step.versionNumber()
+			return hasVersion && version == m.Version && !step.Down
+		})
+	}
+
+	return !slices.ContainsFunc(s.history.Rows, func(row HistoryRow) bool {
+		return row.Version == s.RecordedVersion(m) && row.Checksum == ""
+	})
+}
+
 // BranchConflicts returns the migrations of the folder that contradict each other, with what to do in this database.
 func (s Status) BranchConflicts() (sentences []string) {
 	if s.set.Change != nil { // the check of its files reports only its own conflicts

@@ -56,6 +56,18 @@ var MigrationRejected = declare(Definition{
 	ErrorCodes: []string{"42703", "42P01"},
 })
 
+// ReleaseHeld is open while a release waits, unless an open card explains that.
+var ReleaseHeld = declare(Definition{
+	Kind:       "release_held",
+	Rank:       133,
+	Urgency:    CanWait,
+	IsDerived:  true,
+	Section:    ops.Topic{ID: "migrations", Title: "Migrations"},
+	Explains:   []string{"migrations"},
+	Subjects:   []Subject{Migrations},
+	ErrorCodes: []string{"42703", "42P01"},
+})
+
 // LoginRefused is about the login for migrations, which most background tasks need.
 var LoginRefused = declare(Definition{
 	Kind:      "migration_login",

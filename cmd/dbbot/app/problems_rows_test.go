@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops/backup"
@@ -123,6 +124,27 @@ var problemRows = map[problem.Kind]problemRow{
 		settings: []string{withFolder},
 		cause:    inOrder(writeMigration("SELECT 1;"), rejectMigration),
 		repair:   requestMigration("approve"),
+	},
+	problem.ReleaseHeld: {
+		pattern:  "1 release waits for shop",
+		settings: []string{withRepository},
+		prepare: inOrder(createRepository, startVercel, func(w *world) {
+			const staged = "release: after migrations, vercel: {project: web, staged: true}"
+			w.config = strings.Replace(w.config, "vercel: {project: web}", staged, 1)
+		}),
+		cause: func(w *world) {
+			deployments := w.app.Scheduler.Apps[0].Deployments
+			testkit.FailOnError(w.t, deployments.SetWaitForMigrations(w.t.Context(), true))
+
+			w.shop.WriteFile(w.t, "prices.sql", "SELECT 1;")
+			w.shop.Commit(w.t, "Add prices")
+			w.vercel.Deploy(w.shop.NewestBuild(w.t))
+			w.runChecks()
+		},
+		repair: func(w *world) {
+			w.request("migrate accept shop")
+			w.runChecks()
+		},
 	},
 	problem.SchemaChanged: {
 		pattern:  `Dropped: \W?column public.goods.name`,

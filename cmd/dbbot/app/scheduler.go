@@ -55,6 +55,9 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 				o.MergedMigrations.WithoutNotices = append(o.MergedMigrations.WithoutNotices, d.Target())
 			}
 		}
+		if gates := tools.Databases[d.Name].ReleaseGates; len(gates) > 0 {
+			o.GatedDatabases = append(o.GatedDatabases, clock.GatedDatabase{Target: d.Target(), Gates: gates})
+		}
 		o.Databases = append(o.Databases, newWatchedDatabase(d.Target(), tools))
 	}
 	return clock.New(o)

@@ -55,7 +55,7 @@ func newStatusTask(target ops.Target, tools releases.Tools) clock.Task {
 	repository := tools.Databases[name].Migrations.Repository.(*git.Repository)
 	statuses := &releases.CommitStatuses{Tools: tools, Target: target, Repository: repository}
 	return clock.Task{Timeout: bot.AnswerTimeout, Run: statuses.Update, Task: problem.Task{
-		Name: "commit_statuses", Database: name, Activity: "Writing commit statuses for " + name,
+		Name: clock.CommitStatusesTaskName, Database: name, Activity: "Writing commit statuses for " + name,
 		Consequence: "Deployments that wait for " + name + " cannot start",
 	}}
 }

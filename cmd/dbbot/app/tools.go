@@ -28,6 +28,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
@@ -63,7 +64,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,
 		Migrator: migrator, Rehearsals: migrator, Readings: optional.state, RequiredBackups: a.Backups,
-		Backups: t.Backups,
+		Backups: t.Backups, TaskRecords: optional.state,
 	}
 	queryService := query.NewService(cfg.QueryDatabases())
 	t.Rows = rows.Tools{
@@ -85,6 +86,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Releases: t.Releases, Rows: t.Rows,
 		Problems: problems.Tools{
 			Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator,
+			TaskRecords: optional.state, Requests: optional.state,
 		},
 	}
 	t.Limits = limits.Tools{Databases: t.Databases, Trends: optional.state, Backups: t.Backups}
@@ -203,7 +205,21 @@ func newDatabases(cfg config.Config) map[string]command.Database {
 			IsProduction:     d.Target().IsProduction(),
 
 			WritesCommitStatuses: d.WritesCommitStatuses(),
+			ReleaseGates:         listReleaseGates(cfg, d),
 		}
 	}
 	return all
+}
+
+// listReleaseGates begins with the commit statuses, which know a commit before its builds are ready.
+func listReleaseGates(cfg config.Config, d config.Database) (gates []string) {
+	if d.WritesCommitStatuses() {
+		gates = append(gates, release.StatusGate)
+	}
+	for _, app := range cfg.Apps {
+		if app.Database == d.Name && app.Release == config.ReleaseAfterMigrations {
+			gates = append(gates, app.Name)
+		}
+	}
+	return gates
 }

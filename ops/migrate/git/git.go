@@ -38,6 +38,8 @@ type Repository struct {
 
 	mu             sync.Mutex
 	otherRevisions map[string]folderSnapshot // folders at other revisions than the branch, since people tend to ask for them again
+	pendingCounts  map[string]int            // of the written statuses, by commit and name
+	visibility     visibility
 }
 
 // New creates the cache folder, but does not access the repository.

@@ -4,8 +4,11 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/rest"
@@ -25,14 +28,88 @@ type Status struct {
 	Name        string `json:"context"`
 	State       string `json:"state"`
 	Description string `json:"description"`
+	Link        string `json:"target_url,omitempty"`
 }
 
 func (r *Repository) WriteStatus(ctx context.Context, commit, name, state, description string) error {
+	return r.sendStatus(ctx, commit, Status{Name: name, State: state, Description: description})
+}
+
+const (
+	// maxPendingStatuses leaves room for the success, because GitHub accepts only 1,000 statuses for a commit and name.
+	maxPendingStatuses = 100
+	// maxCountedCommits only frees memory.
+	maxCountedCommits = 10_000
+
+	maxDescriptionRunes = 140
+	visibilityTTL       = 10 * time.Minute
+)
+
+// WritePendingStatus says why a commit waits. It does nothing if the reason has already changed very often.
+func (r *Repository) WritePendingStatus(ctx context.Context, commit, name, description, link string) error {
+	key := commit + " " + name
+	r.mu.Lock()
+	count := r.pendingCounts[key]
+	r.mu.Unlock()
+	if count >= maxPendingStatuses {
+		return nil
+	}
+
+	status := Status{Name: name, State: StatusPending, Description: description, Link: link}
+	if err := r.sendStatus(ctx, commit, status); err != nil {
+		return err
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.pendingCounts == nil || len(r.pendingCounts) >= maxCountedCommits {
+		r.pendingCounts = map[string]int{}
+	}
+	r.pendingCounts[key]++
+	return nil
+}
+
+// FitDescription shortens a text for a status. It removes characters of four bytes, which GitHub refuses there.
+func FitDescription(text string) string {
+	runes := slices.DeleteFunc([]rune(text), func(r rune) bool { return utf8.RuneLen(r) == utf8.UTFMax })
+	if len(runes) > maxDescriptionRunes {
+		return string(runes[:maxDescriptionRunes-1]) + "…"
+	}
+	return string(runes)
+}
+
+type visibility struct {
+	Private bool
+	readAt  time.Time
+}
+
+// IsKnownPrivate reports whether GitHub has recently said that the repository is not public
+// (https://docs.github.com/en/rest/repos/repos#get-a-repository).
+func (r *Repository) IsKnownPrivate(ctx context.Context) bool {
+	r.mu.Lock()
+	last := r.visibility
+	r.mu.Unlock()
+	if time.Since(last.readAt) < visibilityTTL {
+		return last.Private
+	}
+
+	current := visibility{readAt: time.Now()}
+	if err := r.readFromGitHub(ctx, "", nil, &current); err != nil {
+		current.Private = false
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.visibility = current
+	return current.Private
+}
+
+func (r *Repository) sendStatus(ctx context.Context, commit string, status Status) error {
 	api, err := r.newGitHubAPI(StatusPermission)
 	if err != nil {
 		return err
 	}
-	return api.SendChange(ctx, http.MethodPost, "/statuses/"+url.PathEscape(commit), nil, Status{name, state, description})
+	return api.SendChange(ctx, http.MethodPost, "/statuses/"+url.PathEscape(commit), nil, status)
 }
 
 // ReadStatus returns the newest status with a name, or the zero value.

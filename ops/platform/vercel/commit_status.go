@@ -17,6 +17,7 @@ type StatusWriter interface {
 	// GitHubName returns "acme/shop", or "" if dbbot cannot write statuses at github.com.
 	GitHubName() string
 	WriteStatus(ctx context.Context, commit, name, state, description string) error
+	WritePendingStatus(ctx context.Context, commit, name, description, link string) error
 }
 
 const commitStatusKind = "git-provider"
@@ -56,9 +57,10 @@ func (p *Project) writeTrialStatus(ctx context.Context, name string) error {
 }
 
 // ReportWaitingBuild shows at GitHub why a build waits, if it waits for a commit status. This also replaces a successful
-// status from an earlier build of the commit. It writes the status once for each build.
-func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment) error {
-	if build.Commit.SHA == "" || !p.statuses.find(build.ID, statusPending).since.IsZero() {
+// status from an earlier build of the commit. It writes the status once for each build and reason.
+func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment, reason, link string) error {
+	state := statusPending + " " + reason + " " + link
+	if build.Commit.SHA == "" || !p.statuses.find(build.ID, state).since.IsZero() {
 		return nil
 	}
 
@@ -68,11 +70,15 @@ func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment) erro
 	}
 
 	source := findOwnCheck(checks).Source
-	if source.Kind != commitStatusKind {
-		p.statuses.record(build.ID, statusPending) // there is nothing to write
-		return nil
+	if source.Kind == commitStatusKind {
+		err = p.callGitHub(func() error {
+			return p.repository.WritePendingStatus(ctx, build.Commit.SHA, string(source.StatusName), reason, link)
+		})
 	}
-	return p.writeBuildStatus(ctx, build, string(source.StatusName), statusPending, "It waits for its migrations.")
+	if err == nil {
+		p.statuses.record(build.ID, state)
+	}
+	return err
 }
 
 func (p *Project) writeBuildStatus(ctx context.Context, build Deployment, name, state, description string) error {
@@ -84,9 +90,14 @@ func (p *Project) writeBuildStatus(ctx context.Context, build Deployment, name, 
 }
 
 func (p *Project) writeStatus(ctx context.Context, commit, name, state, description string) error {
+	return p.callGitHub(func() error { return p.repository.WriteStatus(ctx, commit, name, state, description) })
+}
+
+// callGitHub explains why a status could not be written.
+func (p *Project) callGitHub(write func() error) error {
 	var err error = &ops.Error{Message: "The migrations no longer come from GitHub.", Hint: "Turn /db deploy wait off and on again."}
 	if p.repository != nil {
-		err = p.repository.WriteStatus(ctx, commit, name, state, description)
+		err = write()
 	}
 	if err == nil {
 		return nil

@@ -23,6 +23,10 @@ type fakeGitHub struct {
 
 func (f *fakeGitHub) GitHubName() string { return f.name }
 
+func (f *fakeGitHub) WritePendingStatus(ctx context.Context, commit, name, description, _ string) error {
+	return f.WriteStatus(ctx, commit, name, statusPending, description)
+}
+
 func (f *fakeGitHub) WriteStatus(_ context.Context, commit, name, state, _ string) error {
 	if f.refusal == nil {
 		f.written = append(f.written, commit[:2]+" "+name+" "+state)
@@ -162,13 +166,14 @@ func TestWaitingBuildGetsOnePendingStatusAndUnreadSuccessIsNoticed(t *testing.T)
 	github.isSlow = true
 
 	github.refusal = &ops.Error{Message: "GitHub has an internal error (503)."}
-	if err := p.ReportWaitingBuild(t.Context(), Deployment{ID: "dpl_e5", Commit: Commit{SHA: "e5"}}); !errors.Is(err, github.refusal) {
+	build := Deployment{ID: "dpl_e5", Commit: Commit{SHA: "e5"}}
+	if err := p.ReportWaitingBuild(t.Context(), build, "It waits.", ""); !errors.Is(err, github.refusal) {
 		t.Errorf("got %v, want the refusal", err)
 	}
 
 	github.refusal = nil
 	for range 2 {
-		if err := p.ReportWaitingBuild(t.Context(), Deployment{ID: "dpl_e5", Commit: Commit{SHA: "e5"}}); err != nil {
+		if err := p.ReportWaitingBuild(t.Context(), build, "It waits.", ""); err != nil {
 			t.Fatal(err)
 		}
 	}

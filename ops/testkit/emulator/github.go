@@ -25,6 +25,7 @@ type CommitStatus struct {
 	State       string `json:"state"`
 	Context     string `json:"context"`
 	Description string `json:"description"`
+	Link        string `json:"target_url"`
 }
 
 func (g *GitHub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -32,6 +33,7 @@ func (g *GitHub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"POST /repos/{owner}/{repo}/statuses/{commit}":      g.createStatus,
 		"GET /repos/{owner}/{repo}/commits/{commit}/status": g.getCombinedStatus,
 
+		"GET /repos/{owner}/{repo}":                           g.getRepository,
 		"GET /user":                                           g.getUser,
 		"GET /repos/{owner}/{repo}/pulls":                     func(r *http.Request) (int, any) { return g.listPullRequests(w.Header(), r) },
 		"POST /repos/{owner}/{repo}/pulls":                    g.refuseEmptyPullRequest,
@@ -53,6 +55,11 @@ func (g *GitHub) checkRequest(r *http.Request) (int, any) {
 		return http.StatusNotFound, gitHubFault("", "Not Found")
 	}
 	return 0, nil
+}
+
+// getRepository emulates "Get a repository" (https://docs.github.com/en/rest/repos/repos).
+func (g *GitHub) getRepository(*http.Request) (int, any) {
+	return http.StatusOK, gitHubObject{"private": !g.IsPublic}
 }
 
 // createStatus emulates "Create a commit status" (https://docs.github.com/en/rest/commits/statuses).

@@ -190,10 +190,17 @@ func (g *gateConversation) applyAsPrisma(migration string) {
 func (g *gateConversation) expectStatuses(commit, want string) {
 	g.T.Helper()
 	var states []string
+	var last emulator.CommitStatus
 	for _, status := range g.gitHub.Statuses() {
-		if status.Commit == commit && status.Context == "dbbot/web" {
+		if status.Commit != commit || status.Context != "dbbot/web" {
+			continue
+		}
+
+		hasOnlyNewReason := status.State == "pending" && last.State == "pending" && status != last
+		if !hasOnlyNewReason {
 			states = append(states, status.State)
 		}
+		last = status
 	}
 
 	if got := cmp.Or(strings.Join(states, ", "), "nothing"); got != want {

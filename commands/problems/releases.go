@@ -1,0 +1,58 @@
+package problems
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/release"
+)
+
+// readHeldReleases returns the queues that no open card explains, by their databases.
+func (t Tools) readHeldReleases(ctx context.Context, databases []string) (map[string]release.Queue, error) {
+	queues := map[string]release.Queue{}
+	databases = ops.Filter(databases, func(name string) bool { return len(t.Databases[name].ReleaseGates) > 0 })
+	if len(databases) == 0 {
+		return queues, nil
+	}
+
+	records, err := release.Records.ReadAll(ctx, t.TaskRecords)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range databases {
+		record := records[name]
+		queue := record.BuildQueue(t.Databases[name].ReleaseGates)
+		if !record.IsProblem || len(queue.Commits) == 0 {
+			continue
+		}
+
+		// Somebody may have made a request since the last check.
+		filter := approval.Filter{Databases: []string{name}, States: approval.OpenStates()}
+		open, err := t.Requests.ListRequests(ctx, filter)
+		if err != nil {
+			return queues, err
+		}
+		if _, isExplained := releases.FindExplainingRequest(queue.Cause.Decision, open); !isExplained {
+			queues[name] = queue
+		}
+	}
+	return queues, nil
+}
+
+// addHeldReleases replaces the problem of a rejected migration if that causes the hold.
+func addHeldReleases(open []problem.Problem, records Records, now Reading) []problem.Problem {
+	queue, isHeld := records.heldReleases[now.Target.Database]
+	if !isHeld || now.IsDown {
+		return open
+	}
+
+	if queue.Cause.Request.State == approval.Rejected {
+		open = slices.DeleteFunc(open, func(p problem.Problem) bool { return p.Kind == problem.MigrationRejected })
+	}
+	return append(open, releases.DescribeHeldReleases(now.Target.Database, queue))
+}

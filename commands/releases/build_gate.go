@@ -1,0 +1,181 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
+)
+
+// buildGateCheck carries out the decisions about the builds of an application at Vercel.
+type buildGateCheck struct {
+	gateCheck
+	releases      command.AppDeployments
+	beforeRelease func(vercel.Deployment) error
+	outcome       *ReleaseOutcome
+}
+
+// releaseNewestAllowedBuild returns the newer builds, which keep waiting.
+func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) (held []release.WaitingCommit, _ error) {
+	waiting := listWaitingBuilds(b.releases)
+	for i, d := range waiting {
+		facts, err := b.readFactsOfBuild(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+
+		decision := release.Decide(facts)
+		if !decision.IsHeld() {
+			b.outcome.HasDeferredMigrations = len(facts.Status.DeferredMigrations()) > 0
+			return held, b.releaseBuild(ctx, d, waiting[i+1:])
+		}
+
+		held = append(held, release.WaitingCommit{
+			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID, Decision: decision,
+		})
+		switch {
+		case b.releases.Production.HoldsPushesSinceRollback(): // the rollback has its own message
+		case facts.Live.Name != "": // only the live release holds it, so no older build may replace that either
+			b.outcome.block(d, describeHold(decision))
+			return held, nil
+		default:
+			b.reportWaitingBuild(ctx, d, decision, i == 0)
+		}
+	}
+	return held, nil
+}
+
+func listWaitingBuilds(releases command.AppDeployments) (waiting []vercel.Deployment) {
+	for _, d := range listBuildsSinceLive(releases) {
+		if d.WasLive && releases.Production.HoldsPushesSinceRollback() {
+			break // it has replaced the older ones
+		}
+		if d.State == vercel.Ready && !d.WasLive && !d.IsRolling {
+			waiting = append(waiting, d)
+		}
+	}
+	return waiting
+}
+
+// listBuildsSinceLive returns builds in all states, the newest first.
+func listBuildsSinceLive(releases command.AppDeployments) []vercel.Deployment {
+	live, _ := releases.LiveDeployment()
+	return ops.Filter(releases.Builds, func(d vercel.Deployment) bool { return d.CreatedAt.After(live.CreatedAt) })
+}
+
+func newCandidate(releases command.AppDeployments, d vercel.Deployment) migrations.ReleaseCandidate {
+	live, _ := releases.LiveDeployment()
+	candidate := migrations.ReleaseCandidate{Commit: d.Commit.SHA, Released: live.Commit.SHA}
+	candidate.ModelBase = candidate.Released
+
+	for _, other := range listBuildsSinceLive(releases) {
+		if other.CreatedAt.Before(d.CreatedAt) {
+			candidate.Earlier = append(candidate.Earlier, other.Commit.SHA)
+		}
+	}
+	return candidate
+}
+
+// readFactsOfBuild returns an error only if the next check may succeed. It reads the facts about the live release only
+// if nothing else holds the build, because they need a fetch.
+func (b buildGateCheck) readFactsOfBuild(ctx context.Context, d vercel.Deployment) (release.Facts, error) {
+	if b.releases.Production.HoldsPushesSinceRollback() {
+		live := release.LiveRelease{Name: b.outcome.Live.ShortName(), IsRolledBack: true}
+		return release.Facts{ReadyAt: d.ReadyAt, Live: live}, nil
+	}
+
+	facts, err := b.readFacts(ctx, newCandidate(b.releases, d), d.ReadyAt)
+	if isRetriedSilently(err, time.Since(d.ReadyAt)) {
+		return facts, err
+	}
+	if release.Decide(facts).IsHeld() || b.outcome.Live.ID == "" {
+		return facts, nil
+	}
+
+	facts.Live, err = b.compareWithLive(ctx, d)
+	return facts, err
+}
+
+func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment) (release.LiveRelease, error) {
+	live := b.outcome.Live
+	found := release.LiveRelease{Name: live.ShortName()}
+
+	last := b.releases.Production.LastChange
+	if last.To == live.ID && d.CreatedAt.Before(last.At) {
+		isOwnRelease, err := b.tools.hasReleased(ctx, b.releases.App, live.ID)
+		if err != nil {
+			return found, err
+		}
+		found.WasChosenLater = !isOwnRelease
+	}
+
+	// Vercel may not list its last change. Then only this shows a rollback, which has no other effect on staged builds.
+	newer := b.releases.Builds[:max(b.releases.IndexOf(live.ID), 0)]
+	wasNewerLive := slices.ContainsFunc(newer, func(other vercel.Deployment) bool { return other.WasLive })
+	found.IsRolledBack = b.releases.Production.IsStaged && last.At.IsZero() && wasNewerLive
+	if found.WasChosenLater || found.IsRolledBack {
+		return found, nil
+	}
+
+	repository := b.tools.Databases[b.target.Database].Migrations.Repository
+	containsLive, err := repository.HasRecentAncestor(ctx, d.Commit.SHA, live.Commit.SHA)
+	if isRetriedSilently(err, time.Since(d.ReadyAt)) {
+		return found, err
+	}
+	if err != nil {
+		found.AncestryError = ops.ErrorMessage(err, "See dbbot's log.")
+	}
+	found.IsUnrelated = !containsLive
+	return found, nil
+}
+
+func (b buildGateCheck) reportWaitingBuild(
+	ctx context.Context, d vercel.Deployment, decision release.Decision, isNewest bool,
+) {
+	b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
+
+	description, link := b.describeForGitHub(ctx, decision)
+	err := b.releases.App.Deployments.ReportWaitingBuild(ctx, d, description, link)
+	b.outcome.StatusErr = cmp.Or(b.outcome.StatusErr, err)
+
+	mayBeReverted := decision.Hold == release.UnmergedMigration && b.releases.Builds[0].State.IsBuilding()
+	if isNewest && !decision.Hold.ConcernsDatabase() && !mayBeReverted {
+		b.outcome.block(d, describeHold(decision))
+		b.outcome.CanPromoteBlocked = decision.Next == release.Promote
+	}
+}
+
+func (b buildGateCheck) releaseBuild(ctx context.Context, d vercel.Deployment, older []vercel.Deployment) error {
+	app := b.releases.App
+	olderIDs := ops.Map(older, func(o vercel.Deployment) string { return o.ID })
+	startedAt := time.Now()
+	result, err := app.Deployments.ReleaseDeployment(ctx, d.ID, olderIDs, func() error {
+		if err := b.confirmRelease(ctx, newCandidate(b.releases, d)); err != nil {
+			return err
+		}
+		if err := b.beforeRelease(d); err != nil {
+			return err
+		}
+		return b.tools.recordOwnRelease(ctx, app, d.ID)
+	})
+	if err != nil {
+		return err
+	}
+
+	b.outcome.Released = d
+	if result.IsLive {
+		b.outcome.Live = d
+		return b.releases.RecordRelease(ctx, d.ID, startedAt)
+	}
+	if reason := explainWhyVercelWaits(b.releases.Production, d, result); reason != "" {
+		b.outcome.block(d, reason)
+		b.outcome.CanPromoteBlocked = !result.IsQueued
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package releases_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// situation is a commit after a release that has 10_carts, 20_tags and an ignored file. Both migrations have run.
+type situation struct {
+	file, sql string // what the commit writes
+	history   migrate.History
+	request   approval.State // for 30_tax
+	readErr   error
+
+	want release.Hold
+	next release.Step
+}
+
+const (
+	taxFile = "30_tax.up.sql"
+	taxSQL  = "ALTER TABLE carts ADD tax int;"
+)
+
+func acceptName(name string) migrate.History {
+	return migrate.History{Accepted: []migrate.AcceptedDifference{{Name: name}}}
+}
+
+var situations = map[string]situation{
+	"only code":    {file: "../app.js"},
+	"applied":      {file: taxFile, sql: taxSQL, history: migrate.History{Rows: []migrate.HistoryRow{{Version: "30"}}}},
+	"deferred":     {file: taxFile, sql: "DROP TABLE tags;", history: acceptName("30_tax")},
+	"new comments": {file: "10_carts.up.sql", sql: "-- Carts\nCREATE TABLE carts (\n);"},
+	"accepted":     {file: "tax.sql", sql: taxSQL, history: acceptName("tax.sql")},
+
+	"overtaken":   {file: "15_tax.up.sql", sql: taxSQL, want: release.OvertakenFile, next: release.MergeFixOrAccept},
+	"ignored":     {file: "tax.sql", sql: taxSQL, want: release.IgnoredFile, next: release.MergeFixOrAccept},
+	"edited":      {file: "10_carts.up.sql", sql: taxSQL, want: release.EditedFile, next: release.MergeFixOrAccept},
+	"same number": {file: "20_tax.up.sql", sql: taxSQL, want: release.FaultyFolder, next: release.MergeFix},
+	"requested": {
+		file: taxFile, sql: taxSQL, request: approval.Pending,
+		want: release.PendingMigration, next: release.Approve,
+	},
+	"expired": {
+		file: taxFile, sql: taxSQL, request: approval.Expired,
+		want: release.PendingMigration, next: release.RequestOrRevert,
+	},
+	"running": {
+		file: taxFile, sql: taxSQL, history: migrate.History{Running: &migrate.RunningMigration{}},
+		want: release.RunningMigration, next: release.Wait,
+	},
+	"failed and reverted": {
+		file: "../app.js", history: migrate.History{Rows: []migrate.HistoryRow{{Version: "30", Dirty: true}}},
+		want: release.FailedMigration, next: release.Repair,
+	},
+	"database is away": {file: "../app.js", readErr: ops.ErrUnavailable},
+}
+
+func TestAllGatesCarryOutTheSameDecision(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+
+	for name, s := range situations {
+		t.Run(name, func(t *testing.T) {
+			p := newGatedProject(t, s)
+			for gate, check := range p.checks {
+				isReleased, err := check()
+				wantsRelease := s.want == "" && s.readErr == nil
+				if isReleased != wantsRelease || (err == nil) != (s.readErr == nil) {
+					t.Errorf("gate %q: released = %t, %v, want %t", gate, isReleased, err, wantsRelease)
+				}
+
+				if got := p.readDecision(gate); got.Hold != s.want || got.Next != s.next {
+					t.Errorf("gate %q: got %+v, want %q and %q", gate, got, s.want, s.next)
+				}
+			}
+		})
+	}
+}
+
+func TestStatusHasReasonAndLinkOnlyInPrivateRepository(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	const link = "https://acme.slack.example/archives/C1/p1"
+
+	for isPublic, want := range map[bool]string{
+		false: "Request #15 expired. 30_tax has not run. " + link,
+		true:  "It waits for its migrations. Details are in Slack.",
+	} {
+		p := newGatedProject(t, situations["expired"])
+		p.gitHub.IsPublic = isPublic
+		testkit.FailOnError(t, release.Records.Write(t.Context(), p.records, "orders", release.Record{Link: link}))
+
+		_, err := p.checks[release.StatusGate]()
+		testkit.FailOnError(t, err)
+
+		if got := p.findLastStatus(); strings.TrimSpace(got.Description+" "+got.Link) != want {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}
+
+// taxRequest lists one request for 30_tax, unless its state is empty.
+type taxRequest struct {
+	requests.RequestReader
+	state approval.State
+}
+
+func (t taxRequest) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
+	if t.state == "" {
+		return nil, nil
+	}
+
+	plan := fmt.Sprintf(`{"steps": [{"name": "30_tax", "sum": "%x"}]}`, sha256.Sum256([]byte(taxSQL)))
+	return []approval.Request{{ID: 15, Command: "migrate up", State: t.state, Plan: json.RawMessage(plan)}}, nil
+}

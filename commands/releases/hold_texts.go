@@ -1,0 +1,113 @@
+package releases
+
+import (
+	"cmp"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/release"
+)
+
+// describeHold says in sentences why a commit waits.
+func describeHold(d release.Decision) string {
+	names := answer.JoinFewNames(ops.Map(d.Names, ops.PrintableName))
+	has := ops.Plural(len(d.Names), " has", " have")
+
+	switch d.Hold {
+	case release.FaultyFolder:
+		return d.Names[0]
+	case release.RunningMigration:
+		return "A migration is running."
+	case release.FailedMigration:
+		return "Migration " + names + " failed, and is unfinished."
+	case release.OvertakenFile:
+		return names + " will never run, because the database is already at a higher number."
+	case release.IgnoredFile:
+		return "The migration tool ignores " + names + ", so that SQL will never run."
+	case release.EditedFile:
+		return names + has + " already run, so the newly edited SQL will never run."
+	case release.PendingMigration:
+		return answer.JoinNonEmpty(" ", describeRequest(d.Request), names+has+" not run.")
+	case release.MissingMigration:
+		return migrations.ModelCheck{Missing: d.Names}.DescribeProblem()
+	case release.NoCommit:
+		return "It was built without a commit, so dbbot cannot know which migrations it needs."
+	case release.Unchecked:
+		return "Could not check if its migrations have run. " + d.Detail
+	case release.UnmergedMigration:
+		return "It needs " + names + ". Merge that into the branch from which dbbot migrates."
+	case release.RolledBack:
+		return "Someone went back to " + names + ". Only a person can replace it."
+	case release.ChosenRelease:
+		return "Someone put " + names + " live after this build. Only a person can replace it."
+	case release.UncheckedAncestry:
+		return "Could not check if its commit is based on the live commit. " + d.Detail
+	case release.UnrelatedCommit:
+		return "Its commit is not based on the live commit."
+	}
+	return "A newer version of dbbot holds it."
+}
+
+func describeRequest(r release.Request) string {
+	subject := "Request " + r.ID.String()
+	switch r.State {
+	case "":
+		return ""
+	case approval.Pending:
+		return subject + " waits for approval."
+	case approval.Approved, approval.Running:
+		return subject + " is approved."
+	case approval.Expired, approval.Failed:
+		return subject + " " + string(r.State) + "."
+	default:
+		return subject + " was " + string(r.State) + answer.ReasonSuffix(r.Reason)
+	}
+}
+
+// publicReasons say no more than the files of the repository show.
+var publicReasons = map[release.Hold]string{
+	release.FaultyFolder:     "The folder of migrations has a fault.",
+	release.OvertakenFile:    "The number of a new migration is too low.",
+	release.IgnoredFile:      "The migration tool ignores a new file.",
+	release.EditedFile:       "An older migration was edited.",
+	release.MissingMigration: "schema.prisma needs something that no migration creates.",
+	release.Unchecked:        "dbbot could not check its migrations.",
+}
+
+func describeHoldInPublic(hold release.Hold) string {
+	return cmp.Or(publicReasons[hold], "It waits for its migrations.") + " Details are in Slack."
+}
+
+var fileFixes = map[release.Hold]string{
+	release.FaultyFolder:     "Merge a fix, or revert the commit.",
+	release.OvertakenFile:    "Give the file a higher number.",
+	release.IgnoredFile:      "Create the migration with the tool, or move the file out of the folder.",
+	release.EditedFile:       "Revert the edit, and put the change into a new migration.",
+	release.MissingMigration: migrations.MissingMigrationFix,
+}
+
+// describeNextStep returns the advice, and the command for its button.
+func describeNextStep(database string, commit release.WaitingCommit) (string, *ops.Suggestion) {
+	fix := fileFixes[commit.Hold]
+	switch commit.Next {
+	case release.Approve:
+		return "An approver must decide.", &ops.Suggestion{Call: command.RequestInfo.Call(commit.Request.ID.String())}
+	case release.RequestOrRevert:
+		advice := "Request it, or revert the commit with the migration so that the other changes go live."
+		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
+	case release.MergeFixOrAccept:
+		advice := fix + " If the code works without that SQL, accept the difference."
+		return advice, &ops.Suggestion{Name: "Accept", Call: command.MigrateAcceptInfo.DatabaseCall(database)}
+	case release.Promote:
+		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
+		promote := command.DeployPromoteInfo.Call(commit.Build, commit.App)
+		return advice, &ops.Suggestion{Name: "Promote " + answer.ShortName(commit.App), Call: promote}
+	case release.Repair:
+		fix = "Continue or resolve the migration. A revert alone releases nothing."
+	case release.Wait, release.MergeFix:
+	}
+	return fix, &ops.Suggestion{Call: command.MigrateStatusInfo.DatabaseCall(database)}
+}

@@ -1,0 +1,179 @@
+// Package release decides whether a commit may go live. Vercel's check, staged promotion and GitHub's status only carry
+// out that decision. Begin with decide.go. record.go has what dbbot remembers about the releases that wait.
+package release
+
+import (
+	"time"
+
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// Decision says whether a commit may go live, and if not: why, since when, and who must do what. It is stored as JSON.
+type Decision struct {
+	Hold    Hold      // empty if the commit may go live
+	Names   []string  `json:",omitempty"` // of the files, the missing objects or the live release
+	Detail  string    `json:",omitempty"` // the sentences of an error
+	Request Request   `json:",omitzero"`  // the last one for the migration in Names
+	Since   time.Time `json:",omitzero"`
+	Next    Step      `json:",omitempty"`
+}
+
+// Hold is the reason why a commit must not go live.
+type Hold string
+
+// These holds follow from the commit's files and the database.
+const (
+	FaultyFolder     Hold = "faulty_folder"
+	RunningMigration Hold = "running_migration"
+	FailedMigration  Hold = "failed_migration"
+	OvertakenFile    Hold = "overtaken_file" // its number is too low, so the tool never runs it
+	IgnoredFile      Hold = "ignored_file"
+	EditedFile       Hold = "edited_file"
+	PendingMigration Hold = "pending_migration"
+	MissingMigration Hold = "missing_migration" // the models need something that no migration creates
+)
+
+// These holds concern a single build or application.
+const (
+	NoCommit          Hold = "no_commit"
+	Unchecked         Hold = "unchecked"
+	UnmergedMigration Hold = "unmerged_migration"
+	RolledBack        Hold = "rolled_back"
+	ChosenRelease     Hold = "chosen_release" // a person put the live release there after this build
+	UncheckedAncestry Hold = "unchecked_ancestry"
+	UnrelatedCommit   Hold = "unrelated_commit"
+)
+
+// Step says who must do what to end a hold.
+type Step string
+
+// The steps.
+const (
+	Wait             Step = "wait"    // nobody: the hold ends by itself
+	Approve          Step = "approve" // an approver decides on the request
+	RequestOrRevert  Step = "request" // a developer requests the migrations, or reverts them
+	Repair           Step = "repair"  // a developer continues or resolves the failed migration
+	MergeFix         Step = "merge"   // a developer corrects the files
+	MergeFixOrAccept Step = "accept"  // the same, or an operator accepts the files as they are
+	Promote          Step = "promote" // people decide whether the build goes live anyway
+)
+
+// Decide lets a commit go live if all of its SQL has run or was deferred, and if it may replace the live release.
+func Decide(f Facts) Decision {
+	for _, findHold := range []func(Facts) Decision{
+		findUnknownFact,
+		findUnfinishedMigration,
+		findSQLThatNeverRuns,
+		findPendingMigration,
+		findMissingMigration,
+		findReasonToKeepLiveRelease,
+	} {
+		if decision := findHold(f); decision.IsHeld() {
+			decision.Since = f.ReadyAt
+			return decision
+		}
+	}
+	return Decision{}
+}
+
+func findUnknownFact(f Facts) Decision {
+	switch {
+	case f.Live.IsRolledBack: // dbbot then reads nothing else
+		return Decision{Hold: RolledBack, Names: []string{f.Live.Name}, Next: Promote}
+	case f.Commit == "":
+		return Decision{Hold: NoCommit, Next: Promote}
+	case f.ReadError != "":
+		return Decision{Hold: Unchecked, Detail: f.ReadError, Next: Promote}
+	case len(f.Files.Faults) > 0:
+		return Decision{Hold: FaultyFolder, Names: f.Files.Faults, Next: MergeFix}
+	}
+	return Decision{}
+}
+
+// findUnfinishedMigration also holds commits without that migration, because the schema is between two versions.
+func findUnfinishedMigration(f Facts) Decision {
+	if f.Status.Running != nil {
+		return Decision{Hold: RunningMigration, Next: Wait}
+	}
+	if len(f.Status.Failed) > 0 {
+		return Decision{Hold: FailedMigration, Names: f.Status.Failed, Request: f.findFailedRequest(), Next: Repair}
+	}
+	return Decision{}
+}
+
+// findSQLThatNeverRuns counts only what is new since the last release.
+func findSQLThatNeverRuns(f Facts) Decision {
+	if f.Released == nil {
+		return Decision{}
+	}
+
+	if names := f.listNewOvertakenFiles(); len(names) > 0 {
+		return Decision{Hold: OvertakenFile, Names: names, Next: MergeFixOrAccept}
+	}
+	if names := f.listNewIgnoredFiles(); len(names) > 0 {
+		return Decision{Hold: IgnoredFile, Names: names, Next: MergeFixOrAccept}
+	}
+	if names := f.listNewEdits(); len(names) > 0 {
+		return Decision{Hold: EditedFile, Names: names, Next: MergeFixOrAccept}
+	}
+	return Decision{}
+}
+
+func findPendingMigration(f Facts) Decision {
+	due := f.listDueMigrations()
+	if len(due) == 0 {
+		return Decision{}
+	}
+	if names := f.listUnmerged(due); len(names) > 0 {
+		return Decision{Hold: UnmergedMigration, Names: names, Next: MergeFix}
+	}
+
+	decision := Decision{Hold: PendingMigration, Names: migrate.Names(due), Request: f.findRequest(due[0])}
+	switch decision.Request.State {
+	case approval.Pending:
+		decision.Next = Approve
+	case approval.Approved, approval.Running:
+		decision.Next = Wait
+	default:
+		decision.Next = RequestOrRevert
+	}
+	return decision
+}
+
+// findMissingMigration ignores an acceptance where people can promote a build, because a promotion needs an approval.
+func findMissingMigration(f Facts) Decision {
+	if f.IsBuild && len(f.MissingObjects) > 0 {
+		return Decision{Hold: MissingMigration, Names: f.MissingObjects, Next: Promote}
+	}
+	if names := f.removeAccepted(f.MissingObjects); len(names) > 0 {
+		return Decision{Hold: MissingMigration, Names: names, Next: MergeFixOrAccept}
+	}
+	return Decision{}
+}
+
+func findReasonToKeepLiveRelease(f Facts) Decision {
+	switch {
+	case f.Live.WasChosenLater:
+		return Decision{Hold: ChosenRelease, Names: []string{f.Live.Name}, Next: Promote}
+	case f.Live.AncestryError != "":
+		return Decision{Hold: UncheckedAncestry, Detail: f.Live.AncestryError, Next: Promote}
+	case f.Live.IsUnrelated:
+		return Decision{Hold: UnrelatedCommit, Next: Promote}
+	}
+	return Decision{}
+}
+
+// IsHeld reports whether the commit must not go live.
+func (d Decision) IsHeld() bool { return d.Hold != "" }
+
+// ConcernsDatabase reports whether the hold is the same for all applications of the database.
+func (h Hold) ConcernsDatabase() bool {
+	switch h {
+	case FaultyFolder, RunningMigration, FailedMigration, OvertakenFile, IgnoredFile, EditedFile, PendingMigration,
+		MissingMigration:
+		return true
+	default:
+		return false
+	}
+}

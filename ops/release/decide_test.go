@@ -1,0 +1,82 @@
+package release
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// newPrismaFiles returns a folder with one migration, or with none if sql is empty.
+func newPrismaFiles(sql string) migrate.MigrationSet {
+	set := migrate.MigrationSet{Tool: migrate.Prisma}
+	if sql != "" {
+		file := &migrate.File{SQL: []byte(sql), Sum: fmt.Sprintf("%x", sha256.Sum256([]byte(sql)))}
+		set.Migrations = []migrate.Migration{{Name: "1_init", Up: file}}
+	}
+	return set
+}
+
+func TestOnlyNewEditOfSQLHoldsCommit(t *testing.T) {
+	const ran = "SELECT 'a b', U&'c';"
+	row := migrate.HistoryRow{Name: "1_init", Checksum: newPrismaFiles(ran).Migrations[0].Up.Sum, Finished: &time.Time{}}
+	history := migrate.History{Rows: []migrate.HistoryRow{row}}
+
+	for name, tt := range map[string]struct {
+		released, earlier, merged string
+		want                      Hold
+	}{
+		"formatted":                    {ran, "", "/* x */ select\r\n\t'a b' , U&'c' ; -- y", ""},
+		"formatted before any release": {"", ran, "-- x\n" + ran, ""},
+		"old edit":                     {"SELECT 2;", "", "SELECT 2;", ""},
+		"old edit, formatted":          {"SELECT 2;", "", "SELECT 2 ;", ""},
+		"old edit, reverted":           {"SELECT 2;", "", ran, ""},
+		"old edit, edited again":       {"SELECT 2;", "", "SELECT 3;", EditedFile},
+		"space in a string":            {ran, "", "SELECT 'a  b', U&'c';", EditedFile},
+		"other Unicode string":         {ran, "", "SELECT 'a b', U&'d';", EditedFile},
+		"commented out":                {ran, "", "-- " + ran, EditedFile},
+		"unterminated string":          {ran, "", ran + "'", EditedFile},
+		"edited before any release":    {"", ran, "SELECT 2;", EditedFile},
+		"behind an edit":               {ran, "SELECT 2;", "SELECT 2;", EditedFile},
+	} {
+		files := newPrismaFiles(tt.merged)
+		facts := Facts{
+			Commit: "1", Files: files, Status: files.CompareWith(history), Released: new(newPrismaFiles(tt.released)),
+			Earlier: []migrate.Status{newPrismaFiles(tt.earlier).CompareWith(history)},
+		}
+		if got := Decide(facts); got.Hold != tt.want {
+			t.Errorf("%s: got %+v, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestAcceptedModelFreesCommitStatusButNoBuild(t *testing.T) {
+	const missing = "enum value Plan.TEAM"
+	status := newPrismaFiles("").CompareWith(migrate.History{Accepted: []migrate.AcceptedDifference{{Name: missing}}})
+
+	for _, isBuild := range []bool{false, true} {
+		got := Decide(Facts{Commit: "1", IsBuild: isBuild, Status: status, MissingObjects: []string{missing}})
+		if got.IsHeld() != isBuild {
+			t.Errorf("build = %t: got %+v", isBuild, got)
+		}
+	}
+}
+
+func TestQueueHasEachCommitOfConfiguredGatesOnce(t *testing.T) {
+	newCommit := func(id string, second int64) WaitingCommit {
+		return WaitingCommit{ID: id, Decision: Decision{Hold: PendingMigration, Since: time.Unix(second, 0)}}
+	}
+	record := Record{Gates: map[string]Gate{
+		"web":     {Waiting: []WaitingCommit{newCommit("b", 3), newCommit("a", 2)}},
+		"admin":   {Waiting: []WaitingCommit{newCommit("b", 4)}},
+		"removed": {Waiting: []WaitingCommit{newCommit("old", 1)}},
+	}}
+
+	got := record.BuildQueue([]string{"web", "admin"})
+	if !slices.Equal(got.ListIDs(), []string{"b", "a"}) || got.Since.Unix() != 2 {
+		t.Errorf("got %+v, want b and a since second 2", got)
+	}
+}

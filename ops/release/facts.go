@@ -1,0 +1,89 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+// Facts is all that Decide knows about a commit.
+type Facts struct {
+	Commit    string    // empty for a build from a local folder
+	IsBuild   bool      // it waits at Vercel, where people can promote it
+	ReadyAt   time.Time // since when it could be live
+	ReadError string    // why dbbot could not read the files or the database, as sentences
+
+	Files          migrate.MigrationSet
+	Status         migrate.Status        // Files, compared with the migration history
+	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
+	Earlier        []migrate.Status      // of the commits between the last release and this one
+	MissingObjects []string              // what the models newly need, and the database lacks
+
+	Branch   *migrate.MigrationSet // the files that dbbot migrates now; nil if they are unknown
+	Requests []Request             // the newest first
+	Live     LiveRelease
+}
+
+// Request is a request to run migrations.
+type Request struct {
+	ID     approval.RequestID
+	State  approval.State
+	Reason string            `json:",omitempty"` // of a rejection
+	Sums   map[string]string `json:"-"`          // of its files, by the names of their migrations
+}
+
+// LiveRelease is what a build would replace. It is zero if dbbot does not know what is live.
+type LiveRelease struct {
+	Name           string
+	IsRolledBack   bool   // a person went back to it
+	WasChosenLater bool   // a person put it live after the build began
+	IsUnrelated    bool   // the commit does not contain it
+	AncestryError  string // why IsUnrelated is unknown, as sentences
+}
+
+// HasEnded is false if there is no request.
+func (r Request) HasEnded() bool { return r.ID != 0 && !r.State.IsOpen() }
+
+// LacksMigrations reports whether the tool has work left for the commit. Not even a person may promote it then.
+func (f Facts) LacksMigrations() bool {
+	return len(f.Files.Faults) > 0 || findUnfinishedMigration(f).IsHeld() || findPendingMigration(f).IsHeld()
+}
+
+// listDueMigrations omits the deferred migrations, which are the last of the pending ones.
+func (f Facts) listDueMigrations() []migrate.Migration {
+	return f.Status.Pending[:len(f.Status.Pending)-len(f.Status.DeferredMigrations())]
+}
+
+func (f Facts) listUnmerged(migrations []migrate.Migration) []string {
+	if f.Branch == nil {
+		return nil
+	}
+
+	merged := migrate.Names(f.Branch.Migrations)
+	return ops.Filter(migrate.Names(migrations), func(name string) bool { return !slices.Contains(merged, name) })
+}
+
+// findRequest returns an open request for a pending file, or else its last one, unless that has succeeded.
+func (f Facts) findRequest(m migrate.Migration) Request {
+	requests := ops.Filter(f.Requests, func(r Request) bool { return m.Up != nil && r.Sums[m.Name] == m.Up.Sum })
+	if open, isFound := ops.Find(requests, func(r Request) bool { return r.State.IsOpen() }); isFound {
+		return open
+	}
+
+	if len(requests) == 0 || requests[0].State == approval.Succeeded {
+		return Request{}
+	}
+	return requests[0]
+}
+
+// findFailedRequest returns the last request that ran, unless it has succeeded.
+func (f Facts) findFailedRequest() Request {
+	last, _ := ops.Find(f.Requests, func(r Request) bool { return r.State.IsRunResult() })
+	if last.State == approval.Succeeded {
+		return Request{}
+	}
+	return last
+}

@@ -1,0 +1,93 @@
+package release
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/task"
+)
+
+// Records has the last decisions about the releases of each database.
+var Records = task.Kind[Record]{Name: "held_releases", Version: 1}
+
+// StatusGate is the name of the gate that writes a database's commit statuses. Other gates have their app's name.
+const StatusGate = ""
+
+// Record is written by several tasks, so change it only with Update.
+type Record struct {
+	Gates map[string]Gate `json:",omitempty"`
+
+	IsProblem bool   `json:",omitempty"` // releases wait, and no open card explains it
+	Link      string `json:",omitempty"` // of the card or notice that explains the hold
+}
+
+// Gate is one place at which releases wait.
+type Gate struct {
+	Waiting []WaitingCommit `json:",omitempty"` // the newest first
+
+	// Only StatusGate has these commits, because it cannot ask what is live.
+	Released  string `json:",omitempty"` // the newest one with a successful status
+	FirstSeen string `json:",omitempty"` // replaces Released until there is one
+}
+
+// WaitingCommit is a commit that must not go live.
+type WaitingCommit struct {
+	ID, Subject string
+	App, Build  string `json:",omitempty"` // empty at StatusGate
+	Decision
+}
+
+// SetGate replaces what is known about a gate.
+func (r *Record) SetGate(name string, gate Gate) {
+	if r.Gates == nil {
+		r.Gates = map[string]Gate{}
+	}
+	r.Gates[name] = gate
+}
+
+// Queue has the releases that wait for a database.
+type Queue struct {
+	Commits []WaitingCommit // each only once, the newest first
+	Cause   WaitingCommit   // the newest commit of a gate; its release also releases the older ones
+	Since   time.Time
+}
+
+// BuildQueue takes the configured gates, because nothing updates the record of a removed one.
+func (r *Record) BuildQueue(gates []string) (queue Queue) {
+	for _, name := range gates {
+		waiting := r.Gates[name].Waiting
+		if len(waiting) > 0 && !queue.Cause.Hold.ConcernsDatabase() {
+			queue.Cause = waiting[0]
+		}
+
+		for _, commit := range waiting {
+			if !slices.ContainsFunc(queue.Commits, func(c WaitingCommit) bool { return c.ID == commit.ID }) {
+				queue.Commits = append(queue.Commits, commit)
+			}
+		}
+	}
+
+	slices.SortStableFunc(queue.Commits, func(a, b WaitingCommit) int { return b.Since.Compare(a.Since) })
+	if len(queue.Commits) > 0 {
+		queue.Since = queue.Commits[len(queue.Commits)-1].Since
+	}
+	return queue
+}
+
+// ListAcceptableNames returns the files and objects whose acceptance ends a hold.
+func (r *Record) ListAcceptableNames(gates []string) (names []string) {
+	for _, name := range gates {
+		if waiting := r.Gates[name].Waiting; len(waiting) > 0 && waiting[0].Next == MergeFixOrAccept {
+			names = append(names, waiting[0].Names...)
+		}
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// ListIDs returns the ids of the commits.
+func (q Queue) ListIDs() []string {
+	return ops.Map(q.Commits, func(c WaitingCommit) string { return c.ID })
+}

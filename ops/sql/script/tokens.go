@@ -1,0 +1,39 @@
+package script
+
+import (
+	"slices"
+	"strings"
+
+	pg_query "github.com/pganalyze/pg_query_go/v6"
+)
+
+// HaveSameTokens reports whether two texts differ only in comments, spacing and the case of keywords. The body of a
+// function is one token, because PostgreSQL stores it as it is written.
+func HaveSameTokens(a, b string) bool {
+	tokensOfA, errOfA := listTokens(a)
+	tokensOfB, errOfB := listTokens(b)
+	return errOfA == nil && errOfB == nil && slices.Equal(tokensOfA, tokensOfB)
+}
+
+func listTokens(sql string) (tokens []string, _ error) {
+	sql = strings.ReplaceAll(strings.TrimPrefix(sql, "\ufeff"), "\r\n", "\n")
+	scanned, err := pg_query.Scan(sql)
+
+	all := scanned.GetTokens()
+	for i, token := range all {
+		end := len(sql)
+		if i+1 < len(all) {
+			end = int(all[i+1].GetStart())
+		}
+		text := strings.TrimSpace(sql[token.GetStart():end])
+
+		switch {
+		case token.GetToken() == pg_query.Token_SQL_COMMENT, token.GetToken() == pg_query.Token_C_COMMENT:
+		case token.GetKeywordKind() != pg_query.KeywordKind_NO_KEYWORD:
+			tokens = append(tokens, strings.ToLower(text))
+		default:
+			tokens = append(tokens, text)
+		}
+	}
+	return tokens, err
+}
