@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // liveApp is the live release of an application.
@@ -25,8 +26,7 @@ func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []live
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
-		folder := t.Databases[target.Database].Migrations
-		if folder.Repository == nil {
+		if t.Databases[target.Database].Migrations.Repository == nil {
 			continue
 		}
 
@@ -36,14 +36,35 @@ func (t Tools) readLiveApps(ctx context.Context, target ops.Target) (apps []live
 			continue
 		}
 
-		found := liveApp{name: app.Name, since: r.LiveSince()}
-		folder.Revision = live.Commit.SHA
-		if folder.Revision != "" {
-			found.migrations = migrate.Names(t.ReadMigrationFiles(ctx, folder).Set.Migrations)
-		}
-		apps = append(apps, found)
+		migrations := t.listMigrationsOfCommit(ctx, target, live.Commit.SHA)
+		apps = append(apps, liveApp{name: app.Name, since: r.LiveSince(), migrations: migrations})
+	}
+
+	if t.Databases[target.Database].WritesCommitStatuses {
+		apps = append(apps, t.readAppBehindStatuses(ctx, target))
 	}
 	return apps
+}
+
+// readAppBehindStatuses takes the newest commit with a successful status as the live release.
+func (t Tools) readAppBehindStatuses(ctx context.Context, target ops.Target) liveApp {
+	app := liveApp{name: "your application", isAssumed: true}
+	if t.TaskRecords == nil {
+		return app
+	}
+
+	if record, err := release.Records.Read(ctx, t.TaskRecords, target.Database); err == nil {
+		app.migrations = t.listMigrationsOfCommit(ctx, target, record.Value.Gates[release.StatusGate].Released)
+	}
+	return app
+}
+
+// listMigrationsOfCommit returns nil if the commit is unknown, or cannot be read.
+func (t Tools) listMigrationsOfCommit(ctx context.Context, target ops.Target, commit string) []string {
+	if commit == "" {
+		return nil
+	}
+	return migrate.Names(t.ReadFilesOfCommit(ctx, target, commit).Set.Migrations)
 }
 
 // listAppsThatLackMigrations returns the applications whose live code is older than at least one of these migrations.

@@ -1,0 +1,76 @@
+package releases_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/command"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
+)
+
+type succeededDeferral struct{ SingleRequestStore }
+
+func (succeededDeferral) ListRequests(context.Context, approval.Filter) ([]approval.Request, error) {
+	return []approval.Request{{ID: 2}}, nil
+}
+
+func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T) {
+	t.Parallel()
+	for _, isAtVercel := range []bool{true, false} {
+		r, end := NewReleaseFixture(t)
+		t.Cleanup(end)
+		r.MigrateTo(2)
+		if isAtVercel {
+			r.Tools.Apps = []command.App{r.App}
+		}
+		r.Tools.Configure("orders", func(d *command.Database) {
+			d.Migrations.Repository = &columnDroppingBranch{FakeBranch{1, 3}}
+			d.SuspendsWhenIdle, d.WritesCommitStatuses = true, !isAtVercel
+		})
+		tools := r.Tools.Wire().Migrations
+		tools.TaskRecords = &tasktest.MemoryStore{}
+
+		var last migrations.MergeSummary
+		checkTwice := func() migrations.MergedMigrations {
+			t.Helper()
+			first, err := tools.CheckMergedMigrations(t.Context(), Orders, last)
+			testkit.FailOnError(t, err)
+			last = first.Summarize()
+
+			second, err := tools.CheckMergedMigrations(t.Context(), Orders, last)
+			if err != nil || first.IsSkipped || !second.IsSkipped {
+				t.Fatalf("skipped = %t, %t, %v, want only the second check", first.IsSkipped, second.IsSkipped, err)
+			}
+			return first
+		}
+
+		drop, planned := checkTwice().Due[0], r.Plan(t, "migrate up orders")
+		if text := planned.View.FormatText(); !strings.Contains(text, "run it after the release") {
+			t.Errorf("want the offer to defer in:\n%s", text)
+		}
+
+		r.History.Accepted = []migrate.AcceptedDifference{{Name: drop.Name, Sum: drop.Up.Sum}}
+		tools.Requests = succeededDeferral{}
+		if checkTwice().WaitReason == "" {
+			t.Error("the drop does not wait for the release")
+		}
+
+		r.StartBuild(1)
+		r.FinishBuild(1)
+		r.Vercel.ForcePromote("dpl_1")
+		record := release.Record{Gates: map[string]release.Gate{release.StatusGate: {Released: CommitSHA(1)}}}
+		testkit.FailOnError(t, release.Records.Write(t.Context(), tools.TaskRecords, "orders", record))
+
+		firstCard := approval.Request{Command: "migrate up", Plan: planned.Plan}
+		if merged := checkTwice(); !merged.ReleaseIsLive || merged.ExplainOutdated(firstCard) == "" {
+			t.Errorf("got %+v, want a new card after the release", merged)
+		}
+	}
+}
