@@ -153,6 +153,7 @@ var sharedAdapters = []string{
 	"ops/postgres/sideeffects", // checks SQL over the connection of its caller
 	"ops/postgres/connect",     // opens connections to PostgreSQL
 	"ops/postgres/scratchdb",   // creates temporary databases
+	"ops/catalog",              // has the model of a schema and its queries, and opens no connection
 	"ops/catalog/ownership",    // defines the application's objects, and opens no connection
 	"ops/pgtools",              // runs PostgreSQL's own programs
 	"ops/redis",                // parses addresses and limits connections

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
@@ -64,19 +65,21 @@ func (i inquiry) judgeTable() evidence {
 	if named == "" {
 		return evidence{}
 	}
-	if len(i.catalogue.Tables) == 0 {
+	if len(i.catalogue.Relations) == 0 {
 		return i.describeMissing(fitsError, "table", named)
 	}
 
 	schema, name := splitQualifiedName(named)
-	switch table := i.catalogue.Tables[0]; {
+	switch table := i.catalogue.Relations[0]; {
 	case !strings.EqualFold(table.Schema, schema):
-		elsewhere := newEvidence(fitsError, "%v exists, but %v does not.", literalName(table.Name), answer.LiteralName(schema+"."+name))
-		elsewhere.title = fmt.Sprintf("%s is in the schema %s", answer.ShortName(table.BareName), answer.ShortName(table.Schema))
+		elsewhere := newEvidence(fitsError, "%v exists, but %v does not.",
+			literalName(table.SQLName), answer.LiteralName(schema+"."+name))
+		elsewhere.title = fmt.Sprintf("%s is in the schema %s",
+			answer.ShortName(table.Name), answer.ShortName(table.Schema))
 		elsewhere.fix = answer.PlainText("If that is the right table, set its schema in the application. Otherwise apply the migration that creates it.")
 		return elsewhere
-	case table.BareName != name:
-		return describeSpelling(fitsError, "table", table.BareName, name)
+	case table.Name != name:
+		return describeSpelling(fitsError, "table", table.Name, name)
 	}
 	return describeExisting(named)
 }
@@ -100,14 +103,14 @@ func (i inquiry) judgeColumn() evidence {
 		return i.describeMissing(fitsError, "column", name)
 	}
 
-	column, found := table.FindColumn(name)
+	column, found := errorfacts.FindColumn(table, name)
 	switch {
 	case !found:
-		return i.describeMissing(provesCause, "column", table.Name+"."+name)
+		return i.describeMissing(provesCause, "column", table.SQLName+"."+name)
 	case column.Name != name:
 		return describeSpelling(fitsError, "column", column.Name, name)
 	}
-	return describeExisting(table.Name + "." + name)
+	return describeExisting(table.SQLName + "." + name)
 }
 
 // describeStaleCache reports that the database has what PostgREST does not know.
@@ -130,7 +133,7 @@ func (i inquiry) judgeAPITable() evidence {
 func (i inquiry) judgeAPIColumn() evidence {
 	judged := i.judgeColumn()
 	if judged.weight == hasNames {
-		return i.describeStaleCache(provesCause, i.catalogue.Tables[0].Name+"."+i.pasted.Names["column"])
+		return i.describeStaleCache(provesCause, i.catalogue.Relations[0].SQLName+"."+i.pasted.Names["column"])
 	}
 	return judged
 }
@@ -148,24 +151,27 @@ func (i inquiry) judgeAPIFunction() evidence {
 	}
 
 	arguments := errorcause.SplitNames(i.pasted.Names["arguments"])
-	if slices.ContainsFunc(functions, func(f errorfacts.Function) bool { return f.Schema == schema && f.Name == name && f.Accepts(arguments) }) {
+	fitsCall := func(f catalog.Function) bool {
+		return f.Schema == schema && f.Name == name && errorfacts.AcceptsCall(f, arguments)
+	}
+	if slices.ContainsFunc(functions, fitsCall) {
 		return i.describeStaleCache(fitsError, named)
 	}
 
-	formatCall := func(f errorfacts.Function) answer.Text {
-		call := answer.WithoutPublicSchema(f.Schema+"."+f.Name) + "(" + strings.Join(f.Arguments, ", ") + ")"
+	formatCall := func(f catalog.Function) answer.Text {
+		call := answer.WithoutPublicSchema(f.Schema+"."+f.Name) + "(" + strings.Join(f.ArgumentNames, ", ") + ")"
 		return answer.Text{answer.LiteralSpan(ops.Printable(call, maxDefinitionRunes))}
 	}
-	called := formatCall(errorfacts.Function{Schema: schema, Name: name, Arguments: arguments})
+	called := formatCall(catalog.Function{Object: catalog.Object{Schema: schema, Name: name}, ArgumentNames: arguments})
 	different := newEvidence(fitsError, "The application calls %v, but the database has %v.", called, listItems(functions, formatCall))
 	different.title = "The call does not fit the function " + answer.ShortName(name)
 	different.fix = answer.PlainText("Use the function's schema and exactly its argument names, or change the function with a migration.")
 	return different
 }
 
-func (i inquiry) judgeAPIRelationship(table errorfacts.Table) evidence {
-	first, second := plainName(table.Name), plainName(i.pasted.Names["related"])
-	keys := i.catalogue.ForeignKeys
+func (i inquiry) judgeAPIRelationship(table catalog.Relation) evidence {
+	first, second := plainName(table.SQLName), plainName(i.pasted.Names["related"])
+	keys := i.catalogue.KeysToRelated
 	switch {
 	case !i.catalogue.HasRelatedTable:
 		return newEvidence(excluded, "There is no table %v.", answer.LiteralSpan(second))

@@ -103,8 +103,12 @@ func (q Query) statements(server ask.Server) []string {
 	return append(slices.Clone(q.preludes), expandPlaceholders(sql, version))
 }
 
-// fileText returns the text of the query's file, or an empty string if the query has no file.
+// fileText returns the text of the query, or an empty string if its statements are generated.
 func (q Query) fileText() string {
+	if q.text != "" {
+		return q.text
+	}
+
 	sql, _ := queryFiles.ReadFile("sql/" + q.fileName + ".sql") // statusQuery has checked that the file exists
 	return string(sql)
 }

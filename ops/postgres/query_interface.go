@@ -13,6 +13,7 @@ import (
 // Query is one query file with its arguments, and a function that stores its answer.
 type Query struct {
 	fileName           string                     // file name in sql/, without the extension
+	text               string                     // replaces the file
 	preludes           []string                   // statements to run before it
 	timeout            time.Duration              // 0 means ask.StatementTimeout
 	args               [][]byte                   // $1, $2 … of the statement, as text; nil is NULL
@@ -31,6 +32,12 @@ func QueryInto[T any](file string, r *Reading[T]) Query {
 func GeneratedQuery[T any](name string, r *Reading[T], statements func(version int) []string) Query {
 	store := func(_ *Status, answer []byte, fault *ops.Error) { r.setAnswer(name, answer, fault) }
 	return Query{fileName: name, generateStatements: statements, storeAnswer: store}
+}
+
+// StatementInto is like QueryInto for a fixed statement of another package. The name appears in the log.
+func StatementInto[T any](name, sql string, r *Reading[T]) Query {
+	store := func(_ *Status, answer []byte, fault *ops.Error) { r.setAnswer(name, answer, fault) }
+	return Query{fileName: name, text: sql, storeAnswer: store}
 }
 
 // WithArgs adds arguments, as text.

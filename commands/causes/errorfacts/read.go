@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"strconv"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -60,18 +62,28 @@ type Reader struct{ Server *postgres.Reader }
 // Read looks up the names of a known error. Like a status, it never fails.
 func (r Reader) Read(ctx context.Context, database string, e errorcause.Error) (report Report) {
 	names, _ := json.Marshal(e.Names) // strings cannot fail
+	var objects postgres.Reading[catalog.Database]
 	report.ReportHeader = r.Server.RunQueries(ctx, database,
 		postgres.QueryInto("sessions", &report.Sessions),
+		postgres.StatementInto("error_objects", catalog.SearchSQL(), &objects).WithArgs(string(names)),
 		postgres.QueryInto("error_facts", &report.Catalogue).WithArgs(string(names)))
 	if report.Down != nil {
 		return report
 	}
 
-	catalogue := report.Catalogue.Value
-	table, key, _ := catalogue.FindConstraint(e)
+	if objects.Fault != nil {
+		report.Catalogue = postgres.Reading[Catalogue]{Fault: objects.Fault}
+	}
+	if report.Catalogue.Fault == nil {
+		report.Catalogue.Value.Database = objects.Value
+	}
+
+	table, key, _ := report.Catalogue.Value.FindConstraint(e)
+	column, sequence, hasSequence := FindKeySequence(table, key)
 	switch {
-	case e.Check == errorcause.CheckUniqueKey && key.Sequence != "":
-		report.Rows = r.readRows(ctx, database, "error_sequence", key.SequenceOID, table.OID, key.Columns[0])
+	case e.Check == errorcause.CheckUniqueKey && hasSequence:
+		sequenceOID, tableOID := strconv.FormatInt(sequence.OID, 10), strconv.FormatInt(table.OID, 10)
+		report.Rows = r.readRows(ctx, database, "error_sequence", sequenceOID, tableOID, column.Name)
 	case e.Check == errorcause.CheckFailedMigration, e.Check == errorcause.CheckMigrationHistory:
 		report.Prisma = r.readPrismaHistory(ctx, database)
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/review/livefacts"
 	"github.com/dbbot/dbbot/ops/review/probe"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
@@ -100,7 +100,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 				report.TablesWithNewChecks = append(report.TablesWithNewChecks, string(key))
 			}
 		}
-		if pair.before.StoresRows {
+		if pair.before.IsTable() {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
 		} else if !hasStatements { // otherwise these show whether the application reads the columns
 			report.Findings = append(report.Findings, pair.findLostViewColumns()...)
@@ -122,8 +122,9 @@ func (s *Snapshot) hasOtherAccess(after *Snapshot, key TableKey) bool {
 func (s *Snapshot) listChangedTables(after *Snapshot) (names []string) {
 	for _, old := range s.tables {
 		_, name := schema.SplitKey(string(old.Key))
-		present, _ := ops.Find(after.tables, func(t table) bool { return t.OID == old.OID })
-		if slices.Contains(s.application.NamedTables, name) || !reflect.DeepEqual(old, present) || s.hasOtherAccess(after, old.Key) {
+		present, exists := ops.Find(after.tables, func(t table) bool { return t.OID == old.OID })
+		isChanged := !exists || !old.hasSameStructure(present) || s.hasOtherAccess(after, old.Key)
+		if isChanged || slices.Contains(s.application.NamedTables, name) {
 			names = append(names, name)
 		}
 	}
@@ -134,22 +135,24 @@ func (s *Snapshot) listChangedTables(after *Snapshot) (names []string) {
 func takeSnapshot(ctx context.Context, conn *pgx.Conn, application Application, earlier *Snapshot) (*Snapshot, error) {
 	application.SearchPaths = application.Workload.SearchPaths
 	s := &Snapshot{application: application}
+	var database catalog.Database
 	var batch pgx.Batch
 	batch.Queue("SET search_path = pg_catalog, public") // PostgreSQL writes the names of this search path without their schema
 	batch.Queue("SET jit = off")
-	batch.Queue(tablesSQL).Query(connect.CollectInto(&s.tables, pgx.RowTo[table]))
-	livefacts.QueueAccess(&batch, &s.access)
+	batch.Queue(catalog.CopySQL()).QueryRow(connect.ScanInto(&database))
 	if earlier != nil {
 		s.calls = slices.Clone(earlier.calls)
 	} else {
 		batch.Queue(callsSQL).Query(connect.CollectInto(&s.calls, scanCall))
 	}
-	s.catalogue = probe.QueueCatalogue(&batch, application.Options)
 	err := conn.SendBatch(ctx, &batch).Close()
 	if err != nil {
 		return nil, err
 	}
 
+	s.tables = listTables(&database)
+	s.access = schema.NewAccessFacts(&database)
+	s.catalogue = probe.NewCatalogue(&database, application.Options)
 	if earlier != nil {
 		s.catalogue.KeepConditions(earlier.catalogue)
 	} else {

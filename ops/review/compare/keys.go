@@ -2,11 +2,15 @@ package compare
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
+
+type uniqueKey catalog.Index
 
 // LostKey is a unique key that ON CONFLICT can no longer use, although its table and its columns still exist.
 type LostKey struct {
@@ -17,16 +21,17 @@ type LostKey struct {
 }
 
 func (t tablePair) findLostKeys() (lost []LostKey) {
-	for _, key := range t.before.Keys {
-		isKept := slices.ContainsFunc(t.after.Keys, func(k uniqueKey) bool { return k.OID == key.OID })
+	newKeys := t.after.listUniqueKeys()
+	for _, key := range t.before.listUniqueKeys() {
+		isKept := slices.ContainsFunc(newKeys, func(k uniqueKey) bool { return k.OID == key.OID })
 		losesColumn := slices.ContainsFunc(key.ColumnNumbers, func(n int) bool { return t.findColumnAfter(n).Name == "" })
 		if isKept || losesColumn {
 			continue
 		}
 
 		key.Parts = t.renameParts(key)
-		if !slices.ContainsFunc(t.after.Keys, key.isReplacedBy) {
-			isUnique := slices.ContainsFunc(t.after.Keys, key.isImpliedBy)
+		if !slices.ContainsFunc(newKeys, key.isReplacedBy) {
+			isUnique := slices.ContainsFunc(newKeys, key.isImpliedBy)
 			lost = append(lost, LostKey{Table: t.after.Key, Name: key.Name, Parts: key.Parts, AllowsDuplicates: !isUnique})
 		}
 	}
@@ -36,8 +41,9 @@ func (t tablePair) findLostKeys() (lost []LostKey) {
 // renameParts returns the parts of a key with the names that their columns have after the migration.
 func (t tablePair) renameParts(key uniqueKey) []string {
 	return ops.Map(key.Parts, func(part string) string {
-		if i := slices.IndexFunc(key.ColumnNumbers, func(n int) bool { return t.before.findColumnByNumber(n).SQL == part }); i >= 0 {
-			return t.findColumnAfter(key.ColumnNumbers[i]).SQL
+		isPart := func(n int) bool { return t.before.findColumnByNumber(n).SQLName == part }
+		if i := slices.IndexFunc(key.ColumnNumbers, isPart); i >= 0 {
+			return t.findColumnAfter(key.ColumnNumbers[i]).SQLName
 		}
 		return part
 	})
@@ -54,21 +60,41 @@ func (u uniqueKey) isReplacedBy(other uniqueKey) bool {
 	return u.isImpliedBy(other) && len(other.Parts) == len(u.Parts) && (u.IsDeferrable || !other.IsDeferrable)
 }
 
+// maxValueByType has the largest value of a sequence that fits into each type.
+var maxValueByType = map[string]int64{
+	"smallint": math.MaxInt16, "integer": math.MaxInt32, "bigint": math.MaxInt64, "numeric": math.MaxInt64,
+}
+
+func listAscendingSequences(c catalog.Column) []catalog.Sequence {
+	return ops.Filter(c.Sequences, func(s catalog.Sequence) bool { return s.IsAscending })
+}
+
 // findShortSequences finds sequences that still end where the old type of their widened column ended.
 func (t tablePair) findShortSequences() (short []lint.Finding) {
-	for _, sequence := range t.after.Sequences {
-		wasWidened := slices.ContainsFunc(t.before.Sequences, func(old columnSequence) bool {
-			isSameColumn := old.Column == sequence.Column || t.before.OID == t.after.OID && old.Number == sequence.Number
-			return isSameColumn && old.ColumnEnd < sequence.ColumnEnd && sequence.End <= old.ColumnEnd
-		})
-		if wasWidened {
+	for _, c := range t.after.Columns {
+		for _, sequence := range listAscendingSequences(c) {
+			if !t.wasWidenedBeyond(c, sequence.MaxValue) {
+				continue
+			}
+
+			column := Object{t.after.Key, c.Name}
 			short = append(short, lint.Finding{
 				Rule: "sequence-ends-early", Level: lint.Warning, Table: string(t.after.Key),
-				Message:  fmt.Sprintf("%s is widened, but its sequence still ends at %d.", Object{t.after.Key, sequence.Column}, sequence.End),
+				Message:  fmt.Sprintf("%s is widened, but its sequence still ends at %d.", column, sequence.MaxValue),
 				Why:      "Every INSERT fails after that.",
-				SaferSQL: "ALTER SEQUENCE " + sequence.Name + " AS bigint NO MAXVALUE;",
+				SaferSQL: "ALTER SEQUENCE " + sequence.SQLName + " AS bigint NO MAXVALUE;",
 			})
 		}
 	}
 	return short
+}
+
+// wasWidenedBeyond reports whether the column had a sequence, and a narrower type that could already hold the value.
+func (t tablePair) wasWidenedBeyond(c catalog.Column, value int64) bool {
+	return slices.ContainsFunc(t.before.Columns, func(old catalog.Column) bool {
+		isSameColumn := old.Name == c.Name || t.before.OID == t.after.OID && old.Number == c.Number
+		oldMax, wasNumber := maxValueByType[old.BareType]
+		wasNarrower := wasNumber && oldMax < maxValueByType[c.BareType]
+		return isSameColumn && wasNarrower && value <= oldMax && len(listAscendingSequences(old)) > 0
+	})
 }

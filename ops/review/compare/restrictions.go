@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -64,11 +65,11 @@ func (use tableUse) needs(privilege string) bool {
 // outcomes of INSERTs that leave out a newly required column.
 func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outcomes []outcome) {
 	restrictions := append(t.findColumnRestrictions(report), t.findNewConstraints()...)
-	var required []column
+	var required []catalog.Column
 	for _, c := range t.after.Columns {
 		if c.IsFilled {
 			report.FilledColumns = append(report.FilledColumns, string(t.after.Key)+"."+c.Name)
-		} else if c.IsNotNull && !t.findColumnBefore(c.Number).isRequired() {
+		} else if c.IsNotNull && !isRequired(t.findColumnBefore(c.Number)) {
 			required = append(required, c)
 		}
 	}
@@ -109,12 +110,13 @@ func (t tablePair) findColumnRestrictions(report *Report) (restrictions []Restri
 			restrictions = append(restrictions, Restriction{Object: object, Kind: NewType})
 			if c.TypeOID != old.TypeOID { // otherwise the values have new names
 				report.Findings = append(report.Findings, lint.Finding{
-					Rule: "enum-replaced", Level: lint.Warning, Table: string(t.after.Key), Name: strings.Trim(old.Type, `"[]`),
+					Rule: "enum-replaced", Level: lint.Warning, Table: string(t.after.Key),
+					Name:    strings.Trim(old.BareType, `"[]`),
 					Message: fmt.Sprintf("%s no longer accepts %s.", object, ops.JoinNames(lostValues, len(lostValues))),
 					Why:     "Code that still sends such a value fails.",
 				})
 			}
-		case c.EnumValues == nil && !c.acceptsValuesOf(old):
+		case c.EnumValues == nil && !acceptsOldValues(c, old):
 			restrictions = append(restrictions, Restriction{Object: object, Kind: NewType})
 		}
 	}
@@ -124,12 +126,14 @@ func (t tablePair) findColumnRestrictions(report *Report) (restrictions []Restri
 // numberTypes each hold all values of those before them.
 var numberTypes = []string{"smallint", "integer", "bigint", "numeric"}
 
-func (c column) acceptsValuesOf(old column) bool {
-	if c.Type == old.Type {
+func acceptsOldValues(c, old catalog.Column) bool {
+	if c.BareType == old.BareType {
 		return c.Modifier < 0 || old.Modifier >= 0 && c.Modifier >= old.Modifier
 	}
-	isWiderNumber := slices.Contains(numberTypes, old.Type) && slices.Index(numberTypes, c.Type) > slices.Index(numberTypes, old.Type)
-	return c.Modifier < 0 && (isWiderNumber || c.Type == "text" || c.Type == "character varying")
+
+	oldRank := slices.Index(numberTypes, old.BareType)
+	isWiderNumber := oldRank >= 0 && slices.Index(numberTypes, c.BareType) > oldRank
+	return c.Modifier < 0 && (isWiderNumber || c.BareType == "text" || c.BareType == "character varying")
 }
 
 // findNewConstraints omits constraints of new columns, which live code does not write.
@@ -140,13 +144,16 @@ func (t tablePair) findNewConstraints() (restrictions []Restriction) {
 		}
 	}
 
-	for _, c := range t.after.Constraints {
-		if !slices.ContainsFunc(t.before.Constraints, func(old constraint) bool { return old.OID == c.OID || old.Definition == c.Definition }) {
+	oldChecks, oldKeys := t.before.listChecks(), t.before.listUniqueKeys()
+	for _, c := range t.after.listChecks() {
+		isSame := func(old catalog.Constraint) bool { return old.OID == c.OID || old.Definition == c.Definition }
+		if !slices.ContainsFunc(oldChecks, isSame) {
 			add(c.Name, c.ColumnNumbers)
 		}
 	}
-	for _, key := range t.after.Keys {
-		if !slices.ContainsFunc(t.before.Keys, func(old uniqueKey) bool { return old.OID == key.OID || key.isImpliedBy(old) }) {
+	for _, key := range t.after.listUniqueKeys() {
+		impliesKey := func(old uniqueKey) bool { return old.OID == key.OID || key.isImpliedBy(old) }
+		if !slices.ContainsFunc(oldKeys, impliesKey) {
 			add(key.Name, key.ColumnNumbers)
 		}
 	}
@@ -191,7 +198,7 @@ func listLiveUses(workload Workload, table TableKey) (uses []access.Use) {
 }
 
 // checkInsertsFill reports whether there are INSERTs, and all of them give the column a value. The others get an error.
-func (t tablePair) checkInsertsFill(c column, uses []tableUse, outcomes []outcome) bool {
+func (t tablePair) checkInsertsFill(c catalog.Column, uses []tableUse, outcomes []outcome) bool {
 	hasInserts, fillAll := false, true
 	for _, use := range uses {
 		hasInserts = hasInserts || len(use.inserts) > 0
@@ -209,10 +216,10 @@ func (t tablePair) checkInsertsFill(c column, uses []tableUse, outcomes []outcom
 }
 
 // omitsColumn also returns true for DEFAULT, which Drizzle sends for each column that the code leaves out.
-func (t tablePair) omitsColumn(insert *pg.InsertStmt, c column) bool {
+func (t tablePair) omitsColumn(insert *pg.InsertStmt, c catalog.Column) bool {
 	position := slices.IndexFunc(insert.GetCols(), func(n *pg.Node) bool { return n.GetResTarget().GetName() == c.Name })
 	if len(insert.GetCols()) == 0 && insert.GetSelectStmt() != nil {
-		position = slices.IndexFunc(t.before.Columns, func(old column) bool { return old.Name == c.Name })
+		position = slices.IndexFunc(t.before.Columns, func(old catalog.Column) bool { return old.Name == c.Name })
 	}
 
 	return position < 0 || slices.ContainsFunc(insert.GetSelectStmt().GetSelectStmt().GetValuesLists(), func(row *pg.Node) bool {

@@ -1,66 +1,60 @@
 package compare
 
 import (
-	_ "embed"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
-//go:embed tables.sql
-var tablesSQL string
-
+// table is a table or a view whose changes the application may notice.
 type table struct {
-	OID                 int64
-	Key                 TableKey
-	StoresRows          bool // it is no view
-	Columns             []column
-	Constraints         []constraint // except for unique keys
-	ViewSQL             string
-	BypassesRowSecurity bool // a view reads a table with hidden rows with its owner's rights
-	Keys                []uniqueKey
-	Sequences           []columnSequence
+	*catalog.Relation
+	Key TableKey
 }
 
-type column struct {
-	Number     int
-	Name       string
-	SQL        string // the quoted name
-	Type       string // without its modifier
-	TypeOID    int64
-	Modifier   int      // grows with the length or precision; -1 for no limit
-	EnumValues []string // nil for other types
-	IsNotNull  bool
-	IsFilled   bool // a default or a trigger gives it a value
+// listTables omits partitions, which follow their table.
+func listTables(d *catalog.Database) (tables []table) {
+	for i, r := range d.Relations {
+		if r.Parent == "" && r.Kind != catalog.ForeignTable {
+			tables = append(tables, table{Relation: &d.Relations[i], Key: TableKey(r.Key)})
+		}
+	}
+	return tables
 }
 
-func (c column) isRequired() bool { return c.IsNotNull && !c.IsFilled }
-
-type constraint struct {
-	OID           int64
-	Name          string
-	Definition    string
-	ColumnNumbers []int
+func (t table) listUniqueKeys() (keys []uniqueKey) {
+	for _, index := range t.Indexes {
+		if index.Unique && index.Valid {
+			keys = append(keys, uniqueKey(index))
+		}
+	}
+	return keys
 }
 
-type uniqueKey struct {
-	OID           int64
-	Name          string
-	Parts         []string // quoted columns and expressions
-	Condition     string   // of a partial index
-	ColumnNumbers []int    // of the columns that the parts use
-	IsDeferrable  bool     // ON CONFLICT cannot use such a key
+// listChecks returns the constraints besides unique keys. For new rows, it does not matter whether they are valid.
+func (t table) listChecks() []catalog.Constraint {
+	checks := t.ListConstraints(catalog.CheckConstraint, catalog.ForeignKey, catalog.ExclusionConstraint)
+	for i, check := range checks {
+		checks[i].Definition = strings.ReplaceAll(check.Definition, " NOT VALID", "")
+		checks[i].IsValid = true
+	}
+	return checks
 }
 
-type columnSequence struct {
-	Name      string // as SQL
-	End       int64
-	Column    string
-	Number    int
-	ColumnEnd int64 // the largest value of the column's type
+func (t table) hasSameStructure(other table) bool {
+	return t.Key == other.Key &&
+		t.ViewSQL == other.ViewSQL &&
+		t.BypassesRowSecurity == other.BypassesRowSecurity &&
+		reflect.DeepEqual(t.Columns, other.Columns) &&
+		reflect.DeepEqual(t.listChecks(), other.listChecks()) &&
+		reflect.DeepEqual(t.listUniqueKeys(), other.listUniqueKeys())
 }
+
+func isRequired(c catalog.Column) bool { return c.IsNotNull && !c.IsFilled }
 
 // tablePair is a table before and after the migration.
 type tablePair struct{ before, after table }
@@ -80,27 +74,31 @@ func pairTables(before, after []table) (pairs []tablePair) {
 	return pairs
 }
 
-// findColumn returns a column of the table from in the table to: by its name, which the application uses, or under its other
-// name. It returns the zero column if there is none.
-func findColumn(number int, from, to table) column {
+// findColumn returns a column of the table from in the table to: by its name, which the application uses, or under
+// its other name. It returns the zero column if there is none.
+func findColumn(number int, from, to table) catalog.Column {
 	name := from.findColumnByNumber(number).Name
-	if i := slices.IndexFunc(to.Columns, func(c column) bool { return c.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(to.Columns, func(c catalog.Column) bool { return c.Name == name }); i >= 0 {
 		return to.Columns[i]
 	}
 	if from.OID == to.OID {
 		return to.findColumnByNumber(number)
 	}
-	return column{}
+	return catalog.Column{}
 }
 
-func (t table) findColumnByNumber(number int) column {
-	c, _ := ops.Find(t.Columns, func(c column) bool { return c.Number == number })
+func (t table) findColumnByNumber(number int) catalog.Column {
+	c, _ := ops.Find(t.Columns, func(c catalog.Column) bool { return c.Number == number })
 	return c
 }
 
-func (t tablePair) findColumnAfter(number int) column { return findColumn(number, t.before, t.after) }
+func (t tablePair) findColumnAfter(number int) catalog.Column {
+	return findColumn(number, t.before, t.after)
+}
 
-func (t tablePair) findColumnBefore(number int) column { return findColumn(number, t.after, t.before) }
+func (t tablePair) findColumnBefore(number int) catalog.Column {
+	return findColumn(number, t.after, t.before)
+}
 
 // Object is a table, or one of its columns or constraints.
 type Object struct {
@@ -122,7 +120,7 @@ func findDroppedData(before, after []table) (dropped []lint.Finding) {
 		})
 	}
 
-	for _, old := range ops.Filter(before, func(t table) bool { return t.StoresRows }) {
+	for _, old := range ops.Filter(before, table.IsTable) {
 		i := slices.IndexFunc(after, func(t table) bool { return t.OID == old.OID })
 		if i < 0 {
 			add("drop-table", Object{Table: old.Key})

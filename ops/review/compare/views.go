@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -44,7 +45,8 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 		if existed && !isSame { // the old expression may have hidden values
 			add("shows other values in "+ops.PrintableName(c.Name), oldSQL, now.columns[c.Name])
 		}
-		if !now.mayDependOnUser && !slices.ContainsFunc(t.before.Columns, func(old column) bool { return old.Name == c.Name }) {
+		hasSameName := func(old catalog.Column) bool { return old.Name == c.Name }
+		if !now.mayDependOnUser && !slices.ContainsFunc(t.before.Columns, hasSameName) {
 			newColumns = append(newColumns, c.Name)
 		}
 	}
@@ -56,8 +58,8 @@ func (t tablePair) compareView(after *Snapshot) (findings []lint.Finding) {
 
 // findLostViewColumns finds the columns that a view lacks after it was dropped and created again. No statement names them.
 func (t tablePair) findLostViewColumns() []lint.Finding {
-	isLost := func(c column) bool { return t.findColumnAfter(c.Number).Name == "" }
-	names := ops.Map(ops.Filter(t.before.Columns, isLost), func(c column) string { return c.Name })
+	isLost := func(c catalog.Column) bool { return t.findColumnAfter(c.Number).Name == "" }
+	names := ops.Map(ops.Filter(t.before.Columns, isLost), func(c catalog.Column) string { return c.Name })
 	if len(names) == 0 {
 		return nil
 	}

@@ -5,7 +5,6 @@ package livefacts
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -27,9 +27,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 )
-
-//go:embed facts.sql
-var factsSQL string
 
 // Reader is not safe for concurrent use.
 type Reader struct {
@@ -42,20 +39,19 @@ func NewReader(conn *apply.Conn) *Reader { return &Reader{conn: conn} }
 // ReadFacts reads what the linter needs to know about the named relations, which may include indexes, and about related
 // tables. nil means all relations. EstimateChangedRows tells how many rows the statements would change. ReadFacts
 // returns an *ops.Error.
-func (r *Reader) ReadFacts(ctx context.Context, relationNames []string) (facts schema.Facts, _ error) {
-	if err := r.conn.Reader().QueryRow(ctx, factsSQL, relationNames, false).Scan(&facts); err != nil {
-		return facts, r.conn.ExplainReadError(err)
+func (r *Reader) ReadFacts(ctx context.Context, relationNames []string) (schema.Facts, error) {
+	var database catalog.Database
+	sql := catalog.PlanSQL(r.conn.HistoryTable())
+	if err := r.conn.Reader().QueryRow(ctx, sql, relationNames).Scan(&database); err != nil {
+		return schema.Facts{}, r.conn.ExplainReadError(err)
 	}
+
+	facts := schema.NewFacts(&database)
 	facts.SearchPath, facts.Tool = r.conn.SearchPath().Schemas, r.conn.Tool()
 	if len(facts.Tables) > 0 {
 		r.correctRowsAndUse(ctx, facts.Tables)
 	}
 	return facts, nil
-}
-
-// QueueAccess queues a query that reads only who can access the objects of a database.
-func QueueAccess(batch *pgx.Batch, facts *schema.Facts) {
-	batch.Queue(factsSQL, nil, true).QueryRow(connect.ScanInto(facts))
 }
 
 // ReadPlanFacts is like ReadFacts. It also asks PostgreSQL about the rows, names and types in the statements of the steps.

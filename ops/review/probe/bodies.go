@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -19,10 +20,11 @@ import (
 // The extension `plpgsql_check` does the same, but can crash the server, which is often the live one.
 
 func (e *Examination) queueBodies(p *pipeline, owner Caller) {
-	for _, f := range ops.Filter(e.Functions, func(f function) bool { return f.IsPLpgSQL && !e.isOmitted(f.Name) }) {
-		body, triggers := buildPlanningBody(f), f.Triggers
+	isPlanned := func(f catalog.Function) bool { return f.Language == "plpgsql" && !e.isOmitted(f.Name) }
+	for _, f := range ops.Filter(e.Functions, isPlanned) {
+		body, triggers := buildPlanningBody(f), e.triggers[f.OID]
 		if !f.IsTrigger {
-			triggers = []trigger{{}}
+			triggers = []tableTrigger{{}}
 		}
 
 		for _, t := range triggers {
@@ -53,7 +55,7 @@ const guardedStatementFormat = `BEGIN %s; EXCEPTION WHEN OTHERS THEN IF %s THEN
 
 // buildPlanningBody returns a body with the function's variables that plans its statements and runs none. It returns "" if
 // the function cannot be parsed.
-func buildPlanningBody(f function) string {
+func buildPlanningBody(f catalog.Function) string {
 	parsed, isParsed := script.ParsePLpgSQL(f.Definition)
 	if !isParsed {
 		return ""
@@ -112,7 +114,7 @@ var (
 
 // isBodyFault reports whether a statement that cannot be planned would fail if the function reached it. It is false if the
 // function may avoid the statement for that reason. Only running the function can decide then.
-func (c *Catalogue) isBodyFault(f function, r result) bool {
+func (c *Catalogue) isBodyFault(f catalog.Function, r result) bool {
 	switch r.Code {
 	case pgerrcode.InvalidTextRepresentation: // a constant, such as a value that its enum has lost
 		value := quotedValue.FindStringSubmatch(r.Message)
@@ -129,7 +131,7 @@ func (c *Catalogue) isBodyFault(f function, r result) bool {
 
 // isCreatedByFunction reports whether the message names a table that exists only after some function has run.
 func (c *Catalogue) isCreatedByFunction(message string) bool {
-	return slices.ContainsFunc(c.Functions, func(f function) bool {
+	return slices.ContainsFunc(c.Functions, func(f catalog.Function) bool {
 		isNamed := func(found []string) bool { return HasWord(message, found[1]) }
 		return slices.ContainsFunc(createdTable.FindAllStringSubmatch(f.Definition, -1), isNamed)
 	})

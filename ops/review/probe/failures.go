@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgerrcode"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
@@ -56,8 +57,8 @@ func (e *Examination) findResult(s subject, other result) result {
 	return r
 }
 
-func (c *Catalogue) findFunction(signature string) function {
-	f, _ := ops.Find(c.Functions, func(f function) bool { return f.Signature == signature })
+func (c *Catalogue) findFunction(signature string) catalog.Function {
+	f, _ := ops.Find(c.Functions, func(f catalog.Function) bool { return f.Signature == signature })
 	return f
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -173,15 +174,15 @@ func (e *Examination) queueSignIn(p *pipeline, caller Caller) {
 // queueRelations leaves tables without code to the owner, because privileges alone decide there for other roles.
 func (e *Examination) queueRelations(p *pipeline, caller Caller, preparedTables []int64) {
 	for _, r := range e.Relations {
-		isPrepared := slices.Contains(preparedTables, r.OID) || r.IsView && !e.options.HasRealRows
-		isWorthTrying := r.HasCode || isPrepared && caller.Role == e.options.OwnerRole
+		isPrepared := slices.Contains(preparedTables, r.OID) || r.Kind == catalog.View && !e.options.HasRealRows
+		isWorthTrying := hasCode(r) || isPrepared && caller.Role == e.options.OwnerRole
 		if !isWorthTrying || e.isOmitted(r.Name) || (r.Key == UsersTable) != (caller.Role == authRole) {
 			continue
 		}
 
 		s, omitsInsert := subject{Caller: caller, table: r.Key}, caller.IsStranger && caller.Role != "anon"
 		e.queueProbe(p, s, "dbbot_use_relation", r.OID, omitsInsert, isPrepared)
-		if isPrepared && r.HasWritingTrigger && caller == (Caller{Role: "authenticated"}) {
+		if isPrepared && hasWritingTrigger(r) && caller == (Caller{Role: "authenticated"}) {
 			e.queueProbe(p, s, "dbbot_use_shared_rows", r.OID)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -26,13 +27,20 @@ func migrateAndExamine(tb testing.TB, conn *pgx.Conn, o Options, sql string) *Ex
 	return examineBefore(tb, conn, o, "")
 }
 
-func examineBefore(tb testing.TB, conn *pgx.Conn, o Options, migration string) *Examination {
+func readCatalogue(tb testing.TB, conn *pgx.Conn, o Options) *Catalogue {
 	tb.Helper()
+	var database catalog.Database
 	var batch pgx.Batch
 	batch.Queue("SET jit = off")
-	catalogue := QueueCatalogue(&batch, o)
+	batch.Queue(catalog.CopySQL()).QueryRow(connect.ScanInto(&database))
 	testkit.FailOnError(tb, conn.SendBatch(tb.Context(), &batch).Close())
 
+	return NewCatalogue(&database, o)
+}
+
+func examineBefore(tb testing.TB, conn *pgx.Conn, o Options, migration string) *Examination {
+	tb.Helper()
+	catalogue := readCatalogue(tb, conn, o)
 	catalogue.LimitToAffected(script.Parse([]byte(migration)).Statements)
 	examination, err := Examine(tb.Context(), conn.PgConn(), catalogue, o)
 	testkit.FailOnError(tb, err)

@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
@@ -84,7 +85,7 @@ func (c *Catalogue) isAffected(name string) bool {
 
 // isWorthCalling counts dynamic SQL only for a function that returns rows. The errors of such SQL may come from the
 // made-up arguments, so they are never reported.
-func (c *Catalogue) isWorthCalling(f function) bool {
+func (c *Catalogue) isWorthCalling(f catalog.Function) bool {
 	if f.IsTrigger || c.isOmitted(f.Name) {
 		return false
 	}
@@ -115,12 +116,14 @@ func (c *Catalogue) buildNameGraph(otherObjects []string) nameGraph {
 
 	for _, r := range c.Relations {
 		name := findFirstWord(r.Name)
-		if !r.IsView {
+		if r.IsTable() {
 			graph.tables = append(graph.tables, name)
 		}
-		for _, parent := range listWords(r.ParentNames) {
-			graph.needs[name] = append(graph.needs[name], parent)
-			graph.children[parent] = append(graph.children[parent], name)
+		for _, key := range r.ListConstraints(catalog.ForeignKey) {
+			for _, parent := range listWords(c.sqlNames[key.ReferencedOID]) {
+				graph.needs[name] = append(graph.needs[name], parent)
+				graph.children[parent] = append(graph.children[parent], name)
+			}
 		}
 	}
 	return graph

@@ -5,10 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -23,9 +20,7 @@ func TestProbesOmitOnlyWhatMigrationCannotAffect(t *testing.T) {
 		CREATE FUNCTION has_seat() RETURNS bool RETURN EXISTS (SELECT FROM seats);
 		CREATE POLICY p ON files USING (has_seat()); CREATE VIEW listing AS TABLE files`)
 
-	var batch pgx.Batch
-	catalogue := QueueCatalogue(&batch, ownerOptions)
-	testkit.FailOnError(t, clustertest.Connect(t, url).SendBatch(t.Context(), &batch).Close())
+	catalogue := readCatalogue(t, clustertest.Connect(t, url), ownerOptions)
 
 	const all = "Log book,files,has_seat,listing,notes,record,seats,teams,v1"
 	for migration, want := range map[string]string{
@@ -64,9 +59,7 @@ func TestScopeFollowsEveryKindOfUse(t *testing.T) {
 		CREATE TABLE files (name text CHECK (md5(name) <> ''));
 		CREATE RULE remember AS ON INSERT TO files DO ALSO INSERT INTO history VALUES (1)`)
 
-	var batch pgx.Batch
-	catalogue := QueueCatalogue(&batch, ownerOptions)
-	testkit.FailOnError(t, clustertest.Connect(t, url).SendBatch(t.Context(), &batch).Close())
+	catalogue := readCatalogue(t, clustertest.Connect(t, url), ownerOptions)
 
 	for migration, want := range map[string]string{
 		"ALTER FUNCTION is_valid STRICT":                                              "prices",

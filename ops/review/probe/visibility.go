@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgerrcode"
 
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/review/access"
 )
 
@@ -30,7 +31,7 @@ func (e *Examination) ListRowChanges(before *Examination) (changes []access.RowC
 
 			changes = append(changes, access.RowChange{
 				Use:      access.Use{Role: s.Role, Table: s.table, Privilege: r.Command},
-				Function: e.findFunction(s.signature).Name, IsView: e.findRelation(s.table).IsView,
+				Function: e.findFunction(s.signature).Name, IsView: e.findRelation(s.table).Kind == catalog.View,
 				IsStranger: s.IsStranger, IsGain: isGain, IsRefused: isRefused,
 			})
 		}
@@ -61,7 +62,7 @@ func (e *Examination) hasRow(table string) bool {
 // have found one.
 func (e *Examination) canCompareRows(before *Examination, s subject) bool {
 	s.Caller = Caller{Role: e.options.OwnerRole}
-	isTable := s.signature == "" && !e.findRelation(s.table).IsView
+	isTable := s.signature == "" && e.findRelation(s.table).Kind != catalog.View
 	if isTable || e.options.HasRealRows {
 		return before.hasRow(s.table) && e.hasRow(s.table)
 	}

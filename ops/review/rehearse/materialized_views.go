@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
 )
@@ -72,13 +73,15 @@ func (r *rehearsalRun) fillNeededViews(ctx context.Context) error {
 }
 
 func (r *rehearsalRun) findUnreadViews(ctx context.Context, names []string) error {
+	var database catalog.Database
 	var batch pgx.Batch
 	batch.Queue(connect.CatalogSettingsSQL)
-	catalogue := probe.QueueCatalogue(&batch, probe.Options{ProviderSchemas: r.real.providerSchemas})
+	batch.Queue(catalog.CopySQL()).QueryRow(connect.ScanInto(&database))
 	if err := r.conn.SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
 
+	catalogue := probe.NewCatalogue(&database, probe.Options{ProviderSchemas: r.real.providerSchemas})
 	catalogue.LimitToAffected(listStatements(r.steps))
 	r.trace.unreadViews = ops.Filter(names, catalogue.IsUnread)
 	return nil

@@ -20,15 +20,15 @@ type Access struct {
 	Owner  string  // empty if unknown
 	Grants []Grant // including those of the owner
 	// ImplicitGrants are rights that no GRANT on the object gives, for example DROP, POLICY, and those on single columns.
-	ImplicitGrants []Grant `json:"Besides"`
+	ImplicitGrants []Grant
 	Policies       []Policy
 	Options        []string // the options of a view that are on, for example "security_invoker"
 
 	Dependents        []Dependent // objects because of which it cannot be dropped
-	HasRowSecurity    bool        `json:"Secured"`
-	ForcesRowSecurity bool        `json:"Forced"` // row security applies to the owner, too
-	IsTriggerFunction bool        // only triggers can call the function
-	Function          Function    // zero for other objects
+	HasRowSecurity    bool
+	ForcesRowSecurity bool     // row security applies to the owner, too
+	IsTriggerFunction bool     // only triggers can call the function
+	Function          Function // zero for other objects
 
 	StoresRows      bool
 	IsPartition     bool
@@ -49,22 +49,6 @@ func (a *Access) replaceRole(oldRole, newRole string) {
 		}
 		return g
 	})
-}
-
-type Dependent struct {
-	Column      string // the column that it needs; empty if it needs the whole object
-	Description string `json:"What"` // as PostgreSQL describes it, for example "rule _RETURN on view report"
-	BelongsTo   string `json:"On"`   // name of the relation or function to which the dependent belongs
-}
-
-// Grant is a right of a role, for example "SELECT". An empty role means PUBLIC.
-type Grant struct{ Role, Right string }
-
-// DefaultGrants are the grants on new objects of a role, in one schema or in all of them.
-type DefaultGrants struct {
-	Kind         string // empty for relations
-	Role, Schema string
-	Grants       []Grant
 }
 
 // HasRole reports whether a role has all rights of another role. Every role has those of the empty role, PUBLIC.
@@ -332,12 +316,12 @@ func (s *State) ParseGrants(g *pg.GrantStmt) (grants []Grant) {
 	for _, role := range s.RoleNames(g.GetGrantees()) {
 		for _, p := range g.GetPrivileges() {
 			if g.GetIsGrant() || len(p.GetAccessPriv().GetCols()) == 0 {
-				grants = append(grants, Grant{role, strings.ToUpper(p.GetAccessPriv().GetPrivName())})
+				grants = append(grants, Grant{Role: role, Right: strings.ToUpper(p.GetAccessPriv().GetPrivName())})
 			}
 		}
 		if len(g.GetPrivileges()) == 0 {
 			for _, right := range allPrivileges[objectKinds[g.GetObjtype()]] {
-				grants = append(grants, Grant{role, right})
+				grants = append(grants, Grant{Role: role, Right: right})
 			}
 		}
 	}

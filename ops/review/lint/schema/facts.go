@@ -15,41 +15,35 @@ type Facts struct {
 	Tool migrate.Tool // the configured migration tool
 
 	Version           int      // the server's major version, for example 15; 0 if unknown
-	SearchPath        []string `json:"Path"`   // the schemas in which PostgreSQL looks for names, without pg_catalog; empty means public
-	SearchPathSetting string   `json:"Search"` // the setting search_path at the beginning of each file; if empty, SearchPath applies
+	SearchPath        []string // where PostgreSQL looks for names, without pg_catalog; empty means public
+	SearchPathSetting string   // the setting search_path at the beginning of each file; if empty, SearchPath applies
 	Role              string   // the role at the beginning of each file
 	Schemas           []string // existing schemas; nil if unknown
 	Superusers        []string // roles that are superusers
 	UTC               bool     // TimeZone is UTC, so that timestamp and timestamptz have the same bytes
 	Superuser         bool     // the role that applies the migrations is a superuser
-	BypassRLSRoles    []string `json:"Unhindered"` // roles to which row security never applies, besides superusers
+	BypassRLSRoles    []string // roles to which row security never applies, besides superusers
 	Extensions        []string // installed extensions
-	ExposesNewTables  bool     `json:"Policies"` // new tables are reachable from outside unless row security is on, as at Supabase
+	ExposesNewTables  bool     // new tables are reachable from outside unless row security is on, as at Supabase
 
 	Members       map[string][]string // by role: the roles that have its rights, too
-	DefaultGrants []DefaultGrants     `json:"Defaults"`
+	DefaultGrants []DefaultGrants
 	// CommonGrants are the grants that all tables of a schema have, by schema, and those of all its functions, by "function "
 	// and schema.
-	CommonGrants map[string][]Grant `json:"Neighbours"`
-	Objects      map[string]Access  // functions, types and schemas, with the keys of objects.go
+	CommonGrants map[string][]Grant
+	Objects      map[string]Access // functions, types and schemas, with the keys of objects.go
 
 	// The keys of these maps come from RelationKey. The last three maps have SQL as keys.
 
 	Domains map[string]Domain
 	// BinaryCoercible has, for each type of a column, the types with the same bytes. The value is true if indexes stay valid, too.
-	BinaryCoercible map[string]map[string]bool `json:"Becomes"`
-	Casts           map[string][]string        // by type of a column: types to which PostgreSQL converts it automatically; nil if unknown
-	Tables          map[string]Table           // nil if unknown; otherwise a missing table does not exist
-	CountedRows     map[string]int64           `json:"Counted"` // results of lint.FactQueries.RowCounts that could run
-	EstimatedRows   map[string]int64           `json:"Touched"` // the planner's estimates for lint.RowEstimateQueries, if there are any
-	AnalyzedQueries map[string]string          // results of lint.FactQueries.ToAnalyze: PostgreSQL's error, or "" if there was none
+	BinaryCoercible map[string]map[string]bool
+	Casts           map[string][]string // by type of a column: types to which PostgreSQL converts it automatically; nil if unknown
+	Tables          map[string]Table    // nil if unknown; otherwise a missing table does not exist
+	CountedRows     map[string]int64    // results of lint.FactQueries.RowCounts that could run
+	EstimatedRows   map[string]int64    // the planner's estimates for lint.RowEstimateQueries
+	AnalyzedQueries map[string]string   // results of lint.FactQueries.ToAnalyze: PostgreSQL's error, or ""
 
 	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did. Only the facts of a State have it.
 	mentionedBy map[string]map[string]bool
-}
-
-type Domain struct {
-	BaseType       string `json:"Of"` // key of the type at the end of a chain of domains
-	Type           string // the same type as format_type writes it
-	HasConstraints bool   `json:"Demands"` // the domain, or one on which it is based, has constraints
 }

@@ -27,7 +27,9 @@ func FolderFacts(isSupabase bool) Facts {
 	for kind, rights := range map[string][]string{"": RowPrivileges, "function": {"EXECUTE"}} {
 		d := DefaultGrants{Kind: kind, Role: role, Schema: "public"}
 		for _, grantee := range []string{"anon", "authenticated", "service_role"} {
-			d.Grants = append(d.Grants, ops.Map(rights, func(right string) Grant { return Grant{grantee, right} })...)
+			for _, right := range rights {
+				d.Grants = append(d.Grants, Grant{Role: grantee, Right: right})
+			}
 		}
 		f.DefaultGrants = append(f.DefaultGrants, d)
 	}

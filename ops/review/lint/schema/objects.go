@@ -20,7 +20,7 @@ var objectKinds = map[pg.ObjectType]string{
 }
 
 // defaultPublicGrants are the privileges that everybody has on new objects, unless ALTER DEFAULT PRIVILEGES has changed them.
-var defaultPublicGrants = map[string][]Grant{"function": {{"", "EXECUTE"}}, "type": {{"", "USAGE"}}}
+var defaultPublicGrants = map[string][]Grant{"function": {{Right: "EXECUTE"}}, "type": {{Right: "USAGE"}}}
 
 // SplitObjectKey splits a key. The kind is empty for a relation. The arguments of a function include their brackets.
 func SplitObjectKey(key string) (kind, name, arguments string) {

@@ -8,18 +8,12 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// Policy is a row security policy.
-type Policy struct {
-	Name         string
-	Command      string   // one of RowPrivileges, or ALL
-	Roles        []string // an empty role means PUBLIC
-	Restrictive  bool
-	Using, Check string // the conditions as SQL; empty if there is none
-	Checksum     string // of the stored conditions, which new names of columns do not change; empty unless PostgreSQL wrote them
-}
+// Policy has no checksum if the plan creates or changes it.
+type Policy catalog.Policy
 
 // UnknownCondition stands for the condition of a policy that exists, although no migration has created it.
 const UnknownCondition = "unknown()"

@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,107 +18,45 @@ type Table struct {
 	Rows               int64         // an estimate; negative if nobody has counted the rows
 	IsCounted          bool          // Rows is exact
 	Bytes              int64         // with TOAST, but without indexes
-	ScansPerSecond     float64       `json:"Scans"`   // of the table and its indexes
-	WritesPerSecond    float64       `json:"Updates"` // in rows
-	LongestTransaction time.Duration `json:"Longest"` // age of the oldest transaction that holds a lock on the table now
+	ScansPerSecond     float64       // of the table and its indexes
+	WritesPerSecond    float64       // in rows
+	LongestTransaction time.Duration // age of the oldest transaction that holds a lock on the table now
 	Holders            []Holder      // sessions that have held a lock on the table for a while, the oldest first
 	Unlogged           bool
 	Columns            []Column // in the order of the table
 	Constraints        []Constraint
 	Indexes            []Index
 	Partitions         []string // keys of the partitions, at all levels
-	PartitionKey       []string `json:"Key"` // columns of the partition key; "" for an expression
+	PartitionKey       []string // columns of the partition key; "" for an expression
 	Parent             string   // key of the partitioned table; empty if the table is no partition
-	IsDefaultPartition bool     `json:"Default"`
+	IsDefaultPartition bool
 }
-
-type RelationKind string
-
-// The kinds of relations that rules distinguish.
-const (
-	OrdinaryTable    RelationKind = "table"
-	PartitionedTable RelationKind = "partitioned table"
-	View             RelationKind = "view"
-	MaterialisedView RelationKind = "materialized view"
-	ForeignTable     RelationKind = "foreign table"
-)
 
 type Column struct {
 	Name         string
 	Type         string // as format_type writes it, for example "character varying(20)"
 	NotNull      bool
-	HasDefault   bool `json:"Default"`
+	HasDefault   bool
 	IsUnanalyzed bool // it may be new, and the planner has no statistics about it
 
-	TypeKey        string `json:"Of"` // key of the type, for example "pg_catalog.varchar"
+	TypeKey        string // key of the type, for example "pg_catalog.varchar"
 	Collation      string // empty for the type's own collation
 	Sequence       string // key of the sequence that belongs to the column
-	NarrowSequence string `json:"Counter"` // key of the sequence in its default, if the sequence ends before the largest bigint
-	AddedByPlan    bool   `json:"Added"`   // the plan adds the column, so it has no older values
-	FilledValueSQL string `json:"Filled"`  // the value of an added column in every row; empty if unknown or not the same in all rows
-}
-
-// Holder is a session that has held a lock on a table for a while in an open transaction.
-type Holder struct {
-	PID              int // 0 for a prepared transaction, which belongs to no session
-	User             string
-	Application      string
-	State            string        // of the session, for example "idle in transaction"
-	Modes            []string      // of its locks on the table
-	TransactionAge   time.Duration `json:"For"`
-	SessionStart     time.Time     `json:"Started"`
-	TransactionStart time.Time     `json:"Transaction"`
-	QueryStart       time.Time     `json:"Asked"`
-}
-
-// String describes the holder, for example "Session 42 (psql) of ana" or "A prepared transaction".
-func (h Holder) String() string {
-	if h.PID == 0 {
-		return "A prepared transaction"
-	}
-	text := fmt.Sprintf("Session %d", h.PID)
-	if h.Application != "" {
-		text += " (" + ops.PrintableName(h.Application) + ")"
-	}
-	return text + " of " + cmp.Or(ops.PrintableName(h.User), "somebody")
+	NarrowSequence string // key of the sequence in its default, if the sequence ends before the largest bigint
+	AddedByPlan    bool   // the plan adds the column, so it has no older values
+	FilledValueSQL string // the value of an added column in every row; empty if unknown or not the same in all rows
 }
 
 type Constraint struct {
 	Name            string
 	Kind            ConstraintKind
 	Columns         []string
-	ReferencedTable string         `json:"Table"` // key of the table to which a foreign key refers
+	ReferencedTable string         // key of the table to which a foreign key refers
 	Definition      string         // as pg_get_constraintdef writes it; empty for a key that the plan adds
-	Clause          *pg.Constraint `json:"-"` // only of a foreign key that the plan adds
+	Clause          *pg.Constraint // only of a foreign key that the plan adds
 	Valid           bool
 	Deferrable      bool
 	Deferred        bool // checked at the end of the transaction by default
-}
-
-// ConstraintKind is a value of pg_constraint.contype.
-type ConstraintKind string
-
-const (
-	PrimaryKey          ConstraintKind = "p"
-	UniqueConstraint    ConstraintKind = "u"
-	ForeignKey          ConstraintKind = "f"
-	CheckConstraint     ConstraintKind = "c"
-	ExclusionConstraint ConstraintKind = "x"
-	ConstraintTrigger   ConstraintKind = "t" // CREATE CONSTRAINT TRIGGER
-)
-
-type Index struct {
-	Name     string   // without the schema, which is always that of the table
-	Columns  []string // in the order of the index; "" for an expression
-	Unique   bool
-	Partial  bool
-	Valid    bool
-	Bytes    int64
-	UseCount int64 `json:"Uses"` // how often queries have used the index since the statistics began
-
-	TypeOrderedColumns []string `json:"Ordered"` // columns sorted by their type, so that a type with another order needs a rebuild
-	IsRequired         bool     `json:"Needed"`  // a constraint or a partitioned index needs it, so it cannot be dropped alone
-	ExpressionColumns  []string `json:"Depends"` // columns in its expressions and condition; any change of their type needs a rebuild
 }
 
 func (t Table) Column(name string) (Column, bool) {
