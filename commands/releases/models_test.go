@@ -55,13 +55,16 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	url := ops.Secret(ownerURL + "&schema=Shop")
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
-	database := migrator.Database{URL: url, Tool: migrate.Prisma, Rehearsal: &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}}
-	service := migrator.New(map[string]migrator.Database{"orders": database}, rehearser, func(approval.Request, *apply.Blocker) {})
+	rehearsal := &rehearse.Options{Alias: "orders", URL: url, Tool: migrate.Prisma}
+	database := migrator.Database{URL: url, Tool: migrate.Prisma, Rehearsal: rehearsal}
+	service := migrator.New(map[string]migrator.Database{"orders": database}, rehearser,
+		func(approval.Request, *apply.Blocker) {})
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
 	p.tools = releases.Tools{
-		Databases: databases, Audit: p, Migrations: migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service},
+		Databases: databases, Audit: p,
+		Migrations: migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service},
 	}
 	p.tools.TaskRecords = &tasktest.MemoryStore{}
 	p.restart()

@@ -280,7 +280,8 @@ func checkMigrationFiles(report checkReport, folder migrate.Folder) {
 func checkDrizzleConfig(report checkReport, migrationsDir string) {
 	config, err := migrate.FindDrizzleConfig(migrationsDir)
 	if err == nil && config.Path != "" && !config.HasSchemaFilter {
-		report.addWarning("drizzle-kit push would drop the schema "+ownership.RecordSchema+", in which dbbot records its migrations",
+		report.addWarning("drizzle-kit push would drop the schema "+ownership.RecordSchema+
+			", in which dbbot records its migrations",
 			"Add schemaFilter: ['public'] to "+config.Path+".")
 	}
 }

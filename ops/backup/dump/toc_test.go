@@ -78,7 +78,8 @@ func TestUnknownArchiveVersionIsReadWithoutParsing(t *testing.T) {
 		t.Errorf("contents = %+v, %v, with %d unread bytes; want an unknown format, read to the end",
 			got, err, from.Len())
 	}
-	if _, err := archive.ReadContents(io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull}), nil); err == nil {
+	interrupted := io.MultiReader(bytes.NewReader(later[:100]), failingReader{t.Context(), reportFull})
+	if _, err := archive.ReadContents(interrupted, nil); err == nil {
 		t.Error("error = nil, want that of the reader")
 	}
 }

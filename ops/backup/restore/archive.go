@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
-// backupArchive is the archive of a backup during a restore. It is a temporary file, or a stream from the store if no disk
+// backupArchive is the archive that a restore reads. It is a temporary file, or a stream from the store if no disk
 // has room for the file.
 type backupArchive struct {
 	*archive.Reader
@@ -142,7 +142,9 @@ func (a *backupArchive) nextData() (*archive.Entry, error) {
 
 // reopenData returns a reader that begins with the data of an entry, even if they were read before. If there is no
 // error, the caller must call closeData.
-func (a *backupArchive) reopenData(ctx context.Context, e *archive.Entry) (data io.Reader, closeData func(), err error) {
+func (a *backupArchive) reopenData(
+	ctx context.Context, e *archive.Entry,
+) (data io.Reader, closeData func(), err error) {
 	for a.dataOffsets[e.ID] == 0 { // no data begin at 0
 		if _, err := a.nextData(); err != nil {
 			return nil, nil, a.explainReadError(err)

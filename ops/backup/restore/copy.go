@@ -55,7 +55,9 @@ type restoreRun struct {
 
 // newRun opens the sessions of a restore. Their number depends on the size of the database and on the server's free
 // connections.
-func (s *scratchDatabase) newRun(ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress) (*restoreRun, error) {
+func (s *scratchDatabase) newRun(
+	ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress,
+) (*restoreRun, error) {
 	m := &restoreRun{
 		scratchDatabase: s, archive: a, omissions: omitted, progress: progress, restoredEntries: map[int]bool{},
 		savedTables: map[[2]string]backup.Table{}, copiedTables: map[[2]string]backup.Table{},

@@ -26,13 +26,16 @@ type archiveIndex struct {
 }
 
 func indexArchive(entries []*archive.Entry) archiveIndex {
-	index := archiveIndex{byID: map[int]*archive.Entry{}, schemas: map[string]bool{"public": true}, isApplication: map[int]bool{}}
+	index := archiveIndex{
+		byID: map[int]*archive.Entry{}, schemas: map[string]bool{"public": true}, isApplication: map[int]bool{},
+	}
 	providerFunctions := map[int]bool{} // older projects gave them to the role postgres
 	for _, e := range entries {
 		index.byID[e.ID] = e
 		switch {
 		case e.Kind == "SCHEMA" && e.Name != queueSchema:
-			index.schemas[e.Name] = ownership.IsApplicationObject(e.Name, e.Owner, "") || ownership.IsHistorySchema(e.Name)
+			index.schemas[e.Name] = ownership.IsApplicationObject(e.Name, e.Owner, "") ||
+				ownership.IsHistorySchema(e.Name)
 		case e.Kind == "EVENT TRIGGER" && ownership.IsProviderRole(e.Owner):
 			for _, function := range index.findDependencies(e) {
 				providerFunctions[function.ID] = function.Schema == ownership.ExtensionsSchema
@@ -89,7 +92,7 @@ type inPlacePlan struct {
 	dropped         []*archive.Entry // of the current archive
 	isDropped       map[int]bool
 	created         []*archive.Entry // of the wanted archive
-	extendedTables  [][2]string      // schema and name of the provider's tables whose triggers, policies or references change
+	extendedTables  [][2]string      // schema and name of provider tables with changed triggers, policies or keys
 }
 
 // planInPlace keeps an unchanged object if that is safe and useful. Clients remember the OID of an enum, and a change of a policy or

@@ -235,7 +235,9 @@ func explainLockFailure(err error) error {
 
 // analyseNewTables runs after the commit, so that the application does not wait for it.
 func (r *replacementRun) analyseNewTables(ctx context.Context) {
-	tables := ops.Filter(r.plan.created, func(e *archive.Entry) bool { return e.Kind == "TABLE" || e.Kind == "MATERIALIZED VIEW" })
+	tables := ops.Filter(r.plan.created, func(e *archive.Entry) bool {
+		return e.Kind == "TABLE" || e.Kind == "MATERIALIZED VIEW"
+	})
 	if len(tables) == 0 {
 		return
 	}

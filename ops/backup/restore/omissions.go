@@ -102,7 +102,9 @@ func (o omissions) hasForeignOwner(e *archive.Entry) bool {
 
 // detectForeignPublications sets omitsPublications, for which the archive's table of contents is needed.
 func (o *omissions) detectForeignPublications(entries []*archive.Entry) {
-	o.omitsPublications = slices.ContainsFunc(entries, func(e *archive.Entry) bool { return e.Kind == "PUBLICATION" && o.hasForeignOwner(e) })
+	o.omitsPublications = slices.ContainsFunc(entries, func(e *archive.Entry) bool {
+		return e.Kind == "PUBLICATION" && o.hasForeignOwner(e)
+	})
 }
 
 // omissionNotes returns a sentence about each omission that people should know.
@@ -135,7 +137,9 @@ const jobsOmittedReason = "with its jobs, because only one database of a server 
 
 // expectedInventory returns the part of a backup's inventory that a restore should produce. Definitions can only be
 // compared between servers of the same major version.
-func (o omissions) expectedInventory(saved backup.Inventory, entries []*archive.Entry, sameMajor bool) backup.Inventory {
+func (o omissions) expectedInventory(
+	saved backup.Inventory, entries []*archive.Entry, sameMajor bool,
+) backup.Inventory {
 	want := saved
 	want.ObjectCounts = maps.Clone(saved.ObjectCounts)
 	want.ObjectDigests = maps.Clone(saved.ObjectDigests)

@@ -35,7 +35,8 @@ func (r *restoreRun) belongsToApplication(e *archive.Entry) bool {
 	}
 
 	schemaOwner := ""
-	if i := slices.IndexFunc(r.archive.Entries, func(s *archive.Entry) bool { return s.Kind == "SCHEMA" && s.Name == schema }); i >= 0 {
+	isItsSchema := func(s *archive.Entry) bool { return s.Kind == "SCHEMA" && s.Name == schema }
+	if i := slices.IndexFunc(r.archive.Entries, isItsSchema); i >= 0 {
 		schemaOwner = r.archive.Entries[i].Owner
 	}
 	return ownership.IsApplicationObject(schema, schemaOwner, e.Owner)

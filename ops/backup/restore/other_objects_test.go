@@ -72,7 +72,8 @@ func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {
 	run := &restoreRun{archive: &backupArchive{Reader: &archive.Reader{}}}
 	for kind, want := range map[string]bool{"TRIGGER": true, "POLICY": true, "INDEX": false} {
-		if got := run.belongsToApplication(&archive.Entry{Kind: kind, Schema: "auth", Owner: "supabase_auth_admin"}); got != want {
+		entry := &archive.Entry{Kind: kind, Schema: "auth", Owner: "supabase_auth_admin"}
+		if got := run.belongsToApplication(entry); got != want {
 			t.Errorf("%s belongs to the application = %t, want %t", kind, got, want)
 		}
 	}

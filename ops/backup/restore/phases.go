@@ -195,7 +195,9 @@ func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [ph
 	return r.retryEntries(ctx, failed)
 }
 
-func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*archive.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRefusedTables(
+	ctx context.Context, tables []*archive.Entry,
+) (recreateScripts []entryScript, _ error) {
 	for _, e := range tables {
 		scripts, err := r.retryRowsDroppingObstacles(ctx, e)
 		if err != nil {
@@ -207,7 +209,9 @@ func (r *restoreRun) retryRefusedTables(ctx context.Context, tables []*archive.E
 }
 
 // restoreAndCompareArchive restores an archive into the scratch database and compares the result with the manifest.
-func (s *scratchDatabase) restoreAndCompareArchive(ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress) (restoreOutcome, error) {
+func (s *scratchDatabase) restoreAndCompareArchive(
+	ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress,
+) (restoreOutcome, error) {
 	if err := s.applySourceSettings(ctx, a.source.Backup); err != nil {
 		return restoreOutcome{}, err
 	}

@@ -32,7 +32,9 @@ type refusedTable struct {
 
 // retryRowsDroppingObstacles copies the rows of a rejected table again, after all other tables have theirs. It drops whatever rejects
 // the rows, and returns scripts that recreate it later. If the table stays empty, the outcome says so.
-func (r *restoreRun) retryRowsDroppingObstacles(ctx context.Context, e *archive.Entry) (recreateScripts []entryScript, _ error) {
+func (r *restoreRun) retryRowsDroppingObstacles(
+	ctx context.Context, e *archive.Entry,
+) (recreateScripts []entryScript, _ error) {
 	t := &refusedTable{name: copiedTableName(e.CopySQL)}
 	var failure error
 	for range maxRelaxations {

@@ -141,7 +141,8 @@ func (s *server) restoreIntoScratch(
 }
 
 func (s *scratchDatabase) fillAndConfigure(
-	ctx context.Context, a *backupArchive, preview Preview, properties backup.DatabaseProperties, report *Report, progress ops.Progress,
+	ctx context.Context, a *backupArchive, preview Preview, properties backup.DatabaseProperties,
+	report *Report, progress ops.Progress,
 ) error {
 	finalName := connect.QuoteIdent(s.target.Name)
 	owner := connect.QuoteIdent(properties.Owner)
@@ -189,7 +190,9 @@ func (s *scratchDatabase) fillAndConfigure(
 	return err
 }
 
-func (s *scratchDatabase) applyAndCompareProperties(ctx context.Context, a *backupArchive, properties backup.DatabaseProperties, report *Report) error {
+func (s *scratchDatabase) applyAndCompareProperties(
+	ctx context.Context, a *backupArchive, properties backup.DatabaseProperties, report *Report,
+) error {
 	conn, err := s.openSession(ctx, s.name) // first, because the properties may keep dbbot's role out
 	if err != nil {
 		return err

@@ -79,7 +79,9 @@ func (r *restoreRun) expandLargeObjectGrants(e *archive.Entry) string {
 	if !strings.HasPrefix(e.Name, "LARGE OBJECTS ") {
 		return e.CreateSQL
 	}
-	metadata, hasMetadata := ops.Find(r.archive.Entries, func(m *archive.Entry) bool { return slices.Index(e.Dependencies, m.ID) == 0 })
+	metadata, hasMetadata := ops.Find(r.archive.Entries, func(m *archive.Entry) bool {
+		return slices.Index(e.Dependencies, m.ID) == 0
+	})
 	if !hasMetadata {
 		return ""
 	}
@@ -95,7 +97,8 @@ func (r *restoreRun) expandLargeObjectGrants(e *archive.Entry) string {
 var kindNames = map[string]string{
 	"FK CONSTRAINT": "foreign key", "CHECK CONSTRAINT": "constraint", "MATERIALIZED VIEW DATA": "materialized view", "DEFAULT ACL": "",
 	"ACL": "access to", "BLOB": "large object", "BLOB METADATA": "large objects", "ROW SECURITY": "row level security of", "SEQUENCE SET": "sequence",
-	"SEQUENCE OWNED BY": "sequence", "INDEX ATTACH": "index", "TABLE ATTACH": "partition", archive.KindTableData: "table",
+	"SEQUENCE OWNED BY": "sequence", "INDEX ATTACH": "index", "TABLE ATTACH": "partition",
+	archive.KindTableData: "table",
 }
 
 // kindsNamedByTable are the kinds whose entry names begin with the name of their table.

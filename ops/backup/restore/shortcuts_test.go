@@ -64,7 +64,10 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 	a, err := s.startFetchingArchive(t.Context(), ignoreProgress)
 	must(t, err)
 	isEmpty := a.chooseEmptyIndexes()
-	empty := ops.Map(ops.Filter(a.Entries, func(e *archive.Entry) bool { return isEmpty[e.ID] }), func(e *archive.Entry) string { return e.Name })
+	emptyEntries := ops.Filter(a.Entries, func(e *archive.Entry) bool { return isEmpty[e.ID] })
+	empty := ops.Map(emptyEntries, func(e *archive.Entry) string {
+		return e.Name
+	})
 	a.close()
 	if want := []string{"covering", "plain", "search"}; !slices.Equal(empty, want) {
 		t.Errorf("empty indexes = %q, want %q", empty, want)

@@ -32,7 +32,9 @@ type tableCopy struct {
 
 // copyTable copies all rows of a table, or none. If mayTruncate is set, the table has no other rows afterwards. It then has as many rows as
 // the server reports, and they need not be counted.
-func (r *restoreRun) copyTable(ctx context.Context, conn *pgx.Conn, e *archive.Entry, data io.Reader, searchPath string, mayTruncate bool) error {
+func (r *restoreRun) copyTable(
+	ctx context.Context, conn *pgx.Conn, e *archive.Entry, data io.Reader, searchPath string, mayTruncate bool,
+) error {
 	c := tableCopy{
 		table: copiedTableName(e.CopySQL), settingsSQL: setSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}

@@ -133,7 +133,9 @@ func listOmittedTables(entries []*archive.Entry, chosen map[int]bool) (tables []
 }
 
 // checkRoomForTables refuses tables that are too large for the server's disk or for the limit of the selection.
-func (s *server) checkRoomForTables(ctx context.Context, b backup.Backup, entries []*archive.Entry, tables map[int]bool, maxBytes int64) error {
+func (s *server) checkRoomForTables(
+	ctx context.Context, b backup.Backup, entries []*archive.Entry, tables map[int]bool, maxBytes int64,
+) error {
 	var size int64
 	for _, e := range entries {
 		i := slices.IndexFunc(b.Contents.Tables, func(t backup.Table) bool { return t.Schema == e.Schema && t.Name == e.Name })
@@ -181,7 +183,9 @@ func selectTableData(entries []*archive.Entry, selection scratchdb.TableSelectio
 			continue
 		}
 		tables := findTablesOfConstraint(e, byID)
-		isOwnTable := func(t *archive.Entry) bool { return t.Schema == e.Schema && strings.HasPrefix(e.Name, t.Name+" ") }
+		isOwnTable := func(t *archive.Entry) bool {
+			return t.Schema == e.Schema && strings.HasPrefix(e.Name, t.Name+" ")
+		}
 		isSelected := slices.ContainsFunc(tables, func(t *archive.Entry) bool {
 			return used[t.ID] && (isOwnTable(t) || selection.WithReferringTables)
 		})
@@ -191,7 +195,8 @@ func selectTableData(entries []*archive.Entry, selection scratchdb.TableSelectio
 	}
 	data := map[int]bool{}
 	for _, e := range entries {
-		if e.Kind == archive.KindTableData && slices.ContainsFunc(e.Dependencies, func(id int) bool { return selected[id] }) {
+		isSelected := func(id int) bool { return selected[id] }
+		if e.Kind == archive.KindTableData && slices.ContainsFunc(e.Dependencies, isSelected) {
 			data[e.ID] = true
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// The tables of dbbot's own record. They are in ownership.RecordSchema, except OlderStepsTable, which is in the schema of
-// the tool's table.
+// The tables of dbbot's own record. They are in ownership.RecordSchema, except OlderStepsTable, which is in the
+// schema of the tool's table.
 const (
 	StepsTable      = "steps"
 	AcceptedTable   = "accepted"
