@@ -174,24 +174,11 @@ type comparison struct {
 	pairs        []*tablePair
 }
 
-// selectedTablesSQL selects the tables of a copy, without those of migration tools and of dbbot. $1 is the name of one table, or
-// empty. If a name means several tables, the one that a statement would use is enough.
-func selectedTablesSQL(history ownership.HistoryTable) string {
-	return `SELECT oid::bigint FROM (SELECT c.oid, n.nspname, c.relname,
-		rank() OVER (ORDER BY $1 <> '' AND pg_catalog.pg_table_is_visible(c.oid) DESC) AS place
-	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-	WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_'
-		AND n.nspname <> 'information_schema' AND c.oid NOT IN (` + ownership.RecordsSQL(history) + `)
-		AND ($1 = '' OR lower($1) IN (lower(c.relname), lower(n.nspname || '.' || c.relname)))) found
-	WHERE place = 1 ORDER BY nspname, relname`
-}
-
 func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selection Selection) (*comparison, error) {
 	if err := c.adoptTextSettings(ctx, live.conn); err != nil {
 		return nil, err
 	}
-	found, _ := c.Conn.Query(ctx, selectedTablesSQL(c.History), strings.ReplaceAll(selection.Table, `"`, ""))
-	oids, err := pgx.CollectRows(found, pgx.RowTo[int64])
+	oids, err := c.selectTables(ctx, selection.Table)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,51 @@
+package tablerows
+
+import (
+	"context"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+)
+
+// selectedTablesSQL selects the tables of a copy, and whether each is a record of a migration tool or of dbbot. $1 is
+// the name of one table, or empty. If a name means several tables, the one that a statement would use is enough.
+func selectedTablesSQL(history ownership.HistoryTable) string {
+	return `WITH named AS (
+		SELECT c.oid, n.nspname, c.relname, c.oid IN (` + ownership.RecordsSQL(history) + `) AS is_record
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+		WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)'
+			AND ($1 = '' OR lower($1) IN (lower(c.relname), lower(n.nspname || '.' || c.relname)))
+	), ranked AS (
+		SELECT *, rank() OVER (ORDER BY is_record, $1 <> '' AND pg_catalog.pg_table_is_visible(oid) DESC) AS place
+		FROM named
+	)
+	SELECT oid::bigint, is_record FROM ranked WHERE place = 1 ORDER BY nspname, relname`
+}
+
+// selectTables returns the OIDs of the tables with this name, or of all tables. It omits records of migrations, which
+// must fit the live schema, and refuses a name that means only such records.
+func (c CopyConnection) selectTables(ctx context.Context, name string) (oids []int64, _ error) {
+	var oid int64
+	var isRecord bool
+	rows, _ := c.Conn.Query(ctx, selectedTablesSQL(c.History), strings.ReplaceAll(name, `"`, ""))
+	_, err := pgx.ForEachRow(rows, []any{&oid, &isRecord}, func() error {
+		if !isRecord {
+			oids = append(oids, oid)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if name != "" && isRecord {
+		return nil, &ops.Error{
+			Message: ops.PrintableName(name) + " belongs to a migration tool or to dbbot, and is not restored.",
+			Hint:    "To see what the migration history lacks: /db migrate status",
+		}
+	}
+	return oids, nil
+}
