@@ -117,6 +117,7 @@ func (l lintNewMigrationsCommand) lintFolder(ctx context.Context, p *terminal.Pr
 	} else {
 		earlier = nil // the server has them
 	}
+	facts.History = apply.Options{Tool: folder.Tool, Table: folder.Table}.HistoryTable()
 	for _, f := range lint.CheckHistory(earlier, plans, facts) {
 		if l.All && facts.Tables != nil && f.PredictsRefusal() { // the server has the migration already
 			continue

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -89,6 +90,27 @@ func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
 		}
 		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != "public.customers (0, and 12 before)" {
 			t.Errorf("with %s, lost = %q, want the customers", history, lost)
+		}
+	}
+}
+
+func TestResetIsALossDespiteTheHistoryThatTheManifestNames(t *testing.T) {
+	const ofOlderVersion = `{"Tool": "golang-migrate", "Version": "4", "Dirty": false}`
+	const withTable = `{"Tool": "golang-migrate", "Version": "4", "Table": {"Schema": "public", "Name": "versions"}}`
+
+	for stored, want := range map[string]string{ofOlderVersion: "", withTable: "public.customers (0, and 12 before)"} {
+		all := nightlyBackups(2)
+		for i, rows := range []int64{0, 12} {
+			all[i].Contents.Tables = []Table{
+				{Schema: "public", Name: "customers", Rows: rows}, {Schema: "public", Name: "versions", Rows: 1},
+			}
+		}
+		if err := json.Unmarshal([]byte(stored), &all[0].Migration); err != nil {
+			t.Fatal(err)
+		}
+
+		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != want {
+			t.Errorf("with %s, lost = %q, want %q", stored, lost, want)
 		}
 	}
 }

@@ -83,6 +83,19 @@ func TestManifestHasHighestSupabaseMigrationVersion(t *testing.T) {
 	}
 }
 
+func TestManifestNamesConfiguredHistoryWithItsSchema(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE versions AS SELECT 4::bigint AS version, false AS dirty")
+	w := newFixture(t, url)
+	w.History.Tool = migrate.GolangMigrate
+	w.History.Table.Name = "versions"
+
+	if m := w.takeBackup(t); m.Migration == nil || m.Migration.Table.String() != "public.versions" {
+		t.Errorf("migration state = %+v, want the table public.versions", m.Migration)
+	}
+}
+
 func marshalManifest(t *testing.T, m backup.Manifest) string {
 	t.Helper()
 	text, err := json.Marshal(m)

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -91,4 +92,23 @@ func TestDiagnoseWarnsIfFewConnectionsAreFree(t *testing.T) {
 		read := func() string { return formatDiagnosis(r.Diagnose(t.Context(), "orders")) }
 		pgtest.PollUntil(t, read, func(steps string) bool { return strings.HasSuffix(steps, "Connections warning") })
 	})
+}
+
+func TestDiagnoseAndSetupGrantTheConfiguredHistory(t *testing.T) {
+	t.Parallel()
+	super := clustertest.NewDatabase(t)
+	clustertest.Exec(t, super, "CREATE TABLE applied (version bigint, dirty boolean)")
+	role, url := clustertest.NewRole(t, super, "reader", "")
+	source := history.Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: "applied"}}
+	r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(url), History: source, HistoryTable: source.Table})
+	duties := []postgres.Duty{{Name: "read", Role: role}, {Name: "migrate"}}
+
+	for _, report := range []any{
+		r.reader.CheckSetup(t.Context(), "orders", duties).Missing,
+		findStep(t, r.Diagnose(t.Context(), "orders"), "Rights"),
+	} {
+		if got := fmt.Sprintf("%+v", report); !strings.Contains(got, "GRANT SELECT ON public.applied") {
+			t.Errorf("got %s, want a grant on the history", got)
+		}
+	}
 }
