@@ -24,7 +24,7 @@ const stateDifferent = "not as in the backup"
 // compareAccessAndSettings is the last step of every restore. It compares privileges, row security and settings in the
 // database of conn with the backup, in one round trip, and adds the differences that the report lacks. It compares only the
 // application's objects that both sides have, and the policies of all tables. conn may have an open transaction.
-func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a *backupArchive, report *Report) error {
+func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a *archiveInput, report *Report) error {
 	restored, properties, err := inventory.ReadAccessAndProperties(ctx, conn)
 	if err != nil {
 		return explainServerError(err)
@@ -47,7 +47,7 @@ func (s *server) compareAccessAndSettings(ctx context.Context, conn *pgx.Conn, a
 }
 
 type accessComparison struct {
-	archive       *backupArchive
+	archive       *archiveInput
 	report        *Report
 	isSameMajor   bool // otherwise, PostgreSQL may write the same policy differently
 	isCopy        bool
@@ -224,11 +224,11 @@ func (ac accessComparison) comparePolicies(want, got backup.ObjectAccess) {
 }
 
 // decodeText converts a text of the archive to the encoding of the manifest.
-func (a *backupArchive) decodeText(text string) string {
+func (a *archiveInput) decodeText(text string) string {
 	return inventory.DecodeName(text, a.source.Backup.Server.Encoding)
 }
 
-func (a *backupArchive) findPolicySQL(table backup.ObjectAccess, policy string) string {
+func (a *archiveInput) findPolicySQL(table backup.ObjectAccess, policy string) string {
 	for _, e := range a.Entries {
 		if e.Kind == "POLICY" && a.decodeText(e.Schema) == table.Schema && a.decodeText(e.Name) == table.Table+" "+policy {
 			return a.decodeText(strings.TrimSpace(e.CreateSQL))
@@ -239,7 +239,7 @@ func (a *backupArchive) findPolicySQL(table backup.ObjectAccess, policy string) 
 
 // listRowSecurity lists the tables of the archive with their row security and the names of their policies, for a manifest
 // without Inventory.ObjectAccess.
-func (a *backupArchive) listRowSecurity() (tables []backup.ObjectAccess) {
+func (a *archiveInput) listRowSecurity() (tables []backup.ObjectAccess) {
 	dependents := map[int][]*archive.Entry{}
 	for _, e := range a.Entries {
 		for _, id := range e.Dependencies {

@@ -12,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
-// backupArchive is the archive that a restore reads. It is a temporary file, or a stream from the store if no disk
+// archiveInput is the archive that a restore reads. It is a temporary file, or a stream from the store if no disk
 // has room for the file.
-type backupArchive struct {
+type archiveInput struct {
 	*archive.Reader
 	source          Source
 	tempFolder      tempFolder
@@ -28,9 +28,9 @@ type backupArchive struct {
 
 // startFetchingArchive starts to copy the archive from the store to a temporary file, and returns as soon as the table of
 // contents was read. waitUntilFetched waits for the rest.
-func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress) (a *backupArchive, err error) {
+func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress) (a *archiveInput, err error) {
 	f := s.Backup.Archive
-	a = &backupArchive{source: s, dataOffsets: map[int]int64{}}
+	a = &archiveInput{source: s, dataOffsets: map[int]int64{}}
 	ctx, a.stopFetching = context.WithCancel(ctx)
 	defer func() {
 		if err != nil {
@@ -92,7 +92,7 @@ func (s Source) startFetchingArchive(ctx context.Context, progress ops.Progress)
 	return a, nil
 }
 
-func (a *backupArchive) close() {
+func (a *archiveInput) close() {
 	a.stopFetching()
 	if a.stream != nil {
 		a.stream.Close()
@@ -107,7 +107,7 @@ func (a *backupArchive) close() {
 }
 
 // waitUntilFetched waits until the whole archive has arrived and its checksum was compared.
-func (a *backupArchive) waitUntilFetched() error {
+func (a *archiveInput) waitUntilFetched() error {
 	a.setProgressMuted(false)
 	defer a.setProgressMuted(true)
 	if a.stream != nil {
@@ -116,7 +116,7 @@ func (a *backupArchive) waitUntilFetched() error {
 	return a.localFile.waitUntilComplete()
 }
 
-func (a *backupArchive) setProgressMuted(isMuted bool) {
+func (a *archiveInput) setProgressMuted(isMuted bool) {
 	a.progressMu.Lock()
 	defer a.progressMu.Unlock()
 	a.isProgressMuted = isMuted
@@ -124,7 +124,7 @@ func (a *backupArchive) setProgressMuted(isMuted bool) {
 
 // explainReadError explains why the archive cannot be read. It waits for the rest of the archive, because an error of
 // the store or a wrong checksum is a better explanation.
-func (a *backupArchive) explainReadError(err error) error {
+func (a *archiveInput) explainReadError(err error) error {
 	if err := a.waitUntilFetched(); err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (a *backupArchive) explainReadError(err error) error {
 }
 
 // nextData finds the next data in the archive and remembers their position.
-func (a *backupArchive) nextData() (*archive.Entry, error) {
+func (a *archiveInput) nextData() (*archive.Entry, error) {
 	e, offset, err := a.NextData()
 	if err == nil {
 		a.dataOffsets[e.ID] = offset
@@ -142,7 +142,7 @@ func (a *backupArchive) nextData() (*archive.Entry, error) {
 
 // reopenData returns a reader that begins with the data of an entry, even if they were read before. If there is no
 // error, the caller must call closeData.
-func (a *backupArchive) reopenData(
+func (a *archiveInput) reopenData(
 	ctx context.Context, e *archive.Entry,
 ) (data io.Reader, closeData func(), err error) {
 	for a.dataOffsets[e.ID] == 0 { // no data begin at 0
@@ -162,7 +162,7 @@ func (a *backupArchive) reopenData(
 
 // openCurrentData returns a reader that begins with the data of an entry. If the archive is a stream, nextData must just
 // have found them.
-func (a *backupArchive) openCurrentData(e *archive.Entry) io.Reader {
+func (a *archiveInput) openCurrentData(e *archive.Entry) io.Reader {
 	if a.stream != nil {
 		return a.TakeRemainingInput()
 	}

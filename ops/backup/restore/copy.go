@@ -22,7 +22,7 @@ import (
 // The outcome names the objects that cannot be created.
 type restoreRun struct {
 	*scratchDatabase
-	archive               *backupArchive
+	archive               *archiveInput
 	entriesByID           map[int]*archive.Entry
 	omissions             omissions
 	selectedTables        map[int]bool   // the data entries that are restored, by ID; nil: all, and the archive is read to its end
@@ -56,7 +56,7 @@ type restoreRun struct {
 // newRun opens the sessions of a restore. Their number depends on the size of the database and on the server's free
 // connections.
 func (s *scratchDatabase) newRun(
-	ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress,
+	ctx context.Context, a *archiveInput, omitted omissions, progress ops.Progress,
 ) (*restoreRun, error) {
 	m := &restoreRun{
 		scratchDatabase: s, archive: a, omissions: omitted, progress: progress, restoredEntries: map[int]bool{},

@@ -146,7 +146,7 @@ func (s *server) restoreInPlace(ctx context.Context, source Source, preview Prev
 }
 
 // locateAllData reads the archive to its end, so that no damage is found while the application waits.
-func (a *backupArchive) locateAllData() error {
+func (a *archiveInput) locateAllData() error {
 	for {
 		_, err := a.nextData()
 		if errors.Is(err, io.EOF) {
@@ -159,7 +159,7 @@ func (a *backupArchive) locateAllData() error {
 }
 
 // copyData copies the rows of data entries, and returns how many each table has got.
-func (a *backupArchive) copyData(ctx context.Context, to *pgx.Conn, entries []*archive.Entry) ([]int64, error) {
+func (a *archiveInput) copyData(ctx context.Context, to *pgx.Conn, entries []*archive.Entry) ([]int64, error) {
 	statements := ops.Map(entries, func(e *archive.Entry) string { return e.CopySQL })
 	counts, err := connect.CopyIntoTables(ctx, to, statements, func(i int, w io.Writer) error {
 		data, closeData, err := a.reopenData(ctx, entries[i])
@@ -177,7 +177,7 @@ func (a *backupArchive) copyData(ctx context.Context, to *pgx.Conn, entries []*a
 }
 
 // loadArchiveRows fills the application's tables, and compares their numbers of rows with the manifest.
-func (r *replacementRun) loadArchiveRows(ctx context.Context, a *backupArchive, fillSQL []string) error {
+func (r *replacementRun) loadArchiveRows(ctx context.Context, a *archiveInput, fillSQL []string) error {
 	if err := connect.ExecScript(ctx, r.live, fillSQL...); err != nil {
 		return err
 	}

@@ -41,12 +41,12 @@ type replacementRun struct {
 	report   *Report
 	progress ops.Progress
 
-	currentDump     []byte         // the live database's schema
-	current         *backupArchive // of currentDump, with a manifest that has the privileges and settings
-	serviceTables   []savedTable   // the tables of Supabase's services whose rows the role may change
-	maySkipTriggers bool           // the role may set session_replication_role
+	currentDump     []byte        // the live database's schema
+	current         *archiveInput // of currentDump, with a manifest that has the privileges and settings
+	serviceTables   []savedTable  // the tables of Supabase's services whose rows the role may change
+	maySkipTriggers bool          // the role may set session_replication_role
 
-	wanted               *backupArchive
+	wanted               *archiveInput
 	wantedProperties     backup.DatabaseProperties // only its settings are applied
 	changedServiceTables []savedTable
 	loadRows             func() error // fills the new tables and changedServiceTables

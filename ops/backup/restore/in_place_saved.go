@@ -27,8 +27,8 @@ import (
 // Version 1 has only rows, and lacks the table dbbot.saved_schema.
 type savedApplication struct {
 	tables       []savedTable
-	schema       *backupArchive // nil in version 1
-	sequencesSQL string         // sets the sequences
+	schema       *archiveInput // nil in version 1
+	sequencesSQL string        // sets the sequences
 }
 
 const savedApplicationVersion = 2
@@ -96,12 +96,12 @@ func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
 	return err
 }
 
-func openSchemaDump(dump []byte, manifest backup.Manifest) (*backupArchive, error) {
+func openSchemaDump(dump []byte, manifest backup.Manifest) (*archiveInput, error) {
 	reader, err := archive.Open(bytes.NewReader(dump))
 	if err != nil || !reader.IsKnownFormat {
 		return nil, &ops.Error{Message: "This version of dbbot cannot read the saved schema.", Hint: "Update dbbot.", Cause: err}
 	}
-	return &backupArchive{Reader: reader, source: Source{Backup: backup.Backup{Manifest: manifest}}}, nil
+	return &archiveInput{Reader: reader, source: Source{Backup: backup.Backup{Manifest: manifest}}}, nil
 }
 
 func (r *replacementRun) saveSchema(ctx context.Context) error {

@@ -27,7 +27,7 @@ const serviceTablesSQL = `c.oid IN (` + ownership.ServiceDataTablesSQL + `)
 	AND has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'DELETE') AND NOT row_security_active(c.oid)`
 
 // findDataWithRows returns the data entries outside the application that have rows, in the archive's order.
-func (a *backupArchive) findDataWithRows(ctx context.Context) (entries []*archive.Entry, _ error) {
+func (a *archiveInput) findDataWithRows(ctx context.Context) (entries []*archive.Entry, _ error) {
 	index := indexArchive(a.Entries)
 	for _, e := range a.Entries {
 		isOtherData := e.Kind == archive.KindTableData && !index.isApplication[e.ID]
@@ -56,7 +56,7 @@ func (r *replacementRun) findTablesInUse(ctx context.Context, names []string) (m
 
 // stageServiceRows copies the backup's rows of unused services into temporary tables, before anything is locked. It returns the
 // statements that insert them. It reports the rows outside the application that will still be missing.
-func (r *replacementRun) stageServiceRows(ctx context.Context, a *backupArchive) (fillSQL []string, _ error) {
+func (r *replacementRun) stageServiceRows(ctx context.Context, a *archiveInput) (fillSQL []string, _ error) {
 	entries, err := a.findDataWithRows(ctx)
 	if err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (r *replacementRun) addRemainingWork(sentence string) {
 }
 
 // listRemainingWork reports what else the team must bring back. dbbot starts no cron job, because a job may call the old project.
-func (r *replacementRun) listRemainingWork(ctx context.Context, a *backupArchive) error {
+func (r *replacementRun) listRemainingWork(ctx context.Context, a *archiveInput) error {
 	b := a.source.Backup
 	isOfStorage := func(t savedTable) bool { return t.Schema == ownership.StorageSchema }
 	if b.Server.SystemID != r.SystemID {

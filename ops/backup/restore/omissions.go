@@ -163,7 +163,7 @@ var inventoryKinds = map[string]string{"PUBLICATION": "publication", "POLICY": "
 
 // listCronJobs returns the jobs of pg_cron in the backup. No restore brings them back, because only one database of a
 // server can have pg_cron.
-func (a *backupArchive) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
+func (a *archiveInput) listCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
 	jobTable, hasJobs := ops.Find(a.Entries, func(e *archive.Entry) bool {
 		return e.Kind == archive.KindTableData && e.Schema == "cron" && e.Name == "job"
 	})

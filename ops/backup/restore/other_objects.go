@@ -71,7 +71,7 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *archive.Entry, failu
 	return nil
 }
 
-func (a *backupArchive) hasRows(ctx context.Context, e *archive.Entry) (bool, error) {
+func (a *archiveInput) hasRows(ctx context.Context, e *archive.Entry) (bool, error) {
 	data, closeData, err := a.reopenData(ctx, e)
 	if err != nil {
 		return false, err

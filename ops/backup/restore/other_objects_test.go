@@ -70,7 +70,7 @@ func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 }
 
 func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {
-	run := &restoreRun{archive: &backupArchive{Reader: &archive.Reader{}}}
+	run := &restoreRun{archive: &archiveInput{Reader: &archive.Reader{}}}
 	for kind, want := range map[string]bool{"TRIGGER": true, "POLICY": true, "INDEX": false} {
 		entry := &archive.Entry{Kind: kind, Schema: "auth", Owner: "supabase_auth_admin"}
 		if got := run.belongsToApplication(entry); got != want {

@@ -210,7 +210,7 @@ func (r *restoreRun) retryRefusedTables(
 
 // restoreAndCompareArchive restores an archive into the scratch database and compares the result with the manifest.
 func (s *scratchDatabase) restoreAndCompareArchive(
-	ctx context.Context, a *backupArchive, omitted omissions, progress ops.Progress,
+	ctx context.Context, a *archiveInput, omitted omissions, progress ops.Progress,
 ) (restoreOutcome, error) {
 	if err := s.applySourceSettings(ctx, a.source.Backup); err != nil {
 		return restoreOutcome{}, err

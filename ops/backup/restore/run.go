@@ -141,7 +141,7 @@ func (s *server) restoreIntoScratch(
 }
 
 func (s *scratchDatabase) fillAndConfigure(
-	ctx context.Context, a *backupArchive, preview Preview, properties backup.DatabaseProperties,
+	ctx context.Context, a *archiveInput, preview Preview, properties backup.DatabaseProperties,
 	report *Report, progress ops.Progress,
 ) error {
 	finalName := connect.QuoteIdent(s.target.Name)
@@ -191,7 +191,7 @@ func (s *scratchDatabase) fillAndConfigure(
 }
 
 func (s *scratchDatabase) applyAndCompareProperties(
-	ctx context.Context, a *backupArchive, properties backup.DatabaseProperties, report *Report,
+	ctx context.Context, a *archiveInput, properties backup.DatabaseProperties, report *Report,
 ) error {
 	conn, err := s.openSession(ctx, s.name) // first, because the properties may keep dbbot's role out
 	if err != nil {

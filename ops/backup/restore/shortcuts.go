@@ -44,7 +44,7 @@ var changedCompressionPattern = lazyregexp.New(` SET (STORAGE|COMPRESSION) `)
 // chooseEmptyIndexes returns the indexes that a verification creates without their rows, by entry ID. No row may be able to make them
 // fail, so they must depend only on their table: the code of an extension or an operator class can refuse rows, or need more memory for
 // them. Indexes of partitions must match their parent's, and materialized views may need any index to be filled in time.
-func (a *backupArchive) chooseEmptyIndexes() map[int]bool {
+func (a *archiveInput) chooseEmptyIndexes() map[int]bool {
 	isPlainTable := map[int]bool{}
 	for _, e := range a.Entries {
 		isPlainTable[e.ID] = e.Kind == "TABLE" && !changedCompressionPattern.MatchString(e.CreateSQL)
@@ -73,7 +73,7 @@ var knownMethodPattern = lazyregexp.New(knownMethod)
 
 // chooseUnloggedTables returns the tables that a verification creates as unlogged, by entry ID. Their rows and indexes then write no
 // write-ahead log, which replicas and the provider's history would receive. Partitioned tables cannot be unlogged, but their partitions can.
-func (a *backupArchive) chooseUnloggedTables() (names map[int]string) {
+func (a *archiveInput) chooseUnloggedTables() (names map[int]string) {
 	hasRows := map[[2]string]bool{}
 	for _, e := range a.Tables {
 		hasRows[[2]string{e.Schema, e.Name}] = true
@@ -99,7 +99,7 @@ func (a *backupArchive) chooseUnloggedTables() (names map[int]string) {
 }
 
 // omitTablesThatNeedLog moves tables from unlogged to logged: those with an index of another method, and those that a logged table refers to.
-func (a *backupArchive) omitTablesThatNeedLog(unlogged map[int]string, logged map[int]*archive.Entry) {
+func (a *archiveInput) omitTablesThatNeedLog(unlogged map[int]string, logged map[int]*archive.Entry) {
 	byID := map[int]*archive.Entry{}
 	for _, e := range a.Entries {
 		byID[e.ID] = e

@@ -75,7 +75,7 @@ func explainDamage(err error) error {
 }
 
 // restoreTables restores everything except for owners, privileges, event triggers, large objects, and the rows of other tables.
-func (s *scratchDatabase) restoreTables(ctx context.Context, a *backupArchive, tables map[int]bool) error {
+func (s *scratchDatabase) restoreTables(ctx context.Context, a *archiveInput, tables map[int]bool) error {
 	omitted, err := s.findOmissions(ctx, a.source.Backup)
 	if err == nil {
 		err = s.applySourceSettings(ctx, a.source.Backup)

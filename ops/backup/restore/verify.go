@@ -103,7 +103,7 @@ func addDamageToVerification(v *backup.Verification, err error) (errIfNotDamage 
 }
 
 // restoreNotes returns sentences about omissions and about a restore from a stream.
-func (a *backupArchive) restoreNotes(omitted omissions) (notes []string) {
+func (a *archiveInput) restoreNotes(omitted omissions) (notes []string) {
 	if a.stream != nil {
 		notes = append(notes, fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive, so only one session restores it.",
 			a.source.Backup.Archive.UncompressedSize>>20))
