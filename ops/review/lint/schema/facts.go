@@ -1,5 +1,5 @@
-// Package schema is a model of a database: its tables, types and rights, and the search path. Facts describes a database that
-// exists. State changes the facts as the statements of migrations would change the database. Keys such as "public.orders" identify
+// Package schema simulates migrations. Facts describes a database that exists, and comes from package catalog. State
+// changes the facts as the statements of migrations would change the database. Keys such as "public.orders" identify
 // relations, see names.go. The package opens no connection. Read facts.go and state.go first.
 package schema
 
@@ -28,22 +28,24 @@ type Facts struct {
 
 	Members       map[string][]string // by role: the roles that have its rights, too
 	DefaultGrants []DefaultGrants
-	// CommonGrants are the grants that all tables of a schema have, by schema, and those of all its functions, by "function "
-	// and schema.
+	// CommonGrants are the grants that all tables of a schema have, by schema, and those of all its functions,
+	// by "function " and schema.
 	CommonGrants map[string][]Grant
 	Objects      map[string]Access // functions, types and schemas, with the keys of objects.go
 
 	// The keys of these maps come from RelationKey. The last three maps have SQL as keys.
 
 	Domains map[string]Domain
-	// BinaryCoercible has, for each type of a column, the types with the same bytes. The value is true if indexes stay valid, too.
+	// BinaryCoercible has, for each type of a column, the types with the same bytes.
+	// The value is true if indexes stay valid, too.
 	BinaryCoercible map[string]map[string]bool
-	Casts           map[string][]string // by type of a column: types to which PostgreSQL converts it automatically; nil if unknown
+	Casts           map[string][]string // automatic ones, by the type of a column; nil if unknown
 	Tables          map[string]Table    // nil if unknown; otherwise a missing table does not exist
 	CountedRows     map[string]int64    // results of lint.FactQueries.RowCounts that could run
 	EstimatedRows   map[string]int64    // the planner's estimates for lint.RowEstimateQueries
 	AnalyzedQueries map[string]string   // results of lint.FactQueries.ToAnalyze: PostgreSQL's error, or ""
 
-	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did. Only the facts of a State have it.
+	// mentionedBy has, for the key of a relation, the tables whose facts mention it or once did.
+	// Only the facts of a State have it.
 	mentionedBy map[string]map[string]bool
 }
