@@ -49,16 +49,21 @@ func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseM
 	}
 
 	steps := apply.ParseSteps(pending)
-	facts, err := session.ReadFacts(ctx, lint.MentionedRelations(review.ToParsedSteps(steps)), nil)
+	parsed := review.ToParsedSteps(steps)
+	facts, err := session.ReadFacts(ctx, lint.MentionedRelations(parsed), nil)
 	if err != nil {
 		return s, err
 	}
 
 	s.deferrable, err = listDeferrable(steps, facts)
-	if len(s.deferrable) == 0 {
-		return s, err
+	if len(s.deferrable) > 0 {
+		return s, nil
 	}
-	return s, nil
+
+	if advice := newRenameSection(lint.Check(parsed, facts), s.Set.Tool); advice != nil {
+		return s, &ops.Error{Message: ops.ErrorMessage(err, ""), Hint: advice.Summary.String()}
+	}
+	return s, err
 }
 
 // listDeferrable returns the last migrations that can run after the release, and why the one before them cannot.

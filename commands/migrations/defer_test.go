@@ -15,6 +15,7 @@ func TestTypedDeferralRefusesWhatNewCodeNeeds(t *testing.T) {
 	const dropTotal = "ALTER TABLE orders DROP total"
 	for want, files := range map[string][]string{
 		"needs the new name":       {"ALTER TABLE orders RENAME total TO amount"},
+		"SELECT total AS amount":   {dropTotal + ", ADD amount numeric"},
 		"does more than drop":      {dropTotal, addGiftNote},
 		"orders.total is NOT NULL": {"ALTER TABLE orders ALTER total SET NOT NULL", dropTotal},
 		"positive may refuse":      {"ALTER TABLE orders DROP CONSTRAINT positive"},

@@ -70,16 +70,19 @@ func (t Tools) listMigrationsOfCommit(ctx context.Context, target ops.Target, co
 // listAppsThatLackMigrations returns the applications whose live code is older than at least one of these migrations.
 func listAppsThatLackMigrations(apps []liveApp, migrationNames []string) (names []string) {
 	for _, app := range apps {
-		if slices.ContainsFunc(migrationNames, func(name string) bool { return !slices.Contains(app.migrations, name) }) {
+		isMissing := func(name string) bool { return !slices.Contains(app.migrations, name) }
+		if slices.ContainsFunc(migrationNames, isMissing) {
 			names = append(names, app.name)
 		}
 	}
 	return names
 }
 
-// excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release, unless the person named a migration or a number of them. It
-// returns an error if nothing else is pending.
-func (t Tools) excludeMigrationsAwaitingRelease(ctx context.Context, s DatabaseMigrations, w wantedSteps) (wantedSteps, error) {
+// excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release, unless the person named a
+// migration or a number of them. It returns an error if nothing else is pending.
+func (t Tools) excludeMigrationsAwaitingRelease(
+	ctx context.Context, s DatabaseMigrations, w wantedSteps,
+) (wantedSteps, error) {
 	deferred := s.Status.DeferredMigrations()
 	if w.count != 0 || w.toVersion != "" || len(deferred) == 0 {
 		return w, nil
@@ -94,7 +97,8 @@ func (t Tools) excludeMigrationsAwaitingRelease(ctx context.Context, s DatabaseM
 	}
 	last := deferred[len(deferred)-1]
 	return w, &ops.Error{
-		Message: answer.JoinNames(migrate.Names(deferred)) + " runs after the next release of " + answer.JoinNames(apps) + ".",
+		Message: answer.JoinNames(migrate.Names(deferred)) + " runs after the next release of " +
+			answer.JoinNames(apps) + ".",
 		Hint: fmt.Sprintf("dbbot offers it then. To run it now: /db migrate up to %s %s.",
 			s.Status.RecordedVersion(last), command.QuoteArg(s.Target.Database)),
 	}

@@ -90,7 +90,8 @@ func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup
 	switch {
 	case slices.ContainsFunc(failing, isRepeated):
 		group.section.Severity = ops.Warning
-		if !m.releases.reading.At.After(m.releases.since) && !m.hasRenames() && m.liveCode == nil {
+		hasOtherAdvice := m.hasRenames() || m.liveCode != nil && !slices.ContainsFunc(m.steps, m.wasDeferred)
+		if !m.releases.reading.At.After(m.releases.since) && !hasOtherAdvice {
 			group.advice = "Check that the live release no longer sends it. These statistics include earlier releases."
 		}
 	case len(failing) > 0, report.Statements.Skipped > 0, len(report.UntriedCode) > 0:

@@ -22,3 +22,17 @@ func TestCardGivesOneAdviceForRename(t *testing.T) {
 		}
 	}
 }
+
+func TestPrivateAndPublicCommentsGiveTheAdviceOfTheCard(t *testing.T) {
+	f := newCommentFixture(t)
+	for _, f.IsPublic = range []bool{false, true} {
+		f.push("4_rename.up.sql", "ALTER TABLE orders DROP total, ADD amount numeric")
+		f.expectComment("SELECT total AS amount")
+
+		f.push("4_rename.up.sql", "DROP TABLE orders; CREATE TABLE sales (id bigint, total numeric)")
+		f.expectComment("FROM orders AS sales")
+
+		f.push("4_rename.up.sql", "ALTER TABLE orders RENAME total TO price")
+		f.expectComment("SELECT total AS price")
+	}
+}

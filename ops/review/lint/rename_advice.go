@@ -47,9 +47,9 @@ func (r Rename) describeMapping(tool migrate.Tool) (instruction, code string) {
 		return "Keep the alphabetical order of the two models of " + newName + ", and give both lists",
 			fmt.Sprintf("@relation(%q)", oldName[1:])
 	case isPrisma && r.IsTable:
-		return "Give the Prisma model of " + newName, fmt.Sprintf("@@map(%q)", oldName)
+		return "In the Prisma schema, mark " + newName + " with", fmt.Sprintf("@@map(%q)", oldName)
 	case isPrisma:
-		return "Give the Prisma field of " + newName, fmt.Sprintf("@map(%q)", oldName)
+		return "In the Prisma schema, mark " + newName + " with", fmt.Sprintf("@map(%q)", oldName)
 	case tool == migrate.Drizzle && r.IsTable:
 		return "In Drizzle's schema, rename only the variable, and pass the table name", fmt.Sprintf("%q", oldName)
 	case tool == migrate.Drizzle:
