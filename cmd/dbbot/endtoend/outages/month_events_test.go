@@ -2,11 +2,16 @@ package outages
 
 import (
 	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -16,12 +21,31 @@ import (
 func (m *month) commitFiles() {
 	shop := m.world.Shop
 	for _, file := range m.before.pending {
-		shop.RunGit(m.t, "rm", "--quiet", m.tool.folder+"/"+file.name()+m.tool.fileSuffix)
+		testkit.FailOnError(m.t, os.Remove(filepath.Join(shop.Dir, file.name()+m.tool.fileSuffix)))
 	}
 	for _, file := range m.after.pending {
 		shop.WriteFile(m.t, file.name()+m.tool.fileSuffix, file.sql())
 	}
-	shop.Commit(m.t, "Change the schema")
+
+	ignoredFile := ignoredTable + ".up.sql"
+	testkit.FailOnError(m.t, os.RemoveAll(filepath.Join(shop.Dir, ignoredFile)))
+	if m.after.hasIgnoredFile {
+		shop.WriteFile(m.t, ignoredFile, "CREATE TABLE "+ignoredTable+" (id serial PRIMARY KEY);")
+	}
+	m.commit()
+}
+
+func (m *month) commit() {
+	m.world.Shop.Commit(m.t, fmt.Sprintf("Change %03d", len(m.commits)), "--allow-empty")
+
+	commit := m.after.describeHead()
+	commit.build = m.world.Shop.NewestBuild(m.t)
+	m.commits = append(m.commits, commit)
+}
+
+func (m *month) deferDrops() {
+	m.createRequest("migrate defer", func() { m.typeCommand(m.after.lead, "migrate defer shop") })
+	m.approvals = append(m.approvals, m.findLastRequest("migrate defer")+" ") // a lead needs no approval
 }
 
 // findLastRequest returns "0" if there is none.
@@ -35,7 +59,7 @@ func (m *month) createRequest(command string, act func()) {
 }
 
 func (m *month) requestByCommand() {
-	m.createRequest("migrate up", func() { m.typeCommand(monthEngineer, "migrate up") })
+	m.createRequest("migrate up", func() { m.typeCommand(monthEngineer, "migrate up shop") })
 }
 
 // requestByButton uses the offer, or else the last card. The card of a failure may have no such button.
@@ -64,7 +88,10 @@ func (m *month) approveMigrations() {
 	if m.before.pending[0].kind == lossyFile {
 		m.expectNewBackup()
 	}
-	m.approveRequest(m.findLastRequest("migrate up"))
+
+	request := m.findLastRequest("migrate up")
+	m.acceptWarnings(request)
+	m.approveRequest(request)
 }
 
 func (m *month) rejectMigrations() {
@@ -78,11 +105,17 @@ func (m *month) expireRequest() {
 }
 
 func (m *month) migrateWithTool() {
-	for _, file := range m.after.applied[len(m.before.applied):] {
+	files := m.after.applied[len(m.before.applied):]
+	m.acceptedDrops = append(m.acceptedDrops, listDrops(files)...)
+	for _, file := range files {
 		m.exec(m.app, file.sql(), m.tool.formatHistoryRow(file))
 	}
-	if m.isSleeping() { // dbbot notices it with the next commit
-		m.world.Shop.Commit(m.t, "Change the application", "--allow-empty")
+
+	if m.isSleeping() { // dbbot notices it with the next commit, and for older ones only after ten minutes
+		for i := range m.commits {
+			m.commits[i].isChecked = false
+		}
+		m.commit()
 	}
 }
 
@@ -111,7 +144,7 @@ func (m *month) editSchema() {
 }
 
 func (m *month) requestBackup() {
-	m.createRequest("backup now", func() { m.typeCommand(monthEngineer, "backup now") })
+	m.createRequest("backup now", func() { m.typeCommand(monthEngineer, "backup now shop") })
 }
 
 func (m *month) approveBackup() {
@@ -149,28 +182,6 @@ func (m *month) replaceLead() {
 	m.restart()
 }
 
-func (m *month) restart() {
-	m.instance.Stop()
-	m.startInstance("")
-}
-
-func (m *month) killAndStart() {
-	m.instance.Kill()
-	m.startInstance("")
-}
-
-func (m *month) killDuringMigration() { m.killAt("started>migrated", m.approveMigrations) }
-func (m *month) killDuringBackup()    { m.killAt("started>backup dumped", m.makeBackupDue) }
-
-func (m *month) killAt(crashPoint string, beginWork func()) {
-	m.instance.Stop()
-	m.startInstance(crashPoint)
-
-	beginWork()
-	m.repeatUntil("dbbot is killed at "+crashPoint, func() bool { return !m.instance.IsRunning() }, m.tick)
-	m.startInstance("")
-}
-
 // beginOutage waits for the alarm, because dbbot's pings do not follow the ticks.
 func (m *month) beginOutage() {
 	m.network.Stop()
@@ -180,7 +191,9 @@ func (m *month) beginOutage() {
 func (m *month) endOutage() {
 	worldtest.SuspendNeonBranches(hosted.NeonColdStart, m.server)
 	testkit.FailOnError(m.t, m.network.Start())
-	m.waitUntil("the alarm for the outage has recovered", func() bool {
-		return !slices.Contains(m.listActiveAlarms(), problem.Unreachable)
-	})
+
+	hasRecovered := func() bool { return !slices.Contains(m.listActiveAlarms(), problem.Unreachable) }
+	m.repeatUntil("the alarm for the outage has recovered", hasRecovered, m.backdateAlarms)
 }
+
+func (m *month) backdateAlarms() { m.clock.BackdateAlarms(time.Minute, &alarm.State{}) }

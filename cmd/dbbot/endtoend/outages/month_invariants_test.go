@@ -20,7 +20,7 @@ import (
 
 // Usually dbbot settles in one tick. A month fails only after both limits, because a busy machine can make a tick fail.
 const (
-	minSettleTicks   = 10
+	minSettleTicks   = 15 // a failing task gets its alarm after ten
 	minSettleTimeout = 30 * time.Second
 )
 
@@ -30,16 +30,20 @@ func (m *month) settleAndCheck() {
 	for ticks, startedAt := 1, time.Now(); ; ticks++ {
 		m.tick()
 		m.waitUntilIdle()
-		if harm := slices.Concat(m.checkProcess(), m.checkRuns(), m.checkApplication()); len(harm) > 0 {
-			m.fail(strings.Join(harm, "\n"))
-		}
+		m.failOnHarm(slices.Concat(m.checkProcess(), m.checkRuns(), m.checkApplication(), m.checkLiveCommit()))
 
-		violations := slices.Concat(m.checkCards(), m.checkBackups(), m.checkAlarms(), m.checkOutageAlarm())
+		violations := slices.Concat(
+			m.checkCards(), m.checkWaitingCommits(), m.checkBackups(), m.checkAlarms(), m.checkOutageAlarm())
 		if len(violations) == 0 {
 			violations = m.checkAnswers()
 		}
 		if len(violations) == 0 {
+			m.commits[len(m.commits)-1].isChecked = !m.after.isDown
 			return
+		}
+
+		if m.after.isDown {
+			m.backdateAlarms()
 		}
 		if ticks == 1 {
 			m.t.Logf("not settled after one tick: %.200q", violations)
@@ -47,6 +51,12 @@ func (m *month) settleAndCheck() {
 		if ticks >= minSettleTicks && time.Since(startedAt) > minSettleTimeout {
 			m.fail(strings.Join(violations, "\n"))
 		}
+	}
+}
+
+func (m *month) failOnHarm(harm []string) {
+	if len(harm) > 0 {
+		m.fail(strings.Join(harm, "\n"))
 	}
 }
 
@@ -64,15 +74,20 @@ func (m *month) checkProcess() []string {
 			return []string{mark + report}
 		}
 	}
-	return describeDifference("dbbot is running", m.instance.IsRunning(), true)
+	return describeDifference("an instance has ended", m.hasEndedInstance(), false)
 }
 
 // checkRuns checks that exactly the approved files have run, once, and that the lead of that time has approved them.
 func (m *month) checkRuns() []string {
 	approvals := m.queryTexts(m.stateConn, `SELECT concat(id, ' ', member) FROM dbbot.requests LEFT JOIN dbbot.votes ON request = id
 		WHERE started IS NOT NULL AND key NOT LIKE 'schedule/%' ORDER BY started`)
+	recorded := ops.Filter(m.after.applied, func(file monthFile) bool { return file.kind != lossyFile })
+	spareColumns := m.queryTexts(m.app, `SELECT attname FROM pg_attribute
+		WHERE attrelid = 'customers'::regclass AND starts_with(attname, 'spare_') ORDER BY attnum`)
+
 	return slices.Concat(
-		describeDifference("files that have run", m.queryTexts(m.app, "SELECT file FROM runs ORDER BY id"), m.after.applied),
+		describeDifference("files that have run", m.queryTexts(m.app, "SELECT file FROM runs ORDER BY id"), recorded),
+		describeDifference("spare columns", spareColumns, listSpareColumns(listDrops(m.after.applied))),
 		describeDifference("requests that have run, and their approvers", approvals, m.approvals),
 	)
 }
@@ -147,7 +162,7 @@ func (m *month) isOfferedOrExplained(file monthFile) bool {
 		return strings.Contains(programtest.MessageText(offers[0]), "#"+m.findLastRequest("migrate up")+" ")
 	}
 
-	commit := m.world.Shop.RunGit(m.t, "rev-parse", "HEAD")[:7]
+	commit := m.commits[len(m.commits)-1].build.SHA[:7]
 	return len(filterByButton(offers, answer.AskAgain)) > 0 && strings.Contains(programtest.MessageText(offers[0]), commit)
 }
 
@@ -242,11 +257,11 @@ func (m *month) checkAnswers() (violations []string) {
 	}
 
 	model := m.after
-	expectVerdict("status", !model.isWorking() || model.hasPending())
+	expectVerdict("status", !model.isWorking() || model.hasPending() || model.hasIgnoredFile)
 	expectVerdict("backup list", model.lacksBackup)
 
 	canNoticeEdit := model.hasBaseline || !m.isSleeping() // no background check records the schema of a sleeping database
-	text := expectVerdict("migrate status", model.isDown || model.hasPending())
+	text := expectVerdict("migrate status", model.isDown || model.hasPending() || model.hasIgnoredFile)
 
 	hasNote := strings.Contains(text, "by_hand_") // an added column is no problem
 	needsNote := model.hasHandEdit && canNoticeEdit && !model.isDown && !model.hasPending()

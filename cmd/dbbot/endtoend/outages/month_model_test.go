@@ -2,7 +2,6 @@ package outages
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"pgregory.net/rapid"
@@ -14,6 +13,9 @@ type monthModel struct {
 	requestedCount   int // the open request has this many of the first pending files
 	mergeCount       int
 	lossyCount       int
+	deferred         []monthFile // they may have run since
+	hasIgnoredFile   bool
+	requestEnd       string // of the last request for migrations, such as "expired"; empty if open or replaced
 
 	lead, formerLead string
 	hasBackupRequest bool
@@ -22,7 +24,10 @@ type monthModel struct {
 	hasOlderEdit     bool // dbbot may still report it, because no request has succeeded since
 	hasBaseline      bool // the last migration ended a successful request, which records the schema
 	isDown           bool
+	instanceCount    int
 }
+
+var initialModel = monthModel{lead: "U0LEE", instanceCount: 1}
 
 // monthEvent is a transition of the state machine.
 type monthEvent struct {
@@ -34,11 +39,26 @@ type monthEvent struct {
 }
 
 const (
-	approveEvent   = "approve"
-	dueBackupEvent = "a backup is due"
+	approveEvent        = "approve"
+	dueBackupEvent      = "a backup is due"
+	harmlessEvent       = "merge a harmless file"
+	lossyEvent          = "merge a lossy file"
+	failingEvent        = "merge a failing file"
+	correctEvent        = "correct a file"
+	revertEvent         = "revert a file"
+	buttonEvent         = "request by button"
+	commandEvent        = "request by command"
+	rejectEvent         = "reject"
+	expiryEvent         = "ignore the request"
+	restartEvent        = "restart"
+	killEvent           = "kill"
+	outageEvent         = "an outage begins"
+	hotfixEvent         = "merge a hotfix"
+	ignoredEvent        = "merge an ignored file"
+	revertIgnoredEvent  = "revert the ignored file"
+	secondInstanceEvent = "a second instance starts"
 )
 
-// monthEvents begins with the first event of every month, because no status is green without a backup.
 var monthEvents = []monthEvent{
 	{dueBackupEvent, 3, monthModel.hasDueBackups, (*monthModel).takeDueBackup, (*month).makeBackupDue},
 	{"request a backup", 2, monthModel.canRequestBackup, (*monthModel).requestBackup, (*month).requestBackup},
@@ -46,73 +66,33 @@ var monthEvents = []monthEvent{
 	{"kill during a backup", 1, monthModel.isWorking, (*monthModel).interruptBackup, (*month).killDuringBackup},
 	{"the backup's retry is due", 20, monthModel.awaitsRetry, (*monthModel).takeDueBackup, (*month).makeRetryDue},
 
-	{"merge a harmless file", 6, monthModel.canMerge, mergeFile(harmlessFile), (*month).commitFiles},
-	{"merge a lossy file", 2, monthModel.canMergeLossy, mergeFile(lossyFile), (*month).commitFiles},
-	{"merge a failing file", 2, monthModel.canMerge, mergeFile(failingFile), (*month).commitFiles},
-	{"correct a file", 3, monthModel.hasPending, (*monthModel).correctFile, (*month).commitFiles},
-	{"revert a file", 2, monthModel.hasPending, (*monthModel).revertFile, (*month).commitFiles},
+	{harmlessEvent, 6, monthModel.canMerge, mergeFile(harmlessFile), (*month).commitFiles},
+	{lossyEvent, 3, monthModel.canMergeLossy, mergeFile(lossyFile), (*month).commitFiles},
+	{failingEvent, 2, monthModel.canMerge, mergeFile(failingFile), (*month).commitFiles},
+	{correctEvent, 3, monthModel.hasPending, (*monthModel).correctFile, (*month).commitFiles},
+	{revertEvent, 2, monthModel.hasPending, (*monthModel).revertFile, (*month).commitFiles},
+	{hotfixEvent, 7, nil, nil, (*month).commit},
+	{ignoredEvent, 1, monthModel.canMergeIgnoredFile, (*monthModel).toggleIgnoredFile, (*month).commitFiles},
+	{revertIgnoredEvent, 10, monthModel.canRevertIgnoredFile, (*monthModel).toggleIgnoredFile, (*month).commitFiles},
+	{"defer the drops", 20, monthModel.canDefer, (*monthModel).deferDrops, (*month).deferDrops},
 
-	{"request by button", 14, monthModel.canPressRequest, (*monthModel).request, (*month).requestByButton},
-	{"request by command", 4, monthModel.canRequest, (*monthModel).request, (*month).requestByCommand},
+	{buttonEvent, 14, monthModel.canPressRequest, (*monthModel).request, (*month).requestByButton},
+	{commandEvent, 4, monthModel.canRequest, (*monthModel).request, (*month).requestByCommand},
 	{approveEvent, 12, monthModel.canDecide, (*monthModel).runRequest, (*month).approveMigrations},
-	{"reject", 3, monthModel.canDecide, (*monthModel).endRequest, (*month).rejectMigrations},
-	{"ignore the request", 3, monthModel.canDecide, (*monthModel).endRequest, (*month).expireRequest},
+	{rejectEvent, 5, monthModel.canDecide, endRequest("rejected"), (*month).rejectMigrations},
+	{expiryEvent, 5, monthModel.canDecide, endRequest("expired"), (*month).expireRequest},
 	{"kill after the first file", 2, monthModel.canRunFirstFile, (*monthModel).runFirstFile, (*month).killDuringMigration},
 
 	{"migrate with the tool", 2, monthModel.canUseTool, (*monthModel).runTool, (*month).migrateWithTool},
 	{"edit the schema by hand", 2, monthModel.isWorking, (*monthModel).editSchema, (*month).editSchema},
 	{"a new password", 2, monthModel.isWorking, nil, (*month).changePassword},
 	{"another lead", 2, nil, (*monthModel).replaceLead, (*month).replaceLead},
-	{"restart", 1, nil, nil, (*month).restart},
-	{"kill", 1, nil, nil, (*month).killAndStart},
-	{"an outage begins", 2, monthModel.isWorking, (*monthModel).beginOutage, (*month).beginOutage},
+	{restartEvent, 1, nil, nil, (*month).restart},
+	{killEvent, 1, nil, nil, (*month).killAndStart},
+	{secondInstanceEvent, 3, hasInstances(1), setInstances(2), (*month).startMissingInstances},
+	{"the older instance stops", 3, hasInstances(2), setInstances(1), (*month).stopOlderInstance},
+	{outageEvent, 2, monthModel.isWorking, (*monthModel).beginOutage, (*month).beginOutage},
 	{"the outage ends", 16, func(m monthModel) bool { return m.isDown }, (*monthModel).endOutage, (*month).endOutage},
-}
-
-type monthStep struct {
-	event         monthEvent
-	before, after monthModel
-}
-
-func (ms monthStep) String() string {
-	return fmt.Sprintf("%s (then pending: %v, requested: %d)", ms.event.name, ms.after.pending, ms.after.requestedCount)
-}
-
-// generateMonth draws all events before any is played. The function Repeat of rapid would take seed and length from flags
-// of the whole program, and shrinking would play each failed month many times.
-func generateMonth(length int) *rapid.Generator[[]monthStep] {
-	return rapid.Custom(func(t *rapid.T) (steps []monthStep) {
-		model, event := monthModel{lead: "U0LEE"}, monthEvents[0]
-		for range length {
-			before := model
-			model.pending = slices.Clone(model.pending)
-			if event.apply != nil {
-				event.apply(&model, t)
-			}
-
-			steps = append(steps, monthStep{event: event, before: before, after: model})
-			event = model.drawEvent(t)
-		}
-		return steps
-	})
-}
-
-func (m monthModel) drawEvent(t *rapid.T) monthEvent {
-	var candidates []monthEvent
-	for _, event := range monthEvents {
-		if event.isPossible == nil || event.isPossible(m) {
-			candidates = append(candidates, slices.Repeat([]monthEvent{event}, event.weight)...)
-		}
-	}
-
-	number := 0
-	for range 16 { // rapid prefers small numbers, but its bits are even
-		number *= 2
-		if rapid.Bool().Draw(t, "bit") {
-			number++
-		}
-	}
-	return candidates[number%len(candidates)]
 }
 
 const maxPendingFiles = 3
@@ -175,16 +155,40 @@ func (m *monthModel) drawFileToChange(t *rapid.T) int {
 	return i
 }
 
-func (m *monthModel) request(*rapid.T)      { m.requestedCount = len(m.pending) }
-func (m *monthModel) endRequest(*rapid.T)   { m.requestedCount = 0 }
-func (m *monthModel) runFirstFile(*rapid.T) { m.runFiles(1) }
-func (m *monthModel) runTool(*rapid.T)      { m.runFiles(len(m.pending)) }
-func (m *monthModel) editSchema(*rapid.T)   { m.hasHandEdit = true }
+func hasInstances(count int) func(monthModel) bool {
+	return func(m monthModel) bool { return m.instanceCount == count }
+}
+
+func setInstances(count int) func(*monthModel, *rapid.T) {
+	return func(m *monthModel, _ *rapid.T) { m.instanceCount = count }
+}
+
+func (m *monthModel) request(*rapid.T) {
+	m.requestedCount = len(m.pending)
+	m.requestEnd = ""
+}
+
+func endRequest(state string) func(*monthModel, *rapid.T) {
+	return func(m *monthModel, _ *rapid.T) {
+		m.requestedCount = 0
+		m.requestEnd = state
+	}
+}
+
+func (m *monthModel) runFirstFile(*rapid.T) {
+	m.runFiles(1)
+	m.requestEnd = "interrupted"
+}
+
+func (m *monthModel) runTool(*rapid.T)    { m.runFiles(len(m.pending)) }
+func (m *monthModel) editSchema(*rapid.T) { m.hasHandEdit = true }
 
 func (m *monthModel) runRequest(*rapid.T) {
 	succeeds := m.requestedCount <= m.countRunnable()
 	m.runFiles(m.requestedCount)
+	m.requestEnd = "failed"
 	if succeeds {
+		m.requestEnd = "succeeded"
 		m.hasOlderEdit, m.hasBaseline = false, true
 	}
 }

@@ -55,7 +55,7 @@ func (m *month) repeatUntil(effect string, hasEffect func() bool, act func()) {
 }
 
 func (m *month) typeCommand(user, words string) {
-	_, err := m.space.Slash(m.t.Context(), user, monthChannel, "/db "+words+" shop")
+	_, err := m.space.Slash(m.t.Context(), user, monthChannel, "/db "+words)
 	testkit.FailOnError(m.t, err)
 }
 
@@ -116,7 +116,7 @@ func (m *month) ask(question string) (text string) {
 		return ops.Filter(m.space.Messages(monthChannel, user), func(message workspace.Message) bool { return message.Ephemeral })
 	}
 	earlierCount := len(listAnswers())
-	m.typeCommand(user, question)
+	m.typeCommand(user, question+" shop")
 
 	clustertest.Poll(m.t.Context(), minSettleTimeout, func() bool {
 		if answers := listAnswers(); len(answers) > earlierCount {

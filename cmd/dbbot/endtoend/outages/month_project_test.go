@@ -2,6 +2,7 @@ package outages
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -48,8 +49,22 @@ var monthTools = []monthTool{
 	},
 }
 
-func chooseServerAndTool(seed int) (monthServer, monthTool) {
-	return monthServers[seed%len(monthServers)], monthTools[seed/len(monthServers)%len(monthTools)]
+// monthSetup is what stays the same during a month.
+type monthSetup struct {
+	server monthServer
+	tool   monthTool
+	gate   monthGate
+}
+
+// chooseSetup combines each server with each tool in nine seeds, and these with each gate in 27.
+func chooseSetup(seed int) monthSetup {
+	toolTurn := seed / len(monthServers)
+	gateTurn := seed + toolTurn + toolTurn/len(monthTools)
+	return monthSetup{
+		server: monthServers[seed%len(monthServers)],
+		tool:   monthTools[toolTurn%len(monthTools)],
+		gate:   monthGates[gateTurn%len(monthGates)],
+	}
 }
 
 type fileKind string
@@ -60,7 +75,7 @@ const (
 	lossyFile    fileKind = "lossy"
 	failingFile  fileKind = "failing" // only on a database with rows
 
-	// spareColumnCount is the number of columns with values that the application does not use.
+	// spareColumnCount is the number of columns with values that lossy files can drop.
 	spareColumnCount = 10
 )
 
@@ -75,20 +90,41 @@ func (mf monthFile) version() string { return strconv.Itoa(20260101000000 + mf.n
 func (mf monthFile) name() string    { return mf.version() + "_change" }
 
 // sql also records each run in the table runs, which is independent of what dbbot and the tool record.
+// A lossy file only drops, so that it can be deferred. It cannot run twice.
 func (mf monthFile) sql() string {
 	recordSQL := fmt.Sprintf("\nINSERT INTO runs (file) VALUES ('%s');", mf)
 	switch mf.kind {
 	case harmlessFile:
 		return fmt.Sprintf("CREATE TABLE %s (id serial PRIMARY KEY);\nALTER TABLE %[1]s ENABLE ROW LEVEL SECURITY;", mf) + recordSQL
 	case lossyFile:
-		return fmt.Sprintf("ALTER TABLE customers DROP COLUMN spare_%d;", mf.spareColumn) + recordSQL
+		return "ALTER TABLE customers DROP COLUMN " + formatSpareColumn(mf.spareColumn) + ";"
 	case failingFile:
 		return fmt.Sprintf("CREATE UNIQUE INDEX %s ON customers (name);", mf) + recordSQL
 	}
 
 	columns := "id serial PRIMARY KEY, name text NOT NULL"
-	for i := range spareColumnCount {
-		columns += fmt.Sprintf(", spare_%d float DEFAULT random()", i)
+	for _, column := range listSpareColumns(nil) {
+		columns += ", " + column + " float DEFAULT random()"
 	}
 	return "CREATE TABLE customers (" + columns + ");\nCREATE TABLE runs (id serial PRIMARY KEY, file text);"
+}
+
+func formatSpareColumn(number int) string { return "spare_" + strconv.Itoa(number) }
+
+func listSpareColumns(omitted []int) (names []string) {
+	for number := range spareColumnCount {
+		if !slices.Contains(omitted, number) {
+			names = append(names, formatSpareColumn(number))
+		}
+	}
+	return names
+}
+
+func listDrops(files []monthFile) (spareColumns []int) {
+	for _, file := range files {
+		if file.kind == lossyFile {
+			spareColumns = append(spareColumns, file.spareColumn)
+		}
+	}
+	return spareColumns
 }

@@ -18,66 +18,123 @@ const (
 	monthSeedsVariable  = "DBBOT_TEST_MONTH_SEEDS"  // numbers with commas between them
 	monthEventsVariable = "DBBOT_TEST_MONTH_EVENTS" // for each seed; a shorter month is the beginning of a longer one
 
-	fixedMonthLength   = 16
-	nightlyMonthLength = 60
+	randomMonthLength = 60
 )
 
-var fixedMonthSeeds = []int{354, 6931, 8171}
+// fixedMonths are played unless somebody asks for random ones. Their keys are seeds.
+var fixedMonths = map[int][]string{
+	3: { // an own server, Prisma, Vercel's check
+		dueBackupEvent, earlyPrefix + harmlessEvent,
+		buttonEvent, earlyPrefix + failingEvent,
+		outageEvent, "the outage ends",
+		approveEvent, earlyPrefix + hotfixEvent,
+		buttonEvent, approveEvent,
+		correctEvent, earlyPrefix + killEvent,
+		"migrate with the tool", "a new password",
+	},
+	19: { // Neon, golang-migrate, commit statuses
+		dueBackupEvent, earlyPrefix + secondInstanceEvent, earlyPrefix + harmlessEvent,
+		commandEvent, expiryEvent, hotfixEvent, "the older instance stops",
+		revertEvent, earlyPrefix + lossyEvent, "defer the drops",
+		buttonEvent, "another lead", approveEvent,
+		"edit the schema by hand",
+	},
+	17: { // Supabase, its tool, staged builds
+		dueBackupEvent, "request a backup", dueBackupEvent, earlyPrefix + lossyEvent,
+		buttonEvent, rejectEvent, earlyPrefix + hotfixEvent,
+		buttonEvent, "kill after the first file",
+		ignoredEvent, revertIgnoredEvent, earlyPrefix + restartEvent,
+		"kill during a backup", "the backup's retry is due", "request a backup", "approve the backup",
+	},
+}
 
-// A seed decides the server, the migration tool and the events. month_model_test.go says what each event must lead to,
-// month_events_test.go plays it, and month_invariants_test.go compares the two.
+// A seed decides the server, the migration tool, the gate and the events. month_model_test.go says what each event must
+// lead to, and month_events_test.go plays it. month_invariants_test.go and month_releases_test.go compare the two.
 func TestRandomMonthKeepsInvariants(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 
-	seeds, length := chooseMonths(t)
-	for _, seed := range seeds {
-		server, tool := chooseServerAndTool(seed)
-		t.Run(fmt.Sprintf("seed_%d_%s_%s", seed, server.name, tool.name), func(t *testing.T) {
+	for seed, steps := range chooseMonths(t) {
+		setup := chooseSetup(seed)
+		name := fmt.Sprintf("seed_%d_%s_%s_%s", seed, setup.server.name, setup.tool.name, setup.gate)
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			t.Logf("to repeat this month: %s=%d %s=%d", monthSeedsVariable, seed, monthEventsVariable, length)
-			m := startMonth(t, server.start(t), tool)
-
-			for i, step := range generateMonth(length).Example(seed) {
-				t.Logf("event %d: %s", i+1, step)
-				m.monthStep = step
-				step.event.play(m)
-				m.settleAndCheck()
-			}
+			startMonth(t, setup).play(steps)
 		})
 	}
 }
 
-func chooseMonths(t *testing.T) (seeds []int, length int) {
+func (m *month) play(steps []monthStep) {
+	for i, step := range steps {
+		m.t.Logf("event %d: %s", i+1, step)
+		m.monthStep = step
+		step.event.play(m)
+		m.requestEnds[m.findLastRequest("migrate up")] = step.after.requestEnd
+
+		isNextEarly := i+1 < len(steps) && steps[i+1].isEarly
+		if isNextEarly {
+			m.beginTick()
+			m.failOnHarm(m.checkLiveCommit())
+		} else {
+			m.settleAndCheck()
+		}
+	}
+}
+
+func generateFixedMonths() map[int][]monthStep {
+	months := map[int][]monthStep{}
+	for seed, script := range fixedMonths {
+		months[seed] = generateMonth(script, len(script)).Example(seed)
+	}
+	return months
+}
+
+// chooseMonths returns the steps for each seed.
+func chooseMonths(t *testing.T) map[int][]monthStep {
 	parseNumber := func(text string) int {
 		number, err := strconv.ParseUint(strings.TrimSpace(text), 10, 31)
 		testkit.FailOnError(t, err)
 		return int(number)
 	}
 
-	seeds, length = fixedMonthSeeds, fixedMonthLength
-	if clustertest.WantsAllTests() {
-		first := rand.IntN(1_000_000_000)
-		seeds, length = []int{first, first + 1, first + 2}, nightlyMonthLength // one for each server
+	seedsText, lengthText := os.Getenv(monthSeedsVariable), os.Getenv(monthEventsVariable)
+	if seedsText == "" && lengthText == "" && !clustertest.WantsAllTests() {
+		return generateFixedMonths()
 	}
 
-	if text := os.Getenv(monthSeedsVariable); text != "" {
-		seeds = ops.Map(strings.Split(text, ","), parseNumber)
+	first := len(monthServers) * rand.IntN(100_000_000)
+	seeds := []int{first, first + 1, first + 2} // one for each server and gate
+	if seedsText != "" {
+		seeds = ops.Map(strings.Split(seedsText, ","), parseNumber)
 	}
-	if text := os.Getenv(monthEventsVariable); text != "" {
-		length = parseNumber(text)
+	length := randomMonthLength
+	if lengthText != "" {
+		length = parseNumber(lengthText)
 	}
-	return seeds, length
+
+	months := map[int][]monthStep{}
+	for _, seed := range seeds {
+		t.Logf("to repeat a month: %s=%d %s=%d", monthSeedsVariable, seed, monthEventsVariable, length)
+		beginning := []string{dueBackupEvent} // no status is green without a backup
+		months[seed] = generateMonth(beginning, length).Example(seed)
+	}
+	return months
 }
 
-// A change of the model or of rapid gives the seeds other months.
 func TestFixedMonthsHaveEveryEventAndUnluckyOrder(t *testing.T) {
-	if missing := listMissingSituations(fixedMonthSeeds); len(missing) > 0 {
-		t.Errorf("choose other seeds, because these lack: %s", strings.Join(missing, ", "))
+	months := generateFixedMonths()
+	for seed, steps := range months {
+		if len(steps) < len(fixedMonths[seed]) {
+			t.Errorf("month %d: event %d is not possible", seed, len(steps)+1)
+		}
+	}
+
+	if missing := listMissingSituations(months); len(missing) > 0 {
+		t.Errorf("the months lack: %s", strings.Join(missing, ", "))
 	}
 }
 
-func listMissingSituations(seeds []int) []string {
+func listMissingSituations(months map[int][]monthStep) []string {
 	const (
 		lateApproval  = "an approval after a second merge"
 		blockedBackup = "a due backup beside an open request"
@@ -86,21 +143,27 @@ func listMissingSituations(seeds []int) []string {
 		failedRun     = "an approved file that fails"
 		lossyRun      = "an approved file that loses data"
 		watchedOutage = "an outage of a database that does not sleep"
+		heldHotfix    = "a hotfix after an expiry, with two instances"
 	)
 	missing := slices.Concat(
-		[]string{lateApproval, blockedBackup, ownTable, formerLead, failedRun, lossyRun, watchedOutage},
+		[]string{lateApproval, blockedBackup, ownTable, formerLead, failedRun, lossyRun, watchedOutage, heldHotfix},
 		ops.Map(monthEvents, func(e monthEvent) string { return e.name }),
 		ops.Map(monthServers, func(s monthServer) string { return s.name }),
 		ops.Map(monthTools, func(tool monthTool) string { return tool.name }),
+		ops.Map(monthGates, func(gate monthGate) string { return string(gate) }),
 	)
 
-	for _, seed := range seeds {
-		server, tool := chooseServerAndTool(seed)
-		for _, step := range generateMonth(fixedMonthLength).Example(seed) {
+	for seed, steps := range months {
+		setup := chooseSetup(seed)
+		server := setup.server
+		for _, step := range steps {
 			before := step.before
-			approves := func(kind fileKind) bool { return step.event.name == approveEvent && before.pending[0].kind == kind }
+			isHeldByExpiry := before.holdsHead() && before.requestEnd == "expired"
+			approves := func(kind fileKind) bool {
+				return step.event.name == approveEvent && before.pending[0].kind == kind
+			}
 			occurs := map[string]bool{
-				step.event.name: true, server.name: true, tool.name: true,
+				step.event.name: true, server.name: true, setup.tool.name: true, string(setup.gate): true,
 				lateApproval:  approves(harmlessFile) && len(before.pending) > before.requestedCount,
 				blockedBackup: step.event.name == dueBackupEvent && before.hasBackupRequest && !before.isDown,
 				ownTable:      approves(harmlessFile) && server.name == "own",
@@ -108,6 +171,7 @@ func listMissingSituations(seeds []int) []string {
 				failedRun:     approves(failingFile),
 				lossyRun:      approves(lossyFile),
 				watchedOutage: step.after.isDown && server.name != "neon",
+				heldHotfix:    step.event.name == hotfixEvent && isHeldByExpiry && before.instanceCount == 2,
 			}
 			missing = slices.DeleteFunc(missing, func(name string) bool { return occurs[name] })
 		}

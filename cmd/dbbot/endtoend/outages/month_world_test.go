@@ -3,7 +3,6 @@ package outages
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,12 +13,13 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
 
 	"github.com/jackc/pgx/v5"
 )
 
-// month is a team with one database, and a process of dbbot whose clock ticks only when the test says so.
+// month is a team with one database, and processes of dbbot whose clock ticks only when the test says so.
 type month struct {
 	monthStep // the present one
 
@@ -30,21 +30,36 @@ type month struct {
 	server    hosted.Server
 	network   clustertest.Proxy // between dbbot and the server
 	tool      monthTool
-	instance  *worldtest.Instance
-	store     string    // the folder of backups
-	app       *pgx.Conn // of the application, which logs in as the owner
+	instances []*worldtest.Instance   // the oldest first
+	clock     *worldtest.Conversation // only to backdate alarms
+	store     string                  // the folder of backups
+	app       *pgx.Conn               // of the application, which logs in as the owner
 
-	backupsBeforeDue []string // the manifests that existed when the last backup became due
-	approvals        []string // the request and the lead of each approval
+	gate            monthGate
+	gitHub          *emulator.GitHub
+	vercel          *emulator.Vercel // nil for statusGate
+	commits         []monthCommit    // the oldest first
+	builtCount      int              // of the commits
+	readStatusCount int              // by the host
+	liveIndex       int              // at the last check
+	acceptedDrops   []int            // spare columns that people have dropped at their own risk
+
+	backupsBeforeDue []string          // the manifests that existed when the last backup became due
+	approvals        []string          // the request and the lead of each approval
+	requestEnds      map[string]string // by request, according to the model
+	tickCount        int
 	questionCount    int
 }
 
-func startMonth(t *testing.T, server hosted.Server, tool monthTool) *month {
+func startMonth(t *testing.T, setup monthSetup) *month {
+	server := setup.server.start(t)
 	w, space := worldtest.NewEmptyWorld(t, programtest.TakeDatabases(t), addAskers)
 	w.File = filepath.Join(t.TempDir(), "dbbot.yml")
 	m := &month{
 		t: t, world: w, stateConn: clustertest.Connect(t, w.State),
-		space: space, server: server, tool: tool, store: t.TempDir(),
+		space: space, server: server, tool: setup.tool, gate: setup.gate, store: t.TempDir(),
+		requestEnds: map[string]string{},
+		monthStep:   monthStep{after: initialModel}, clock: &worldtest.Conversation{T: t, World: w},
 		network: clustertest.NewProxy(t, worldtest.AdministratorURL(server)),
 		app:     clustertest.Connect(t, server.Cluster.URLWithLogin(server.Owner, hosted.Password, server.Database)),
 	}
@@ -53,9 +68,13 @@ func startMonth(t *testing.T, server hosted.Server, tool monthTool) *month {
 	m.runInit(m.network.URL, []programtest.Reply{{Question: "Create the role"}}, "--environment", "production",
 		"--repository", "file://"+w.Shop.Repository, "--backups", m.store, "--lead", "lee, ben", "--channel", "orders")
 	m.adaptConfigToTest()
+	m.startHosts()
 
 	w.StartWithStoppedClock(t)
 	m.startInstance("")
+	if m.gate == checkGate {
+		m.addVercelCheck()
+	}
 	m.tick()
 	return m
 }
@@ -65,8 +84,8 @@ func (m *month) createProject() {
 	shop := programtest.Shop{Repository: repository, Dir: filepath.Join(repository, m.tool.folder)}
 	shop.WriteFile(m.t, first.name()+m.tool.fileSuffix, first.sql())
 	shop.RunGit(m.t, "init", "--quiet", "--initial-branch=main")
-	shop.Commit(m.t, "Add customers")
 	m.world.Shop = shop
+	m.commit()
 
 	m.exec(m.app, first.sql(), m.tool.historySQL, m.tool.formatHistoryRow(first),
 		"INSERT INTO customers (name) SELECT 'Ada' FROM generate_series(1, 20)")
@@ -75,8 +94,19 @@ func (m *month) createProject() {
 	}
 }
 
-func (m *month) runInit(address string, replies []programtest.Reply, flags ...string) {
+func (m *month) listVariables() map[string]string {
 	vars := m.world.ListInitVariables()
+	if m.gitHub != nil {
+		vars["GIT_TOKEN"] = monthToken
+	}
+	if m.vercel != nil {
+		vars["VERCEL_TOKEN"] = monthToken
+	}
+	return vars
+}
+
+func (m *month) runInit(address string, replies []programtest.Reply, flags ...string) {
+	vars := m.listVariables()
 	vars["DIRECT_URL"] = address
 	args := append([]string{"init", filepath.Dir(m.world.File), "--name", "shop"}, flags...)
 	fmt.Fprintln(m.world.Log, programtest.RunAtTerminal(m.t, vars, replies, args...))
@@ -104,46 +134,9 @@ func (m *month) editConfig(old, replacement string) {
 	programtest.WriteFile(m.t, m.world.File, strings.ReplaceAll(string(text), old, replacement))
 }
 
-// startInstance starts a process that kills itself at crashPoint, unless that is empty.
-func (m *month) startInstance(crashPoint string) {
-	m.waitUntil("the sockets of the last process are closed", func() bool { return len(m.space.Sockets()) == 0 })
-	m.exec(m.stateConn, // the claims of a killed process would last for up to two minutes
-		"UPDATE dbbot.schedules SET expression = 'done' WHERE key = 'tick'",
-		"UPDATE dbbot.messages SET leased = NULL, due = now() - interval '1 minute' WHERE sent < wanted")
-
-	process := exec.Command(os.Args[0], "serve", "--config", m.world.File)
-	process.Env = []string{programtest.AsProgramVariable + "=1", programtest.CrashPointVariable + "=" + crashPoint, "TZ=UTC"}
-	for _, name := range []string{"PATH", "TMPDIR", "CACHE_DIRECTORY", "GORACE"} {
-		process.Env = append(process.Env, name+"="+os.Getenv(name))
-	}
-	for name, value := range m.world.ListInitVariables() {
-		process.Env = append(process.Env, name+"="+value)
-	}
-	m.instance = worldtest.StartInstanceProcess(m.t, process, m.world.Log)
-
-	m.waitUntil("dbbot is connected", func() bool { return len(m.space.Sockets()) > 0 || !m.instance.IsRunning() })
-	if !m.instance.IsRunning() {
-		m.fail("dbbot has not started")
-	}
-}
-
-// tick lets a minute begin. It repeats the notification, because a new process may not listen yet.
-func (m *month) tick() {
-	if m.after.lacksBackup { // however slow the machine is, only an event makes the retry due
-		m.exec(m.stateConn, "UPDATE dbbot.requests SET ended = now() WHERE state = 'failed' AND id = "+m.findLastRequest("backup now"))
-	}
-
-	m.exec(m.stateConn, "UPDATE dbbot.schedules SET last = '-infinity' WHERE key = 'tick'")
-	m.waitUntil("the tick has ended", func() bool {
-		m.exec(m.stateConn, "SELECT pg_notify('dbbot_work', 'tick 0') FROM dbbot.schedules WHERE key = 'tick' AND last = '-infinity'")
-		return !m.instance.IsRunning() ||
-			m.hasRow("schedules WHERE key = 'tick' AND expression = 'done' AND last > '-infinity'")
-	})
-}
-
 func (m *month) waitUntilIdle() {
 	m.waitUntil("all commands, runs and messages have ended", func() bool {
-		return !m.instance.IsRunning() || !m.hasRow(`inbox WHERE settled IS NULL
+		return m.hasEndedInstance() || !m.hasRow(`inbox WHERE settled IS NULL
 			UNION ALL SELECT FROM dbbot.requests WHERE state IN ('approved', 'running')
 			UNION ALL SELECT FROM dbbot.messages WHERE sent < wanted AND NOT lost`)
 	})

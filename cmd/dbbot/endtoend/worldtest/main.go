@@ -24,6 +24,8 @@ type commandLine struct {
 	Audit   statecmd.AuditCommand    `cmd:""`
 	Backup  backupcmd.BackupCommand  `cmd:""`
 	Restore backupcmd.RestoreCommand `cmd:""`
+
+	ServeWithQuickPings quickPingsCommand `cmd:""`
 }
 
 // Main is the TestMain of a package that uses this one.
