@@ -74,12 +74,16 @@ func (t *tick) explainHeldReleases(ctx context.Context, d GatedDatabase) error {
 		return err
 	}
 
-	if record.Value.IsProblem == isProblem && record.Value.Link == explanation.Link {
+	link := explanation.Link
+	if explanation.Key != "" && link == "" { // it is not posted yet
+		link = record.Value.Link
+	}
+	if record.Value.IsProblem == isProblem && record.Value.Link == link {
 		return nil
 	}
 	return release.Records.Update(ctx, t.state, name, func(r *release.Record, _ time.Time) {
 		r.IsProblem = isProblem
-		r.Link = explanation.Link
+		r.Link = link
 	})
 }
 

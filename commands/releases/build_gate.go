@@ -138,7 +138,9 @@ func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment
 func (b buildGateCheck) reportWaitingBuild(
 	ctx context.Context, d vercel.Deployment, decision release.Decision, isNewest bool,
 ) {
-	b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
+	if decision.Next != release.MergeFixOrAccept { // no message may say later that this SQL ran first
+		b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
+	}
 
 	description, link := b.describeForGitHub(ctx, decision)
 	err := b.releases.App.Deployments.ReportWaitingBuild(ctx, d, description, link)

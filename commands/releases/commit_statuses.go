@@ -138,6 +138,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 
 	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))
 	decision := release.Decide(facts)
+	wasAccepted := commit.Next == release.MergeFixOrAccept && slices.ContainsFunc(commit.Names, facts.Status.IsAccepted)
 	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
 		commit.Decision = decision
 		commit.Subject = facts.Files.Commit.Subject
@@ -154,9 +155,13 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 		return err
 	}
 	wanted.State = git.StatusSuccess
-	wanted.Description = "Its migrations have run."
-	if len(facts.Status.DeferredMigrations()) > 0 {
+	switch {
+	case wasAccepted:
+		wanted.Description = "Somebody has accepted it as it is. No migration needs to run first."
+	case len(facts.Status.DeferredMigrations()) > 0:
 		wanted.Description = "Its remaining migrations run after the release."
+	default:
+		wanted.Description = "Its migrations have run."
 	}
 	return c.writeStatus(ctx, commit, wanted)
 }

@@ -81,6 +81,9 @@ func describeHoldInPublic(hold release.Hold) string {
 	return cmp.Or(publicReasons[hold], "It waits for its migrations.") + " Details are in Slack."
 }
 
+// acceptButton names its consequence, because most policies run it without an approval.
+const acceptButton = "Accept and release"
+
 var fileFixes = map[release.Hold]string{
 	release.FaultyFolder:     "Merge a fix, or revert the commit.",
 	release.OvertakenFile:    "Give the file a higher number.",
@@ -99,8 +102,8 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		advice := "Request it, or revert the commit with the migration so that the other changes go live."
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:
-		advice := fix + " If the code works without that SQL, accept the difference."
-		return advice, &ops.Suggestion{Name: "Accept", Call: command.MigrateAcceptInfo.DatabaseCall(database)}
+		advice := fix + " Accept it as it is only if the code works without that SQL."
+		return advice, &ops.Suggestion{Name: acceptButton, Call: command.MigrateAcceptInfo.DatabaseCall(database)}
 	case release.Promote:
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
 		promote := command.DeployPromoteInfo.Call(commit.Build, commit.App)

@@ -125,7 +125,7 @@ func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check mi
 	if t.Databases[target.Database].WritesCommitStatuses {
 		effects = append(effects, "The commit status stays pending, unless somebody accepts the difference.")
 		accept := command.MigrateAcceptInfo.DatabaseCall(target.Database)
-		view.Buttons = append(view.Buttons, answer.Button{Name: "Accept", Call: accept})
+		view.Buttons = append(view.Buttons, answer.Button{Name: acceptButton, Call: accept})
 	}
 	if effects == nil {
 		effects = []string{"No release waits for dbbot, so queries of this code fail when it is live."}
