@@ -146,6 +146,16 @@ func (a appCheck) announceLiveBuild(ctx context.Context, live vercel.Deployment)
 }
 
 func (a appCheck) announceBlockedBuild(ctx context.Context, outcome releases.ReleaseOutcome) error {
+	for _, build := range outcome.Outdated {
+		if !a.record.findBuild(build.ID).IsBlockAnnounced {
+			continue
+		}
+		if err := a.postAboutBuild(ctx, build, releases.OutdatedBuildView(a.app, build)); err != nil {
+			return err
+		}
+		a.record.removeBuild(build.ID)
+	}
+
 	blocked := outcome.Blocked
 	if blocked.ID == "" || a.record.findBuild(blocked.ID).IsBlockAnnounced {
 		return nil

@@ -42,6 +42,8 @@ func TestHeldReleaseIsAnnouncedOnceWhenItGoesLive(t *testing.T) {
 		{"it stays live too", releases.ReleaseOutcome{Live: build("dpl_4")}, ""},
 		{"one with a drop waits", releases.ReleaseOutcome{Live: build("dpl_4"), WaitingIDs: []string{"dpl_5"}}, ""},
 		{"the drop is deferred", releases.ReleaseOutcome{Live: build("dpl_5"), Released: build("dpl_5"), HasDeferredMigrations: true}, "can run now."},
+		{"another one needs a person", releases.ReleaseOutcome{Blocked: build("dpl_6")}, "dpl_6 is not live."},
+		{"it is outdated", releases.ReleaseOutcome{Outdated: []vercel.Deployment{build("dpl_6")}}, "waits no longer."},
 	} {
 		n.restart()
 		outcome = tt.outcome

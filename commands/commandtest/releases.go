@@ -48,7 +48,11 @@ func (*FakeBranch) FindAuthorLogin(context.Context, string) (string, error) {
 
 func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS, migrate.Commit, error) {
 	files := fstest.MapFS{}
-	for n := range (*f)[CommitNumber(at)] {
+	count := (*f)[CommitNumber(at)]
+	if at == "" {
+		count = (*f)[len(*f)-1]
+	}
+	for n := range count {
 		files[fmt.Sprintf("%04d_step.up.sql", n+1)] = &fstest.MapFile{Data: []byte("SELECT 1;")}
 	}
 	return files, migrate.Commit{ID: at}, nil

@@ -56,6 +56,8 @@ func (g gateCheck) readFacts(
 
 	if err == nil && facts.LacksMigrations() {
 		facts.Requests, err = g.listRequests()
+	}
+	if err == nil && facts.NeedsBranch() {
 		if branch := g.readBranch(); branch.Err == nil && branch.Set.UnreachableReason() == "" {
 			facts.Branch = &branch.Set
 		}

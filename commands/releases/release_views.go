@@ -26,6 +26,12 @@ func UnblockedReleaseView(app command.App, live vercel.Deployment) answer.View {
 		answer.Textf("%v is live, and waits no longer.", subjectOrName(live)))
 }
 
+// OutdatedBuildView replaces the message about a blocked build when a newer one is live.
+func OutdatedBuildView(app command.App, build vercel.Deployment) answer.View {
+	return newNotice(app.Target, ops.NoSeverity, "A newer build of "+answer.ShortName(app.Name)+" is live",
+		answer.Textf("%v waits no longer.", DeploymentName(build)))
+}
+
 // BlockedReleaseView announces a build that needs a person.
 func BlockedReleaseView(app command.App, r ReleaseOutcome) answer.View {
 	view := newNotice(app.Target, ops.Warning, "A build of "+answer.ShortName(app.Name)+" is waiting",

@@ -22,6 +22,8 @@ type ReleaseOutcome struct {
 	Blocked       vercel.Deployment // a deployment that needs a person; zero if there is none
 	BlockedReason string            // a sentence
 
+	Outdated []vercel.Deployment // older than Live, so they wait no longer
+
 	HasDeferredMigrations bool  // some migrations of Released run only after it is live
 	CanPromoteBlocked     bool  // a person may solve it with a promotion
 	StatusErr             error // why the git host or Slack does not show that a build waits; the build waits anyway
@@ -53,6 +55,9 @@ func (t Tools) ReleaseNewestMigratedBuild(
 
 	check := buildGateCheck{gateCheck: gate, releases: releases, beforeRelease: beforeRelease, outcome: &outcome}
 	held, err := check.releaseNewestAllowedBuild(ctx)
+	outcome.Outdated = ops.Filter(releases.Builds, func(d vercel.Deployment) bool {
+		return d.CreatedAt.Before(outcome.Live.CreatedAt)
+	})
 	if err == nil {
 		outcome.StatusErr = cmp.Or(outcome.StatusErr, gate.storeDecisions(ctx, release.Gate{Waiting: held}))
 	}

@@ -86,7 +86,12 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 	for want, build := range map[string]func(*ReleaseFixture) emulator.Build{
 		"built without a commit": func(*ReleaseFixture) emulator.Build { return emulator.Build{} },
 		"It needs 0002_step. Merge that into the branch": func(r *ReleaseFixture) emulator.Build {
-			r.Branch = FakeBranch{1, 2}
+			r.Branch = FakeBranch{1, 2, 1}
+			return emulator.Build{SHA: CommitSHA(1)}
+		},
+		"It needs 0003_step.": func(r *ReleaseFixture) emulator.Build { // the tool ran after its revert
+			r.Branch = FakeBranch{1, 3, 2}
+			r.MigrateTo(4)
 			return emulator.Build{SHA: CommitSHA(1)}
 		},
 		"Could not check if its migrations have run. The table is damaged.": func(r *ReleaseFixture) emulator.Build {
@@ -124,7 +129,7 @@ func TestBuildIsNotReportedAsBlockedWhileBranchIsUnreachable(t *testing.T) {
 	r.Tools.Configure("orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: unreachableBranch{&r.Branch}}
 	})
-	r.Branch = FakeBranch{1, 2}
+	r.Branch = FakeBranch{1, 2, 1}
 	r.StartBuild(1)
 	r.FinishBuild(1)
 	if found, err := r.ReleaseNewest(allowRelease); err != nil || len(found.WaitingIDs) != 1 || found.Blocked.ID != "" {

@@ -62,12 +62,12 @@ const (
 // Decide lets a commit go live if all of its SQL has run or was deferred, and if it may replace the live release.
 func Decide(f Facts) Decision {
 	for _, findHold := range []func(Facts) Decision{
+		findReasonToKeepLiveRelease,
 		findUnknownFact,
 		findUnfinishedMigration,
 		findSQLThatNeverRuns,
 		findPendingMigration,
 		findMissingMigration,
-		findReasonToKeepLiveRelease,
 	} {
 		if decision := findHold(f); decision.IsHeld() {
 			decision.Since = f.ReadyAt
@@ -77,10 +77,22 @@ func Decide(f Facts) Decision {
 	return Decision{}
 }
 
+func findReasonToKeepLiveRelease(f Facts) Decision {
+	switch {
+	case f.Live.IsRolledBack:
+		return Decision{Hold: RolledBack, Names: []string{f.Live.Name}, Next: Promote}
+	case f.Live.WasChosenLater:
+		return Decision{Hold: ChosenRelease, Names: []string{f.Live.Name}, Next: Promote}
+	case f.Live.AncestryError != "":
+		return Decision{Hold: UncheckedAncestry, Detail: f.Live.AncestryError, Next: Promote}
+	case f.Live.IsUnrelated:
+		return Decision{Hold: UnrelatedCommit, Next: Promote}
+	}
+	return Decision{}
+}
+
 func findUnknownFact(f Facts) Decision {
 	switch {
-	case f.Live.IsRolledBack: // dbbot then reads nothing else
-		return Decision{Hold: RolledBack, Names: []string{f.Live.Name}, Next: Promote}
 	case f.Commit == "":
 		return Decision{Hold: NoCommit, Next: Promote}
 	case f.ReadError != "":
@@ -117,6 +129,9 @@ func findSQLThatNeverRuns(f Facts) Decision {
 	if names := f.listNewEdits(); len(names) > 0 {
 		return Decision{Hold: EditedFile, Names: names, Next: MergeFixOrAccept}
 	}
+	if names := f.listReplacedFiles(); len(names) > 0 {
+		return Decision{Hold: UnmergedMigration, Names: names, Next: MergeFix}
+	}
 	return Decision{}
 }
 
@@ -148,18 +163,6 @@ func findMissingMigration(f Facts) Decision {
 	}
 	if names := f.removeAccepted(f.MissingObjects); len(names) > 0 {
 		return Decision{Hold: MissingMigration, Names: names, Next: MergeFixOrAccept}
-	}
-	return Decision{}
-}
-
-func findReasonToKeepLiveRelease(f Facts) Decision {
-	switch {
-	case f.Live.WasChosenLater:
-		return Decision{Hold: ChosenRelease, Names: []string{f.Live.Name}, Next: Promote}
-	case f.Live.AncestryError != "":
-		return Decision{Hold: UncheckedAncestry, Detail: f.Live.AncestryError, Next: Promote}
-	case f.Live.IsUnrelated:
-		return Decision{Hold: UnrelatedCommit, Next: Promote}
 	}
 	return Decision{}
 }

@@ -70,7 +70,7 @@ func TestQueueHasEachCommitOfConfiguredGatesOnce(t *testing.T) {
 		return WaitingCommit{ID: id, Decision: Decision{Hold: PendingMigration, Since: time.Unix(second, 0)}}
 	}
 	record := Record{Gates: map[string]Gate{
-		"web":     {Waiting: []WaitingCommit{newCommit("b", 3), newCommit("a", 2)}},
+		"web":     {Waiting: []WaitingCommit{newCommit("b", 2), newCommit("a", 3)}},
 		"admin":   {Waiting: []WaitingCommit{newCommit("b", 4)}},
 		"removed": {Waiting: []WaitingCommit{newCommit("old", 1)}},
 	}}

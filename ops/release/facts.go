@@ -52,6 +52,11 @@ func (f Facts) LacksMigrations() bool {
 	return len(f.Files.Faults) > 0 || findUnfinishedMigration(f).IsHeld() || findPendingMigration(f).IsHeld()
 }
 
+// NeedsBranch reports whether the decision can depend on Branch, which costs a fetch.
+func (f Facts) NeedsBranch() bool {
+	return len(f.listDueMigrations()) > 0 || len(f.listUnprovenMigrations()) > 0
+}
+
 // listDueMigrations omits the deferred migrations, which are the last of the pending ones.
 func (f Facts) listDueMigrations() []migrate.Migration {
 	return f.Status.Pending[:len(f.Status.Pending)-len(f.Status.DeferredMigrations())]

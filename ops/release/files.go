@@ -19,18 +19,42 @@ func (f Facts) listNewOvertakenFiles() []string {
 	names := ops.Filter(f.Status.OutOfOrder, func(name string) bool { return !slices.Contains(releasedNames, name) })
 
 	// If dbbot did not run the migrations around a late file, the history counts that file as applied.
-	released := f.mapByVersion(f.Released.Migrations)
 	var newestReleased uint64
 	for _, m := range f.Released.Migrations {
 		newestReleased = max(newestReleased, m.Version)
 	}
-	for _, m := range f.Status.Applied {
-		_, wasReleased := released[f.Status.RecordedVersion(m)]
-		if !wasReleased && m.Up != nil && m.Version < newestReleased && !f.Status.HasChecksum(m) {
+	for _, m := range f.listUnprovenMigrations() {
+		if m.Version < newestReleased {
 			names = append(names, m.Name)
 		}
 	}
 	return f.removeAccepted(names)
+}
+
+// listUnprovenMigrations returns the new files that count as applied, although the history does not say what ran.
+func (f Facts) listUnprovenMigrations() []migrate.Migration {
+	if f.Released == nil {
+		return nil
+	}
+
+	released := f.mapByVersion(f.Released.Migrations)
+	return ops.Filter(f.Status.Applied, func(m migrate.Migration) bool {
+		_, wasReleased := released[f.Status.RecordedVersion(m)]
+		return !wasReleased && m.Up != nil && !f.Status.HasChecksum(m)
+	})
+}
+
+// listReplacedFiles returns the unproven files that a later commit has reverted or corrected. The tool may have run
+// only the files of that commit.
+func (f Facts) listReplacedFiles() []string {
+	if f.Branch == nil {
+		return nil
+	}
+
+	merged := f.mapByVersion(f.Branch.Migrations)
+	return migrate.Names(ops.Filter(f.listUnprovenMigrations(), func(m migrate.Migration) bool {
+		return !haveSameSQL(m, merged[f.Status.RecordedVersion(m)])
+	}))
 }
 
 func (f Facts) listNewIgnoredFiles() []string {

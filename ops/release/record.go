@@ -60,19 +60,26 @@ func (r *Record) BuildQueue(gates []string) (queue Queue) {
 		if len(waiting) > 0 && !queue.Cause.Hold.ConcernsDatabase() {
 			queue.Cause = waiting[0]
 		}
-
-		for _, commit := range waiting {
-			if !slices.ContainsFunc(queue.Commits, func(c WaitingCommit) bool { return c.ID == commit.ID }) {
-				queue.Commits = append(queue.Commits, commit)
-			}
-		}
-	}
-
-	slices.SortStableFunc(queue.Commits, func(a, b WaitingCommit) int { return b.Since.Compare(a.Since) })
-	if len(queue.Commits) > 0 {
-		queue.Since = queue.Commits[len(queue.Commits)-1].Since
+		queue.addCommits(waiting)
 	}
 	return queue
+}
+
+// addCommits keeps the order of a gate. Times cannot give it, because a newer build may be ready first.
+func (q *Queue) addCommits(newestFirst []WaitingCommit) {
+	position := 0
+	for _, commit := range newestFirst {
+		if i := slices.Index(q.ListIDs(), commit.ID); i >= 0 {
+			position = i
+		} else {
+			q.Commits = slices.Insert(q.Commits, position, commit)
+		}
+		position++
+
+		if q.Since.IsZero() || commit.Since.Before(q.Since) {
+			q.Since = commit.Since
+		}
+	}
 }
 
 // ListAcceptableNames returns the files and objects whose acceptance ends a hold.
@@ -88,6 +95,6 @@ func (r *Record) ListAcceptableNames(gates []string) (names []string) {
 }
 
 // ListIDs returns the ids of the commits.
-func (q Queue) ListIDs() []string {
+func (q *Queue) ListIDs() []string {
 	return ops.Map(q.Commits, func(c WaitingCommit) string { return c.ID })
 }
