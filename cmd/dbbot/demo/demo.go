@@ -161,13 +161,13 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 		a.Slack.ConnectionState().OpenSockets, listener.Addr())
 	d.printNextSteps()
 	if !c.NoOpen {
-		_ = workspace.Browse(d.slack.pageURL + "?channel=C0ORDERS") // a machine without a screen is no fault, and the address was printed
+		_ = workspace.Browse(d.slack.pageURL) // a machine without a screen is no fault, and the address was printed
 	}
 	return nil
 }
 
 func (d *Demo) printNextSteps() {
-	steps := fmt.Sprintf("Open %s and type /db status in #orders.\n", d.slack.pageURL)
+	steps := fmt.Sprintf("Open %s and type /db status orders\n", d.slack.pageURL)
 	if dir := d.shop.repositoryDir; dir != "" {
 		steps += fmt.Sprintf("When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
 		steps += fmt.Sprintf("After its release, merge a mistake: git -C %s merge %s\n", dir, renameStock.name)

@@ -21,10 +21,15 @@ func TestReadmeStepsLeadFromRollbackToReleaseInBrowser(t *testing.T) {
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
 	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)
-	ana := openPage(t, browser, 420, 1400, address+"?as=U0ANA&channel=C0ORDERS&theme=light")
+	ana := openPage(t, browser, 380, 800, address+"?theme=light")
 	lee := openPage(t, browser, 420, 1400, address+"?as=U0LEE&channel=C0ORDERS&theme=light")
 
-	ana.typeKeys("/db status\r")
+	ana.waitUntil(`document.title.includes("#orders")`)
+	ana.typeKeys("/db status orders\r")
+	ana.waitUntil(findMessageJS("Only visible to you") + `?.innerText.includes("Roll back to") === true`)
+	ana.expectButtonInSight("Only visible to you", "Roll back to")
+
+	ana.runActions(chromedp.EmulateViewport(420, 1400)) // a picture needs the whole message
 	ana.saveMessagePicture("Only visible to you", "../testdata/status.png")
 	ana.pressInMessage("Only visible to you", "Roll back to")
 	lee.pressInMessage("Roll web back to", "Approve")
@@ -80,6 +85,22 @@ func (b *browserPage) pressInMessage(text, name string) {
 	b.Helper()
 	button := `[...(` + findMessageJS(text) + `?.querySelectorAll("[data-action-id]") ?? [])].find(b => b.innerText.startsWith(` + quoteJS(name) + `))`
 	b.waitUntil(`(b => !!b && (b.click(), true))(` + button + `)`)
+}
+
+// expectButtonInSight checks that a button is on the screen while the end of its message is.
+func (b *browserPage) expectButtonInSight(text, name string) {
+	b.Helper()
+	spare := evaluate[float64](b, `(message => {
+		const buttons = [...message.querySelectorAll("[data-action-id]")];
+		const button = buttons.find(b => b.innerText.startsWith(`+quoteJS(name)+`));
+		const needed = message.getBoundingClientRect().bottom - button.getBoundingClientRect().top;
+		return document.querySelector("#log").clientHeight - needed;
+	})(`+findMessageJS(text)+`)`)
+
+	b.Logf("%.0f pixels are left above %q", spare, name)
+	if spare < 0 {
+		b.Errorf("want %q in sight without scrolling:\n%s", name, b.readText("#log"))
+	}
 }
 
 // saveMessagePicture writes a picture of one message if the test runs with -update.

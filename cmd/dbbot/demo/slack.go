@@ -3,6 +3,7 @@ package demo
 import (
 	"cmp"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/dbbot/dbbot/bot/workspace"
@@ -25,6 +26,8 @@ func (d *Demo) startLocalSlack(listener net.Listener) error {
 	if err != nil {
 		return err
 	}
+
+	cfg.Channels = putStoryChannelFirst(cfg.Channels)
 	space := workspace.New(cfg)
 	d.serveUntilCleanup(listener, space.Handler())
 	d.addCleanupFunc(func() error { space.Close(); return nil }) // runs before the cleanup of the server
@@ -34,6 +37,15 @@ func (d *Demo) startLocalSlack(listener net.Listener) error {
 	}
 	d.printProgress("a practice Slack, %s, with several people: %s", cfg.Team.Name, d.slack.pageURL)
 	return nil
+}
+
+// putStoryChannelFirst makes the page open in #orders, also if its address names no channel.
+func putStoryChannelFirst(channels []workspace.Channel) []workspace.Channel {
+	isStoryChannel := func(c workspace.Channel) bool { return c.Name == "orders" }
+	first := ops.Filter(channels, isStoryChannel)
+	others := slices.DeleteFunc(slices.Clone(channels), isStoryChannel)
+
+	return append(first, others...)
 }
 
 // listenForPage listens on the requested port. If port is 0, it takes the default port, or any free port if the default is

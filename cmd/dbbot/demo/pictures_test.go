@@ -1,0 +1,46 @@
+package demo
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/browsertest"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// With -update, the test writes pictures of the manual. It runs at night, because an alarm takes a minute to open.
+func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
+	testkit.SkipIfShort(t)
+	clustertest.SkipUnlessNightly(t)
+	t.Parallel()
+	browser := browsertest.Start(t)
+	demo, log := startDemoProcess(t, createOpenTempDir(t))
+	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)
+	ana := openPage(t, browser, 420, 1400, address+"?as=U0ANA&theme=light")
+	lee := openPage(t, browser, 420, 1400, address+"?as=U0LEE&theme=light")
+
+	const restored = "Request #1 · succeeded"
+	ana.typeKeys("/db restore\r")
+	ana.pressInMessage("Your data may still exist", "Restore to a copy")
+	lee.pressInMessage("Request #1 · pending", "Approve")
+	lee.expectText(lee.waitForMessage(restored), "Restore missing rows")
+	lee.saveMessagePicture(restored, "../testdata/restore.png")
+
+	const alarm = "The application on orders fails"
+	lee.expectText(lee.waitForMessage(alarm), "Roll back to", "Acknowledge")
+	lee.saveMessagePicture(alarm, "../testdata/alarm.png")
+
+	runPrintedCommand(t, log, "merge a migration")
+	ana.pressInMessage("Merged: Add column orders.gift_note", "Request it")
+	lee.pressInMessage("Request #2 · pending", "Reject")
+	lee.click(".modal-form textarea")
+	lee.typeKeys("Not before the sale")
+	lee.click(`[data-testid="modal-submit"]`)
+
+	const held = "release waits for orders"
+	lee.expectText(lee.waitForMessage(held), "Gift notes", "rejected", "Request it")
+	lee.saveMessagePicture(held, "../testdata/held-release.png")
+
+	interruptDemo(t, demo, log)
+}
