@@ -11,10 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// offerExtension lets the server create an extension with this script, without changing the installation. The extension
+// OfferExtension lets the server create an extension with this script, without changing the installation. The extension
 // is trusted: the owner of a database may create it, and its objects then belong to the superuser.
 // It returns false if the server has no setting for another folder. Debian's builds have one, and all since PostgreSQL 18.
-func (s Server) offerExtension(tb testing.TB, name, script string) bool {
+func (s Server) OfferExtension(tb testing.TB, name, script string) bool {
 	tb.Helper()
 	const settingSQL = `SELECT coalesce(min(name), '') FROM pg_settings WHERE name IN ('extension_control_path', 'extension_destdir')`
 	setting := clustertest.QueryText(tb, s.SuperuserURL(), settingSQL)

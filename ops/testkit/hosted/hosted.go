@@ -164,7 +164,7 @@ func SetUpSupabase(tb testing.TB, cluster *privateserver.Cluster) Server {
 
 	clustertest.Exec(tb, adminURL, readSQL(tb, "supabase"), "ALTER ROLE postgres "+passwordClause())
 	s.changeSetting(tb, "supautils.privileged_role", "postgres")
-	if s.offerExtension(tb, "supabase_vault", readSQL(tb, "supabase_vault")) {
+	if s.OfferExtension(tb, "supabase_vault", readSQL(tb, "supabase_vault")) {
 		clustertest.Exec(tb, adminURL, "CREATE EXTENSION supabase_vault")
 	}
 	s.teamURL = parseURL(tb, adminURL)
