@@ -53,6 +53,9 @@ const guardedStatementFormat = `BEGIN %s; EXCEPTION WHEN OTHERS THEN IF %s THEN
 	dbbot_errors := dbbot_errors || pg_catalog.jsonb_build_object('Code', SQLSTATE, 'Message', SQLERRM); END IF; END;
 `
 
+// noDestinationSQL raises an error that PostgreSQL finds only after it has run the statement.
+const noDestinationSQL = "RAISE syntax_error USING MESSAGE = 'query has no destination for result data'"
+
 // buildPlanningBody returns a body with the function's variables that plans its statements and runs none. It returns "" if
 // the function cannot be parsed.
 func buildPlanningBody(f catalog.Function) string {
@@ -73,6 +76,10 @@ func buildPlanningBody(f catalog.Function) string {
 		sql := strings.TrimRight(sqltree.RemoveComments(q.SQL), "; \t\r\n")
 		if !plannableStatement.MatchString(sql) {
 			continue
+		}
+
+		if q.LacksDestination() {
+			fmt.Fprintf(&body, guardedStatementFormat, noDestinationSQL, "true")
 		}
 
 		counts := "true"

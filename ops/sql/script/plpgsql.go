@@ -32,6 +32,20 @@ type Query struct {
 	Record     string // a variable that gets its fields only from this query
 	IsReturned bool   // by RETURN QUERY
 	line       float64
+
+	hasNoTarget bool // it is a statement of its own, without INTO
+}
+
+// LacksDestination reports whether the query returns rows that nothing receives. PL/pgSQL refuses that at run time.
+func (q Query) LacksDestination() bool {
+	if !q.hasNoTarget {
+		return false
+	}
+
+	n := tryParseStatement(q.SQL)
+	returned := slices.Concat(n.GetInsertStmt().GetReturningList(), n.GetUpdateStmt().GetReturningList(),
+		n.GetDeleteStmt().GetReturningList(), n.GetMergeStmt().GetReturningList())
+	return n.GetSelectStmt() != nil || len(returned) > 0
 }
 
 // jsonNode is an object in the parser's JSON.
@@ -119,6 +133,9 @@ func (p *PLpgSQL) addParts(value any, q Query) {
 
 	for _, key := range slices.Sorted(maps.Keys(node)) {
 		q.IsReturned = q.IsReturned || key == "PLpgSQL_stmt_return_query"
+		if key == "PLpgSQL_stmt_execsql" {
+			q.hasNoTarget = !findJSON[bool](node, key, "into")
+		}
 		if key == "PLpgSQL_expr" {
 			p.addQuery(node[key], q)
 		} else {
