@@ -15,12 +15,11 @@ const maxFilledTables = 500
 
 // Catalogue lists the application's objects and roles in a scratch database.
 type Catalogue struct {
-	Roles       []string // without the session's own
-	Settings    []setting
-	Constraints []string           // the names of the foreign keys
-	Relations   []catalog.Relation // sorted by key
-	Functions   []catalog.Function
-	Code        map[string]string // by the name of an object: what it runs and consists of
+	Roles     []string // without the session's own
+	Settings  []setting
+	Relations []catalog.Relation // sorted by key
+	Functions []catalog.Function
+	Code      map[string]string // by the name of an object: what it runs and consists of
 
 	triggers map[int64][]tableTrigger // by the OID of their function
 	sqlNames map[int64]string         // of all relations

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/review/standin"
 )
 
 // Failure is an error that the migration causes.
@@ -89,6 +90,8 @@ func (e *Examination) judgeStatement(before *Examination, p probePair) []Failure
 		f.Command, f.NeedsLiveUse = CommandReturning, true
 	case r.Code == "":
 		isReported = e.isRowSkipped(before, p)
+	case e.isDeleteBlocked(p):
+		isReported, f.NeedsLiveUse = true, true
 	case hadSameError, r.isRaised(), r.Command == CommandCall && e.mayDependOnArguments(r):
 	case e.isFault(r):
 		isReported, f.IsCertain = true, true
@@ -99,8 +102,7 @@ func (e *Examination) judgeStatement(before *Examination, p probePair) []Failure
 	case f.Function != "":
 		isReported = e.failsWithAnyValues(p)
 	case p.before.hasWorked():
-		blocksDelete := r.Code == pgerrcode.NotNullViolation || slices.Contains(before.Constraints, r.Constraint)
-		isReported = r.Command == "INSERT" && r.ChecksOnlyDefaults || r.Command == "DELETE" && blocksDelete
+		isReported = r.Command == "INSERT" && r.ChecksOnlyDefaults
 		f.NeedsLiveUse = true
 	}
 
@@ -194,7 +196,7 @@ func (e *Examination) failsWithAnyValues(p probePair) bool {
 	case pgerrcode.NotNullViolation:
 		isOmitted := !HasWord(source, r.Column) && !insertByPosition.MatchString(source)
 		mayBeLookedUp := readOfTable.MatchString(source) && !(p.table == UsersTable && r.IsFreeText)
-		return isOmitted || isTrigger && !mayBeLookedUp
+		return isOmitted || isTrigger && !mayBeLookedUp && !standin.WaitsForResponse(source)
 	case pgerrcode.ForeignKeyViolation: // the trigger refers to its own row, too early or too late
 		return isTrigger && r.ReferencedOID == e.findRelation(p.table).OID
 	case pgerrcode.CheckViolation:

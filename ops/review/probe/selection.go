@@ -26,9 +26,6 @@ func NewCatalogue(d *catalog.Database, o Options) *Catalogue {
 		if c.isProbed(r, o) {
 			c.Relations = append(c.Relations, r)
 		}
-		for _, key := range r.ListConstraints(catalog.ForeignKey) {
-			c.Constraints = append(c.Constraints, key.Name)
-		}
 	}
 	slices.SortFunc(c.Relations, func(a, b catalog.Relation) int { return cmp.Compare(a.Key, b.Key) })
 
