@@ -94,6 +94,9 @@ func (r *review) compareRowAccess(o changedObject, role, privilege string) []acc
 	if before.Level == schema.AllRows && after.Level == schema.SomeRows && r.showsChangedPolicy(o, role, privilege) {
 		kind.isExpected = true
 	}
+	if r.isSharedLikeOtherTables(o, role) {
+		kind.isExpected = true
+	}
 	return []accessChange{{kind, cause, []string{privilege}, []string{role}, []string{o.Key}}}
 }
 
