@@ -32,7 +32,7 @@ func (m migrationPreview) comparisonSections() (sections []*answer.Section) {
 	for _, group := range []effectGroup{
 		groupAccessFailures(report.AccessFailures),
 		m.groupLiveStatements(*report),
-		groupUncheckedValues(*report),
+		m.groupUncheckedValues(*report),
 		m.groupLostKeys(report.LostKeys),
 	} {
 		section, rest := group.toSection()
@@ -68,6 +68,8 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 		reason = answer.ShortName(m.steps[skipped].Step.Migration.Name) + " was not rehearsed. " + trace.Steps[skipped].RefusalReason
 	case trace.Comparison != nil && changesPolicies && len(trace.Comparison.UntriedRoles) > 0:
 		reason = "dbbot could not try the policies as " + formatRoles(trace.Comparison.UntriedRoles) + "."
+	case trace.Comparison != nil && len(trace.Comparison.MissingObjects) > 0:
+		reason = describeMissingObjects(trace.Comparison.MissingObjects)
 	case trace.Comparison != nil && len(trace.Comparison.UntriedCode) > 0 && !m.hasFailedInUse(*trace.Comparison):
 		reason = "dbbot could not try " + answer.JoinNames(trace.Comparison.UntriedCode) +
 			". The code is too slow, writes too much, or cannot be read."
@@ -77,6 +79,14 @@ func (m migrationPreview) notTriedSection() *answer.Section {
 		return nil
 	}
 	return &answer.Section{ID: "not_tried", Title: "Not tried", Severity: ops.Unknown, Summary: answer.PlainText(reason)}
+}
+
+func describeMissingObjects(objects []string) string {
+	missing := objects[0]
+	if len(objects) > 1 {
+		missing += " and " + ops.FormatCount(len(objects)-1, "other object")
+	}
+	return "The copy lacks " + missing + ", so dbbot could not try all code that this change affects."
 }
 
 func groupAccessFailures(failures []compare.AccessFailure) effectGroup {

@@ -72,7 +72,8 @@ func (m migrationPreview) splitFailingStatements(failing []compare.LiveStatement
 func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup {
 	failing, earlier := m.splitFailingStatements(report.Statements.Failing)
 	checked, total := report.Statements.Checked-len(earlier), report.Statements.Total-len(earlier)
-	if checked == 0 || len(failing) == 0 && (len(report.Restrictions) > 0 || m.WillFail() || m.hasFailedInUse(report)) {
+	dependsOnRequests := len(report.Restrictions) > 0 || len(m.listAmbiguousEmbeddings()) > 0
+	if checked == 0 || len(failing) == 0 && (dependsOnRequests || m.WillFail() || m.hasFailedInUse(report)) {
 		return effectGroup{}
 	}
 
@@ -94,10 +95,15 @@ func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup
 		if !m.releases.reading.At.After(m.releases.since) && !hasOtherAdvice {
 			group.advice = "Check that the live release no longer sends it. These statistics include earlier releases."
 		}
-	case len(failing) > 0, report.Statements.Skipped > 0, len(report.UntriedCode) > 0:
+	case len(failing) > 0, report.Statements.Skipped > 0, len(report.UntriedCode) > 0, len(report.MissingObjects) > 0:
 		group.section.Severity = ops.NoSeverity
 	}
 	return group
+}
+
+func (m migrationPreview) listAmbiguousEmbeddings() []lint.Finding {
+	isEmbedding := func(f lint.Finding) bool { return f.Rule == lint.AmbiguousEmbeddingRule }
+	return ops.Filter(m.FindingsOfLevel(lint.Note), isEmbedding)
 }
 
 // hasFailedInUse reports whether the rehearsal has shown harm to statements that PostgreSQL can still plan.
@@ -128,10 +134,14 @@ var restrictionFormats = map[compare.RestrictionKind]string{
 }
 
 // groupUncheckedValues says what planning a statement cannot show. It warns if free text of live code must now match an enum.
-func groupUncheckedValues(report compare.Report) effectGroup {
+func (m migrationPreview) groupUncheckedValues(report compare.Report) effectGroup {
 	group := effectGroup{section: answer.Section{ID: "unchecked_values", Title: "Not checked"}}
 	if count := report.Statements.Skipped; count > 0 {
 		group.effects = []effect{{answer.Textf("%s that may use the changed tables.", ops.FormatCount(count, "live statement"))}}
+	}
+
+	for _, f := range m.listAmbiguousEmbeddings() {
+		group.effects = slices.Insert(group.effects, 0, effect{answer.PlainText(f.Message + " " + f.Why)})
 	}
 
 	for _, r := range report.Restrictions {
@@ -185,7 +195,8 @@ func describeUncheckedStatements(report compare.StatementReport) string {
 	case report.Total == 0:
 		return "pg_stat_statements has no live statements to check."
 	case report.Checked < report.Total:
-		return ops.FormatCount(report.Total-report.Checked, "live statement") + " could not be planned before the migrations."
+		return ops.FormatCount(report.Total-report.Checked, "live statement") +
+			" could not be planned before the migrations, or may run code that the copy lacks."
 	}
 	return ""
 }

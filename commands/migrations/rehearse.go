@@ -284,6 +284,11 @@ func (m migrationPreview) rehearsalNotes() []answer.Text {
 		notes = append(notes, "A limit stopped dbbot from trying later updates of all rows in "+tables+".")
 	}
 
+	if len(trace.StandIns) > 0 {
+		notes = append(notes, "Stand-ins that do nothing replaced "+strings.Join(trace.StandIns, ", ")+
+			". Requests, schedules and the commands of jobs were not checked.")
+	}
+
 	if len(trace.Missing) > 0 {
 		notes = append(notes, "The scratch database lacked "+strings.Join(trace.Missing, "; ")+".")
 	}

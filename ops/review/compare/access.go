@@ -60,7 +60,7 @@ func usesTable(f probe.Failure) bool {
 func (s *Snapshot) affectsApplication(f probe.Failure) bool {
 	workload := s.application.Workload
 	switch {
-	case s.application.Copy != nil && s.application.Copy.ExplainsError(f.Code, f.Message):
+	case s.application.Copy != nil && s.application.Copy.FindMissingName(f.Code, f.Message) != "":
 		return false
 	case f.NeedsLiveUse && f.Command == probe.CommandCall:
 		return slices.ContainsFunc(workload.Statements, func(r RecordedStatement) bool {

@@ -35,6 +35,7 @@ type attempt struct {
 
 type outcome struct {
 	wasTried       bool
+	isIncomplete   bool         // the copy lacks code that the statement may run
 	err            *ServerError // nil if the statement works
 	parameterTypes []uint32
 	resultTypes    []uint32

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/probe"
 )
 
 //go:embed calls.sql
@@ -21,11 +22,12 @@ type call struct {
 	function     string // without its schema
 	sql          string
 	isPositional bool // the same call with the names of the arguments is in the list too
+	isFunction   bool // and no procedure
 	outcome      outcome
 }
 
 func scanCall(row pgx.CollectableRow) (c call, err error) {
-	err = row.Scan(&c.function, &c.sql, &c.isPositional)
+	err = row.Scan(&c.function, &c.isFunction, &c.sql, &c.isPositional)
 	return c, err
 }
 
@@ -83,6 +85,27 @@ func listBrokenNamedCalls(before, after []call) (functions []string) {
 	for i, c := range after {
 		if !c.isPositional && c.failsSince(before[i]) {
 			functions = append(functions, c.function)
+		}
+	}
+	return functions
+}
+
+// listUncalledFunctions returns the dropped functions that no recorded statement names. It returns nothing unless all
+// statements are known. They do not include the calls of procedures.
+func listUncalledFunctions(workload Workload, before, after []call) (functions []string) {
+	if len(workload.listActiveRoles()) == 0 {
+		return nil
+	}
+
+	for i, c := range after {
+		if !c.failsSince(before[i]) || !c.isFunction {
+			continue
+		}
+
+		isDropped := c.outcome.err.Code == pgerrcode.UndefinedFunction && len(c.outcome.resultTypes) == 0
+		namesIt := func(s RecordedStatement) bool { return probe.HasWord(s.Text, c.function) }
+		if isDropped && !slices.ContainsFunc(workload.Statements, namesIt) {
+			functions = appendNew(functions, c.function)
 		}
 	}
 	return functions

@@ -6,7 +6,7 @@ WITH functions AS MATERIALIZED (
   WHERE nspname !~ '^(pg_|information_schema$)' AND prorettype NOT IN ('trigger'::regtype, 'event_trigger'::regtype)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_proc'::regclass AND objid = p.oid AND deptype IN ('e', 'i'))
 )
-SELECT DISTINCT proname::text,
+SELECT DISTINCT proname::text, prokind <> 'p',
   CASE WHEN prokind = 'f' AND provariadic = 0 AND NOT coalesce(has_pseudo_type, false)
     THEN format('SELECT %s%s(%s)', outputs.columns || ' FROM ', name, arguments)
     ELSE format('SELECT %L::pg_catalog.regprocedure', format('%s(%s)', name, types)) END,
@@ -21,4 +21,4 @@ FROM functions f, unnest(ARRAY[pronargs, pronargs - pronargdefaults]) given, unn
         ', ' ORDER BY a.n) FILTER (WHERE a.n <= given) AS arguments
     FROM unnest(proargtypes::oid[]) WITH ORDINALITY a (oid, n) JOIN pg_type t ON t.oid = a.oid,
       format('%s.%I', typnamespace::regnamespace, typname) type) call
-ORDER BY 1, 2
+ORDER BY 1, 3

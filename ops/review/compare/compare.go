@@ -34,8 +34,10 @@ type Application struct {
 type Copy interface {
 	// Isolate drops what could act outside the database.
 	Isolate(ctx context.Context) error
-	// ExplainsError reports whether the error names an object that only the real database has.
-	ExplainsError(code, message string) bool
+	// FindMissingName returns the object that an error names if only the real database has it, otherwise "".
+	FindMissingName(code, message string) string
+	// ListGaps returns the objects of the application that only the real database has.
+	ListGaps() []probe.Gap
 }
 
 // Report is what a migration changes for the application.
@@ -45,6 +47,7 @@ type Report struct {
 	AccessFailures []AccessFailure
 	UntriedRoles   []string // the session could not act as these roles
 	UntriedCode    []string // tables and functions that the probes could not try
+	MissingObjects []string // for people: the copy lacks them, and the migration affects them or their users
 	LostKeys       []LostKey
 	Statements     StatementReport
 	Restrictions   []Restriction // if no recorded statement can be planned, all of them; otherwise those that the statements may meet
@@ -76,13 +79,15 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		return Report{}, err
 	}
 
+	changedTables := s.listChangedTables(after)
 	report := Report{UntriedRoles: after.untriedRoles}
+	report.MissingObjects = after.withdrawIncompleteResults(s, changedTables)
 	report.Before, report.After = s.access, after.access
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
 	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
 	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
+	report.UncalledFunctions = listUncalledFunctions(s.application.Workload, s.calls, after.calls)
 
-	changedTables := s.listChangedTables(after)
 	s.addFailures(&report, after.probes.ListNewFailures(s.probes))
 	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)
 
@@ -110,6 +115,8 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	if hasStatements {
 		report.Restrictions = ops.Filter(report.Restrictions, func(r Restriction) bool { return r.IsUsed })
 	}
+	embeddings := findAmbiguousEmbeddings(s.tables, after.tables, s.application.Workload)
+	report.Findings = append(report.Findings, embeddings...)
 	report.Statements = compareStatements(s.application.Workload, s.statements, after.statements, changedTables)
 	return report, nil
 }

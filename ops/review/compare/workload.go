@@ -115,7 +115,7 @@ func repairSyntax(text string) string {
 // StatementReport says which statements of the application worked before the migration and fail after it.
 type StatementReport struct {
 	Total        int             // the statements that dbbot could read
-	Checked      int             // those that PostgreSQL could plan before the migration
+	Checked      int             // those that PostgreSQL could plan before the migration, with all their code
 	Skipped      int             // the others, as far as they may use a changed table
 	Failing      []LiveStatement // the most frequent first
 	Retyped      []LiveStatement // they still work, but their parameters or results have other types
@@ -137,7 +137,8 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 
 	for i, recorded := range workload.Statements {
 		old, present := before[i], after[i]
-		if !old.wasTried || old.err != nil || !present.wasTried {
+		isInconclusive := present.isIncomplete && present.err == nil
+		if !old.wasTried || old.err != nil || !present.wasTried || isInconclusive {
 			if slices.ContainsFunc(changedTables, func(name string) bool { return probe.HasWord(recorded.Text, name) }) {
 				report.Skipped++
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/review/access"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/standin"
 )
 
 // Rehearsal is what PostgreSQL has shown about a file. The rules do not predict these things. The zero value stands for no rehearsal.
@@ -21,6 +22,10 @@ type Rehearsal struct {
 // BrokenCodeRule is the rule of a function or trigger that fails after the plan. Only a rehearsal shows that.
 const BrokenCodeRule = "broken-code"
 
+// AmbiguousEmbeddingRule is the rule of a second foreign key between tables that Supabase's API joins. It needs a
+// rehearsal and recorded statements.
+const AmbiguousEmbeddingRule = "ambiguous-embedding"
+
 // Comparison is the difference between the catalogues of a rehearsal before and after a plan.
 type Comparison struct {
 	Before, After schema.Facts // who can access what; zero if the copy lacks roles
@@ -31,7 +36,8 @@ type Comparison struct {
 	FilledColumns []string // as "public.orders.note": a default, a trigger or all recorded INSERTs give them a value
 	UnnamedDrops  []string // objects that are gone although no statement names them, for example "policy orders.own"
 
-	BrokenNamedCalls []string // those of the broken functions that also fail for callers who name the arguments
+	BrokenNamedCalls  []string // those of the broken functions that also fail for callers who name the arguments
+	UncalledFunctions []string // those of the dropped functions that no recorded statement names
 }
 
 // StillWorks reports whether a required column gets a value in each INSERT. Without a table, it reports whether all old calls of a
@@ -53,7 +59,10 @@ func (c *Comparison) reportsCallsOf(object string) bool {
 	})
 }
 
-func (j *judgedStatement) wasTried() bool { return j.index < j.file.Rehearsal.TriedCount }
+// wasTried is false for an extension that the rehearsal has replaced, which the server may lack or refuse.
+func (j *judgedStatement) wasTried() bool {
+	return j.index < j.file.Rehearsal.TriedCount && !standin.Exists(j.Node.GetCreateExtensionStmt().GetExtname())
+}
 
 func (j *judgedStatement) wasTriedOnLiveRows() bool {
 	return j.index < j.file.Rehearsal.TriedOnLiveRowsCount

@@ -192,7 +192,8 @@ var retiredRules = []string{
 
 func isRuleName(name string) bool {
 	isOfStatement := slices.ContainsFunc(rules, func(r rule) bool { return r.name == name })
-	return isOfStatement || name == BrokenCodeRule || slices.Contains(access.RuleNames(), name)
+	isOfRehearsal := name == BrokenCodeRule || name == AmbiguousEmbeddingRule
+	return isOfStatement || isOfRehearsal || slices.Contains(access.RuleNames(), name)
 }
 
 func allowCommentProblem(a script.AllowComment, isUsed bool) string {

@@ -29,7 +29,8 @@ func checkCascade(s *judgedStatement) {
 		f := Finding{Level: Warning, Message: s.Tag + " … CASCADE also drops dependent objects.", Why: why, SaferSQL: withoutCascadeAdvice}
 		switch d.GetRemoveType() {
 		case pg.ObjectType_OBJECT_TYPE, pg.ObjectType_OBJECT_DOMAIN, pg.ObjectType_OBJECT_EXTENSION: // columns may depend on these
-			if !s.wasCompared() { // otherwise each lost column has a finding
+			isNet := s.Tag == "DROP EXTENSION" && slices.Equal(sqltree.StringValues(d.GetObjects()), []string{"pg_net"})
+			if !s.wasCompared() && !isNet { // a comparison finds each lost column, and pg_net has no types for columns
 				f.LosesData, f.Level = true, ""
 			}
 		}

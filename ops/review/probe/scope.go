@@ -158,10 +158,25 @@ func listNames(statements []script.Statement) (names migrationNames, isComplete 
 	return names, len(statements) > 0
 }
 
+// collectNames is like listNames, but accepts all statements.
+func collectNames(statements []script.Statement) (names migrationNames) {
+	for _, outer := range statements {
+		for _, s := range outer.ExecutedStatements() {
+			names.addStatement(s)
+		}
+	}
+	return names
+}
+
+// ListChangedFunctions returns the first word of each name, in lower case.
+func ListChangedFunctions(statements []script.Statement) []string {
+	return collectNames(statements).functions
+}
+
 // addStatement knows that a new trigger or policy changes only its table, and a new function only itself.
 func (m *migrationNames) addStatement(s script.Statement) {
 	words := listWords(sqltree.RemoveComments(s.Text))
-	functions := listChangedFunctions(s.Node)
+	functions := listFunctionNames(s.Node)
 	m.mentioned = append(m.mentioned, words...)
 	m.functions = append(m.functions, functions...)
 
@@ -180,7 +195,7 @@ func (m *migrationNames) addStatement(s script.Statement) {
 	}
 }
 
-func listChangedFunctions(statement *pg.Node) (names []string) {
+func listFunctionNames(statement *pg.Node) (names []string) {
 	addName := func(parts []*pg.Node) {
 		if len(parts) > 0 {
 			names = append(names, findFirstWord(parts[len(parts)-1].GetString_().GetSval()))

@@ -49,9 +49,12 @@ func (r *rehearsalRun) readWorkload(ctx context.Context) compare.Workload {
 }
 
 // hashApplication returns a checksum of what the comparison depends on besides the schema: the privileges, and the
-// statements that may use the relations of the files.
+// statements that may use the relations or functions of the files.
 func (r *rehearsalRun) hashApplication() string {
 	names := lint.MentionedNames(r.steps)
+	for _, function := range probe.ListChangedFunctions(listStatements(r.steps)) {
+		names = append(names, schema.RelationName{Name: function})
+	}
 
 	var ids []int64
 	for _, statement := range r.workload.Statements {
@@ -111,6 +114,7 @@ func (r *rehearsalRun) beginComparison(ctx context.Context, scratch *scratchData
 		if len(r.missing.roles) > 0 { // the catalogues lack their privileges and policies
 			report.Before, report.After = schema.Facts{}, schema.Facts{}
 		}
+		r.removeStandIns(&report)
 		report.UnnamedDrops = listUnnamedDrops(r.trace.Changes, r.judgedSteps())
 		r.trace.Comparison = &report
 	}
@@ -132,11 +136,19 @@ func (r *rehearsalRun) Isolate(ctx context.Context) error {
 	return dropExternalObjects(ctx, r.helperConn, &r.missing)
 }
 
-// ExplainsError is for the comparison.
-func (r *rehearsalRun) ExplainsError(code, message string) bool {
+// FindMissingName is for the comparison.
+func (r *rehearsalRun) FindMissingName(code, message string) string {
+	if !slices.Contains(undefinedErrorCodes, code) {
+		return ""
+	}
+
 	failure := Failure{Code: code, Message: message}
-	return slices.Contains(undefinedErrorCodes, code) && slices.ContainsFunc(r.missing.names, failure.mentions)
+	name, _ := ops.Find(r.missing.names, failure.mentions)
+	return name
 }
+
+// ListGaps is for the comparison.
+func (r *rehearsalRun) ListGaps() []probe.Gap { return r.missing.gaps }
 
 func (r *rehearsalRun) examine(ctx context.Context, scratch *scratchDatabase, read func(context.Context, *pgx.Conn) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/standin"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -27,12 +28,13 @@ var externalExtensions = []string{
 }
 
 // externalCallNames matches the beginnings of calls that act outside the database, in SQL and in function bodies.
-// PostgreSQL and Go read the pattern in the same way. It may match too much.
+// PostgreSQL and Go read the pattern in the same way. It may match too much. Calls of webhooks and of pg_cron are
+// allowed, because the scratch database has only stand-ins for them.
 const externalCallNames = `(dblink|postgres_fdw|file_fdw|lo_[a-z_]+[[:space:]]*[(]|` +
 	`pg_read_[a-z_]*file|pg_file_|pg_ls_dir|pg_stat_file|pg_reload_conf|pg_rotate_logfile|pg_stat_[a-z_]*reset|` +
 	`pg_switch_wal|pg_create_[a-z_]*replication_slot|pg_drop_replication_slot|pg_replication_origin|pg_logical_|` +
 	`pg_promote|pg_terminate_backend|pg_cancel_backend|pg_create_restore_point|pg_backup_start|pg_start_backup|` +
-	`http_(get|post|put|delete|request|head|patch)|net[.]http|cron[.]|aws_s3|aws_lambda|plpython|plperlu|pltclu)`
+	`aws_s3|aws_lambda|plpython|plperlu|pltclu)`
 
 var externalCall = lazyregexp.New(`(?i)\b` + externalCallNames)
 
@@ -54,7 +56,8 @@ func findExternalStatement(code string) string {
 }
 
 // externalBodyPattern matches function bodies that the scratch database must not have, in PostgreSQL's notation.
-const externalBodyPattern = `\m` + externalCallNames + `|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)`
+const externalBodyPattern = `\m` + externalCallNames +
+	`|program[[:space:]]+'|alter[[:space:]]+(system|role|user|database)|create[[:space:]]+extension[[:space:]]`
 
 // externalPrintedPattern is for definitions that PostgreSQL prints. There, a parenthesis directly follows the name of a
 // function, which tells it from a table or a column with a similar name.
@@ -64,7 +67,8 @@ const externalPrintedPattern = `\m(?=` + externalCallNames + `)[[:alnum:]_.]+"?[
 func externalAccessReason(p lint.ParsedStep) string {
 	if len(p.Script.Statements) == 0 {
 		text := string(p.Step.File().SQL)
-		found := cmp.Or(externalCall.FindString(text), findExternalStatement(text))
+		found := cmp.Or(externalCall.FindString(text), findExternalStatement(text),
+			findRealExtension(sqltree.RemoveComments(text)))
 		if found == "" {
 			return ""
 		}
@@ -73,7 +77,7 @@ func externalAccessReason(p lint.ParsedStep) string {
 	for _, s := range p.Script.Statements {
 		found := externalCall.FindString(sqltree.RemoveComments(s.Text))
 		if found == "" && runsUnparsedSQL(s.Node) {
-			found = findExternalStatement(removeCommentsFromBody(s))
+			found = findExternalCode(s)
 		}
 
 		statement := s.Tag
@@ -87,6 +91,63 @@ func externalAccessReason(p lint.ParsedStep) string {
 		return fmt.Sprintf("Line %d, %s, acts outside the database.", s.Line, statement)
 	}
 	return ""
+}
+
+// findExternalCode returns the words with which the strings or the body of a statement act outside the database, or "".
+func findExternalCode(s script.Statement) string {
+	code := removeCommentsFromBody(s)
+	if code != s.Text {
+		code = removeMessages(code)
+	}
+	if found := findExternalStatement(code); found != "" {
+		return found
+	}
+
+	if s.Node.GetDoStmt() != nil && standin.Rewrite(s) != s.Text {
+		code = standin.RewriteBlock(code)
+	}
+	return findRealExtension(code)
+}
+
+// findRealExtension returns the words with which code may get past the stand-ins, or "". dbbot looks for real
+// extensions after each statement, which is too late for one that also sends a request.
+func findRealExtension(code string) string {
+	sendsAtOnce := standin.WaitsForResponse(code)
+	switch {
+	case standin.MayCreateRealExtension(code), sendsAtOnce && extensionCreation.MatchString(code):
+		return "create extension"
+	case sendsAtOnce && hasUnknownDynamicSQL(code):
+		return "execute and http"
+	}
+	return ""
+}
+
+var (
+	extensionCreation = lazyregexp.New(`(?i)\bcreate\s+extension\b`)
+	// sentenceAboutUsers matches words that are no SQL, as in 'Failed to create user' or "Admins can create group".
+	sentenceAboutUsers = lazyregexp.New(`(?i)\b(?:to|not|cannot|can) (?:create|alter|drop) (?:role|user|group)\b`)
+)
+
+// removeMessages removes texts for people from a body: sentences about users, and the strings of RAISE unless they
+// are arguments of a function.
+func removeMessages(body string) string {
+	isInRaise, previous := false, ""
+	body = sqltree.ReplaceTokens(body, func(kind ops.SQLTokenKind, token string) string {
+		switch {
+		case kind == ops.SQLBlank:
+			return token
+		case kind == ops.SQLString && isInRaise:
+			token = "''"
+		case token == ";", token == "(":
+			isInRaise = false
+		case strings.EqualFold(token, "raise"):
+			isInRaise = slices.Contains([]string{";", "begin", "then", "else", "loop"}, previous)
+		}
+
+		previous = strings.ToLower(token)
+		return token
+	})
+	return sentenceAboutUsers.ReplaceAllString(body, "")
 }
 
 // removeCommentsFromBody returns the code of a function or a DO block in SQL or PL/pgSQL, without comments such as "create user
@@ -153,4 +214,6 @@ var sharedObjectTypes = map[pg.ObjectType]bool{
 }
 
 //go:embed external_objects.sql
-var externalObjectsSQL string
+var externalObjectsTemplate string
+
+var externalObjectsSQL = strings.ReplaceAll(externalObjectsTemplate, "{real functions}", standin.RealFunctionsSQL)

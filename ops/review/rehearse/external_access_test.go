@@ -38,8 +38,6 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		"SELECT lo_import('/etc/passwd')":                                "SELECT with lo_import, acts",
 		"INSERT INTO t SELECT pg_read_file('/etc/passwd')":               "INSERT with pg_read_file, acts",
 		"SELECT pg_terminate_backend(pid) FROM pg_stat_activity":         "acts",
-		"SELECT net.http_post('http://x')":                               "acts",
-		"SELECT cron.schedule(1, 2)":                                     "SELECT with cron, acts",
 		"DO $$ BEGIN EXECUTE 'ALTER ROLE ' || 'x' || ' LOGIN'; END $$":   "DO with alter role, acts",
 		"DO $$ BEGIN EXECUTE format('GRANT CONNECT ON DATABASE %I TO x', current_database()); END $$": "DO with on database, acts",
 		"CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS 'BEGIN COPY t TO PROGRAM ''sh''; END'":  "CREATE FUNCTION with to program, acts",
@@ -67,6 +65,31 @@ func TestStatementsActingOutsideDatabaseAreNotRehearsed(t *testing.T) {
 		got := externalAccessReason(parseSteps(sql)[0])
 		if want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestGuardAllowsStandInsAndMessagesButNoRealExtension(t *testing.T) {
+	block := func(body string) string { return "DO $$ BEGIN " + body + "; END $$" }
+	for _, c := range []expectedSummary{
+		{"SELECT net.http_post('a'), cron.schedule('a', 'b'), http_get('a')", ""},
+		{block("CREATE EXTENSION pg_trgm; EXECUTE 'CREATE EXTENSION pg_net'"), ""},
+		{block("RAISE 'Create user failed' USING HINT = 'Run CREATE EXTENSION pg_cron first'"), ""},
+		{block("PERFORM log('Failed to create user')"), ""},
+
+		{block("RAISE NOTICE '%', run('CREATE ROLE x')"), "create role"},
+		{block("RAISE NOTICE 'a'; EXECUTE 'CREATE ROLE x'"), "create role"},
+		{block("EXECUTE format('CREATE EXTENSION %I', name)"), "create extension"},
+		{block("CREATE EXTENSION other CASCADE; PERFORM http_get('a')"), "create extension"},
+		{block("EXECUTE command; PERFORM http_get('a')"), "execute and http"},
+		{"SELECT run('create extension http')", "create extension"},
+		{"CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'CREATE /* a */ EXTENSION pg_net'", "create extension"},
+		{"DO LANGUAGE plv8 $$ plv8.execute('CREATE EXTENSION http') $$", "create extension"},
+		{"ALTER TABLE t ADD x int VIRTUAL NONSENSE; CREATE EXTENSION pg_net", "create extension"},
+	} {
+		got := externalAccessReason(parseSteps(c.sql)[0])
+		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.sql, got, c.want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ func newFailure(stepIndex, statementIndex int, s lint.ParsedStep, err error) Fai
 	f.Message, f.Hint = apply.RedactServerError(pgErr, string(s.Step.File().SQL))
 	if statementIndex >= 0 && statementIndex < len(s.Script.Statements) {
 		f.Line, f.Column = s.Script.Statements[statementIndex].LineAndColumn(int(pgErr.Position))
+		f.isOfWrite = mayWriteRows(s.Script.Statements[statementIndex])
 	}
 	f.neededTables = listNeededTables(pgErr, s.Script.Statements[max(statementIndex, 0):])
 	return f

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -13,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/standin"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -27,6 +26,9 @@ type fileRunner struct {
 	settingsSQL       string   // for the beginning of each file; repeats the connection's settings, because a proxy may have dropped them
 	maxTempBytes      int64
 	isOnRealServer    bool
+
+	replacedExtensions []standin.Extension // of the real database
+	hasChangedStandIns bool
 
 	hasFailedOutsideTransaction bool
 	afterWaitingSteps           func() error // required if there are such steps
@@ -41,6 +43,8 @@ func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRu
 		settingsSQL:       r.settingsSQL(),
 		maxTempBytes:      r.chooseMaxTempBytes(),
 		isOnRealServer:    r.scratchServer.isRealServer,
+
+		replacedExtensions: r.real.replacedExtensions,
 	}, err
 }
 
@@ -57,7 +61,9 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 				return err
 			}
 		}
-		if err := f.exec(ctx, discardSQL+f.settingsSQL); err != nil {
+		standInSQL := f.buildStandInSQL(s)
+		f.hasChangedStandIns = f.hasChangedStandIns || standInSQL != ""
+		if err := f.exec(ctx, discardSQL+f.settingsSQL+standInSQL); err != nil {
 			return err
 		}
 		refusalReason := cmp.Or(externalAccessReason(s), f.missingExtensionReason(s))
@@ -66,6 +72,10 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 			continue
 		}
 		statementIndex, err := f.runFile(ctx, s)
+		if errors.Is(err, errRealExtension) { // the file may have committed it, so no other file may follow
+			f.currentStep().RefusalReason = "It creates an extension that acts outside the database."
+			return f.exec(ctx, "ROLLBACK")
+		}
 		if errors.Is(err, errChangesShared) {
 			f.currentStep().RefusalReason = "It changes objects that all databases share."
 			err = f.exec(ctx, "ROLLBACK")
@@ -84,21 +94,9 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 			return err
 		}
 		f.trace.Failure = new(newFailure(i, statementIndex, s, err))
-		return nil
+		return f.findAbsentData(ctx, s, f.trace.Failure)
 	}
 	return nil
-}
-
-// missingExtensionReason returns a sentence if the file needs an extension that the real database has and the scratch
-// database lacks. Otherwise it returns "".
-func (f *fileRunner) missingExtensionReason(s lint.ParsedStep) string {
-	for _, statement := range s.Script.Statements {
-		name := statement.Node.GetCreateExtensionStmt().GetExtname()
-		if slices.Contains(f.missingExtensions, name) {
-			return "It needs the extension " + ops.PrintableName(name) + ", which the scratch database lacks."
-		}
-	}
-	return ""
 }
 
 // wasInterrupted reports whether somebody stopped the statement or the connection broke, so that the error says nothing
@@ -220,6 +218,7 @@ func (f *fileRunner) checkChangesNothingShared(ctx context.Context) error {
 		return nil
 	})
 	batch.Queue(changesSharedSQL).QueryRow(connect.ScanInto(&changesShared))
+	queueExtensionCheck(&batch)
 
 	err := f.conn.SendBatch(ctx, &batch).Close()
 	if !hasRunTriggers {
@@ -268,7 +267,7 @@ func precedesSetTransaction(statements []script.Statement) bool {
 }
 
 func (f *fileRunner) runWithoutQueries(ctx context.Context, s script.Statement) error {
-	if err := f.exec(ctx, s.Text); err != nil {
+	if err := f.execStatement(ctx, s); err != nil {
 		return err
 	}
 	f.addStatement(Statement{})
@@ -278,7 +277,7 @@ func (f *fileRunner) runWithoutQueries(ctx context.Context, s script.Statement) 
 // runTraced runs a statement in the open transaction, and adds what it locked, rewrote and scanned to the trace.
 func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 	startedAt := time.Now()
-	if err := f.exec(ctx, s.Text); err != nil {
+	if err := f.execStatement(ctx, s); err != nil {
 		return err
 	}
 	took := time.Since(startedAt)
@@ -299,7 +298,7 @@ func (f *fileRunner) runTraced(ctx context.Context, s script.Statement) error {
 // runUntraced runs a statement that releases its locks when it ends, so that they cannot be traced.
 func (f *fileRunner) runUntraced(ctx context.Context, s script.Statement) error {
 	startedAt := time.Now()
-	if err := f.exec(ctx, s.Text); err != nil {
+	if err := f.execStatement(ctx, s); err != nil {
 		return err
 	}
 	f.addStatement(Statement{Took: time.Since(startedAt)})

@@ -12,9 +12,11 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/migrate/snapshot"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/review/standin"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -32,6 +34,8 @@ const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM p
 	UNION SELECT '"' || prefix || relname || '"'
 		FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace, unnest(ARRAY['', nspname || '.']) prefix
 		WHERE relkind IN ('f', 'v', 'm') AND nspname !~ '^(pg_|information_schema$)'
+	UNION SELECT name FROM pg_db_role_setting, unnest(setconfig) setting, split_part(setting, '=', 1) name
+		WHERE name LIKE '%.%' AND setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())
 	UNION SELECT attname FROM pg_attribute WHERE attrelid >= 16384 AND attnum > 0
 		AND attrelid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`
 
@@ -39,16 +43,20 @@ const namesSQL = `SELECT rolname::text FROM pg_roles UNION SELECT nspname FROM p
 const rolesWithPrivilegesSQL = `SELECT rolname::text FROM pg_roles WHERE rolname <> current_user AND NOT rolsuper AND NOT rolbypassrls
 	AND oid IN (SELECT refobjid FROM pg_shdepend WHERE deptype IN ('a', 'r') AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()))`
 
-// findMissingNames records the names and the roles that the real database has and the copy lacks.
-func (r *rehearsalRun) findMissingNames(ctx context.Context, copiedNames, copiedRoles []string) error {
+// findMissingNames records the names, roles and objects that the real database has and the copy lacks.
+func (r *rehearsalRun) findMissingNames(
+	ctx context.Context, copied snapshot.Schema, copiedNames, copiedRoles []string,
+) error {
 	var names, roles []string
 	var batch pgx.Batch
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, rolesWithPrivilegesSQL)
+	r.queueGaps(&batch, copied)
 	err := r.real.SendBatch(ctx, &batch).Close()
 
 	removeQuotes := func(name string) string { return strings.Trim(name, `"`) }
 	r.missing.names = ops.Map(subtractNames(names, copiedNames), removeQuotes)
+	r.missing.names = append(r.missing.names, standin.ListOmittedObjects()...)
 	r.missing.roles = subtractNames(roles, copiedRoles)
 	return err
 }
@@ -77,8 +85,15 @@ var undefinedErrorCodes = []string{
 func (f *Failure) findCauseInCopy(conditions failureConditions) string {
 	isUndefined := slices.Contains(undefinedErrorCodes, f.Code)
 	missingName := slices.IndexFunc(conditions.missing.names, f.mentions)
+	gap, hasGap := f.findGapInWrite(conditions.missing.gaps)
 
 	switch {
+	case f.absentData != "":
+		return "The copy lacks " + f.absentData + ", which the file may need."
+	case isUndefined && !f.isOfWrite && standin.DependsOnVersion(f.Message):
+		return "The copy has a stand-in for an extension, whose version may differ."
+	case hasGap:
+		return "The copy lacks " + gap.Describe() + "."
 	case len(conditions.missing.neededTables) > 0:
 		return "The copy has no rows, and the file needs those of " + ops.PrintableName(conditions.missing.neededTables[0]) + "."
 	case isUndefined && missingName >= 0:

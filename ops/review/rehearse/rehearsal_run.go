@@ -49,6 +49,7 @@ type rehearsalRun struct {
 	hasNoViewsToFill bool // the dump has no materialized view
 
 	tablesWithTriggers []string // only read if some tables lack their rows
+	standInMembers     []string // before or after the files
 
 	smallTables *selectedTables // nil unless the scratch database gets their rows
 	readTables  []string        // see compareUseCounters
@@ -240,14 +241,16 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
 		return nil, fmt.Errorf("what reaches beyond the scratch database: %w", err)
 	}
+	if err := r.addStandIns(ctx, nil); err != nil {
+		return nil, fmt.Errorf("stand-ins: %w", err)
+	}
 	if err := r.fillNeededViews(ctx); err != nil {
 		return nil, fmt.Errorf("materialized views: %w", err)
 	}
 
 	var names, roles []string
 	var batch pgx.Batch
-	batch.Queue(clearSearchPathSQL)
-	before := snapshot.QueueRead(&batch)
+	before := r.queueSchema(&batch)
 	queueStrings(&batch, &names, namesSQL)
 	queueStrings(&batch, &roles, "SELECT rolname::text FROM pg_roles")
 	err := r.conn.SendBatch(ctx, &batch).Close()
@@ -260,7 +263,7 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 		err = r.copyOwnersAndPrivileges(ctx)
 	}
 	if err == nil {
-		err = r.findMissingNames(ctx, names, roles)
+		err = r.findMissingNames(ctx, before, names, roles)
 	}
 	if err == nil && len(r.missing.emptyTables) > 0 {
 		r.tablesWithTriggers, err = readStrings(ctx, r.conn, tablesWithTriggersSQL)
@@ -295,7 +298,7 @@ func (r *rehearsalRun) judgeResult(t *Trace, usedRelations []string) {
 }
 
 func (r *rehearsalRun) recordSchemaChanges(ctx context.Context, before snapshot.Schema) error {
-	after, err := readSchemaAndClearSearchPath(ctx, r.conn)
+	after, err := r.readSchema(ctx)
 	if err == nil {
 		r.trace.Changes = compareSchemas(before, after)
 		r.trace.ChangedColumns = snapshot.CompareColumns(before, after)

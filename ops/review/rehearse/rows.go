@@ -151,6 +151,10 @@ func (r *rehearsalRun) runEarlierSteps(ctx context.Context, steps []lint.ParsedS
 	if len(steps) == 0 {
 		return nil
 	}
+	if err := r.addStandIns(ctx, steps); err != nil {
+		return err
+	}
+
 	var trace Trace
 	runner, err := r.newFileRunner(ctx, &trace)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/probe"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -85,6 +86,9 @@ type missingObjects struct {
 	roles       []string // those that have privileges or policies
 	emptyTables []string // their rows were not copied; for example "public.orders"
 
+	gaps     []probe.Gap
+	defaults []string // that were dropped; for example "default public.orders.note"
+
 	neededTables []string // only the real ones have rows, and a failed statement needed these; without their schema
 }
 
@@ -141,6 +145,7 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	isMaterializedView := func(e *archive.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }
 	r.hasNoViewsToFill = !slices.ContainsFunc(entries, isMaterializedView)
 
+	r.replaceExtensionEntries(entries)
 	if err := restore(ctx, conn, entries); err != nil {
 		return err
 	}
@@ -175,6 +180,8 @@ type externalObject struct {
 	Kind    string
 	Name    string
 	DropSQL string
+
+	DefaultKey string // for gapsSQL; empty unless it is the default of a column
 }
 
 // dropExternalObjects drops what could act outside of the scratch database: event triggers, foreign servers, and all
@@ -194,6 +201,9 @@ func dropExternalObjects(ctx context.Context, c *pgx.Conn, missing *missingObjec
 			return err
 		}
 
+		if object.DefaultKey != "" {
+			missing.defaults = append(missing.defaults, object.DefaultKey)
+		}
 		if object.Kind == "extension" {
 			missing.extensions = append(missing.extensions, strings.Trim(object.Name, `"`))
 		} else {

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/snapshot"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/review/standin"
 )
 
 // realDatabase reads the database for which dbbot rehearses, and has what dbbot has read about it.
@@ -37,7 +38,8 @@ type realDatabase struct {
 
 	providerSchemas []string // and the others that are not the application's
 
-	history ownership.HistoryTable
+	history            ownership.HistoryTable
+	replacedExtensions []standin.Extension // a copy gets stand-ins for them
 }
 
 const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = session_user),
@@ -60,6 +62,8 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 		QueryRow(connect.ScanInto(&r.canActBeyond, &r.exemptRoles, &r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")
+	batch.Queue(standin.ExtensionsSQL, standin.ListNames()).
+		Query(connect.CollectInto(&r.replacedExtensions, pgx.RowToStructByPos[standin.Extension]))
 	queueStrings(&batch, &r.rightsCommands, rightsSQL, r.role)
 	return r, ensureMessage(r.SendBatch(ctx, &batch).Close(), "The schema of the database could not be read.", "")
 }

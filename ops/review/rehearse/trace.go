@@ -100,6 +100,7 @@ func (l *lockTracer) resetLocksAndScanCounts(ctx context.Context, firstSQL ...st
 		}
 		return err
 	})
+	queueExtensionCheck(&batch)
 	return l.conn.SendBatch(ctx, &batch).Close()
 }
 
@@ -155,19 +156,25 @@ func (l *lockTracer) listUsedRelations() (keys []string) {
 	return keys
 }
 
-func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
-	rows, _ := l.conn.Query(ctx, `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0), coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0)
+const lockedRelationsSQL = `SELECT l.relation, l.modes, coalesce(c.relfilenode, 0),
+			coalesce(pg_catalog.pg_stat_get_xact_numscans(l.relation), 0)
 		FROM (SELECT relation, array_agg(replace(mode, 'Lock', '')) AS modes FROM pg_catalog.pg_locks
 			WHERE locktype = 'relation' AND pid = pg_catalog.pg_backend_pid() AND granted AND relation >= $1
 			AND database = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()) GROUP BY relation) l
-		LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation`, uint32(firstNormalOID))
-	var s relationState
+		LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation`
+
+// readLockedRelations follows each statement, so it also looks for a real extension.
+func (l *lockTracer) readLockedRelations(ctx context.Context) ([]relationState, error) {
+	scanState := func(row pgx.CollectableRow) (s relationState, err error) {
+		err = row.Scan(&s.oid, &s.lockModes, &s.fileNode, &s.scans)
+		return s, err
+	}
+
 	var states []relationState
-	_, err := pgx.ForEachRow(rows, []any{&s.oid, &s.lockModes, &s.fileNode, &s.scans}, func() error {
-		states = append(states, s)
-		s.lockModes = nil // The next row needs a new slice.
-		return nil
-	})
+	var batch pgx.Batch
+	batch.Queue(lockedRelationsSQL, uint32(firstNormalOID)).Query(connect.CollectInto(&states, scanState))
+	queueExtensionCheck(&batch)
+	err := l.conn.SendBatch(ctx, &batch).Close()
 	return states, err
 }
 
@@ -253,6 +260,7 @@ type Trace struct {
 	RowsAt           time.Time                // when the real database had these rows; zero if unknown
 	Version          int                      // of that server, such as 150018
 	Missing          []string                 // what the scratch database lacked, for people
+	StandIns         []string                 // the extensions that it had only as stand-ins
 	MeasuredWaits    map[string]time.Duration // how long the application's own statements waited in RehearseOnRows, by table without its schema
 	UnmeasuredReason string                   // a sentence if none of them could run
 
@@ -319,6 +327,8 @@ type Failure struct {
 	insideFunction bool            // it failed in a function or a DO block
 
 	neededTables []string // names of the tables in which the statement may have missed a row
+	isOfWrite    bool     // the statement may write rows
+	absentData   string   // see findAbsentData
 }
 
 // StatementAt returns the trace of a statement. It returns false if the linter must use its rules instead.

@@ -20,7 +20,7 @@ func (r *rehearsalRun) finishWaitingSteps(ctx context.Context) (snapshot.Schema,
 	if err := dropExternalObjects(ctx, r.conn, &r.missing); err != nil {
 		return nil, err
 	}
-	return readSchemaAndClearSearchPath(ctx, r.conn)
+	return r.readSchema(ctx)
 }
 
 // RemoveWaitingSteps leaves the trace of the steps after them. If a waiting step has not run, a failure says nothing about these.
