@@ -33,7 +33,8 @@ func TestReferenceHasReportedExampleAndSaferFormOfEveryRule(t *testing.T) {
 	}
 
 	want := head + referenceBegin + buildReference(t) + referenceEnd + tail
-	for _, name := range slices.Concat(ruleNames(), access.RuleNames(), []string{BrokenCodeRule}) {
+	rehearsalRules := []string{BrokenCodeRule, AmbiguousEmbeddingRule}
+	for _, name := range slices.Concat(ruleNames(), access.RuleNames(), rehearsalRules) {
 		if strings.Count(want, "\n### "+name+"\n") != 1 {
 			t.Errorf("want one entry for %s in testdata/reference.txt", name)
 		}

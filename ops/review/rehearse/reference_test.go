@@ -15,8 +15,14 @@ import (
 
 var sqlBlockPattern = regexp.MustCompile("(?s)```sql\n(.*?)```")
 
+// cartsWithBuyersSQL has the form of a request to Supabase's API. It counts as live from its second call.
+const cartsWithBuyersSQL = `WITH pgrst_source AS (
+	SELECT "users"."id" FROM "public"."carts" JOIN "public"."users" ON "users"."id" = "carts"."buyer"
+) SELECT * FROM pgrst_source`
+
 func TestRehearsalReportsExamplesOfReferenceButNotSaferForms(t *testing.T) {
 	testkit.SkipIfShort(t)
+	t.Parallel()
 	page, err := os.ReadFile("../../../cmd/dbbot/docs/lint-rules.md")
 	testkit.FailOnError(t, err)
 
@@ -28,9 +34,8 @@ func TestRehearsalReportsExamplesOfReferenceButNotSaferForms(t *testing.T) {
 		t.Fatal("want a chapter with a schema and rules")
 	}
 
-	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, setup[1])
-	options := sameServerOptions(t, url)
+	options, _ := startTeamServer(t)
+	clustertest.Exec(t, options.URL.Reveal(), setup[1], cartsWithBuyersSQL, cartsWithBuyersSQL)
 
 	for _, entry := range entries[1:] {
 		rule, _, _ := strings.Cut(entry, "\n")
@@ -55,5 +60,6 @@ func isReportedAfterRehearsal(t *testing.T, options Options, rule, sql string) b
 	steps := parseSteps(sql)
 	trace.AddToSteps(steps)
 
-	return slices.ContainsFunc(lint.Check(steps, schema.Facts{}), func(f lint.Finding) bool { return f.Rule == rule })
+	isReported := func(f lint.Finding) bool { return f.Rule == rule && f.AllowReason == "" }
+	return slices.ContainsFunc(lint.Check(steps, schema.Facts{}), isReported)
 }
