@@ -28,8 +28,14 @@ var MigrateAcceptInfo = declare(CommandInfo{
 	HelpParent: MigrateResolveInfo.Path,
 	Summary:    "accept differences between the files and the migration history",
 	Example:    "migrate accept orders -- the first ten were squashed", Needs: NeedsMigrations,
-	Args: []Arg{RequiredDatabaseArg},
+	Args: []Arg{RequiredDatabaseArg, AcceptModelsArg},
 })
+
+// AcceptModelsArg raises the risk of migrate accept to that of a promotion.
+var AcceptModelsArg = Arg{
+	Name: "models", Kind: FlagArg, Optional: true,
+	Hint: "instead, release commits whose models lack a migration. This has the risk change",
+}
 
 var MigrateBaselineInfo = declare(CommandInfo{
 	Path: "migrate baseline", Chapter: "Migrations", Risk: ops.RiskDestroy, Effect: EditsMigrationHistory,

@@ -113,7 +113,11 @@ func DescribeDrift(target ops.Target, drift migrate.Drift) problem.Problem {
 func canBreakStatements(drift migrate.Drift) bool { return len(drift.Dropped)+len(drift.Changed) > 0 }
 
 // newAcceptDifferencesEdit accepts the differences between files and history, and the changes outside of migrations.
-func newAcceptDifferencesEdit(s DatabaseMigrations, _ wantedHistoryEdit) (e historyEdit, err error) {
+func newAcceptDifferencesEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err error) {
+	if w.acceptsModels {
+		return newAcceptModelsEdit(s)
+	}
+
 	objects := s.drift.Objects()
 	e, err = s.newAcceptEdit(s.Status.PlanAcceptDifferences(s.releaseHolders...))
 	switch hasNoOthers := errors.Is(err, migrate.ErrNothingToAccept); {

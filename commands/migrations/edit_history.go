@@ -62,7 +62,18 @@ func newBaselineEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, 
 // AcceptDifferencesCommand accepts intended differences between the files and the history, for example after several files were squashed into
 // one.
 func AcceptDifferencesCommand(t Tools) command.Command {
-	return historyEditChange{tools: t, readsDrift: true, newEdit: newAcceptDifferencesEdit}.newCommand(command.MigrateAcceptInfo, parseVersion)
+	change := historyEditChange{tools: t, readsDrift: true, newEdit: newAcceptDifferencesEdit}
+	c := change.newCommand(command.MigrateAcceptInfo, parseVersion)
+
+	bind := c.Bind
+	c.Bind = func(v command.Values) (command.BoundCall, error) {
+		call, err := bind(v)
+		if v.Word(command.AcceptModelsArg.Name) != "" {
+			call.Risk = ops.RiskChange
+		}
+		return call, err
+	}
+	return c
 }
 
 // ResolveCommand marks one migration as applied or rolled back.
@@ -132,11 +143,13 @@ type wantedHistoryEdit struct {
 	target        ops.Target
 	versionOrName string
 	applied       bool // only for resolve: the new state is applied, otherwise rolled back
+	acceptsModels bool // only for accept
 }
 
-// parseVersion is for commands whose only arguments are a database and, for some, a version.
+// parseVersion is for commands whose only arguments are a database and, for some, a version or a flag.
 func parseVersion(v command.Values) (wantedHistoryEdit, ops.Target, error) {
 	w := wantedHistoryEdit{target: v.Databases()[0], versionOrName: v.Word(command.VersionArg.Name)}
+	w.acceptsModels = v.Word(command.AcceptModelsArg.Name) != ""
 	return w, w.target, nil
 }
 
@@ -192,7 +205,7 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 	}
 	s, err := read(ctx, w.target)
 	if err == nil && h.readsDrift {
-		s.releaseHolders, err = h.tools.listReleaseHolders(ctx, s)
+		s.releaseHolders, err = h.tools.listReleaseHolders(ctx, s, w.acceptsModels)
 	}
 	if err != nil {
 		return planned, err

@@ -55,6 +55,7 @@ func (t Tools) ReadReleaseFacts(
 	}
 
 	models, err = t.CheckModels(ctx, target, files.Set, candidate.ModelBase)
+	facts.ModelBase = candidate.ModelBase
 	facts.MissingObjects = models.Missing
 	return facts, models, err
 }
@@ -124,19 +125,38 @@ func (t Tools) ListReleaseRequests(ctx context.Context, target ops.Target) (foun
 	return found, err
 }
 
-// listReleaseHolders returns the files and objects that hold a release until somebody accepts them. The migration
+// listReleaseHolders returns the files or objects that hold a release until somebody accepts them. The migration
 // history alone does not show all of them.
-func (t Tools) listReleaseHolders(ctx context.Context, d DatabaseMigrations) ([]string, error) {
+func (t Tools) listReleaseHolders(ctx context.Context, d DatabaseMigrations, wantsModels bool) ([]string, error) {
 	gates := t.Databases[d.Target.Database].ReleaseGates
 	if len(gates) == 0 || t.TaskRecords == nil {
 		return nil, nil
 	}
 
 	record, err := release.Records.Read(ctx, t.TaskRecords, d.Target.Database)
-	return ops.Filter(record.Value.ListAcceptableNames(gates), func(name string) bool {
+	return ops.Filter(record.Value.ListAcceptableNames(gates, wantsModels), func(name string) bool {
 		isPending := slices.Contains(migrate.Names(d.Status.Pending), name) // to accept it would defer it
 		return !isPending && !d.Status.IsAccepted(name)
 	}), err
+}
+
+// newAcceptModelsEdit accepts no other difference, because those need another permission.
+func newAcceptModelsEdit(s DatabaseMigrations) (historyEdit, error) {
+	if len(s.releaseHolders) == 0 {
+		return historyEdit{}, &ops.Error{
+			Message: "No commit status waits only because its models lack a migration.",
+			Hint:    "Run the pending migrations first. To release a build at Vercel, use /db deploy promote.",
+		}
+	}
+
+	objects := ops.Map(s.releaseHolders, func(name string) migrate.Migration { return migrate.Migration{Name: name} })
+	e, err := s.newAcceptEdit(objects, nil)
+
+	e.view = answer.View{Title: "Release models that lack a migration", Lead: answer.PlainText("No SQL is run.")}
+	e.view.Short = new(newNotice(ops.Warning, e.view.Title, e.view.Lead))
+	warnOfFreedReleases(&e.view, s.releaseHolders)
+	addMigrationNames(&e.view, objects)
+	return e, err
 }
 
 // warnOfFreedReleases adds the consequence to the plan of an acceptance.

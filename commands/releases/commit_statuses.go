@@ -138,7 +138,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 
 	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))
 	decision := release.Decide(facts)
-	wasAccepted := commit.Next == release.MergeFixOrAccept && slices.ContainsFunc(commit.Names, facts.Status.IsAccepted)
+	wasAccepted := slices.ContainsFunc(commit.ListAcceptableNames(), facts.Status.IsAccepted)
 	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
 		commit.Decision = decision
 		commit.Subject = facts.Files.Commit.Subject

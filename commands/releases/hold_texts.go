@@ -81,7 +81,7 @@ func describeHoldInPublic(hold release.Hold) string {
 	return cmp.Or(publicReasons[hold], "It waits for its migrations.") + " Details are in Slack."
 }
 
-// acceptButton names its consequence, because most policies run it without an approval.
+// acceptButton names its consequence, because most policies accept files without an approval.
 const acceptButton = "Accept and release"
 
 var fileFixes = map[release.Hold]string{
@@ -103,7 +103,7 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:
 		advice := fix + " Accept it as it is only if the code works without that SQL."
-		return advice, &ops.Suggestion{Name: acceptButton, Call: command.MigrateAcceptInfo.DatabaseCall(database)}
+		return advice, &ops.Suggestion{Name: acceptButton, Call: newAcceptCall(database, commit.Hold)}
 	case release.Promote:
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
 		promote := command.DeployPromoteInfo.Call(commit.Build, commit.App)
@@ -113,4 +113,12 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 	case release.Wait, release.MergeFix:
 	}
 	return fix, &ops.Suggestion{Call: command.MigrateStatusInfo.DatabaseCall(database)}
+}
+
+func newAcceptCall(database string, hold release.Hold) ops.CommandCall {
+	call := command.MigrateAcceptInfo.DatabaseCall(database)
+	if hold == release.MissingMigration {
+		call.Args[command.AcceptModelsArg.Name] = command.AcceptModelsArg.Name
+	}
+	return call
 }

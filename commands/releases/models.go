@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // ModelNotice is news about the models on the branch of a database. Each part may be zero.
@@ -124,7 +125,7 @@ func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check mi
 	}
 	if t.Databases[target.Database].WritesCommitStatuses {
 		effects = append(effects, "The commit status stays pending, unless somebody accepts the difference.")
-		accept := command.MigrateAcceptInfo.DatabaseCall(target.Database)
+		accept := newAcceptCall(target.Database, release.MissingMigration)
 		view.Buttons = append(view.Buttons, answer.Button{Name: acceptButton, Call: accept})
 	}
 	if effects == nil {

@@ -2,6 +2,7 @@ package releases_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -243,4 +245,36 @@ func TestCommentNamesOnlyWhatThePullRequestsOwnModelsLack(t *testing.T) {
 			t.Errorf("%+v: got\n%s", tt, got)
 		}
 	}
+}
+
+func TestOnlyCallWithRiskChangeAcceptsMissingModels(t *testing.T) {
+	p := newPrismaProject(t)
+	p.expectAfterCheck(p.runGit("rev-parse", "HEAD"), "success", "")
+	held := p.commit(cartModel+"note Int;}", "", "")
+	p.expectAfterCheck(held, "pending", missingTitle)
+
+	database := p.tools.Databases["orders"]
+	database.ReleaseGates = []string{release.StatusGate}
+	p.tools.Databases["orders"] = database
+	p.tools.Migrations.TaskRecords = p.tools.TaskRecords
+	accept := migrations.AcceptDifferencesCommand(p.tools.Migrations)
+
+	values := command.Values{Targets: []ops.Target{Orders}}
+	call, err := accept.Bind(values)
+	testkit.FailOnError(t, err)
+	if _, err := call.Change.Plan(t.Context()); !errors.Is(err, migrate.ErrNothingToAccept) {
+		t.Errorf("without the flag: got %v, want nothing to accept", err)
+	}
+
+	values.Args = map[string]any{"models": "models"}
+	call, err = accept.Bind(values)
+	if err != nil || call.Risk != ops.RiskChange {
+		t.Fatalf("got the risk %s, %v, want change", call.Risk, err)
+	}
+	planned, err := call.Change.Plan(t.Context())
+	testkit.FailOnError(t, err)
+	_, err = call.Change.Run(t.Context(), approval.Request{ID: 9}, planned.Plan, func(string, int64, int64) {})
+	testkit.FailOnError(t, err)
+
+	p.expectAfterCheck(held, "pending success", "")
 }

@@ -5,6 +5,7 @@ package release
 import (
 	"time"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
@@ -14,6 +15,7 @@ type Decision struct {
 	Hold    Hold      // empty if the commit may go live
 	Names   []string  `json:",omitempty"` // of the files, the missing objects or the live release
 	Detail  string    `json:",omitempty"` // the sentences of an error
+	Base    string    `json:",omitempty"` // the commit since which the objects are missing
 	Request Request   `json:",omitzero"`  // the last one for the migration in Names
 	Since   time.Time `json:",omitzero"`
 	Next    Step      `json:",omitempty"`
@@ -55,7 +57,7 @@ const (
 	RequestOrRevert  Step = "request" // a developer requests the migrations, or reverts them
 	Repair           Step = "repair"  // a developer continues or resolves the failed migration
 	MergeFix         Step = "merge"   // a developer corrects the files
-	MergeFixOrAccept Step = "accept"  // the same, or an operator accepts the files as they are
+	MergeFixOrAccept Step = "accept"  // the same, or people accept the files as they are
 	Promote          Step = "promote" // people decide whether the build goes live anyway
 )
 
@@ -156,19 +158,39 @@ func findPendingMigration(f Facts) Decision {
 	return decision
 }
 
-// findMissingMigration ignores an acceptance where people can promote a build, because a promotion needs an approval.
+// findMissingMigration ignores an acceptance where people can promote a build instead.
 func findMissingMigration(f Facts) Decision {
 	if f.IsBuild && len(f.MissingObjects) > 0 {
 		return Decision{Hold: MissingMigration, Names: f.MissingObjects, Next: Promote}
 	}
-	if names := f.removeAccepted(f.MissingObjects); len(names) > 0 {
-		return Decision{Hold: MissingMigration, Names: names, Next: MergeFixOrAccept}
+
+	names := ops.Filter(f.MissingObjects, func(name string) bool {
+		return !f.Status.IsAccepted(nameAcceptedObject(name, f.ModelBase))
+	})
+	if len(names) > 0 {
+		return Decision{Hold: MissingMigration, Names: names, Base: f.ModelBase, Next: MergeFixOrAccept}
 	}
 	return Decision{}
 }
 
 // IsHeld reports whether the commit must not go live.
 func (d Decision) IsHeld() bool { return d.Hold != "" }
+
+// ListAcceptableNames returns what the migration history must have as accepted, so that the hold ends.
+func (d Decision) ListAcceptableNames() []string {
+	switch {
+	case d.Next != MergeFixOrAccept:
+		return nil
+	case d.Hold == MissingMigration:
+		return ops.Map(d.Names, func(name string) string { return nameAcceptedObject(name, d.Base) })
+	}
+	return d.Names
+}
+
+// nameAcceptedObject includes the base, so that an acceptance ends with the next release.
+func nameAcceptedObject(name, base string) string {
+	return name + " (new since " + migrate.Commit{ID: base}.ShortID() + ")"
+}
 
 // ConcernsDatabase reports whether the hold is the same for all applications of the database.
 func (h Hold) ConcernsDatabase() bool {

@@ -22,7 +22,8 @@ func newPrismaFiles(sql string) migrate.MigrationSet {
 
 func TestOnlyNewEditOfSQLHoldsCommit(t *testing.T) {
 	const ran = "SELECT 'a b', U&'c';"
-	row := migrate.HistoryRow{Name: "1_init", Checksum: newPrismaFiles(ran).Migrations[0].Up.Sum, Finished: &time.Time{}}
+	sum := newPrismaFiles(ran).Migrations[0].Up.Sum
+	row := migrate.HistoryRow{Name: "1_init", Checksum: sum, Finished: &time.Time{}}
 	history := migrate.History{Rows: []migrate.HistoryRow{row}}
 
 	for name, tt := range map[string]struct {
@@ -53,15 +54,18 @@ func TestOnlyNewEditOfSQLHoldsCommit(t *testing.T) {
 	}
 }
 
-func TestAcceptedModelFreesCommitStatusButNoBuild(t *testing.T) {
-	const missing = "enum value Plan.TEAM"
-	status := newPrismaFiles("").CompareWith(migrate.History{Accepted: []migrate.AcceptedDifference{{Name: missing}}})
+func TestAcceptedModelFreesOnlyCommitStatusUntilNextRelease(t *testing.T) {
+	facts := Facts{Commit: "2", ModelBase: "1", MissingObjects: []string{"enum value Plan.TEAM"}}
+	accepted := []migrate.AcceptedDifference{{Name: Decide(facts).ListAcceptableNames()[0]}}
+	facts.Status = newPrismaFiles("").CompareWith(migrate.History{Accepted: accepted})
 
-	for _, isBuild := range []bool{false, true} {
-		got := Decide(Facts{Commit: "1", IsBuild: isBuild, Status: status, MissingObjects: []string{missing}})
-		if got.IsHeld() != isBuild {
-			t.Errorf("build = %t: got %+v", isBuild, got)
-		}
+	build := facts
+	build.IsBuild = true
+	later := facts
+	later.ModelBase = "3"
+
+	if Decide(facts).IsHeld() || !Decide(build).IsHeld() || !Decide(later).IsHeld() {
+		t.Errorf("got %+v, for a build %+v, and later %+v", Decide(facts), Decide(build), Decide(later))
 	}
 }
 

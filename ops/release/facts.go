@@ -21,6 +21,7 @@ type Facts struct {
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
 	Earlier        []migrate.Status      // of the commits between the last release and this one
 	MissingObjects []string              // what the models newly need, and the database lacks
+	ModelBase      string                // the commit with which the models were compared
 
 	Branch   *migrate.MigrationSet // the files that dbbot migrates now; nil if they are unknown
 	Requests []Request             // the newest first

@@ -82,11 +82,12 @@ func (q *Queue) addCommits(newestFirst []WaitingCommit) {
 	}
 }
 
-// ListAcceptableNames returns the files and objects whose acceptance ends a hold.
-func (r *Record) ListAcceptableNames(gates []string) (names []string) {
+// ListAcceptableNames returns either the files or the objects of models whose acceptance ends a hold.
+func (r *Record) ListAcceptableNames(gates []string, wantsModels bool) (names []string) {
 	for _, name := range gates {
-		if waiting := r.Gates[name].Waiting; len(waiting) > 0 && waiting[0].Next == MergeFixOrAccept {
-			names = append(names, waiting[0].Names...)
+		waiting := r.Gates[name].Waiting
+		if len(waiting) > 0 && (waiting[0].Hold == MissingMigration) == wantsModels {
+			names = append(names, waiting[0].ListAcceptableNames()...)
 		}
 	}
 

@@ -94,6 +94,7 @@ func (o *outageWorld) startServices(stores *gatedStores) map[string]string {
 	o.Shop.URL = empty.URL
 
 	o.gitHub = &emulator.GitHub{Token: token, Repository: "acme/shop"}
+	o.gitHub.IsPublic = true // its status gets no link to the card, so dbbot writes it only once
 	o.Vercel = &emulator.Vercel{Token: rand.Text(), Team: "team_1", Project: "web", Domain: "shop.example.com", GitHubName: "acme/shop"}
 	o.Vercel.Deploy(o.Shop.NewestBuild(t))
 
