@@ -24,7 +24,7 @@ const gapsSchemaSQL = `CREATE TABLE plain (id int); CREATE TABLE log (id int);
 	CREATE SCHEMA other; CREATE FOREIGN TABLE other.plain (id int) SERVER remote;
 	CREATE TABLE mails (id int, url text DEFAULT current_setting('app.url'))`
 
-func TestWhatCopyLacksIsNeitherCheckedNorFailure(t *testing.T) {
+func TestMissingObjectsCountAsNotTried(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	server := hosted.StartOwn(t)
