@@ -44,15 +44,23 @@ func (t Tools) readHeldReleases(ctx context.Context, databases []string) (map[st
 	return queues, nil
 }
 
-// addHeldReleases replaces the problem of a rejected migration if that causes the hold.
+// addHeldReleases makes one problem of a hold and the failure or rejection that causes it.
 func addHeldReleases(open []problem.Problem, records Records, now Reading) []problem.Problem {
 	queue, isHeld := records.heldReleases[now.Target.Database]
 	if !isHeld || now.IsDown {
 		return open
 	}
 
+	held := releases.DescribeHeldReleases(now.Target.Database, queue)
+	failure := slices.IndexFunc(open, func(p problem.Problem) bool { return p.Kind == problem.MigrationFailed })
+	if failure >= 0 && queue.Cause.Request.State.IsRunResult() {
+		open[failure].Consequence = held.Title + ". " + held.Consequence
+		open[failure].Steps = append(open[failure].Steps, ops.Words("A revert lets the other changes go live."))
+		return open
+	}
+
 	if queue.Cause.Request.State == approval.Rejected {
 		open = slices.DeleteFunc(open, func(p problem.Problem) bool { return p.Kind == problem.MigrationRejected })
 	}
-	return append(open, releases.DescribeHeldReleases(now.Target.Database, queue))
+	return append(open, held)
 }

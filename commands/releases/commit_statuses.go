@@ -63,9 +63,21 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 	isReleased := func(w waitingCommit) bool { return w.status.State == git.StatusSuccess }
 	if i := slices.IndexFunc(c.waiting, isReleased); i >= 0 {
 		c.setReleased(ctx, c.waiting[i].ID)
+		err = cmp.Or(err, c.markReplaced(ctx, c.waiting[i+1:]))
 		c.waiting = c.waiting[:i] // older ones must not be deployed after it
 	}
 	return cmp.Or(err, gate.storeDecisions(ctx, c.summarize()))
+}
+
+// markReplaced removes the reasons from commits that stay pending, because nothing updates them any more.
+func (c *CommitStatuses) markReplaced(ctx context.Context, commits []waitingCommit) (err error) {
+	replaced := git.Status{
+		Name: StatusName(c.Target.Database), State: git.StatusPending, Description: "A newer commit has replaced it.",
+	}
+	for i := range commits {
+		err = cmp.Or(err, c.writeStatus(ctx, &commits[i], replaced))
+	}
+	return err
 }
 
 func (c *CommitStatuses) summarize() release.Gate {

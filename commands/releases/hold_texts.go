@@ -26,7 +26,7 @@ func describeHold(d release.Decision) string {
 	case release.OvertakenFile:
 		return names + " will never run, because the database is already at a higher number."
 	case release.IgnoredFile:
-		return "The migration tool ignores " + names + ", so that SQL will never run."
+		return names + " will never run. " + d.Detail
 	case release.EditedFile:
 		return names + has + " already run, so the newly edited SQL will never run."
 	case release.PendingMigration:
@@ -100,6 +100,9 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		return "An approver must decide.", &ops.Suggestion{Call: command.RequestInfo.Call(commit.Request.ID.String())}
 	case release.RequestOrRevert:
 		advice := "Request it, or revert the commit with the migration so that the other changes go live."
+		if commit.Request.State == approval.Failed {
+			advice = "First correct the migration or the cause of the failure. " + advice
+		}
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:
 		advice := fix + " Accept it as it is only if the code works without that SQL."

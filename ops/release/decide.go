@@ -14,7 +14,7 @@ import (
 type Decision struct {
 	Hold    Hold      // empty if the commit may go live
 	Names   []string  `json:",omitempty"` // of the files, the missing objects or the live release
-	Detail  string    `json:",omitempty"` // the sentences of an error
+	Detail  string    `json:",omitempty"` // sentences, such as those of an error
 	Base    string    `json:",omitempty"` // the commit since which the objects are missing
 	Request Request   `json:",omitzero"`  // the last one for the migration in Names
 	Since   time.Time `json:",omitzero"`
@@ -126,7 +126,8 @@ func findSQLThatNeverRuns(f Facts) Decision {
 		return Decision{Hold: OvertakenFile, Names: names, Next: MergeFixOrAccept}
 	}
 	if names := f.listNewIgnoredFiles(); len(names) > 0 {
-		return Decision{Hold: IgnoredFile, Names: names, Next: MergeFixOrAccept}
+		why := f.Files.Tool.ExplainIgnoredFiles()
+		return Decision{Hold: IgnoredFile, Names: names, Detail: why, Next: MergeFixOrAccept}
 	}
 	if names := f.listNewEdits(); len(names) > 0 {
 		return Decision{Hold: EditedFile, Names: names, Next: MergeFixOrAccept}

@@ -84,3 +84,14 @@ func TestQueueHasEachCommitOfConfiguredGatesOnce(t *testing.T) {
 		t.Errorf("got %+v, want b and a since second 2", got)
 	}
 }
+
+func TestSpaceInStringHoldsCommitAlthoughSupabasesChecksumMatches(t *testing.T) {
+	files := newPrismaFiles("SELECT 'a  b';")
+	files.Tool = migrate.Supabase
+	status := migrate.Status{Tool: migrate.Supabase, Applied: files.Migrations}
+
+	got := Decide(Facts{Commit: "1", Files: files, Status: status, Released: new(newPrismaFiles("SELECT 'a b';"))})
+	if got.Hold != EditedFile {
+		t.Errorf("got %+v, want an edit", got)
+	}
+}
