@@ -19,6 +19,8 @@ type ReleaseCandidate struct {
 	Released  string   // for the files
 	ModelBase string   // for the models
 	Earlier   []string // between Released and Commit
+
+	HasLaterCommit bool
 }
 
 // ReadReleaseFacts reads what the repository and the database say about a commit. It compares the models only when the

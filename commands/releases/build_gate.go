@@ -77,6 +77,8 @@ func newCandidate(releases command.AppDeployments, d vercel.Deployment) migratio
 	for _, other := range listBuildsSinceLive(releases) {
 		if other.CreatedAt.Before(d.CreatedAt) {
 			candidate.Earlier = append(candidate.Earlier, other.Commit.SHA)
+		} else if other.Commit.SHA != d.Commit.SHA {
+			candidate.HasLaterCommit = true
 		}
 	}
 	return candidate
@@ -146,8 +148,8 @@ func (b buildGateCheck) reportWaitingBuild(
 	err := b.releases.App.Deployments.ReportWaitingBuild(ctx, d, description, link)
 	b.outcome.StatusErr = cmp.Or(b.outcome.StatusErr, err)
 
-	mayBeReverted := decision.Hold == release.UnmergedMigration && b.releases.Builds[0].State.IsBuilding()
-	if isNewest && !decision.Hold.ConcernsDatabase() && !mayBeReverted {
+	isReplacedSoon := decision.Hold == release.ReplacedMigration && b.releases.Builds[0].State.IsBuilding()
+	if isNewest && !decision.Hold.ConcernsDatabase() && !isReplacedSoon {
 		b.outcome.block(d, describeHold(decision))
 		b.outcome.CanPromoteBlocked = decision.Next == release.Promote
 	}

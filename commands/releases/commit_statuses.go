@@ -145,7 +145,8 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 	commit := &c.waiting[i]
 	candidate := migrations.ReleaseCandidate{
 		Commit: commit.ID, Released: cmp.Or(c.released, c.firstSeen), ModelBase: c.modelBase,
-		Earlier: ops.Map(c.waiting[i+1:], func(w waitingCommit) string { return w.ID }),
+		Earlier:        ops.Map(c.waiting[i+1:], func(w waitingCommit) string { return w.ID }),
+		HasLaterCommit: i > 0,
 	}
 
 	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))

@@ -53,6 +53,7 @@ func (g gateCheck) readFacts(
 	facts.Commit = candidate.Commit
 	facts.IsBuild = g.name != release.StatusGate
 	facts.ReadyAt = readyAt
+	facts.HasLaterCommit = candidate.HasLaterCommit
 
 	if err == nil && facts.LacksMigrations() {
 		facts.Requests, err = g.listRequests()

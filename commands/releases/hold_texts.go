@@ -39,6 +39,8 @@ func describeHold(d release.Decision) string {
 		return "Could not check if its migrations have run. " + d.Detail
 	case release.UnmergedMigration:
 		return "It needs " + names + ". Merge that into the branch from which dbbot migrates."
+	case release.ReplacedMigration:
+		return "A later commit has added, changed or reverted " + names + ". That commit must go live instead."
 	case release.RolledBack:
 		return "Someone went back to " + names + ". Only a person can replace it."
 	case release.ChosenRelease:
@@ -69,12 +71,13 @@ func describeRequest(r release.Request) string {
 
 // publicReasons say no more than the files of the repository show.
 var publicReasons = map[release.Hold]string{
-	release.FaultyFolder:     "The folder of migrations has a fault.",
-	release.OvertakenFile:    "The number of a new migration is too low.",
-	release.IgnoredFile:      "The migration tool ignores a new file.",
-	release.EditedFile:       "An older migration was edited.",
-	release.MissingMigration: "schema.prisma needs something that no migration creates.",
-	release.Unchecked:        "dbbot could not check its migrations.",
+	release.FaultyFolder:      "The folder of migrations has a fault.",
+	release.OvertakenFile:     "The number of a new migration is too low.",
+	release.IgnoredFile:       "The migration tool ignores a new file.",
+	release.EditedFile:        "An older migration was edited.",
+	release.MissingMigration:  "schema.prisma needs something that no migration creates.",
+	release.ReplacedMigration: "A later commit has changed its migrations.",
+	release.Unchecked:         "dbbot could not check its migrations.",
 }
 
 func describeHoldInPublic(hold release.Hold) string {

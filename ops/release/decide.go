@@ -3,6 +3,7 @@
 package release
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -41,6 +42,7 @@ const (
 	NoCommit          Hold = "no_commit"
 	Unchecked         Hold = "unchecked"
 	UnmergedMigration Hold = "unmerged_migration"
+	ReplacedMigration Hold = "replaced_migration" // a later commit has corrected the files
 	RolledBack        Hold = "rolled_back"
 	ChosenRelease     Hold = "chosen_release" // a person put the live release there after this build
 	UncheckedAncestry Hold = "unchecked_ancestry"
@@ -67,6 +69,7 @@ func Decide(f Facts) Decision {
 		findReasonToKeepLiveRelease,
 		findUnknownFact,
 		findUnfinishedMigration,
+		findReplacedFile,
 		findSQLThatNeverRuns,
 		findPendingMigration,
 		findMissingMigration,
@@ -116,6 +119,23 @@ func findUnfinishedMigration(f Facts) Decision {
 	return Decision{}
 }
 
+// findReplacedFile holds a commit whose migrations were run or deferred only in the form of a later commit.
+func findReplacedFile(f Facts) Decision {
+	names := slices.Concat(f.listCorrectedFiles(), f.listLaterFilesBeforeDeferral())
+	if len(names) > 0 {
+		return Decision{Hold: ReplacedMigration, Names: names, Next: Wait}
+	}
+	return Decision{}
+}
+
+// holdForUnmergedFiles asks for a merge only if no later commit can have reverted the files.
+func holdForUnmergedFiles(f Facts, names []string) Decision {
+	if f.HasLaterCommit {
+		return Decision{Hold: ReplacedMigration, Names: names, Next: Wait}
+	}
+	return Decision{Hold: UnmergedMigration, Names: names, Next: MergeFix}
+}
+
 // findSQLThatNeverRuns counts only what is new since the last release.
 func findSQLThatNeverRuns(f Facts) Decision {
 	if f.Released == nil {
@@ -133,7 +153,7 @@ func findSQLThatNeverRuns(f Facts) Decision {
 		return Decision{Hold: EditedFile, Names: names, Next: MergeFixOrAccept}
 	}
 	if names := f.listReplacedFiles(); len(names) > 0 {
-		return Decision{Hold: UnmergedMigration, Names: names, Next: MergeFix}
+		return holdForUnmergedFiles(f, names)
 	}
 	return Decision{}
 }
@@ -144,7 +164,7 @@ func findPendingMigration(f Facts) Decision {
 		return Decision{}
 	}
 	if names := f.listUnmerged(due); len(names) > 0 {
-		return Decision{Hold: UnmergedMigration, Names: names, Next: MergeFix}
+		return holdForUnmergedFiles(f, names)
 	}
 
 	decision := Decision{Hold: PendingMigration, Names: migrate.Names(due), Request: f.findRequest(due[0])}

@@ -85,13 +85,38 @@ func TestQueueHasEachCommitOfConfiguredGatesOnce(t *testing.T) {
 	}
 }
 
-func TestSpaceInStringHoldsCommitAlthoughSupabasesChecksumMatches(t *testing.T) {
-	files := newPrismaFiles("SELECT 'a  b';")
-	files.Tool = migrate.Supabase
-	status := migrate.Status{Tool: migrate.Supabase, Applied: files.Migrations}
+func TestCommitWaitsForLaterCommitThatCorrectsItsFiles(t *testing.T) {
+	files := newPrismaFiles("ALTER TABLE carts DROP note;")
+	deferral := migrate.AcceptedDifference{Name: "1_init", Sum: files.Migrations[0].Up.Sum}
+	deferred := migrate.History{Accepted: []migrate.AcceptedDifference{deferral}}
 
-	got := Decide(Facts{Commit: "1", Files: files, Status: status, Released: new(newPrismaFiles("SELECT 'a b';"))})
-	if got.Hold != EditedFile {
-		t.Errorf("got %+v, want an edit", got)
+	corrected := newPrismaFiles("ALTER TABLE carts DROP notes;")
+	row := migrate.HistoryRow{Name: "1_init", Checksum: corrected.Migrations[0].Up.Sum, Finished: &time.Time{}}
+	applied := migrate.History{Rows: []migrate.HistoryRow{row}}
+
+	own := files.Migrations[0]
+	for name, tt := range map[string]struct {
+		branch  []migrate.Migration
+		history migrate.History
+		want    Hold
+	}{
+		"reverted":                  {nil, migrate.History{}, ReplacedMigration},
+		"corrected and run":         {corrected.Migrations, applied, ReplacedMigration},
+		"edited, also on branch":    {files.Migrations, applied, EditedFile},
+		"deferred":                  {files.Migrations, deferred, ""},
+		"deferred after a new file": {[]migrate.Migration{{Name: "0_optional"}, own}, deferred, ReplacedMigration},
+		"deferred before another":   {[]migrate.Migration{own, {Name: "2_tags"}}, deferred, ""},
+	} {
+		facts := Facts{
+			Commit: "1", Files: files, Status: files.CompareWith(tt.history), Released: new(newPrismaFiles("")),
+			HasLaterCommit: true,
+		}
+		if facts.NeedsBranch() {
+			facts.Branch = &migrate.MigrationSet{Tool: migrate.Prisma, Migrations: tt.branch}
+		}
+
+		if got := Decide(facts); got.Hold != tt.want {
+			t.Errorf("%s: got %+v, want %q", name, got, tt.want)
+		}
 	}
 }

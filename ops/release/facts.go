@@ -26,6 +26,8 @@ type Facts struct {
 	Branch   *migrate.MigrationSet // the files that dbbot migrates now; nil if they are unknown
 	Requests []Request             // the newest first
 	Live     LiveRelease
+
+	HasLaterCommit bool // at the same gate, also if its build is not ready
 }
 
 // Request is a request to run migrations.
@@ -55,7 +57,8 @@ func (f Facts) LacksMigrations() bool {
 
 // NeedsBranch reports whether the decision can depend on Branch, which costs a fetch.
 func (f Facts) NeedsBranch() bool {
-	return len(f.listDueMigrations()) > 0 || len(f.listUnprovenMigrations()) > 0
+	mayBeCorrected := f.HasLaterCommit && len(f.Status.Edited) > 0
+	return len(f.Status.Pending) > 0 || len(f.listUnprovenMigrations()) > 0 || mayBeCorrected
 }
 
 // listDueMigrations omits the deferred migrations, which are the last of the pending ones.

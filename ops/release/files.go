@@ -57,6 +57,33 @@ func (f Facts) listReplacedFiles() []string {
 	}))
 }
 
+// listCorrectedFiles returns the edited files that a later commit has changed again.
+func (f Facts) listCorrectedFiles() []string {
+	if !f.HasLaterCommit || f.Branch == nil || f.Released == nil {
+		return nil
+	}
+
+	edited := f.listNewEdits()
+	merged := f.mapByVersion(f.Branch.Migrations)
+	return migrate.Names(ops.Filter(f.Status.Applied, func(m migrate.Migration) bool {
+		return slices.Contains(edited, m.Name) && !haveSameSQL(m, merged[f.Status.RecordedVersion(m)])
+	}))
+}
+
+// listLaterFilesBeforeDeferral returns the files that later commits have put before a deferred one. The deferral may be
+// safe only because of them, as with DROP NOT NULL before the drop of a required column.
+func (f Facts) listLaterFilesBeforeDeferral() []string {
+	deferred := f.Status.DeferredMigrations()
+	if f.Branch == nil || len(deferred) == 0 {
+		return nil
+	}
+
+	merged := migrate.Names(f.Branch.Migrations)
+	position := max(slices.Index(merged, deferred[0].Name), 0)
+	own := migrate.Names(f.Files.Migrations)
+	return ops.Filter(merged[:position], func(name string) bool { return !slices.Contains(own, name) })
+}
+
 func (f Facts) listNewIgnoredFiles() []string {
 	return f.removeAccepted(ops.Filter(f.Files.IgnoredFiles, func(name string) bool {
 		isDownMigration := strings.HasSuffix(name, ".down.sql")
