@@ -151,7 +151,6 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 
 	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))
 	decision := release.Decide(facts)
-	wasAccepted := slices.ContainsFunc(commit.ListAcceptableNames(), facts.Status.IsAccepted)
 	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
 		commit.Decision = decision
 		commit.Subject = facts.Files.Commit.Subject
@@ -169,7 +168,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 	}
 	wanted.State = git.StatusSuccess
 	switch {
-	case wasAccepted:
+	case facts.HasAcceptedDifference():
 		wanted.Description = "Somebody has accepted it as it is. No migration needs to run first."
 	case len(facts.Status.DeferredMigrations()) > 0:
 		wanted.Description = "Its remaining migrations run after the release."

@@ -84,6 +84,11 @@ func TestAllGatesCarryOutTheSameDecision(t *testing.T) {
 					t.Errorf("gate %q: got %+v, want %q and %q", gate, got, s.want, s.next)
 				}
 			}
+
+			hasAllSQLRun := s.want == "" && s.readErr == nil && s.history.Accepted == nil
+			if got := p.findLastStatus().Description; (got == "Its migrations have run.") != hasAllSQLRun {
+				t.Errorf("the status says %q", got)
+			}
 		})
 	}
 }

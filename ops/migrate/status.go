@@ -65,6 +65,13 @@ func (s Status) HasChecksum(m Migration) bool {
 	})
 }
 
+// CanTellApart reports whether the history shows which of two different texts of an applied migration has run.
+// Supabase's checksum ignores spacing, also in strings.
+func (s Status) CanTellApart(old, edited Migration) bool {
+	haveSameSum := s.Tool == Supabase && supabaseSum(old.Up.SQL) == supabaseSum(edited.Up.SQL)
+	return s.HasChecksum(edited) && !haveSameSum
+}
+
 // BranchConflicts returns the migrations of the folder that contradict each other, with what to do in this database.
 func (s Status) BranchConflicts() (sentences []string) {
 	if s.set.Change != nil { // the check of its files reports only its own conflicts

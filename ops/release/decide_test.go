@@ -120,3 +120,26 @@ func TestCommitWaitsForLaterCommitThatCorrectsItsFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestEditThatSupabaseChecksumIgnoresHoldsCommit(t *testing.T) {
+	newFiles := func(sql string) migrate.MigrationSet {
+		return migrate.MigrationSet{Tool: migrate.Supabase, Migrations: newPrismaFiles(sql).Migrations}
+	}
+	released := newFiles("-- x\nSELECT 'a b'")
+	row := migrate.HistoryRow{Version: "1", Checksum: fmt.Sprintf("%x", sha256.Sum256([]byte("--xSELECT'ab'")))}
+
+	for sql, want := range map[string]Hold{
+		"-- x\nSELECT\n\t'a b';\n": "",
+		"-- x\nSELECT 'a  b'":      EditedFile,
+		"-- x\nSELECT 'a; b'":      EditedFile,
+		"-- x SELECT 'a b'":        EditedFile,
+	} {
+		files := newFiles(sql)
+		status := files.CompareWith(migrate.History{Rows: []migrate.HistoryRow{row}})
+
+		got := Decide(Facts{Commit: "1", Files: files, Status: status, Released: &released})
+		if got.Hold != want || len(status.Edited) > 0 {
+			t.Errorf("%q: got %+v and the edits %q, want %q and none", sql, got, status.Edited, want)
+		}
+	}
+}

@@ -100,8 +100,8 @@ func (f Facts) listNewEdits() (names []string) {
 		}
 
 		differsFromHistory := slices.Contains(f.Status.Edited, m.Name) && !f.hasRunWithOtherComments(m)
-		differsFromRelease := wasReleased && !f.canHistoryShowEdit(old, m)
-		if differsFromHistory || differsFromRelease {
+		isHiddenFromHistory := wasReleased && !f.Status.CanTellApart(old, m)
+		if differsFromHistory || isHiddenFromHistory {
 			names = append(names, m.Name)
 		}
 	}
@@ -127,6 +127,29 @@ func (f Facts) hasRunWithOtherComments(m migrate.Migration) bool {
 		applied, isApplied := f.mapByVersion(earlier.Applied)[f.Status.RecordedVersion(m)]
 		return isApplied && !slices.Contains(earlier.Edited, applied.Name) && haveSameSQL(applied, m)
 	})
+}
+
+// HasAcceptedDifference reports whether the commit newly brings something that people have accepted without its SQL.
+func (f Facts) HasAcceptedDifference() bool {
+	if len(f.MissingObjects) > 0 {
+		return !findMissingMigration(f).IsHeld()
+	}
+	if f.Released == nil {
+		return false
+	}
+
+	names := ops.Filter(f.Files.IgnoredFiles, func(name string) bool {
+		return !slices.Contains(f.Released.IgnoredFiles, name)
+	})
+
+	released := f.mapByVersion(f.Released.Migrations)
+	deferred := migrate.Names(f.Status.DeferredMigrations())
+	for _, m := range f.Files.Migrations {
+		if !haveSameSQL(m, released[f.Status.RecordedVersion(m)]) && !slices.Contains(deferred, m.Name) {
+			names = append(names, m.Name)
+		}
+	}
+	return slices.ContainsFunc(names, f.Status.IsAccepted)
 }
 
 func (f Facts) mapByVersion(migrations []migrate.Migration) map[string]migrate.Migration {

@@ -22,7 +22,7 @@ const (
 
 	statusCompleted     = "completed"
 	conclusionCancelled = "canceled"
-	migratedText        = "Its migrations have run."
+	migratedText        = "No migration needs to run first."
 )
 
 // check is a condition that production builds must meet before they go live.

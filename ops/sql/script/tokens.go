@@ -35,5 +35,9 @@ func listTokens(sql string) (tokens []string, _ error) {
 			tokens = append(tokens, text)
 		}
 	}
+
+	for len(tokens) > 0 && tokens[len(tokens)-1] == ";" { // formatters add the last one
+		tokens = tokens[:len(tokens)-1]
+	}
 	return tokens, err
 }
