@@ -141,10 +141,9 @@ func (h holdCheck) tellNewAuthors(ctx context.Context, explanation statedb.Messa
 
 		// A commit with another cause has led to a message of its own.
 		hasOwnMessage := explanation.CreatedAt.After(commit.Since) && !slices.Equal(commit.Names, first.Names)
-		author := h.findAuthor(ctx, commit)
-		knowsCard := isOpenCard && (author == "" || author == h.findAuthor(ctx, first))
+		knowsCard := isOpenCard && h.findAuthorEmail(ctx, commit) == h.findAuthorEmail(ctx, first)
 		if !hasOwnMessage && !knowsCard {
-			if err := h.replyAboutCommit(ctx, explanation, commit, author); err != nil {
+			if err := h.replyAboutCommit(ctx, explanation, commit, h.findAuthor(ctx, commit)); err != nil {
 				return err
 			}
 		}
@@ -193,9 +192,13 @@ func (h holdCheck) findAuthor(ctx context.Context, commit release.WaitingCommit)
 		return ""
 	}
 
-	author, err := h.Bot.FindPersonByEmail(ctx, h.Releases.FindAuthorEmail(ctx, h.target, commit.ID))
+	author, err := h.Bot.FindPersonByEmail(ctx, h.findAuthorEmail(ctx, commit))
 	if err != nil {
 		h.Log.Warn("could not find the author of a waiting commit", "database", h.target.Database, "error", err)
 	}
 	return author.User
+}
+
+func (h holdCheck) findAuthorEmail(ctx context.Context, commit release.WaitingCommit) string {
+	return h.Releases.FindAuthorEmail(ctx, h.target, commit.ID)
 }

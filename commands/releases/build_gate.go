@@ -21,34 +21,45 @@ type buildGateCheck struct {
 	outcome       *ReleaseOutcome
 }
 
-// releaseNewestAllowedBuild returns the newer builds, which keep waiting.
-func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) (held []release.WaitingCommit, _ error) {
+// releaseNewestAllowedBuild also stores why the newer builds keep waiting.
+func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) error {
+	var held []release.WaitingCommit
 	waiting := listWaitingBuilds(b.releases)
 	for i, d := range waiting {
 		facts, err := b.readFactsOfBuild(ctx, d)
 		if err != nil {
-			return nil, err
+			return err
 		}
 
 		decision := release.Decide(facts)
 		if !decision.IsHeld() {
 			b.outcome.HasDeferredMigrations = len(facts.Status.DeferredMigrations()) > 0
-			return held, b.releaseBuild(ctx, d, waiting[i+1:])
+			b.storeHeldBuilds(ctx, held) // the old reasons have ended, even if the release fails
+			return b.releaseBuild(ctx, d, waiting[i+1:])
 		}
 
 		held = append(held, release.WaitingCommit{
 			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID, Decision: decision,
 		})
-		switch {
-		case b.releases.Production.HoldsPushesSinceRollback(): // the rollback has its own message
-		case facts.Live.Name != "": // only the live release holds it, so no older build may replace that either
-			b.outcome.block(d, describeHold(decision))
-			return held, nil
-		default:
-			b.reportWaitingBuild(ctx, d, decision, i == 0)
+		b.writePendingStatus(ctx, d, decision)
+
+		if b.releases.Production.HoldsPushesSinceRollback() {
+			continue // the rollback has its own message
 		}
+		if facts.Live.Name != "" { // only the live release holds it, so no older build may replace that either
+			b.outcome.block(d, describeHold(decision))
+			break
+		}
+		b.reportWaitingBuild(d, decision, i == 0)
 	}
-	return held, nil
+
+	b.storeHeldBuilds(ctx, held)
+	return nil
+}
+
+func (b buildGateCheck) storeHeldBuilds(ctx context.Context, held []release.WaitingCommit) {
+	err := b.storeDecisions(ctx, release.Gate{Waiting: held})
+	b.outcome.StatusErr = cmp.Or(b.outcome.StatusErr, err)
 }
 
 func listWaitingBuilds(releases command.AppDeployments) (waiting []vercel.Deployment) {
@@ -137,16 +148,16 @@ func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment
 	return found, nil
 }
 
-func (b buildGateCheck) reportWaitingBuild(
-	ctx context.Context, d vercel.Deployment, decision release.Decision, isNewest bool,
-) {
-	if decision.Next != release.MergeFixOrAccept { // no message may say later that this SQL ran first
-		b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
-	}
-
+func (b buildGateCheck) writePendingStatus(ctx context.Context, d vercel.Deployment, decision release.Decision) {
 	description, link := b.describeForGitHub(ctx, decision)
 	err := b.releases.App.Deployments.ReportWaitingBuild(ctx, d, description, link)
 	b.outcome.StatusErr = cmp.Or(b.outcome.StatusErr, err)
+}
+
+func (b buildGateCheck) reportWaitingBuild(d vercel.Deployment, decision release.Decision, isNewest bool) {
+	if decision.Next != release.MergeFixOrAccept { // no message may say later that this SQL ran first
+		b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
+	}
 
 	isReplacedSoon := decision.Hold == release.ReplacedMigration && b.releases.Builds[0].State.IsBuilding()
 	if isNewest && !decision.Hold.ConcernsDatabase() && !isReplacedSoon {

@@ -69,15 +69,23 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 	return cmp.Or(err, gate.storeDecisions(ctx, c.summarize()))
 }
 
-// markReplaced removes the reasons from commits that stay pending, because nothing updates them any more.
-func (c *CommitStatuses) markReplaced(ctx context.Context, commits []waitingCommit) (err error) {
+// markReplaced removes the reasons from pending statuses that no later check updates.
+func (c *CommitStatuses) markReplaced(ctx context.Context, commits []waitingCommit) error {
 	replaced := git.Status{
-		Name: StatusName(c.Target.Database), State: git.StatusPending, Description: "A newer commit has replaced it.",
+		Name:        StatusName(c.Target.Database),
+		State:       git.StatusPending,
+		Description: "A later commit goes live instead.",
 	}
-	for i := range commits {
-		err = cmp.Or(err, c.writeStatus(ctx, &commits[i], replaced))
+
+	for _, commit := range commits {
+		if commit.status.State != git.StatusPending {
+			continue
+		}
+		if err := c.writeStatus(ctx, &commit, replaced); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (c *CommitStatuses) summarize() release.Gate {

@@ -96,11 +96,11 @@ func (g gateCheck) confirmRelease(ctx context.Context, candidate migrations.Rele
 func (g gateCheck) describeForGitHub(ctx context.Context, decision release.Decision) (description, link string) {
 	repository, isInGit := g.tools.Databases[g.target.Database].Migrations.Repository.(*git.Repository)
 	if !isInGit || !repository.IsKnownPrivate(ctx) {
-		return describeHoldInPublic(decision.Hold), ""
+		return describeHoldInPublic(decision), ""
 	}
 
-	if decision.Hold == release.Unchecked { // errors can name servers and roles
-		return describeHoldInPublic(decision.Hold), g.record.Link
+	if decision.Detail != "" { // errors can name servers and roles
+		return describeHoldInPublic(decision), g.record.Link
 	}
 	decision.Request.Reason = "" // its author wrote it for the channel
 	return git.FitDescription(describeHold(decision)), g.record.Link

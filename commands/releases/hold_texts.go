@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/release"
 )
 
@@ -26,7 +27,10 @@ func describeHold(d release.Decision) string {
 	case release.OvertakenFile:
 		return names + " will never run, because the database is already at a higher number."
 	case release.IgnoredFile:
-		return names + " will never run. " + d.Detail
+		if d.Tool == migrate.Drizzle {
+			return "Drizzle's journal lacks " + names + ", so that SQL will never run."
+		}
+		return "The migration tool ignores " + names + ", so that SQL will never run."
 	case release.EditedFile:
 		return names + has + " already run, so the newly edited SQL will never run."
 	case release.PendingMigration:
@@ -80,8 +84,12 @@ var publicReasons = map[release.Hold]string{
 	release.Unchecked:         "dbbot could not check its migrations.",
 }
 
-func describeHoldInPublic(hold release.Hold) string {
-	return cmp.Or(publicReasons[hold], "It waits for its migrations.") + " Details are in Slack."
+func describeHoldInPublic(d release.Decision) string {
+	general := "It waits for its migrations."
+	if d.Next == release.Promote {
+		general = "It waits until somebody promotes it."
+	}
+	return cmp.Or(publicReasons[d.Hold], general) + " Details are in Slack."
 }
 
 // acceptButton names its consequence, because most policies accept files without an approval.
@@ -104,7 +112,7 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 	case release.RequestOrRevert:
 		advice := "Request it, or revert the commit with the migration so that the other changes go live."
 		if commit.Request.State == approval.Failed {
-			advice = "First correct the migration or the cause of the failure. " + advice
+			advice = "Correct the migration or the cause, and request it again. Or revert its commit."
 		}
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -54,13 +53,10 @@ func (t Tools) ReleaseNewestMigratedBuild(
 	}
 
 	check := buildGateCheck{gateCheck: gate, releases: releases, beforeRelease: beforeRelease, outcome: &outcome}
-	held, err := check.releaseNewestAllowedBuild(ctx)
+	err = check.releaseNewestAllowedBuild(ctx)
 	outcome.Outdated = ops.Filter(releases.Builds, func(d vercel.Deployment) bool {
 		return d.CreatedAt.Before(outcome.Live.CreatedAt)
 	})
-	if err == nil {
-		outcome.StatusErr = cmp.Or(outcome.StatusErr, gate.storeDecisions(ctx, release.Gate{Waiting: held}))
-	}
 	return outcome, err
 }
 

@@ -13,13 +13,14 @@ import (
 
 // Decision says whether a commit may go live, and if not: why, since when, and who must do what. It is stored as JSON.
 type Decision struct {
-	Hold    Hold      // empty if the commit may go live
-	Names   []string  `json:",omitempty"` // of the files, the missing objects or the live release
-	Detail  string    `json:",omitempty"` // sentences, such as those of an error
-	Base    string    `json:",omitempty"` // the commit since which the objects are missing
-	Request Request   `json:",omitzero"`  // the last one for the migration in Names
-	Since   time.Time `json:",omitzero"`
-	Next    Step      `json:",omitempty"`
+	Hold    Hold         // empty if the commit may go live
+	Names   []string     `json:",omitempty"` // of the files, the missing objects or the live release
+	Detail  string       `json:",omitempty"` // the sentences of an error
+	Base    string       `json:",omitempty"` // the commit since which the objects are missing
+	Tool    migrate.Tool `json:",omitempty"` // it ignores the files
+	Request Request      `json:",omitzero"`  // the last one for the migration in Names
+	Since   time.Time    `json:",omitzero"`
+	Next    Step         `json:",omitempty"`
 }
 
 // Hold is the reason why a commit must not go live.
@@ -146,8 +147,7 @@ func findSQLThatNeverRuns(f Facts) Decision {
 		return Decision{Hold: OvertakenFile, Names: names, Next: MergeFixOrAccept}
 	}
 	if names := f.listNewIgnoredFiles(); len(names) > 0 {
-		why := f.Files.Tool.ExplainIgnoredFiles()
-		return Decision{Hold: IgnoredFile, Names: names, Detail: why, Next: MergeFixOrAccept}
+		return Decision{Hold: IgnoredFile, Names: names, Tool: f.Files.Tool, Next: MergeFixOrAccept}
 	}
 	if names := f.listNewEdits(); len(names) > 0 {
 		return Decision{Hold: EditedFile, Names: names, Next: MergeFixOrAccept}
