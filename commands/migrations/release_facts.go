@@ -49,7 +49,7 @@ func (t Tools) ReadReleaseFacts(
 	}
 
 	facts.Released, err = t.readOlderFiles(ctx, target, candidate.Released)
-	if err == nil && release.Decide(facts).Hold == release.EditedFile {
+	if err == nil && facts.NeedsEarlierCommits() {
 		facts.Earlier, err = t.compareOlderFiles(ctx, target, candidate.Earlier, history)
 	}
 	if err != nil || facts.LacksMigrations() {

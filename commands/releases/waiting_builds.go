@@ -47,8 +47,10 @@ func (t Tools) checkBuildSparingly(
 	switch {
 	case check.hasRun && !key.liveSince.IsZero():
 		ttl = migratedLiveBuildTTL
+	case check.err == nil && waited >= maxBuildCheckTTL: // all such checks expire together, and wake the database once
+		ttl = now.Truncate(maxBuildCheckTTL).Add(maxBuildCheckTTL).Sub(now)
 	case check.err == nil:
-		ttl = min(max(waited, minBuildCheckTTL), maxBuildCheckTTL)
+		ttl = max(waited, minBuildCheckTTL)
 	}
 	check.lastRunAt, check.expiresAt = lastRunAt, now.Add(ttl)
 	t.BuildChecks.store(key, check)

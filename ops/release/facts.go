@@ -61,6 +61,16 @@ func (f Facts) NeedsBranch() bool {
 	return len(f.Status.Pending) > 0 || len(f.listUnprovenMigrations()) > 0 || mayBeCorrected
 }
 
+// NeedsEarlierCommits reports whether an edited file was never released, so that only Earlier has its applied text.
+func (f Facts) NeedsEarlierCommits() bool {
+	if f.Released == nil {
+		return false
+	}
+
+	released := migrate.Names(f.Released.Migrations)
+	return slices.ContainsFunc(f.listNewEdits(), func(name string) bool { return !slices.Contains(released, name) })
+}
+
 // listDueMigrations omits the deferred migrations, which are the last of the pending ones.
 func (f Facts) listDueMigrations() []migrate.Migration {
 	return f.Status.Pending[:len(f.Status.Pending)-len(f.Status.DeferredMigrations())]
