@@ -118,13 +118,13 @@ func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check mi
 	var effects []string
 	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
 		if app.ReleaseAfterMigrations {
-			effects = append(effects, "In "+answer.ShortName(app.Name)+", only a promotion releases this code.")
+			effects = append(effects, "The release of "+answer.ShortName(app.Name)+" waits, unless somebody promotes it.")
 			promote := command.DeployPromoteInfo.AppCall(app.Name)
 			view.Buttons = append(view.Buttons, answer.Button{Name: "Promote " + answer.ShortName(app.Name), Call: promote})
 		}
 	}
 	if t.Databases[target.Database].WritesCommitStatuses {
-		effects = append(effects, "Only an approved acceptance makes dbbot pass the commit status.")
+		effects = append(effects, "The commit status stays pending, unless somebody accepts the difference.")
 		accept := newAcceptCall(target.Database, release.MissingMigration)
 		view.Buttons = append(view.Buttons, answer.Button{Name: acceptButton, Call: accept})
 	}

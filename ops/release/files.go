@@ -108,19 +108,6 @@ func (f Facts) listNewEdits() (names []string) {
 	return f.removeAccepted(names)
 }
 
-// canHistoryShowEdit is false without a checksum. Those for Supabase also ignore the spaces in strings.
-func (f Facts) canHistoryShowEdit(old, edited migrate.Migration) bool {
-	isInvisible := f.Files.Tool == migrate.Supabase && removeSpaces(old.Up) == removeSpaces(edited.Up)
-	return f.Status.HasChecksum(edited) && !isInvisible
-}
-
-func removeSpaces(file *migrate.File) string {
-	if file == nil {
-		return ""
-	}
-	return strings.Join(strings.Fields(string(file.SQL)), "")
-}
-
 // hasRunWithOtherComments looks for the applied text of a file in the commits that were never released.
 func (f Facts) hasRunWithOtherComments(m migrate.Migration) bool {
 	return slices.ContainsFunc(f.Earlier, func(earlier migrate.Status) bool {
