@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/models"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
@@ -55,7 +56,12 @@ func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseM
 		return s, err
 	}
 
-	s.deferrable, err = listDeferrable(steps, facts)
+	used, err := t.readUsedColumns(ctx, s)
+	if err != nil {
+		return s, err
+	}
+
+	s.deferrable, err = listDeferrable(steps, facts, used)
 	if len(s.deferrable) > 0 {
 		return s, nil
 	}
@@ -66,12 +72,24 @@ func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseM
 	return s, err
 }
 
+// readUsedColumns returns the columns in the merged `schema.prisma`, and nil for other tools.
+func (t Tools) readUsedColumns(ctx context.Context, s DatabaseMigrations) ([]models.Column, error) {
+	if s.Set.Commit == nil || s.Set.Change != nil {
+		return nil, nil
+	}
+
+	change, err := t.ReadModelChange(ctx, s.Target, s.Set, s.Set.Commit.ID)
+	return change.After, err
+}
+
 // listDeferrable returns the last migrations that can run after the release, and why the one before them cannot.
-func listDeferrable(steps []apply.PreparedStep, facts schema.Facts) (_ []migrate.Migration, refusal error) {
+func listDeferrable(
+	steps []apply.PreparedStep, facts schema.Facts, used []models.Column,
+) (_ []migrate.Migration, refusal error) {
 	migrations := ops.Map(steps, func(s apply.PreparedStep) migrate.Migration { return s.Step.Migration })
 	files := ops.Map(steps, func(s apply.PreparedStep) script.Script { return s.Script })
 
-	for i, need := range slices.Backward(breaking.ListNeeds(facts, files)) {
+	for i, need := range slices.Backward(breaking.ListNeeds(facts, files, used)) {
 		if need.Kind != "" {
 			return migrations[i+1:], explainNeed(migrations[i], need)
 		}
@@ -90,6 +108,9 @@ func explainNeed(m migrate.Migration, need breaking.Need) error {
 	case breaking.NeedsNoValue:
 		reason = need.Name + " is NOT NULL, so the new code could not insert rows."
 		hint = "Add a migration before it, with DROP NOT NULL for that column."
+	case breaking.NeedsDroppedObject:
+		reason = "schema.prisma still has " + need.Name + ", so the new code needs it too."
+		hint = "Remove it from schema.prisma, or revert the migration."
 	case breaking.NeedsNoRestriction:
 		reason = need.Name + " may refuse what the new code does."
 		hint = "Drop that in a migration before it."

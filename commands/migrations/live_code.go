@@ -63,7 +63,7 @@ func describeBreaks(breaks []breaking.Change) string {
 
 // offerDeferral adds the button if all drops can run after the release, and otherwise says what to change.
 func (m migrationPreview) offerDeferral(section *answer.Section, drops []breaking.Change) {
-	deferrable, refusal := listDeferrable(slices.Concat(m.waitingSteps, m.steps), m.Facts)
+	deferrable, refusal := listDeferrable(slices.Concat(m.waitingSteps, m.steps), m.Facts, m.usedColumns)
 	mustRunFirst := func(b breaking.Change) bool { return !slices.Contains(migrate.Names(deferrable), b.Migration) }
 	if slices.ContainsFunc(drops, mustRunFirst) {
 		section.Lines = answer.NonEmptyLines(ops.ErrorMessageWithHint(refusal, ""))

@@ -120,6 +120,9 @@ func (t Tools) previewAndRehearseMigration(
 		return a, err
 	}
 
+	if len(a.releases.apps) > 0 && len(a.FindBreakingChanges()) > 0 {
+		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
+	}
 	if len(a.DataLossFindings()) > 0 {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/models"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/review"
@@ -76,6 +77,7 @@ type migrationPreview struct {
 	waitingSteps   []apply.PreparedStep // see splitWaitingSteps
 	backup         backupRequirement
 	releases       liveReleases
+	usedColumns    []models.Column // by the new code
 	otherDatabases []otherDatabase
 	liveCode       *answer.Section // code of the live release that may use what the migration drops; nil if there is none
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/release"
@@ -71,6 +72,28 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 		firstCard := approval.Request{Command: "migrate up", Plan: planned.Plan}
 		if merged := checkTwice(); !merged.ReleaseIsLive || merged.ExplainOutdated(firstCard) == "" {
 			t.Errorf("got %+v, want a new card after the release", merged)
+		}
+	}
+}
+
+func TestDropIsNotDeferredWhileModelsHaveItsObject(t *testing.T) {
+	const dropSpare = `ALTER TABLE "Cart" DROP spare;`
+	p := newPrismaProject(t)
+	deferral := migrations.DeferUntilReleaseCommand(p.tools.Migrations)
+	call, err := deferral.Bind(command.Values{Targets: []ops.Target{Orders}})
+	testkit.FailOnError(t, err)
+
+	for _, tt := range []struct{ fields, sql, want string }{
+		{"spare Int?;}", dropSpare, "Cart.spare, so the new code needs it"},
+		{`extra Int? @map("spare"); @@schema("Shop");}`, dropSpare, "Cart.spare, so the new code needs it"},
+		{"}", `DROP TABLE "Cart";`, "Cart, so the new code needs it"},
+		{"spare Int? @ignore;}", dropSpare, ""},
+	} {
+		p.commit(cartModel+tt.fields, "2_drop", tt.sql)
+
+		_, err := call.Change.Plan(t.Context())
+		if (err == nil) != (tt.want == "") || !strings.Contains(ops.ErrorMessage(err, ""), tt.want) {
+			t.Errorf("%s: got %v, want %q", tt.fields, err, tt.want)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func TestOnlyDropsThatNewCodeDoesNotNeedCanFollowTheRelease(t *testing.T) {
 	parse := func(sql string) script.Script { return script.Parse([]byte(sql)) }
 	for want, texts := range filesByNeed {
 		for _, text := range texts {
-			needs := breaking.ListNeeds(facts, ops.Map(strings.Split(text, "|"), parse))
+			needs := breaking.ListNeeds(facts, ops.Map(strings.Split(text, "|"), parse), nil)
 			if got := needs[len(needs)-1]; got.Kind != want {
 				t.Errorf("%s: got %+v, want %q", text, got, want)
 			}

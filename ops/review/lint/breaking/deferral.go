@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/models"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
@@ -26,14 +27,16 @@ const (
 	NeedsNewName       NeedKind = "new name"       // the file renames something
 	NeedsNoValue       NeedKind = "no value"       // new code does not fill a required column that the file drops
 	NeedsNoRestriction NeedKind = "no restriction" // the file drops a constraint, a trigger or a policy
+	NeedsDroppedObject NeedKind = "dropped object" // the models of the new code still have what the file drops
 )
 
-// ListNeeds has one result for each file. facts describe the database before the first.
-func ListNeeds(facts schema.Facts, files []script.Script) (needs []Need) {
+// ListNeeds has one result for each file. facts describe the database before the first. used has the columns in the
+// models of the new code, if they are known.
+func ListNeeds(facts schema.Facts, files []script.Script, used []models.Column) (needs []Need) {
 	state := schema.NewState(facts)
 	for _, file := range files {
 		state.ResetSessionForFile()
-		needs = append(needs, findNeed(state.Facts, file))
+		needs = append(needs, findNeed(state.Facts, file, used))
 
 		for i, statement := range file.Statements {
 			for _, executed := range statement.ExecutedStatements() {
@@ -45,7 +48,7 @@ func ListNeeds(facts schema.Facts, files []script.Script) (needs []Need) {
 	return needs
 }
 
-func findNeed(facts schema.Facts, file script.Script) (need Need) {
+func findNeed(facts schema.Facts, file script.Script, used []models.Column) (need Need) {
 	if file.ParseError != "" || file.RefusalReason != "" || len(file.Statements) == 0 {
 		return Need{Kind: NeedsOtherChange}
 	}
@@ -54,7 +57,7 @@ func findNeed(facts schema.Facts, file script.Script) (need Need) {
 	for _, s := range file.Statements {
 		need = cmp.Or(need, drops.checkStatement(s.Node))
 	}
-	return need
+	return cmp.Or(need, drops.checkModels(used))
 }
 
 // fileDrops has what a file drops, and what new code therefore does not use. The maps have the keys of tables.
@@ -86,6 +89,21 @@ func collectDrops(facts schema.Facts, file script.Script) fileDrops {
 func (f fileDrops) dropsAnyOf(table string, columns []string) bool {
 	isDropped := func(column string) bool { return slices.Contains(f.columns[table], column) }
 	return f.tables[table] || slices.ContainsFunc(columns, isDropped)
+}
+
+func (f fileDrops) checkModels(used []models.Column) Need {
+	for _, column := range used {
+		table := f.facts.KeyOfRelation(&pg.RangeVar{Schemaname: column.Schema, Relname: column.Table})
+		name := schema.DisplayName(table)
+
+		switch {
+		case f.tables[table]:
+			return Need{Kind: NeedsDroppedObject, Name: name}
+		case slices.Contains(f.columns[table], column.Name):
+			return Need{Kind: NeedsDroppedObject, Name: name + "." + ops.PrintableName(column.Name)}
+		}
+	}
+	return Need{}
 }
 
 func (f fileDrops) checkStatement(node *pg.Node) (need Need) {
