@@ -56,16 +56,66 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 	if problem != "" {
 		record.Digest = fmt.Sprintf("%x", sha256.Sum256([]byte(problem)))
 	}
-	if record.Digest != last.Digest || base != last.IdempotencyKey {
+
+	isSameProblem := record.Digest == last.Digest
+	wasReleased := isSameProblem && last.Outcome == releasedOutcome
+	isReleased := wasReleased || len(check.models.Missing) > 0 && t.areModelsReleased(ctx, target, branch.Set)
+	if isReleased {
+		record.Outcome = releasedOutcome
+	}
+
+	if !isSameProblem || base != last.IdempotencyKey || isReleased != wasReleased {
 		notice.Record, notice.LastRecordSeq = record, last.Seq
 	}
-	if record.Digest != last.Digest && last.Digest != "" {
+	if isSameProblem && isReleased != wasReleased {
+		notice.Ended = t.modelProblemView(target, *head, check.models, isReleased)
+	}
+	if !isSameProblem && last.Digest != "" {
 		notice.Ended = endedModelProblemView(target, last.Detail, problem)
 	}
-	if record.Digest != last.Digest && problem != "" {
-		notice.New = t.modelProblemView(target, *head, check.models)
+	if !isSameProblem && problem != "" {
+		notice.New = t.modelProblemView(target, *head, check.models, isReleased)
 	}
 	return notice, nil
+}
+
+// releasedOutcome means that code is released although its models lack a migration.
+const releasedOutcome = "released"
+
+// areModelsReleased reports whether each gate has already released all that the models of the branch lack. It is false
+// if that is unknown, and the gate's own task reports why.
+func (t Tools) areModelsReleased(ctx context.Context, target ops.Target, set migrate.MigrationSet) bool {
+	commits, err := t.listReleasedCommits(ctx, target)
+	if err != nil || len(commits) == 0 || slices.Contains(commits, "") {
+		return false
+	}
+
+	return !slices.ContainsFunc(commits, func(released string) bool {
+		check := t.checkModelsOfBranch(ctx, target, set, released)
+		return check.err != nil || check.models.DescribeProblem() != ""
+	})
+}
+
+// listReleasedCommits has a commit for each gate of the database. It is empty for a gate without a release.
+func (t Tools) listReleasedCommits(ctx context.Context, target ops.Target) (commits []string, _ error) {
+	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
+		if !app.ReleaseAfterMigrations {
+			continue
+		}
+
+		deployments, err := command.FetchDeployments(ctx, app)
+		if err != nil {
+			return nil, err
+		}
+		live, _ := deployments.LiveDeployment()
+		commits = append(commits, live.Commit.SHA)
+	}
+
+	if !t.Databases[target.Database].WritesCommitStatuses {
+		return commits, nil
+	}
+	record, err := release.Records.Read(ctx, t.TaskRecords, target.Database)
+	return append(commits, record.Value.Gates[release.StatusGate].Released), err
 }
 
 func (t Tools) readModelRecord(ctx context.Context, target ops.Target) (audit.Entry, error) {
@@ -105,7 +155,9 @@ func (t Tools) checkModelsOfBranch(ctx context.Context, target ops.Target, set m
 	})
 }
 
-func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check migrations.ModelCheck) answer.View {
+func (t Tools) modelProblemView(
+	target ops.Target, head migrate.Commit, check migrations.ModelCheck, isReleased bool,
+) answer.View {
 	name, problem := answer.ShortName(target.Database), answer.PlainText(check.DescribeProblem())
 	if len(check.Missing) == 0 {
 		return newNotice(target, ops.Unknown, "The models of "+name+" were not checked",
@@ -113,6 +165,12 @@ func (t Tools) modelProblemView(target ops.Target, head migrate.Commit, check mi
 	}
 
 	view := newNotice(target, ops.Critical, "A migration is missing for "+name, problem)
+	if isReleased {
+		const effect = "This code is already released, so queries that use it fail. No release waits for it."
+		view.AddParagraph(ops.NoSeverity, answer.NonEmptyLines(effect, migrations.MissingMigrationFix)...)
+		return view
+	}
+
 	view.Notes = append(view.Notes, answer.Textf("found at %s %s", head.ShortID(), answer.InCurlyQuotes(head.Subject)))
 
 	var effects []string
