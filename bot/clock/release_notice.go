@@ -183,6 +183,8 @@ func (h holdCheck) mentionAuthors(ctx context.Context) answer.Text {
 	if len(authors) == 0 {
 		return h.Bot.MentionRequesters(ctx, h.target, "")
 	}
+
+	slices.Reverse(authors) // the oldest commit has usually caused the hold
 	return answer.Mentions(authors)
 }
 

@@ -31,12 +31,16 @@ type CommitStatuses struct {
 	firstSeen string
 	modelBase string
 	waiting   []waitingCommit         // the newest first
+	skipped   []string                // between the head and the last commit with a status; the newest first
 	older     []release.WaitingCommit // they wait beyond maxWaitingCommits
 }
 
 type waitingCommit struct {
 	release.WaitingCommit
 	status git.Status
+
+	// isSkipped means that dbbot has never seen it as the head. It may be half of a change, so it gets no status.
+	isSkipped bool
 }
 
 // Update gives a status to the head of the branch, and updates the commits before it that are pending. It never repeats
@@ -59,6 +63,9 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 	for i := range slices.Backward(c.waiting) {
 		err = cmp.Or(c.updateCommit(ctx, gate, i), err)
 	}
+	if err == nil {
+		err = c.addSkippedCommits(ctx, gate)
+	}
 
 	isReleased := func(w waitingCommit) bool { return w.status.State == git.StatusSuccess }
 	if i := slices.IndexFunc(c.waiting, isReleased); i >= 0 {
@@ -67,6 +74,32 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 		c.waiting = c.waiting[:i] // older ones must not be deployed after it
 	}
 	return cmp.Or(err, gate.storeDecisions(ctx, c.summarize()))
+}
+
+// addSkippedCommits adds the last commit of each other author below a held head, so that these people are told too.
+func (c *CommitStatuses) addSkippedCommits(ctx context.Context, gate gateCheck) error {
+	skipped := c.skipped
+	c.skipped = nil
+	if len(skipped) == 0 || !c.waiting[0].IsHeld() {
+		return nil
+	}
+
+	authors := []string{c.Tools.FindAuthorEmail(ctx, c.Target, c.head)}
+	for _, id := range skipped {
+		author := c.Tools.FindAuthorEmail(ctx, c.Target, id)
+		if slices.Contains(authors, author) {
+			continue
+		}
+
+		position := len(authors)
+		authors = append(authors, author)
+		commit := waitingCommit{WaitingCommit: release.WaitingCommit{ID: id}, isSkipped: true}
+		c.waiting = slices.Insert(c.waiting, position, commit)
+		if err := c.updateCommit(ctx, gate, position); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // markReplaced removes the reasons from pending statuses that no later check updates.
@@ -125,11 +158,19 @@ func (c *CommitStatuses) findWaitingCommits(ctx context.Context, head string, la
 			break
 		}
 
-		if id == head || status.State != "" {
-			commit, _ := ops.Find(last.Waiting, func(w release.WaitingCommit) bool { return w.ID == id })
-			commit.ID = id
-			c.waiting = append(c.waiting, waitingCommit{commit, status})
+		commit, isKnown := ops.Find(last.Waiting, func(w release.WaitingCommit) bool { return w.ID == id })
+		commit.ID = id
+		isSkipped := id != head && status.State == ""
+		switch {
+		case !isSkipped || isKnown:
+			c.waiting = append(c.waiting, waitingCommit{WaitingCommit: commit, status: status, isSkipped: isSkipped})
+		case len(c.waiting) == 1:
+			c.skipped = append(c.skipped, id)
 		}
+	}
+
+	if c.released == "" { // without a release, dbbot cannot tell new commits from old ones
+		c.skipped = nil
 	}
 	c.head = head
 	return nil
@@ -164,6 +205,9 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 		commit.Subject = facts.Files.Commit.Subject
 	}
 	commit.Since = facts.ReadyAt
+	if commit.isSkipped {
+		return readErr
+	}
 
 	wanted := git.Status{Name: StatusName(c.Target.Database), State: git.StatusPending}
 	if decision.IsHeld() {

@@ -5,9 +5,12 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -111,6 +114,28 @@ func TestStatusHasReasonAndLinkOnlyInPrivateRepository(t *testing.T) {
 
 		if got := p.findLastStatus(); strings.TrimSpace(got.Description+" "+got.Link) != want {
 			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}
+
+func TestEachAuthorBetweenTwoChecksHasOneWaitingCommit(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	p := newGatedProject(t, situations["ignored"])
+	for range 2 {
+		p.runGit("commit", "--allow-empty", "--message", "Hotfix", "--author", "Ben <ben@home.example>")
+	}
+	want := []string{p.runGit("rev-parse", "HEAD"), p.head}
+
+	for range 2 { // with a restart
+		statuses := &releases.CommitStatuses{Tools: p.tools, Target: commandtest.Orders, Repository: p.repository}
+		testkit.FailOnError(t, statuses.Update(t.Context()))
+
+		record, err := release.Records.Read(t.Context(), p.records, "orders")
+		testkit.FailOnError(t, err)
+		queue := record.Value.BuildQueue([]string{release.StatusGate})
+		if got := queue.ListIDs(); !slices.Equal(got, want) || len(p.gitHub.Statuses()) != 2 {
+			t.Errorf("got %q and %+v, want %q and a new status only for the head", got, p.gitHub.Statuses(), want)
 		}
 	}
 }

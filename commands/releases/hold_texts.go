@@ -46,7 +46,7 @@ func describeHold(d release.Decision) string {
 	case release.ReplacedMigration:
 		return "A later commit has added, changed or reverted " + names + ". That commit must go live instead."
 	case release.RolledBack:
-		return "Someone went back to " + names + ". Only a person can replace it."
+		return "Someone rolled back to " + names + ". Only a person can replace it."
 	case release.ChosenRelease:
 		return "Someone put " + names + " live after this build. Only a person can replace it."
 	case release.UncheckedAncestry:
@@ -116,7 +116,7 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		}
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:
-		advice := fix + " Accept it as it is only if the code works without that SQL."
+		advice := fix + " If the code works without that SQL, you can release it anyway."
 		return advice, &ops.Suggestion{Name: acceptButton, Call: newAcceptCall(database, commit.Hold)}
 	case release.Promote:
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
