@@ -83,8 +83,9 @@ func buildPlanningBody(f catalog.Function) string {
 		}
 
 		counts := "true"
-		if slices.ContainsFunc(parsed.InnerNames, func(name string) bool { return HasWord(sql, name) }) {
-			counts = "SQLSTATE <> '42702'" // the real statement may be outside the block of that variable
+		hasInnerName := slices.ContainsFunc(parsed.InnerNames, func(name string) bool { return HasWord(sql, name) })
+		if hasInnerName || q.IsInitialValue {
+			counts = "SQLSTATE <> '42702'" // the real statement may be outside the scope of that variable
 		}
 		if slices.ContainsFunc(parsed.UnclearNames, func(name string) bool { return HasWord(sql, name) }) {
 			continue

@@ -31,7 +31,11 @@ var bodies = []struct{ head, declarations, statements, code string }{
 	{"() RETURNS trigger", "", "IF true THEN WITH a AS (SELECT 1) SELECT * FROM a; END IF;", "42601"},
 	{"() RETURNS void", "", "INSERT INTO items (id) VALUES (1) RETURNING id;", "42601"},
 	{"() RETURNS void", "", "EXCEPTION WHEN OTHERS THEN DELETE FROM items RETURNING *;", "42601"},
+	{"() RETURNS void", "n int := (SELECT gone FROM items);", "", "42703"},
 
+	{"() RETURNS void", "item items = item FROM items item LIMIT 1;", "", ""},
+	{"() RETURNS void", "label text := (SELECT max(label) FROM items);", "", ""},
+	{"() RETURNS void", "n int := (SELECT max(id) FROM items); id int;", "", ""},
 	{"() RETURNS void", "n int;", "SELECT id FROM items INTO n; UPDATE items SET id = 1 RETURNING id INTO n;", ""},
 	{"() RETURNS void", "", "WITH d AS (DELETE FROM items RETURNING *) INSERT INTO items SELECT * FROM d;", ""},
 	{"() RETURNS void", "c refcursor;", "EXECUTE 'SELECT 1'; OPEN c FOR SELECT 1;", ""},

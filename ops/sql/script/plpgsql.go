@@ -33,7 +33,8 @@ type Query struct {
 	IsReturned bool   // by RETURN QUERY
 	line       float64
 
-	hasNoTarget bool // it is a statement of its own, without INTO
+	IsInitialValue bool // of a variable; it knows neither that variable nor later ones
+	hasNoTarget    bool // it is a statement of its own, without INTO
 }
 
 // LacksDestination reports whether the query returns rows that nothing receives. PL/pgSQL refuses that at run time.
@@ -133,6 +134,7 @@ func (p *PLpgSQL) addParts(value any, q Query) {
 
 	for _, key := range slices.Sorted(maps.Keys(node)) {
 		q.IsReturned = q.IsReturned || key == "PLpgSQL_stmt_return_query"
+		q.IsInitialValue = q.IsInitialValue || key == "default_val"
 		if key == "PLpgSQL_stmt_execsql" {
 			q.hasNoTarget = !findJSON[bool](node, key, "into")
 		}
@@ -153,7 +155,7 @@ func (p *PLpgSQL) addQuery(expression any, q Query) {
 	case statementMode:
 		q.SQL = text
 	case expressionMode:
-		q = Query{SQL: "SELECT " + text, line: q.line}
+		q = Query{SQL: "SELECT " + text, line: q.line, IsInitialValue: q.IsInitialValue}
 	default:
 		q = Query{SQL: assignment.ReplaceAllString(text, "SELECT $2"), line: q.line}
 		p.Queries = append(p.Queries, Query{SQL: assignment.ReplaceAllString(text, "SELECT $1"), line: q.line})
