@@ -37,6 +37,12 @@ func CountForeignConnections(s ConnectionState, instances int) int {
 	return s.ForeignConnections
 }
 
+// MayCountEndedInstance reports whether Connections may include an instance that ended at that time. Slack counts only
+// when a socket opens, which can be hours ago.
+func (c ConnectionState) MayCountEndedInstance(endedAt time.Time) bool {
+	return c.LastHelloAt.Before(endedAt.Add(instanceSettleDelay))
+}
+
 // Run checks the connections regularly until ctx ends.
 func (t *TokenUseMonitor) Run(ctx context.Context) {
 	for ops.Sleep(ctx, tokenUseInterval) {

@@ -65,3 +65,21 @@ func TestForeignUseOfSlackTokenIsReportedOnceButInstancesAreNot(t *testing.T) {
 		})
 	}
 }
+
+func TestCountOfSocketsIsOutdatedByEndOfInstance(t *testing.T) {
+	hello := time.Now()
+	for name, tt := range map[string]struct {
+		endedAt time.Time
+		want    bool
+	}{
+		"none has ended":        {time.Time{}, false},
+		"long before the count": {hello.Add(-time.Hour), false},
+		"just before the count": {hello.Add(-time.Second), true},
+		"after the count":       {hello.Add(time.Hour), true},
+	} {
+		state := ConnectionState{LastHelloAt: hello}
+		if got := state.MayCountEndedInstance(tt.endedAt); got != tt.want {
+			t.Errorf("%s: got %t, want %t", name, got, tt.want)
+		}
+	}
+}

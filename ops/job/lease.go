@@ -44,6 +44,7 @@ type lease struct {
 
 	workerCount      atomic.Int64 // living workers at the last renewal
 	olderWorkerCount atomic.Int64 // living workers with a smaller number than this one
+	lastDeparture    atomic.Int64 // when workerCount last fell, in Unix milliseconds
 	hasOpenWork      atomic.Bool  // whether any work was open at the last renewal
 
 	mu          sync.Mutex
@@ -225,6 +226,9 @@ func (q *Queue) CountInstances() (int, error) {
 	return int(q.lease.workerCount.Load()), err
 }
 
+// FindLastDeparture returns when this instance last noticed the end of another one, or a time long ago.
+func (q *Queue) FindLastDeparture() time.Time { return time.UnixMilli(q.lease.lastDeparture.Load()) }
+
 // checkLockVisible checks that the pool, which all workers use, leads to the database where this worker took its lock.
 func (q *Queue) checkLockVisible(ctx context.Context, worker int64) error {
 	var isVisible bool
@@ -258,6 +262,9 @@ OR EXISTS (SELECT FROM dbbot.messages WHERE sent < wanted AND NOT lost) OR EXIST
 	_, isServerError := errors.AsType[*pgconn.PgError](err)
 	if isServerError && !conn.IsClosed() {
 		err = nil // The role of another instance may not allow this one to end its session.
+	}
+	if workerCount < l.workerCount.Load() {
+		l.lastDeparture.Store(time.Now().UnixMilli())
 	}
 	l.workerCount.Store(workerCount)
 	l.olderWorkerCount.Store(olderCount)

@@ -83,7 +83,7 @@ func TestDatabasesReadinessAndChatStateStartWithConfiguredValues(t *testing.T) {
 	if got := a.Health.CurrentReadiness(); got.Ready || len(got.Databases) != 1 {
 		t.Errorf("readiness before the first ping = %+v, want not ready, with 1 database", got)
 	}
-	if got := (chatStateReader{a.Slack, a.State.LastInstanceCount}).State(); got.WantedSockets != 2 || len(got.NeededScopes) == 0 {
+	if got := (chatStateReader{a.Slack, a.State}).State(); got.WantedSockets != 2 || len(got.NeededScopes) == 0 {
 		t.Errorf("chat state = %+v, want 2 wanted sockets and the needed scopes", got)
 	}
 	if got := a.ReadProcessState(); got.StartedAt.IsZero() || got.AnsweredCommands != 0 {

@@ -4,6 +4,7 @@ import (
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/state"
 	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/backups"
@@ -137,7 +138,7 @@ func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 		optional.redisReader = a.redis
 	}
 	if a.Slack != nil {
-		optional.chat = chatStateReader{a.Slack, a.State.LastInstanceCount}
+		optional.chat = chatStateReader{a.Slack, a.State}
 		optional.process = a
 		optional.agentTokens, optional.agentURL = a.State.DeferredStore(), cfg.HTTP.AgentURL()
 	}
@@ -148,14 +149,17 @@ func (a *App) newOptionalTools(cfg config.Config) (optional optionalTools) {
 }
 
 type chatStateReader struct {
-	client            *slack.Client
-	lastInstanceCount func() int
+	client    *slack.Client
+	instances *state.Service
 }
 
 func (c chatStateReader) State() databases.ChatState {
-	state := c.client.ConnectionState()
-	state.ForeignConnections = slack.CountForeignConnections(state, c.lastInstanceCount())
-	return convertChatState(state)
+	sockets := c.client.ConnectionState()
+	sockets.ForeignConnections = slack.CountForeignConnections(sockets, c.instances.LastInstanceCount())
+	if sockets.MayCountEndedInstance(c.instances.FindLastDeparture()) {
+		sockets.ForeignConnections = 0
+	}
+	return convertChatState(sockets)
 }
 
 func convertChatState(s slack.ConnectionState) databases.ChatState {

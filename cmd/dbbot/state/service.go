@@ -241,6 +241,15 @@ func (s *Service) LastInstanceCount() int {
 	return n
 }
 
+// FindLastDeparture returns when another instance last ended, or a time long ago.
+func (s *Service) FindLastDeparture() time.Time {
+	o := s.active.Load()
+	if o == nil {
+		return time.Time{}
+	}
+	return o.queue.FindLastDeparture()
+}
+
 // PostOnce posts a message in dbbot's default channel, once for all instances and restarts.
 func (s *Service) PostOnce(ctx context.Context, key string, view answer.View) error {
 	channel := s.config.Slack.Channel

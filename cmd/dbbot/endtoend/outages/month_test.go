@@ -34,10 +34,10 @@ var fixedMonths = map[int][]string{
 	},
 	19: { // Neon, golang-migrate, commit statuses
 		dueBackupEvent, earlyPrefix + secondInstanceEvent, earlyPrefix + harmlessEvent,
-		commandEvent, expiryEvent, hotfixEvent, "the older instance stops",
+		commandEvent, expiryEvent, hotfixEvent,
 		revertEvent, earlyPrefix + lossyEvent, "defer the drops",
 		buttonEvent, "another lead", approveEvent,
-		"edit the schema by hand",
+		"the older instance stops", "edit the schema by hand",
 	},
 	17: { // Supabase, its tool, staged builds
 		dueBackupEvent, "request a backup", dueBackupEvent, earlyPrefix + lossyEvent,
