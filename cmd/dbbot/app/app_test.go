@@ -60,7 +60,7 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 		"at a terminal":         {fullConfig, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
 		"the least": {configtest.SmallFile, true, []string{
 			"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase",
-			"Operator", "Readings", "Tasks", "Failures",
+			"Operator", "Readings", "Tasks", "Failures", "TaskRecords",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
