@@ -106,6 +106,10 @@ var fileFixes = map[release.Hold]string{
 // describeNextStep returns the advice, and the command for its button.
 func describeNextStep(database string, commit release.WaitingCommit) (string, *ops.Suggestion) {
 	fix := fileFixes[commit.Hold]
+	if commit.Tool == migrate.Drizzle {
+		fix = "Add it to the journal, or create it again with drizzle-kit generate."
+	}
+
 	switch commit.Next {
 	case release.Approve:
 		return "An approver must decide.", &ops.Suggestion{Call: command.RequestInfo.Call(commit.Request.ID.String())}
