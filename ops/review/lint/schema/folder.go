@@ -14,7 +14,9 @@ import (
 // OtherRoles stands for the roles whose names are unknown without a database.
 const OtherRoles = "other roles with privileges"
 
-var otherRoleGrants = ops.Map(RowPrivileges, func(right string) Grant { return Grant{OtherRoles, right} })
+var otherRoleGrants = ops.Map(RowPrivileges, func(right string) Grant {
+	return Grant{Role: OtherRoles, Right: right}
+})
 
 // FolderFacts returns what is known about a database if only the migrations are known. At Supabase, everybody can reach new tables and
 // functions from outside.
