@@ -73,6 +73,17 @@ ALTER TABLE picks DROP CONSTRAINT picks_part_fkey, ADD FOREIGN KEY (part) REFERE
 -- file: a new table refers to an old one
 CREATE TABLE offers (part int NOT NULL REFERENCES parts, price numeric(4, 2) NOT NULL, valid daterange NOT NULL);
 GRANT SELECT, INSERT, UPDATE, DELETE ON offers TO web;
+-- as web: INSERT INTO offers VALUES (1, 2, 'empty'); DELETE FROM parts WHERE id = 1
+-- says: Deletes from parts may fail
+
+-- file: a new table follows the deletes of an old one
+CREATE TABLE offers (
+    part int NOT NULL REFERENCES parts ON DELETE CASCADE,
+    price numeric(4, 2) NOT NULL,
+    valid daterange NOT NULL
+);
+GRANT SELECT, INSERT, UPDATE, DELETE ON offers TO web;
+-- as web: INSERT INTO offers VALUES (1, 2, 'empty'); DELETE FROM parts WHERE id = 1
 
 -- file: a helper accepts every tenant
 CREATE OR REPLACE FUNCTION is_my_tenant(int) RETURNS bool LANGUAGE sql STABLE AS $$ SELECT current_setting('app.tenant') <> '' $$;
