@@ -80,7 +80,9 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 func (c *CommitStatuses) addSkippedCommits(ctx context.Context, gate gateCheck) error {
 	skipped := c.skipped
 	c.skipped = nil
-	if len(skipped) == 0 || !c.waiting[0].IsHeld() {
+
+	isHeadHeld := len(c.waiting) > 0 && c.waiting[0].IsHeld()
+	if len(skipped) == 0 || !isHeadHeld {
 		return nil
 	}
 
