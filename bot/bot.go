@@ -242,7 +242,7 @@ func (i *interaction) explainToProgram(err error) error {
 
 // checkTerminalPermission allows only reading: a terminal has no approvers.
 func checkTerminalPermission(risk ops.Risk, _ ops.Target) (allowed bool, reason string) {
-	if risk != ops.RiskRead && risk != policy.QueryRows {
+	if !policy.IsForQuestions(risk) {
 		return false, "In a terminal, dbbot only answers questions."
 	}
 	return true, ""

@@ -161,6 +161,7 @@ var accountRefusals = map[ops.AccountKind]string{
 var riskVerbs = map[ops.Risk]string{
 	ops.RiskRead:    "read",
 	QueryRows:       "read rows of",
+	ExportRows:      "export rows of",
 	ops.RiskOperate: "run operations on",
 	ops.RiskChange:  "change",
 	ops.RiskDestroy: "do things that can lose data on",

@@ -26,11 +26,17 @@ const (
 // addition to the one for reading.
 const QueryRows ops.Risk = "query"
 
-// ruleNames returns the rules that an entry can have.
-func ruleNames() []ops.Risk { return append(ops.Risks(), QueryRows) }
+// ExportRows names the rule for the result of a query as a file, which Slack keeps. It is needed in addition to
+// QueryRows.
+const ExportRows ops.Risk = "export"
 
-// isForQuestions reports whether a rule allows only reading.
-func isForQuestions(risk ops.Risk) bool { return risk == ops.RiskRead || risk == QueryRows }
+// ruleNames returns the rules that an entry can have.
+func ruleNames() []ops.Risk { return append(ops.Risks(), QueryRows, ExportRows) }
+
+// IsForQuestions reports whether a rule allows only reading.
+func IsForQuestions(risk ops.Risk) bool {
+	return risk == ops.RiskRead || risk == QueryRows || risk == ExportRows
+}
 
 // Policy has the sections policy and groups of the configuration file.
 type Policy struct {
@@ -41,7 +47,7 @@ type Policy struct {
 // Entry has the rules for some environments. An action is refused if there is no rule for its risk.
 type Entry struct {
 	Environments []string          // environments of the databases, or "*"
-	Rules        map[ops.Risk]Rule // read, query, operate, change and destroy
+	Rules        map[ops.Risk]Rule // read, query, export, operate, change and destroy
 	RestoreInto  ops.Risk          `json:",omitempty" yaml:"restore_into"` // the risk of restoring a backup into a new database; default: operate
 	Run          StatementKinds    `json:",omitempty"`                     // statements that /db run may run; default: off
 }
@@ -184,7 +190,7 @@ func (p Policy) Rule(risk ops.Risk, target ops.Target) Rule {
 func (p Policy) AllowsChanges() bool {
 	for _, entry := range p.Entries {
 		for risk, rule := range entry.Rules {
-			if !isForQuestions(risk) && len(rule.Allow) > 0 {
+			if !IsForQuestions(risk) && len(rule.Allow) > 0 {
 				return true
 			}
 		}

@@ -114,7 +114,8 @@ func (v *validator) checkRules(path string, e Entry) {
 	}
 	for _, risk := range slices.Sorted(maps.Keys(e.Rules)) {
 		if !slices.Contains(ruleNames(), risk) {
-			v.addFault(path+"."+string(risk), string(risk), "is not a risk", "The risks are read, query, operate, change and destroy.")
+			v.addFault(path+"."+string(risk), string(risk), "is not a risk",
+				"The risks are read, query, export, operate, change and destroy.")
 		}
 	}
 }
@@ -126,7 +127,7 @@ func (v *validator) checkRule(path string, risk ops.Risk, r Rule) {
 		return
 	}
 	path += ".approve"
-	if isForQuestions(risk) {
+	if IsForQuestions(risk) {
 		v.addFault(path, "", "questions need no approval", "Remove approve here, or allow fewer groups.")
 	}
 	v.checkGroupNames(path+".by", r.Approve.By, "no approvers are named", "List the groups whose members can approve.")
@@ -233,7 +234,7 @@ func (v *validator) checkConditions(path string, risk ops.Risk, r Rule) {
 }
 
 func (v *validator) checkWindows(path string, risk ops.Risk, w ClosedHours) {
-	if isForQuestions(risk) {
+	if IsForQuestions(risk) {
 		v.addFault(path, "", "questions are always allowed", "Remove windows here.")
 	}
 	if _, err := time.LoadLocation(w.Zone); err != nil || w.Zone == "Local" {

@@ -21,6 +21,7 @@ policy:
   - environments: [production]
     read:    {allow: [everyone], private: false}    # true: nobody can share answers
     query:   {allow: [engineers]}                   # who can read rows with /db query. Default: nobody
+    export:  {allow: [leads]}                       # who of them can get rows as a CSV file, which Slack keeps. Default: nobody
     operate: {allow: [engineers]}
     change:
       allow: [engineers]
