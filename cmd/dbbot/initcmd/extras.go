@@ -130,13 +130,11 @@ func (s *setupRun) findRule(d config.Database, risk ops.Risk) policy.Rule {
 func (s *setupRun) offerBreakGlass(context.Context) error {
 	rules := slices.Concat(ops.Map(s.cfg.Databases, s.listBreakGlassRules)...)
 	paths := ops.Map(ops.Filter(rules, func(r breakGlassRule) bool { return !r.isOn }), func(r breakGlassRule) string { return r.path })
-	leads := s.cfg.Groups[leadsGroup]
-	hasSingleLead := len(leads.Users) == 1 && len(leads.Usergroups) == 0
-	if len(paths) == 0 || !hasSingleLead && !s.BreakGlass {
+	if len(paths) == 0 || !s.hasWrittenPolicy && !s.BreakGlass {
 		return nil
 	}
 
-	const question = "Turn on break_glass? The only lead can then approve their own requests, with a written reason."
+	const question = "Turn on break_glass? A lead can then approve alone, with a written reason."
 	return s.offer(s.BreakGlass, question, func() error {
 		err := s.writeSettings("true", paths...)
 		if err == nil {

@@ -23,7 +23,7 @@ func TestInitOffersExtrasAndAsksForMigrationsOfSecondDatabase(t *testing.T) {
 		"store backups", "", "Create the roles", "", "To add staging", "", "To set up releases", "", "Turn on break_glass", "y",
 		"Turn on /db query", "", "health endpoint", "no", "health endpoint", "http://127.0.0.1:1/health",
 		"Turn on pg_stat_statements", "y", "Use the Redis", "y",
-	), "init", in.dir, "--name", "shop", "--environment", "production", "--lead", "lee", "--operator", "lee", "--channel", "orders")
+	), "init", in.dir, "--name", "shop", "--environment", "production", "--lead", "lee, mia", "--operator", "lee", "--channel", "orders")
 	expectParts(t, output, "records nothing yet")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "break_glass: true", `health: ["http://127.0.0.1:1/health"]`, "redis: {url: ${REDIS_URL}}")
 

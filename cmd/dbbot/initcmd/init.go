@@ -80,6 +80,7 @@ type setupRun struct {
 	newSecrets        map[string]string // by variable name; they are written with the next configuration
 	administrator     *connect.Address  // only if an owner could not create roles
 	isRepositoryTried bool
+	hasWrittenPolicy  bool
 	isAddingDatabase  bool // known only after its address
 	buildMigrations   []buildMigration
 

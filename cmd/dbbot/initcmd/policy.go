@@ -96,6 +96,7 @@ func (s *setupRun) writeFirstPolicy(ctx context.Context, client *slack.Client, p
 	if err != nil {
 		return err
 	}
+	s.hasWrittenPolicy = true
 	return s.writeEdit(setSetting(text, "operator", operator.ID.User))
 }
 

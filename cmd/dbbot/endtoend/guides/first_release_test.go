@@ -83,6 +83,7 @@ func playFirstRelease(t *testing.T, project firstProject) {
 		{Question: "Who can approve changes", Answer: "lee, mia"},
 		{Question: "In which channel", Answer: "orders"},
 		{Question: "Whom should people ask for help"},
+		{Question: "Turn on break_glass"},
 		{Question: "Turn on /db query"},
 		{Question: "Turn on /db query"},
 		{Question: "health endpoint"},
