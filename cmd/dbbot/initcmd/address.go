@@ -3,13 +3,10 @@ package initcmd
 import (
 	"context"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -23,20 +20,12 @@ import (
 func (s *setupRun) findOrAskForDatabaseAddress(
 	ctx context.Context, migrationsDir string,
 ) (dsn ops.Secret, address *connect.Address, err error) {
-	checkout := foldersUpToCheckoutRoot(".")
-	root := checkout[len(checkout)-1]
-	if !filepath.IsAbs(migrationsDir) { // it is in the repository
-		migrationsDir = filepath.Join(root, migrationsDir)
-	}
-	packageDir := filepath.Dir(migrationsDir)
-	folders := slices.Concat(checkout, []string{packageDir}, foldersUpToCheckoutRoot(filepath.Dir(packageDir)))
-	dsn, source, err := config.FindDatabaseAddress(s.process.Env, folders...)
-	if dsn == "" && err == nil && !isFileMissing(filepath.Join(root, ".git")) {
-		dsn, source, err = s.chooseAddressOfPackages(root)
-	}
+	addresses, err := project.FindAddresses(s.process.Env, migrationsDir)
 	if err != nil {
 		return "", nil, err
 	}
+	chosen := s.chooseAddress(addresses)
+	dsn, source := chosen.URL, chosen.Source
 	if dsn == "" {
 		return s.requireAddress(ctx)
 	}
@@ -47,7 +36,7 @@ func (s *setupRun) findOrAskForDatabaseAddress(
 
 	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, describeAddress(address))
 	hasPulledFile := func(folder string) bool { return !isFileMissing(filepath.Join(folder, ".env.local")) }
-	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(listLocalPackages(), hasPulledFile) {
+	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(project.ListLocalPackages(), hasPulledFile) {
 		fmt.Fprintln(s.process.Stderr, "Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
 	}
 	if s.process.IsInteractive && s.findConfiguredDatabase(address).Name == "" {
@@ -126,89 +115,17 @@ func parseOwnerAddress(dsn ops.Secret) (*connect.Address, error) {
 	return address, nil
 }
 
-// foldersUpToCheckoutRoot returns a folder and those above it, up to the root of the git checkout. Without a checkout, it returns only the folder.
-// The paths are relative to the current folder, because people read them.
-func foldersUpToCheckoutRoot(dir string) (folders []string) {
-	start := terminal.AbsolutePath(dir)
-	for parent := start; ; parent = filepath.Dir(parent) {
-		folders = append(folders, pathFromCurrentFolder(parent))
-		if !isFileMissing(filepath.Join(parent, ".git")) {
-			return folders
-		}
-		if parent == filepath.Dir(parent) {
-			return folders[:1]
-		}
-	}
-}
-
-// listLocalPackages returns the current folder, those above it in the git checkout, and the checkout's packages.
-func listLocalPackages() []string {
-	folders := foldersUpToCheckoutRoot(".")
-	root := folders[len(folders)-1]
-	if isFileMissing(filepath.Join(root, ".git")) {
-		return folders
-	}
-
-	for _, dir := range listPackages(root) {
-		if dir = pathFromCurrentFolder(terminal.AbsolutePath(filepath.Join(root, dir))); !slices.Contains(folders, dir) {
-			folders = append(folders, dir)
-		}
-	}
-	return folders
-}
-
-// listPackages returns the folders with a package.json, such as apps/web, relative to root.
-func listPackages(root string) (folders []string) {
-	for _, pattern := range []string{"package.json", "*/package.json", "*/*/package.json"} {
-		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
-		for _, file := range files {
-			if !strings.HasPrefix(file, ".") && !strings.Contains(file, "node_modules") {
-				folders = append(folders, filepath.Dir(file))
-			}
-		}
-	}
-	return folders
-}
-
-func pathFromCurrentFolder(path string) string {
-	relative, err := filepath.Rel(terminal.AbsolutePath("."), path)
-	if err != nil {
-		return path
-	}
-	return relative
-}
-
-// chooseAddressOfPackages looks for the address in the packages of a monorepo, such as apps/web. If they have several databases, somebody
-// chooses one.
-func (s *setupRun) chooseAddressOfPackages(root string) (dsn ops.Secret, source string, err error) {
-	var addresses []ops.Secret
-	var sources, descriptions []string
-	known := map[string]bool{}
-	for _, pattern := range []string{"*/.env*", "*/*/.env*"} {
-		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
-		for _, file := range files {
-			dsn, source, err := config.FindDatabaseAddress(s.process.Env, filepath.Join(root, filepath.Dir(file)))
-			address, fault := connect.ParseAddress(dsn)
-			if err != nil || fault != nil || strings.Contains(file, "node_modules") {
-				continue
-			}
-			database := config.ServerKey(address) + "/" + address.Database
-			if known[database] {
-				continue
-			}
-			known[database] = true
-			addresses, sources = append(addresses, dsn), append(sources, source)
-			descriptions = append(descriptions, address.Database+" at "+address.Host+", "+source)
-		}
-	}
+// chooseAddress returns the only address, or the one that somebody chooses.
+func (s *setupRun) chooseAddress(addresses []project.Address) (none project.Address) {
 	if len(addresses) == 1 {
-		return addresses[0], sources[0], nil
+		return addresses[0]
 	}
 	if len(addresses) > 1 {
-		chosen := s.prompt.chooseFromList("Which database should dbbot use? Type one number (Enter: another one)", descriptions)
+		const question = "Which database should dbbot use? Type one number (Enter: another one)"
+		chosen := s.prompt.chooseFromList(question, ops.Map(addresses, project.Address.Describe))
 		if len(chosen) == 1 {
-			return addresses[chosen[0]], sources[chosen[0]], nil
+			return addresses[chosen[0]]
 		}
 	}
-	return "", "", nil
+	return none
 }

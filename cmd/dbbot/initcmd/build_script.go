@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -35,7 +36,7 @@ func (bm buildMigration) String() string {
 func (s *setupRun) warnAboutMigratingBuilds(context.Context) error {
 	found := s.buildMigrations
 	if len(found) == 0 {
-		found = findBuildMigrations(".", listLocalPackages())
+		found = findBuildMigrations(".", project.ListLocalPackages())
 	}
 	for _, migration := range found {
 		fmt.Fprintf(s.process.Stderr, "\nWarning: %s. This bypasses every approval.\n"+

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -12,7 +13,7 @@ func expectBuildMigrations(t *testing.T, files map[string]string, want string) {
 	t.Helper()
 	root := t.TempDir()
 	writeProjectFiles(t, root, files)
-	if got := strings.Join(ops.Map(findBuildMigrations(root, listPackages(root)), buildMigration.String), "; "); got != want {
+	if got := strings.Join(ops.Map(findBuildMigrations(root, project.ListPackages(root)), buildMigration.String), "; "); got != want {
 		t.Errorf("%s:\ngot  %q\nwant %q", files, got, want)
 	}
 }

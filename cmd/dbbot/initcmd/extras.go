@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -89,7 +90,7 @@ func (s *setupRun) turnOnStatistics(ctx context.Context, d databaseSetup) error 
 }
 
 func (s *setupRun) offerRedis(context.Context) error {
-	address := cmp.Or(config.FindVariable(s.process.Env, redisVariable, listLocalPackages()...), s.cfg.Redis.URL)
+	address := cmp.Or(config.FindVariable(s.process.Env, redisVariable, project.ListLocalPackages()...), s.cfg.Redis.URL)
 	if address == "" && s.Redis {
 		return terminal.NewUsageError("--redis needs "+redisVariable+".", "Set it, or name a file that contains it: --env-file=.env")
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/check"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -144,7 +145,7 @@ func (s *setupRun) onlyNamesPeople() bool {
 }
 
 func (s *setupRun) runSteps(ctx context.Context) error {
-	reportUnreadableJSON(s.process.Stderr, ".", listLocalPackages())
+	reportUnreadableJSON(s.process.Stderr, ".", project.ListLocalPackages())
 	steps := []func(context.Context) error{
 		s.configureDatabaseAndCreateRoles,
 		s.offerOtherEnvironments,

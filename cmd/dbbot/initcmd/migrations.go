@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -44,25 +44,11 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 		return s.chooseMigrations(folders, nil), nil
 	}
 
-	var folders []migrate.Folder
-	var searchError error
-	if !isInOwnSource(".") {
-		folders, searchError = gitrepo.FindMigrationsInCheckout(".")
-	}
+	folders, searchError := project.FindMigrations()
 	if len(folders) == 0 && searchError == nil && s.process.IsInteractive && s.needsMigrations() {
 		folders = s.askForRepository(ctx, "Your application's repository, such as https://github.com/acme/shop.git")
 	}
 	return s.chooseMigrations(folders, searchError), nil
-}
-
-var modulePattern = lazyregexp.New(`(?m)^module +(\S+)`)
-
-// isInOwnSource reports whether a folder is in a copy of dbbot's source. People build dbbot there, and its migrations are not
-// those of their application.
-func isInOwnSource(dir string) bool {
-	folders := foldersUpToCheckoutRoot(dir)
-	module := modulePattern.FindStringSubmatch(readProjectFile(filepath.Join(folders[len(folders)-1], "go.mod")))
-	return module != nil && strings.HasPrefix(reflect.TypeFor[Command]().PkgPath(), module[1]+"/cmd/")
 }
 
 func (s *setupRun) needsMigrations() bool {
@@ -208,8 +194,8 @@ func (s *setupRun) searchRepository(ctx context.Context, address string) []migra
 		return nil
 	}
 
-	reportUnreadableJSON(s.process.Stderr, dir, listPackages(dir))
-	s.buildMigrations = findBuildMigrations(dir, listPackages(dir))
+	reportUnreadableJSON(s.process.Stderr, dir, project.ListPackages(dir))
+	s.buildMigrations = findBuildMigrations(dir, project.ListPackages(dir))
 	folders, err := gitrepo.FindMigrationsInCopy(dir, address)
 	if len(folders) == 0 {
 		reason := ops.ErrorMessageWithHint(err, "The repository's default branch has no migrations.")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -75,7 +76,7 @@ func TestInitNamesJSONFilesThatItCannotRead(t *testing.T) {
 	})
 
 	var out strings.Builder
-	reportUnreadableJSON(&out, root, listPackages(root))
+	reportUnreadableJSON(&out, root, project.ListPackages(root))
 	expectParts(t, out.String(), "web/package.json", "web/vercel.json", "web/.vercel/project.json")
 	if got := strings.Count(out.String(), "Warning"); got != 3 {
 		t.Errorf("got %d warnings, want 3:\n%s", got, &out)

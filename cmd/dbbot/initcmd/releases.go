@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
@@ -27,7 +28,7 @@ type linkedProject struct {
 }
 
 func findLinkedProjects() (projects []linkedProject) {
-	for _, dir := range listLocalPackages() {
+	for _, dir := range project.ListLocalPackages() {
 		for _, project := range readLinkedProjects(dir) {
 			isKnown := slices.ContainsFunc(projects, func(other linkedProject) bool { return other.ProjectID == project.ProjectID })
 			if project.ProjectID != "" && !isKnown {
