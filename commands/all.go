@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -56,7 +57,6 @@ func List(t Tools) []command.Command {
 		queries.QueryCommand(t.Queries),
 		queries.GrantColumnsCommand(t.Queries),
 
-		backups.StateBeforeLossCommand(t.Backups),
 		backups.DeleteCommand(t.Backups),
 		backups.KeepCommand(t.Backups),
 		backups.ListCommand(t.Backups),
@@ -65,13 +65,15 @@ func List(t Tools) []command.Command {
 		backups.ScheduleCommand(t.Backups),
 		backups.ShowCommand(t.Backups),
 		backups.VerifyCommand(t.Backups),
-		backups.RestoreIntoCommand(t.Backups),
-		backups.RestoreOverCommand(t.Backups),
-		backups.DropReplacedDatabaseCommand(t.Backups),
-		backups.RestoreUndoCommand(t.Backups),
-		backups.DeleteTemporaryCopyCommand(t.Backups),
-		backups.RewindLiveCommand(t.Backups),
-		backups.CreateTemporaryCopyCommand(t.Backups),
+
+		restores.StateBeforeLossCommand(t.Restores),
+		restores.RestoreIntoCommand(t.Restores),
+		restores.RestoreOverCommand(t.Restores),
+		restores.DropReplacedDatabaseCommand(t.Restores),
+		restores.RestoreUndoCommand(t.Restores),
+		restores.DeleteTemporaryCopyCommand(t.Restores),
+		restores.RewindLiveCommand(t.Restores),
+		restores.CreateTemporaryCopyCommand(t.Restores),
 
 		requests.AuditTrailCommand(t.Requests),
 		requests.CreateAgentTokenCommand(t.Requests),

@@ -6,7 +6,8 @@
 //	parse       from a typed line to a command and its arguments
 //	databases   servers, sessions, sizes, trends
 //	requests    requests and the audit record
-//	backups     backups and restores
+//	backups     backups
+//	restores    restores, and copies of earlier data
 //	migrations  migrations and their history
 //	rows        single statements, their undo, and restores of rows
 //	queries     rows of the application
@@ -50,6 +51,7 @@ import (
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -79,6 +81,7 @@ type Tools struct {
 	Servers    databases.Tools
 	Requests   requests.Tools
 	Backups    backups.Tools
+	Restores   restores.Tools
 	Migrations migrations.Tools
 	Rows       rows.Tools
 	Queries    queries.Tools

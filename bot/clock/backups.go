@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -167,7 +166,7 @@ func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
 	}
 
 	look := command.RewindLookInfo.Call(string(offered.ID), bc.Target.Database)
-	return &ops.Suggestion{Name: backups.ViewPastDataButtonName, Call: look}
+	return &ops.Suggestion{Name: command.ViewPastDataButtonName, Call: look}
 }
 
 func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -57,9 +57,16 @@ func TestExpiredTemporaryCopiesAreAuditedThenDeleted(t *testing.T) {
 		record: func(entry audit.Entry) { steps = append(steps, entry.Event+" "+entry.Detail) },
 	}
 	tools := fakeTools{&toolFuncs{
-		ListExpiredCopies: func(_ context.Context, database string, _ time.Time) ([]backups.ExpiredCopy, error) {
+		ListExpiredCopies: func(_ context.Context, database string, _ time.Time) ([]restores.ExpiredCopy, error) {
 			steps = append(steps, "list copies of "+database)
-			return []backups.ExpiredCopy{{Name: "old", Delete: func(context.Context) error { steps = append(steps, "delete old"); return stateErr }}}, nil
+			return []restores.ExpiredCopy{
+				{
+					Name: "old", Delete: func(context.Context) error {
+						steps = append(steps, "delete old")
+						return stateErr
+					},
+				},
+			}, nil
 		},
 	}}
 	n.Options.Now = func() time.Time { return now }

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -27,7 +27,7 @@ type toolFuncs struct {
 	ReadStatementCosts   func(context.Context, string) (trend.StatementReading, error)
 	FindSlowerStatements func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool)
 	DescribeIndexEffect  func(context.Context, approval.Request, []trend.StatementReading, time.Time) answer.Text
-	ListExpiredCopies    func(context.Context, string, time.Time) ([]backups.ExpiredCopy, error)
+	ListExpiredCopies    func(context.Context, string, time.Time) ([]restores.ExpiredCopy, error)
 	TrackDrift           func(context.Context, ops.Target) (migrate.Drift, error)
 	merges               mergeFuncs
 	rehearsals           rehearsalFuncs
@@ -122,7 +122,9 @@ func (f fakeTools) FindUnmigratedReleases(ctx context.Context, target ops.Target
 	return f.funcs.merges.FindUnmigratedReleases(ctx, target)
 }
 
-func (f fakeTools) ListExpiredCopies(ctx context.Context, database string, now time.Time) ([]backups.ExpiredCopy, error) {
+func (f fakeTools) ListExpiredCopies(
+	ctx context.Context, database string, now time.Time,
+) ([]restores.ExpiredCopy, error) {
 	return f.funcs.ListExpiredCopies(ctx, database, now)
 }
 

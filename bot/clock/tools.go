@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -52,9 +52,9 @@ type ReleaseTools interface {
 	FindUnmigratedReleases(context.Context, ops.Target) ([]ops.Finding, error)
 }
 
-// CopyTools is what the scheduler uses of backups.Tools.
+// CopyTools is what the scheduler uses of restores.Tools.
 type CopyTools interface {
-	ListExpiredCopies(ctx context.Context, database string, now time.Time) ([]backups.ExpiredCopy, error)
+	ListExpiredCopies(ctx context.Context, database string, now time.Time) ([]restores.ExpiredCopy, error)
 	ResumableRewindProviders() map[string]restorepoint.ResumableService
 }
 

@@ -26,11 +26,11 @@ func (d *deadlineRecorder) ReadBackupStore(ctx context.Context, _ string) (servi
 func TestBackupQuestionsAddNoDeadlineForTheStore(t *testing.T) {
 	for _, line := range []string{"backup list", "backup list orders", "backup schedule orders", "backup show latest orders"} {
 		var store deadlineRecorder
-		tools := Tools{
+		tools := Tools{Finder: Finder{
 			Targets:      []ops.Target{{Database: "orders"}},
 			Databases:    map[string]command.Database{"orders": {Backups: &command.BackupRules{}}},
 			BackupReader: &store,
-		}
+		}}
 		commands := []command.Command{ListCommand(tools), ScheduleCommand(tools), ShowCommand(tools)}
 		call, err := parse.NewCommandSet(tools.Targets, nil, commands).ParseLine(line)
 		if err != nil {

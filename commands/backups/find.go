@@ -11,55 +11,62 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// wantedBackup is a backup as a person named it.
-type wantedBackup struct {
-	target      ops.Target
-	id          string // as typed, or latest if the person named none
-	newDatabase string // the database that a restore creates
-	isCopy      bool
-	tables      []string // of a copy, as typed
+// Finder reads the backups of the configured databases, and finds the one that a person means.
+type Finder struct {
+	Targets      []ops.Target                // the configured databases
+	Databases    map[string]command.Database // by name
+	Apps         []command.App
+	BackupReader BackupReader
+	Requests     requests.RequestReader // nil if changes are not configured
 }
 
-// parseBackup finds out which backup a person means, and of which database. If the person names no database, the beginning of the id
-// decides. Otherwise the backup belongs to the only database with backups.
-func (t Tools) parseBackup(v command.Values) (w wantedBackup, target ops.Target, err error) {
-	w.id, w.newDatabase = strings.ToLower(v.Word("id")), v.Word("name")
-	if slices.Contains(command.LatestWords, w.id) {
-		w.id = command.Latest
+// WantedBackup is a backup as a person named it.
+type WantedBackup struct {
+	Target ops.Target
+	ID     string // as typed, or latest if the person named none
+}
+
+// ParseBackup finds out which backup a person means, and of which database. If the person names no database, the
+// beginning of the id decides. Otherwise the backup belongs to the only database with backups.
+func (f Finder) ParseBackup(v command.Values) (w WantedBackup, target ops.Target, err error) {
+	w.ID = strings.ToLower(v.Word("id"))
+	if slices.Contains(command.LatestWords, w.ID) {
+		w.ID = command.Latest
 	}
 	if databases := v.Databases(); len(databases) > 0 {
-		w.target = databases[0]
+		w.Target = databases[0]
 	} else {
-		w.target, err = t.findDatabaseOfBackup(w.id)
+		w.Target, err = f.findDatabaseOfBackup(w.ID)
 	}
-	return w, w.target, err
+	return w, w.Target, err
 }
 
 // findDatabaseOfBackup returns the database to which the id of a backup belongs: "orders-2026" belongs to orders, unless there is a
 // database orders-2026.
-func (t Tools) findDatabaseOfBackup(id string) (found ops.Target, err error) {
-	found = t.findDatabaseByIDPrefix(id)
+func (f Finder) findDatabaseOfBackup(id string) (found ops.Target, err error) {
+	found = f.FindDatabaseByIDPrefix(id)
 	if found.Database != "" {
 		return found, nil
 	}
-	withBackups := ops.Filter(t.Targets, func(d ops.Target) bool { return t.Databases[d.Database].Backups != nil })
+	withBackups := ops.Filter(f.Targets, func(d ops.Target) bool { return f.Databases[d.Database].Backups != nil })
 	switch {
 	case len(withBackups) == 1:
 		return withBackups[0], nil
-	case len(t.Targets) == 1:
-		return t.Targets[0], nil
+	case len(f.Targets) == 1:
+		return f.Targets[0], nil
 	}
 	return found, parse.ErrAmbiguousBackup
 }
 
-// findDatabaseByIDPrefix returns the database with whose name an id begins. Of several it returns the one with the longest name. It
-// returns a zero Target if there is none.
-func (t Tools) findDatabaseByIDPrefix(id string) (found ops.Target) {
-	for _, d := range t.Targets {
+// FindDatabaseByIDPrefix returns the database with whose name an id begins. Of several it returns the one with the
+// longest name. It returns a zero Target if there is none.
+func (f Finder) FindDatabaseByIDPrefix(id string) (found ops.Target) {
+	for _, d := range f.Targets {
 		if strings.HasPrefix(id, strings.ToLower(d.Database)+"-") && len(d.Database) > len(found.Database) {
 			found = d
 		}
@@ -67,19 +74,21 @@ func (t Tools) findDatabaseByIDPrefix(id string) (found ops.Target) {
 	return found
 }
 
-// findBackup finds the backup that a person named, and returns it with the other backups of its database.
-func (t Tools) findBackup(ctx context.Context, target ops.Target, id string) (k databaseBackups, b backup.Backup, err error) {
-	k, err = t.ReadDatabaseBackups(ctx, target)
+// FindBackup finds the backup that a person named, and returns it with the other backups of its database.
+func (f Finder) FindBackup(
+	ctx context.Context, target ops.Target, id string,
+) (k DatabaseBackups, b backup.Backup, err error) {
+	k, err = f.ReadDatabaseBackups(ctx, target)
 	if err != nil {
 		return k, b, explainStoreTimeout(err)
 	}
-	b, err = t.findBackupByIDOrTime(ctx, k, id)
+	b, err = f.findBackupByIDOrTime(ctx, k, id)
 	return k, b, err
 }
 
 // findBackupByIDOrTime finds the wanted backup and reads its contents.
-func (t Tools) findBackupByIDOrTime(ctx context.Context, k databaseBackups, id string) (backup.Backup, error) {
-	moment, isMoment, err := t.parseTimeOrLastRelease(ctx, k.Target, id)
+func (f Finder) findBackupByIDOrTime(ctx context.Context, k DatabaseBackups, id string) (backup.Backup, error) {
+	moment, isMoment, err := f.ParseTimeOrLastRelease(ctx, k.Target, id)
 	var b backup.Backup
 	switch {
 	case err != nil:
@@ -91,10 +100,10 @@ func (t Tools) findBackupByIDOrTime(ctx context.Context, k databaseBackups, id s
 	if err != nil {
 		return b, err
 	}
-	return t.readBackupContents(ctx, b)
+	return f.readBackupContents(ctx, b)
 }
 
-func (d databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error) {
+func (d DatabaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error) {
 	if len(d.Backups) == 0 {
 		return backup.Backup{}, &ops.Error{
 			Message: fmt.Sprintf("There is no backup of %s in %s.", answer.ShortName(d.Target.Database), d.Rules.StoreLocation),
@@ -124,7 +133,7 @@ func (d databaseBackups) findByIDPrefixOrLatest(id string) (backup.Backup, error
 }
 
 // unknownBackupError suggests backups with a similar id, or else the newest ones.
-func (d databaseBackups) unknownBackupError(id string) error {
+func (d DatabaseBackups) unknownBackupError(id string) error {
 	if last, ok := parse.ParseRecentClockTime(id, time.Now()); ok {
 		return &ops.Error{
 			Message: "Which day do you mean by “" + answer.ShortName(id) + "”? The last one was " + last.Format(command.PointTimeFormat) + " (UTC).",
@@ -145,11 +154,13 @@ func backupIDs(backups []backup.Backup) []string {
 	return ops.Map(backups, func(b backup.Backup) string { return string(b.ID) })
 }
 
-// findBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
-func (t Tools) findBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint) (databaseBackups, backup.Backup, error) {
-	backups, b, err := t.findBackup(ctx, wanted.Target, strings.ToLower(wanted.TypedPoint))
+// FindBackupBeforeOrOldest finds the newest backup from before a moment. If there is none, it takes the oldest backup.
+func (f Finder) FindBackupBeforeOrOldest(
+	ctx context.Context, target ops.Target, point string,
+) (DatabaseBackups, backup.Backup, error) {
+	backups, b, err := f.FindBackup(ctx, target, strings.ToLower(point))
 	if errors.Is(err, errNoBackupBefore) {
-		b, err = t.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
+		b, err = f.readBackupContents(ctx, backups.Backups[len(backups.Backups)-1])
 	}
 	return backups, b, err
 }
@@ -157,7 +168,7 @@ func (t Tools) findBackupBeforeOrOldest(ctx context.Context, wanted wantedPoint)
 var errNoBackupBefore = errors.New("all backups are younger")
 
 // findNewestUsableBefore finds the newest backup that was taken before a moment and did not fail its verification.
-func (d databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, error) {
+func (d DatabaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, error) {
 	i := slices.IndexFunc(d.Backups, func(b backup.Backup) bool { return !b.Started.After(at) && !b.FailedVerification() })
 	if i >= 0 {
 		return d.Backups[i], nil
@@ -167,12 +178,14 @@ func (d databaseBackups) findNewestUsableBefore(at time.Time) (backup.Backup, er
 		ops.Textf("The oldest backup is %s.", d.Backups[len(d.Backups)-1].ID), errNoBackupBefore)
 }
 
-func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, word string) (at time.Time, isTime bool, _ error) {
+func (f Finder) ParseTimeOrLastRelease(
+	ctx context.Context, target ops.Target, word string,
+) (at time.Time, isTime bool, _ error) {
 	if word != command.LastReleaseWord {
 		at, isTime = parse.ParseAbsoluteTime(word)
 		return at, isTime, nil
 	}
-	for _, app := range command.FindAppsOfDatabase(t.Apps, target) {
+	for _, app := range command.FindAppsOfDatabase(f.Apps, target) {
 		r, err := command.FetchDeployments(ctx, app)
 		if err != nil {
 			return at, false, err
@@ -185,10 +198,4 @@ func (t Tools) parseTimeOrLastRelease(ctx context.Context, target ops.Target, wo
 		Message: "dbbot does not know when the last release that uses " + answer.ShortName(target.Database) + " went live.",
 		Hint:    "Type a time instead, such as 2h.",
 	}
-}
-
-// wantedPoint is a moment in the past of a database, as a person typed it.
-type wantedPoint struct {
-	Target     ops.Target
-	TypedPoint string
 }

@@ -23,8 +23,8 @@ func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {
 	} {
 		f, tools := backupTakerTools(NightlyBackups())
 		word, _, _ := strings.Cut(strings.TrimPrefix(line, "backup "), " ")
-		ExpectGolden(t, "backup_"+word+"_plan.golden", planAsText(t, tools, line))
-		output, err := runAsText(t, tools, line)
+		ExpectGolden(t, "backup_"+word+"_plan.golden", PlanAsText(t, tools, line))
+		output, err := RunAsText(t, tools, line)
 		if err != nil || len(f.calls) != 1 || f.calls[0] != want {
 			t.Errorf("%s: calls = %q, %v, want %q", line, f.calls, err, want)
 		}
@@ -32,7 +32,7 @@ func TestBackupKeepReleaseAndDeleteCallStoreAndReturnItsErrors(t *testing.T) {
 			t.Errorf("%s: got %s, want Done: OK", line, output)
 		}
 		f.changeErr = &ops.Error{Message: "The store is away."}
-		if _, err := runAsText(t, tools, line); err == nil {
+		if _, err := RunAsText(t, tools, line); err == nil {
 			t.Errorf("%s: got no error, want the error of the store", line)
 		}
 	}
@@ -49,7 +49,7 @@ func TestInvalidBackupKeepReleaseAndDeleteAreRefused(t *testing.T) {
 		"backup delete latest reporting": "refused: No backups are configured for reporting. Add backup: {store: file:///var/backups/reporting} to the database in dbbot.yml. s3://, gs:// and azblob:// work too.",
 	} {
 		_, tools := backupTakerTools(NightlyBackups())
-		if got := planAsText(t, tools, line); got != want {
+		if got := PlanAsText(t, tools, line); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
@@ -62,13 +62,14 @@ func TestBackupOfOpenRestoreRequestCannotBeDeleted(t *testing.T) {
 	tools.Requests = SingleRequestStore{Request: approval.Request{
 		ID: 12, Command: "restore", State: approval.Pending, ExpiresAt: BackupsReadAt.Add(time.Hour), Plan: fmt.Appendf(nil, `{"alias":"orders","id":%q}`, one),
 	}}
-	if got := planAsText(t, tools, "backup delete "+string(one)); !strings.Contains(got, "is in use, so dbbot does not delete it. In use by #12, until") {
+	got := PlanAsText(t, tools, "backup delete "+string(one))
+	if !strings.Contains(got, "is in use, so dbbot does not delete it. In use by #12, until") {
 		t.Errorf("plan = %s, want a refusal that names request #12", got)
 	}
 	if got := AskAsText(t, AllCommands(tools), "backup schedule orders"); strings.Contains(got, string(one)) {
 		t.Errorf("schedule = %s, want it not to delete %s", got, one)
 	}
-	if _, err := runAsText(t, tools, "backup now orders"); err != nil || !slices.Equal(f.needed, []backup.ID{one}) {
+	if _, err := RunAsText(t, tools, "backup now orders"); err != nil || !slices.Equal(f.needed, []backup.ID{one}) {
 		t.Errorf("needed backups = %q, %v, want %s", f.needed, err, one)
 	}
 }

@@ -23,7 +23,7 @@ func ListCommand(t Tools) command.Command {
 	})
 }
 
-func describeBackups(_ context.Context, k databaseBackups, isOnly bool) (databaseSummary, []*answer.Section) {
+func describeBackups(_ context.Context, k DatabaseBackups, isOnly bool) (databaseSummary, []*answer.Section) {
 	sections := []*answer.Section{new(k.backupHealthSection())}
 	if isOnly && len(k.Backups) > 0 {
 		newest := k.listSection(maxListedBackups)
@@ -39,14 +39,14 @@ type backupsView struct {
 	noneTitle          string // if no database has what the question is about
 	hasProviderBackups bool   // also shows the backups that the database's provider takes
 	// describe returns the short answer and the details of one database. isOnly is true if the question is about no other database.
-	describe func(ctx context.Context, k databaseBackups, isOnly bool) (databaseSummary, []*answer.Section)
+	describe func(ctx context.Context, k DatabaseBackups, isOnly bool) (databaseSummary, []*answer.Section)
 }
 
 // backupsQuestion builds a question about the backups of one or all databases. A store that cannot be read does not hide the
 // backups of the other databases. Only the caller limits the time for a store, because it grows with the number of backups.
 func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) command.Command {
 	type storeReading struct {
-		databaseBackups
+		DatabaseBackups
 		fault    error
 		provider *ProviderBackups
 	}
@@ -57,10 +57,10 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 		},
 		Answer: func(ctx context.Context, _ command.Asker, isNamed bool, targets []ops.Target) (answer.View, error) {
 			readings := ops.MapParallel(targets, func(target ops.Target) (s storeReading) {
-				reads := []func(){func() { s.databaseBackups, s.fault = t.ReadDatabaseBackups(ctx, target) }}
+				reads := []func(){func() { s.DatabaseBackups, s.fault = t.ReadDatabaseBackups(ctx, target) }}
 				if content.hasProviderBackups {
 					reads = append(reads, func() {
-						ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+						ctx, cancel := context.WithTimeout(ctx, OptionalReadTimeout)
 						defer cancel()
 						s.provider = t.ReadProviderBackups(ctx, target)
 					})
@@ -80,12 +80,12 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 				var sections []*answer.Section
 				switch {
 				case s.fault == nil:
-					summary, sections = content.describe(ctx, s.databaseBackups, isOnly)
+					summary, sections = content.describe(ctx, s.DatabaseBackups, isOnly)
 				case (isOnly || isNamed) && s.provider == nil:
 					return answer.View{}, s.fault
 				default:
-					summary = summarizeUnreadStore(s.databaseBackups, s.fault)
-					sections = append(sections, unreadableStoreSection(s.databaseBackups, s.fault))
+					summary = summarizeUnreadStore(s.DatabaseBackups, s.fault)
+					sections = append(sections, unreadableStoreSection(s.DatabaseBackups, s.fault))
 				}
 
 				view.AddWithSeverity(append(sections, s.provider.section(isOnly))...)
@@ -100,7 +100,7 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 }
 
 // unreadableStoreSection describes a database without a readable store, next to the sections of other databases.
-func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
+func unreadableStoreSection(k DatabaseBackups, err error) *answer.Section {
 	section := &answer.Section{
 		ID: "database", Title: answer.ShortName(k.Target.Database),
 		Summary: answer.PlainText("no backups are configured"),
@@ -115,7 +115,7 @@ func unreadableStoreSection(k databaseBackups, err error) *answer.Section {
 }
 
 // backupHealthSection describes the newest backup of a database, and all problems of its backups.
-func (d databaseBackups) backupHealthSection() answer.Section {
+func (d DatabaseBackups) backupHealthSection() answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(d.Target.Database)}
 	section.Summary, section.Severity = d.describeNewestVerifiedBackup(d.Rules.MaxAge)
 	newest := d.Newest()
@@ -159,7 +159,7 @@ func describeUnverified(b backup.Backup) string {
 	if b.LastVerification == nil {
 		return "was never verified."
 	}
-	return "failed verification: " + summarizeFaults(b.LastVerification.Problems)
+	return "failed verification: " + SummarizeFaults(b.LastVerification.Problems)
 }
 
 // ListBackups describes all databases of a store. It is for terminals. Slack shows one database at a time.
@@ -172,7 +172,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 		}
 	}
 	for _, database := range databases {
-		k := databaseBackups{Target: ops.Target{Database: database}, Rules: rules}
+		k := DatabaseBackups{Target: ops.Target{Database: database}, Rules: rules}
 		k.ReadAt = s.ReadAt
 		k.Backups = ops.Filter(s.Backups, func(b backup.Backup) bool { return b.Database == database })
 		k.Rules.Recipients = k.Backups[0].Recipients
@@ -185,7 +185,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 // maxListedBackups is how many of the newest backups an answer lists. It only counts the others.
 const maxListedBackups = 30
 
-func (d databaseBackups) listSection(maxBackups int) *answer.Section {
+func (d DatabaseBackups) listSection(maxBackups int) *answer.Section {
 	section := &answer.Section{ID: "backup_list", Title: "Newest first", Buttons: d.restoreIntoButtons()}
 	decisions := d.retentionDecisions()
 	for i, b := range d.Backups {
@@ -200,7 +200,7 @@ func (d databaseBackups) listSection(maxBackups int) *answer.Section {
 	return section
 }
 
-func (d databaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDecision {
+func (d DatabaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDecision {
 	decisions := map[backup.ID]backup.RetentionDecision{}
 	for _, decision := range d.Rules.Retention.DecideRetention(d.Backups, d.ReadAt, d.Rules.TimeZone) {
 		decisions[decision.ID] = decision
@@ -208,8 +208,8 @@ func (d databaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDeci
 	return decisions
 }
 
-// describeOtherVerified names the newest verified backup except one that just turned out to be bad.
-func (d databaseBackups) describeOtherVerified(excluded backup.ID) string {
+// DescribeOtherVerified names the newest verified backup except one that just turned out to be bad.
+func (d DatabaseBackups) DescribeOtherVerified(excluded backup.ID) string {
 	for _, b := range d.Backups {
 		if b.PassedVerification() && b.ID != excluded {
 			return fmt.Sprintf("The latest verified backup is %s, taken %s ago.", b.ID, answer.FormatElapsed(d.ReadAt, b.Started))
@@ -222,7 +222,7 @@ func (d databaseBackups) describeOtherVerified(excluded backup.ID) string {
 const maxRestoreButtons = 2
 
 // restoreIntoButtons offers the newest verified backup of each of the last days. The new database gets the day as a suffix.
-func (d databaseBackups) restoreIntoButtons() (buttons []answer.Button) {
+func (d DatabaseBackups) restoreIntoButtons() (buttons []answer.Button) {
 	days := map[string]bool{}
 	for _, b := range d.Backups {
 		day := b.Started.In(cmp.Or(d.Rules.TimeZone, time.UTC)).Format("20060102")

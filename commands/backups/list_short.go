@@ -10,7 +10,7 @@ import (
 )
 
 // summarizeBackups answers when the latest verified backup was taken, and then names the problems.
-func (d databaseBackups) summarizeBackups() databaseSummary {
+func (d DatabaseBackups) summarizeBackups() databaseSummary {
 	summary := d.summarizeLatestVerified()
 	short := summary.short
 	d.addNewestBackupProblems(short)
@@ -26,7 +26,7 @@ func (d databaseBackups) summarizeBackups() databaseSummary {
 	return summary
 }
 
-func (d databaseBackups) summarizeLatestVerified() databaseSummary {
+func (d DatabaseBackups) summarizeLatestVerified() databaseSummary {
 	name, latest, newest := answer.ShortName(d.Target.Database), d.NewestVerified(), d.Newest()
 	short := answer.NewShort(ops.OK, "")
 	summary := databaseSummary{target: d.Target, short: short, fact: answer.PlainText("No verified backup")}
@@ -66,7 +66,7 @@ func (d databaseBackups) summarizeLatestVerified() databaseSummary {
 }
 
 // addNewestBackupProblems describes the newest backup if it is not the latest verified one.
-func (d databaseBackups) addNewestBackupProblems(short *answer.View) {
+func (d DatabaseBackups) addNewestBackupProblems(short *answer.View) {
 	newest := d.Newest()
 	if newest == nil || newest.PassedVerification() {
 		return
@@ -77,7 +77,7 @@ func (d databaseBackups) addNewestBackupProblems(short *answer.View) {
 	case newest.FailedVerification():
 		short.Title = "The last backup of " + answer.ShortName(d.Target.Database) + " failed verification"
 		lines := append([]answer.Text{answer.Textf("%v is damaged or incomplete:", subject)},
-			firstSentences(newest.LastVerification.Problems, "problem")...)
+			answer.FirstSentences(newest.LastVerification.Problems, "problem")...)
 		short.Severity = ops.Critical
 		short.Parts = slices.Insert(short.Parts, 0, answer.Part{Section: answer.Paragraph(ops.Critical, lines...)})
 	case newest.IsBeingVerified():
@@ -87,11 +87,11 @@ func (d databaseBackups) addNewestBackupProblems(short *answer.View) {
 	}
 }
 
-func (d databaseBackups) addStoreProblems(short *answer.View) {
+func (d DatabaseBackups) addStoreProblems(short *answer.View) {
 	if d.SpaceWarning != "" {
 		short.AddProblem(ops.Warning, answer.PlainText(d.SpaceWarning+" Free space there, or keep fewer backups."))
 	}
-	short.AddProblem(ops.Warning, firstSentences(d.Faults, "problem")...)
+	short.AddProblem(ops.Warning, answer.FirstSentences(d.Faults, "problem")...)
 
 	switch c := d.ClusterBackup; {
 	case c == nil:

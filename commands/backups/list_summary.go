@@ -32,7 +32,7 @@ func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *a
 	summaries = slices.Clone(summaries)
 	answer.SortWorstFirst(summaries, func(s databaseSummary) ops.Severity { return s.short.Severity })
 	short := answer.NewShort(summaries[0].short.Severity, combinedTitle(summaries, okTitle, noneTitle))
-	short.Notification = answer.Textf("%v: %v", formatTargetHeading(summaries[0].target), summaries[0].fact)
+	short.Notification = answer.Textf("%v: %v", FormatTargetHeading(summaries[0].target), summaries[0].fact)
 	table := answer.Table{
 		ID: "databases", Columns: []answer.Column{{ID: "database", Name: "database"}, {ID: "backups", Name: "backups"}},
 	}
@@ -44,7 +44,7 @@ func combineSummaries(summaries []databaseSummary, okTitle, noneTitle string) *a
 			continue
 		}
 
-		short.AddParagraph(ops.NoSeverity, formatTargetHeading(s.target), s.fact)
+		short.AddParagraph(ops.NoSeverity, FormatTargetHeading(s.target), s.fact)
 		short.Parts = append(short.Parts, s.short.Parts...)
 		if s.short.Severity != ops.NoSeverity && len(summaries) <= maxSummaryParagraphs {
 			short.Buttons = append(short.Buttons, command.BackupListInfo.NamedButton(s.target))
@@ -72,7 +72,7 @@ func combinedTitle(summaries []databaseSummary, okTitle, noneTitle string) strin
 }
 
 // summarizeUnreadStore is for a database that has no store, or whose store did not answer.
-func summarizeUnreadStore(k databaseBackups, err error) databaseSummary {
+func summarizeUnreadStore(k DatabaseBackups, err error) databaseSummary {
 	name := answer.ShortName(k.Target.Database)
 	if k.Rules.StoreLocation == "" {
 		short := answer.NewShort(ops.NoSeverity, "dbbot takes no backups of "+name)

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -44,7 +42,7 @@ func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {
 	unread.BackupReader = FakeBackupStore{Err: &ops.Error{Message: "s3://backups/orders does not answer.", Hint: "Is the network up?"}}
 	ExpectGolden(t, "backup_list_unread.golden", AskAsText(t, AllCommands(unread), "backup list")+"\n")
 	for _, line := range []string{"backup list orders", "backup show latest orders"} {
-		if output := refusalText(t, AllCommands(unread), line); output != "s3://backups/orders does not answer." {
+		if output := RefusalText(t, AllCommands(unread), line); output != "s3://backups/orders does not answer." {
 			t.Errorf("%s: got %s, want the error of the store", line, output)
 		}
 	}
@@ -111,12 +109,13 @@ func TestBackupIsFoundByPrefixOrLatest(t *testing.T) {
 		"backup show latest reporting":                   "refused: No backups are configured for reporting.",
 		"backup list reporting":                          "refused: No backups are configured for reporting.",
 	} {
-		got := answerOrRefusal(t, AllCommands(BackupTools(NightlyBackups())), line)
+		got := AnswerOrRefusal(t, AllCommands(BackupTools(NightlyBackups())), line)
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
-	if got := refusalText(t, AllCommands(BackupTools(service.StoreContents{})), "backup show orders"); got != "There is no backup of orders in s3://backups/orders." {
+	got := RefusalText(t, AllCommands(BackupTools(service.StoreContents{})), "backup show orders")
+	if got != "There is no backup of orders in s3://backups/orders." {
 		t.Errorf("got %s, want an error that there is no backup", got)
 	}
 }
@@ -133,22 +132,4 @@ func TestBackupIDBelongsToDatabaseWithLongestMatchingName(t *testing.T) {
 	if got, err := tools.Wire().Backups.FindDatabaseOfBackup("latest"); got.Database != "orders" || err != nil {
 		t.Errorf("latest: database = %q, %v, want orders", got.Database, err)
 	}
-}
-
-// answerOrRefusal returns the view's text, or the error.
-func answerOrRefusal(t *testing.T, c parse.CommandSet, line string) string {
-	t.Helper()
-	call, err := c.ParseLine(line)
-	if err == nil {
-		var view answer.View
-		if view, err = call.Answer(t.Context(), command.Asker{}, call.Targets); err == nil {
-			return view.FormatText()
-		}
-	}
-	return "refused: " + err.Error()
-}
-
-func refusalText(t *testing.T, c parse.CommandSet, line string) string {
-	t.Helper()
-	return strings.TrimPrefix(answerOrRefusal(t, c, line), "refused: ")
 }

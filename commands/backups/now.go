@@ -70,13 +70,13 @@ func (t Tools) planBackup(ctx context.Context, target ops.Target) (planned comma
 }
 
 // backupPlanView shows what will be backed up, where the backup goes, and which old backups will be deleted.
-func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
+func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	size := answer.FormatBytes(preview.TableBytes) + " in " + ops.FormatCount(preview.TableCount, "table")
 	view := answer.View{Title: "Back up " + answer.ShortName(d.Target.Database), Lead: answer.PlainText(size + ". " + d.describeNewestDurationAndSize())}
 	add := func(id, title string, severity ops.Severity, summary answer.Text) {
 		view.AddSection(answer.Section{ID: id, Title: title, Severity: severity, Summary: summary})
 	}
-	method := backup.ChooseVerifyMethod(d.Rules.VerifyPolicy, d.Backups, d.canDecrypt(d.Rules.Recipients), d.ReadAt)
+	method := backup.ChooseVerifyMethod(d.Rules.VerifyPolicy, d.Backups, d.CanDecrypt(d.Rules.Recipients), d.ReadAt)
 	server := preview.Server
 	add("source", "From", ops.NoSeverity, answer.Textf("%s on PostgreSQL %s, with %s",
 		answer.ShortName(server.DatabaseName), answer.ShortName(server.Version), answer.ShortName(preview.DumpProgram)))
@@ -99,11 +99,11 @@ func (d databaseBackups) backupPlanView(preview dump.Preview) answer.View {
 	return view
 }
 
-func (d databaseBackups) canDecrypt(recipients []string) bool {
+func (d DatabaseBackups) CanDecrypt(recipients []string) bool {
 	return len(recipients) == 0 || d.Rules.HasKey
 }
 
-func (d databaseBackups) describeNewestDurationAndSize() string {
+func (d DatabaseBackups) describeNewestDurationAndSize() string {
 	n := d.Newest()
 	if n == nil {
 		return "The first backup will show how long it takes."
@@ -113,7 +113,7 @@ func (d databaseBackups) describeNewestDurationAndSize() string {
 
 // deletedByNextBackup returns the ids of the backups that the retention rules will delete after the next successful backup. requester is
 // the requester of that backup, because the rules treat scheduled backups differently.
-func (d databaseBackups) deletedByNextBackup(method backup.VerifyMethod, requester string) []string {
+func (d DatabaseBackups) deletedByNextBackup(method backup.VerifyMethod, requester string) []string {
 	next := backup.Backup{StoredAt: d.ReadAt, LastVerification: &backup.Verification{At: d.ReadAt, Method: method}}
 	next.Started, next.Finished = d.ReadAt, d.ReadAt
 	if newest := d.Newest(); newest != nil {
@@ -133,7 +133,7 @@ func (d databaseBackups) deletedByNextBackup(method backup.VerifyMethod, request
 }
 
 // describeDeletedBackups gives the age of the newest one, because that decides what people may miss.
-func (d databaseBackups) describeDeletedBackups(ids []string) string {
+func (d DatabaseBackups) describeDeletedBackups(ids []string) string {
 	var newest time.Time
 	for _, b := range d.Backups {
 		if slices.Contains(ids, string(b.ID)) && b.Started.After(newest) {
@@ -188,8 +188,8 @@ func (t Tools) attemptBackup(ctx context.Context, r approval.Request, p BackupPl
 }
 
 // tryReadBackups returns no backups if the store does not answer. The failure of a backup must be reported in any case.
-func (t Tools) tryReadBackups(ctx context.Context, database string) databaseBackups {
-	return t.ReadBackupState(ctx, ops.Target{Database: database}).databaseBackups
+func (t Tools) tryReadBackups(ctx context.Context, database string) DatabaseBackups {
+	return t.ReadBackupState(ctx, ops.Target{Database: database}).DatabaseBackups
 }
 
 // describeTakenBackup puts words between the id and the contents of a backup. They must not call a backup verified that was only
@@ -224,7 +224,7 @@ func (t Tools) addVerificationResult(ctx context.Context, taken backup.Backup, v
 	view.AddSection(section)
 	if fault != nil {
 		view.Title = "Backup failed verification"
-		view.Lead = append(view.Lead, answer.Span{Text: " " + k.describeOtherVerified(taken.ID)})
+		view.Lead = append(view.Lead, answer.Span{Text: " " + k.DescribeOtherVerified(taken.ID)})
 		return fault
 	}
 	view.Lead = describeTakenBackup(taken, " is taken and "+verifyLevelText[verification.Method])
@@ -240,7 +240,9 @@ func notVerifiedPart(id backup.ID) answer.Part {
 	}}
 }
 
-func (d databaseBackups) describeVerificationResult(id backup.ID, v backup.Verification) (_ answer.Section, badBackupErr error) {
+func (d DatabaseBackups) describeVerificationResult(
+	id backup.ID, v backup.Verification,
+) (_ answer.Section, badBackupErr error) {
 	section := answer.Section{
 		ID: "verification", Title: "Verification", Severity: ops.OK,
 		Summary: answer.Textf("%s, in %s", verifyLevelText[v.Method], ops.Duration(v.Took)),
@@ -259,8 +261,8 @@ func (d databaseBackups) describeVerificationResult(id backup.ID, v backup.Verif
 	section.Severity, section.Lines = ops.Critical, answer.PrintableLines(v.Problems)
 	section.Summary = answer.Textf("%s found", ops.FormatCount(len(v.Problems), "problem"))
 	return section, &ops.Error{
-		Message: fmt.Sprintf("Backup %s failed verification: %s", id, summarizeFaults(v.Problems)),
-		Hint:    d.describeOtherVerified(id),
+		Message: fmt.Sprintf("Backup %s failed verification: %s", id, SummarizeFaults(v.Problems)),
+		Hint:    d.DescribeOtherVerified(id),
 	}
 }
 
@@ -298,14 +300,16 @@ func (t Tools) cleanUpAndInspectOrphanedBackup(ctx context.Context, r approval.R
 		return command.ChangeNotDone, WithRetry(k.notTakenView("The store has no files of it."), r).WithNotes(notes...), err
 	}
 	view := answer.View{
-		Title: "The backup exists", Severity: verificationSeverity(*taken), Short: k.takenBackupShort(*taken),
+		Title: "The backup exists", Severity: VerificationSeverity(*taken), Short: k.takenBackupShort(*taken),
 		Lead: answer.Text{LiteralBackupID(taken.ID), {Text: " was taken"}},
 	}
 	switch {
 	case taken.PassedVerification():
 		view.Lead = append(view.Lead, answer.Span{Text: " and " + verifyLevelText[taken.LastVerification.Method] + "."})
 	case taken.FailedVerification():
-		view.Lead = append(view.Lead, answer.Span{Text: ", but failed verification: " + summarizeFaults(taken.LastVerification.Problems)})
+		view.Lead = append(view.Lead, answer.Span{
+			Text: ", but failed verification: " + SummarizeFaults(taken.LastVerification.Problems),
+		})
 	default:
 		view.Lead = append(view.Lead, answer.Span{Text: ", but not verified, because dbbot stopped."})
 		view.Parts = append(view.Parts, notVerifiedPart(taken.ID))
@@ -323,10 +327,10 @@ func (t Tools) cleanUpOrphanedBackupJob(ctx context.Context, database string, r 
 		problem = "dbbot could not check for other leftovers. " + answer.ErrorText(err)
 	}
 
-	return append(leftoverNotes(removed), answer.NonEmptyLines(problem)...)
+	return append(LeftoverNotes(removed), answer.NonEmptyLines(problem)...)
 }
 
-func leftoverNotes(removed []string) []answer.Text {
+func LeftoverNotes(removed []string) []answer.Text {
 	return ops.Map(removed, func(leftover string) answer.Text {
 		return answer.PlainText("Removed: " + ops.Printable(leftover, answer.MaxSpanRunes))
 	})

@@ -24,11 +24,11 @@ func addPlannedVerification(short *answer.View, method backup.VerifyMethod) {
 }
 
 // takenBackupShort is the notice about a new backup. b has the result of its verification, if there is one.
-func (d databaseBackups) takenBackupShort(b backup.Backup) *answer.View {
+func (d DatabaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 	name := answer.ShortName(b.Database)
-	short := answer.NewShort(verificationSeverity(b), name+" is backed up")
+	short := answer.NewShort(VerificationSeverity(b), name+" is backed up")
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.Text{LiteralBackupID(b.ID)}, d.describeNextBackup())}
-	short.Buttons = []answer.Button{listBackupsButton(b.Database)}
+	short.Buttons = []answer.Button{ListBackupsButton(b.Database)}
 
 	switch v := b.LastVerification; {
 	case v == nil:
@@ -48,7 +48,7 @@ func (d databaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 }
 
 // verifiedBackupShort is the outcome of a verification that somebody requested.
-func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification) *answer.View {
+func (d DatabaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification) *answer.View {
 	name := answer.ShortName(d.Target.Database)
 	short := answer.NewShort(ops.OK, "Verified the backup of "+name)
 	short.Notes = []answer.Text{{LiteralBackupID(id)}}
@@ -69,16 +69,16 @@ func (d databaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 }
 
 // addFailedVerification adds to the error on the card, which has the first problem and the backup that people still have.
-func (d databaseBackups) addFailedVerification(short *answer.View, v backup.Verification) {
+func (d DatabaseBackups) addFailedVerification(short *answer.View, v backup.Verification) {
 	short.Severity = ops.Critical
 	if len(v.Problems) > 1 {
-		short.AddProblem(ops.Critical, firstSentences(v.Problems, "problem")...)
+		short.AddProblem(ops.Critical, answer.FirstSentences(v.Problems, "problem")...)
 	}
-	short.Buttons = []answer.Button{backUpNowButton(d.Target.Database), listBackupsButton(d.Target.Database)}
+	short.Buttons = []answer.Button{backUpNowButton(d.Target.Database), ListBackupsButton(d.Target.Database)}
 }
 
 // notTakenView is the outcome of a backup that failed. The card adds the error. d may be empty if the store is unreadable.
-func (d databaseBackups) notTakenView(state string) answer.View {
+func (d DatabaseBackups) notTakenView(state string) answer.View {
 	view := answer.View{Title: "No backup was taken", Lead: answer.PlainText(state)}
 	view = view.WithShortTitle(answer.ShortName(d.Target.Database) + " was not backed up")
 	view.Short.Severity = ops.Critical
@@ -91,7 +91,7 @@ func (d databaseBackups) notTakenView(state string) answer.View {
 }
 
 // describeNextBackup returns nil if no backup is scheduled.
-func (d databaseBackups) describeNextBackup() answer.Text {
+func (d DatabaseBackups) describeNextBackup() answer.Text {
 	next := d.nextScheduledRun()
 	if next.IsZero() {
 		return nil
@@ -100,7 +100,7 @@ func (d databaseBackups) describeNextBackup() answer.Text {
 }
 
 // nextScheduledRun returns the zero time if there is no valid schedule, or if the store was not read.
-func (d databaseBackups) nextScheduledRun() time.Time {
+func (d DatabaseBackups) nextScheduledRun() time.Time {
 	if d.Rules.Schedule == "" || d.ReadAt.IsZero() {
 		return time.Time{}
 	}

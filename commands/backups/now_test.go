@@ -108,52 +108,16 @@ func backupTakerTools(s service.StoreContents) (*fakeBackupTaker, Tools) {
 	return f, Tools{Targets: ShopTargets, Databases: DatabasesWithBackups("orders"), BackupReader: f.store, BackupTaker: f, BackupEditor: f}
 }
 
-// planAsText returns the plan as text and as data, or the error with its hint.
-func planAsText(t *testing.T, tools Tools, line string) string {
-	t.Helper()
-	planned, err := ParseChange(t, tools, line).Plan(t.Context())
-	if marked, ok := errors.AsType[*ops.Error](err); ok {
-		return "refused: " + marked.Message + " " + marked.Hint
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := ParseChange(t, tools, line).Plan(t.Context())
-	if err != nil || string(again.Plan) != string(planned.Plan) {
-		t.Errorf("%s: second plan = %s, %v, want %s", line, again.Plan, err, planned.Plan)
-	}
-	return fmt.Sprintf("%s\n\n%s\n%+v\n", planned.View.FormatShortAndDetails(), planned.Plan, planned.DatabaseIdentity)
-}
-
-// runAsText plans and runs a change. It returns the phases and the result.
-func runAsText(t *testing.T, tools Tools, line string) (output string, fault error) {
-	t.Helper()
-	change := ParseChange(t, tools, line)
-	planned, err := change.Plan(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	var phases []string
-	r := approval.Request{ID: 42, RequestedAt: BackupsReadAt, StartedAt: BackupsReadAt, Requester: AnaID, Reason: change.Reason}
-	view, fault := change.Run(t.Context(), r, planned.Plan, func(phase string, done, total int64) {
-		phases = append(phases, fmt.Sprintf("%s %d/%d", phase, done, total))
-	})
-	output = fmt.Sprintf("%s\n\n%s\n", strings.Join(phases, "; "), view.FormatShortAndDetails())
-	if marked, ok := errors.AsType[*ops.Error](fault); ok {
-		output += "\nerror: " + marked.Message + " " + marked.Hint + "\n"
-	}
-	return output, fault
-}
-
 func TestBackupNowPlanShowsSettingsOrRefuses(t *testing.T) {
 	_, tools := backupTakerTools(NightlyBackups())
-	ExpectGolden(t, "backup_now_plan.golden", planAsText(t, tools, "backup now orders -- before I touch it"))
+	ExpectGolden(t, "backup_now_plan.golden", PlanAsText(t, tools, "backup now orders -- before I touch it"))
 	f, first := backupTakerTools(service.StoreContents{ReadAt: BackupsReadAt})
 	rules := first.Databases["orders"].Backups
 	rules.Recipients, rules.VerifyPolicy = nil, "never"
-	ExpectGolden(t, "backup_now_first.golden", planAsText(t, first, "backup now orders"))
+	ExpectGolden(t, "backup_now_first.golden", PlanAsText(t, first, "backup now orders"))
 	rules.Recipients, rules.HasKey = []string{AgeRecipient}, false
-	if output := planAsText(t, first, "backup now orders"); !strings.Contains(output, "Verification: checksum only, because dbbot has no key to decrypt it") {
+	output := PlanAsText(t, first, "backup now orders")
+	if !strings.Contains(output, "Verification: checksum only, because dbbot has no key to decrypt it") {
 		t.Errorf("plan without a key = %s, want verification by checksum only", output)
 	}
 	f.preflightErr = &ops.Error{Message: "PostgreSQL 15's pg_dump is not installed here.", Hint: "Install it."}
@@ -161,7 +125,7 @@ func TestBackupNowPlanShowsSettingsOrRefuses(t *testing.T) {
 		"backup now orders":    "refused: PostgreSQL 15's pg_dump is not installed here. Install it.",
 		"backup now reporting": "refused: No backups are configured for reporting. Add backup: {store: file:///var/backups/reporting} to the database in dbbot.yml. s3://, gs:// and azblob:// work too.",
 	} {
-		if got := planAsText(t, first, line); got != want {
+		if got := PlanAsText(t, first, line); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
@@ -170,7 +134,7 @@ func TestBackupNowPlanShowsSettingsOrRefuses(t *testing.T) {
 // Another configuration or another server leads to another plan.
 func TestBackupPlanChangesWithServerOrConfiguration(t *testing.T) {
 	_, tools := backupTakerTools(NightlyBackups())
-	base := planAsText(t, tools, "backup now orders")
+	base := PlanAsText(t, tools, "backup now orders")
 	for what, modify := range map[string]func(*fakeBackupTaker, *command.BackupRules){
 		"another server":    func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.Server.SystemID = "7292" },
 		"another version":   func(f *fakeBackupTaker, _ *command.BackupRules) { f.preview.Server.Version = "15.19" },
@@ -190,7 +154,8 @@ func TestBackupPlanChangesWithServerOrConfiguration(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(s), "\n")
 			return strings.Join(lines[len(lines)-2:], "\n")
 		}
-		if same := last(planAsText(t, tools, "backup now orders")) == last(base); same != strings.HasPrefix(what, "nothing") {
+		same := last(PlanAsText(t, tools, "backup now orders")) == last(base)
+		if same != strings.HasPrefix(what, "nothing") {
 			t.Errorf("%s: plans are equal = %v, want %v", what, same, !same)
 		}
 	}
@@ -198,7 +163,7 @@ func TestBackupPlanChangesWithServerOrConfiguration(t *testing.T) {
 
 func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
 	f, tools := backupTakerTools(NightlyBackups())
-	output, err := runAsText(t, tools, "backup now orders")
+	output, err := RunAsText(t, tools, "backup now orders")
 	if want := []string{"take orders", "verify orders-20261123-090000-beef: restored", "prune"}; err != nil || !reflect.DeepEqual(f.calls, want) {
 		t.Errorf("calls = %q, %v, want %q", f.calls, err, want)
 	}
@@ -206,7 +171,7 @@ func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
 
 	f, tools = backupTakerTools(NightlyBackups())
 	f.verifyProblems = []string{"public.lines has 9,099,998 rows, and had 9,100,000.", "The index lines_order is missing."}
-	output, err = runAsText(t, tools, "backup now orders")
+	output, err = RunAsText(t, tools, "backup now orders")
 	if want := 2; err == nil || len(f.calls) != want {
 		t.Errorf("failed verification: calls = %q, %v, want 2 calls and an error", f.calls, err)
 	}
@@ -214,7 +179,7 @@ func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
 
 	f, tools = backupTakerTools(NightlyBackups())
 	f.verifyErr = &ops.Error{Message: "The server for scratch databases does not answer."}
-	output, err = runAsText(t, tools, "backup now orders")
+	output, err = RunAsText(t, tools, "backup now orders")
 	if err == nil || len(f.calls) != 2 {
 		t.Errorf("verification error: calls = %q, %v, want 2 calls and an error", f.calls, err)
 	}
@@ -222,17 +187,21 @@ func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
 
 	f, tools = backupTakerTools(NightlyBackups())
 	f.changeErr = fmt.Errorf("stopped: %w", context.Canceled)
-	if output, err = runAsText(t, tools, "backup now orders"); !errors.Is(err, context.Canceled) || !strings.Contains(output, "There is no new backup.") || len(f.calls) != 1 {
+	output, err = RunAsText(t, tools, "backup now orders")
+	if !errors.Is(err, context.Canceled) || !strings.Contains(output, "There is no new backup.") || len(f.calls) != 1 {
 		t.Errorf("cancelled: calls = %q, %s, %v, want 1 call, no new backup and context.Canceled", f.calls, output, err)
 	}
 	f.changeErr, f.otherSystemID = nil, "9000"
-	if output, err = runAsText(t, tools, "backup now orders"); err == nil || !strings.Contains(err.Error(), "another server") || !strings.Contains(output, "Backup taken from another database: warning") || strings.Contains(output, "no new backup") {
+	output, err = RunAsText(t, tools, "backup now orders")
+	if err == nil || !strings.Contains(err.Error(), "another server") ||
+		!strings.Contains(output, "Backup taken from another database: warning") ||
+		strings.Contains(output, "no new backup") {
 		t.Errorf("backup of another server: got %s, %v, want a warning and an error", output, err)
 	}
 
 	f, tools = backupTakerTools(NightlyBackups())
 	f.pruneErr, f.spared = &ops.Error{Message: "The store is full."}, []string{"Backup x was not deleted: it is being read."}
-	output, err = runAsText(t, tools, "backup now orders")
+	output, err = RunAsText(t, tools, "backup now orders")
 	if err != nil || !strings.Contains(output, "Not deleted: warning, Backup x was not deleted: it is being read. The store is full.") {
 		t.Errorf("pruning fails: got %s, %v, want a warning and no error", output, err)
 	}
@@ -241,7 +210,7 @@ func TestBackupNowTakesVerifiesPrunesAndReportsFailures(t *testing.T) {
 func TestBackupNoticeSaysWhyThereWasNoTestRestore(t *testing.T) {
 	f, tools := backupTakerTools(NightlyBackups())
 	f.notRestoredReason = "A test restore needs about 312 MB, and the server has 231 MB left."
-	output, err := runAsText(t, tools, "backup now orders")
+	output, err := RunAsText(t, tools, "backup now orders")
 	short, _, _ := strings.Cut(output, "--- Details ---")
 	if err != nil || !strings.Contains(short, "without a test restore") || !strings.Contains(short, f.notRestoredReason) {
 		t.Errorf("notice = %s, %v, want the reason", short, err)

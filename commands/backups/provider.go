@@ -88,3 +88,10 @@ func (p *ProviderBackups) section(isOnlyDatabase bool) *answer.Section {
 	}
 	return s
 }
+
+func DescribePoint(p restorepoint.Point) answer.Text {
+	if p.Name == "" {
+		return answer.Text{answer.MomentSpan(p.At)}
+	}
+	return answer.Textf("%v, %v", answer.LiteralName(p.Name), answer.MomentSpan(p.At))
+}

@@ -15,7 +15,7 @@ import (
 func TestBackupListIncludesProviderBackups(t *testing.T) {
 	neon := NewFakeNeon()
 	neon.History.EarliestMoment = neon.History.EarliestMoment.Add(-time.Hour)
-	_, _, tools := restoreTools(NightlyBackups())
+	tools := BackupTools(NightlyBackups())
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
 	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
 	for _, database := range []string{"orders", "reporting"} {

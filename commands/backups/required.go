@@ -11,10 +11,11 @@ import (
 
 // TakeRequiredBackup takes the backup that a change requires. consequence begins the error if the backup fails, for example "Nothing
 // was migrated".
-func (t Tools) TakeRequiredBackup(ctx context.Context, alias string, r approval.Request, consequence string,
+func TakeRequiredBackup(
+	ctx context.Context, taker RequiredBackupTaker, alias string, r approval.Request, consequence string,
 	progress ops.Progress,
 ) (backup.ID, error) {
-	id, err := t.RequiredBackups.TakeBackupBeforeMigration(ctx, alias, r,
+	id, err := taker.TakeBackupBeforeMigration(ctx, alias, r,
 		func(phase string, done, total int64) { progress("backup first: "+phase, done, total) })
 	if err != nil {
 		err = &ops.Error{

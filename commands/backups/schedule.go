@@ -26,7 +26,7 @@ func ScheduleCommand(t Tools) command.Command {
 	})
 }
 
-func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) (databaseSummary, []*answer.Section) {
+func (t Tools) describeSchedule(ctx context.Context, k DatabaseBackups, _ bool) (databaseSummary, []*answer.Section) {
 	runs, err := t.listBackupRuns(ctx, k.Target)
 	summary := t.summarizeSchedule(k, runs)
 	if err != nil {
@@ -38,7 +38,7 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 	}
 
 	deletedSection := &answer.Section{ID: "deleted_next", Title: "Deleted next", Summary: answer.PlainText("nothing")}
-	how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.canDecrypt(k.Rules.Recipients), k.ReadAt)
+	how := backup.ChooseVerifyMethod(k.Rules.VerifyPolicy, k.Backups, k.CanDecrypt(k.Rules.Recipients), k.ReadAt)
 	if deleted := k.deletedByNextBackup(how, "schedule"); len(deleted) > 0 {
 		deletedSection.Summary = answer.LiteralNames(deleted)
 		note := answer.Textf("After the next backup, dbbot deletes %s.", k.describeDeletedBackups(deleted))
@@ -53,7 +53,7 @@ func (t Tools) describeSchedule(ctx context.Context, k databaseBackups, _ bool) 
 }
 
 // findNextBackupTime returns the time of a retry if one comes before the next regular backup. runs are newest first.
-func (d databaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
+func (d DatabaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
 	next := d.nextScheduledRun()
 	last, _ := ops.Find(runs, func(r approval.Request) bool { return r.Requester.IsDbbot() })
 	if attempt, due := FindRetry(last); attempt > 0 && due.After(d.ReadAt) && due.Before(next) {
@@ -63,7 +63,7 @@ func (d databaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
 }
 
 // summarizeSchedule answers when the next backup is due.
-func (t Tools) summarizeSchedule(k databaseBackups, runs []approval.Request) databaseSummary {
+func (t Tools) summarizeSchedule(k DatabaseBackups, runs []approval.Request) databaseSummary {
 	name, next := answer.ShortName(k.Target.Database), k.findNextBackupTime(runs)
 	short := answer.NewShort(ops.NoSeverity, "No backup of "+name+" is scheduled")
 	short.Notes = answer.NonEmptyLines(command.DatabaseTitle(k.Target))
@@ -124,7 +124,7 @@ var verifyPolicyText = map[string]string{
 const NoSchedulerText = ", but it does not run, because the configuration does not allow changes"
 
 // scheduleSection shows the next runs in the schedule's time zone and in the reader's.
-func (t Tools) scheduleSection(k databaseBackups) *answer.Section {
+func (t Tools) scheduleSection(k DatabaseBackups) *answer.Section {
 	section := &answer.Section{
 		ID: "database", Title: answer.ShortName(k.Target.Database),
 		Summary: answer.PlainText("no schedule is configured, so dbbot takes no backups by itself"),

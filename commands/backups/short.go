@@ -10,31 +10,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// This file has the sentences that the short answers of several commands share.
-
-func nothingChangedView(state answer.Text) answer.View {
-	const title = "Nothing changed"
-	return answer.View{Title: title, Lead: state}.WithShortTitle(title)
-}
-
-func unknownOutcomeView(reason string) answer.View {
-	const title = "The outcome is unknown"
-	return answer.View{Title: title, Lead: answer.PlainText(reason)}.WithShortTitle(title)
-}
-
-// maxShortListLines is how many tables, objects or faults a short answer names.
-const maxShortListLines = 3
-
-// firstSentences returns the first sentences, and how many the details have. noun is what one sentence is about.
-func firstSentences(sentences []string, noun string) []answer.Text {
-	if len(sentences) <= maxShortListLines+1 {
-		return answer.PrintableLines(sentences)
-	}
-
-	total := answer.Textf("The details have all %s.", ops.FormatCount(len(sentences), noun))
-	return append(answer.PrintableLines(sentences[:maxShortListLines]), total)
-}
-
 // describeSizeAndRows returns "1.3 MB, 230,267 rows in 7 tables".
 func describeSizeAndRows(m backup.Manifest) string {
 	var rows int64
@@ -53,12 +28,12 @@ func describeSizeAndRows(m backup.Manifest) string {
 }
 
 // describeBackupTime returns the time of a backup, and its age.
-func (d databaseBackups) describeBackupTime(b backup.Backup) answer.Text {
+func (d DatabaseBackups) describeBackupTime(b backup.Backup) answer.Text {
 	return answer.Textf("%v, %s ago", answer.MomentSpan(b.Started), answer.FormatElapsed(d.ReadAt, b.Started))
 }
 
 // describeFallback says which backup people have if the excluded one is bad or deleted.
-func (d databaseBackups) describeFallback(excluded backup.ID) answer.Text {
+func (d DatabaseBackups) describeFallback(excluded backup.ID) answer.Text {
 	others := ops.Filter(d.Backups, func(b backup.Backup) bool { return b.ID != excluded && b.IsVerified() })
 	if len(others) == 0 {
 		return answer.Textf("%s has no other verified backup.", answer.ShortName(d.Target.Database))
@@ -97,14 +72,14 @@ func addDifferingObjects(short *answer.View, objects []backup.IncompleteObject) 
 	}
 
 	heading := answer.Textf("In a restore, %s:", backup.SummarizeIncompleteObjects(objects))
-	lines := slices.Concat([]answer.Text{heading}, describeObjects(objects), answer.NonEmptyLines(advice))
+	lines := slices.Concat([]answer.Text{heading}, DescribeObjects(objects), answer.NonEmptyLines(advice))
 	short.AddProblem(severity, lines...)
 	short.AddCode("", answer.JoinNonEmpty("\n", causeFixes...))
 }
 
-func describeObjects(objects []backup.IncompleteObject) []answer.Text {
+func DescribeObjects(objects []backup.IncompleteObject) []answer.Text {
 	sentences := ops.Map(objects, func(object backup.IncompleteObject) string { return answer.Capitalize(object.String()) })
-	return firstSentences(sentences, "object")
+	return answer.FirstSentences(sentences, "object")
 }
 
 // addMissingData warns about rows that a backup lacks or that dbbot could not count.
@@ -112,7 +87,7 @@ func addMissingData(short *answer.View, b backup.Backup) {
 	short.AddProblem(ops.Warning, answer.PrintableLines(b.DescribeMissingData())...)
 }
 
-func listBackupsButton(database string) answer.Button {
+func ListBackupsButton(database string) answer.Button {
 	return command.BackupListInfo.Button(ops.Target{Database: database})
 }
 
@@ -124,8 +99,8 @@ func verifyBackupButton(b backup.Backup) answer.Button {
 	return command.CallButton(command.BackupVerifyInfo.Call(string(b.ID), b.Database))
 }
 
-// addBackupEvidence tells approvers which backup a plan means, and whether it is verified.
-func addBackupEvidence(short *answer.View, b backup.Backup) {
+// AddBackupEvidence tells approvers which backup a plan means, and whether it is verified.
+func AddBackupEvidence(short *answer.View, b backup.Backup) {
 	state := "It was never verified."
 	switch {
 	case b.PassedVerification():
@@ -137,12 +112,12 @@ func addBackupEvidence(short *answer.View, b backup.Backup) {
 	}
 
 	evidence := answer.Textf("The backup is from %v: %s. %s", answer.MomentSpan(b.Started), describeSizeAndRows(b.Manifest), state)
-	short.AddProblem(verificationSeverity(b), evidence)
+	short.AddProblem(VerificationSeverity(b), evidence)
 	short.Notes = append(short.Notes, answer.Text{LiteralBackupID(b.ID)})
 }
 
-// formatTargetHeading returns "orders · production", with the name in bold.
-func formatTargetHeading(target ops.Target) answer.Text {
+// FormatTargetHeading returns "orders · production", with the name in bold.
+func FormatTargetHeading(target ops.Target) answer.Text {
 	name := answer.Text{answer.StrongSpan(answer.ShortName(target.Database))}
 	if target.Environment == "" {
 		return name

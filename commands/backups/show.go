@@ -19,14 +19,14 @@ import (
 const maxShownTables = 10
 
 func ShowCommand(t Tools) command.Command {
-	return command.QuestionCommand(command.Question[wantedBackup]{
+	return command.QuestionCommand(command.Question[WantedBackup]{
 		CommandInfo: command.BackupShowInfo,
-		Parse: func(v command.Values) (wantedBackup, []ops.Target, error) {
-			w, target, err := t.parseBackup(v)
+		Parse: func(v command.Values) (WantedBackup, []ops.Target, error) {
+			w, target, err := t.ParseBackup(v)
 			return w, []ops.Target{target}, err
 		},
-		Answer: func(ctx context.Context, _ command.Asker, w wantedBackup, _ []ops.Target) (answer.View, error) {
-			k, b, err := t.findBackup(ctx, w.target, w.id)
+		Answer: func(ctx context.Context, _ command.Asker, w WantedBackup, _ []ops.Target) (answer.View, error) {
+			k, b, err := t.FindBackup(ctx, w.Target, w.ID)
 			if err != nil {
 				return answer.View{}, err
 			}
@@ -38,7 +38,7 @@ func ShowCommand(t Tools) command.Command {
 // ShowBackup describes a backup for terminals, where dbbot knows no requests.
 func ShowBackup(ctx context.Context, s service.StoreContents, rules command.BackupRules, b backup.Backup) answer.View {
 	s.Backups = slices.DeleteFunc(s.Backups, func(other backup.Backup) bool { return other.Database != b.Database })
-	k := databaseBackups{Target: ops.Target{Database: b.Database}, Rules: rules, StoreContents: s}
+	k := DatabaseBackups{Target: ops.Target{Database: b.Database}, Rules: rules, StoreContents: s}
 	return k.detailView(b, Tools{}.backupRequester(ctx, b.Manifest))
 }
 
@@ -62,9 +62,9 @@ func (t Tools) backupRequester(ctx context.Context, m backup.Manifest) answer.Te
 	return append(requester, answer.Span{Text: " in " + r.ID.String()})
 }
 
-func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answer.View {
+func (d DatabaseBackups) detailView(b backup.Backup, requester answer.Text) answer.View {
 	view := answer.View{
-		Title: "Backup " + answer.ShortName(string(b.ID)), Severity: verificationSeverity(b),
+		Title: "Backup " + answer.ShortName(string(b.ID)), Severity: VerificationSeverity(b),
 		Lead: d.describeAgeAndVerification(b), Buttons: answer.RefreshAndShareButtons(),
 	}
 	add := func(id, title string, summary answer.Text, details ...answer.Text) {
@@ -96,9 +96,9 @@ func (d databaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 }
 
 // backupShort says whether one backup can be restored, and what it contains.
-func (d databaseBackups) backupShort(b backup.Backup, requester answer.Text) *answer.View {
+func (d DatabaseBackups) backupShort(b backup.Backup, requester answer.Text) *answer.View {
 	subject := "This backup of " + answer.ShortName(b.Database)
-	short := answer.NewShort(verificationSeverity(b), subject+" is not verified")
+	short := answer.NewShort(VerificationSeverity(b), subject+" is not verified")
 	short.Lead = answer.Textf("It is from %v: %s.", d.describeBackupTime(b), describeSizeAndRows(b.Manifest))
 
 	switch v := b.LastVerification; {
@@ -109,13 +109,13 @@ func (d databaseBackups) backupShort(b backup.Backup, requester answer.Text) *an
 		short.Buttons = []answer.Button{verifyBackupButton(b)}
 	case b.FailedVerification():
 		short.Title = subject + " failed verification"
-		short.AddParagraph(ops.Critical, firstSentences(v.Problems, "problem")...)
+		short.AddParagraph(ops.Critical, answer.FirstSentences(v.Problems, "problem")...)
 		short.AddParagraph(ops.NoSeverity, d.describeFallback(b.ID))
 	default:
 		if b.IsVerified() {
 			short.Title = subject + " is verified"
 			look := command.RewindLookInfo.Call(string(b.ID), b.Database)
-			short.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Call: look}}
+			short.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Call: look}}
 		}
 		short.AddParagraph(ops.NoSeverity, answer.PlainText(passedVerificationText[v.Method]))
 		addDifferingObjects(short, v.IncompleteObjects)
@@ -127,7 +127,7 @@ func (d databaseBackups) backupShort(b backup.Backup, requester answer.Text) *an
 	return short
 }
 
-func (d databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text {
+func (d DatabaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text {
 	age := answer.FormatElapsed(d.ReadAt, b.Started)
 	switch {
 	case b.LastVerification == nil && b.IsBeingVerified():
@@ -135,14 +135,14 @@ func (d databaseBackups) describeAgeAndVerification(b backup.Backup) answer.Text
 	case b.LastVerification == nil:
 		return answer.Textf("Taken %s ago and never verified. It is not known whether it can be restored.", age)
 	case !b.PassedVerification():
-		return answer.Textf("Taken %s ago. It failed verification. %s", age, d.describeOtherVerified(b.ID))
+		return answer.Textf("Taken %s ago. It failed verification. %s", age, d.DescribeOtherVerified(b.ID))
 	}
 	return answer.Textf("Taken %s ago, %s.", age, verifyLevelText[b.LastVerification.Method])
 }
 
-func (d databaseBackups) addVerificationSection(view *answer.View, b backup.Backup) {
+func (d DatabaseBackups) addVerificationSection(view *answer.View, b backup.Backup) {
 	section := answer.Section{
-		ID: "verification", Title: "Verification", Severity: verificationSeverity(b), Summary: verificationText(b),
+		ID: "verification", Title: "Verification", Severity: VerificationSeverity(b), Summary: verificationText(b),
 	}
 
 	if v := b.LastVerification; v != nil {
@@ -199,7 +199,7 @@ func missingDataAndRequirementLines(b backup.Backup) []answer.Text {
 }
 
 // storageLines says where exactly a backup is stored, and how to check that it is intact.
-func (d databaseBackups) storageLines(b backup.Backup) []answer.Text {
+func (d DatabaseBackups) storageLines(b backup.Backup) []answer.Text {
 	path := fmt.Sprintf("%s/%s/%s", b.Database, b.ID, b.Archive.Name)
 	lines := []answer.Text{{answer.LiteralSpan(path), {Text: ", SHA-256 "}, answer.LiteralSpan(b.Archive.SHA256)}}
 	if b.Globals == nil {
@@ -215,7 +215,7 @@ func (d databaseBackups) storageLines(b backup.Backup) []answer.Text {
 }
 
 // leaseLines says who needs a backup at present.
-func leaseLines(b backup.Backup, k databaseBackups) []answer.Text {
+func leaseLines(b backup.Backup, k DatabaseBackups) []answer.Text {
 	valid := ops.Filter(b.Leases, func(l backup.Lease) bool { return l.Until.After(k.ReadAt) })
 	return ops.Map(valid, func(l backup.Lease) answer.Text {
 		return answer.Textf("In use by %s, until %v at the latest.", answer.ShortName(l.By), answer.MomentSpan(l.Until))

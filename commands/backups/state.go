@@ -17,26 +17,26 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
-type databaseBackups struct {
+type DatabaseBackups struct {
 	Target ops.Target
 	Rules  command.BackupRules
 	service.StoreContents
 }
 
 // ReadDatabaseBackups reads the store of a database. It returns an error if no backups are configured.
-func (t Tools) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k databaseBackups, err error) {
+func (f Finder) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k DatabaseBackups, err error) {
 	k.Target = target
-	rules := t.Databases[target.Database].Backups
+	rules := f.Databases[target.Database].Backups
 	if rules == nil {
-		return k, noBackupStoreError(target)
+		return k, NoBackupStoreError(target)
 	}
 	k.Rules = *rules
-	k.StoreContents, err = t.BackupReader.ReadBackupStore(ctx, target.Database)
+	k.StoreContents, err = f.BackupReader.ReadBackupStore(ctx, target.Database)
 	if err != nil {
 		return k, err
 	}
 	// Questions must work without dbbot's own tables, so an error here does not matter.
-	needed, _ := t.listBackupsNeededByRequests(ctx, target.Database)
+	needed, _ := f.listBackupsNeededByRequests(ctx, target.Database)
 	for i, b := range k.Backups {
 		if lease, isNeeded := needed[b.ID]; isNeeded {
 			k.Backups[i].Leases = append(slices.Clip(b.Leases), lease)
@@ -46,7 +46,7 @@ func (t Tools) ReadDatabaseBackups(ctx context.Context, target ops.Target) (k da
 }
 
 // FindByRequest returns the backup that was taken for a request, or nil.
-func (d databaseBackups) FindByRequest(r approval.Request) *backup.Backup {
+func (d DatabaseBackups) FindByRequest(r approval.Request) *backup.Backup {
 	i := slices.IndexFunc(d.Backups, func(b backup.Backup) bool {
 		return b.Request == int64(r.ID) && b.RequestedAt.Equal(r.RequestedAt)
 	})
@@ -57,11 +57,11 @@ func (d databaseBackups) FindByRequest(r approval.Request) *backup.Backup {
 }
 
 // listBackupsNeededByRequests returns a lease for each backup that an open request needs. Requests to delete or release a backup do not need it.
-func (t Tools) listBackupsNeededByRequests(ctx context.Context, database string) (map[backup.ID]backup.Lease, error) {
-	if t.Requests == nil {
+func (f Finder) listBackupsNeededByRequests(ctx context.Context, database string) (map[backup.ID]backup.Lease, error) {
+	if f.Requests == nil {
 		return nil, nil
 	}
-	open, err := t.Requests.ListRequests(ctx, approval.Filter{
+	open, err := f.Requests.ListRequests(ctx, approval.Filter{
 		States: approval.OpenStates(), Databases: []string{database},
 		Limit: command.MaxSearchedRequests,
 	})
@@ -87,7 +87,7 @@ func (t Tools) listBackupsNeededByRequests(ctx context.Context, database string)
 	return needed, err
 }
 
-func noBackupStoreError(target ops.Target) error {
+func NoBackupStoreError(target ops.Target) error {
 	name := answer.ShortName(target.Database)
 	return &ops.Error{
 		Message: fmt.Sprintf("No backups are configured for %s.", name),
@@ -96,8 +96,8 @@ func noBackupStoreError(target ops.Target) error {
 	}
 }
 
-// optionalReadTimeout limits a question to a provider if the answer is useful without it.
-const optionalReadTimeout = 10 * time.Second
+// OptionalReadTimeout limits a question to a provider if the answer is useful without it.
+const OptionalReadTimeout = 10 * time.Second
 
 // explainStoreTimeout replaces a timeout of the store by an error that says what to do. It returns other errors unchanged.
 func explainStoreTimeout(err error) error {
@@ -153,7 +153,7 @@ func verificationText(b backup.Backup) answer.Text {
 	}
 }
 
-func verificationSeverity(b backup.Backup) ops.Severity {
+func VerificationSeverity(b backup.Backup) ops.Severity {
 	switch {
 	case b.LastVerification == nil && b.IsBeingVerified():
 		return ops.NoSeverity
@@ -183,7 +183,7 @@ func describeRetention(b backup.Backup, decision backup.RetentionDecision) strin
 
 // describeNewestVerifiedBackup describes the newest verified backup. If the very first backup is still being verified, it says so instead of
 // warning.
-func (d databaseBackups) describeNewestVerifiedBackup(maxAge time.Duration) (answer.Text, ops.Severity) {
+func (d DatabaseBackups) describeNewestVerifiedBackup(maxAge time.Duration) (answer.Text, ops.Severity) {
 	newest := d.Newest()
 	if d.NewestVerified() == nil && newest != nil && newest.IsBeingVerified() {
 		return answer.Text{{Text: "the first backup, "}, LiteralBackupID(newest.ID), {Text: ", is being verified"}}, ops.NoSeverity
@@ -259,7 +259,7 @@ var BackupsTopic = ops.Topic{ID: "backups", Title: "Backups"}
 type BackupState struct {
 	Configured        bool
 	SchedulesDisabled bool // no schedule runs, because changes are not set up
-	databaseBackups
+	DatabaseBackups
 	Fault *ops.Error // why the store could not be read
 }
 
@@ -301,13 +301,14 @@ func (b BackupState) Finding() ops.Finding {
 	last, cluster := b.Newest(), b.ClusterBackup
 	switch {
 	case last != nil && last.FailedVerification():
-		f.Severity, f.Summary = ops.Critical, "the last backup failed verification: "+strings.TrimSuffix(summarizeFaults(last.LastVerification.Problems), ".")
+		faults := strings.TrimSuffix(SummarizeFaults(last.LastVerification.Problems), ".")
+		f.Severity, f.Summary = ops.Critical, "the last backup failed verification: "+faults
 		command.SetFixCall(&f, command.BackupShowInfo.Call(string(last.ID)))
 	case severity > ops.OK:
 		f.Severity, f.Summary = severity, summary.String()
 		command.SetFixCall(&f, command.BackupNowInfo.DatabaseCall(b.Target.Database))
 	case len(b.Faults) > 0:
-		f.Severity, f.Summary = ops.Warning, "in the store: "+strings.TrimSuffix(summarizeFaults(b.Faults), ".")
+		f.Severity, f.Summary = ops.Warning, "in the store: "+strings.TrimSuffix(SummarizeFaults(b.Faults), ".")
 	case b.SpaceWarning != "":
 		f.Severity, f.Summary = ops.Warning, strings.TrimSuffix(b.SpaceWarning, ".")
 		f.Fix = ops.Words("Free space there, or keep fewer backups.")
@@ -332,22 +333,22 @@ func (b BackupState) Facts() (f command.FindingFacts) {
 	return f
 }
 
-// summarizeFaults returns the first fault, and how many more there are.
-func summarizeFaults(faults []string) string {
+// SummarizeFaults returns the first fault, and how many more there are.
+func SummarizeFaults(faults []string) string {
 	if len(faults) == 1 {
 		return faults[0]
 	}
 	return fmt.Sprintf("%s (and %s)", faults[0], ops.FormatCount(len(faults)-1, "more problem"))
 }
 
-func (d databaseBackups) totalBytes() (bytes int64) {
+func (d DatabaseBackups) totalBytes() (bytes int64) {
 	for _, b := range d.Backups {
 		bytes += b.StoredBytes()
 	}
 	return bytes
 }
 
-func (d databaseBackups) clusterBackupLines() []answer.Text {
+func (d DatabaseBackups) clusterBackupLines() []answer.Text {
 	c := d.ClusterBackup
 	summary := answer.PlainText("Point-in-time recovery: " + c.Name)
 	switch {
@@ -361,14 +362,14 @@ func (d databaseBackups) clusterBackupLines() []answer.Text {
 	return append([]answer.Text{summary}, ops.Map(c.Details, answer.PlainText)...)
 }
 
-func (t Tools) readBackupContents(ctx context.Context, b backup.Backup) (backup.Backup, error) {
-	stored, err := t.BackupReader.Get(ctx, b.Database, b.ID)
+func (f Finder) readBackupContents(ctx context.Context, b backup.Backup) (backup.Backup, error) {
+	stored, err := f.BackupReader.Get(ctx, b.Database, b.ID)
 	b.Contents = stored.Contents
 	return b, explainStoreTimeout(err)
 }
 
-// describeOtherBackup explains that "latest" means another backup than at the time of the approval.
-func describeOtherBackup(was, is backup.ID) string {
+// DescribeOtherBackup explains that "latest" means another backup than at the time of the approval.
+func DescribeOtherBackup(was, is backup.ID) string {
 	if was != is {
 		return fmt.Sprintf("The request now means backup %s. When it was approved, it meant %s.", is, was)
 	}

@@ -1,36 +1,20 @@
-// Package backups lists, takes, verifies, keeps and restores backups, and returns databases to an earlier moment at their provider. Begin with list.go.
+// Package backups lists, takes, verifies, keeps and deletes backups. Begin with list.go.
 package backups
 
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
-	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
 type Tools struct {
-	Targets          []ops.Target                // the configured databases
-	Databases        map[string]command.Database // by name
-	Apps             []command.App
-	BackupReader     BackupReader
-	BackupTaker      BackupTaker
-	BackupEditor     BackupEditor
-	Restores         Restorer
-	RequiredBackups  RequiredBackupTaker
-	Requests         requests.RequestReader // nil if changes are not configured
-	Alarms           AlarmReader            // nil without a state database
-	CanRunStatements bool                   // so that rows can be copied back
-}
-
-type AlarmReader interface {
-	ReadAlarmState(ctx context.Context) (alarm.State, error)
+	Finder
+	BackupTaker  BackupTaker
+	BackupEditor BackupEditor
 }
 
 // BackupReader reads the backups of the configured databases. Its errors are *ops.Error. They wrap ops.ErrUnavailable if a later attempt
@@ -68,27 +52,6 @@ type BackupEditor interface {
 	StopKeeping(ctx context.Context, database string, id backup.ID) error
 	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
 	Delete(ctx context.Context, database string, id backup.ID) error
-}
-
-// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the context's cause.
-type Restorer interface {
-	// PreviewRestore says what a restore would do, and what prevents it.
-	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)
-	Restore(
-		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin, progress ops.Progress,
-	) (restore.Report, error)
-	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListInspectionCopies lists the copies that rewind
-	// look has made.
-	ListReplacedDatabases(ctx context.Context, database string) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
-	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)
-	// DropRetainedDatabase drops a replaced database or a copy.
-	DropRetainedDatabase(ctx context.Context, database, name string) error
-	// CheckLiveReplaceable returns an error if no database may replace the live one.
-	CheckLiveReplaceable(ctx context.Context, database string) error
-	// UndoRestore makes a replaced database live again.
-	UndoRestore(ctx context.Context, database, replaced string, origin service.Origin, progress ops.Progress) (restore.Report, error)
-	// CleanUpAndFindRestoreOutcome removes what an orphaned run left behind, and says whether the run had finished.
-	CleanUpAndFindRestoreOutcome(ctx context.Context, database string, origin service.Origin) (restore.OrphanedRunOutcome, error)
 }
 
 // RequiredBackupTaker reads and takes the backups that the policy requires before a migration. Its errors are *ops.Error. They wrap the

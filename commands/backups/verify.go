@@ -14,9 +14,10 @@ import (
 // VerifyCommand verifies a stored backup with the strongest method that is possible: by restoring it, or by its checksum if dbbot
 // cannot decrypt it.
 func VerifyCommand(t Tools) command.Command {
-	return command.ChangeCommand(command.Change[wantedBackup, VerifyPlan]{
+	return command.ChangeCommand(command.Change[WantedBackup, VerifyPlan]{
 		CommandInfo: command.BackupVerifyInfo,
-		Parse:       t.parseBackup, Plan: t.planVerification, Run: t.runVerification, InspectOrphaned: t.cleanUpAndInspectOrphanedVerification,
+		Parse:       t.ParseBackup, Plan: t.planVerification, Run: t.runVerification,
+		InspectOrphaned: t.cleanUpAndInspectOrphanedVerification,
 	})
 }
 
@@ -29,35 +30,35 @@ type VerifyPlan struct {
 	Method     backup.VerifyMethod `json:"how"`
 }
 
-func (t Tools) planVerification(ctx context.Context, w wantedBackup) (command.PlannedChange[VerifyPlan], error) {
-	k, b, err := t.findBackup(ctx, w.target, w.id)
+func (t Tools) planVerification(ctx context.Context, w WantedBackup) (command.PlannedChange[VerifyPlan], error) {
+	k, b, err := t.FindBackup(ctx, w.Target, w.ID)
 	if err != nil {
 		return command.PlannedChange[VerifyPlan]{}, err
 	}
-	method := backup.ChooseVerifyMethod("each", nil, k.canDecrypt(b.Recipients), k.ReadAt)
+	method := backup.ChooseVerifyMethod("each", nil, k.CanDecrypt(b.Recipients), k.ReadAt)
 	view := answer.View{Title: "Verify " + answer.ShortName(string(b.ID)), Severity: ops.OK}
 	view.Lead = answer.PlainText("dbbot restores it into a scratch database, compares it with the data at backup time, " +
-		"and drops the scratch database. " + k.describeLastVerification(method))
+		"and drops the scratch database. " + k.DescribeLastVerification(method))
 	if method == backup.VerifyByChecksum {
 		view.Severity = ops.Warning
 		view.Lead = answer.PlainText("dbbot can only compare its checksum, because it has no key to decrypt it.")
 	}
-	view.Parts = k.summaryParts(b)
+	view.Parts = k.SummaryParts(b)
 
-	view.Short = answer.NewShort(ops.OK, "Verify a backup of "+answer.ShortName(w.target.Database))
+	view.Short = answer.NewShort(ops.OK, "Verify a backup of "+answer.ShortName(w.Target.Database))
 	addPlannedVerification(view.Short, method)
-	addBackupEvidence(view.Short, b)
+	AddBackupEvidence(view.Short, b)
 	return command.PlannedChange[VerifyPlan]{
 		Plan: VerifyPlan{
-			Alias: w.target.Database, Location: k.Rules.StoreLocation,
+			Alias: w.Target.Database, Location: k.Rules.StoreLocation,
 			ID: b.ID, ArchiveSum: b.Archive.SHA256, Method: method,
 		},
 		View: view, DatabaseIdentity: backupIdentity(b),
 	}, nil
 }
 
-// describeLastVerification says how long the last verification with the same method took.
-func (d databaseBackups) describeLastVerification(method backup.VerifyMethod) string {
+// DescribeLastVerification says how long the last verification with the same method took.
+func (d DatabaseBackups) DescribeLastVerification(method backup.VerifyMethod) string {
 	for _, b := range d.Backups {
 		if b.LastVerification != nil && b.LastVerification.Method == method {
 			return "The last verification took " + ops.Duration(b.LastVerification.Took).String() + "."
@@ -80,7 +81,7 @@ func (t Tools) runVerification(ctx context.Context, r approval.Request, p Verify
 	view.Lead = answer.Textf("%v is %s.", LiteralBackupID(p.ID), verifyLevelText[verification.Method])
 	view.Short = k.verifiedBackupShort(p.ID, verification)
 	if fault != nil {
-		view.Title, view.Lead = "Backup failed verification", answer.PlainText(k.describeOtherVerified(p.ID))
+		view.Title, view.Lead = "Backup failed verification", answer.PlainText(k.DescribeOtherVerified(p.ID))
 	}
 	return view, fault
 }

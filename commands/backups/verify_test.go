@@ -12,8 +12,8 @@ import (
 
 func TestBackupVerifyReportsGoodDamagedAndUnverifiedBackups(t *testing.T) {
 	f, tools := backupTakerTools(NightlyBackups())
-	ExpectGolden(t, "backup_verify_plan.golden", planAsText(t, tools, "backup verify orders-20261119"))
-	output, err := runAsText(t, tools, "backup verify orders-20261119")
+	ExpectGolden(t, "backup_verify_plan.golden", PlanAsText(t, tools, "backup verify orders-20261119"))
+	output, err := RunAsText(t, tools, "backup verify orders-20261119")
 	if err != nil || f.calls[0] != "verify orders-20261119-030000-7f3a: restored" {
 		t.Errorf("calls = %q, %v, want a verification by restoring", f.calls, err)
 	}
@@ -21,7 +21,7 @@ func TestBackupVerifyReportsGoodDamagedAndUnverifiedBackups(t *testing.T) {
 
 	f, tools = backupTakerTools(NightlyBackups())
 	f.verifyProblems = []string{"The archive ends early."}
-	output, err = runAsText(t, tools, "backup verify latest orders")
+	output, err = RunAsText(t, tools, "backup verify latest orders")
 	if err == nil {
 		t.Error("got no error, want one for a damaged backup")
 	}
@@ -29,11 +29,14 @@ func TestBackupVerifyReportsGoodDamagedAndUnverifiedBackups(t *testing.T) {
 
 	f, tools = backupTakerTools(NightlyBackups())
 	tools.Databases["orders"].Backups.HasKey = false
-	if output := planAsText(t, tools, "backup verify orders"); !strings.Contains(output, "can only compare its checksum") || !strings.Contains(output, `"how":"checksum"`) {
+	output = PlanAsText(t, tools, "backup verify orders")
+	if !strings.Contains(output, "can only compare its checksum") || !strings.Contains(output, `"how":"checksum"`) {
 		t.Errorf("plan without a key = %s, want verification by checksum", output)
 	}
 	f.verifyErr = &ops.Error{Message: "The server for scratch databases does not answer."}
-	if output, err := runAsText(t, tools, "backup verify orders"); err == nil || !strings.Contains(output, "Not verified\n\nThe scratch database is dropped, and orders-20261123-030000-7f3a is unchanged.") {
+	output, err = RunAsText(t, tools, "backup verify orders")
+	if err == nil || !strings.Contains(output,
+		"Not verified\n\nThe scratch database is dropped, and orders-20261123-030000-7f3a is unchanged.") {
 		t.Errorf("verification error: got %s, %v, want Not verified and an error", output, err)
 	}
 }

@@ -79,3 +79,21 @@ func expectAdviceMarked(t *testing.T, line string, view answer.View) {
 		}
 	}
 }
+
+// AnswerOrRefusal returns the view's text, or the error.
+func AnswerOrRefusal(t *testing.T, c parse.CommandSet, line string) string {
+	t.Helper()
+	call, err := c.ParseLine(line)
+	if err == nil {
+		var view answer.View
+		if view, err = call.Answer(t.Context(), command.Asker{}, call.Targets); err == nil {
+			return view.FormatText()
+		}
+	}
+	return "refused: " + err.Error()
+}
+
+func RefusalText(t *testing.T, c parse.CommandSet, line string) string {
+	t.Helper()
+	return strings.TrimPrefix(AnswerOrRefusal(t, c, line), "refused: ")
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -55,7 +56,7 @@ type Tools struct {
 	BackupReader    backups.BackupReader
 	BackupTaker     backups.BackupTaker
 	BackupEditor    backups.BackupEditor
-	Restores        backups.Restorer
+	Restores        restores.Restorer
 	Requests        requests.RequestReader
 	Audit           requests.AuditReader
 
@@ -103,10 +104,12 @@ func (t Tools) Wire() commands.Tools {
 	}
 
 	w.Requests = requests.Tools{Targets: t.Targets, Requests: t.Requests, Audit: t.Audit}
-	w.Backups = backups.Tools{
-		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, CanRunStatements: t.Statements != nil,
-		BackupReader: t.BackupReader, BackupTaker: t.BackupTaker, BackupEditor: t.BackupEditor,
-		Restores: t.Restores, RequiredBackups: t.RequiredBackups,
+	finder := backups.Finder{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, BackupReader: t.BackupReader,
+	}
+	w.Backups = backups.Tools{Finder: finder, BackupTaker: t.BackupTaker, BackupEditor: t.BackupEditor}
+	w.Restores = restores.Tools{
+		Finder: finder, Restores: t.Restores, RequiredBackups: t.RequiredBackups, CanRunStatements: t.Statements != nil,
 	}
 	w.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: querier, Requests: t.Requests,
@@ -115,7 +118,7 @@ func (t Tools) Wire() commands.Tools {
 	}
 	w.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: t.Statements, Requests: t.Requests,
-		Backups: w.Backups, Migrations: w.Migrations,
+		BackupReader: t.BackupReader, FindCopy: w.Restores.FindTemporaryCopy, Migrations: w.Migrations,
 	}
 	w.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, Audit: t.Audit,

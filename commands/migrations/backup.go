@@ -254,7 +254,7 @@ func (t Tools) createRecoveryPoint(
 ) (created recoveryPoint, err error) {
 	if p.Backup == policy.BeforeMigration {
 		progress("taking a backup", 0, 0)
-		created.backupID, err = t.Backups.TakeRequiredBackup(ctx, alias, r, consequence, progress)
+		created.backupID, err = backups.TakeRequiredBackup(ctx, t.RequiredBackups, alias, r, consequence, progress)
 		if err != nil {
 			return created, err
 		}
@@ -317,7 +317,7 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 	switch {
 	case r.past.Service != "":
 		path, point = command.RewindLiveInfo.Path, cmp.Or(r.restorePoint.Name, answer.FormatExactTime(r.restorePoint.At))
-		warning = backups.DataLossWarning(r.restorePoint.At)
+		warning = command.DataLossWarning(r.restorePoint.At)
 		section.Summary = append(backups.DescribePoint(r.restorePoint), answer.Span{Text: ", at " + r.past.Service})
 		if !r.restorePoint.ExpiresAt.IsZero() {
 			section.Lines = []answer.Text{answer.Textf("It is kept until %v.", answer.MomentSpan(r.restorePoint.ExpiresAt))}
@@ -327,10 +327,11 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 	}
 	if r.past.NoCopyReason == "" {
 		look := command.RewindLookInfo.Call(point, alias)
-		section.Buttons = append(section.Buttons, answer.Button{Name: backups.ViewPastDataButtonName, Call: look})
+		section.Buttons = append(section.Buttons, answer.Button{Name: command.ViewPastDataButtonName, Call: look})
 	}
 	if r.past.NoRestoreReason == "" {
-		section.Buttons = append(section.Buttons, backups.RestoreDataButton(command.FindInfo(path).Call(point, alias), warning))
+		section.Buttons = append(section.Buttons,
+			command.RestoreDataButton(command.FindInfo(path).Call(point, alias), warning))
 	}
 	view.AddSection(section)
 	if view.Short != nil {

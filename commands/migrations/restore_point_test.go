@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -42,7 +41,8 @@ func TestRestorePointIsCreatedBeforeMigration(t *testing.T) {
 	outcome, _ := json.Marshal(view)
 	done := approval.Request{ID: 7, State: approval.Succeeded, OutcomeView: outcome}
 	for button, want := range map[string]string{
-		backups.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders", backups.RestoreDataButtonName: "restore live dbbot-7-20261220-135500 orders",
+		command.ViewPastDataButtonName: "restore copy dbbot-7-20261220-135500 orders",
+		command.RestoreDataButtonName:  "restore live dbbot-7-20261220-135500 orders",
 	} {
 		if got := command.FormatCall(requests.FindButtonCall(done, button)); got != want {
 			t.Errorf("button %s = %q, want %q", button, got, want)
@@ -90,7 +90,10 @@ func TestBackupReplacesRestorePointWithoutProviderSupport(t *testing.T) {
 		}
 		outcome, _ := json.Marshal(view)
 		done := approval.Request{State: approval.Succeeded, OutcomeView: outcome}
-		if look, back := command.FormatCall(requests.FindButtonCall(done, backups.ViewPastDataButtonName)), command.FormatCall(requests.FindButtonCall(done, backups.RestoreDataButtonName)); look != "restore copy orders-20261123-030000-7f3a orders" || back != "restore orders-20261123-030000-7f3a over orders" {
+		look := command.FormatCall(requests.FindButtonCall(done, command.ViewPastDataButtonName))
+		back := command.FormatCall(requests.FindButtonCall(done, command.RestoreDataButtonName))
+		if look != "restore copy orders-20261123-030000-7f3a orders" ||
+			back != "restore orders-20261123-030000-7f3a over orders" {
 			t.Errorf("%s: buttons = %q, %q, want restore copy and restore of the backup", name, look, back)
 		}
 		s.WithPolicy(RestorePointRule, &FakeRequiredBackups{HasNoStore: true})

@@ -82,7 +82,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if commit := commitLink(a.Set.Commit); commit != nil {
 		view.Commit = commit[0]
 	}
-	if wipe, isWiped := m.tools.Backups.FindWipe(ctx, wanted.target); isWiped {
+	if wipe, isWiped := command.FindWipe(ctx, m.tools.Alarms, wanted.target); isWiped {
 		addWipeWarning(&view, wipe)
 	}
 

@@ -31,6 +31,7 @@ type Tools struct {
 	Policy          policy.Policy
 	Requests        requests.RequestReader // nil if changes are not configured
 	TaskRecords     task.Store             // nil like Requests
+	Alarms          command.AlarmReader    // nil like Requests
 	Backups         backups.Tools
 }
 

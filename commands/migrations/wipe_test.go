@@ -31,7 +31,7 @@ func TestCardWarnsOfWipedDatabaseAndKeepsItsPlan(t *testing.T) {
 		wipe := problem.Problem{Database: test.wipedDatabase, Kind: problem.DataWiped, Summary: "Gone", Since: Noon}
 		open := []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}
 		tools := m.Tools.Wire().Migrations
-		tools.Backups.Alarms = FakeRecords{Alarms: alarm.State{Open: open}, Err: test.stateErr}
+		tools.Alarms = FakeRecords{Alarms: alarm.State{Open: open}, Err: test.stateErr}
 		m.Tools.Use(migrations.UpCommand(tools))
 		m.Tools.Use(migrations.GotoCommand(tools))
 		planned := m.Plan(t, test.line)

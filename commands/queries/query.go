@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -48,7 +48,7 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 	}
 	statement, err := query.Parse(args.sql)
 	if err == nil && args.copyName != "" {
-		var found backups.TemporaryCopy
+		var found restores.TemporaryCopy
 		found, err = t.FindCopy(ctx, args.target.Database, args.copyName)
 		statement = statement.OnCopy(query.Copy{Name: found.CopyName, Host: found.ProviderHost})
 	}

@@ -3,7 +3,7 @@ package queries
 import (
 	"context"
 
-	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -15,7 +15,7 @@ type Tools struct {
 	Policy   policy.Policy
 	Service  Service       // may be nil
 	Audit    AuditRecorder // nil if dbbot has no tables of its own
-	FindCopy func(ctx context.Context, database, name string) (backups.TemporaryCopy, error)
+	FindCopy func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
 }
 
 // Service is implemented by query.Service.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -318,7 +317,9 @@ func (t Tools) addEarlierDataSection(view *answer.View, p deployPlan) {
 	view.AddSection(answer.Section{
 		ID: "data", Title: "Data",
 		Summary: answer.PlainText("the rollback does not undo what the release wrote to " + answer.ShortName(app.Target.Database)),
-		Buttons: []answer.Button{{Name: backups.ViewPastDataButtonName, Call: command.RewindLookInfo.Call(since, app.Target.Database)}},
+		Buttons: []answer.Button{
+			{Name: command.ViewPastDataButtonName, Call: command.RewindLookInfo.Call(since, app.Target.Database)},
+		},
 	})
 }
 

@@ -114,12 +114,12 @@ type copySource struct {
 
 // connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
 func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName string) (source copySource, err error) {
-	found, err := t.Backups.FindTemporaryCopy(ctx, database, copyName)
+	found, err := t.FindCopy(ctx, database, copyName)
 	if err != nil {
 		return source, err
 	}
 	if found.BackupID != "" {
-		source.backup, err = t.Backups.BackupReader.Get(ctx, database, found.BackupID)
+		source.backup, err = t.BackupReader.Get(ctx, database, found.BackupID)
 		if errors.Is(err, ops.ErrUnavailable) {
 			return source, err
 		}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -56,8 +55,9 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
 	if errors.Is(err, tablerows.ErrReissuedKeys) && source.backup.ID != "" {
 		err = command.WithSuggestions(err, []ops.Suggestion{{
-			Name: backups.RestoreDataButtonName, Call: command.RestoreOverInfo.Call(string(source.backup.ID), plan.Alias),
-			Warning: backups.DataLossWarning(source.backup.Started),
+			Name:    command.RestoreDataButtonName,
+			Call:    command.RestoreOverInfo.Call(string(source.backup.ID), plan.Alias),
+			Warning: command.DataLossWarning(source.backup.Started),
 		}})
 	}
 	if err != nil {
@@ -106,7 +106,7 @@ func (r restoreCard) view() answer.View {
 		rows = "up to " + rows
 	}
 	view := answer.View{
-		Title: backups.CopyRowsBackText + " to " + answer.ShortName(r.plan.Alias), Severity: ops.OK,
+		Title: command.CopyRowsBackText + " to " + answer.ShortName(r.plan.Alias), Severity: ops.OK,
 		Lead:  answer.Textf("%s %s restored from %v.", answer.Capitalize(rows), ops.Plural(int(r.plan.RowCount), "is", "are"), copyName),
 		Short: answer.NewShort(ops.OK, "Restore "+rows+" of "+formatTablesInTitle(namesOfTables(r.Tables))),
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -25,8 +26,10 @@ type Tools struct {
 	Statements StatementRunner
 	Requests   requests.RequestReader // nil if changes are not configured
 	Queries    *query.Service         // needed only for databases with a login for queries
-	Backups    backups.Tools
 	Migrations migrations.Tools
+
+	BackupReader backups.BackupReader
+	FindCopy     func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
 }
 
 // StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or

@@ -26,7 +26,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Bot:       a.Bot,
 		Backups:   backupSettings(cfg, a.Backups.TryReadBackupStore),
 		Apps:      tools.Apps,
-		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Backups,
+		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Restores,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
 		Losses: losses.Tools{
 			Databases: tools.Databases, Server: tools.Reader,

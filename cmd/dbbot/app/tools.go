@@ -19,6 +19,7 @@ import (
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
@@ -57,24 +58,27 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Targets: t.Targets, Policy: t.Policy, Requests: optional.state, Audit: optional.state,
 		AgentTokens: optional.agentTokens, AgentURL: optional.agentURL,
 	}
-	t.Backups = backups.Tools{
-		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: optional.state, CanRunStatements: true,
-		BackupReader: a.Backups, BackupTaker: a.Backups, BackupEditor: a.Backups, Restores: a.Backups,
-		RequiredBackups: a.Backups, Alarms: optional.state,
+	finder := backups.Finder{
+		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Requests: optional.state, BackupReader: a.Backups,
+	}
+	t.Backups = backups.Tools{Finder: finder, BackupTaker: a.Backups, BackupEditor: a.Backups}
+	t.Restores = restores.Tools{
+		Finder: finder, Restores: a.Backups, RequiredBackups: a.Backups, Alarms: optional.state, CanRunStatements: true,
 	}
 	t.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,
 		Migrator: migrator, Rehearsals: migrator, Readings: optional.state, RequiredBackups: a.Backups,
-		Backups: t.Backups, TaskRecords: optional.state,
+		Backups: t.Backups, TaskRecords: optional.state, Alarms: optional.state,
 	}
 	queryService := query.NewService(cfg.QueryDatabases())
 	t.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: migrator.ForStatements(), Requests: optional.state,
-		Backups: t.Backups, Migrations: t.Migrations, Queries: queryService,
+		BackupReader: a.Backups, FindCopy: t.Restores.FindTemporaryCopy, Migrations: t.Migrations,
+		Queries: queryService,
 	}
 	t.Queries = queries.Tools{
 		Policy: t.Policy, Service: queryService, Audit: optional.state,
-		FindCopy: t.Backups.FindTemporaryCopy,
+		FindCopy: t.Restores.FindTemporaryCopy,
 	}
 	t.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Requests: optional.state, Audit: optional.state,

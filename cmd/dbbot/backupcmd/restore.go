@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
@@ -184,7 +185,8 @@ func (r RestoreCommand) previewAndConfirm(
 	case to.ReplacesLive:
 		consequence := "The live database " + to.Name + " will be closed and kept as " + preview.ReplacedDatabase.RetainedName + "."
 		if preview.ReplacedDatabase.IsInPlace {
-			consequence = backups.InPlaceRestoreText + " The current data will be kept in " + preview.ReplacedDatabase.RetainedName + "."
+			consequence = restores.InPlaceRestoreText + " The current data will be kept in " +
+				preview.ReplacedDatabase.RetainedName + "."
 		}
 		return false, p.Confirm(ctx, to.Name, r.Confirm, consequence)
 	}
@@ -198,9 +200,9 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 		return
 	}
 	since := loss.Since.UTC().Format(time.DateTime)
-	differences := backups.DescribeDataLoss(*loss)
+	differences := restores.DescribeDataLoss(*loss)
 	if loss.NewUsers > 0 {
-		differences = append(differences, backups.DescribeNewUsers(*loss))
+		differences = append(differences, restores.DescribeNewUsers(*loss))
 	}
 	if len(differences)+len(loss.Sessions) == 0 {
 		printLine("All changes since %s UTC will no longer be live. Every table still has the same number of rows.", since)
@@ -246,7 +248,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 	}
 	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
 	if retained.IsInPlace {
-		consequence = retained.Name + " has the earlier data of " + database + ". " + backups.InPlaceUndoText
+		consequence = retained.Name + " has the earlier data of " + database + ". " + restores.InPlaceUndoText
 	}
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)

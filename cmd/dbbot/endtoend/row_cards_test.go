@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -63,7 +64,7 @@ func newRowRunner(t *testing.T) *statementRunner {
 	}
 	tools.Rows = rows.Tools{
 		Databases: tools.Databases, Policy: tools.Policy, Requests: runner, Statements: localCopyRunner{migrator.ForStatements(), t, copyURL},
-		Backups: backups.Tools{Targets: tools.Targets, Databases: tools.Databases, Requests: runner, CanRunStatements: true},
+		FindCopy: restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
 	}
 	runner.commands = commands.All(tools)
 	return runner

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
@@ -23,6 +25,7 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -31,8 +34,6 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // statementRunner runs statements for /db run like an approved request. It has its own server, because statements about roles affect
@@ -80,7 +81,7 @@ func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	}
 	tools.Rows = rows.Tools{
 		Databases: tools.Databases, Policy: tools.Policy, Requests: s, Statements: migrator.ForStatements(),
-		Backups: backups.Tools{Targets: tools.Targets, Databases: tools.Databases, Requests: s, CanRunStatements: true},
+		FindCopy: restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
 	}
 	return commands.All(tools)
 }

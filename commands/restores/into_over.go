@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
@@ -31,18 +32,34 @@ func RestoreOverCommand(t Tools) command.Command {
 	return t.restoreCommand(command.RestoreOverInfo, t.parseRestoreOver)
 }
 
-func (t Tools) restoreCommand(about command.CommandInfo, parse func(command.Values) (wantedBackup, ops.Target, error)) command.Command {
-	return command.ChangeCommand(command.Change[wantedBackup, RestorePlan]{
+func (t Tools) restoreCommand(
+	about command.CommandInfo, parse func(command.Values) (wantedRestore, ops.Target, error),
+) command.Command {
+	return command.ChangeCommand(command.Change[wantedRestore, RestorePlan]{
 		CommandInfo: about, Parse: parse, Plan: t.planRestore, Run: t.runRestore, InspectOrphaned: t.cleanUpAndInspectOrphanedRestore,
 		DescribeDifference: describeRestoreDifference, ApprovalCovers: RestorePlan.approvalCovers,
 	})
 }
 
+// wantedRestore is a backup as a person named it, and where it goes.
+type wantedRestore struct {
+	target      ops.Target
+	id          string // as typed
+	newDatabase string // empty if the backup replaces the live database
+	isCopy      bool
+	tables      []string // of a copy, as typed
+}
+
+func (t Tools) parseRestore(v command.Values) (wantedRestore, ops.Target, error) {
+	named, target, err := t.ParseBackup(v)
+	return wantedRestore{target: target, id: named.ID, newDatabase: v.Word("name")}, target, err
+}
+
 // parseRestoreOver refuses a backup of another database. The policy of the named database decides who approves, and that policy
 // must not open the data of another database.
-func (t Tools) parseRestoreOver(v command.Values) (wantedBackup, ops.Target, error) {
-	wanted, target, err := t.parseBackup(v)
-	if owner := t.findDatabaseByIDPrefix(wanted.id); err == nil && owner.Database != "" && owner != target {
+func (t Tools) parseRestoreOver(v command.Values) (wantedRestore, ops.Target, error) {
+	wanted, target, err := t.parseRestore(v)
+	if owner := t.FindDatabaseByIDPrefix(wanted.id); err == nil && owner.Database != "" && owner != target {
 		err = &ops.Error{
 			Message: ops.Printable(wanted.id, answer.MaxEchoedRunes) + " is a backup of " + answer.ShortName(owner.Database) +
 				", not of " + answer.ShortName(target.Database) + ".",
@@ -55,8 +72,8 @@ func (t Tools) parseRestoreOver(v command.Values) (wantedBackup, ops.Target, err
 // newDatabaseNamePattern matches names that need no quotes in SQL, and also allows hyphens.
 var newDatabaseNamePattern = lazyregexp.New(`^[a-z_][a-z0-9_-]{0,62}$`)
 
-func (t Tools) parseRestoreInto(v command.Values) (wantedBackup, ops.Target, error) {
-	wanted, target, err := t.parseBackup(v)
+func (t Tools) parseRestoreInto(v command.Values) (wantedRestore, ops.Target, error) {
+	wanted, target, err := t.parseRestore(v)
 	wanted.newDatabase = strings.ToLower(wanted.newDatabase)
 	if err == nil && !newDatabaseNamePattern.MatchString(wanted.newDatabase) {
 		err = &ops.Error{
@@ -67,13 +84,13 @@ func (t Tools) parseRestoreInto(v command.Values) (wantedBackup, ops.Target, err
 	return wanted, target, err
 }
 
-func (w wantedBackup) replacesLive() bool { return w.newDatabase == "" }
+func (w wantedRestore) replacesLive() bool { return w.newDatabase == "" }
 
-func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.PlannedChange[RestorePlan], error) {
+func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.PlannedChange[RestorePlan], error) {
 	exactPoint := t.suggestExactPoint(ctx, wanted)
-	backups, b, err := t.findBackup(ctx, wanted.target, wanted.id)
+	stored, b, err := t.FindBackup(ctx, wanted.target, wanted.id)
 	if err == nil {
-		err = backups.checkRestorable(b, wanted.replacesLive())
+		err = checkRestorable(stored, b, wanted.replacesLive())
 	}
 	if err != nil {
 		return command.PlannedChange[RestorePlan]{}, command.WithSuggestions(err, exactPoint)
@@ -90,11 +107,11 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 		return command.PlannedChange[RestorePlan]{}, err
 	}
 
-	view := backups.restorePlanView(b, preview, exactPoint)
-	backups.warnIfAfterLoss(&view, b)
+	view := restorePlanView(stored, b, preview, exactPoint)
+	warnIfAfterLoss(stored, &view, b)
 	return command.PlannedChange[RestorePlan]{
 		Plan: RestorePlan{
-			Alias: wanted.target.Database, Location: backups.Rules.StoreLocation, ID: b.ID, ArchiveSum: b.Archive.SHA256,
+			Alias: wanted.target.Database, Location: stored.Rules.StoreLocation, ID: b.ID, ArchiveSum: b.Archive.SHA256,
 			ReplacesLive: wanted.replacesLive(), SystemID: preview.SystemID, DatabaseName: preview.Name,
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
 			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsInPlace,
@@ -107,11 +124,11 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedBackup) (command.Pl
 
 // suggestExactPoint suggests a restore to the exact moment that the person named, if the provider can do it. A backup is always
 // from before this moment.
-func (t Tools) suggestExactPoint(ctx context.Context, wanted wantedBackup) []ops.Suggestion {
+func (t Tools) suggestExactPoint(ctx context.Context, wanted wantedRestore) []ops.Suggestion {
 	if _, isTime := parse.ParseAbsoluteTime(wanted.id); !isTime && wanted.id != command.LastReleaseWord {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, backups.OptionalReadTimeout)
 	defer cancel()
 	past, point, err := t.findProviderPoint(ctx, wantedPoint{wanted.target, wanted.id})
 	exact, refusal := command.RewindLookInfo, past.NoCopyReason
@@ -126,22 +143,22 @@ func (t Tools) suggestExactPoint(ctx context.Context, wanted wantedBackup) []ops
 
 // checkRestorable returns the reason why a backup cannot be restored. Only a verified backup may replace the live database. A
 // restore into a new database may use any other, because it is itself a test of the backup.
-func (d databaseBackups) checkRestorable(b backup.Backup, replacesLive bool) error {
+func checkRestorable(d backups.DatabaseBackups, b backup.Backup, replacesLive bool) error {
 	switch {
-	case !d.canDecrypt(b.Recipients):
+	case !d.CanDecrypt(b.Recipients):
 		return &ops.Error{
 			Message: string(b.ID) + " is encrypted, and dbbot has no key to decrypt it.",
 			Hint:    "Set DBBOT_AGE_IDENTITY to the key, or run `dbbot restore` on a machine that has the key.",
 		}
 	case b.FailedVerification() && !b.FailedOnlyForMissingRows(): // the plan shows missing rows to the approvers, so they may decide
 		return &ops.Error{
-			Message: string(b.ID) + " failed verification: " + summarizeFaults(b.LastVerification.Problems),
-			Hint:    d.describeOtherVerified(b.ID),
+			Message: string(b.ID) + " failed verification: " + backups.SummarizeFaults(b.LastVerification.Problems),
+			Hint:    d.DescribeOtherVerified(b.ID),
 		}
 	case replacesLive && b.LastVerification == nil:
 		return &ops.Error{
 			Message: string(b.ID) + " was never verified, so it cannot replace a live database.",
-			Hint:    d.describeOtherVerified(b.ID) + " To verify this one: /db backup verify " + string(b.ID),
+			Hint:    d.DescribeOtherVerified(b.ID) + " To verify this one: /db backup verify " + string(b.ID),
 		}
 	}
 	return nil
@@ -176,12 +193,14 @@ func incompleteBackupSections(b backup.Backup, preview restore.Preview) (section
 }
 
 // restorePlanView shows what the restore does. If it replaces the live database, the view first shows what is lost.
-func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Preview, exactPoint []ops.Suggestion) answer.View {
+func restorePlanView(
+	d backups.DatabaseBackups, b backup.Backup, preview restore.Preview, exactPoint []ops.Suggestion,
+) answer.View {
 	id, name := answer.ShortName(string(b.ID)), answer.ShortName(preview.Name)
 	view := answer.View{
-		Title: fmt.Sprintf("Restore %s into %s", id, name), Severity: verificationSeverity(b),
+		Title: fmt.Sprintf("Restore %s into %s", id, name), Severity: backups.VerificationSeverity(b),
 		Lead: answer.Textf("dbbot will restore the backup into a new database, compare it with the data at backup time, and then name it %s. "+
-			"Nothing else will change. %s", name, d.describeLastVerification(backup.VerifyByRestoring)),
+			"Nothing else will change. %s", name, d.DescribeLastVerification(backup.VerifyByRestoring)),
 	}
 
 	view.AddSections(incompleteBackupSections(b, preview)...)
@@ -190,9 +209,11 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		view.Title, view.Severity = fmt.Sprintf("Restore %s over %s", id, live), ops.Critical
 		view.Lead = answer.Textf("dbbot will restore the backup into a new database, compare it, and then replace %s with it. "+
 			"The current database will be kept as %s until someone deletes it. %s",
-			live, answer.ShortName(preview.ReplacedDatabase.RetainedName), d.describeLastVerification(backup.VerifyByRestoring))
+			live, answer.ShortName(preview.ReplacedDatabase.RetainedName),
+			d.DescribeLastVerification(backup.VerifyByRestoring))
 		if preview.ReplacedDatabase.IsInPlace {
-			view.Lead = answer.Textf("%v %s", describeInPlaceRestore(*preview.ReplacedDatabase), d.describeLastVerification(backup.VerifyByRestoring))
+			view.Lead = answer.Textf("%v %s", describeInPlaceRestore(*preview.ReplacedDatabase),
+				d.DescribeLastVerification(backup.VerifyByRestoring))
 		}
 
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
@@ -209,7 +230,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 		})
 	}
 
-	view.Parts = append(view.Parts, d.summaryParts(b)...)
+	view.Parts = append(view.Parts, d.SummaryParts(b)...)
 
 	space := ""
 	if preview.Current.FreeBytes > 0 {
@@ -228,7 +249,7 @@ func (d databaseBackups) restorePlanView(b backup.Backup, preview restore.Previe
 
 	view.AddSections(spaceSection(b, preview))
 	view.Notes = ops.Map(preview.Notes, answer.PlainText)
-	view.Short = d.restorePlanShort(b, preview)
+	view.Short = restorePlanShort(d, b, preview)
 	return view.WithNotes(ops.Map(exactPoint, func(n ops.Suggestion) answer.Text {
 		return answer.Text{{Text: "The provider can restore exactly that time: "}, answer.LiteralSpan("/db " + command.FormatCall(n.Call))}
 	})...)
@@ -276,7 +297,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
-		return unknownOutcomeView("The data may be replaced."), err
+		return answer.UnknownOutcomeView("The data may be replaced."), err
 	}
 	if err != nil {
 		problems := ops.Map(result.Problems, func(problem string) answer.Part {
@@ -284,7 +305,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		})
 		view := plan.notRestoredView(result.Leftovers)
 		view.Parts = problems
-		view.Short.AddProblem(ops.Critical, firstSentences(result.Problems, "problem")...)
+		view.Short.AddProblem(ops.Critical, answer.FirstSentences(result.Problems, "problem")...)
 		return view, err
 	}
 	return addUndoRestoreSection(restoredView(plan.Alias, result), plan.Alias, result), nil
@@ -311,7 +332,7 @@ func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request app
 		}
 		view = addUndoRestoreSection(view, plan.Alias, result)
 	}
-	return outcome, view.WithNotes(leftoverNotes(run.Repairs)...), nil
+	return outcome, view.WithNotes(backups.LeftoverNotes(run.Repairs)...), nil
 }
 
 // addUndoRestoreSection adds buttons that undo the restore or drop the replaced database. They name this database, because later

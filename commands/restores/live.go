@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -26,7 +27,7 @@ func RewindLiveCommand(t Tools) command.Command {
 
 func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.PlannedChange[rewindPlan], error) {
 	if t.meansDbbotBackup(wanted) {
-		_, b, err := t.findBackupBeforeOrOldest(ctx, wanted)
+		_, b, err := t.FindBackupBeforeOrOldest(ctx, wanted.Target, wanted.TypedPoint)
 		if err != nil {
 			return command.PlannedChange[rewindPlan]{}, err
 		}
@@ -44,7 +45,7 @@ func (t Tools) planRewindLive(ctx context.Context, wanted wantedPoint) (command.
 		look := command.RewindLookInfo.Call(wanted.TypedPoint, wanted.Target.Database)
 		return command.PlannedChange[rewindPlan]{}, &ops.Error{
 			Message: past.NoRestoreReason, Hint: "You can restore the old data to a copy instead.",
-			Suggestions: []ops.Suggestion{{Name: ViewPastDataButtonName, Call: look}},
+			Suggestions: []ops.Suggestion{{Name: command.ViewPastDataButtonName, Call: look}},
 		}
 	case !past.RetainsPresentState && t.Databases[wanted.Target.Database].Backups == nil:
 		return command.PlannedChange[rewindPlan]{}, &ops.Error{
@@ -104,7 +105,7 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 	beginning := answer.Text{{Text: past.Service + " returns " + past.Scope + " to its data from "}}
 	view := answer.View{
 		Title: "Restore earlier data of " + answer.ShortName(target.Database), Severity: ops.Critical,
-		Lead: slices.Concat(beginning, DescribePoint(point), answer.PlainText(". "+retention)),
+		Lead: slices.Concat(beginning, backups.DescribePoint(point), answer.PlainText(". "+retention)),
 	}
 	view.AddSection(answer.Section{
 		ID: "lost", Title: "Lost", Severity: ops.Critical, Summary: describeLossPeriod(point.At, time.Now()),
@@ -132,7 +133,7 @@ func rewindPlanView(target ops.Target, past restorepoint.History, point restorep
 	}
 	view.Short.AddParagraph(ops.NoSeverity, answer.PlainText(retention+" Migrations applied since then will be pending again."))
 	view.Short.AddParagraph(ops.NoSeverity, view.Notes...)
-	view.Short.Notes = []answer.Text{answer.Textf("%s · %v", past.Service, DescribePoint(point))}
+	view.Short.Notes = []answer.Text{answer.Textf("%s · %v", past.Service, backups.DescribePoint(point))}
 	return view
 }
 
@@ -145,14 +146,15 @@ func (t Tools) backUpIfNeededAndRewindLive(ctx context.Context, request approval
 	copyName := restorepoint.RetainedCopyName(int64(request.ID), request.RequestedAt)
 	retained, failureView := providerCopySection(plan.Service, plan.Alias, copyName), answer.View{}
 	if !past.RetainsPresentState {
-		id, err := t.TakeRequiredBackup(ctx, plan.Alias, request, "Nothing was restored", progress)
+		id, err := backups.TakeRequiredBackup(ctx, t.RequiredBackups, plan.Alias, request, "Nothing was restored",
+			progress)
 		if err != nil {
 			return answer.View{}, err
 		}
 		retained = answer.Section{
 			ID: "kept", Title: "Kept",
-			Summary: answer.Text{{Text: "the previous data is the backup "}, LiteralBackupID(id)},
-			Buttons: []answer.Button{RestoreDataButton(command.RestoreOverInfo.Call(string(id), plan.Alias),
+			Summary: answer.Text{{Text: "the previous data is the backup "}, backups.LiteralBackupID(id)},
+			Buttons: []answer.Button{command.RestoreDataButton(command.RestoreOverInfo.Call(string(id), plan.Alias),
 				"The previous data replaces the current data.")},
 		}
 		failureView.AddSection(retained)
@@ -208,7 +210,8 @@ func (t Tools) determineOrphanedRewindOutcome(ctx context.Context, request appro
 		progress := answer.NonEmptyLines(past.NoRestoreReason) // the provider has begun, and needs some more minutes
 		return command.ChangeDone, view.WithNotes(progress...), nil
 	case !past.RetainsPresentState:
-		return command.ChangeUnclear, unknownOutcomeView(plan.Service + " does not say whether the restore has started. Check its console."), nil
+		state := plan.Service + " does not say whether the restore has started. Check its console."
+		return command.ChangeUnclear, answer.UnknownOutcomeView(state), nil
 	}
 	return command.ChangeNotDone, answer.View{
 		Title: "Nothing was restored", Lead: answer.PlainText(plan.Service + " has no copy of the previous data, so the restore never started."),

@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"context"
@@ -73,7 +73,7 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past 
 	if err != nil {
 		return past, point, err
 	}
-	at, isTime, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
+	at, isTime, err := t.ParseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
 	if err != nil {
 		return past, point, err
 	}
@@ -91,13 +91,6 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past 
 		err = ops.NewError(ops.Textf("%s has no data from %v.", past.Service, ops.Time(at)), ops.Words(hint), nil)
 	}
 	return past, restorepoint.Point{At: at}, err
-}
-
-func DescribePoint(p restorepoint.Point) answer.Text {
-	if p.Name == "" {
-		return answer.Text{answer.MomentSpan(p.At)}
-	}
-	return answer.Textf("%v, %v", answer.LiteralName(p.Name), answer.MomentSpan(p.At))
 }
 
 // providerIdentity identifies the provider's project, so that an approval is valid only there.
@@ -128,4 +121,10 @@ func (t Tools) waitUntilCopyExists(ctx context.Context, alias, copyName string) 
 // describeLossPeriod says for how long the changes are missing in an earlier state.
 func describeLossPeriod(since, now time.Time) answer.Text {
 	return answer.Text{{Text: "all changes since "}, answer.MomentSpan(since), {Text: ", " + answer.FormatElapsed(now, since) + " ago"}}
+}
+
+// wantedPoint is a moment in the past of a database, as a person typed it.
+type wantedPoint struct {
+	Target     ops.Target
+	TypedPoint string
 }

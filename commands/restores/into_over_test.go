@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -82,9 +82,9 @@ func (f *fakeRestores) CleanUpAndFindRestoreOutcome(context.Context, string, ser
 	return f.orphanedOutcome, f.changeErr
 }
 
-// restoreTools adds a server for restores to the tools that take backups.
-func restoreTools(s service.StoreContents) (*fakeRestores, *fakeBackupTaker, Tools) {
-	dumps, tools := backupTakerTools(s)
+// restoreTools adds a server for restores to the tools that read backups.
+func restoreTools(s service.StoreContents) (*fakeRestores, Tools) {
+	tools := BackupTools(s)
 	r := &fakeRestores{
 		preview: restore.Preview{
 			SystemID: "7291", Name: "shop", ServerAddress: "db1:5432", Major: 15, ReplacedDatabase: &restore.LiveDatabase{RetainedName: "shop_old_20261123_100000"},
@@ -99,12 +99,12 @@ func restoreTools(s service.StoreContents) (*fakeRestores, *fakeBackupTaker, Too
 		},
 	}
 	tools.Restores = r
-	return r, dumps, tools
+	return r, tools
 }
 
 // An approved plan still runs after an upgrade. Older plans named the program that restores.
 func TestRestorePlanApprovedBeforeDbbotUpgradeStaysApproved(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	change := ParseChange(t, tools, "restore latest over orders")
 	planned, err := change.Plan(t.Context())
 	if err != nil {
@@ -119,7 +119,7 @@ func TestRestorePlanApprovedBeforeDbbotUpgradeStaysApproved(t *testing.T) {
 
 // A person who names a moment gets the backup from before it, and a note if the provider can return to this exact moment.
 func TestRestoreToTimeSuggestsExactRewindAtProvider(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	at := BackupsReadAt.Add(-time.Hour)
 	neon := &FakeProvider{History: restorepoint.History{Service: "Neon", EarliestMoment: at.Add(-time.Hour), LatestMoment: BackupsReadAt}}
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
@@ -131,17 +131,20 @@ func TestRestoreToTimeSuggestsExactRewindAtProvider(t *testing.T) {
 			t.Errorf("%s: got %v, %+v, want the suggestion %s", line, err, refused, want)
 		}
 	}
-	if got := planAsText(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders"); !strings.Contains(got, "restore exactly that time: /db restore live "+at.Format(command.PointTimeFormat)) {
+	got := PlanAsText(t, tools, "restore "+at.Format(command.PointTimeFormat)+" over orders")
+	if !strings.Contains(got, "restore exactly that time: /db restore live "+at.Format(command.PointTimeFormat)) {
 		t.Errorf("plan = %s\nwant a note about restore live", got)
 	}
 }
 
 func TestRestorePlansMatchGoldenFiles(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
-	ExpectGolden(t, "restore_into_plan.golden", planAsText(t, tools, "restore orders-20261122 into Shop_Before -- to look"))
-	ExpectGolden(t, "restore_over_plan.golden", planAsText(t, tools, "restore latest over orders"))
-	ExpectGolden(t, "restore_undo_plan.golden", planAsText(t, tools, "restore undo orders"))
-	ExpectGolden(t, "restore_release_plan.golden", planAsText(t, tools, "restore release orders shop_old_20261101_090000"))
+	_, tools := restoreTools(NightlyBackups())
+	ExpectGolden(t, "restore_into_plan.golden",
+		PlanAsText(t, tools, "restore orders-20261122 into Shop_Before -- to look"))
+	ExpectGolden(t, "restore_over_plan.golden", PlanAsText(t, tools, "restore latest over orders"))
+	ExpectGolden(t, "restore_undo_plan.golden", PlanAsText(t, tools, "restore undo orders"))
+	ExpectGolden(t, "restore_release_plan.golden",
+		PlanAsText(t, tools, "restore release orders shop_old_20261101_090000"))
 }
 
 func TestRestorePhrasingsNormalizeToCanonicalCommand(t *testing.T) {
@@ -174,29 +177,32 @@ func TestImpossibleRestoresAreRefusedWithReason(t *testing.T) {
 		"restore release orders shop_old_20261102": "refused: There is no “shop_old_20261102” among the previous databases. There is shop_old_20261123_090000, shop_old_20261101_090000.",
 		"restore orders-20261122 into shop_before": "refused: There is a database shop_before already. Give another name.",
 	} {
-		r, _, tools := restoreTools(NightlyBackups())
+		r, tools := restoreTools(NightlyBackups())
 		if strings.HasSuffix(line, "shop_before") {
 			r.readErr = other
 		}
-		if got := planAsText(t, tools, line); got != want {
+		if got := PlanAsText(t, tools, line); got != want {
 			t.Errorf("%s: got %s, want %s", line, got, want)
 		}
 	}
-	r, _, tools := restoreTools(NightlyBackups())
+	r, tools := restoreTools(NightlyBackups())
 	r.replaced = nil
-	if got := planAsText(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: There is no previous database of orders") {
+	got := PlanAsText(t, tools, "restore undo orders")
+	if !strings.HasPrefix(got, "refused: There is no previous database of orders") {
 		t.Errorf("nothing to undo: got %s, want a refusal", got)
 	}
 	r.replaceableErr, r.replaced = &ops.Error{Message: "dbbot's own tables lie in orders."}, []restore.RetainedDatabase{{Name: "shop_old"}}
-	if got := planAsText(t, tools, "restore undo orders"); !strings.HasPrefix(got, "refused: dbbot's own tables lie in orders.") {
+	got = PlanAsText(t, tools, "restore undo orders")
+	if !strings.HasPrefix(got, "refused: dbbot's own tables lie in orders.") {
 		t.Errorf("undo over dbbot's tables: got %s, want a refusal", got)
 	}
-	if got := planAsText(t, tools, "restore release orders"); strings.HasPrefix(got, "refused") {
+	if got := PlanAsText(t, tools, "restore release orders"); strings.HasPrefix(got, "refused") {
 		t.Errorf("release: got %s, want a plan", got)
 	}
 	tools.Databases["orders"].Backups.HasKey = false
 	for _, line := range []string{"restore latest over orders", "restore orders-20261122 into shop_x"} {
-		if got := planAsText(t, tools, line); !strings.Contains(got, "is encrypted, and dbbot has no key to decrypt it.") {
+		got := PlanAsText(t, tools, line)
+		if !strings.Contains(got, "is encrypted, and dbbot has no key to decrypt it.") {
 			t.Errorf("without a key: got %s, want a refusal", got)
 		}
 	}
@@ -224,15 +230,15 @@ func TestRestoreCommandsRunAndReportCancellation(t *testing.T) {
 		"restore undo orders":                      "undo orders: shop_old_20261123_090000",
 		"restore release orders":                   "drop orders: shop_old_20261123_090000",
 	} {
-		r, _, tools := restoreTools(NightlyBackups())
-		output, err := runAsText(t, tools, line)
+		r, tools := restoreTools(NightlyBackups())
+		output, err := RunAsText(t, tools, line)
 		if err != nil || len(r.calls) != 1 || r.calls[0] != want {
 			t.Errorf("%s: calls = %q, %v, want %q", line, r.calls, err, want)
 		}
 		ExpectGolden(t, "restore_"+map[bool]string{true: "into"}[strings.Contains(line, "into")]+map[bool]string{true: "over"}[strings.Contains(line, "over")]+
 			map[bool]string{true: "undo"}[strings.Contains(line, "undo")]+map[bool]string{true: "release"}[strings.Contains(line, "release")]+"_ran.golden", output)
 		r.changeErr = fmt.Errorf("stopped: %w", context.Canceled)
-		output, err = runAsText(t, tools, line)
+		output, err = RunAsText(t, tools, line)
 		if !errors.Is(err, context.Canceled) || strings.Contains(output, "good") {
 			t.Errorf("%s, cancelled: got %s, %v, want context.Canceled", line, output, err)
 		}
@@ -256,7 +262,7 @@ func TestOrphanedRestoreReportsWhetherItFinished(t *testing.T) {
 		{"restore orders-20261122 into shop_x", command.ChangeDone, "Restored: OK\n\nshop_x has the data of the backup."},
 		{"restore orders-20261122 into shop_x", command.ChangeNotDone, "Nothing changed\n\ndbbot did not create shop_x. The partial restore is deleted."},
 	} {
-		r, _, tools := restoreTools(NightlyBackups())
+		r, tools := restoreTools(NightlyBackups())
 		r.orphanedOutcome = restore.OrphanedRunOutcome{IsFinished: tt.outcome == command.ChangeDone, Repairs: []string{"dbbot_scratch_1"}}
 		if strings.Contains(tt.line, "over") && tt.outcome == command.ChangeDone {
 			r.orphanedOutcome.RetainedName = "shop_old_1"
@@ -279,7 +285,7 @@ func TestOrphanedRestoreReportsWhetherItFinished(t *testing.T) {
 
 func TestOrphanedUndoOrReleaseIsDoneIfRetainedDatabaseIsGone(t *testing.T) {
 	for _, line := range []string{"restore undo orders", "restore release orders"} {
-		r, _, tools := restoreTools(NightlyBackups())
+		r, tools := restoreTools(NightlyBackups())
 		change := ParseChange(t, tools, line)
 		planned, err := change.Plan(t.Context())
 		if err != nil {
@@ -310,7 +316,7 @@ func TestOrphanedUndoOrReleaseIsDoneIfRetainedDatabaseIsGone(t *testing.T) {
 }
 
 func TestRestorePlanChangesWithMissingRoles(t *testing.T) {
-	r, _, tools := restoreTools(NightlyBackups())
+	r, tools := restoreTools(NightlyBackups())
 	change := ParseChange(t, tools, "restore latest over orders")
 	before, _ := change.Plan(t.Context())
 	r.preview.MissingRoles = []string{"shop_app", "somebody"}
@@ -323,13 +329,14 @@ func TestRestorePlanChangesWithMissingRoles(t *testing.T) {
 
 // dbbot does not say that it removed what it could not remove.
 func TestFailedRestoreReportsLeftoverDatabase(t *testing.T) {
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	restores.changeErr, restores.leftovers = &ops.Error{Message: "The server went away."}, []string{"The unfinished database dbbot_scratch_1 could not be removed."}
 	for words, want := range map[string]string{
 		"restore latest into shop_before orders": "dbbot did not create shop_before. The unfinished database dbbot_scratch_1 could not be removed.",
 		"restore latest over orders":             "shop is unchanged. The unfinished database dbbot_scratch_1 could not be removed.",
 	} {
-		if output, err := runAsText(t, tools, words); err == nil || !strings.Contains(output, want) || strings.Contains(output, "is removed") {
+		output, err := RunAsText(t, tools, words)
+		if err == nil || !strings.Contains(output, want) || strings.Contains(output, "is removed") {
 			t.Errorf("%s: got %v\n%s\nwant an error and %q", words, err, output, want)
 		}
 	}
@@ -337,7 +344,7 @@ func TestFailedRestoreReportsLeftoverDatabase(t *testing.T) {
 
 // If the id stands inside the path, dbbot suggests only the form of the command. A corrected line could mean another restore.
 func TestMistypedRestoreShowsUsageOfBothForms(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	for _, line := range []string{"restore latest ovre orders", "restore latest"} {
 		_, err := AllCommands(tools).ParseLine(line)
 		output := ops.ExplainError(err, "")
@@ -352,8 +359,9 @@ func TestRestorePlanListsIncompleteObjects(t *testing.T) {
 	left := backup.IncompleteObject{Object: "foreign key has_parent of public.child", State: "not validated", Why: "it is violated", SQLState: "23503"}
 	store := NightlyBackups()
 	store.Backups[0].LastVerification.IncompleteObjects = []backup.IncompleteObject{left}
-	_, _, tools := restoreTools(store)
-	if output := planAsText(t, tools, "restore latest over orders"); !strings.Contains(output, "has_parent of public.child is not validated") {
+	_, tools := restoreTools(store)
+	output := PlanAsText(t, tools, "restore latest over orders")
+	if !strings.Contains(output, "has_parent of public.child is not validated") {
 		t.Errorf("plan = %s\nwant the foreign key that is not validated", output)
 	}
 }
@@ -364,11 +372,12 @@ func TestRestoreDataLossIsDescribedByDifferenceInRowCounts(t *testing.T) {
 		MissingTables: []string{"public.gifts"},
 	}
 	want := "orders has about 2,401,220 rows now, and 2,400,000 rows in the backup. lines has an unknown number of rows now, and 1 row in the backup. items has 7 rows now, and 8 rows in the backup. gifts is not in the backup."
-	if got := strings.Join(backups.DescribeDataLoss(lost), " "); got != want {
+	if got := strings.Join(restores.DescribeDataLoss(lost), " "); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	lost.MissingTables = []string{"shop.gifts"}
-	if got := backups.DescribeDataLoss(lost); !strings.HasPrefix(got[0], "public.orders has") || got[3] != "shop.gifts is not in the backup." {
+	got := restores.DescribeDataLoss(lost)
+	if !strings.HasPrefix(got[0], "public.orders has") || got[3] != "shop.gifts is not in the backup." {
 		t.Errorf("with two schemas: got %s, want qualified names", got)
 	}
 }

@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"strings"
@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -57,7 +57,7 @@ func TestLatestBackupStaysAChoiceAfterLoss(t *testing.T) {
 
 func TestRestoreCardWarnsOnlyOfBackupFromAfterLoss(t *testing.T) {
 	contents, kept := backupsAfterLoss()
-	_, _, tools := restoreTools(contents)
+	_, tools := restoreTools(contents)
 	for line, wantsWarning := range map[string]bool{
 		"restore latest over orders":                                  true,
 		"restore copy latest orders":                                  true,
@@ -82,9 +82,9 @@ func TestRestoreOfWipedDatabaseBeginsAtTheLastGoodTime(t *testing.T) {
 	}
 
 	tools := BackupTools(contents)
-	wired := tools.Wire().Backups
+	wired := tools.Wire().Restores
 	wired.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
-	tools.Use(backups.StateBeforeLossCommand(wired))
+	tools.Use(restores.StateBeforeLossCommand(wired))
 
 	buttons := listButtons(Ask(t, tools, Ana, "restore orders").FirstAnswer())
 	if first := command.FormatCall(buttons[0].Call); !strings.Contains(first, string(good)) {

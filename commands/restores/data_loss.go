@@ -1,31 +1,13 @@
-package backups
+package restores
 
 import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 )
-
-// The names of the buttons that belong to a restore point.
-const (
-	ViewPastDataButtonName = "Restore to a copy"
-	RestoreDataButtonName  = "Replace data"
-)
-
-func DataLossWarning(since time.Time) string {
-	return "The live database loses all changes since " + since.UTC().Format("2 January 15:04 UTC") + "."
-}
-
-func RestoreDataButton(call ops.CommandCall, warning string) answer.Button {
-	return answer.Button{Name: RestoreDataButtonName, Style: answer.Danger, Call: call, Confirm: &answer.Confirm{
-		Title: "Replace the live data?", Text: warning + " dbbot keeps a copy.", Yes: "Request", No: answer.GoBack,
-	}}
-}
 
 // DescribeDataLoss lists how the tables of the live database differ from the backup. It omits the schema of table names if all tables are
 // in public.
@@ -69,5 +51,3 @@ func DescribeNewUsers(loss restore.DataLoss) string {
 	return "auth.users has " + answer.FormatGroupedCount(loss.NewUsers, "user") + " more than in the backup. " +
 		"New users keep their login, but lose their rows, such as a profile."
 }
-
-const CopyRowsBackText = "Restore missing rows"

@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"cmp"
@@ -138,7 +138,8 @@ func (t Tools) inspectOrphanedCopyDeletion(ctx context.Context, _ approval.Reque
 		exists, err = slices.ContainsFunc(copies, func(c TemporaryCopy) bool { return c.copyReference == p }), readError
 	}
 	if exists || err != nil {
-		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))), err
+		state := answer.Textf("%v still exists.", answer.LiteralName(p.CopyName))
+		return command.ChangeNotDone, answer.NothingChangedView(state), err
 	}
 	return command.ChangeDone, p.deletedView(), nil
 }

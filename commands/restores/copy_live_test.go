@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"encoding/json"
@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -19,7 +19,7 @@ import (
 
 func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	neon := NewFakeNeon()
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
 	change := ParseChange(t, tools, "rewind look nightly orders")
 	planned, err := change.Plan(t.Context())
@@ -34,10 +34,11 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	if outcome, _, err := change.InspectOrphaned(t.Context(), SampleRequest, planned.Plan); outcome != command.ChangeDone || err != nil {
 		t.Errorf("after a crash: outcome = %s, %v, want done", outcome, err)
 	}
-	if over, err := tools.Wire().Backups.ListExpiredCopies(t.Context(), "orders", time.Now()); err != nil || len(over) != 0 {
+	over, err := tools.Wire().Restores.ListExpiredCopies(t.Context(), "orders", time.Now())
+	if err != nil || len(over) != 0 {
 		t.Errorf("expired copies = %+v, %v, want none yet", over, err)
 	}
-	over, err := tools.Wire().Backups.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
+	over, err = tools.Wire().Restores.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
 	if err != nil || len(over) != 1 || over[0].Delete(t.Context()) != nil || neon.History.HasCopy(called) {
 		t.Errorf("expired copies after a day = %+v, %v, want one that can be deleted", over, err)
 	}
@@ -69,7 +70,7 @@ func TestRewindLookOffersButtonForEachTableWithMissingRows(t *testing.T) {
 		"carts":             "restore rows orders_20261122_030000_7f3a orders",
 		"carts order_items": "restore rows orders_20261122_030000_7f3a orders|restore rows orders_20261122_030000_7f3a orders public.carts|restore rows orders_20261122_030000_7f3a orders public.order_items",
 	} {
-		restores, _, tools := restoreTools(NightlyBackups())
+		restores, tools := restoreTools(NightlyBackups())
 		tools.Statements = StubStatementRunner{}
 		for _, table := range strings.Fields(missing) {
 			restores.preview.Current.DataLoss.ChangedTables = append(restores.preview.Current.DataLoss.ChangedTables,
@@ -97,7 +98,7 @@ func TestRewindLookOffersButtonForEachTableWithMissingRows(t *testing.T) {
 
 func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 	neon := NewFakeNeon()
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	requiredBackups := &FakeRequiredBackups{}
 	tools.RequiredBackups = requiredBackups
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
@@ -114,7 +115,10 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 		t.Fatalf("got %v, calls %q\n%s\nwant one restore in place and no backup", err, neon.Calls, view.FormatText())
 	}
 	outcome, _ := json.Marshal(view)
-	if undo := command.FormatCall(requests.FindButtonCall(approval.Request{State: approval.Succeeded, OutcomeView: outcome}, backups.RestoreDataButtonName)); undo != "restore live "+kept+" orders" {
+	undo := command.FormatCall(requests.FindButtonCall(approval.Request{
+		State: approval.Succeeded, OutcomeView: outcome,
+	}, command.RestoreDataButtonName))
+	if undo != "restore live "+kept+" orders" {
 		t.Errorf("undo button = %q, want restore live to %s", undo, kept)
 	}
 	neon.History.RetainsPresentState = false
@@ -124,7 +128,7 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 }
 
 func TestRewindRefusesUnavailablePointsInTime(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	neon := NewFakeNeon()
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
 	for line, want := range map[string]string{
@@ -148,9 +152,11 @@ func TestRewindRefusesUnavailablePointsInTime(t *testing.T) {
 // For lost rows, dbbot prefers a backup from before the loss, because rows can be copied back from a backup.
 func TestBackupBeforeShowsBackupOrProviderDataFromBeforeGivenTime(t *testing.T) {
 	t.Parallel()
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	lost := func(at string) string {
-		return answer.View{Parts: []answer.Part{{Section: new(tools.Wire().Backups.StateBeforeLossSection(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: at}))}}}.FormatText()
+		wanted := restores.WantedPoint{Target: Orders, TypedPoint: at}
+		section := tools.Wire().Restores.StateBeforeLossSection(t.Context(), wanted)
+		return answer.View{Parts: []answer.Part{{Section: &section}}}.FormatText()
 	}
 	if text := lost("2026-11-22T12:00Z"); !strings.Contains(text, "data from 2026-11-22 03:00") {
 		t.Errorf("got %s\nwant the backup of November 22", text)
@@ -170,7 +176,7 @@ func TestBackupBeforeShowsBackupOrProviderDataFromBeforeGivenTime(t *testing.T) 
 func TestRestoreReleaseDeletesStateRetainedAtProvider(t *testing.T) {
 	t.Parallel()
 	neon := NewFakeNeon()
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
 	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
 	const kept, stays = "dbbot-kept-7-20261220-135500", "dbbot-kept-3-20261201-100000"

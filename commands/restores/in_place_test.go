@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 )
 
 func TestRestoreCardsAtSupabaseSayWhatIsReplaced(t *testing.T) {
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	restores.preview.ReplacedDatabase = &restore.LiveDatabase{RetainedName: "postgres_before_20261123", IsInPlace: true}
 	restores.preview.MissingRoles, restores.preview.Notes = nil, nil
 	restores.preview.Current.DataLoss.Sessions, restores.preview.Current.DataLoss.NewUsers = nil, 12

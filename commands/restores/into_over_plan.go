@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 )
@@ -46,7 +47,7 @@ func describeRestoreDifference(was, is RestorePlan) string {
 		schema = "The approval was only for rows, but this version of dbbot also replaces the schema."
 	}
 
-	return cmp.Or(describeOtherBackup(was.ID, is.ID), roles, schema)
+	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema)
 }
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.

@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 )
 
 func TestPartialCopyNamesItsTablesOnBothCards(t *testing.T) {
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	change := ParseChange(t, tools, "restore copy latest orders tables=carts,app.Users")
 	planned, err := change.Plan(t.Context())
 	if err != nil {
@@ -31,7 +31,7 @@ func TestPartialCopyNamesItsTablesOnBothCards(t *testing.T) {
 }
 
 func TestRestoreWithoutSpaceOffersWhatNeedsLess(t *testing.T) {
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	restores.preview.LacksSpace, restores.preview.Faults = true, []string{"The server is full."}
 
 	_, err := ParseChange(t, tools, "restore latest over orders").Plan(t.Context())
@@ -43,7 +43,7 @@ func TestRestoreWithoutSpaceOffersWhatNeedsLess(t *testing.T) {
 }
 
 func TestCopyOnAnotherServerSaysWhereItIs(t *testing.T) {
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	restores.preview.SystemID = "spare"
 	change := ParseChange(t, tools, "restore copy latest orders")
 	planned, err := change.Plan(t.Context())

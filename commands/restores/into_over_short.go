@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
@@ -13,7 +14,7 @@ import (
 )
 
 // restorePlanShort is the card of a restore. What is lost comes first.
-func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Preview) *answer.View {
+func restorePlanShort(d backups.DatabaseBackups, b backup.Backup, preview restore.Preview) *answer.View {
 	live := answer.ShortName(d.Target.Database)
 	short := answer.NewShort(ops.OK, fmt.Sprintf("Restore a backup of %s into %s", live, answer.ShortName(preview.Name)))
 	effect := answer.Textf("dbbot creates the database %v. The live data does not change.", answer.LiteralName(preview.Name))
@@ -24,7 +25,8 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 			answer.LiteralName(preview.ReplacedDatabase.RetainedName))
 
 		loss := *preview.Current.DataLoss
-		lines := append([]answer.Text{describeLostChanges(b.Started)}, firstSentences(DescribeDataLoss(loss), "table")...)
+		lines := append([]answer.Text{describeLostChanges(b.Started)},
+			answer.FirstSentences(DescribeDataLoss(loss), "table")...)
 		if preview.ReplacedDatabase.IsInPlace {
 			effect = describeInPlaceRestore(*preview.ReplacedDatabase)
 		}
@@ -38,8 +40,10 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 	}
 
 	if v := b.LastVerification; v != nil {
-		addListedProblem(short, ops.Critical, "Rows will be missing.", firstSentences(listMissingRows(*v, preview), "table"))
-		addListedProblem(short, ops.Warning, "The restore will not be exact.", describeObjects(v.IncompleteObjects))
+		addListedProblem(short, ops.Critical, "Rows will be missing.",
+			answer.FirstSentences(listMissingRows(*v, preview), "table"))
+		addListedProblem(short, ops.Warning, "The restore will not be exact.",
+			backups.DescribeObjects(v.IncompleteObjects))
 	}
 	if len(preview.MissingRoles) > 0 {
 		roles := ops.Plural(len(preview.MissingRoles), "role", "roles")
@@ -51,7 +55,7 @@ func (d databaseBackups) restorePlanShort(b backup.Backup, preview restore.Previ
 	}
 
 	short.AddParagraph(ops.NoSeverity, effect)
-	addBackupEvidence(short, b)
+	backups.AddBackupEvidence(short, b)
 	short.Notes = append(short.Notes, answer.PrintableLines(preview.Notes)...)
 	return short
 }
@@ -102,11 +106,29 @@ func formatRepairSQL(result restore.Report) string {
 
 // addRestoreGaps says what a restored database lacks, missing rows first.
 func addRestoreGaps(short *answer.View, result restore.Report) {
-	short.AddProblem(ops.Critical, firstSentences(result.IncompleteTables, "table")...)
-	addListedProblem(short, ops.Warning, "These objects differ from the backup:", describeObjects(result.IncompleteObjects))
+	short.AddProblem(ops.Critical, answer.FirstSentences(result.IncompleteTables, "table")...)
+	addListedProblem(short, ops.Warning, "These objects differ from the backup:",
+		backups.DescribeObjects(result.IncompleteObjects))
 
 	if slices.ContainsFunc(result.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.RepairSQL != "" }) {
 		short.AddCode("SQL to repair it", formatRepairSQL(result))
 	}
 	short.Notes = append(short.Notes, answer.PrintableLines(result.Notes)...)
+}
+
+// warnIfAfterLoss tells approvers that an earlier backup has data that the chosen one lacks.
+func warnIfAfterLoss(d backups.DatabaseBackups, view *answer.View, chosen backup.Backup) {
+	earlier, loss := backup.FindBackupBeforeLoss(d.Backups, chosen.ID)
+	if loss == "" {
+		return
+	}
+
+	lines := []answer.Text{
+		answer.Textf("%v %v", answer.StrongSpan("This backup may lack the data that you want."),
+			backups.DescribeLoss(earlier, loss)),
+		answer.Textf("To restore that one, use its id: %v", backups.LiteralBackupID(earlier.ID)),
+	}
+	view.AddSection(answer.Section{ID: "after_loss", Title: "Taken after a loss", Severity: ops.Warning, Lines: lines})
+	view.Short.Severity = max(view.Short.Severity, ops.Warning)
+	view.Short.Parts = slices.Insert(view.Short.Parts, 0, answer.Part{Section: answer.Paragraph(ops.Warning, lines...)})
 }

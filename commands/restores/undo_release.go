@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -63,7 +64,7 @@ func (u undoRestoreOrDeleteRetained) planChange(ctx context.Context, p RetainedD
 		return u.planDeletionOfProviderCopy(ctx, p)
 	}
 	if database.Backups == nil {
-		return planned, noBackupStoreError(target)
+		return planned, backups.NoBackupStoreError(target)
 	}
 	replaced, identity, err := u.tools.Restores.ListReplacedDatabases(ctx, p.Alias)
 	if err != nil {
@@ -149,10 +150,10 @@ func (u undoRestoreOrDeleteRetained) runChange(
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
-		return unknownOutcomeView("The data may be replaced."), err
+		return answer.UnknownOutcomeView("The data may be replaced."), err
 	}
 	if err != nil {
-		return nothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
+		return answer.NothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
 	}
 	view := answer.View{
 		Title: "Restore undone", Severity: ops.OK,
@@ -187,7 +188,7 @@ func (u undoRestoreOrDeleteRetained) cleanUpAndInspectOrphaned(
 		return command.ChangeUnclear, answer.View{}, err
 	}
 	outcome, view, err := u.checkIfStillRetained(ctx, plan)
-	return outcome, view.WithNotes(leftoverNotes(run.Repairs)...), err
+	return outcome, view.WithNotes(backups.LeftoverNotes(run.Repairs)...), err
 }
 
 func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p RetainedDatabasePlan) (command.ChangeOutcome, answer.View, error) {
@@ -196,11 +197,12 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
 	case identity.WithoutTimeline().System != p.SystemID:
-		return command.ChangeUnclear, unknownOutcomeView("Another server now answers under this name."), nil
+		return command.ChangeUnclear, answer.UnknownOutcomeView("Another server now answers under this name."), nil
 	case slices.ContainsFunc(replaced, func(a restore.RetainedDatabase) bool {
 		return a.Name == p.RetainedName && a.Since.Equal(p.RetainedSince)
 	}):
-		return command.ChangeNotDone, nothingChangedView(answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))), nil
+		state := answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))
+		return command.ChangeNotDone, answer.NothingChangedView(state), nil
 	}
 	return command.ChangeDone, answer.View{
 		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralName(p.RetainedName), {Text: " is no longer kept."}},
@@ -228,8 +230,9 @@ func (u undoRestoreOrDeleteRetained) planDeletionOfProviderCopy(
 	case u.isUndo:
 		live := command.RewindLiveInfo.Call(copies[i].Name, p.Alias)
 		return planned, &ops.Error{
-			Message: "The previous data is at " + past.Service + ".",
-			Hint:    "Type /db " + command.FormatCall(live), Suggestions: []ops.Suggestion{{Name: RestoreDataButtonName, Call: live}},
+			Message:     "The previous data is at " + past.Service + ".",
+			Hint:        "Type /db " + command.FormatCall(live),
+			Suggestions: []ops.Suggestion{{Name: command.RestoreDataButtonName, Call: live}},
 		}
 	case copies[i].NoDeleteReason != "":
 		return planned, &ops.Error{
@@ -258,7 +261,8 @@ func providerCopySection(service, alias, copyName string) answer.Section {
 		Summary: answer.Text{{Text: "the previous data is "}, answer.LiteralName(copyName), {Text: " at " + service}},
 		Lines:   []answer.Text{{{Text: "It uses storage. To delete it for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))}},
 		Buttons: []answer.Button{
-			RestoreDataButton(command.RewindLiveInfo.Call(copyName, alias), "The previous data replaces the current data."),
+			command.RestoreDataButton(command.RewindLiveInfo.Call(copyName, alias),
+				"The previous data replaces the current data."),
 			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: answer.GoBack,
 				Text: answer.ShortName(copyName) + " is deleted. Nobody can restore it after that.",

@@ -1,4 +1,4 @@
-package backups_test
+package restores_test
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 )
 
 func TestRestoreWithDifferencesWarnsAndShowsRepairWithoutSecrets(t *testing.T) {
-	restores, _, tools := restoreTools(NightlyBackups())
+	restores, tools := restoreTools(NightlyBackups())
 	restores.differences = []backup.IncompleteObject{
 		{Object: "the database's setting app.api_secret", State: "not set", RepairSQL: `ALTER DATABASE "shop" SET "app"."api_secret" TO 'hunter2';`},
 		{Object: "the database's setting TimeZone", State: "not set", RepairSQL: `ALTER DATABASE "shop" SET "TimeZone" TO 'Asia/Tokyo';`},

@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"context"
@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/problem"
 )
 
 // StateBeforeLossCommand shows where deleted rows may still exist, and how to copy them back.
@@ -30,7 +30,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			view := answer.View{
 				Title: "Lost rows", Buttons: answer.RefreshAndShareButtons(),
 				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
-					"Then “" + CopyRowsBackText + "” restores only what is missing."),
+					"Then “" + command.CopyRowsBackText + "” restores only what is missing."),
 			}
 			changes := requests.UndoSections(ctx, t.Requests, targets)
 			if len(changes) > 0 {
@@ -51,33 +51,13 @@ func StateBeforeLossCommand(t Tools) command.Command {
 	})
 }
 
-// alarmsTimeout limits the wait for the state database, without which people must still find their data.
-const alarmsTimeout = 3 * time.Second
-
 // findLastGoodTime returns the present time unless dbbot has noticed that the database was wiped.
 func (t Tools) findLastGoodTime(ctx context.Context, target ops.Target) time.Time {
-	if wipe, isWiped := t.FindWipe(ctx, target); isWiped {
+	if wipe, isWiped := command.FindWipe(ctx, t.Alarms, target); isWiped {
 		return wipe.Since
 	}
 
 	return time.Now()
-}
-
-// FindWipe returns the open problem of a database that has lost its data. It finds none if the state database fails.
-func (t Tools) FindWipe(ctx context.Context, target ops.Target) (_ problem.Problem, isWiped bool) {
-	if t.Alarms == nil {
-		return problem.Problem{}, false
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, alarmsTimeout)
-	defer cancel()
-
-	alarms, err := t.Alarms.ReadAlarmState(ctx)
-	if err != nil {
-		return problem.Problem{}, false
-	}
-
-	return alarms.FindProblem(target.Database, problem.DataWiped)
 }
 
 // stateBeforeLossShort is the one entry for getting data back, so it also leads to the other ways. states has a section for each target.
@@ -90,10 +70,10 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 			summary = answer.PlainText("no backups are configured")
 		}
 
-		line := answer.Textf("%v: %v", formatTargetHeading(targets[i]), summary)
+		line := answer.Textf("%v: %v", backups.FormatTargetHeading(targets[i]), summary)
 		paragraph := short.AddParagraph(ops.NoSeverity, append([]answer.Text{line}, state.Lines...)...)
 		if len(state.Buttons) > 0 {
-			paragraph.Buttons = append(slices.Clone(state.Buttons), listBackupsButton(targets[i].Database))
+			paragraph.Buttons = append(slices.Clone(state.Buttons), backups.ListBackupsButton(targets[i].Database))
 			if hasEarlierData { // only one button is green
 				paragraph.Buttons[0].Style = answer.Ordinary
 			}
@@ -110,7 +90,8 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 	}
 	if hasEarlierData {
 		short.Lead = answer.Textf("What was lost? Restore earlier data to a copy first. The live database does not change. "+
-			"Then choose “%s” for some rows, or “%s” for the whole database.", CopyRowsBackText, RestoreDataButtonName)
+			"Then choose “%s” for some rows, or “%s” for the whole database.",
+			command.CopyRowsBackText, command.RestoreDataButtonName)
 		short.Notes = []answer.Text{answer.Textf("To go back two hours, type %v. More ways to get data back: %v",
 			answer.LiteralSpan("/db restore 2h"), answer.LiteralSpan("/db help restore"))}
 	}
@@ -124,12 +105,12 @@ const maxTimeUncertainty = 15 * time.Minute
 // be copied back from there, and otherwise takes a moment at the provider. If neither is old enough, it shows the oldest backup.
 func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(wanted.Target.Database)}
-	loss, _, err := t.parseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
-	var stored databaseBackups
+	loss, _, err := t.ParseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
+	var stored backups.DatabaseBackups
 	var b backup.Backup
 	hasStore := t.Databases[wanted.Target.Database].Backups != nil
 	if hasStore && err == nil {
-		stored, b, err = t.findBackupBeforeOrOldest(ctx, wanted)
+		stored, b, err = t.FindBackupBeforeOrOldest(ctx, wanted.Target, wanted.TypedPoint)
 	}
 	at, point := b.Started, string(b.ID)
 	if err == nil && (!hasStore || at.After(loss)) {
@@ -149,7 +130,7 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	}
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
-	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: look}}
+	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 	if earlier, lostData := backup.FindBackupBeforeLoss(stored.Backups, b.ID); lostData != "" {
 		offerEarlierBackupFirst(&section, wanted.Target, earlier, lostData)
 	}
@@ -164,5 +145,5 @@ func offerEarlierBackupFirst(section *answer.Section, target ops.Target, earlier
 
 	section.Lines = []answer.Text{answer.Textf("This is the last backup before a loss: %s. There is also later %v.", loss, section.Summary)}
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(earlier.Started)}
-	section.Buttons = []answer.Button{{Name: ViewPastDataButtonName, Style: answer.Primary, Call: look}, later}
+	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}, later}
 }

@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"context"
@@ -11,29 +11,21 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore"
 )
 
-// parseCopyRequest also reads the tables that the copy is limited to.
-func parseCopyRequest(v command.Values) (wantedCopy, ops.Target, error) {
-	point, target, err := parseUnambiguousPoint(v)
-	wanted := wantedCopy{wantedPoint: point}
-	for name := range strings.FieldsFuncSeq(v.Word(command.CopiedTablesArg), func(r rune) bool { return r == ',' }) {
-		wanted.tables = append(wanted.tables, strings.TrimSpace(strings.ReplaceAll(name, `"`, "")))
-	}
-	return wanted, target, err
-}
-
-type wantedCopy struct {
-	wantedPoint
-	tables []string
-}
-
 // lackOfSpaceError offers what needs less space: a copy of some tables, or the same moment at the provider.
-func (t Tools) lackOfSpaceError(ctx context.Context, wanted wantedBackup, b backup.Backup, preview restore.Preview) error {
+func (t Tools) lackOfSpaceError(
+	ctx context.Context, wanted wantedRestore, b backup.Backup, preview restore.Preview,
+) error {
 	refusal := &ops.Error{
 		Message: strings.Join(preview.Faults, " "),
 		Hint:    "Nothing was changed. To get rows back, copy only their tables: " + formatPartialCopyCommand(b),
 	}
 	if !wanted.isCopy {
-		refusal.Suggestions = []ops.Suggestion{{Name: ViewPastDataButtonName, Call: command.RewindLookInfo.Call(string(b.ID), wanted.target.Database)}}
+		refusal.Suggestions = []ops.Suggestion{
+			{
+				Name: command.ViewPastDataButtonName,
+				Call: command.RewindLookInfo.Call(string(b.ID), wanted.target.Database),
+			},
+		}
 	}
 
 	wanted.id = b.Started.UTC().Format(command.PointTimeFormat)

@@ -1,4 +1,4 @@
-package backups
+package restores
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -57,7 +58,8 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedCopy) (comman
 	beginning := answer.Text{{Text: past.Service + " copies " + past.Scope + " with its data from "}}
 	view := answer.View{
 		Title: "Copy earlier data of " + answer.ShortName(wanted.Target.Database), Severity: ops.OK,
-		Lead:  slices.Concat(beginning, DescribePoint(point), answer.PlainText(". The live data does not change. "+deletedAfterDayText)),
+		Lead: slices.Concat(beginning, backups.DescribePoint(point),
+			answer.PlainText(". The live data does not change. "+deletedAfterDayText)),
 		Parts: []answer.Part{answer.SectionPart("Databases in it", answer.LiteralNames(past.Databases)).WithID("databases")},
 		Notes: answer.NonEmptyLines(past.CopyCost),
 	}
@@ -73,7 +75,7 @@ func (t Tools) planTemporaryCopy(ctx context.Context, wanted wantedCopy) (comman
 // planTemporaryCopyOfBackup plans a restore into a new database. Its name comes from the id of the backup, so that a second copy of the
 // same backup is refused.
 func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy) (command.PlannedChange[rewindPlan], error) {
-	_, b, err := t.findBackupBeforeOrOldest(ctx, wanted.wantedPoint)
+	_, b, err := t.FindBackupBeforeOrOldest(ctx, wanted.Target, wanted.TypedPoint)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
@@ -87,7 +89,9 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 			ops.Textf("The data of %s is already in the database %s.", b.ID, copyName),
 			ops.Textf("dbbot deletes this copy %v.", ops.Time(copies[i].DropAt)), nil)
 	}
-	planned, err := t.planRestore(ctx, wantedBackup{target: wanted.Target, id: string(b.ID), newDatabase: copyName, isCopy: true, tables: wanted.tables})
+	planned, err := t.planRestore(ctx, wantedRestore{
+		target: wanted.Target, id: string(b.ID), newDatabase: copyName, isCopy: true, tables: wanted.tables,
+	})
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
@@ -200,7 +204,8 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	}
 	if t.CanRunStatements {
 		section.Buttons = append(section.Buttons, answer.Button{
-			Name: CopyRowsBackText, Style: answer.Primary, Call: command.RestoreRowsInfo.Call(copyName, p.Alias),
+			Name: command.CopyRowsBackText, Style: answer.Primary,
+			Call:    command.RestoreRowsInfo.Call(copyName, p.Alias),
 			Confirm: command.NewRequestConfirm("Restore missing rows?", "dbbot copies the rows that the live database lacks."),
 		})
 		section.Buttons = append(section.Buttons, restoreTableButtons(difference, copyName, p.Alias)...)
@@ -213,7 +218,8 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		putBack = command.RewindLiveInfo.Call(cmp.Or(p.Point.Name, answer.FormatExactTime(p.Point.At)), p.Alias)
 	}
 	if !putBack.IsZero() {
-		section.Buttons = append(section.Buttons, RestoreDataButton(putBack, DataLossWarning(p.Point.At)))
+		section.Buttons = append(section.Buttons,
+			command.RestoreDataButton(putBack, command.DataLossWarning(p.Point.At)))
 	}
 	section.Buttons = append(section.Buttons, answer.Button{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)})
 	view.AddSection(section)
@@ -250,7 +256,8 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 		return command.ChangeDone, view, nil
 	}
 
-	return command.ChangeNotDone, nothingChangedView(answer.PlainText(plan.Service + " did not create the copy.")), nil
+	state := answer.PlainText(plan.Service + " did not create the copy.")
+	return command.ChangeNotDone, answer.NothingChangedView(state), nil
 }
 
 // FindTemporaryCopy returns an *ops.Error unless the database has this copy, and dbbot can connect to it.
@@ -266,7 +273,7 @@ func (t Tools) FindTemporaryCopy(ctx context.Context, database, copyName string)
 		return TemporaryCopy{}, &ops.Error{
 			Message:     "There is no copy " + answer.ShortName(copyName) + " of " + answer.ShortName(database) + ".",
 			Hint:        "To restore earlier data to a copy: /db restore " + command.QuoteArg(database),
-			Suggestions: []ops.Suggestion{{Name: ViewPastDataButtonName, Call: look}},
+			Suggestions: []ops.Suggestion{{Name: command.ViewPastDataButtonName, Call: look}},
 		}
 	case copies[i].Service != "" && copies[i].ProviderHost == "":
 		return TemporaryCopy{}, &ops.Error{
@@ -275,4 +282,19 @@ func (t Tools) FindTemporaryCopy(ctx context.Context, database, copyName string)
 		}
 	}
 	return copies[i], nil
+}
+
+// parseCopyRequest also reads the tables that the copy is limited to.
+func parseCopyRequest(v command.Values) (wantedCopy, ops.Target, error) {
+	point, target, err := parseUnambiguousPoint(v)
+	wanted := wantedCopy{wantedPoint: point}
+	for name := range strings.FieldsFuncSeq(v.Word(command.CopiedTablesArg), func(r rune) bool { return r == ',' }) {
+		wanted.tables = append(wanted.tables, strings.TrimSpace(strings.ReplaceAll(name, `"`, "")))
+	}
+	return wanted, target, err
+}
+
+type wantedCopy struct {
+	wantedPoint
+	tables []string
 }

@@ -1,11 +1,10 @@
-package backups_test
+package restores_test
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -26,13 +25,14 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", word, got, want)
 		}
 	}
-	_, _, tools := restoreTools(NightlyBackups())
+	_, tools := restoreTools(NightlyBackups())
 	call, err := AllCommands(tools).ParseLine("rewind look orders 2h ago")
 	if err != nil || !strings.HasPrefix(FormatBoundCall(call), "rewind look 20") {
 		t.Errorf("got %q, %v, want rewind look with a fixed time", FormatBoundCall(call), err)
 	}
 	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
-		if b, err := tools.Wire().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: word}); err != nil || string(b.ID) != want {
+		_, b, err := tools.Wire().Restores.FindBackupBeforeOrOldest(t.Context(), Orders, word)
+		if err != nil || string(b.ID) != want {
 			t.Errorf("%s: backup = %s, %v, want %s", word, b.ID, err, want)
 		}
 	}
@@ -44,7 +44,8 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
 	} {
 		tools.Apps = []command.App{{Name: "web", Target: Orders, Deployments: &FakeDeployments{Production: now, Builds: []vercel.Deployment{bad, good}}}}
-		if b, err := tools.Wire().Backups.FindBackupBeforeOrOldest(t.Context(), backups.WantedPoint{Target: Orders, TypedPoint: command.LastReleaseWord}); err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
+		_, b, err := tools.Wire().Restores.FindBackupBeforeOrOldest(t.Context(), Orders, command.LastReleaseWord)
+		if err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
 			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
 		}
 	}

@@ -1,0 +1,31 @@
+package backups
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+func TestManualRestoreCommandFitsArchiveFormat(t *testing.T) {
+	for want, file := range map[string]backup.File{
+		"pg_restore --create --exit-on-error --dbname=… a.dump": {
+			Name: "a.dump", Format: "custom",
+		},
+		"zstd -d -c a.dump.zst | pg_restore --create --exit-on-error --dbname=…": {
+			Name: "a.dump.zst", Format: "custom", HasZstdLayer: true,
+		},
+		"age -d -i key.txt a.dump.zst.age | zstd -d -c | pg_restore --create --exit-on-error --dbname=…": {
+			Name: "a.dump.zst.age", Format: "custom", HasZstdLayer: true, IsEncrypted: true,
+		},
+		"tar -x -f a.tar; pg_restore --create --exit-on-error --dbname=… --jobs=2 archive": {
+			Name: "a.tar", Format: "directory",
+		},
+		"age -d -i key.txt a.tar.age | tar -x; pg_restore --create --exit-on-error --dbname=… --jobs=2 archive": {
+			Name: "a.tar.age", Format: "directory", IsEncrypted: true,
+		},
+	} {
+		if got := manualRestoreCommand(backup.Manifest{Archive: file}); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

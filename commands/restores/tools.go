@@ -1,0 +1,52 @@
+// Package restores brings earlier data back: from a backup or from the provider, into a copy or over the live database.
+// Each file has the name of its command, such as copy.go for /db restore copy. Begin with restore.go.
+package restores
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
+)
+
+type Tools struct {
+	backups.Finder
+	Restores         Restorer
+	RequiredBackups  backups.RequiredBackupTaker
+	Alarms           command.AlarmReader // nil without a state database
+	CanRunStatements bool                // so that rows can be copied back
+}
+
+// Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the
+// context's cause.
+type Restorer interface {
+	// PreviewRestore says what a restore would do, and what prevents it.
+	PreviewRestore(ctx context.Context, database string, id backup.ID, to service.Destination) (restore.Preview, error)
+	Restore(
+		ctx context.Context, database string, id backup.ID, to service.Destination, origin service.Origin,
+		progress ops.Progress,
+	) (restore.Report, error)
+	// ListReplacedDatabases lists the databases that a restore has replaced, the newest first. ListInspectionCopies
+	// lists the copies that rewind look has made.
+	ListReplacedDatabases(
+		ctx context.Context, database string,
+	) (replaced []restore.RetainedDatabase, identity approval.DatabaseIdentity, err error)
+	ListInspectionCopies(ctx context.Context, database string) ([]restore.RetainedDatabase, error)
+	// DropRetainedDatabase drops a replaced database or a copy.
+	DropRetainedDatabase(ctx context.Context, database, name string) error
+	// CheckLiveReplaceable returns an error if no database may replace the live one.
+	CheckLiveReplaceable(ctx context.Context, database string) error
+	// UndoRestore makes a replaced database live again.
+	UndoRestore(
+		ctx context.Context, database, replaced string, origin service.Origin, progress ops.Progress,
+	) (restore.Report, error)
+	// CleanUpAndFindRestoreOutcome removes what an orphaned run left behind, and says whether the run had finished.
+	CleanUpAndFindRestoreOutcome(
+		ctx context.Context, database string, origin service.Origin,
+	) (restore.OrphanedRunOutcome, error)
+}
