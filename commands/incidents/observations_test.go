@@ -68,13 +68,15 @@ func TestAlarmMessagesOfEveryStateMatchGoldenFile(t *testing.T) {
 
 func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 	orders := postgres.NameList{Count: 1, First: []string{"orders"}}
+	used := postgres.LaggingSequences{FixableNames: postgres.FixableNames{NameList: orders}, IsAnyUsed: true}
 	for name, test := range map[string]struct {
 		change func(*postgres.LatentRisks)
 		want   string
 	}{
 		"read-only server":    {func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") }, "the server is set to read-only"},
 		"published table":     {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
-		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, "already exists in its table"},
+		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, "already exists in its table"},
+		"seeded table":        {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, ""},
 		"no partition":        {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(true) }, "events has no partition"},
 		"no partition needed": {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(false) }, ""},
 		"broken configuration file": {func(r *postgres.LatentRisks) {

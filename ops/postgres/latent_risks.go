@@ -14,12 +14,18 @@ type LatentRisks struct {
 	Archiving
 	Rows           Reading[RowSecurity]
 	Sequences      Reading[SequenceUsage]
-	NextIDs        Reading[FixableNames] // sequences whose next value already exists in their table
+	NextIDs        Reading[LaggingSequences]
 	NextPartitions Reading[[]MissingPartition]
 	Defects        Reading[DatabaseDefects]
 	Autovacuum     Reading[Autovacuum]
 	Subscriptions  Reading[[]Subscription]
 	Logins         Reading[Logins]
+}
+
+// LaggingSequences are the sequences whose next value already exists in their table.
+type LaggingSequences struct {
+	FixableNames
+	IsAnyUsed bool `json:"is_any_used"` // somebody has taken a value from one of them, as even a failed INSERT does
 }
 
 // latentRiskQueries returns the queries that fill in LatentRisks. nextIDs is how many tables' next ids are checked.
@@ -29,7 +35,8 @@ func (d *database) latentRiskQueries(nextIDs string, risks func(*Status) *Latent
 	return []Query{
 		statusQuery("logins", func(s *Status) *Reading[Logins] { return &risks(s).Logins }).WithListArgs(ownRoles),
 		statusQuery("ready_sequences", func(s *Status) *Reading[SequenceUsage] { return &risks(s).Sequences }),
-		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[FixableNames] { return &risks(s).NextIDs }).WithArgs(nextIDs),
+		statusQuery(nextIDsQueryFile, func(s *Status) *Reading[LaggingSequences] { return &risks(s).NextIDs }).
+			WithArgs(nextIDs),
 		statusQuery("next_partitions", func(s *Status) *Reading[[]MissingPartition] { return &risks(s).NextPartitions }),
 		statusQuery("hazards", func(s *Status) *Reading[DatabaseDefects] { return &risks(s).Defects }),
 		statusQuery("ready_server", func(s *Status) *Reading[SafetySettings] { return &risks(s).Settings }).WithArgs(urlSetsTimeouts),

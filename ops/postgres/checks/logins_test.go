@@ -30,7 +30,7 @@ var outages = []struct{ cause, want, repair string }{
 	{cause: "ALTER DATABASE shop ALLOW_CONNECTIONS false", want: "allows no new connections"},
 	{cause: "REVOKE CONNECT ON DATABASE shop FROM app", want: "CONNECT"},
 	{"REVOKE ALL ON item FROM app", "no privilege to write", "GRANT ALL ON item TO app"},
-	{cause: "SELECT setval('item_id_seq', 1, false)", want: "already exists in its table"},
+	{cause: "INSERT INTO item VALUES (2); SELECT setval('item_id_seq', 1)", want: "already exists in its table"},
 	{"SELECT setval('item_id_seq', 2147483647)", "100%", "SELECT setval('item_id_seq', 9)"},
 	{cause: "REVOKE USAGE ON SCHEMA public FROM app", want: "USAGE on the schema public"},
 }

@@ -71,14 +71,22 @@ func almostFullFinding(s postgres.Sequence) ops.Finding {
 	return f
 }
 
-func checkNextIDs(sequences postgres.FixableNames) ops.Finding {
+func checkNextIDs(sequences postgres.LaggingSequences) ops.Finding {
 	if sequences.Count == 0 {
 		return okFinding("free in the tables that dbbot can read")
 	}
-	return ops.Finding{
+
+	reason := ", because the next value of " + sequences.String() + " already exists in its table"
+	f := ops.Finding{
 		Severity: ops.Critical, StopsCustomers: true,
-		Summary: "inserts fail, because the next value of " + sequences.String() + " already exists in its table",
+		Summary: "inserts fail" + reason,
 		Why:     "The sequence is behind its table, so INSERT fails with a duplicate key.",
-		Fix:     joinFixes(sequences),
+		Fix:     joinFixes(sequences.FixableNames),
 	}
+
+	if !sequences.IsAnyUsed { // for example a lookup table that a migration has filled with fixed ids
+		f.Severity, f.StopsCustomers, f.Summary = ops.Warning, false, "inserts would fail"+reason
+		f.Why = "The sequence is behind its table, but no INSERT has used it yet."
+	}
+	return f
 }

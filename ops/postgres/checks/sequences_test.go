@@ -28,9 +28,18 @@ func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
 			"CREATE TABLE complete (at date DEFAULT now()) PARTITION BY RANGE (at)", "CREATE TABLE complete_1 PARTITION OF complete FOR VALUES FROM ('2020-01-01') TO (MAXVALUE)")
 		s := readStatus(t, newTestReader(t, postgres.Database{URL: ops.Secret(url)}))
 		ids := findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic)
-		if ids.Severity != ops.Critical || strings.Contains(ids.Summary, "fine") || !strings.Contains(ids.Summary, "shared") {
-			t.Fatalf("finding = %+v, want critical for the sequence shared, and not for the table fine", ids)
+		isWarning := ids.Severity == ops.Warning && !ids.StopsCustomers && strings.Contains(ids.Summary, "would fail")
+		if !isWarning || strings.Contains(ids.Summary, "fine") || !strings.Contains(ids.Summary, "shared") {
+			t.Fatalf("finding = %+v, want a warning for the unused sequence shared, and not for the table fine", ids)
 		}
+
+		clustertest.Exec(t, url, "INSERT INTO by_hand VALUES (2)", "INSERT INTO by_hand DEFAULT VALUES ON CONFLICT DO NOTHING")
+		s = readStatus(t, newTestReader(t, postgres.Database{URL: ops.Secret(url)}))
+		ids = findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic)
+		if ids.Severity != ops.Critical || !ids.StopsCustomers || !strings.Contains(ids.Summary, "inserts fail") {
+			t.Fatalf("finding = %+v, want an outage after an INSERT has used the sequence shared", ids)
+		}
+
 		partitions := findFinding(StatusFindings(s, s.Thresholds), NextPartitionsTopic)
 		for _, table := range []string{"visits has no partition", "hashed has no partition", "clicks has no partition"} {
 			if partitions.Severity != ops.Critical || !strings.Contains(partitions.Summary, table) {

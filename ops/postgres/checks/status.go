@@ -63,7 +63,7 @@ func findingsForTopics(s postgres.Status, topics ...ops.Topic) []ops.Finding {
 // they are critical.
 var warningTopics = []ops.Topic{
 	SequencesTopic, NextPartitionsTopic, CollationTopic, WritesTopic, PublishedTablesTopic, PartitionsTopic, ExtensionVersionsTopic,
-	AutovacuumTopic, SubscriptionsTopic, NewSessionsTopic,
+	AutovacuumTopic, SubscriptionsTopic, NewSessionsTopic, NextIDsTopic,
 }
 
 // latentRiskFindings returns the findings of the readiness checklist that a status shows.
