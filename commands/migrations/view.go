@@ -289,7 +289,8 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 
 // isBlockingDescribed reports whether the lines about the statement already say who waits for it.
 func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
-	return f.Statement >= 0 && slices.ContainsFunc(m.WorkByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
+	hasWork := f.Step < len(m.WorkByStep) && f.Statement >= 0 // only a database tells the work of a statement
+	return hasWork && slices.ContainsFunc(m.WorkByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
 		return l.Relation == f.Table && describeLockEffect(l) != ""
 	})
 }

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -27,6 +28,8 @@ type DatabaseStatus struct {
 	appFailure incidents.AppFailure // of the application on this database
 	problems   []problem.Problem    // the open ones that no finding shows
 
+	localMigrations string // see Tools.DescribeLocalMigrations
+
 	hasOnlyServer bool // all other fields are not read yet
 }
 
@@ -48,6 +51,8 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		func() {
 			if database.HasMigrations() {
 				files = migrations.ReadFolderForStatus(ctx, database.Migrations)
+			} else if t.DescribeLocalMigrations != nil {
+				s.localMigrations = t.DescribeLocalMigrations(ctx)
 			}
 		},
 		func() { t.readRecords() },
@@ -187,7 +192,8 @@ func (d DatabaseStatus) BuildReport() command.Report {
 	}
 
 	if d.Status.Down == nil && !d.Migrations.Configured {
-		r.AddFindings(ops.Finding{Topic: migrations.MigrationsTopic, Summary: "no folder is configured"})
+		summary := cmp.Or(d.localMigrations, "no folder is configured")
+		r.AddFindings(ops.Finding{Topic: migrations.MigrationsTopic, Summary: summary})
 	}
 	if !d.backups.Configured {
 		r.AddFindings(ops.Finding{Topic: backups.BackupsTopic, Summary: "not configured in dbbot"})

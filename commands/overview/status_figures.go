@@ -67,7 +67,9 @@ func (d DatabaseStatus) addFigures(r *command.Report) {
 	r.Short.AddParagraph(ops.NoSeverity, databases.DescribeStandbys(d.Status.Locks.Value)...)
 
 	upkeep := answer.JoinNonEmpty(" · ", migrationState, d.describeBackupInSentence())
-	if !d.Migrations.Configured && !d.backups.Configured {
+	if d.localMigrations != "" {
+		upkeep = "migrations: " + d.localMigrations + " · " + d.describeBackupInSentence()
+	} else if !d.Migrations.Configured && !d.backups.Configured {
 		upkeep = "no migrations or backups configured"
 	}
 	r.Lines = answer.NonEmptyLines(serverLine, answer.Capitalize(answer.JoinNonEmpty(" · ", upkeep, replication)))
@@ -184,6 +186,8 @@ func (d DatabaseStatus) slowQueryFigure() answer.Text {
 // describeMigrations is for migrations without a problem.
 func (d DatabaseStatus) describeMigrations() string {
 	switch {
+	case d.localMigrations != "":
+		return d.localMigrations
 	case !d.Migrations.Configured:
 		return "not configured"
 	case d.Migrations.Finding().Severity == ops.Unknown:

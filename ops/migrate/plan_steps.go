@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +26,9 @@ func (s Step) File() *File {
 	}
 	return s.Migration.Up
 }
+
+// ErrNothingPending is the cause of the error of PlanUp if the database has all migrations.
+var ErrNothingPending = errors.New("nothing is pending")
 
 // PlanUp returns the next n steps up, the steps up to a migration, or all steps for (0, ""). If dbbot can continue a failed
 // migration, the first step does that. Errors are *ops.Error. They also say that nothing is pending.
@@ -60,7 +64,8 @@ func (s Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
 	case len(waiting) == 0 && s.IsPendingUnknown():
 		return nil, s.set.PendingUnknownError()
 	case len(waiting) == 0:
-		return nil, &ops.Error{Message: "Nothing is pending: the database is at " + s.versionText() + ".", Hint: s.nothingPendingHint()}
+		message := "Nothing is pending: the database is at " + s.versionText() + "."
+		return nil, &ops.Error{Message: message, Hint: s.nothingPendingHint(), Cause: ErrNothingPending}
 	case stepCount < 0 || stepCount > len(waiting):
 		return nil, &ops.Error{Message: fmt.Sprintf("%d cannot be applied: %s pending.", stepCount, pendingText)}
 	case stepCount > 0:

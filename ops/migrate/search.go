@@ -167,7 +167,7 @@ func (f *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 				if f.schemaFile == "" && schemaFileName.MatchString(e.Name()) {
 					f.schemaFile = path.Join(dir, e.Name())
 				}
-				if e.IsDir() && !skippedFolder.MatchString(e.Name()) {
+				if e.IsDir() && !IsSkippedFolder(e.Name()) {
 					nextLevel = append(nextLevel, path.Join(dir, e.Name()))
 				}
 			}
@@ -179,6 +179,9 @@ func (f *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 
 // skippedFolder matches folders with generated files, with the code of others, and with migrations for tests and examples.
 var skippedFolder = lazyregexp.New(`(?i)^(?:\..*|node_modules|vendor|dist|build|target|testdata|tests?|__tests__|e2e|fixtures|examples?|demo)$`)
+
+// IsSkippedFolder reports whether a search for an application's own files leaves out a folder with this name.
+func IsSkippedFolder(name string) bool { return skippedFolder.MatchString(name) }
 
 // detectFolder returns the tool to which a folder belongs.
 func (f *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAnySQL bool) detectedTool {

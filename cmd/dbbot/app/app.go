@@ -58,6 +58,8 @@ type App struct {
 	Backups     *service.Service
 	rehearser   *rehearse.Rehearser
 	startedAt   time.Time
+
+	localMigrations *config.Config // in a trial's status: the configuration with the migrations that dbbot has found
 }
 
 // NewForSlack creates the program as `dbbot serve` runs it.

@@ -21,15 +21,14 @@ type AskCommand struct {
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	question := command.ShellArgsToTypedLine(a.Words)
-	terminalApp, err := newTerminalAppForAnswers(a.Config, p, terminalUse{mayRehearse: true, question: question})
+	terminalApp, err := a.newApp(p, question)
 	if err != nil {
-		return err
+		return a.reportError(ctx, p, question, err, terminal.ExitCodeOf(err))
 	}
 	defer terminalApp.Close()
 	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), question)
 	if err != nil {
-		terminal.PrintError(p.Stderr, terminal.AdaptError(ctx, err))
-		return terminal.ExitUnknown
+		return a.reportError(ctx, p, question, terminal.AdaptError(ctx, err), terminal.ExitUnknown)
 	}
 	text := view.FormatShortAndDetails()
 	if a.JSON {
@@ -43,43 +42,40 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	return severityExitCode(view.Verdict())
 }
 
-// terminalUse says what the questions at a terminal may need.
-type terminalUse struct {
-	mayRehearse bool   // a rehearsal runs SQL that nobody has approved, so an agent gets none
-	question    string // without a configuration file, it may need the migrations of the current folder
-}
+func (a AskCommand) newApp(p *terminal.Process, question string) (*App, error) {
+	if !config.UsesFile(a.Config, p.Env) {
+		return newTrial(p, question).newApp()
+	}
 
-// newTerminalAppForAnswers creates the program for questions at a terminal.
-func newTerminalAppForAnswers(configPath string, p *terminal.Process, use terminalUse) (*App, error) {
-	cfg, err := config.Load(configPath, p.Env, config.Need{})
+	cfg, err := config.Load(a.Config, p.Env, config.Need{})
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Log.Level != "debug" { // the answer itself says everything that a warning would, also in mails from cron
+	return newQuietTerminalApp(cfg, p)
+}
+
+// reportError prints the error and, in a trial, what dbbot can say without a plan. It returns the exit code.
+func (a AskCommand) reportError(
+	ctx context.Context, p *terminal.Process, question string, err error, code terminal.ExitCode,
+) error {
+	terminal.PrintError(p.Stderr, err)
+	if !a.JSON && !config.UsesFile(a.Config, p.Env) {
+		newTrial(p, question).printNewestFiles(ctx, err)
+	}
+	return code
+}
+
+// newQuietTerminalApp logs only errors. The answer itself says everything that a warning would, also in mails from cron.
+func newQuietTerminalApp(cfg config.Config, p *terminal.Process) (*App, error) {
+	if cfg.Log.Level != "debug" {
 		cfg.Log.Level = "error"
 	}
-	for _, d := range cfg.Databases {
-		if d.Migrations != nil && !use.mayRehearse {
-			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
-		}
-	}
-
-	log := terminal.NewLog(p.Stderr, cfg.Log)
-	a, err := NewForTerminal(cfg, log)
-	if err != nil || cfg.Path != "" || !a.isAboutMigrations(use.question) {
-		return a, err
-	}
-
-	a.Close()
-	if err := addLocalMigrations(&cfg.Databases[0], p); err != nil {
-		return nil, err
-	}
-	return NewForTerminal(cfg, log)
+	return NewForTerminal(cfg, terminal.NewLog(p.Stderr, cfg.Log))
 }
 
 func (AskCommand) Help() string {
 	return "For example: dbbot ask status orders. This needs no Slack tokens. " +
-		"In an application's folder, it needs no configuration either: dbbot ask --env-file .env migrate plan. " +
+		"In an application's repository, it needs no configuration either: dbbot ask migrate plan. " +
 		"Exit codes: 0 OK, 1 warning or critical, 2 unknown or not understood."
 }
 

@@ -48,7 +48,7 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 	if m.URL != "" || token != "" {
 		return m.forwardToServer(ctx, p, token)
 	}
-	a, err := newTerminalAppForAnswers(m.Config, p, terminalUse{})
+	a, err := m.newApp(p)
 	if err != nil {
 		return err
 	}
@@ -58,6 +58,21 @@ func (m MCPCommand) Run(ctx context.Context, p *terminal.Process) error {
 	}
 	server := agent.NewServer(newAgentOptions(), terminalDesk{a.Bot, a.commands})
 	return runOverStandardInput(ctx, p, server)
+}
+
+// newApp allows no rehearsals, because they run SQL that nobody has approved.
+func (m MCPCommand) newApp(p *terminal.Process) (*App, error) {
+	cfg, err := config.Load(m.Config, p.Env, config.Need{})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, d := range cfg.Databases {
+		if d.Migrations != nil {
+			d.Migrations.Rehearse, d.Migrations.RehearsalURL = config.RehearseNever, ""
+		}
+	}
+	return newQuietTerminalApp(cfg, p)
 }
 
 func newAgentOptions() agent.Options {

@@ -100,6 +100,8 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		ReadStatus: t.LoadMeter.ReadStatus, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 
+		DescribeLocalMigrations: a.describeLocalMigrations,
+
 		Servers: t.Servers, Backups: t.Backups, Migrations: t.Migrations, Releases: t.Releases, Incidents: t.Incidents,
 		Limits:   t.Limits,
 		Problems: t.Incidents.Problems,

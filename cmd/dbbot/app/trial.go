@@ -1,71 +1,152 @@
 package app
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// isAboutMigrations keeps other answers independent of the current folder, because scripts rely on their exit codes.
-func (a *App) isAboutMigrations(question string) bool {
-	call, err := a.commands.ParseLine(question)
-	paths := []string{command.MigrateStatusInfo.Path, command.MigratePlanInfo.Path, command.MigrateHistoryInfo.Path}
-	return err == nil && slices.Contains(paths, call.Path)
+// trial answers a question without a configuration file, from the address and the migrations of the project in whose
+// folder dbbot runs. It allows no rehearsal, which would create a database on the server.
+type trial struct {
+	process  *terminal.Process
+	question string
+
+	findFolders func() ([]migrate.Folder, error) // searches only once
 }
 
-// addLocalMigrations gives a database without a configuration file the migrations below the current folder. It allows no
-// rehearsal, which would create a database on the server.
-func addLocalMigrations(d *config.Database, p *terminal.Process) error {
-	folder, err := findOnlyMigrationFolder()
+func newTrial(p *terminal.Process, question string) trial {
+	return trial{process: p, question: question, findFolders: sync.OnceValues(project.FindNearestMigrations)}
+}
+
+var migrationQuestions = []string{
+	command.MigrateStatusInfo.Path, command.MigratePlanInfo.Path, command.MigrateHistoryInfo.Path,
+}
+
+// newApp connects to nothing.
+func (t trial) newApp() (*App, error) {
+	address, err := t.chooseAddress()
 	if err != nil {
-		return err
+		return nil, err
 	}
 
-	d.Migrations = &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
-	d.MigrateURL = findDirectURL(d.URL, p.Env)
+	path := t.findCommandPath(config.SuggestDatabaseName(address.URL))
+	isAboutMigrations := slices.Contains(migrationQuestions, path)
+	if isAboutMigrations || address.Source != config.DatabaseVariable {
+		fmt.Fprintf(t.process.Stderr, "dbbot uses the database %s.\n", address.Describe())
+	}
 
-	fmt.Fprintf(p.Stderr, "dbbot compares the migrations in %s with %s, and writes nothing to the server.\n"+
-		"For a rehearsal in a scratch database, run dbbot init.\n\n", ops.PrintableName(folder.Dir), d.Name)
-	return nil
+	cfg, err := config.Load("", t.process.Env.ForTrial(address.URL, path == command.RedisInfo.Path), config.Need{})
+	if err != nil {
+		return nil, err
+	}
+	if isAboutMigrations {
+		return t.newAppWithMigrations(cfg)
+	}
+
+	// The verdicts of other questions do not depend on the current folder, because scripts rely on their exit codes.
+	a, err := newQuietTerminalApp(cfg, t.process)
+	mayBeInProject := address.File != "" || project.IsInCheckout()
+	if err == nil && path == command.StatusInfo.Path && mayBeInProject {
+		if folder, err := t.findOnlyFolder(); err == nil {
+			a.localMigrations = new(t.withMigrations(cfg, folder))
+		}
+	}
+	return a, err
 }
 
-func findOnlyMigrationFolder() (none migrate.Folder, _ error) {
-	folders, err := migrate.FindFolders(".")
+func (t trial) newAppWithMigrations(cfg config.Config) (*App, error) {
+	folder, err := t.findOnlyFolder()
+	if err != nil {
+		return nil, err
+	}
+
+	fmt.Fprintf(t.process.Stderr, "It reads the migrations in %s, and writes nothing to the server.\n"+
+		"For a rehearsal in a scratch database, run dbbot init.\n\n", ops.PrintableName(folder.Dir))
+	return newQuietTerminalApp(t.withMigrations(cfg, folder), t.process)
+}
+
+// findCommandPath returns "" if dbbot does not understand the question.
+func (t trial) findCommandPath(database string) string {
+	targets := []ops.Target{{Database: database, Environment: "production"}}
+	call, err := commands.All(commands.Tools{Targets: targets}).ParseLine(t.question)
+	if err != nil {
+		return ""
+	}
+	return call.Path
+}
+
+func (t trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
+	d := cfg.Databases[0]
+	d.Migrations = &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
+	d.MigrateURL = findDirectURL(d.URL, t.process.Env)
+
+	cfg.Databases = []config.Database{d}
+	return cfg
+}
+
+func (t trial) findOnlyFolder() (none migrate.Folder, _ error) {
+	folders, err := t.findFolders()
 	dirs := ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir })
 
 	switch {
 	case err != nil:
 		return none, terminal.NewUsageError(ops.ErrorMessageWithHint(err, "dbbot could not search this folder."), "")
 	case len(folders) == 0:
-		return none, terminal.NewUsageError("This folder has no migrations, and no "+config.DefaultFile+".",
+		return none, terminal.NewUsageError("This project has no migrations, and no "+config.DefaultFile+".",
 			"Run the command in your application's folder.")
 	case len(folders) > 1:
-		return none, terminal.NewUsageError("There are several folders with migrations: "+ops.JoinNames(dirs, len(dirs))+".",
-			"Run the command in one of them.")
+		message := "There are several folders with migrations: " + ops.JoinNames(dirs, len(dirs)) + "."
+		return none, terminal.NewUsageError(message, "Run the command in one of them.")
 	}
 	return folders[0], nil
 }
 
-// findDirectURL avoids the application's pooler. It takes a variable such as DIRECT_URL only if it has the same login and
-// database, because an application's file can have addresses of several environments.
-func findDirectURL(url ops.Secret, env config.Environment) ops.Secret {
-	address, fault := connect.ParseAddress(url)
-	if fault != nil {
+// printNewestFiles shows what the linter finds if a plan has failed because there is nothing to compare or to run.
+func (t trial) printNewestFiles(ctx context.Context, planErr error) {
+	lacksAddress := errors.Is(planErr, errNoAddress) && t.findCommandPath("main") == command.MigratePlanInfo.Path
+	if !lacksAddress && !errors.Is(planErr, migrate.ErrNothingPending) {
+		return
+	}
+
+	folder, err := t.findOnlyFolder()
+	if err != nil {
+		terminal.PrintError(t.process.Stderr, err)
+		return
+	}
+	set, err := folder.Load()
+	if err != nil {
+		terminal.PrintError(t.process.Stderr, err)
+		return
+	}
+
+	if view := migrations.ViewNewestFiles(ctx, set); view.Title != "" {
+		fmt.Fprintln(t.process.Stdout, "\n"+view.FormatText())
+	}
+}
+
+// describeLocalMigrations returns "" except in the status of a trial.
+func (a *App) describeLocalMigrations(ctx context.Context) string {
+	if a.localMigrations == nil {
 		return ""
 	}
 
-	otherURL, _, _ := config.FindDatabaseAddress(env) // after an error, it is no address
-	other, fault := connect.ParseAddress(otherURL)
-	isSame := fault == nil && other.Database == address.Database && other.RoleName() == address.RoleName() &&
-		other.Password() == address.Password() && other.WithoutPooler().Host == address.WithoutPooler().Host
-	if isSame {
-		return other.DirectURL()
+	cfg := *a.localMigrations
+	tools := migrations.Tools{
+		Databases: newDatabases(cfg), Migrator: services.NewMigrations(cfg, a.rehearser, a.Backups, a.State.ShowOnCard),
 	}
-	return address.DirectURL()
+	d := cfg.Databases[0]
+	return fmt.Sprintf("%s (%s)", tools.DescribeState(ctx, d.Target()), ops.PrintableName(d.Migrations.Dir))
 }

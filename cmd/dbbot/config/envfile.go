@@ -3,16 +3,14 @@ package config
 import (
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// envFiles are the usual files with an application's variables, in the order in which frameworks read them in production.
-var envFiles = []string{".env.production.local", ".env.local", ".env.production", ".env"}
+// UsualEnvFiles have an application's variables, in the order in which frameworks read them in production.
+var UsualEnvFiles = []string{".env.production.local", ".env.local", ".env.production", ".env"}
 
 // assignmentPattern matches NAME=value in the same way as dotenv, the library of Next.js, Prisma and most others. A value in
 // quotation marks may have several lines.
@@ -56,6 +54,9 @@ func (e Environment) WithEnvFile(path string) (Environment, error) {
 	})
 	withFile := e.withFallback(values)
 	return func(name string) (string, bool) {
+		if name == envFilePathKey {
+			return path, true
+		}
 		if variable, onlyInFile := strings.CutPrefix(name, applicationPrefix); onlyInFile {
 			value, set := values[variable]
 			return value, set
@@ -73,6 +74,15 @@ func ReadTextFile(path string, maxBytes int64) string {
 
 // applicationPrefix before a name asks for a variable only in the file of WithEnvFile. No real name contains a space.
 const applicationPrefix = "application "
+
+// envFilePathKey asks for the path of the file of WithEnvFile.
+const envFilePathKey = "path of the application's file"
+
+// EnvFilePath returns the file of WithEnvFile, or "".
+func (e Environment) EnvFilePath() string {
+	path, _ := e(envFilePathKey)
+	return path
+}
 
 // isFromEnvFile reports whether a variable comes from the file of WithEnvFile. That file is an application's: dbbot may take
 // the databases from it, but not its own settings, unless the variable is meant for dbbot.
@@ -122,7 +132,7 @@ func parseVariables(text string, env Environment) map[string]string {
 
 // envFileHint returns a hint if a missing variable is in a file of the application, in the current folder.
 func envFileHint(name string) string {
-	for _, file := range envFiles {
+	for _, file := range UsualEnvFiles {
 		text := ReadTextFile(file, maxSecretFileBytes)
 		if _, isInFile := parseVariables(text, emptyEnvironment)[name]; isInFile {
 			return " " + name + " is in " + file + ". To use that file, add --env-file=" + file + "."
@@ -133,107 +143,15 @@ func envFileHint(name string) string {
 
 func emptyEnvironment(string) (string, bool) { return "", false }
 
-// addressVariables are the usual variables with a database's address. Those that do not lead through a pooler come first.
-var addressVariables = []string{
-	"DIRECT_URL", "DIRECT_DATABASE_URL", "DATABASE_URL_UNPOOLED", "POSTGRES_URL_NON_POOLING", "DATABASE_URL", "POSTGRES_URL", "POSTGRES_PRISMA_URL",
-}
-
-// addressCandidate is a variable that may hold a database's address.
-type addressCandidate struct {
-	dsn    ops.Secret
-	source string // the variable and its file
-	err    error
-	rank   int
-}
-
-// Ranks of a candidate, from worst to best.
-const (
-	noAddress = iota
-	unusableAddress
-	localAddress
-	remoteAddress
-)
-
-// FindDatabaseAddress looks for a database's address in the environment, and, if there is none, in the files of variables in
-// these folders. It also returns the variable and the file. It prefers addresses of other machines to those of this one.
-func FindDatabaseAddress(env Environment, folders ...string) (dsn ops.Secret, source string, err error) {
-	best := findBestAddress(addressCandidate{}, env, addressVariables, "")
-	if best.rank > noAddress {
-		return best.dsn, best.source, best.err
-	}
-	for _, folder := range folders {
-		for _, name := range envFiles {
-			file := filepath.Join(folder, name)
-			text := ReadTextFile(file, maxSecretFileBytes)
-			values := parseVariables(text, env)
-			names := slices.Concat(addressVariables, findOnlyAddressVariable(values))
-			best = findBestAddress(best, Environment(emptyEnvironment).withFallback(values), names, " of "+file)
-		}
-	}
-	return best.dsn, best.source, best.err
-}
-
 // FindVariable looks in the environment, and then in the files of variables in these folders.
 func FindVariable(env Environment, name string, folders ...string) ops.Secret {
 	value, _, _ := env.Get(name)
 	for _, folder := range folders {
-		for _, file := range envFiles {
+		for _, file := range UsualEnvFiles {
 			if value == "" {
 				value = parseVariables(ReadTextFile(filepath.Join(folder, file), maxSecretFileBytes), env)[name]
 			}
 		}
 	}
 	return ops.Secret(value)
-}
-
-// findBestAddress returns the best candidate among the named variables, if it is better than the given one.
-func findBestAddress(best addressCandidate, env Environment, names []string, fileSuffix string) addressCandidate {
-	for _, name := range names {
-		candidate := readAddress(env, name, fileSuffix)
-		if candidate.rank > best.rank {
-			best = candidate
-		}
-	}
-	return best
-}
-
-func readAddress(env Environment, name, fileDescription string) addressCandidate {
-	value, _, fault := env.Get(name)
-	candidate := addressCandidate{dsn: ops.Secret(value), source: name + fileDescription}
-	if fault != nil {
-		candidate.rank = unusableAddress
-		candidate.err = &ops.Error{Message: candidate.source + " " + fault.Problem + ".", Hint: fault.Fix, Cause: ErrUnreadable}
-		return candidate
-	}
-	address, addressFault := connect.ParseAddress(candidate.dsn)
-	isAddress := addressFault == nil && address.Database != ""
-	switch {
-	case isAddress && ops.IsLoopback(address.Host):
-		candidate.rank = localAddress
-	case isAddress:
-		candidate.rank = remoteAddress
-	case value != "" && name == "DATABASE_URL":
-		candidate.rank = unusableAddress
-	}
-	return candidate
-}
-
-// testVariablePattern matches variables for tests, for Prisma's shadow database, and for connections without encryption.
-var testVariablePattern = lazyregexp.New(`(?i)SHADOW|TEST|NO_SSL`)
-
-// findOnlyAddressVariable returns a variable with a database's address, whatever its name, or nothing if there are addresses
-// of several databases.
-func findOnlyAddressVariable(values map[string]string) (names []string) {
-	databases := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		address, fault := connect.ParseAddress(ops.Secret(values[name]))
-		if fault == nil && !testVariablePattern.MatchString(name) {
-			names = []string{name}
-			databases[ServerKey(address)+"/"+address.Database] = true
-		}
-	}
-	if len(databases) != 1 {
-		return nil
-	}
-	return names
 }

@@ -153,38 +153,3 @@ func TestMissingVariableFaultSuggestsEnvFile(t *testing.T) {
 		}
 	}
 }
-
-// FindDatabaseAddress prefers an address without a pooler, whatever the application calls the variable.
-func TestFindDatabaseAddressPrefersDirectProductionURL(t *testing.T) {
-	t.Chdir(t.TempDir())
-	const direct, pooled = "postgres://app:geheim@db/shop", "postgres://app:geheim@db:6543/shop?pgbouncer=true"
-	for file, want := range map[string]string{
-		"DATABASE_URL=" + pooled + "\nDIRECT_URL=" + direct:                                     "DIRECT_URL of .env",
-		"DATABASE_URL=prisma+postgres://x\nPOSTGRES_URL_NON_POOLING=" + direct:                  "POSTGRES_URL_NON_POOLING of .env",
-		"POSTGRES_PRISMA_URL=" + pooled + "\nDATABASE_URL_UNPOOLED=" + direct:                   "DATABASE_URL_UNPOOLED of .env",
-		"SITE=https://shop.example\nPOSTGRES_PRISMA_URL=" + direct + "\nKEY=geheim":             "POSTGRES_PRISMA_URL of .env",
-		"DATABASE_URL=op://prod/db\nSHOP_URL_NO_SSL=postgres://app@db/shop\nSHOP_URL=" + direct: "SHOP_URL of .env",
-		"DATABASE_URL=file:./dev.db\nPOSTGRES_URL=" + direct:                                    "POSTGRES_URL of .env",
-		"TEST_DATABASE_URL=postgres://test@db/test\nSHOP_POSTGRES_URL=" + direct:                "SHOP_POSTGRES_URL of .env",
-	} {
-		writeFile(t, ".env", file)
-		if dsn, at, err := FindDatabaseAddress(emptyEnvironment, "."); string(dsn) != direct || at != want || err != nil {
-			t.Errorf("%s: source = %s, %v, want %s with the direct address", file, at, err, want)
-		}
-	}
-	if dsn, at, _ := FindDatabaseAddress(configtest.NewEnvironment(map[string]string{"DATABASE_URL": pooled}), "."); string(dsn) != pooled || at != "DATABASE_URL" {
-		t.Errorf("source = %s, want DATABASE_URL of the environment", at)
-	}
-	writeFile(t, ".env", "OLD_URL=postgres://app@old/shop\nNEW_URL=postgres://app@new/shop")
-	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "" {
-		t.Errorf("source with two candidates = %s, want none", at)
-	}
-	writeFile(t, ".env", "DATABASE_URL=postgres://app@localhost/shop")
-	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "DATABASE_URL of .env" {
-		t.Errorf("source with only a local address = %s, want .env", at)
-	}
-	writeFile(t, ".env.production", "DATABASE_URL="+direct)
-	if _, at, _ := FindDatabaseAddress(emptyEnvironment, "."); at != "DATABASE_URL of .env.production" {
-		t.Errorf("source = %s, want .env.production", at)
-	}
-}

@@ -198,20 +198,28 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 // configureFromEnvironment configures one database without a file. Every full member may ask questions about it.
 func (c *Config) configureFromEnvironment(env Environment, faults *Faults) {
 	faultCount := len(*faults)
-	database := env.readSecret("DATABASE_URL", faults)
+	database := env.readSecret(DatabaseVariable, faults)
 	if other, variable, _ := FindDatabaseAddress(env); database == "" && env.isFromEnvFile(variable) { // such as POSTGRES_URL
 		database = other
 	}
 	if database == "" && len(*faults) == faultCount {
-		faults.addVariableFault("DATABASE_URL", "is not set, and there is no "+DefaultFile+" here",
-			"Set it to postgres://user:password@host:5432/database, or create a file: `dbbot example > dbbot.yml`."+envFileHint("DATABASE_URL"))
+		*faults = append(*faults, MissingDatabaseFault())
 	}
 	if database != "" {
 		c.Databases = []Database{{Name: SuggestDatabaseName(database), Environment: "production", URL: database}}
 	}
-	c.Redis.URL = env.readSecret("REDIS_URL", faults)
-	if env.isFromEnvFile("REDIS_URL") || env.isFromEnvFile("REDIS_URL"+fileSuffix) {
+	c.Redis.URL = env.readSecret(redisVariable, faults)
+	if env.isFromEnvFile(redisVariable) || env.isFromEnvFile(redisVariable+fileSuffix) {
 		c.Redis.URL, c.AppRedisURL = "", c.Redis.URL
+	}
+}
+
+// MissingDatabaseFault says that there is neither a configuration file nor a database's address.
+func MissingDatabaseFault() Fault {
+	return Fault{
+		Field: DatabaseVariable, Problem: "is not set, and there is no " + DefaultFile + " here",
+		Fix: "Set it to postgres://user:password@host:5432/database, or create a file: `dbbot example > dbbot.yml`." +
+			envFileHint(DatabaseVariable),
 	}
 }
 

@@ -3,14 +3,14 @@
 package project
 
 import (
-	"io/fs"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -18,6 +18,12 @@ import (
 type Address struct {
 	URL    ops.Secret
 	Source string // the variable and its file
+	File   string // empty for the environment
+}
+
+// NewAddress returns the variable's error if it could not be read.
+func NewAddress(v config.AddressVariable) (Address, error) {
+	return Address{URL: v.URL, Source: v.Source(), File: v.File}, v.Err()
 }
 
 // Describe returns the database, its server and the source, without the login.
@@ -26,50 +32,144 @@ func (a Address) Describe() string {
 	if fault != nil {
 		return a.Source
 	}
-	return address.Database + " at " + address.Host + ", " + a.Source
+
+	database, host := ops.PrintableName(address.Database), ops.PrintableName(address.Host)
+	return fmt.Sprintf("%s at %s:%d, %s", database, host, address.Port, a.Source)
 }
 
-// FindAddresses looks in the environment, and then in the application's files of variables. It returns several
-// addresses if the packages of a monorepo have several databases.
+// variableSearch has the variables with addresses by the place where they were found, the most likely place first.
+type variableSearch struct {
+	given      []config.AddressVariable // in the environment, and in the file of --env-file
+	nearby     []config.AddressVariable // in the usual files at and above the current folder and the migrations
+	inPackages []config.AddressVariable // in the usual files of the other folders, such as apps/web
+	inOthers   []config.AddressVariable // in files such as .env.development, which seldom have production's address
+}
+
+func searchVariables(env config.Environment, migrationsDir string) variableSearch {
+	search := variableSearch{given: env.ListAddressVariables()}
+	nearby, packages := listSearchedFolders(migrationsDir)
+
+	for _, folder := range nearby {
+		search.nearby = append(search.nearby, readFiles(env, folder, config.UsualEnvFiles)...)
+	}
+	for _, folder := range packages {
+		search.inPackages = append(search.inPackages, readFiles(env, folder, config.UsualEnvFiles)...)
+	}
+	for _, folder := range slices.Concat(nearby, packages) {
+		search.inOthers = append(search.inOthers, readFiles(env, folder, listOtherEnvFiles(folder))...)
+	}
+	return search
+}
+
+// FindAddresses returns the address that most likely belongs to production. It returns several if only the packages of
+// a monorepo have addresses, and these differ. migrationsDir is absolute, or begins at the root of the checkout.
 func FindAddresses(env config.Environment, migrationsDir string) ([]Address, error) {
-	checkout := foldersUpToCheckoutRoot(".")
-	root := checkout[len(checkout)-1]
-	if !filepath.IsAbs(migrationsDir) { // it is in the repository
-		migrationsDir = filepath.Join(root, migrationsDir)
-	}
-	packageDir := filepath.Dir(migrationsDir)
-	folders := slices.Concat(checkout, []string{packageDir}, foldersUpToCheckoutRoot(filepath.Dir(packageDir)))
-
-	dsn, source, err := config.FindDatabaseAddress(env, folders...)
-	switch {
-	case err != nil:
-		return nil, err
-	case dsn != "":
-		return []Address{{URL: dsn, Source: source}}, nil
-	case isCheckoutRoot(root):
-		return listAddressesOfPackages(env, root), nil
-	}
-	return nil, nil
-}
-
-// listAddressesOfPackages looks in the packages of a monorepo, such as apps/web.
-func listAddressesOfPackages(env config.Environment, root string) (addresses []Address) {
-	known := map[string]bool{}
-	for _, pattern := range []string{"*/.env*", "*/*/.env*"} {
-		files, _ := fs.Glob(os.DirFS(root), pattern) // the patterns are valid
-		for _, file := range files {
-			dsn, source, err := config.FindDatabaseAddress(env, filepath.Join(root, filepath.Dir(file)))
-			address, fault := connect.ParseAddress(dsn)
-			if err != nil || fault != nil || strings.Contains(file, "node_modules") {
-				continue
-			}
-			database := config.ServerKey(address) + "/" + address.Database
-			if known[database] {
-				continue
-			}
-			known[database] = true
-			addresses = append(addresses, Address{URL: dsn, Source: source})
+	search := searchVariables(env, migrationsDir)
+	for _, variables := range [][]config.AddressVariable{search.given, search.nearby} {
+		if best := config.ChooseAddressVariable(removeAmbiguous(variables)); best.Name != "" {
+			return toAddresses([]config.AddressVariable{best})
 		}
 	}
-	return addresses
+
+	inFolders := map[string][]config.AddressVariable{}
+	for _, v := range removeAmbiguous(search.inPackages) {
+		inFolders[filepath.Dir(v.File)] = append(inFolders[filepath.Dir(v.File)], v)
+	}
+	bestOfFolders := ops.Map(search.inPackages, func(v config.AddressVariable) config.AddressVariable {
+		return config.ChooseAddressVariable(inFolders[filepath.Dir(v.File)])
+	})
+	return toAddresses(keepOnePerDatabase(bestOfFolders))
+}
+
+// ListAllAddresses returns one address for each database of the application. If the environment has one, or somebody
+// has named a file, the application's files do not count. If there is only an unusable value, the result has that.
+func ListAllAddresses(env config.Environment, migrationsDir string) ([]Address, error) {
+	places := [][]config.AddressVariable{env.ListAddressVariables()}
+	if len(keepOnePerDatabase(places[0])) == 0 && env.EnvFilePath() == "" {
+		search := searchVariables(env, migrationsDir)
+		places = [][]config.AddressVariable{slices.Concat(search.nearby, search.inPackages), search.inOthers}
+	}
+
+	for _, variables := range places {
+		if usable := keepOnePerDatabase(variables); len(usable) > 0 {
+			return toAddresses(usable)
+		}
+	}
+
+	unusable := slices.Concat(places...)
+	return toAddresses(unusable[:min(len(unusable), 1)])
+}
+
+func toAddresses(variables []config.AddressVariable) (addresses []Address, _ error) {
+	for _, v := range variables {
+		address, err := NewAddress(v)
+		if err != nil {
+			return nil, err
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, nil
+}
+
+// removeAmbiguous removes variables with unusual names if their file has several databases.
+func removeAmbiguous(variables []config.AddressVariable) []config.AddressVariable {
+	return ops.Filter(variables, func(v config.AddressVariable) bool {
+		isInSameFile := func(other config.AddressVariable) bool { return other.File == v.File }
+		return v.HasUsualName() || len(keepOnePerDatabase(ops.Filter(variables, isInSameFile))) == 1
+	})
+}
+
+// keepOnePerDatabase returns the first variable of each database, and leaves out those without an address.
+func keepOnePerDatabase(variables []config.AddressVariable) (kept []config.AddressVariable) {
+	usable := ops.Filter(variables, func(v config.AddressVariable) bool { return v.Address != nil })
+	for i, v := range usable {
+		isRepeated := func(earlier config.AddressVariable) bool { return isSameDatabase(earlier, v) }
+		if !slices.ContainsFunc(usable[:i], isRepeated) {
+			kept = append(kept, v)
+		}
+	}
+	return kept
+}
+
+func isSameDatabase(a, b config.AddressVariable) bool {
+	isLocalA, isLocalB := ops.IsLoopback(a.Address.Host), ops.IsLoopback(b.Address.Host)
+	switch {
+	case a.Address.Database != b.Address.Database, isLocalA != isLocalB:
+		return false
+	case a.File == b.File && a.IsDirect() != b.IsDirect(): // the other one leads through a pooler
+		return true
+	case isLocalA:
+		return a.Address.Port == b.Address.Port
+	}
+	return config.ServerKey(a.Address) == config.ServerKey(b.Address)
+}
+
+func readFiles(env config.Environment, folder string, names []string) (variables []config.AddressVariable) {
+	for _, name := range names {
+		path := filepath.Join(folder, name)
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // reading a pipe could wait forever
+			variables = append(variables, config.ListAddressVariablesInFile(path, env)...)
+		}
+	}
+	return variables
+}
+
+var (
+	// envFilePattern matches the files of dotenv and similar libraries, of direnv, and of Cloudflare's Wrangler.
+	envFilePattern = lazyregexp.New(`^\.env\.|\.env$|^\.envrc$|^\.dev\.vars$`)
+	// unusedFilePattern matches examples, old copies and files for tests.
+	unusedFilePattern = lazyregexp.New(`(?i)example|sample|templ|test|e2e|\.(?:tpl|dist|ci|bak|backup|old|orig|swp)\b|~$`)
+)
+
+// listOtherEnvFiles returns the names of the files of variables that are not among the usual ones.
+func listOtherEnvFiles(folder string) (names []string) {
+	entries, _ := os.ReadDir(folder) // a folder that cannot be read has no files
+	for _, entry := range entries {
+		name := entry.Name()
+		isUsed := envFilePattern.MatchString(name) && !unusedFilePattern.MatchString(name)
+		if isUsed && !slices.Contains(config.UsualEnvFiles, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 // foldersUpToCheckoutRoot returns a folder and those above it, up to the root of the git checkout. Without a checkout,
@@ -23,6 +24,64 @@ func foldersUpToCheckoutRoot(dir string) (folders []string) {
 			return folders[:1]
 		}
 	}
+}
+
+// IsInCheckout reports whether the current folder belongs to a git checkout.
+func IsInCheckout() bool { return isCheckoutRoot(findRoot()) }
+
+// findRoot returns the root of the git checkout, or the current folder if there is none.
+func findRoot() string {
+	folders := foldersUpToCheckoutRoot(".")
+	return folders[len(folders)-1]
+}
+
+// listSearchedFolders returns the folders that may have an application's variables. nearby are the current folder, that
+// of the migrations, and those above them. packages are all others in the first two levels of the checkout.
+func listSearchedFolders(migrationsDir string) (nearby, packages []string) {
+	root := findRoot()
+	if !filepath.IsAbs(migrationsDir) {
+		migrationsDir = filepath.Join(root, migrationsDir)
+	}
+
+	nearby = foldersUpToCheckoutRoot(".")
+	for _, folder := range listFoldersAbove(terminal.AbsolutePath(migrationsDir), terminal.AbsolutePath(root)) {
+		if !slices.Contains(nearby, folder) {
+			nearby = append(nearby, folder)
+		}
+	}
+	if !isCheckoutRoot(root) {
+		return nearby, nil
+	}
+
+	packages = listSubfolders(root)
+	for _, folder := range slices.Clone(packages) {
+		packages = append(packages, listSubfolders(folder)...)
+	}
+	return nearby, slices.DeleteFunc(packages, func(folder string) bool { return slices.Contains(nearby, folder) })
+}
+
+// listFoldersAbove returns the folders between dir and root. If dir is outside root, it belongs to another project,
+// and the result has the folders of that project. Both paths are absolute.
+func listFoldersAbove(dir, root string) (folders []string) {
+	parent := filepath.Dir(dir)
+	if relative, err := filepath.Rel(root, dir); err != nil || !filepath.IsLocal(relative) {
+		return append([]string{pathFromCurrentFolder(parent)}, foldersUpToCheckoutRoot(filepath.Dir(parent))...)
+	}
+
+	for ; len(parent) > len(root); parent = filepath.Dir(parent) {
+		folders = append(folders, pathFromCurrentFolder(parent))
+	}
+	return folders
+}
+
+func listSubfolders(dir string) (folders []string) {
+	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none
+	for _, entry := range entries {
+		if entry.IsDir() && !migrate.IsSkippedFolder(entry.Name()) {
+			folders = append(folders, pathFromCurrentFolder(terminal.AbsolutePath(filepath.Join(dir, entry.Name()))))
+		}
+	}
+	return folders
 }
 
 // ListLocalPackages returns the current folder, those above it in the git checkout, and the checkout's packages.

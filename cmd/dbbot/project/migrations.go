@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
@@ -17,6 +18,26 @@ func FindMigrations() ([]migrate.Folder, error) {
 		return nil, nil
 	}
 	return gitrepo.FindMigrationsInCheckout(".")
+}
+
+// FindNearestMigrations returns the migrations below the current folder or, if there are none, below the nearest folder
+// of the checkout that has some. The files are those of this machine, so they need not be committed.
+func FindNearestMigrations() (folders []migrate.Folder, err error) {
+	if isInOwnSource(".") {
+		return nil, nil
+	}
+
+	for _, dir := range foldersUpToCheckoutRoot(".") {
+		folders, err = migrate.FindFolders(dir)
+		if len(folders) > 0 {
+			break
+		}
+	}
+
+	for i, folder := range folders {
+		folders[i].Dir = pathFromCurrentFolder(terminal.AbsolutePath(folder.Dir))
+	}
+	return folders, err
 }
 
 var modulePattern = lazyregexp.New(`(?m)^module +(\S+)`)
