@@ -16,6 +16,8 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
@@ -254,7 +256,7 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 		return terminal.AdaptError(ctx, err)
 	}
 	progress := p.NewProgressPrinter()
-	report, err := restore.UndoReplacement(ctx, server, retained.Name, progress.Update)
+	report, err := restorer.UndoReplacement(ctx, server, retained.Name, progress.Update)
 	progress.RemoveProgressLine()
 	if err != nil {
 		return terminal.AdaptError(ctx, err)
@@ -277,7 +279,7 @@ func (r RestoreCommand) confirmAndDropRetainedDatabase(ctx context.Context, p *t
 	if err := p.Confirm(ctx, retained.Name, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
-	freedBytes, err := restore.DropRetainedDatabase(ctx, server, retained.Name)
+	freedBytes, err := dbserver.DropRetainedDatabase(ctx, server, retained.Name)
 	if err == nil {
 		fmt.Fprintf(p.Stdout, "%s is deleted. This freed %s.\n", retained.Name, ops.Bytes(freedBytes))
 	}
@@ -327,7 +329,7 @@ func (r RestoreCommand) listConfiguredServers(p *terminal.Process) ([]ops.Secret
 
 // findRetainedDatabase returns the retained database with this name, or the last one if retainedName is empty.
 func findRetainedDatabase(ctx context.Context, server ops.Secret, database, retainedName string) (restore.RetainedDatabase, error) {
-	retained, err := restore.ListReplacedDatabases(ctx, server, database)
+	retained, err := dbserver.ListReplacedDatabases(ctx, server, database)
 	if err != nil {
 		return restore.RetainedDatabase{}, err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
@@ -98,7 +98,7 @@ func BackupDatabaseAtProvider(cfg config.Config, d config.Database) service.Data
 }
 
 // newSpaceReader returns nil if no provider reports the storage of the database.
-func newSpaceReader(cfg config.Config, d config.Database) restore.SpaceReader {
+func newSpaceReader(cfg config.Config, d config.Database) dbserver.SpaceReader {
 	provider, hasQuotas := command.FindProviderFeature[quota.Reader](NewProvider(cfg, d))
 	if !hasQuotas {
 		return nil

@@ -1,14 +1,25 @@
-// Package restore restores backups: into a scratch database to verify them, into a new database, or in place of a live
-// one. Everything happens in a scratch database first, so that no database that people use is ever incomplete. Rows are
-// most important: an object that cannot be created is left out and reported. Read restore.go first, then run.go and
-// phases.go.
+// Package restore has the types that all restores share: Source, Target, Preview, Report, and the Mark on a database.
+// Read restore.go first, then restorer/restore.go, which leads through a whole restore. The packages below do the
+// work, and each imports only those that follow it in this list:
+//
+//	restorer   chooses the kind of a restore, runs it, and undoes it
+//	verify     proves that a backup can be restored
+//	swap       exchanges a restored database for the live one
+//	inplace    replaces the application inside the live database, at Supabase
+//	load       fills a scratch database from an archive, and compares it with the manifest
+//	preflight  finds out what a restore would do, and what prevents it
+//	access     applies and compares privileges and settings
+//	dbserver   has the session on the server, its scratch databases, and the cleanup after a crash
+//	fetch      reads the files of a backup from its store
+//
+// No database that people use is ever incomplete. Rows are most important: an object that cannot be created is left
+// out and reported.
 package restore
 
 import (
-	"strings"
+	"context"
+	"errors"
 	"time"
-
-	"filippo.io/age"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -19,8 +30,8 @@ type Source struct {
 	Store    backup.Store
 	Identity ops.Secret // one or more age identities, one per line; may be empty
 
-	isReadOnce     bool  // read the archive as a stream, without a temporary file
-	extraTempBytes int64 // only tests set it: the free space that temporary files need in addition
+	IsReadOnce     bool  // read the archive as a stream, without a temporary file
+	ExtraTempBytes int64 // only tests set it: the free space that temporary files need in addition
 }
 
 type Target struct {
@@ -34,30 +45,22 @@ type Target struct {
 	DropAt       time.Time // when the new database is dropped again; zero: never
 	Tables       []string  // a copy gets the rows of only these tables; nil: of all, or of those with losses if not all fit
 
-	ReadLiveSpace SpaceReader // nil without a provider
+	// ReadLiveSpace asks the provider for the use and the limit of the live storage. It is nil without a provider.
+	ReadLiveSpace func(ctx context.Context) (usedBytes, limitBytes int64)
 
-	lockTimeout time.Duration // replaces liveLockTimeout in tests
+	LockTimeout time.Duration // replaces liveLockTimeout in tests
 }
 
-// parseIdentities parses the decryption keys. Its error contains no part of them.
-func (s Source) parseIdentities() ([]age.Identity, error) {
-	identities, err := age.ParseIdentities(strings.NewReader(s.Identity.Reveal()))
-	if err != nil {
-		return nil, &ops.Error{
-			Message: "dbbot cannot read the age key for backups.",
-			Hint:    "Use the line that age-keygen writes. It begins with AGE-SECRET-KEY-.",
-		}
+// LacksIdentity reports whether there is no key for an encrypted backup, so that only its checksum can be verified.
+func (s Source) LacksIdentity() bool { return s.Backup.Archive.IsEncrypted && s.Identity == "" }
+
+// IsCopy reports whether people only read the new database for a while.
+func (t Target) IsCopy() bool { return !t.DropAt.IsZero() }
+
+// WithContextCause adds the reason why ctx has ended, if it has, in front of err.
+func WithContextCause(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
 	}
-	return identities, nil
-}
-
-// lacksIdentity reports whether there is no key for an encrypted backup, so that only its checksum can be verified.
-func (s Source) lacksIdentity() bool { return s.Backup.Archive.IsEncrypted && s.Identity == "" }
-
-// isCopy reports whether people only read the new database for a while.
-func (t Target) isCopy() bool { return !t.DropAt.IsZero() }
-
-func (t Target) applicationName(id backup.ID) string {
-	name := "dbbot restore " + string(id)
-	return name[:min(len(name), 63)] // PostgreSQL's limit
+	return errors.Join(context.Cause(ctx), err)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/load"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
@@ -57,7 +57,7 @@ func (s *Service) CopyTables(
 	defer leased.release()
 	target := s.restoreTarget(database, Origin{})
 	target.URL = server
-	c, err = restore.CopyTables(ctx, leased.Source, target, selection)
+	c, err = load.CopyTables(ctx, leased.Source, target, selection)
 	c.Origin = origin
 	return c, err
 }

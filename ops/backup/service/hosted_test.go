@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/verify"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -37,7 +38,7 @@ func TestSupabaseBackupIsRestoredUnlessFreePlanMayLackRoom(t *testing.T) {
 	source.Backup.Server.Bytes = 420e6
 	for diskBytes, want := range map[int64]backup.VerifyMethod{0: backup.VerifyByReading, 2e9: backup.VerifyByReading, 8e9: backup.VerifyByRestoring} {
 		target.ReadLiveSpace = func(context.Context) (usedBytes, limitBytes int64) { return 0, diskBytes }
-		v, err := restore.Verify(t.Context(), source, target, backup.VerifyByRestoring, ignoreProgress)
+		v, err := verify.Backup(t.Context(), source, target, backup.VerifyByRestoring, ignoreProgress)
 		if err != nil || v.Method != want || strings.Contains(v.NotRestoredReason, "free plan") != (want == backup.VerifyByReading) {
 			t.Errorf("disk of %d bytes: verification = %+v, %v; want the method %s", diskBytes, v, err, want)
 		}

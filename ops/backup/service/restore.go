@@ -17,6 +17,9 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
+	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/backup/roles"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -42,14 +45,14 @@ func (s *Service) PreviewRestore(ctx context.Context, database string, id backup
 	if err != nil {
 		return restore.Preview{}, err
 	}
-	preview, err := restore.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity}, target)
+	preview, err := restorer.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity}, target)
 	return preview, markRetryableIfUnreachable(err)
 }
 
 // CheckRestorability checks whether a backup that is taken now could be restored. preview is the result of Preflight.
 func (s *Service) CheckRestorability(ctx context.Context, database string, preview dump.Preview) ([]ops.Finding, error) {
 	manifest := backup.Manifest{Database: database, DatabaseProperties: preview.Properties, Contents: backup.Inventory{Extensions: preview.Extensions}}
-	findings, err := restore.CheckRestorability(ctx, manifest, s.restoreTarget(database, Origin{}))
+	findings, err := preflight.CheckRestorability(ctx, manifest, s.restoreTarget(database, Origin{}))
 	if err != nil {
 		return findings, err
 	}
@@ -57,7 +60,7 @@ func (s *Service) CheckRestorability(ctx context.Context, database string, previ
 	live, err := s.resolveRestoreTarget(ctx, database, Origin{}, Destination{ReplacesLive: true})
 	var replaceFindings []ops.Finding
 	if err == nil && live.URL != s.databases[database].RestoreURL {
-		replaceFindings, err = restore.CheckReplaceability(ctx, manifest, live)
+		replaceFindings, err = preflight.CheckReplaceability(ctx, manifest, live)
 	}
 	if refusal, isRefused := errors.AsType[*ops.Error](err); isRefused {
 		replaceFindings = []ops.Finding{{Summary: "cannot replace the live database: " + refusal.Message, Fix: refusal.HintText()}}
@@ -77,7 +80,7 @@ func (s *Service) Restore(
 		return restore.Report{}, err
 	}
 	defer leased.release()
-	report, err := restore.Restore(ctx, leased.Source, target, progress)
+	report, err := restorer.Restore(ctx, leased.Source, target, progress)
 	report.Notes = append(report.Notes, leased.notes...)
 	return report, err
 }
@@ -89,7 +92,7 @@ func (s *Service) RestoreRoles(ctx context.Context, database string, id backup.I
 		return roles.Result{}, err
 	}
 	defer leased.release()
-	return restore.RestoreRoles(ctx, leased.Source, s.restoreTarget(database, origin), isPreview)
+	return restorer.RestoreRoles(ctx, leased.Source, s.restoreTarget(database, origin), isPreview)
 }
 
 // leasedBackup is a backup that nobody can delete before release is called.
@@ -190,7 +193,7 @@ func (s *Service) ListReplacedDatabases(ctx context.Context, database string) (_
 	if err != nil {
 		return nil, live, markRetryableIfUnreachable(err)
 	}
-	replaced, err := restore.ListReplacedDatabases(ctx, target.URL, target.Name)
+	replaced, err := dbserver.ListReplacedDatabases(ctx, target.URL, target.Name)
 	return replaced, live, markRetryableIfUnreachable(err)
 }
 
@@ -200,7 +203,7 @@ func (s *Service) UndoRestore(ctx context.Context, database, replaced string, or
 	if err != nil {
 		return restore.Report{}, err
 	}
-	return restore.UndoReplacement(ctx, target, replaced, progress)
+	return restorer.UndoReplacement(ctx, target, replaced, progress)
 }
 
 // DropRetainedDatabase drops a replaced database, or a copy that was made to inspect a backup.
@@ -211,10 +214,10 @@ func (s *Service) DropRetainedDatabase(ctx context.Context, database, name strin
 	}
 
 	target := s.restoreTarget(database, Origin{})
-	_, err = restore.DropRetainedDatabase(ctx, target, name)
+	_, err = dbserver.DropRetainedDatabase(ctx, target, name)
 	if errors.Is(err, restore.ErrNotRetained) && config.ReplaceURL != "" {
 		target.URL = config.ReplaceURL
-		_, err = restore.DropRetainedDatabase(ctx, target, name)
+		_, err = dbserver.DropRetainedDatabase(ctx, target, name)
 	}
 	return markRetryableIfUnreachable(err)
 }
@@ -230,14 +233,14 @@ func (s *Service) CleanUpAndFindRestoreOutcome(ctx context.Context, database str
 	if config.ReplaceURL != "" { // first, because the live database may be closed
 		live := target
 		live.URL = config.ReplaceURL
-		run, err := restore.CleanUpAndFindRestoreOutcome(ctx, live)
+		run, err := dbserver.CleanUpAndFindRestoreOutcome(ctx, live)
 		if run.IsFinished || err != nil {
 			return run, markRetryableIfUnreachable(err)
 		}
 		repairs = run.Repairs
 	}
 
-	run, err := restore.CleanUpAndFindRestoreOutcome(ctx, target)
+	run, err := dbserver.CleanUpAndFindRestoreOutcome(ctx, target)
 	run.Repairs = append(repairs, run.Repairs...)
 	return run, markRetryableIfUnreachable(err)
 }
@@ -247,7 +250,7 @@ func (s *Service) ListInspectionCopies(ctx context.Context, database string) ([]
 	if _, _, err := s.openStore(ctx, database); err != nil {
 		return nil, err
 	}
-	copies, err := restore.ListRestoredCopies(ctx, s.restoreTarget(database, Origin{}).URL)
+	copies, err := dbserver.ListRestoredCopies(ctx, s.restoreTarget(database, Origin{}).URL)
 	copies = slices.DeleteFunc(copies, func(c restore.RetainedDatabase) bool { return c.BackupID.Database() != database })
 	return copies, markRetryableIfUnreachable(err)
 }

@@ -11,15 +11,15 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/catalogue"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/store"
 	"github.com/dbbot/dbbot/ops/migrate/history"
-
-	"golang.org/x/sync/singleflight"
 )
 
 // Database describes a database and its backups. The description comes from dbbot.yml or from the flags of a terminal
@@ -49,8 +49,8 @@ type Database struct {
 	Retention       backup.RetentionRules
 	TimeZone        *time.Location // defines the days of the retention rules; nil: UTC
 
-	ReadLiveSpace    restore.SpaceReader // nil without a provider
-	PgBackRestStanza string              // of the program that backs up the whole cluster; may be empty
+	ReadLiveSpace    dbserver.SpaceReader // nil without a provider
+	PgBackRestStanza string               // of the program that backs up the whole cluster; may be empty
 }
 
 type Origin struct {

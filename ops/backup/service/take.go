@@ -10,7 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/backup/restore/verify"
 )
 
 func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
@@ -150,10 +151,10 @@ func (s *Service) CleanUpOrphanedRestores(ctx context.Context, database string) 
 	if !configured {
 		return nil, nil
 	}
-	repairs, err := restore.CleanUpOrphanedRestores(ctx, d.RestoreURL)
+	repairs, err := dbserver.CleanUpOrphanedRestores(ctx, d.RestoreURL)
 	for _, url := range []ops.Secret{d.ReplaceURL, d.RehearsalURL} {
 		if url != "" {
-			others, otherErr := restore.CleanUpOrphanedRestores(ctx, url)
+			others, otherErr := dbserver.CleanUpOrphanedRestores(ctx, url)
 			repairs, err = append(repairs, others...), errors.Join(err, otherErr)
 		}
 	}
@@ -173,7 +174,7 @@ func (s *Service) VerifyAndRecord(
 		return v, err
 	}
 	defer leased.release()
-	v, err = restore.Verify(ctx, leased.Source, s.restoreTarget(database, origin), method, progress)
+	v, err = verify.Backup(ctx, leased.Source, s.restoreTarget(database, origin), method, progress)
 	if err != nil {
 		return v, err
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
@@ -26,7 +26,7 @@ func newOwnedDatabase(t *testing.T, schemaSQL string) ownedDatabase {
 	clustertest.Exec(t, superuserURL, "GRANT ALL ON SCHEMA public TO "+owner)
 	clustertest.Exec(t, url, schemaSQL)
 
-	options := Options{Alias: "shop", URL: ops.Secret(url), Room: restore.SpaceReader(nil)}
+	options := Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.SpaceReader(nil)}
 	return ownedDatabase{owner: owner, superuserURL: superuserURL, options: options}
 }
 

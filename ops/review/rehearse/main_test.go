@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
@@ -93,7 +93,7 @@ func sameServerOptions(tb testing.TB, url string) Options {
 	tb.Helper()
 	clustertest.Exec(tb, url, "DO $$ BEGIN CREATE ROLE keeper LOGIN CREATEDB PASSWORD 'k'; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$")
 	keeperURL := ops.Secret(clustertest.URLForRole(tb, url, "keeper", "k"))
-	return Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: keeperURL, Room: restore.SpaceReader(nil)}
+	return Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: keeperURL, Room: dbserver.SpaceReader(nil)}
 }
 
 // listScratchDatabases returns the scratch databases of a server.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
@@ -117,7 +117,7 @@ func checkSummaries(t *testing.T, o Options, cases []expectedSummary) {
 }
 
 func newOptionsWithRows(url string) Options {
-	return Options{Alias: "shop", URL: ops.Secret(url), Room: restore.SpaceReader(nil), CopiesSmallTables: true}
+	return Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.SpaceReader(nil), CopiesSmallTables: true}
 }
 
 func TestExistingWebhooksAreRehearsedAndSendNothing(t *testing.T) {

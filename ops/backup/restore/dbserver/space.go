@@ -1,0 +1,127 @@
+package dbserver
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/workdir"
+)
+
+// SpaceReader asks the provider of the live database for the use and the limit of its storage. The limit is 0 if it is unknown.
+type SpaceReader func(ctx context.Context) (usedBytes, limitBytes int64)
+
+const (
+	// UnknownSpace is the value of CurrentState.FreeBytes if nothing reports the free space.
+	UnknownSpace = -1
+	// EmptyDatabaseBytes is about the size of PostgreSQL's own tables in a database.
+	EmptyDatabaseBytes = 8 << 20
+	// MaxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space is unknown.
+	MaxUnseenDiskBytes = 1 << 30
+	// supabaseFreePlanBytes is the size of all databases at which Supabase makes a free project read-only, and
+	// minSupabasePaidDiskBytes tells paid projects from it, whose disks begin at 8 GB
+	// (https://supabase.com/docs/guides/platform/database-size).
+	supabaseFreePlanBytes    = 500e6
+	minSupabasePaidDiskBytes = 6e9
+)
+
+const allDatabasesSizeSQL = `(SELECT coalesce(sum(pg_database_size(oid)), 0)::bigint FROM pg_database
+	WHERE has_database_privilege(oid, 'CONNECT') OR pg_has_role('pg_read_all_stats', 'USAGE'))`
+
+// spaceSQL returns the data directory, the space below Neon's limit for all databases of a branch, and the size of all
+// databases if $1 is true. Each may be NULL.
+const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE') THEN current_setting('data_directory') END,
+	CASE WHEN most > 0 THEN greatest(0, most - ` + allDatabasesSizeSQL + `) END, CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
+	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
+
+// Room is the space that a server has for another database. Verifications, copies and restores all judge by it.
+type Room struct {
+	FreeBytes     int64 // on the disk, and below the provider's limit; may be UnknownSpace
+	FreePlanBytes int64 // below the limit of Supabase's free plan, which the project may not have; may be UnknownSpace
+	IsLiveServer  bool
+}
+
+// ReadRoom asks the server, the disk if the server runs on this machine, and the provider if it is the live server.
+func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) {
+	room := Room{FreeBytes: UnknownSpace, FreePlanBytes: UnknownSpace, IsLiveServer: isLiveServer}
+	var providerUsed, providerLimit int64
+	if room.IsLiveServer && s.Target.ReadLiveSpace != nil {
+		providerUsed, providerLimit = s.Target.ReadLiveSpace(ctx)
+	}
+	if providerLimit > 0 {
+		room.FreeBytes = max(0, providerLimit-providerUsed)
+	}
+
+	var dir *string
+	var belowLimit, used *int64
+	mayHaveFreePlan := s.IsSupabase && !s.IsSuperuser && providerLimit < minSupabasePaidDiskBytes
+	if err := s.Conn.QueryRow(ctx, spaceSQL, mayHaveFreePlan).Scan(&dir, &belowLimit, &used); err != nil {
+		return room, ExplainServerError(err)
+	}
+
+	if belowLimit != nil {
+		room.FreeBytes = chooseLessSpace(room.FreeBytes, *belowLimit)
+	}
+	if used != nil && *used < supabaseFreePlanBytes {
+		room.FreePlanBytes = supabaseFreePlanBytes - *used
+	}
+	if dir != nil && s.IsLocal() {
+		if onDisk := workdir.FreeBytes(*dir); onDisk > 0 {
+			room.FreeBytes = chooseLessSpace(room.FreeBytes, onDisk)
+		}
+	}
+	return room, nil
+}
+
+// CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for a scratch database. sr may be nil.
+func (sr SpaceReader) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error {
+	s := &Server{Conn: conn, Target: restore.Target{ReadLiveSpace: sr}}
+	if err := s.checkPrimaryAndReadRights(ctx); err != nil {
+		return err
+	}
+	room, err := s.ReadRoom(ctx, isLiveServer)
+	if found, reason := room.CheckSpace("The copy", bytes); found != NoShortage {
+		return &ops.Error{Message: reason}
+	}
+	return err
+}
+
+func chooseLessSpace(a, b int64) int64 {
+	if a == UnknownSpace || b == UnknownSpace {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// shortage says how certain it is that a database does not fit.
+type shortage int
+
+const (
+	NoShortage       shortage = iota
+	possibleShortage          // the database is large, and the free space is unknown
+	ProbableShortage          // it exceeds a limit that dbbot assumes
+	CertainShortage
+)
+
+// CheckSpace returns the shortage for a database of this size, and a sentence about it that begins with subject.
+func (s Room) CheckSpace(subject string, size int64) (shortage, string) {
+	needed := size + size/5 // for temporary files, and for what the application writes meanwhile
+	beginning := subject + " needs about " + ops.Bytes(needed).String()
+	switch {
+	case s.FreeBytes != UnknownSpace && s.FreeBytes < needed:
+		return CertainShortage, beginning + ", and the server has " + ops.Bytes(s.FreeBytes).String() + " left."
+	case s.FreePlanBytes != UnknownSpace && s.FreePlanBytes < needed:
+		return ProbableShortage, beginning + ", which would exceed the 500 MB of Supabase's free plan. " +
+			"A free project then becomes read-only. On a paid plan, set provider, so that dbbot sees the disk."
+	case s.FreeBytes == UnknownSpace && s.IsLiveServer && size > MaxUnseenDiskBytes:
+		return possibleShortage, beginning + ", and dbbot cannot see the free space of its server."
+	}
+	return NoShortage, ""
+}
+
+func (s Room) IsShortOf(size int64) bool {
+	found, _ := s.CheckSpace("", size)
+	return found >= ProbableShortage
+}

@@ -1,0 +1,9 @@
+package inplace_test
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/testkit/restoretest"
+)
+
+func TestMain(m *testing.M) { restoretest.RunTests(m) }

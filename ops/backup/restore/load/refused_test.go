@@ -1,0 +1,30 @@
+package load_test
+
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/backup/restore/load"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
+)
+
+// Some extensions insert rows into their own tables when they are created. A backup has those rows, too, and its values win.
+func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
+	t.Parallel()
+	url := NewExclusiveDatabase(t)
+	clustertest.Exec(t, url, `CREATE TABLE "unit s" (id int PRIMARY KEY, name text, double int GENERATED ALWAYS AS (id * 2) STORED, no int GENERATED ALWAYS AS IDENTITY);
+		INSERT INTO "unit s" VALUES (1, 'mile'), (2, 'yard')`)
+	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
+	clustertest.Exec(t, url, `UPDATE "unit s" SET name = 'metre'; DELETE FROM "unit s" WHERE id = 2; INSERT INTO "unit s" VALUES (3, 'foot')`)
+	a, err := fetch.StartArchive(t.Context(), s, IgnoreProgress)
+	Must(t, err)
+	defer a.Close()
+	incomplete, err := load.RetryRowsOfAllTables(t.Context(), a, clustertest.Connect(t, url))
+	Must(t, err)
+	const rowsSQL = `SELECT string_agg(concat_ws(' ', id, name, double), ', ' ORDER BY id) FROM "unit s"`
+	if got := QueryText(t, url, rowsSQL); got != "1 mile 2, 2 yard 4, 3 foot 6" || len(incomplete) > 0 {
+		t.Errorf("rows = %s, incomplete tables = %q; want the backup's two rows, the third row, and no incomplete table",
+			got, incomplete)
+	}
+}

@@ -1,0 +1,118 @@
+package preflight_test
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
+	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
+)
+
+// If the server has lost its activity statistics, which somebody can reset at any time, a table does not count as
+// empty.
+func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
+	t.Parallel()
+	url := NewExclusiveDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE old AS SELECT generate_series(1, 10000) a", "CREATE TABLE grown AS SELECT generate_series(1, 10000) a", "CREATE TABLE never AS SELECT generate_series(1, 10000) a",
+		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()", "INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
+	tables := []backup.Table{{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"}, {Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"}}
+	conn := clustertest.Connect(t, url)
+	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error { return preflight.EstimateRows(t.Context(), tx, tables) }))
+	for i, want := range []int64{10000, 20000, preflight.UnknownRows, 0} {
+		if got := tables[i].Rows; got < want-want/50 || got > want+want/50 {
+			t.Errorf("rows of %s = %d, want about %d", tables[i].Name, got, want)
+		}
+	}
+	var lost restore.DataLoss
+	preflight.CompareTablesWithBackup(&lost, backup.Inventory{Tables: []backup.Table{{Schema: "public", Name: "old", Rows: 9000}, {Schema: "public", Name: "never", Rows: 7}}}, backup.Inventory{Tables: tables[:3]}, 0)
+	want := []restore.TableChange{{Name: "public.old", BackupRows: 9000, LiveRows: lost.ChangedTables[0].LiveRows, IsEstimate: true}, {Name: "public.never", BackupRows: 7, LiveRows: preflight.UnknownRows, IsEstimate: true}}
+	if !reflect.DeepEqual(lost.ChangedTables, want) || !reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
+		t.Errorf("data loss = %+v, want the changes %+v and public.grown missing", lost, want)
+	}
+}
+
+// Small tables are counted, whatever the statistics say. The smallest are counted first.
+func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.T) {
+	t.Parallel()
+	url := NewExclusiveDatabase(t)
+	clustertest.Exec(t, url, "CREATE TABLE small AS SELECT generate_series(1, 77) a", "SELECT pg_stat_reset()")
+	tables := []backup.Table{{Schema: "public", Name: "small", Bytes: preflight.MaxCountedBytes + 1}, {Schema: "public", Name: "small", Bytes: 100}}
+	conn := clustertest.Connect(t, url)
+	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
+		counted, err := preflight.CountSmallEstimateLargeTables(t.Context(), tx, tables)
+		if counted != 1 || tables[0].Rows != 77 || tables[1].Rows != preflight.UnknownRows {
+			t.Errorf("counted = %d, tables = %+v; want only the small table counted, with 77 rows", counted, tables)
+		}
+		return err
+	}))
+}
+
+// If the server has few free connections, a restore uses fewer sessions, at least one. If not even one fits, it
+// refuses.
+func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	c := clustertest.Start(t, map[string]string{"max_connections": "12", "superuser_reserved_connections": "2"})
+	clustertest.Exec(t, c.URL("postgres"), "CREATE DATABASE crowded")
+	url := UrlForDatabase(t, c.URL("postgres"), "crowded")
+	clustertest.Exec(t, url, ShopSQL)
+	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
+	target := NewTarget(url, "new")
+	target.Sessions = 4
+	var taken []*pgx.Conn
+	for range 6 {
+		taken = append(taken, clustertest.Connect(t, url))
+	}
+	if r, err := RestoreInto(t.Context(), s, target, IgnoreProgress); err != nil || r.Name != "new" {
+		t.Errorf("restore with few free connections = %+v, %v; want success", r, err)
+	}
+	for range 2 {
+		taken = append(taken, clustertest.Connect(t, url))
+	}
+	target.Name = "newer"
+	if preview, err := restorer.PreviewRestore(t.Context(), s, target); err != nil || len(preview.Faults) != 1 {
+		t.Errorf("with %d connections: preview = %+v, %v; want 1 fault", len(taken), preview, err)
+	}
+}
+
+func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
+	t.Parallel()
+	saved := backup.Inventory{Tables: []backup.Table{
+		{Schema: "dbbot_migrations", Name: "steps", Rows: 1},
+		{Schema: "public", Name: "dbbot_migrations", Rows: 1},
+		{Schema: "public", Name: "steps", Rows: 1},
+	}}
+	live := backup.Inventory{Tables: []backup.Table{
+		{Schema: "dbbot_migrations", Name: "steps", Rows: 2},
+		{Schema: "dbbot_migrations", Name: "accepted"},
+		{Schema: "public", Name: "steps", Rows: 3},
+	}}
+
+	var lost restore.DataLoss
+	preflight.CompareTablesWithBackup(&lost, saved, live, len(live.Tables))
+	want := []restore.TableChange{{Name: "public.steps", BackupRows: 1, LiveRows: 3}}
+	if !reflect.DeepEqual(lost.ChangedTables, want) || len(lost.MissingTables)+len(lost.DroppedTables) > 0 {
+		t.Errorf("data loss = %+v, want only %+v", lost, want)
+	}
+}
+
+func TestTablesThatLostRowsThroughCascadeAreMarked(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, `CREATE TABLE teams (id int PRIMARY KEY)`,
+		`CREATE TABLE "User" (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE, boss int REFERENCES "User" ON DELETE CASCADE)`,
+		`CREATE TABLE links (owner int REFERENCES "User" ON DELETE CASCADE)`)
+	lost := restore.DataLoss{ChangedTables: []restore.TableChange{{Name: "public.links", BackupRows: 500}, {Name: "public.User", BackupRows: 1}}}
+
+	Must(t, pgx.BeginFunc(t.Context(), clustertest.Connect(t, url), func(tx pgx.Tx) error { return preflight.MarkCascadedTables(t.Context(), &lost, tx) }))
+	if !lost.ChangedTables[0].IsCascaded || lost.ChangedTables[1].IsCascaded {
+		t.Errorf("tables = %+v, want only links as cascaded", lost.ChangedTables)
+	}
+}

@@ -1,0 +1,162 @@
+package preflight
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/inventory"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// tableSet has the tables that get their rows in a partial copy, as "schema.table". The other tables stay empty. A nil set
+// stands for a whole copy.
+type tableSet map[string]bool
+
+func (t tableSet) HasTable(table backup.Table) bool { return t[qualifyTable(table)] }
+
+func qualifyTable(table backup.Table) string { return table.Schema + "." + table.Name }
+
+// previewPartialCopy chooses the tables that the target names, or else those that have lost something since the backup. It
+// adds the tables that refer to them if there is room, because their rows may have been deleted along with the others.
+func previewPartialCopy(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
+	names, partitions, referring := s.Target.Tables, tableSet{}, tableSet{}
+	err := readLiveDatabase(ctx, s, b, func(tx pgx.Tx) (err error) {
+		if names == nil {
+			names, err = findTablesWithLosses(ctx, tx, b.Contents.Tables)
+		}
+		if err == nil {
+			err = readDependentTables(ctx, tx, names, partitions, referring)
+		}
+		return err
+	})
+	if err != nil || len(names) == 0 {
+		return dbserver.ExplainServerError(err)
+	}
+
+	for _, name := range names {
+		named := ops.Filter(b.Contents.Tables, func(t backup.Table) bool { return t.Name == name || qualifyTable(t) == name })
+		if len(named) == 0 && !partitions[name] {
+			plan.addFault("The backup has no table %s.", ops.PrintableName(name))
+		}
+		for _, table := range named {
+			partitions[qualifyTable(table)] = true
+		}
+	}
+
+	maps.Copy(referring, partitions)
+	for _, tables := range []tableSet{referring, partitions} {
+		plan.Current.NeededBytes = estimateCopyBytes(b, tables)
+		plan.CopiedTables = ops.Map(ops.Filter(b.Contents.Tables, tables.HasTable), qualifyTable)
+		plan.Omissions.FilledTables = tables
+		if !plan.room.IsShortOf(plan.Current.NeededBytes) {
+			break
+		}
+	}
+	if plan.CopiedTables == nil && plan.Faults == nil { // they are newer than the backup
+		plan.addFault("The backup has no table %s.", ops.JoinNames(names, len(names)))
+	}
+	return nil
+}
+
+// readLiveDatabase does nothing if the source of the backup is not on this server, or no longer exists.
+func readLiveDatabase(ctx context.Context, s *dbserver.Server, b backup.Backup, read func(pgx.Tx) error) error {
+	if s.SystemID != b.Server.SystemID {
+		return nil
+	}
+	live, err := s.OpenSession(ctx, b.Server.DatabaseName)
+	if slices.Contains(dbserver.UnusableDatabaseCodes, connect.RefusalCode(err)) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer connect.Close(live)
+	return pgx.BeginTxFunc(ctx, live, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, read)
+}
+
+// findTablesWithLosses returns the saved tables that were dropped, or have lost rows or columns.
+func findTablesWithLosses(ctx context.Context, tx pgx.Tx, saved []backup.Table) (names []string, _ error) {
+	live, err := inventory.Read(ctx, tx)
+	if err != nil {
+		return nil, err
+	}
+	counted, err := countSmallEstimateLargeTables(ctx, tx, live.Tables)
+
+	liveTables := map[string]backup.Table{}
+	for i, table := range live.Tables {
+		if i >= counted && table.Rows != unknownRows {
+			table.Rows += table.Rows / 10 // an estimate may be too low
+		}
+		liveTables[qualifyTable(table)] = table
+	}
+
+	for _, was := range saved {
+		now, exists := liveTables[qualifyTable(was)]
+		hasLostRows := restore.TableChange{BackupRows: was.Rows, LiveRows: now.Rows}.HasLostRows()
+		hasLostData := !exists || hasLostRows || now.DroppedColumns > was.DroppedColumns
+		if hasLostData && !ownership.IsRecordOfDbbot(was.Schema, was.Name) {
+			names = append(names, qualifyTable(was))
+		}
+	}
+	return names, err
+}
+
+// dependentTablesSQL selects the tables named in $1, their partitions, and the tables that refer to any of them, also indirectly.
+const dependentTablesSQL = `WITH RECURSIVE tables AS (
+		SELECT c.oid, relname::text, nspname || '.' || relname AS name FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE relkind IN ('r', 'p')),
+	link (parent, child, is_reference) AS (
+		SELECT inhparent, inhrelid, false FROM pg_inherits UNION ALL SELECT confrelid, conrelid, true FROM pg_constraint WHERE contype = 'f'),
+	related (oid, is_referring) AS (
+		SELECT oid, false FROM tables WHERE ARRAY[name, relname] && $1::text[] COLLATE "C"
+		UNION SELECT child, is_referring OR is_reference FROM related JOIN link ON parent = oid)
+	SELECT name, is_referring FROM related JOIN tables USING (oid)
+	UNION SELECT relname, false FROM tables WHERE relname = ANY ($1)`
+
+// readDependentTables fills both sets. partitions also gets the names that the live database has, as they were given.
+func readDependentTables(ctx context.Context, tx pgx.Tx, names []string, partitions, referring tableSet) error {
+	rows, _ := tx.Query(ctx, dependentTablesSQL, names) // ForEachRow has its error
+	var name string
+	var isReferring bool
+	_, err := pgx.ForEachRow(rows, []any{&name, &isReferring}, func() error {
+		if isReferring {
+			referring[name] = true
+		} else {
+			partitions[name] = true
+		}
+		return nil
+	})
+	return err
+}
+
+// estimateCopyBytes gives the tables their share of the database's size, because the manifest has no sizes of indexes.
+func estimateCopyBytes(b backup.Backup, tables tableSet) int64 {
+	var all, copied float64
+	for _, table := range b.Contents.Tables {
+		all += float64(table.Bytes)
+		if tables.HasTable(table) {
+			copied += float64(table.Bytes)
+		}
+	}
+	return dbserver.EmptyDatabaseBytes + int64(float64(max(0, b.Server.Bytes-dbserver.EmptyDatabaseBytes))*copied/max(all, 1))
+}
+
+// LimitInventory removes what needsOmittedRows changes.
+func (t tableSet) LimitInventory(all backup.Inventory) backup.Inventory {
+	if t == nil {
+		return all
+	}
+	all.Tables, all.MaterializedViews = ops.Filter(all.Tables, t.HasTable), nil
+	all.ObjectCounts = maps.Clone(all.ObjectCounts)
+	delete(all.ObjectCounts, "constraint")
+	delete(all.ObjectCounts, "materialized view")
+	return all
+}

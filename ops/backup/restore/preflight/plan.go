@@ -1,0 +1,289 @@
+// Package preflight finds out what a restore would do and lose, what it must omit, and what prevents it.
+// Read plan.go first.
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+)
+
+// Plan is the preview that people see, and what the restore needs to carry it out.
+type Plan struct {
+	restore.Preview
+	room           dbserver.Room
+	Properties     backup.DatabaseProperties // those that a replaced live database gets
+	Omissions      Omissions
+	otherSchemas   []string // those that a restore in place leaves as they are
+	foreignOwners  []string // owners that dbbot's role is not a member of
+	RolesToJoin    []string // owners that dbbot's role will make itself a member of
+	LastingNotes   []string // those of Notes that still apply after the restore
+	databaseExists bool     // on the server, under the name of the target
+}
+
+func (p *Plan) addFault(format string, args ...any) {
+	p.Faults = append(p.Faults, fmt.Sprintf(format, args...))
+}
+
+// addLastingNote adds a note that still applies after the restore.
+func (p *Plan) addLastingNote(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+	p.LastingNotes = append(p.LastingNotes, p.Notes[len(p.Notes)-1])
+}
+
+// addNote adds a note that applies only before the restore. The report of the restore will show what really happened.
+func (p *Plan) addNote(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+func PlanRestore(ctx context.Context, s *dbserver.Server, source restore.Source) (Plan, error) {
+	plan, err := previewWithoutExtensionsOrReplacement(ctx, s, source)
+	if !s.RestoresInPlace() {
+		plan.addExtensionNotes()
+	}
+	switch {
+	case err == nil && s.RestoresInPlace():
+		err = previewInPlace(ctx, s, source, &plan)
+	case err == nil && s.Target.ReplacesLive:
+		err = previewReplacement(ctx, s, source, &plan)
+	case plan.databaseExists:
+		plan.addFault("The database %s already exists. Choose another name.", ops.PrintableName(s.Target.Name))
+	case err == nil && s.Target.IsCopy() && (s.Target.Tables != nil || plan.room.IsShortOf(plan.Current.NeededBytes)):
+		err = previewPartialCopy(ctx, s, source.Backup, &plan)
+	}
+	if err == nil {
+		plan.addSpaceShortage(s.Target.ReplacesLive)
+	}
+	return plan, err
+}
+
+// previewWithoutExtensionsOrReplacement does everything of PlanRestore except the notes about extensions and space, and the
+// replacement of a live database. CheckRestorability instead tries whether the role can create the extensions.
+func previewWithoutExtensionsOrReplacement(ctx context.Context, s *dbserver.Server, source restore.Source) (plan Plan, err error) {
+	b := source.Backup
+	plan.Preview = restore.Preview{
+		Name: s.Target.Name, ServerAddress: s.Address(), SystemID: s.SystemID, NeonTimeline: s.NeonTimeline, Major: s.Major,
+		Current: restore.CurrentState{NeededBytes: b.Server.Bytes, FreeBytes: -1},
+	}
+	replacesDefault := s.Target.ReplacesLive && s.Target.Name == dbserver.DefaultDatabase
+	if !isRestorableName(s.Target.Name) && !replacesDefault {
+		plan.addFault("%s is not allowed as the name of a restored database.", ops.PrintableName(s.Target.Name))
+	}
+	if source.LacksIdentity() {
+		plan.addFault("The backup is encrypted, and dbbot has no key to decrypt it. Set DBBOT_AGE_IDENTITY to the key.")
+	}
+	if older := s.DescribeOlderVersion(b); older != "" {
+		plan.addNote("%s A restore skips what needs the newer version, and names it.", older)
+	}
+	if !s.CanCreateDatabases {
+		plan.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role), formatNamesForHint(ctx, s, s.Role))
+	}
+	if excluded := b.DescribeExcludedExtensionRows(); excluded != "" {
+		plan.addNote("%s", excluded)
+	}
+	plan.Omissions, err = FindOmissions(ctx, s, b)
+	if err != nil {
+		return plan, err
+	}
+	if s.RestoresInPlace() {
+		plan.Current.NeededBytes *= inPlaceCopies
+		b = omitProviderRoles(b, &plan.Omissions)
+	}
+	if err := checkRoles(ctx, s, b, &plan); err != nil {
+		return plan, err
+	}
+	return plan, checkConnectionsAndReadSpace(ctx, s, b, &plan)
+}
+
+// isRestorableName reports whether a restored database may have this name. It may not be one of the server's own
+// databases or look like a scratch database, which would be removed.
+func isRestorableName(name string) bool {
+	reserved := []string{"postgres", "template0", "template1", ""}
+	isValid := len(name) <= 63 && !strings.ContainsAny(name, "\x00\r\n")
+	return isValid && !slices.Contains(reserved, name) && !strings.HasPrefix(name, dbserver.ScratchPrefix)
+}
+
+// MonitoringExtensions only show information about a server, so no data depend on them.
+var MonitoringExtensions = []string{
+	"amcheck", "auto_explain", "hypopg", "pageinspect", "pg_buffercache", "pg_freespacemap", "pg_prewarm", "pg_qualstats", "pg_stat_kcache",
+	"pg_stat_monitor", "pg_stat_statements", "pg_visibility", "pg_wait_sampling", "pg_walinspect", "pgaudit", "pgrowlocks", "pgstattuple",
+}
+
+// addExtensionNotes says which extensions may be missing after the restore. Managed services let roles create
+// extensions that PostgreSQL's catalogue reserves for superusers, so the result is not certain.
+func (p *Plan) addExtensionNotes() {
+	var notInstalled, restricted []string
+	for name, isInstalled := range p.Omissions.extensions {
+		switch {
+		case singleDatabaseExtensions[name] != "":
+			p.addNote("The extension %s is not restored, %s.", ops.PrintableName(name), jobsOmittedReason)
+		case isInstalled:
+			restricted = append(restricted, name)
+		default:
+			notInstalled = append(notInstalled, name)
+		}
+	}
+	if len(notInstalled) > 0 {
+		p.addNote("These extensions are not installed on that server: %s. Install them first. "+
+			"Otherwise, the restore skips them and everything that needs them.", restore.JoinNames(notInstalled))
+	}
+	if len(restricted) > 0 {
+		p.addNote("Only a superuser can create these extensions, unless the service allows it: %s. "+
+			"If that fails, the restore skips them and everything that needs them.", restore.JoinNames(restricted))
+	}
+}
+
+// foreignOwnersSQL returns the roles in $1 that dbbot's role is not a member of: first those that it cannot join, then
+// those that it can.
+const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE NOT may), '{}'),
+	coalesce(array_agg(rolname::text ORDER BY rolname) FILTER (WHERE may), '{}')
+	FROM (SELECT rolname, pg_has_role(oid, 'MEMBER WITH ADMIN OPTION') OR $3 AND NOT rolsuper AS may
+		FROM pg_roles WHERE rolname = ANY ($1) AND NOT pg_has_role(oid, $2)) r`
+
+// checkRoles checks that all roles of the backup exist or can be created, and that dbbot's role can give objects to
+// their owners.
+func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
+	plan.MissingRoles = slices.Compact(slices.Sorted(slices.Values(plan.Omissions.missingRoles)))
+	if len(plan.MissingRoles) > 0 && !s.CanCreateRoles {
+		plan.addFault("These roles do not exist there, and %s cannot create them: %s. Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
+			ops.PrintableName(s.Role), restore.JoinNames(plan.MissingRoles))
+	}
+	owners := b.Owners
+	if owners == nil {
+		owners = b.Roles
+	}
+	canJoinAll := s.CanCreateRoles && s.Major < 16
+	err := s.Conn.QueryRow(ctx, foreignOwnersSQL, owners, s.RequiredMembership(), canJoinAll).Scan(&plan.foreignOwners, &plan.RolesToJoin)
+	if err != nil || s.IsSuperuser {
+		plan.foreignOwners, plan.RolesToJoin = nil, nil
+		return dbserver.ExplainServerError(err)
+	}
+	plan.foreignOwners = append(plan.foreignOwners, ops.Filter(plan.RolesToJoin, ownership.IsProviderRole)...)
+	plan.RolesToJoin = slices.DeleteFunc(plan.RolesToJoin, ownership.IsProviderRole)
+	if len(plan.RolesToJoin) > 0 {
+		roles := ops.RedactedExcerpt(strings.Join(plan.RolesToJoin, ", "))
+		plan.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role), roles)
+	}
+	if len(plan.foreignOwners) > 0 {
+		plan.FallbackOwner = s.Role
+		owners := ops.RedactedExcerpt(strings.Join(plan.foreignOwners, ", "))
+		note := fmt.Sprintf("Objects of %s will belong to %s.", owners, ops.PrintableName(s.Role))
+		if grantable := slices.DeleteFunc(slices.Clone(plan.foreignOwners), ownership.IsProviderRole); len(grantable) > 0 {
+			plan.addNote("%s To keep the owner: %s.", note, formatGrantToSelf(ctx, s, grantable))
+		} else {
+			plan.addLastingNote("%s", note)
+		}
+	}
+	return nil
+}
+
+func formatGrantToSelf(ctx context.Context, s *dbserver.Server, roles []string) string {
+	return "GRANT " + formatNamesForHint(ctx, s, roles...) + " TO " + formatNamesForHint(ctx, s, s.Role)
+}
+
+// formatNamesForHint lists names for SQL in a message: quoted where necessary, redacted and shortened.
+func formatNamesForHint(ctx context.Context, s *dbserver.Server, names ...string) string {
+	list := strings.Join(names, ", ")
+	const quoteSQL = "SELECT string_agg(quote_ident(name), ', ' ORDER BY n) FROM unnest($1::text[]) WITH ORDINALITY all_of (name, n)"
+	_ = s.Conn.QueryRow(ctx, quoteSQL, names).Scan(&list) // if this fails, the names stay unquoted
+	return ops.RedactedExcerpt(list)
+}
+
+func checkConnectionsAndReadSpace(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
+	err := s.Conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)", s.Target.Name).Scan(&plan.databaseExists)
+	if err != nil {
+		return dbserver.ExplainServerError(err)
+	}
+	freeConnections, err := s.CountFreeConnections(ctx)
+	if err != nil {
+		return err
+	}
+	if freeConnections < ExtraSessions+1 {
+		plan.addFault("The server has %s left, but a restore needs at least %d. End idle sessions, or raise max_connections.",
+			ops.FormatCount(max(freeConnections, 0), "connection"), ExtraSessions+1)
+	}
+	plan.room, err = s.ReadRoom(ctx, s.SystemID == b.Server.SystemID)
+	plan.Current.FreeBytes = plan.room.FreeBytes
+	return err
+}
+
+// ExtraSessions is the number of connections besides those that copy data: one keeps migrations away, one supervises
+// the restore, and two stay free for others.
+const ExtraSessions = 4
+
+// addSpaceShortage refuses a restore that does not fit. An assumed limit only refuses a second database beside the live one,
+// because a guess must not keep a team from getting its only database back.
+func (p *Plan) addSpaceShortage(replacesLive bool) {
+	subject := "The restore"
+	if p.CopiedTables != nil {
+		subject = "A copy of " + ops.JoinNames(p.CopiedTables, len(p.CopiedTables))
+	}
+
+	found, reason := p.room.CheckSpace(subject, p.Current.NeededBytes)
+	p.LacksSpace = found == dbserver.CertainShortage || found == dbserver.ProbableShortage && p.room.IsLiveServer && !replacesLive
+	switch {
+	case !p.LacksSpace:
+		p.SpaceWarning = reason
+	case replacesLive:
+		p.addFault("%s Free some space first.", reason)
+	default:
+		p.addFault("%s Free some space, or set restore_url to another server.", reason)
+	}
+}
+
+// CheckRoomForTables refuses tables that are too large for the server's disk or for the limit of the selection.
+func CheckRoomForTables(
+	ctx context.Context, s *dbserver.Server, b backup.Backup, entries []*archive.Entry, tables map[int]bool, maxBytes int64,
+) error {
+	var size int64
+	for _, e := range entries {
+		i := slices.IndexFunc(b.Contents.Tables, func(t backup.Table) bool { return t.Schema == e.Schema && t.Name == e.Name })
+		if tables[e.ID] && i >= 0 {
+			size += b.Contents.Tables[i].Bytes
+		}
+	}
+	if maxBytes > 0 && size > maxBytes {
+		return &ops.Error{
+			Message: fmt.Sprintf("The tables have %s, and a copy may have at most %s.", ops.Bytes(size), ops.Bytes(maxBytes)),
+			Hint:    "Measure it on a staging database.",
+		}
+	}
+	var plan Plan
+	plan.Current.NeededBytes = rewriteFactor * size
+	if err := checkConnectionsAndReadSpace(ctx, s, b, &plan); err != nil {
+		return err
+	}
+	plan.addSpaceShortage(s.Target.ReplacesLive)
+	return plan.FaultsError()
+}
+
+// rewriteFactor is how much space a table may need compared to its size: for itself, its indexes, and a second version of both.
+const rewriteFactor = 3
+
+// FindVerifyObstacles returns the reasons why this server cannot restore the backup for a verification. They say
+// nothing about the backup itself.
+func FindVerifyObstacles(ctx context.Context, s *dbserver.Server, b backup.Backup, omitted Omissions) ([]string, error) {
+	var plan Plan
+	if older := s.DescribeOlderVersion(b); older != "" { // what it cannot create says nothing about the backup
+		plan.addFault("%s", older)
+	}
+	if missing := omitted.missingExtensions(); len(missing) > 0 {
+		plan.addFault("The server has no extension %s.", restore.JoinNames(missing))
+	}
+	if err := checkConnectionsAndReadSpace(ctx, s, b, &plan); err != nil {
+		return nil, err
+	}
+
+	if found, reason := plan.room.CheckSpace("A test restore", b.Server.Bytes); found != dbserver.NoShortage { // nobody has asked for this risk
+		plan.addFault("%s To restore it for a verification, set restore_url to another server.", reason)
+	}
+	return plan.Faults, nil
+}

@@ -1,0 +1,4 @@
+package swap
+
+// The tests in package swap_test use this private name.
+var CheckMayReplace = checkMayReplace

@@ -1,0 +1,87 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
+	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/backup/restore/load"
+	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
+)
+
+// verifyByRestoring restores the backup into a scratch database and compares it with the manifest. It always removes
+// the scratch database. If the server cannot restore the backup, it only reads it.
+func verifyByRestoring(ctx context.Context, s restore.Source, t restore.Target, v *backup.Verification, progress ops.Progress) (err error) {
+	server, report, err := dbserver.ConnectLockAndCleanUp(ctx, t, s.Backup.ID)
+	if err != nil {
+		return err
+	}
+	defer server.Close()
+	v.Server, v.Notes = server.Address(), report.Notes
+	omitted, err := preflight.FindOmissions(ctx, server, s.Backup)
+	if err != nil {
+		return err
+	}
+	obstacles, err := preflight.FindVerifyObstacles(ctx, server, s.Backup, omitted)
+	if err != nil || len(obstacles) > 0 {
+		v.Method, v.NotRestoredReason = backup.VerifyByReading, strings.Join(obstacles, " ")
+		v.Notes = append(append(v.Notes, "The backup was read completely, but not restored."), obstacles...)
+		if err == nil {
+			v.Problems, err = ByReading(ctx, s, progress)
+		}
+		return err
+	}
+	v.Problems, err = verifyGlobals(ctx, s, progress)
+	if err != nil {
+		return err
+	}
+	a, err := fetch.StartArchive(ctx, s, progress)
+	if err != nil {
+		return addDamageToVerification(v, err)
+	}
+	defer a.Close()
+	omitted.IsScratch = true
+	v.Notes = append(v.Notes, load.RestoreNotes(a, omitted)...)
+	d, err := server.CreateScratchDatabase(ctx, s.Backup, s.Backup.Tablespace, restore.PurposeVerify)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.Drop(ctx)) }()
+	outcome, err := load.RestoreAndCompare(ctx, d, a, omitted, progress)
+	if err != nil {
+		return addDamageToVerification(v, err)
+	}
+	isExtension := func(o backup.IncompleteObject) bool { return o.IsExtension }
+	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {
+		// Rows are missing because dbbot's role could not create an extension, which says nothing about the backup.
+		v.Method, v.NotRestoredReason = backup.VerifyByReading, restore.Capitalize(outcome.IncompleteObjects[0].String())
+		v.Notes = append(v.Notes, "The backup was read completely, but not restored: "+outcome.IncompleteObjects[0].String())
+		v.Problems, err = ByReading(ctx, s, progress)
+		return err
+	}
+	v.IncompleteTables = outcome.IncompleteTables
+	v.IncompleteOtherTables = outcome.IncompleteOthers
+	v.IncompleteObjects = outcome.IncompleteObjects
+	v.Problems = append(append(v.Problems, outcome.IncompleteTables...), outcome.Differences...)
+	for _, object := range outcome.IncompleteObjects {
+		v.Notes = append(v.Notes, "A restore has all rows, but some objects differ. "+restore.Capitalize(object.String()))
+	}
+	v.Notes = append(v.Notes, outcome.Notes...)
+	if outcome.ExcludedRows != "" {
+		v.Notes = append(v.Notes, outcome.ExcludedRows)
+	}
+	ops.MarkCrashPoint(ctx, "compared")
+	return nil
+}
+
+func addDamageToVerification(v *backup.Verification, err error) (errIfNotDamage error) {
+	problems, err := restore.SplitDamage(err)
+	v.Problems = append(v.Problems, problems...)
+	return err
+}
