@@ -53,9 +53,10 @@ type Mark struct {
 	RequestedAt     time.Time `json:"asked,omitzero"`
 	By              string    `json:"by,omitempty"`
 	At              time.Time `json:"at"`
-	LiveName        string    `json:"of,omitempty"`      // the live database
-	OriginalComment string    `json:"was,omitempty"`     // the comment before the mark replaced it
-	IsSwapping      bool      `json:"swap,omitempty"`    // the database is about to replace LiveName, which is closed meanwhile
+	LiveName        string    `json:"of,omitempty"`  // the live database
+	OriginalComment string    `json:"was,omitempty"` // the comment before the mark replaced it
+	// the database is about to replace LiveName, which is closed meanwhile
+	IsSwapping      bool      `json:"swap,omitempty"`
 	IncompleteCount int       `json:"left,omitempty"`    // number of incomplete objects and tables
 	DropAt          time.Time `json:"until,omitzero"`    // when a copy that was made to inspect a backup is dropped
 	IsPartial       bool      `json:"partial,omitempty"` // the copy has the rows of only some tables
@@ -70,7 +71,10 @@ func (p Purpose) IsRetained() bool {
 }
 
 func (t Target) NewMark(reason Purpose, id backup.ID) Mark {
-	return Mark{Purpose: reason, Backup: id, Request: t.Request, RequestedAt: t.RequestedAt, By: t.By, At: time.Now().UTC().Truncate(time.Second)}
+	return Mark{
+		Purpose: reason, Backup: id, Request: t.Request, RequestedAt: t.RequestedAt, By: t.By,
+		At: time.Now().UTC().Truncate(time.Second),
+	}
 }
 
 func (d Mark) IsOfRequest(t Target) bool {

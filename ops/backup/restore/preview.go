@@ -43,8 +43,9 @@ func (p Preview) FaultsError() error {
 }
 
 type LiveDatabase struct {
-	RetainedName string // the name under which the replaced database stays, closed for connections, until somebody drops it
-	IsInPlace    bool   // the database stays, and only the replaced application is retained
+	// the name under which the replaced database stays, closed for connections, until somebody drops it
+	RetainedName string
+	IsInPlace    bool // the database stays, and only the replaced application is retained
 }
 
 // DataLoss describes the data in the live database that the backup lacks. After the restore, they exist only in the
@@ -56,8 +57,9 @@ type DataLoss struct {
 	ChangedTables []TableChange // tables with other row counts than in the backup, largest difference first
 	MissingTables []string      // tables that the backup lacks
 	DroppedTables []string      // tables that only the backup has
-	NewUsers      int64         // at Supabase: how many more logins there are than in the backup; the restore does not remove them
-	Sessions      []string      // sessions that will be ended: "12 sessions of app"
+	// at Supabase: how many more logins there are than in the backup; the restore does not remove them
+	NewUsers int64
+	Sessions []string // sessions that will be ended: "12 sessions of app"
 }
 
 // TableChange is the difference between the row counts of a table.

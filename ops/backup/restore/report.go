@@ -68,9 +68,10 @@ type Report struct {
 	IncompleteTables  []string                  `json:"Missing,omitempty"`
 	IncompleteObjects []backup.IncompleteObject `json:"LeftOut,omitempty"`
 	Notes             []string                  // one sentence each
-	Leftovers         []string                  `json:"Left"` // what a failed restore could not remove, one sentence each
-	Took              time.Duration
-	IsInPlace         bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
+	// what a failed restore could not remove, one sentence each
+	Leftovers []string `json:"Left"`
+	Took      time.Duration
+	IsInPlace bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
 	// CopiedTables has the only tables with rows in a partial copy.
 	CopiedTables []string `json:",omitempty"`
 
@@ -85,8 +86,8 @@ func (r *Report) AddLeftover(subject string, err error) error {
 	return err
 }
 
-// RecordAndExplainDamage adds the damage of the backup to the report and returns an error that explains it. It returns any other
-// error unchanged.
+// RecordAndExplainDamage adds the damage of the backup to the report and returns an error that explains it. It returns
+// any other error unchanged.
 func (r *Report) RecordAndExplainDamage(err error) error {
 	problems, other := SplitDamage(err)
 	if other != nil {

@@ -69,7 +69,8 @@ func TestVerificationNoticesOneChangedValueOfAnyType(t *testing.T) {
 		source := restore.Source{Backup: backup.Backup{Manifest: after}}
 		source.Backup.Contents = before.Contents
 		source.Store, _ = s.Store(t.Context(), d.Name)
-		v, err := verify.Backup(t.Context(), source, restore.Target{URL: d.RestoreURL}, backup.VerifyByRestoring, ignoreProgress)
+		v, err := verify.Backup(t.Context(), source, restore.Target{URL: d.RestoreURL}, backup.VerifyByRestoring,
+			ignoreProgress)
 		if err != nil || !slices.Equal(v.Problems, want) {
 			t.Errorf("problems = %q, %v\nwant %q", v.Problems, err, want)
 		}

@@ -45,7 +45,8 @@ func (s *Service) PreviewRestore(ctx context.Context, database string, id backup
 	if err != nil {
 		return restore.Preview{}, err
 	}
-	preview, err := restorer.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity}, target)
+	preview, err := restorer.PreviewRestore(ctx, restore.Source{Backup: b, Store: o.store, Identity: config.Identity},
+		target)
 	return preview, markRetryableIfUnreachable(err)
 }
 

@@ -156,7 +156,11 @@ func TestTablesAreCopiedOnlyIfUsedSmallReadableAndThereIsRoom(t *testing.T) {
 		UPDATE users SET age = 18 + (SELECT 1 / count(*) FROM visits WHERE path = left(email, 9))`, "visits has 1.")
 	s.expect(t, "UPDATE notes SET body = body::int", "Row security or a missing right hides rows of notes")
 
-	s.options.Room = dbserver.SpaceReader(func(context.Context) (usedBytes, limitBytes int64) { return 490 << 20, 500 << 20 })
+	s.options.Room = dbserver.SpaceReader(func(context.Context) (usedBytes,
+		limitBytes int64,
+	) {
+		return 490 << 20, 500 << 20
+	})
 	s.expect(t, "UPDATE users SET age = 1", "The copy needs about")
 
 	s.options = sameServerOptions(t, s.superuserURL)

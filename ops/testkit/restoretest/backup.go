@@ -115,7 +115,10 @@ func RunPgDump(tb testing.TB, url string, major int, format BackupFormat) []byte
 // StoreArchive stores an archive and describes it in the manifest.
 func StoreArchive(tb testing.TB, s *restore.Source, raw []byte, format BackupFormat) {
 	tb.Helper()
-	f := backup.File{Name: "archive.dump", UncompressedSize: int64(len(raw)), Format: "custom", HasZstdLayer: format.HasZstd, IsEncrypted: format.IsEncrypted}
+	f := backup.File{
+		Name: "archive.dump", UncompressedSize: int64(len(raw)), Format: "custom", HasZstdLayer: format.HasZstd,
+		IsEncrypted: format.IsEncrypted,
+	}
 	if format.IsDirectory {
 		f.Name, f.Format = "archive.tar", fetch.DirectoryFormat
 	}

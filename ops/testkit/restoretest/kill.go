@@ -17,7 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
-// childTaskVariable is the environment variable with the task of a child process, which runs a restore and is killed at a step.
+// childTaskVariable is the environment variable with the task of a child process, which runs a restore and is killed at
+// a step.
 const childTaskVariable = "DBBOT_TEST_RESTORE"
 
 type ChildTask struct {
@@ -68,8 +69,8 @@ func runChildTask(text string) {
 	}
 }
 
-// RunUntilKilled runs a task in a child process, which ends with SIGKILL. It returns the process's own folder for temporary
-// files, because other tests would clean up a common one.
+// RunUntilKilled runs a task in a child process, which ends with SIGKILL. It returns the process's own folder for
+// temporary files, because other tests would clean up a common one.
 func RunUntilKilled(tb testing.TB, s restore.Source, task ChildTask) (folder string) {
 	tb.Helper()
 	folder = tb.TempDir()
@@ -80,7 +81,8 @@ func RunUntilKilled(tb testing.TB, s restore.Source, task ChildTask) (folder str
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), childTaskVariable+"="+string(text), "TMPDIR="+folder)
 	out, err := cmd.CombinedOutput()
-	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
+	status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if !ok || !status.Signaled() || status.Signal() != syscall.SIGKILL {
 		tb.Fatalf("child = %v: %s\nwant it killed by SIGKILL", err, out)
 	}
 	return folder

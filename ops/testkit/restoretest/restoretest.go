@@ -45,8 +45,8 @@ func RunTests(m *testing.M) {
 // idleServers are the servers that no test is using.
 var idleServers = make(chan *privateserver.Cluster, 100)
 
-// NewExclusiveDatabase returns an empty database on a server that no other test uses meanwhile, because restores clean up whole
-// servers. The databases that the test leaves there are dropped.
+// NewExclusiveDatabase returns an empty database on a server that no other test uses meanwhile, because restores clean
+// up whole servers. The databases that the test leaves there are dropped.
 func NewExclusiveDatabase(tb testing.TB) string {
 	tb.Helper()
 	var server *privateserver.Cluster
@@ -78,13 +78,15 @@ func dropTestDatabases(url string) (name string, err error) {
 		return "", err
 	}
 	defer conn.Close(context.Background())
-	rows, err := conn.Query(context.Background(), "SELECT datname::text FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
+	rows, err := conn.Query(context.Background(),
+		"SELECT datname::text FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
 	if err != nil {
 		return "", err
 	}
 	all, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	for _, name := range all {
-		if _, err := conn.Exec(context.Background(), "DROP DATABASE "+connect.QuoteIdent(name)+" WITH (FORCE)"); err != nil {
+		_, err := conn.Exec(context.Background(), "DROP DATABASE "+connect.QuoteIdent(name)+" WITH (FORCE)")
+		if err != nil {
 			return name, err
 		}
 	}
@@ -92,11 +94,15 @@ func dropTestDatabases(url string) (name string, err error) {
 }
 
 // These are short forms for the most frequent operations in tests.
-func RestoreInto(ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress) (restore.Report, error) {
+func RestoreInto(
+	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
+) (restore.Report, error) {
 	return restorer.Restore(ctx, s, t, progress)
 }
 
-func RestoreOver(ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress) (restore.Report, error) {
+func RestoreOver(
+	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
+) (restore.Report, error) {
 	t.ReplacesLive = true
 	return restorer.Restore(ctx, s, t, progress)
 }
@@ -147,8 +153,10 @@ func QueryText(tb testing.TB, url, sql string) string {
 func FindLeftovers(tb testing.TB, url string) (all string) {
 	tb.Helper()
 	for range 200 {
-		if all = QueryText(tb, url, `SELECT concat_ws(', ', (SELECT string_agg(datname, ' ') FROM pg_database WHERE datname LIKE 'dbbot%'),
-			(SELECT string_agg(application_name, ' ') FROM pg_stat_activity WHERE application_name LIKE 'dbbot%'))`); all == "" {
+		if all = QueryText(tb, url, `SELECT concat_ws(', ', (SELECT string_agg(datname, ' ') FROM pg_database
+			WHERE datname LIKE 'dbbot%'),
+			(SELECT string_agg(application_name, ' ') FROM pg_stat_activity
+				WHERE application_name LIKE 'dbbot%'))`); all == "" {
 			break
 		}
 	}
@@ -158,11 +166,14 @@ func FindLeftovers(tb testing.TB, url string) (all string) {
 // NewTarget returns a target for tests with its own request.
 func NewTarget(address, name string) restore.Target {
 	request := 1 + int64(crc32.ChecksumIEEE([]byte(name))) // unique, because tests run in parallel
-	return restore.Target{URL: ops.Secret(address), Name: name, Request: request, RequestedAt: time.Unix(1_700_000_000, 0).UTC(), By: "U0ANA"}
+	return restore.Target{
+		URL: ops.Secret(address), Name: name, Request: request, RequestedAt: time.Unix(1_700_000_000, 0).UTC(),
+		By: "U0ANA",
+	}
 }
 
-// UrlForDatabase returns the URL of another database on the same server.
-func UrlForDatabase(tb testing.TB, address, name string) string {
+// URLForDatabase returns the URL of another database on the same server.
+func URLForDatabase(tb testing.TB, address, name string) string {
 	tb.Helper()
 	u, err := url.Parse(address)
 	Must(tb, err)
@@ -174,13 +185,14 @@ func UrlForDatabase(tb testing.TB, address, name string) string {
 func ReadInventory(tb testing.TB, address string) (all backup.Inventory, properties backup.DatabaseProperties) {
 	tb.Helper()
 	conn := clustertest.Connect(tb, address)
-	Must(tb, pgx.BeginTxFunc(tb.Context(), conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead}, func(tx pgx.Tx) (err error) {
-		properties, err = inventory.ReadDatabaseProperties(tb.Context(), tx)
-		Must(tb, err)
-		all, err = readAndCount(tb.Context(), tx, func(int64, int64) {})
-		Must(tb, err)
-		return inventory.HashRows(tb.Context(), tx, &all, nil, func(int64, int64) {})
-	}))
+	Must(tb, pgx.BeginTxFunc(tb.Context(), conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead},
+		func(tx pgx.Tx) (err error) {
+			properties, err = inventory.ReadDatabaseProperties(tb.Context(), tx)
+			Must(tb, err)
+			all, err = readAndCount(tb.Context(), tx, func(int64, int64) {})
+			Must(tb, err)
+			return inventory.HashRows(tb.Context(), tx, &all, nil, func(int64, int64) {})
+		}))
 	Must(tb, conn.Close(context.Background()))
 	return all, properties
 }

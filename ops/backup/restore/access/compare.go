@@ -122,7 +122,8 @@ func (ac accessComparison) comparePrivileges(want, got backup.ObjectAccess) {
 	}
 
 	var reasons, repairs []string
-	roles := append(ListKeysOfBoth(want.Privileges, got.Privileges), ListKeysOfBoth(want.GrantOptions, got.GrantOptions)...)
+	roles := append(ListKeysOfBoth(want.Privileges, got.Privileges),
+		ListKeysOfBoth(want.GrantOptions, got.GrantOptions)...)
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		w, g := ac.findGrant(role, want, got), ac.findGrant(role, got, want)
 		ownsOneSide := (role == want.Owner) != (role == got.Owner) // the report names a wrong owner
@@ -230,7 +231,8 @@ func (ac accessComparison) comparePolicies(want, got backup.ObjectAccess) {
 
 func findPolicySQL(a *fetch.Archive, table backup.ObjectAccess, policy string) string {
 	for _, e := range a.Entries {
-		if e.Kind == "POLICY" && a.DecodeText(e.Schema) == table.Schema && a.DecodeText(e.Name) == table.Table+" "+policy {
+		if e.Kind == "POLICY" && a.DecodeText(e.Schema) == table.Schema &&
+			a.DecodeText(e.Name) == table.Table+" "+policy {
 			return a.DecodeText(strings.TrimSpace(e.CreateSQL))
 		}
 	}

@@ -51,7 +51,8 @@ func (ac accessComparison) compareSettings(scope SettingScope, wanted, found []s
 		switch {
 		case !scope.isCompared(key, ac.isCopy):
 		case !isSaved:
-			resetSQL := "ALTER " + scope.SubjectSQL() + " RESET " + pgx.Identifier(strings.Split(gotName, ".")).Sanitize() + ";"
+			resetSQL := "ALTER " + scope.SubjectSQL() + " RESET " +
+				pgx.Identifier(strings.Split(gotName, ".")).Sanitize() + ";"
 			ac.addDifference(scope.Describe(gotName), "the backup has no such setting", resetSQL)
 		case !isRestored:
 			ac.addDifference(scope.Describe(name), "it is missing", cmp.Or(manualSQL, sql)+";")
@@ -93,7 +94,8 @@ func (s SettingScope) Describe(name string) string {
 	return "the setting " + ops.PrintableName(name) + " of the role " + ops.PrintableName(s.Role)
 }
 
-// IsProviders reports whether the provider manages the setting. Supabase gives each project its own settings for tokens.
+// IsProviders reports whether the provider manages the setting. Supabase gives each project its own settings for
+// tokens.
 func (s SettingScope) IsProviders(key string) bool {
 	return ownership.IsProviderRole(s.Role) || strings.HasPrefix(key, "app.settings.jwt_")
 }

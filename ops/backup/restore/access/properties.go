@@ -15,13 +15,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// ApplyProperties gives the scratch database its settings, privileges and connection limit. It returns what dbbot's role may
-// not set, with the SQL to set it later.
-func ApplyProperties(ctx context.Context, s *dbserver.Scratch, properties backup.DatabaseProperties) (refused []backup.IncompleteObject, err error) {
+// ApplyProperties gives the scratch database its settings, privileges and connection limit. It returns what dbbot's
+// role may not set, with the SQL to set it later.
+func ApplyProperties(
+	ctx context.Context, s *dbserver.Scratch, properties backup.DatabaseProperties,
+) (refused []backup.IncompleteObject, err error) {
 	name, finalName := connect.QuoteIdent(s.Name), connect.QuoteIdent(s.Target.Name)
 	try := func(object, sql string) {
 		if failure := s.Exec(ctx, dbserver.QueryTimeout, sql); failure != nil {
-			refused = append(refused, restore.NewIncompleteObject(object, stateNotSet, strings.ReplaceAll(sql, name, finalName)+";", failure))
+			refused = append(refused, restore.NewIncompleteObject(object, stateNotSet,
+				strings.ReplaceAll(sql, name, finalName)+";", failure))
 		}
 	}
 
@@ -43,7 +46,8 @@ func ApplyProperties(ctx context.Context, s *dbserver.Scratch, properties backup
 		try("access to database "+finalName, grants)
 	}
 	if properties.ConnectionLimit >= 0 {
-		try(connectionLimitObject, fmt.Sprintf("ALTER DATABASE %s CONNECTION LIMIT %d", name, properties.ConnectionLimit))
+		try(connectionLimitObject, fmt.Sprintf("ALTER DATABASE %s CONNECTION LIMIT %d", name,
+			properties.ConnectionLimit))
 	}
 	return refused, ctx.Err()
 }
@@ -54,7 +58,8 @@ const stateNotSet = "not set"
 // buildGrantSQL returns statements that set exactly the given privileges. They have the format of PostgreSQL's
 // catalogue ("app=c/owner").
 func buildGrantSQL(ctx context.Context, s *dbserver.Scratch, privileges []string) (sql string, err error) {
-	rows, _ := s.Conn.Query(ctx, `SELECT CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee)::text END, privilege_type, is_grantable
+	rows, _ := s.Conn.Query(ctx, `SELECT CASE grantee WHEN 0 THEN '' ELSE pg_get_userbyid(grantee)::text END,
+		privilege_type, is_grantable
 		FROM aclexplode($1::text[]::aclitem[])`, privileges) // ForEachRow has its error
 	sql = "REVOKE ALL ON DATABASE " + connect.QuoteIdent(s.Name) + " FROM PUBLIC"
 	var grantee, privilege string

@@ -70,7 +70,9 @@ func ApplySourceSettings(ctx context.Context, s *dbserver.Scratch, b backup.Back
 
 // omitMissingLibraries removes the libraries that this server cannot load from a setting, and returns their names.
 // remaining is empty if no library is left.
-func omitMissingLibraries(ctx context.Context, s *dbserver.Scratch, setting string) (remaining string, missing []string) {
+func omitMissingLibraries(
+	ctx context.Context, s *dbserver.Scratch, setting string,
+) (remaining string, missing []string) {
 	name, value, _ := strings.Cut(setting, "=")
 	if !slices.Contains(librarySettings, strings.ToLower(name)) {
 		return setting, nil
@@ -109,7 +111,9 @@ func BuildSetSQL(subject, setting string) (sql, manualSQL string) {
 }
 
 // applySettings applies the settings of the database, or of a role in it. It returns those that are not set completely.
-func applySettings(ctx context.Context, s *dbserver.Scratch, role string, settings []string) (incomplete []backup.IncompleteObject) {
+func applySettings(
+	ctx context.Context, s *dbserver.Scratch, role string, settings []string,
+) (incomplete []backup.IncompleteObject) {
 	scope, finalScope := SettingScope{Database: s.Name, Role: role}, SettingScope{Database: s.Target.Name, Role: role}
 	for _, setting := range settings {
 		var failure error

@@ -38,7 +38,8 @@ func CleanUpAndFindRestoreOutcome(ctx context.Context, t restore.Target) (run re
 	}
 	marks, err := s.readMarks(ctx)
 	for name, mark := range marks {
-		if !mark.IsOfRequest(s.Target) || mark.IsSwapping || mark.Purpose != restore.PurposeRestored && !mark.Purpose.IsRetained() {
+		if !mark.IsOfRequest(s.Target) || mark.IsSwapping ||
+			mark.Purpose != restore.PurposeRestored && !mark.Purpose.IsRetained() {
 			continue
 		}
 		run.IsFinished, run.Name, run.IncompleteCount = true, name, mark.IncompleteCount
@@ -63,7 +64,8 @@ func (s *Server) lockRun(ctx context.Context) error {
 		return nil
 	}
 	var isLocked bool
-	err := s.Conn.QueryRow(ctx, "SELECT pg_try_advisory_lock($1, hashtext($2))", runLockClass, lockName(s.Target)).Scan(&isLocked)
+	err := s.Conn.QueryRow(ctx, "SELECT pg_try_advisory_lock($1, hashtext($2))", runLockClass, lockName(s.Target)).
+		Scan(&isLocked)
 	if err != nil {
 		return ExplainServerError(err)
 	}

@@ -20,8 +20,8 @@ const (
 	maxBaseName = 63 - 3
 )
 
-// ListReplacedDatabases returns the databases that restores have replaced, newest first. liveName may be empty to list those of
-// all live databases.
+// ListReplacedDatabases returns the databases that restores have replaced, newest first. liveName may be empty to list
+// those of all live databases.
 func ListReplacedDatabases(ctx context.Context, url ops.Secret, liveName string) ([]restore.RetainedDatabase, error) {
 	return listRetainedDatabases(ctx, url, func(k restore.RetainedDatabase) bool {
 		return k.DropAt.IsZero() && (liveName == "" || k.LiveName == liveName)
@@ -33,7 +33,9 @@ func ListRestoredCopies(ctx context.Context, url ops.Secret) ([]restore.Retained
 	return listRetainedDatabases(ctx, url, func(k restore.RetainedDatabase) bool { return !k.DropAt.IsZero() })
 }
 
-func listRetainedDatabases(ctx context.Context, url ops.Secret, matches func(restore.RetainedDatabase) bool) ([]restore.RetainedDatabase, error) {
+func listRetainedDatabases(
+	ctx context.Context, url ops.Secret, matches func(restore.RetainedDatabase) bool,
+) ([]restore.RetainedDatabase, error) {
 	s, err := Connect(ctx, restore.Target{URL: url}, "dbbot")
 	if err != nil {
 		return nil, err
@@ -53,8 +55,9 @@ func (s *Server) listRetainedDatabases(ctx context.Context) (databases []restore
 		}
 		databases = append(databases, restore.RetainedDatabase{
 			Name: name, LiveName: mark.LiveName, BackupID: mark.Backup, Request: mark.Request, Since: mark.At,
-			IsUndone: mark.Purpose == restore.PurposeUndone || mark.Purpose == restore.PurposeUndoneInPlace, IsInPlace: mark.Purpose.IsInPlace(),
-			DropAt: mark.DropAt, IsPartial: mark.IsPartial, Mark: mark,
+			IsUndone:  mark.Purpose == restore.PurposeUndone || mark.Purpose == restore.PurposeUndoneInPlace,
+			IsInPlace: mark.Purpose.IsInPlace(),
+			DropAt:    mark.DropAt, IsPartial: mark.IsPartial, Mark: mark,
 		})
 	}
 	slices.SortFunc(databases, func(a, b restore.RetainedDatabase) int {
@@ -62,12 +65,14 @@ func (s *Server) listRetainedDatabases(ctx context.Context) (databases []restore
 	})
 	for i := range databases {
 		// The size is optional, because somebody may drop the database meanwhile.
-		_ = s.Conn.QueryRow(ctx, "SELECT pg_database_size(oid) FROM pg_database WHERE datname = $1", databases[i].Name).Scan(&databases[i].Bytes)
+		_ = s.Conn.QueryRow(ctx, "SELECT pg_database_size(oid) FROM pg_database WHERE datname = $1",
+			databases[i].Name).Scan(&databases[i].Bytes)
 	}
 	return databases, err
 }
 
-const markedDatabasesSQL = `SELECT datname::text, comment FROM pg_database, shobj_description(oid, 'pg_database') comment
+const markedDatabasesSQL = `SELECT datname::text, comment
+	FROM pg_database, shobj_description(oid, 'pg_database') comment
 	WHERE comment LIKE '%{"dbbot":"%'`
 
 // readMarks returns the marks of all databases that have one, by name.
@@ -99,8 +104,8 @@ func (s *Server) FindRetainedDatabase(ctx context.Context, name string) (restore
 	}
 }
 
-// DropRetainedDatabase drops a retained database and ends its sessions. It returns the freed bytes. It refuses to drop any
-// other database.
+// DropRetainedDatabase drops a retained database and ends its sessions. It returns the freed bytes. It refuses to drop
+// any other database.
 func DropRetainedDatabase(ctx context.Context, t restore.Target, name string) (freedBytes int64, _ error) {
 	s, err := Connect(ctx, t, "dbbot")
 	if err != nil {

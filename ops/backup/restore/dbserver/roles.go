@@ -40,7 +40,8 @@ func (s *Server) CreateRoles(ctx context.Context, names []string, id backup.ID) 
 		sql := "CREATE ROLE " + connect.QuoteIdent(name) + " NOLOGIN; " +
 			"COMMENT ON ROLE " + connect.QuoteIdent(name) + " IS " + ops.QuoteLiteral(mark.String())
 		if !s.IsSuperuser {
-			sql += "; GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER" // only a member can give objects to the role
+			// Only a member can give objects to the role.
+			sql += "; GRANT " + connect.QuoteIdent(name) + " TO CURRENT_USER"
 		}
 		if err := s.Exec(ctx, QueryTimeout, sql); err != nil {
 			return created, ExplainServerError(err)
@@ -55,12 +56,13 @@ func (s *Server) CreateRoles(ctx context.Context, names []string, id backup.ID) 
 func (s *Server) UnmarkRoles(ctx context.Context, names []string, id backup.ID) {
 	for _, name := range names {
 		comment := roles.CreatedComment(id)
-		_ = s.Exec(context.WithoutCancel(ctx), QueryTimeout, "COMMENT ON ROLE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
+		_ = s.Exec(context.WithoutCancel(ctx), QueryTimeout,
+			"COMMENT ON ROLE "+connect.QuoteIdent(name)+" IS "+ops.QuoteLiteral(comment))
 	}
 }
 
-// DropCreatedRoles drops the roles that a failed run has created. Roles that somebody uses meanwhile stay, and the error names
-// them.
+// DropCreatedRoles drops the roles that a failed run has created. Roles that somebody uses meanwhile stay, and the
+// error names them.
 func (s *Server) DropCreatedRoles(ctx context.Context, report *restore.Report) error {
 	ctx = context.WithoutCancel(ctx)
 	if len(report.CreatedRoles) == 0 {
@@ -69,11 +71,14 @@ func (s *Server) DropCreatedRoles(ctx context.Context, report *restore.Report) e
 	if err := s.ensureConnected(ctx); err != nil {
 		return err
 	}
-	isDropped := func(name string) bool { return s.Exec(ctx, QueryTimeout, "DROP ROLE "+connect.QuoteIdent(name)) == nil }
+	isDropped := func(name string) bool {
+		return s.Exec(ctx, QueryTimeout, "DROP ROLE "+connect.QuoteIdent(name)) == nil
+	}
 	report.CreatedRoles = slices.DeleteFunc(report.CreatedRoles, isDropped)
 	if len(report.CreatedRoles) > 0 {
 		return &ops.Error{
-			Message: "dbbot created these roles, but could not drop them again: " + ops.RedactedExcerpt(strings.Join(report.CreatedRoles, ", ")) + ".",
+			Message: "dbbot created these roles, but could not drop them again: " +
+				ops.RedactedExcerpt(strings.Join(report.CreatedRoles, ", ")) + ".",
 		}
 	}
 	return nil

@@ -33,7 +33,9 @@ type Scratch struct {
 
 // CreateScratchDatabase creates an empty database with the encoding and locale of the backup. It uses the tablespace if
 // the role may do so. It locks the name until the session ends.
-func (s *Server) CreateScratchDatabase(ctx context.Context, b backup.Backup, tablespace string, reason restore.Purpose) (*Scratch, error) {
+func (s *Server) CreateScratchDatabase(
+	ctx context.Context, b backup.Backup, tablespace string, reason restore.Purpose,
+) (*Scratch, error) {
 	d := &Scratch{Server: s, Name: ScratchPrefix + RandomSuffix(), Mark: s.Target.NewMark(reason, b.ID)}
 	if reason == restore.PurposeRestore {
 		d.Mark.LiveName = s.Target.Name
@@ -43,7 +45,8 @@ func (s *Server) CreateScratchDatabase(ctx context.Context, b backup.Backup, tab
 		return nil, ExplainServerError(err)
 	}
 	ops.MarkCrashPoint(ctx, "scratch named")
-	const tablespaceSQL = "SELECT coalesce((SELECT spcname::text FROM pg_tablespace WHERE spcname = $1 AND has_tablespace_privilege(oid, 'CREATE')), '')"
+	const tablespaceSQL = "SELECT coalesce((SELECT spcname::text FROM pg_tablespace WHERE spcname = $1 " +
+		"AND has_tablespace_privilege(oid, 'CREATE')), '')"
 	err := s.Conn.QueryRow(ctx, tablespaceSQL, tablespace).Scan(&d.Tablespace)
 	if err == nil {
 		err = d.createWithLocaleOrNearest(ctx, b.Server)
@@ -58,8 +61,8 @@ func (s *Server) CreateScratchDatabase(ctx context.Context, b backup.Backup, tab
 	return d, nil
 }
 
-// createWithLocaleOrNearest creates the database. If the server lacks the backup's locale, it uses the nearest one and sets
-// localeNote.
+// createWithLocaleOrNearest creates the database. If the server lacks the backup's locale, it uses the nearest one and
+// sets localeNote.
 func (s *Scratch) createWithLocaleOrNearest(ctx context.Context, source backup.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
@@ -68,7 +71,8 @@ func (s *Scratch) createWithLocaleOrNearest(ctx context.Context, source backup.S
 		options = " TABLESPACE " + connect.QuoteIdent(s.Tablespace)
 	}
 	otherLocale, err := scratchdb.CreateEmpty(ctx, s.Conn, s.Name, options, scratchdb.Locale{
-		Encoding: source.Encoding, Collation: source.Collation, Ctype: source.Ctype, Provider: source.LocaleProvider, Locale: source.Locale,
+		Encoding: source.Encoding, Collation: source.Collation, Ctype: source.Ctype, Provider: source.LocaleProvider,
+		Locale: source.Locale,
 	})
 	if otherLocale != "" {
 		s.LocaleNote = fmt.Sprintf("This server lacks the locale %s, so it sorts text like %s.",
@@ -89,8 +93,9 @@ func (s *Server) explainCreateError(err error, source backup.Server) error {
 		}
 	case scratchdb.IsUnknownLocale(err):
 		return &ops.Error{
-			Message: fmt.Sprintf("The server has no collation %s for the encoding %s.", ops.PrintableName(source.Collation), source.Encoding),
-			Hint:    "Install this locale on the server, or restore on another server.", Cause: err,
+			Message: fmt.Sprintf("The server has no collation %s for the encoding %s.",
+				ops.PrintableName(source.Collation), source.Encoding),
+			Hint: "Install this locale on the server, or restore on another server.", Cause: err,
 		}
 	}
 	return ExplainServerError(err)
@@ -121,16 +126,18 @@ func (s *Scratch) Drop(ctx context.Context) error {
 			Hint:    "dbbot tries again before its next backup or restore. You can also drop it yourself.", Cause: err,
 		}
 	}
-	_ = s.Exec(ctx, QueryTimeout, scratchdb.OwnerLockSQL("pg_advisory_unlock", s.Name)) // if this fails, the lock ends with the session
+	// if this fails, the lock ends with the session
+	_ = s.Exec(ctx, QueryTimeout, scratchdb.OwnerLockSQL("pg_advisory_unlock", s.Name))
 	return nil
 }
 
 // ownDatabasesSQL is the condition for scratch databases of restores, and for databases in the middle of a swap.
-const ownDatabasesSQL = `(datname ~ '^dbbot_scratch_[a-z0-9]{10}$' OR shobj_description(d.oid, 'pg_database') LIKE '{"dbbot":"%"swap":true}')
+const ownDatabasesSQL = `(datname ~ '^dbbot_scratch_[a-z0-9]{10}$'
+	OR shobj_description(d.oid, 'pg_database') LIKE '{"dbbot":"%"swap":true}')
 	AND pg_has_role(datdba, 'MEMBER')`
 
-// cleanUpOrphanedRestores removes the databases and roles of dead processes on the server, and reopens live databases that they
-// had closed. It returns a sentence for each repair.
+// cleanUpOrphanedRestores removes the databases and roles of dead processes on the server, and reopens live databases
+// that they had closed. It returns a sentence for each repair.
 func (s *Server) cleanUpOrphanedRestores(ctx context.Context) (allRepairs []string, err error) {
 	databases, err := scratchdb.FindOrphaned(ctx, s.Conn, ownDatabasesSQL)
 	if err != nil {
@@ -150,7 +157,8 @@ func (s *Server) cleanUpOrphanedRestores(ctx context.Context) (allRepairs []stri
 	return append(allRepairs, roles...), err
 }
 
-// restoredMarkTTL is how long a restored database keeps its mark. Until then, dbbot may need it to find out how an interrupted request ended.
+// restoredMarkTTL is how long a restored database keeps its mark. Until then, dbbot may need it to find out how an
+// interrupted request ended.
 const restoredMarkTTL = time.Hour
 
 // removeOldMarks gives restored databases their original comment back.
@@ -158,14 +166,15 @@ func (s *Server) removeOldMarks(ctx context.Context) error {
 	marks, err := s.readMarks(ctx)
 	for name, mark := range marks {
 		if mark.Purpose == restore.PurposeRestored && mark.DropAt.IsZero() && time.Since(mark.At) > restoredMarkTTL {
-			_ = s.Exec(ctx, QueryTimeout, SetCommentSQL(name, mark.OriginalComment)) // only the owner may, and the mark does no harm
+			// only the owner may, and the mark does no harm
+			_ = s.Exec(ctx, QueryTimeout, SetCommentSQL(name, mark.OriginalComment))
 		}
 	}
 	return err
 }
 
-// TryCleanUpOrphanedRestores calls cleanUpOrphanedRestores before another operation. An error must not prevent that operation, so it is
-// returned among the sentences.
+// TryCleanUpOrphanedRestores calls cleanUpOrphanedRestores before another operation. An error must not prevent that
+// operation, so it is returned among the sentences.
 func (s *Server) TryCleanUpOrphanedRestores(ctx context.Context) []string {
 	repairs, err := s.cleanUpOrphanedRestores(ctx)
 	if shown, isShown := errors.AsType[*ops.Error](err); isShown {
@@ -175,7 +184,9 @@ func (s *Server) TryCleanUpOrphanedRestores(ctx context.Context) []string {
 }
 
 // dropOrphanAndReopenLive repairs the work of one dead process. It reopens the live database first.
-func (s *Server) dropOrphanAndReopenLive(ctx context.Context, d *Scratch, comment string) (repairs []string, err error) {
+func (s *Server) dropOrphanAndReopenLive(
+	ctx context.Context, d *Scratch, comment string,
+) (repairs []string, err error) {
 	d.Mark, _ = restore.ParseMark(comment)
 	if d.Mark.IsSwapping {
 		repairs, err = s.ReopenLiveDatabase(ctx, d.Mark.LiveName)
@@ -205,9 +216,9 @@ func describeWork(d restore.Mark) string {
 	return "an interrupted restore of " + ops.PrintableName(string(d.Backup))
 }
 
-// CleanUpOrphanedRestores removes the remains of dead processes on a server and in this machine's temporary folders, and reopens
-// live databases that they had closed. It returns a sentence for each repair. It never touches the work of a living
-// process.
+// CleanUpOrphanedRestores removes the remains of dead processes on a server and in this machine's temporary folders,
+// and reopens live databases that they had closed. It returns a sentence for each repair. It never touches the work of
+// a living process.
 func CleanUpOrphanedRestores(ctx context.Context, url ops.Secret) (repairs []string, err error) {
 	repairs = fetch.RemoveOrphanedFolders()
 	s, err := Connect(ctx, restore.Target{URL: url}, "dbbot sweep")

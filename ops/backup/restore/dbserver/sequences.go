@@ -22,8 +22,8 @@ type sequence struct {
 	Min, Max    int64
 }
 
-// ContinueSequences moves the sequences of successor past the numbers that those of predecessor have issued. Other systems
-// may know those numbers, for example from an invoice. No sequence moves back.
+// ContinueSequences moves the sequences of successor past the numbers that those of predecessor have issued. Other
+// systems may know those numbers, for example from an invoice. No sequence moves back.
 func ContinueSequences(ctx context.Context, predecessor, successor *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()

@@ -56,7 +56,8 @@ var SessionSettings = map[string]string{
 	"default_transaction_read_only": "off", "lock_timeout": "10s", "synchronous_commit": "on",
 }
 
-// DefaultDatabase exists on nearly every server. Supabase and the official Docker image put the application's tables there.
+// DefaultDatabase exists on nearly every server. Supabase and the official Docker image put the application's tables
+// there.
 const DefaultDatabase = "postgres"
 
 // Connect opens a session in a maintenance database. That is not a target database which may be renamed, because a
@@ -70,7 +71,8 @@ func Connect(ctx context.Context, t restore.Target, application string) (*Server
 	if fault != nil {
 		return nil, fault.ErrorFor("The address of the restore server")
 	}
-	others := ops.Filter([]string{address.Database, "template1"}, func(database string) bool { return database != t.Name })
+	others := ops.Filter([]string{address.Database, "template1"},
+		func(database string) bool { return database != t.Name })
 	if err := s.connectToFirstUsable(ctx, append([]string{DefaultDatabase}, others...)); err != nil {
 		return nil, err
 	}
@@ -89,8 +91,11 @@ func Connect(ctx context.Context, t restore.Target, application string) (*Server
 	return s, nil
 }
 
-// UnusableDatabaseCodes mean that a database does not exist, that the role may not use it, or that a restore has closed it.
-var UnusableDatabaseCodes = []string{pgerrcode.InvalidCatalogName, pgerrcode.InsufficientPrivilege, pgerrcode.ObjectNotInPrerequisiteState}
+// UnusableDatabaseCodes mean that a database does not exist, that the role may not use it, or that a restore has closed
+// it.
+var UnusableDatabaseCodes = []string{
+	pgerrcode.InvalidCatalogName, pgerrcode.InsufficientPrivilege, pgerrcode.ObjectNotInPrerequisiteState,
+}
 
 func (s *Server) connectToFirstUsable(ctx context.Context, databases []string) (err error) {
 	for _, database := range databases {
@@ -103,15 +108,18 @@ func (s *Server) connectToFirstUsable(ctx context.Context, databases []string) (
 	return err
 }
 
-// checkPrimaryAndReadRights reads the version and identity of the server and the rights of dbbot's role. It refuses a replica.
+// checkPrimaryAndReadRights reads the version and identity of the server and the rights of dbbot's role. It refuses a
+// replica.
 func (s *Server) checkPrimaryAndReadRights(ctx context.Context) error {
 	const identitySQL = `SELECT pg_is_in_recovery(), current_setting('server_version_num')::int / 10000,
-		(SELECT system_identifier::text FROM pg_control_system()), rolname::text, rolsuper, rolcreatedb OR rolsuper, rolcreaterole OR rolsuper,
+		(SELECT system_identifier::text FROM pg_control_system()), rolname::text, rolsuper, rolcreatedb OR rolsuper,
+			rolcreaterole OR rolsuper,
 		to_regrole('supabase_admin') IS NOT NULL, ` + connect.NeonTimelineSQL + `
 		FROM pg_roles WHERE rolname = current_user`
 	var isReplica bool
 	err := s.Conn.QueryRow(ctx, identitySQL).Scan(
-		&isReplica, &s.Major, &s.SystemID, &s.Role, &s.IsSuperuser, &s.CanCreateDatabases, &s.CanCreateRoles, &s.IsSupabase, &s.NeonTimeline)
+		&isReplica, &s.Major, &s.SystemID, &s.Role, &s.IsSuperuser, &s.CanCreateDatabases, &s.CanCreateRoles,
+		&s.IsSupabase, &s.NeonTimeline)
 	switch {
 	case err != nil:
 		return ExplainServerError(err)
@@ -192,11 +200,12 @@ func (s *Server) DescribeOlderVersion(b backup.Backup) string {
 	if s.Major >= b.Server.Major {
 		return ""
 	}
-	return fmt.Sprintf("The backup comes from PostgreSQL %d, and the restore server has the older version %d.", b.Server.Major, s.Major)
+	return fmt.Sprintf("The backup comes from PostgreSQL %d, and the restore server has the older version %d.",
+		b.Server.Major, s.Major)
 }
 
-// IsSupabaseProject reports whether Supabase's services use the database. A customer can neither end their sessions nor give them
-// their objects back, so no other database can replace it.
+// IsSupabaseProject reports whether Supabase's services use the database. A customer can neither end their sessions nor
+// give them their objects back, so no other database can replace it.
 func (s *Server) IsSupabaseProject(database string) bool {
 	return s.IsSupabase && !s.IsSuperuser && database == DefaultDatabase
 }
@@ -218,7 +227,8 @@ func (s *Server) RequiredMembership() string {
 func (s *Server) CountFreeConnections(ctx context.Context) (n int, err error) {
 	const freeSQL = `SELECT current_setting('max_connections')::int - (SELECT count(*) FROM pg_stat_activity
 			WHERE usesysid IS NOT NULL AND coalesce(backend_type = 'client backend', true))::int
-		- CASE WHEN $1 THEN 0 ELSE current_setting('superuser_reserved_connections')::int + coalesce(current_setting('reserved_connections', true)::int, 0) END`
+		- CASE WHEN $1 THEN 0 ELSE current_setting('superuser_reserved_connections')::int +
+			coalesce(current_setting('reserved_connections', true)::int, 0) END`
 	err = s.Conn.QueryRow(ctx, freeSQL, s.IsSuperuser).Scan(&n)
 	return n, ExplainServerError(err)
 }
@@ -237,8 +247,8 @@ func ApplicationName(t restore.Target, id backup.ID) string {
 	return name[:min(len(name), 63)] // PostgreSQL's limit
 }
 
-// ConnectLockAndCleanUp connects to the server, takes the run's lock and removes the remains of dead processes, which the
-// report mentions. Its errors already contain the cause of ctx.
+// ConnectLockAndCleanUp connects to the server, takes the run's lock and removes the remains of dead processes, which
+// the report mentions. Its errors already contain the cause of ctx.
 func ConnectLockAndCleanUp(ctx context.Context, t restore.Target, id backup.ID) (*Server, restore.Report, error) {
 	s, err := Connect(ctx, t, ApplicationName(t, id))
 	if err != nil {
@@ -256,7 +266,8 @@ func (s *Server) HasComment(ctx context.Context, name, want string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
 	defer cancel()
 	var comment string
-	return s.ensureConnected(ctx) == nil && s.Conn.QueryRow(ctx, CommentSQL, name).Scan(&comment) == nil && comment == want
+	return s.ensureConnected(ctx) == nil && s.Conn.QueryRow(ctx, CommentSQL, name).Scan(&comment) == nil &&
+		comment == want
 }
 
 const CommentSQL = "SELECT coalesce(shobj_description(oid, 'pg_database'), '') FROM pg_database WHERE datname = $1"

@@ -27,9 +27,11 @@ var ErrLiveClosed = fmt.Errorf("a live database may be closed: %w", ops.ErrOutco
 // liveLockTimeout is how long a restore waits for a migration or backup of the live database.
 const liveLockTimeout = 15 * time.Second
 
-// LockLiveDatabase takes the lock that keeps migrations and backups away from the live database until the returned session
-// ends.
-func (s *Server) LockLiveDatabase(ctx context.Context, live string, progress ops.Progress) (lockSession *pgx.Conn, _ error) {
+// LockLiveDatabase takes the lock that keeps migrations and backups away from the live database until the returned
+// session ends.
+func (s *Server) LockLiveDatabase(
+	ctx context.Context, live string, progress ops.Progress,
+) (lockSession *pgx.Conn, _ error) {
 	conn, err := s.OpenSession(ctx, live)
 	if err != nil {
 		return nil, err
@@ -57,14 +59,16 @@ func (s *Server) LockLiveDatabase(ctx context.Context, live string, progress ops
 	}
 }
 
-// OpenOnlySession returns a session in a database that may be closed. Afterwards the database is closed and has no other sessions.
+// OpenOnlySession returns a session in a database that may be closed. Afterwards the database is closed and has no
+// other sessions.
 func (s *Server) OpenOnlySession(ctx context.Context, database string) (*pgx.Conn, error) {
-	if err := s.Exec(ctx, QueryTimeout, "ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS true"); err != nil {
+	err := s.Exec(ctx, QueryTimeout, "ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS true")
+	if err != nil {
 		return nil, err
 	}
 
 	conn, openErr := s.OpenSession(ctx, database)
-	err := s.RefuseConnections(context.WithoutCancel(ctx), database)
+	err = s.RefuseConnections(context.WithoutCancel(ctx), database)
 	if openErr != nil {
 		return nil, openErr
 	}
@@ -84,12 +88,13 @@ func (s *Server) RefuseConnections(ctx context.Context, database string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return s.Exec(context.WithoutCancel(ctx), QueryTimeout, "ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS false")
+	return s.Exec(context.WithoutCancel(ctx), QueryTimeout,
+		"ALTER DATABASE "+connect.QuoteIdent(database)+" ALLOW_CONNECTIONS false")
 }
 
-// EndSessions ends all sessions in a closed database, except the spared ones, and waits until they are gone. Monitoring tools connect to scratch
-// databases, too. Without pg_monitor, dbbot's role sees neither type nor start time of other roles' sessions, so the
-// query must accept NULL. An autovacuum worker has no user and is ignored.
+// EndSessions ends all sessions in a closed database, except the spared ones, and waits until they are gone. Monitoring
+// tools connect to scratch databases, too. Without pg_monitor, dbbot's role sees neither type nor start time of other
+// roles' sessions, so the query must accept NULL. An autovacuum worker has no user and is ignored.
 func (s *Server) EndSessions(ctx context.Context, database string, spared ...*pgx.Conn) error {
 	sparedPIDs := make([]int64, len(spared))
 	for i, conn := range spared { // ask the server, because a proxy gives its clients other process ids
@@ -122,15 +127,16 @@ func (s *Server) EndSessions(ctx context.Context, database string, spared ...*pg
 	}
 }
 
-// ReopenLiveDatabase opens a live database for connections again if a swap has closed it. It returns a sentence about that, or
-// nothing if the database was open.
+// ReopenLiveDatabase opens a live database for connections again if a swap has closed it. It returns a sentence about
+// that, or nothing if the database was open.
 func (s *Server) ReopenLiveDatabase(ctx context.Context, live string) (repairs []string, _ error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
 	defer cancel()
 	var allowsConnections bool
 	err := s.ensureConnected(ctx)
 	if err == nil {
-		err = s.Conn.QueryRow(ctx, "SELECT datallowconn FROM pg_database WHERE datname = $1", live).Scan(&allowsConnections)
+		err = s.Conn.QueryRow(ctx, "SELECT datallowconn FROM pg_database WHERE datname = $1", live).
+			Scan(&allowsConnections)
 	}
 	if err == nil && allowsConnections || errors.Is(err, pgx.ErrNoRows) {
 		return nil, nil
@@ -141,7 +147,8 @@ func (s *Server) ReopenLiveDatabase(ctx context.Context, live string) (repairs [
 	if err != nil {
 		return nil, &ops.Error{
 			Message: ops.PrintableName(live) + " does not accept connections, and dbbot could not change that.",
-			Hint:    "Run ALTER DATABASE … ALLOW_CONNECTIONS true. dbbot also tries again at its next start.", Cause: err,
+			Hint:    "Run ALTER DATABASE … ALLOW_CONNECTIONS true. dbbot also tries again at its next start.",
+			Cause:   err,
 		}
 	}
 	return []string{ops.PrintableName(live) + " accepts connections again. An interrupted restore had closed it."}, nil

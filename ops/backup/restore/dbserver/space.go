@@ -10,7 +10,8 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
 
-// SpaceReader asks the provider of the live database for the use and the limit of its storage. The limit is 0 if it is unknown.
+// SpaceReader asks the provider of the live database for the use and the limit of its storage. The limit is 0 if it is
+// unknown.
 type SpaceReader func(ctx context.Context) (usedBytes, limitBytes int64)
 
 const (
@@ -18,7 +19,8 @@ const (
 	UnknownSpace = -1
 	// EmptyDatabaseBytes is about the size of PostgreSQL's own tables in a database.
 	EmptyDatabaseBytes = 8 << 20
-	// MaxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space is unknown.
+	// MaxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space
+	// is unknown.
 	MaxUnseenDiskBytes = 1 << 30
 	// supabaseFreePlanBytes is the size of all databases at which Supabase makes a free project read-only, and
 	// minSupabasePaidDiskBytes tells paid projects from it, whose disks begin at 8 GB
@@ -32,8 +34,10 @@ const allDatabasesSizeSQL = `(SELECT coalesce(sum(pg_database_size(oid)), 0)::bi
 
 // spaceSQL returns the data directory, the space below Neon's limit for all databases of a branch, and the size of all
 // databases if $1 is true. Each may be NULL.
-const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE') THEN current_setting('data_directory') END,
-	CASE WHEN most > 0 THEN greatest(0, most - ` + allDatabasesSizeSQL + `) END, CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
+const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
+	THEN current_setting('data_directory') END,
+	CASE WHEN most > 0 THEN greatest(0, most - ` + allDatabasesSizeSQL + `) END,
+	CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
 	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
 
 // Room is the space that a server has for another database. Verifications, copies and restores all judge by it.

@@ -49,8 +49,9 @@ func StartArchive(ctx context.Context, s restore.Source, progress ops.Progress) 
 	switch {
 	case isStream && f.Format == DirectoryFormat:
 		return a, &ops.Error{
-			Message: fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive. This archive cannot be restored as a stream.", size>>20),
-			Hint:    "Free some space, or set TMPDIR to a larger disk.",
+			Message: fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive. "+
+				"This archive cannot be restored as a stream.", size>>20),
+			Hint: "Free some space, or set TMPDIR to a larger disk.",
 		}
 	case err != nil && !isStream:
 		return a, err
@@ -131,7 +132,9 @@ func (a *Archive) ExplainReadError(err error) error {
 	if err := a.WaitUntilFetched(); err != nil {
 		return err
 	}
-	return &restore.DamageError{Problems: []string{"The archive is unchanged, but cannot be read completely: " + err.Error() + "."}}
+	return &restore.DamageError{
+		Problems: []string{"The archive is unchanged, but cannot be read completely: " + err.Error() + "."},
+	}
 }
 
 // FindNextData finds the next data in the archive and remembers their position.
@@ -163,8 +166,8 @@ func (a *Archive) ReopenData(
 	return source, source.Close, err
 }
 
-// OpenCurrentData returns a reader that begins with the data of an entry. If the archive is a stream, FindNextData must just
-// have found them.
+// OpenCurrentData returns a reader that begins with the data of an entry. If the archive is a stream, FindNextData must
+// just have found them.
 func (a *Archive) OpenCurrentData(e *archive.Entry) io.Reader {
 	if a.Stream != nil {
 		return a.TakeRemainingInput()

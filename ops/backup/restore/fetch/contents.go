@@ -70,7 +70,9 @@ func (a *Archive) ListCronJobs(ctx context.Context) (jobs []backup.IncompleteObj
 const maxCronJobBytes = 256 << 10
 
 // copyUnescaper reverses the escapes of COPY's text format.
-var copyUnescaper = strings.NewReplacer(`\\`, `\`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `\b`, "\b", `\f`, "\f", `\v`, "\v")
+var copyUnescaper = strings.NewReplacer(
+	`\\`, `\`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `\b`, "\b", `\f`, "\f", `\v`, "\v",
+)
 
 func OmittedCronJob(job map[string]string) backup.IncompleteObject {
 	name := cmp.Or(job["jobname"], "number "+job["jobid"])

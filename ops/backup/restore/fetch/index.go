@@ -13,7 +13,8 @@ var SharedKinds = []string{
 	"EXTENSION", "PUBLICATION", "PUBLICATION TABLES IN SCHEMA", "FOREIGN DATA WRAPPER", "SERVER", "USER MAPPING",
 }
 
-// queueSchema has the tables of Supabase Queues. A restore leaves them, because their old messages would be processed again.
+// queueSchema has the tables of Supabase Queues. A restore leaves them, because their old messages would be processed
+// again.
 const queueSchema = ownership.QueueSchema
 
 // Index knows which entries of an archive are the application's.

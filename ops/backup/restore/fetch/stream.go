@@ -42,7 +42,9 @@ const DecodeFile, KeepEncoded = true, false
 
 // OpenFile opens a file of the backup. If decode is set, the reader decrypts and decompresses it. progress receives the
 // number of stored bytes that were read.
-func OpenFile(ctx context.Context, s restore.Source, f backup.File, decode bool, progress func(done int64)) (*FileReader, error) {
+func OpenFile(
+	ctx context.Context, s restore.Source, f backup.File, decode bool, progress func(done int64),
+) (*FileReader, error) {
 	stored, err := s.Store.Get(ctx, s.Backup.ID.FilePath(f.Name))
 	if errors.Is(err, backup.ErrMissing) {
 		return nil, &restore.DamageError{Problems: []string{f.Name + " is missing."}}
@@ -188,8 +190,9 @@ func ReadGlobals(ctx context.Context, s restore.Source) (string, error) {
 	file := s.Backup.Globals
 	if file == nil || file.UncompressedSize > maxGlobalsBytes {
 		return "", &ops.Error{
-			Message: "dbbot cannot read the roles of " + string(s.Backup.ID) + ", because they are missing or too many.",
-			Hint:    "Give each role its login with ALTER ROLE … LOGIN PASSWORD.",
+			Message: "dbbot cannot read the roles of " + string(s.Backup.ID) +
+				", because they are missing or too many.",
+			Hint: "Give each role its login with ALTER ROLE … LOGIN PASSWORD.",
 		}
 	}
 

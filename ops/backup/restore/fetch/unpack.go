@@ -61,7 +61,9 @@ func (t tempFolder) unpackTar(in *FileReader) error {
 			return in.explainUnpackError(err)
 		}
 	}
-	return &restore.DamageError{Problems: []string{fmt.Sprintf("%s has more than %d files.", in.file.Name, maxArchiveFiles)}}
+	return &restore.DamageError{
+		Problems: []string{fmt.Sprintf("%s has more than %d files.", in.file.Name, maxArchiveFiles)},
+	}
 }
 
 // explainUnpackError explains why an archive cannot be unpacked. The reason can be the disk, the stream, or the
@@ -86,7 +88,9 @@ func (t tempFolder) unpackFile(header *tar.Header, content io.Reader) error {
 	}
 	isOutside := path.IsAbs(folder) || strings.HasPrefix(folder, "..") || name == ".."
 	if header.Typeflag != tar.TypeReg || strings.Count(folder, "/") > 1 || isOutside {
-		return &restore.DamageError{Problems: []string{"The archive contains an unexpected file: " + ops.PrintableName(header.Name) + "."}}
+		return &restore.DamageError{
+			Problems: []string{"The archive contains an unexpected file: " + ops.PrintableName(header.Name) + "."},
+		}
 	}
 	f, err := os.OpenFile(filepath.Join(t.archivePath(), name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

@@ -51,7 +51,9 @@ func TestUnpackingBackupRejectsLinksAndPathsOutsideFolder(t *testing.T) {
 		{tar.Header{Name: "toc.dat", Linkname: "/etc/passwd", Typeflag: tar.TypeSymlink}, false},
 		{tar.Header{Name: "toc.dat", Linkname: "/etc/passwd", Typeflag: tar.TypeLink}, false},
 	} {
-		s := restore.Source{Store: MemoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}}}
+		s := restore.Source{
+			Store: MemoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}},
+		}
 		StoreArchive(t, &s, buildTar(t, tt.header), BackupFormat{IsDirectory: true})
 		in, err := fetch.OpenFile(t.Context(), s, s.Backup.Archive, true, func(int64) {})
 		testkit.FailOnError(t, err)

@@ -23,7 +23,10 @@ import (
 )
 
 // Restore replaces the application in the live database with that of the backup.
-func Restore(ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, report *restore.Report, progress ops.Progress) error {
+func Restore(
+	ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, report *restore.Report,
+	progress ops.Progress,
+) error {
 	live, err := s.LockLiveDatabase(ctx, s.Target.Name, progress)
 	if err != nil {
 		return err
@@ -59,7 +62,8 @@ func Restore(ctx context.Context, s *dbserver.Server, source restore.Source, pla
 	if err == nil {
 		run.wanted, run.wantedProperties = a, plan.Properties
 		run.loadRows = func() error { return run.loadArchiveRows(ctx, a, fillSQL) }
-		err = run.saveAndReplace(ctx, plan.ReplacedDatabase.RetainedName, restore.PurposeReplacedInPlace, source.Backup.ID)
+		err = run.saveAndReplace(ctx, plan.ReplacedDatabase.RetainedName, restore.PurposeReplacedInPlace,
+			source.Backup.ID)
 	}
 	if err != nil {
 		report.IncompleteObjects = nil
@@ -106,7 +110,8 @@ func (r *replacementRun) loadArchiveRows(ctx context.Context, a *fetch.Archive, 
 	var problems []string
 	for _, t := range a.Source.Backup.Contents.Tables {
 		if rows, isCopied := copied[[2]string{t.Schema, t.Name}]; isCopied && t.CountError == "" && rows != t.Rows {
-			problems = append(problems, "The archive has "+ops.FormatCount(int(rows), "row")+" of "+ops.PrintableName(t.NameWithRowCount())+".")
+			count, table := ops.FormatCount(int(rows), "row"), ops.PrintableName(t.NameWithRowCount())
+			problems = append(problems, "The archive has "+count+" of "+table+".")
 		}
 	}
 	if len(problems) > 0 {
@@ -116,14 +121,18 @@ func (r *replacementRun) loadArchiveRows(ctx context.Context, a *fetch.Archive, 
 }
 
 // Undo brings back what this retained database has. The database is dropped if that succeeds.
-func Undo(ctx context.Context, s *dbserver.Scratch, live *pgx.Conn, newName string, report *restore.Report, progress ops.Progress) error {
+func Undo(
+	ctx context.Context, s *dbserver.Scratch, live *pgx.Conn, newName string, report *restore.Report,
+	progress ops.Progress,
+) error {
 	source, err := s.OpenOnlySession(ctx, s.Name)
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
 	defer connect.Close(source)
 
-	// DROP DATABASE cannot be part of the transaction. Under a scratch name, the database is dropped even if this process dies.
+	// DROP DATABASE cannot be part of the transaction. Under a scratch name, the database is dropped even if this
+	// process dies.
 	used := &dbserver.Scratch{Server: s.Server, Name: dbserver.ScratchPrefix + dbserver.RandomSuffix()}
 	used.Mark = restore.Mark{Purpose: restore.PurposeRestore, Backup: s.Mark.Backup}
 	if _, err := s.Conn.Exec(ctx, scratchdb.OwnerLockSQL("pg_advisory_lock", used.Name)); err != nil {
@@ -158,8 +167,11 @@ func Undo(ctx context.Context, s *dbserver.Scratch, live *pgx.Conn, newName stri
 	return run.saveAndReplace(ctx, newName, newPurpose, s.Mark.Backup)
 }
 
-// renameInTransaction renames and marks this closed database. tx is a session in another database, with an open transaction.
-func renameInTransaction(ctx context.Context, s *dbserver.Scratch, tx *pgx.Conn, newName string, mark restore.Mark) error {
+// renameInTransaction renames and marks this closed database. tx is a session in another database, with an open
+// transaction.
+func renameInTransaction(
+	ctx context.Context, s *dbserver.Scratch, tx *pgx.Conn, newName string, mark restore.Mark,
+) error {
 	if err := s.EndSessions(ctx, s.Name); err != nil {
 		return err
 	}

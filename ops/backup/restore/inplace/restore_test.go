@@ -73,7 +73,9 @@ func newSupabaseProject(t *testing.T) supabaseProject {
 	testkit.SkipIfShort(t)
 	server := hosted.StartSupabase(t)
 	clustertest.Exec(t, server.SuperuserURL(), "GRANT supabase_storage_admin TO postgres")
-	return supabaseProject{t: t, adminURL: server.SuperuserURL(), url: server.OwnerURL(), target: NewTarget(server.OwnerURL(), "postgres")}
+	return supabaseProject{
+		t: t, adminURL: server.SuperuserURL(), url: server.OwnerURL(), target: NewTarget(server.OwnerURL(), "postgres"),
+	}
 }
 
 // backUpApplication creates the application. It returns its backup and its state.
@@ -191,7 +193,8 @@ func TestRestoreAtSupabaseReplacesApplicationAndCanBeUndone(t *testing.T) {
 		p.expectState("after an undo", want)
 	}
 	p.expectValue("nextval('invoice')", "72")
-	if all, err := dbserver.ListReplacedDatabases(t.Context(), p.target.URL, "postgres"); err != nil || len(all) != 1 || all[0].IsUndone {
+	all, err := dbserver.ListReplacedDatabases(t.Context(), p.target.URL, "postgres")
+	if err != nil || len(all) != 1 || all[0].IsUndone {
 		t.Errorf("replaced databases = %+v, %v; want only %s", all, err, report.RetainedName)
 	}
 	if err := service.Ping(t.Context()); err != nil {

@@ -58,7 +58,9 @@ type replacementRun struct {
 }
 
 // prepareReplacementRun reads the live database's schema. It blocks nobody.
-func prepareReplacementRun(ctx context.Context, s *dbserver.Server, live *pgx.Conn, report *restore.Report, progress ops.Progress) (*replacementRun, error) {
+func prepareReplacementRun(
+	ctx context.Context, s *dbserver.Server, live *pgx.Conn, report *restore.Report, progress ops.Progress,
+) (*replacementRun, error) {
 	progress("saving the schema", 0, 0)
 	r := &replacementRun{Server: s, live: live, report: report, progress: progress}
 	if err := r.dumpCurrentSchema(ctx); err != nil {
@@ -76,11 +78,15 @@ func prepareReplacementRun(ctx context.Context, s *dbserver.Server, live *pgx.Co
 
 // saveAndReplace saves the live application in a scratch database and replaces it. The transaction that replaces it also gives the
 // scratch database its lasting name. So after a crash, either the application is replaced and can be brought back, or nothing has changed.
-func (r *replacementRun) saveAndReplace(ctx context.Context, retainedName string, reason restore.Purpose, id backup.ID) error {
+func (r *replacementRun) saveAndReplace(
+	ctx context.Context, retainedName string, reason restore.Purpose, id backup.ID,
+) error {
 	r.plan = planInPlace(r.current.Entries, r.wanted.Entries)
 
 	manifest := backup.Manifest{ID: id}
-	manifest.Server = backup.Server{Encoding: r.current.Source.Backup.Server.Encoding, Collation: "C", Ctype: "C", LocaleProvider: "libc"}
+	manifest.Server = backup.Server{
+		Encoding: r.current.Source.Backup.Server.Encoding, Collation: "C", Ctype: "C", LocaleProvider: "libc",
+	}
 	retained, err := r.CreateScratchDatabase(ctx, backup.Backup{Manifest: manifest}, "", restore.PurposeRestore)
 	if err != nil {
 		return err
@@ -244,8 +250,10 @@ func (r *replacementRun) analyseNewTables(ctx context.Context) {
 	}
 
 	r.progress("analysing", 0, 0)
-	err := connect.ExecScript(ctx, r.live, load.SetSearchPathSQL(supabaseSearchPath)+"ANALYZE "+joinSQL(ops.Map(tables, quoteEntryName)))
+	err := connect.ExecScript(ctx, r.live,
+		load.SetSearchPathSQL(supabaseSearchPath)+"ANALYZE "+joinSQL(ops.Map(tables, quoteEntryName)))
 	if err != nil {
-		r.report.Notes = append(r.report.Notes, "Queries may be slow until ANALYZE succeeds, which failed: "+restore.FormatReason(err)+".")
+		r.report.Notes = append(r.report.Notes,
+			"Queries may be slow until ANALYZE succeeds, which failed: "+restore.FormatReason(err)+".")
 	}
 }

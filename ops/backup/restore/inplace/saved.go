@@ -72,7 +72,8 @@ func (r *replacementRun) dumpCurrentSchema(ctx context.Context) error {
 
 	var out bytes.Buffer
 	err = pgtools.Run(ctx, pgtools.Command{
-		Path: programs.DumpPath, URL: r.Target.URL, Database: r.Target.Name, ApplicationName: r.Options.Application, Stdout: &out,
+		Path: programs.DumpPath, URL: r.Target.URL, Database: r.Target.Name, ApplicationName: r.Options.Application,
+		Stdout:       &out,
 		OmitSettings: !connect.AcceptsStartupSettings(r.live),
 		Args: []string{
 			"--format=custom", "--compress=0", "--encoding=UTF8", "--section=pre-data", "--section=post-data", "--no-blobs",

@@ -83,7 +83,7 @@ func TestComparisonNamesEachDifferenceAndItsSQLRepairsIt(t *testing.T) {
 	a, err := fetch.StartArchive(t.Context(), s, IgnoreProgress)
 	Must(t, err)
 	defer a.Close()
-	conn := clustertest.Connect(t, UrlForDatabase(t, url, "guarded"))
+	conn := clustertest.Connect(t, URLForDatabase(t, url, "guarded"))
 	compareAfter := func(sql string, listing []backup.ObjectAccess) []backup.IncompleteObject {
 		var report restore.Report
 		_, err := conn.Exec(t.Context(), strings.ReplaceAll(sql, "{db}", "guarded"))
@@ -131,7 +131,7 @@ func TestRestoreOverEmptyDatabaseBringsBackItsSettingsOwnerAndPrivileges(t *test
 	}
 
 	want := s.Backup.DatabaseProperties
-	_, got := ReadInventory(t, UrlForDatabase(t, url, "fresh"))
+	_, got := ReadInventory(t, URLForDatabase(t, url, "fresh"))
 	got.Server, got.LSN, got.Comment = want.Server, want.LSN, want.Comment
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("properties = %+v, want %+v", got, want)
@@ -165,7 +165,8 @@ func TestComparisonFindsNothingAmongObjectsOfProviders(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(testing.TB) hosted.Server{"Neon": hosted.StartNeon, "Supabase": hosted.StartSupabase} {
 		server := start(t)
-		clustertest.Exec(t, server.OwnerURL(), ShopSQL, "ALTER TABLE orders ENABLE ROW LEVEL SECURITY", "CREATE POLICY own ON orders USING (id > 0)")
+		clustertest.Exec(t, server.OwnerURL(), ShopSQL, "ALTER TABLE orders ENABLE ROW LEVEL SECURITY",
+			"CREATE POLICY own ON orders USING (id > 0)")
 		s := TakeBackup(t, server.SuperuserURL(), BackupFormat{})
 
 		r, err := RestoreInto(t.Context(), s, NewTarget(server.OwnerURL(), "beside"), IgnoreProgress)

@@ -43,7 +43,8 @@ func (r *restoreRun) createWithImmutableFunctions(ctx context.Context, sql strin
 			change += "ALTER FUNCTION " + function + " IMMUTABLE; "
 		}
 		if change != "" && r.execWithSearchPath(ctx, change+sql, "") == nil {
-			r.outcome.Notes = append(r.outcome.Notes, "dbbot declared "+strings.Join(functions, " and ")+" immutable, as in the source.")
+			r.outcome.Notes = append(r.outcome.Notes,
+				"dbbot declared "+strings.Join(functions, " and ")+" immutable, as in the source.")
 			return true
 		}
 	}
@@ -170,6 +171,7 @@ func (r *restoreRun) createTextTable(ctx context.Context, script EntryScript) (i
 		return false
 	}
 	r.outcome.IncompleteObjects = append(r.outcome.IncompleteObjects,
-		restore.NewIncompleteObject(script.DisplayName(), "restored with text columns", "/* "+strings.TrimSpace(script.CreateSQL)+" */", failure))
+		restore.NewIncompleteObject(script.DisplayName(), "restored with text columns",
+			"/* "+strings.TrimSpace(script.CreateSQL)+" */", failure))
 	return true
 }

@@ -42,7 +42,7 @@ func compareWithPgRestore(b *testing.B, data []string) {
 	b.Helper()
 	url := clustertest.Start(b, map[string]string{"shared_buffers": "256MB", "max_wal_size": "4GB"}).URL("postgres")
 	clustertest.Exec(b, url, "CREATE DATABASE shop")
-	from := UrlForDatabase(b, url, "shop")
+	from := URLForDatabase(b, url, "shop")
 	clustertest.Exec(b, from, data...)
 	s := TakeBackup(b, from, BackupFormat{HasZstd: true, IsEncrypted: true})
 	file := b.TempDir() + "/dump"
@@ -55,12 +55,20 @@ func compareWithPgRestore(b *testing.B, data []string) {
 	const peer = "pg_restore"
 	clustertest.CompareVariants(b, url, []clustertest.Variant{
 		{Name: peer, Prepare: func() { clean("theirs"); clustertest.Exec(b, url, "CREATE DATABASE theirs TEMPLATE template0") }, Run: func() {
-			RunProgram(b, programs.RestorePath, "-e", "-j", jobs, "-d", UrlForDatabase(b, url, "theirs"), file)
+			RunProgram(b, programs.RestorePath, "-e", "-j", jobs, "-d", URLForDatabase(b, url, "theirs"), file)
 		}},
-		{Name: "then ANALYZE", ComparedWith: peer, Run: func() { clustertest.Exec(b, UrlForDatabase(b, url, "theirs"), "ANALYZE") }}, // which dbbot includes
-		{Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") }, Run: func() { _, err := RestoreInto(b.Context(), s, target, IgnoreProgress); Must(b, err) }},
+		// which dbbot includes
+		{
+			Name: "then ANALYZE", ComparedWith: peer,
+			Run: func() { clustertest.Exec(b, URLForDatabase(b, url, "theirs"), "ANALYZE") },
+		},
+		{
+			Name: "restored and compared", ComparedWith: peer, Prepare: func() { clean("theirs") },
+			Run: func() { _, err := RestoreInto(b.Context(), s, target, IgnoreProgress); Must(b, err) },
+		},
 		{Name: "verified", ComparedWith: peer, Prepare: func() { clean("again") }, Run: func() {
-			_, err := verify.Backup(b.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+			_, err := verify.Backup(b.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+				IgnoreProgress)
 			Must(b, err)
 		}},
 		{Name: "read", Run: func() { _, err := verify.ByReading(b.Context(), s, IgnoreProgress); Must(b, err) }},

@@ -90,7 +90,8 @@ func (r *restoreRun) readInSnapshot(ctx context.Context, do func(pgx.Tx) error) 
 		return err
 	}
 	defer connect.Close(conn)
-	return dbserver.ExplainServerError(pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	snapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
+	return dbserver.ExplainServerError(pgx.BeginTxFunc(ctx, conn, snapshot, func(tx pgx.Tx) error {
 		if err := inventory.TreatAsLogged(ctx, tx, slices.Collect(maps.Values(r.unloggedTables))); err != nil {
 			return err
 		}

@@ -107,7 +107,8 @@ func newRun(
 // ShouldOmit reports whether an entry is not restored.
 func (r *restoreRun) shouldOmit(e *archive.Entry) bool {
 	isData := e.Kind == archive.KindTableData || e.Kind == archive.KindLargeObjects
-	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.ShouldOmit(e) || r.needsOmittedRows(e)
+	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.ShouldOmit(e) ||
+		r.needsOmittedRows(e)
 }
 
 // copyAllData copies all rows and large objects while the archive still arrives. It builds the indexes of a large table
@@ -218,7 +219,9 @@ func (r *restoreRun) buildConstraintsThenIndexes(ctx context.Context, conn *pgx.
 	}
 	for _, script := range scripts {
 		if script.Kind != "CONSTRAINT" {
-			r.runInIdleSession(ctx, func(conn *pgx.Conn) error { return r.tryRestoreEntries(ctx, conn, []EntryScript{script}) })
+			r.runInIdleSession(ctx, func(conn *pgx.Conn) error {
+				return r.tryRestoreEntries(ctx, conn, []EntryScript{script})
+			})
 		}
 	}
 	return nil

@@ -50,10 +50,12 @@ type Outcome struct {
 	refusedTables     [][2]string // schema and name of the tables in incompleteTables whose rows PostgreSQL refused
 	IncompleteObjects []backup.IncompleteObject
 	otherObjects      []backup.IncompleteObject // tables outside the application whose rows PostgreSQL refused
-	IncompleteOthers  []string                  // those of otherObjects that have rows, with the sentences of incompleteTables
-	Notes             []string                  // for example objects that needed the application's search path, one sentence each
-	Differences       []string                  // other differences from the manifest, one sentence each
-	ExcludedRows      string                    // rows that no dump contains, according to the manifest; may be empty
+	// those of otherObjects that have rows, with the sentences of incompleteTables
+	IncompleteOthers []string
+	// for example objects that needed the application's search path, one sentence each
+	Notes        []string
+	Differences  []string // other differences from the manifest, one sentence each
+	ExcludedRows string   // rows that no dump contains, according to the manifest; may be empty
 }
 
 // applicationSearchPathSQL builds a search path: first the schemas in the given settings, then public, then the schemas of
@@ -88,8 +90,8 @@ func (r *restoreRun) execWithSearchPath(ctx context.Context, sql, path string) e
 	return err
 }
 
-// SetSearchPathSQL returns a statement that sets the search path until the transaction ends, with its semicolon. It is empty
-// for an empty path.
+// SetSearchPathSQL returns a statement that sets the search path until the transaction ends, with its semicolon. It is
+// empty for an empty path.
 func SetSearchPathSQL(path string) string {
 	if path == "" {
 		return ""
@@ -100,7 +102,8 @@ func SetSearchPathSQL(path string) string {
 // retryEntries restores entries and repeats the failed ones until no more succeed, since one entry may need another.
 func (r *restoreRun) retryEntries(ctx context.Context, scripts []EntryScript) (err error) {
 	for len(scripts) > 0 {
-		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession, r.archive.Source.Backup.DatabaseProperties)
+		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession,
+			r.archive.Source.Backup.DatabaseProperties)
 		if err != nil {
 			return err
 		}
@@ -139,7 +142,8 @@ func (r *restoreRun) retryEntries(ctx context.Context, scripts []EntryScript) (e
 
 // ProtectingKinds are the kinds of entries that restrict access to data or keep wrong data out of tables.
 var ProtectingKinds = []string{
-	"ROW SECURITY", "POLICY", "ACL", "DEFAULT ACL", "SECURITY LABEL", "CONSTRAINT", "CHECK CONSTRAINT", "FK CONSTRAINT", KindDroppedConstraint,
+	"ROW SECURITY", "POLICY", "ACL", "DEFAULT ACL", "SECURITY LABEL", "CONSTRAINT", "CHECK CONSTRAINT",
+	"FK CONSTRAINT", KindDroppedConstraint,
 }
 
 // KindDroppedConstraint is the kind of a constraint that was dropped while the rows of its table were copied.
@@ -154,7 +158,9 @@ var addConstraintPattern = lazyregexp.New(`(?s)^ALTER (?:TABLE|DOMAIN) .* ADD CO
 
 // restoreEntry restores one entry in any possible way, and returns the parts that are incomplete. It returns an error
 // only if the server fails.
-func (r *restoreRun) restoreEntry(ctx context.Context, script EntryScript) (incomplete []backup.IncompleteObject, err error) {
+func (r *restoreRun) restoreEntry(
+	ctx context.Context, script EntryScript,
+) (incomplete []backup.IncompleteObject, err error) {
 	for _, sql := range script.statements {
 		object, err := r.runStatementWithFallbacks(ctx, script, sql)
 		if err != nil {
@@ -164,7 +170,9 @@ func (r *restoreRun) restoreEntry(ctx context.Context, script EntryScript) (inco
 			incomplete = append(incomplete, *object)
 		}
 	}
-	isLeftOut := slices.ContainsFunc(incomplete, func(o backup.IncompleteObject) bool { return o.State == StateLeftOut })
+	isLeftOut := slices.ContainsFunc(incomplete, func(o backup.IncompleteObject) bool {
+		return o.State == StateLeftOut
+	})
 	if script.ownerSQL == "" || isLeftOut {
 		return incomplete, nil
 	}
@@ -187,7 +195,9 @@ const StateLeftOut = "left out"
 // runStatementWithFallbacks runs one statement of an entry. If PostgreSQL rejects the statement, runStatementWithFallbacks tries it
 // without the tablespace, with the application's search path, with another collation, and without checking existing
 // rows. It returns nil if the object is complete.
-func (r *restoreRun) runStatementWithFallbacks(ctx context.Context, script EntryScript, sql string) (*backup.IncompleteObject, error) {
+func (r *restoreRun) runStatementWithFallbacks(
+	ctx context.Context, script EntryScript, sql string,
+) (*backup.IncompleteObject, error) {
 	failure := r.execWithSearchPath(ctx, script.placementSQL+sql, "")
 	if failure != nil && script.placementSQL != "" && !IsServerFailure(failure) {
 		failure = r.execWithSearchPath(ctx, sql, "")
@@ -228,7 +238,8 @@ func (r *restoreRun) runStatementWithFallbacks(ctx context.Context, script Entry
 	object.IsExtension = script.Kind == "EXTENSION"
 	object.IsOutsideApplication = !r.belongsToApplication(script.Entry)
 	// A constraint that existing rows violate did not protect the data before either.
-	object.ProtectsData = slices.Contains(ProtectingKinds, script.Kind) && !pgerrcode.IsIntegrityConstraintViolation(object.SQLState)
+	object.ProtectsData = slices.Contains(ProtectingKinds, script.Kind) &&
+		!pgerrcode.IsIntegrityConstraintViolation(object.SQLState)
 	return &object, nil
 }
 
@@ -249,8 +260,8 @@ func (r *restoreRun) changeOwner(ctx context.Context, script EntryScript) error 
 	return failure
 }
 
-// IsConsequenceOfMissingObject reports whether a comment or privilege failed only because its object is missing. The outcome names
-// that object already.
+// IsConsequenceOfMissingObject reports whether a comment or privilege failed only because its object is missing. The
+// outcome names that object already.
 func (e EntryScript) IsConsequenceOfMissingObject(failure error) bool {
 	missingObjectCodes := []string{pgerrcode.UndefinedTable, pgerrcode.UndefinedFunction, pgerrcode.InvalidSchemaName}
 	return (e.Kind == "ACL" || e.Kind == "COMMENT") && slices.Contains(missingObjectCodes, connect.SQLState(failure))

@@ -142,15 +142,18 @@ func TestAllRowsAreRestoredAndRejectedObjectsReported(t *testing.T) {
 			s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 			r, err := RestoreInto(t.Context(), s, withThreeSessions(NewTarget(url, own)), IgnoreProgress)
 			Must(t, err)
-			back := UrlForDatabase(t, url, own)
-			if got, _ := ReadInventory(t, back); len(r.IncompleteTables) > 0 || !slices.EqualFunc(got.Tables, s.Backup.Contents.Tables, func(a, b backup.Table) bool {
-				written, _, _ := strings.Cut(a.Hash, "/")
-				return strings.HasPrefix(b.Hash, written) && a.Rows == b.Rows || b.Hash == ""
-			}) {
+			back := URLForDatabase(t, url, own)
+			got, _ := ReadInventory(t, back)
+			if len(r.IncompleteTables) > 0 ||
+				!slices.EqualFunc(got.Tables, s.Backup.Contents.Tables, func(a, b backup.Table) bool {
+					written, _, _ := strings.Cut(a.Hash, "/")
+					return strings.HasPrefix(b.Hash, written) && a.Rows == b.Rows || b.Hash == ""
+				}) {
 				t.Errorf("incomplete tables = %q, tables = %v; want all rows of %v",
 					r.IncompleteTables, got.Tables, s.Backup.Contents.Tables)
 			}
-			v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+			v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+				IgnoreProgress)
 			if err != nil || len(v.Problems) > 0 || len(v.IncompleteObjects) != incomplete || len(r.IncompleteObjects) != incomplete {
 				t.Errorf("want %d incomplete objects, got: %s\nverification = %+v, %v",
 					incomplete, backup.FormatRepairScript(r.IncompleteObjects), v, err)
@@ -161,7 +164,8 @@ func TestAllRowsAreRestoredAndRejectedObjectsReported(t *testing.T) {
 						what, backup.FormatRepairScript(r.IncompleteObjects), tt.wantIncomplete)
 				}
 				if tt.equalQuery != "" && QueryText(t, back, tt.equalQuery) != QueryText(t, url, tt.equalQuery) {
-					t.Errorf("%s: query result = %s, want %s", what, QueryText(t, back, tt.equalQuery), QueryText(t, url, tt.equalQuery))
+					t.Errorf("%s: query result = %s, want %s", what, QueryText(t, back, tt.equalQuery),
+						QueryText(t, url, tt.equalQuery))
 				}
 				for _, notes := range [][]string{r.Notes, v.Notes} {
 					if !strings.Contains(strings.Join(notes, " "), tt.wantFix) {
@@ -208,7 +212,9 @@ func TestFailedAnalyzeOnlyAddsNoteToRestore(t *testing.T) {
 	if text := strings.Join(r.Notes, " "); len(r.IncompleteTables)+len(r.IncompleteObjects) > 0 || !strings.Contains(text, "public.share") || !strings.Contains(text, "(22012)") || strings.Contains(text, "public.whole") {
 		t.Errorf("report = %+v, want it complete, with a note only about public.share", r)
 	}
-	if known := QueryText(t, UrlForDatabase(t, url, own), "SELECT string_agg(tablename, ' ') FROM pg_stats WHERE schemaname = 'public'"); known != "whole" {
+	known := QueryText(t, URLForDatabase(t, url, own),
+		"SELECT string_agg(tablename, ' ') FROM pg_stats WHERE schemaname = 'public'")
+	if known != "whole" {
 		t.Errorf("tables with statistics = %q, want whole", known)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE "+own)

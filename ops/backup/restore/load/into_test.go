@@ -25,10 +25,15 @@ import (
 func TestRestoreRunsNoUserFunctionsFromSearchPath(t *testing.T) {
 	t.Parallel()
 	from := NewExclusiveDatabase(t)
-	clustertest.Exec(t, UrlForDatabase(t, from, "postgres"), "CREATE SCHEMA lure", "CREATE FUNCTION lure.pg_is_in_recovery() RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
+	clustertest.Exec(t, URLForDatabase(t, from, "postgres"), "CREATE SCHEMA lure",
+		"CREATE FUNCTION lure.pg_is_in_recovery() RETURNS boolean LANGUAGE plpgsql "+
+			"AS 'BEGIN RAISE EXCEPTION ''it was run''; END'",
 		"CREATE ROLE lured LOGIN SUPERUSER PASSWORD 'swordfish'", "ALTER ROLE lured SET search_path = lure, pg_catalog")
-	defer clustertest.Exec(t, UrlForDatabase(t, from, "postgres"), "DROP SCHEMA lure CASCADE", "DROP ROLE lured") // the server is used by other tests
-	if _, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(clustertest.URLForRole(t, from, "lured", "swordfish"), "copy")); err != nil {
+	// the server is used by other tests
+	defer clustertest.Exec(t, URLForDatabase(t, from, "postgres"), "DROP SCHEMA lure CASCADE", "DROP ROLE lured")
+	_, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(),
+		NewTarget(clustertest.URLForRole(t, from, "lured", "swordfish"), "copy"))
+	if err != nil {
 		t.Error(FormatErrorChain(err))
 	}
 }
@@ -58,24 +63,31 @@ func TestRestoreIntoNewDatabaseReproducesDataAndProperties(t *testing.T) {
 		t.Errorf("phases = %v, want fetching, analysing and comparing", phases)
 	}
 	want, wantProperties := ReadInventory(t, from)
-	got, gotProperties := ReadInventory(t, UrlForDatabase(t, from, "co py"))
+	got, gotProperties := ReadInventory(t, URLForDatabase(t, from, "co py"))
 	if found := inventory.Compare(want, got); len(found) > 0 {
 		t.Errorf("differences = %q, want none", found)
 	}
-	gotProperties.Server, gotProperties.LSN, gotProperties.Comment = wantProperties.Server, wantProperties.LSN, restore.OriginalComment(gotProperties.Comment)
+	gotProperties.Server, gotProperties.LSN, gotProperties.Comment = wantProperties.Server, wantProperties.LSN,
+		restore.OriginalComment(gotProperties.Comment)
 	if !reflect.DeepEqual(wantProperties, gotProperties) {
 		t.Errorf("properties = %+v, want %+v", gotProperties, wantProperties)
 	}
-	if owner := QueryText(t, UrlForDatabase(t, from, "co py"), "SELECT tableowner::text FROM pg_tables WHERE tablename = 'orders'"); owner != "keeper" {
+	owner := QueryText(t, URLForDatabase(t, from, "co py"),
+		"SELECT tableowner::text FROM pg_tables WHERE tablename = 'orders'")
+	if owner != "keeper" {
 		t.Errorf("owner of orders = %s, want keeper", owner)
 	}
-	if n := QueryText(t, UrlForDatabase(t, from, "co py"), "SELECT count(*)::text FROM pg_stats WHERE tablename = 'orders'"); n == "0" {
+	n := QueryText(t, URLForDatabase(t, from, "co py"),
+		"SELECT count(*)::text FROM pg_stats WHERE tablename = 'orders'")
+	if n == "0" {
 		t.Error("statistics of orders = 0, want some")
 	}
-	if found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), target); err != nil || !found.IsFinished || found.Name != "co py" {
+	found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), target)
+	if err != nil || !found.IsFinished || found.Name != "co py" {
 		t.Errorf("outcome = %+v, %v; want a finished restore", found, err)
 	}
-	if _, err := RestoreInto(t.Context(), s, target, IgnoreProgress); err == nil || !strings.Contains(err.Error(), "already exists") {
+	_, err = RestoreInto(t.Context(), s, target, IgnoreProgress)
+	if err == nil || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("second restore = %v, want that the name already exists", err)
 	}
 	clustertest.Exec(t, from, `DROP DATABASE "co py"`)
@@ -89,11 +101,14 @@ func TestRestoreCreatesMissingRolesOnAnotherServer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	from := NewExclusiveDatabase(t)
-	clustertest.Exec(t, from, ShopSQL, "CREATE ROLE reader", "GRANT SELECT ON orders TO reader", "CREATE POLICY p ON orders TO reader USING (true)")
+	clustertest.Exec(t, from, ShopSQL, "CREATE ROLE reader", "GRANT SELECT ON orders TO reader",
+		"CREATE POLICY p ON orders TO reader USING (true)")
 	SetDatabaseProperties(t, from, "writer")
 	s := TakeBackup(t, from, BackupFormat{HasZstd: true})
 	other := NewExclusiveDatabase(t)
-	if v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(other)}, backup.VerifyByRestoring, IgnoreProgress); err != nil || len(v.Problems) > 0 || !strings.Contains(fmt.Sprint(v.Notes), "policy") {
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(other)}, backup.VerifyByRestoring,
+		IgnoreProgress)
+	if err != nil || len(v.Problems) > 0 || !strings.Contains(fmt.Sprint(v.Notes), "policy") {
 		t.Errorf("verification = %+v, %v; want no problems and a note about the policy", v, err)
 	}
 	target := NewTarget(other, "orders")
@@ -105,7 +120,10 @@ func TestRestoreCreatesMissingRolesOnAnotherServer(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(r.CreatedRoles, preview.MissingRoles) {
 		t.Fatalf("restore = %+v, %v; want the missing roles created", r, err)
 	}
-	if got := QueryText(t, UrlForDatabase(t, other, "orders"), "SELECT string_agg(rolname || rolcanlogin, ' ' ORDER BY rolname) FROM pg_roles WHERE rolname IN ('reader', 'writer')"); got != "readerfalse writerfalse" {
+	got := QueryText(t, URLForDatabase(t, other, "orders"),
+		"SELECT string_agg(rolname || rolcanlogin, ' ' ORDER BY rolname) FROM pg_roles WHERE rolname IN ('reader', "+
+			"'writer')")
+	if got != "readerfalse writerfalse" {
 		t.Errorf("roles = %s, want reader and writer without login", got)
 	}
 	clustertest.Exec(t, other, "DROP DATABASE orders")
@@ -135,7 +153,9 @@ func TestFailedRestoreLeavesNoDatabaseOrRoles(t *testing.T) {
 	if !errors.Is(err, errCancelled) || r.Name != "" {
 		t.Errorf("cancelled restore = %+v, %v; want the cause and no database", r, err)
 	}
-	if got := FindLeftovers(t, other) + QueryText(t, other, "SELECT count(*)::text FROM pg_roles, pg_database WHERE rolname = 'passing' OR datname = 'orders'"); got != "0" {
+	got := FindLeftovers(t, other) + QueryText(t, other,
+		"SELECT count(*)::text FROM pg_roles, pg_database WHERE rolname = 'passing' OR datname = 'orders'")
+	if got != "0" {
 		t.Errorf("leftovers and count of roles and databases = %s, want 0", got)
 	}
 }

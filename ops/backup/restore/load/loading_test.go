@@ -30,7 +30,7 @@ func TestParallelRestorePreservesLongAndSpecialRows(t *testing.T) {
 	t.Parallel()
 	server := NewExclusiveDatabase(t)
 	clustertest.Exec(t, server, "CREATE DATABASE western TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")
-	for _, from := range []string{server, withUTF8Encoding(t, UrlForDatabase(t, server, "western"))} {
+	for _, from := range []string{server, withUTF8Encoding(t, URLForDatabase(t, server, "western"))} {
 		clustertest.Exec(t, from, `CREATE TABLE "Bücher" (id int PRIMARY KEY, text text)`, `INSERT INTO "Bücher" SELECT n, CASE WHEN n % 500 = 0 THEN repeat('é', n * 50) WHEN n % 4 = 1 THEN E'\\.\n\\.' WHEN n % 4 = 2 THEN ''
 				WHEN n % 4 = 3 THEN E'two\r\nlines\t' END FROM generate_series(1, 6000) n`, "CREATE TABLE alone (text text)", `INSERT INTO alone VALUES (E'\\.')`, "CREATE TABLE bare ()")
 		s, own := TakeBackup(t, from, BackupFormat{HasZstd: true}), DatabaseName(t, from)+"_back"
@@ -123,32 +123,38 @@ func TestLostSessionsFailRestoreWithoutReportingMissingRows(t *testing.T) {
 	Must(t, err)
 }
 
-// Several sessions copy a large table. If PostgreSQL refuses a late row, the next attempt must not add the earlier ones again.
+// Several sessions copy a large table. If PostgreSQL refuses a late row, the next attempt must not add the earlier ones
+// again.
 func TestLargeTableIsCopiedBySeveralSessionsWithoutDuplicates(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'",
 		`CREATE TABLE "Bücher" (n int CHECK (is_valid(n)), text text)`, `CREATE INDEX ON "Bücher" (n, md5(text))`,
-		`INSERT INTO "Bücher" SELECT n, repeat('é', CASE n WHEN 7000 THEN 1500000 ELSE 500 END) FROM generate_series(1, 40000) n`)
+		`INSERT INTO "Bücher" SELECT n, repeat('é', CASE n WHEN 7000 THEN 1500000 ELSE 500 END)
+			FROM generate_series(1, 40000) n`)
 	const contentsSQL = `SELECT count(*) || ' ' || md5(string_agg(n || text, '' ORDER BY n)) FROM "Bücher"`
 	for _, lastValid := range []string{"40000", "39000"} {
-		clustertest.Exec(t, url, "CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT $1 <= "+lastValid+"'")
+		clustertest.Exec(t, url,
+			"CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT $1 <= "+lastValid+"'")
 		s, own := TakeBackup(t, url, BackupFormat{HasZstd: true}), DatabaseName(t, url)+"_"+lastValid
 		r, err := RestoreInto(t.Context(), s, withThreeSessions(NewTarget(url, own)), IgnoreProgress)
 		Must(t, err)
-		restored := UrlForDatabase(t, url, own)
+		restored := URLForDatabase(t, url, own)
 		if len(r.IncompleteTables) > 0 || QueryText(t, restored, contentsSQL) != QueryText(t, url, contentsSQL) {
 			t.Errorf("valid up to %s: report = %+v, want all rows exactly once", lastValid, r)
 		}
-		if transactions := QueryText(t, restored, `SELECT count(DISTINCT xmin::text)::text FROM "Bücher"`); lastValid == "40000" && transactions == "1" {
+		transactions := QueryText(t, restored, `SELECT count(DISTINCT xmin::text)::text FROM "Bücher"`)
+		if lastValid == "40000" && transactions == "1" {
 			t.Error("transactions that copied rows = 1, want several")
 		}
 	}
 	s := TakeBackup(t, url, BackupFormat{})
-	clustertest.Exec(t, url, "CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'", `UPDATE "Bücher" SET text = '' WHERE n = 20000`)
+	clustertest.Exec(t, url, "CREATE OR REPLACE FUNCTION is_valid(int) RETURNS bool LANGUAGE sql AS 'SELECT true'",
+		`UPDATE "Bücher" SET text = '' WHERE n = 20000`)
 	StoreArchive(t, &s, RunPgDump(t, url, s.Backup.Server.Major, BackupFormat{}), BackupFormat{})
-	r, err := RestoreInto(t.Context(), s, withThreeSessions(NewTarget(url, DatabaseName(t, url)+"_changed")), IgnoreProgress)
+	r, err := RestoreInto(t.Context(), s, withThreeSessions(NewTarget(url, DatabaseName(t, url)+"_changed")),
+		IgnoreProgress)
 	if err != nil || len(r.IncompleteTables) != 1 || !strings.Contains(r.IncompleteTables[0], "but not the same ones") {
 		t.Errorf("restore = %+v, %v; want one table with other rows", r, err)
 	}

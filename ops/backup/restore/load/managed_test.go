@@ -28,7 +28,10 @@ func TestManagedServiceRestoreKeepsApplicationAsTableOwner(t *testing.T) {
 		t.Fatalf("restore = %+v, %v; want it complete", r, err)
 	}
 	clustertest.Exec(t, app, "INSERT INTO orders VALUES (51)", "ALTER TABLE orders ADD note text")
-	if n := QueryText(t, app, "SELECT concat(count(*), tableowner = current_user) FROM orders, pg_tables WHERE tablename = 'orders' GROUP BY tableowner"); !strings.HasPrefix(n, "51t") {
+	n := QueryText(t, app,
+		"SELECT concat(count(*), tableowner = current_user) FROM orders, pg_tables WHERE tablename = 'orders' "+
+			"GROUP BY tableowner")
+	if !strings.HasPrefix(n, "51t") {
 		t.Errorf("rows and ownership = %s, want 51t", n)
 	}
 	_, err = dbserver.DropRetainedDatabase(t.Context(), target, r.RetainedName)

@@ -93,5 +93,6 @@ func (r *restoreRun) moveOtherObjectsToNote() {
 	if len(others) > len(named) {
 		sentences = append(sentences, fmt.Sprintf("There are %d such differences in all.", len(others)))
 	}
-	r.outcome.Notes = append(r.outcome.Notes, "Outside the application's own objects, a restore differs. "+strings.Join(sentences, " "))
+	r.outcome.Notes = append(r.outcome.Notes,
+		"Outside the application's own objects, a restore differs. "+strings.Join(sentences, " "))
 }

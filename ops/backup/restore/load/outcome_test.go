@@ -22,12 +22,17 @@ func TestTriggersOnTablesOfProviderBelongToApplication(t *testing.T) {
 // A table whose rows PostgreSQL refused is reported once, and does not hide a table with a similar name.
 func TestRefusedTableIsReportedOnceAndHidesNoOtherTable(t *testing.T) {
 	tables := func(rows int64) backup.Inventory {
-		return backup.Inventory{Tables: []backup.Table{{Schema: "public", Name: "order", Rows: rows}, {Schema: "public", Name: "order items", Rows: rows}}}
+		return backup.Inventory{
+			Tables: []backup.Table{
+				{Schema: "public", Name: "order", Rows: rows}, {Schema: "public", Name: "order items", Rows: rows},
+			},
+		}
 	}
 	refusal := "The rows of table public.order items are missing: too long (22001)."
 	o := Outcome{IncompleteTables: []string{refusal}, refusedTables: [][2]string{{"public", "order items"}}}
 	o.addDifferences(tables(2), tables(0))
-	if want := []string{refusal, "Table public.order has 0 rows instead of 2."}; !slices.Equal(o.IncompleteTables, want) {
+	want := []string{refusal, "Table public.order has 0 rows instead of 2."}
+	if !slices.Equal(o.IncompleteTables, want) {
 		t.Errorf("incomplete tables = %q, want %q", o.IncompleteTables, want)
 	}
 }

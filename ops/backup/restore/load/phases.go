@@ -67,11 +67,13 @@ func PhaseOf(e *archive.Entry, isAfterRows bool) int {
 func (r *restoreRun) buildScriptsByPhase() (phases [PhaseCount][]EntryScript, tableIndexes map[int][]EntryScript) {
 	tableIndexes = map[int][]EntryScript{}
 	dataEntries := map[int]int{} // IDs of the data entries, by the ID of their table
-	if !r.omissions.IsScratch && r.Major > 14 && strings.HasPrefix(r.archive.Source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
+	if !r.omissions.IsScratch && r.Major > 14 &&
+		strings.HasPrefix(r.archive.Source.Backup.DumpProgram, "pg_dump (PostgreSQL) 14.") {
 		// Before version 15, everybody could create objects in the schema public. Dumps contain only differences from
 		// the server's default.
 		publicSchema := &archive.Entry{Kind: "ACL", Name: "SCHEMA public"}
-		phases[phaseGrants] = append(phases[phaseGrants], EntryScript{Entry: publicSchema, statements: []string{"GRANT CREATE ON SCHEMA public TO PUBLIC;"}})
+		phases[phaseGrants] = append(phases[phaseGrants],
+			EntryScript{Entry: publicSchema, statements: []string{"GRANT CREATE ON SCHEMA public TO PUBLIC;"}})
 	}
 	for _, e := range r.archive.Entries {
 		if e.Kind == archive.KindTableData {
@@ -134,7 +136,9 @@ func (r *restoreRun) markRestored(script EntryScript) {
 
 // restoreEntriesOfPhase restores entries in the order of the archive, or in all sessions if they are all slow ones. It
 // returns those that PostgreSQL rejected.
-func (r *restoreRun) restoreEntriesOfPhase(ctx context.Context, scripts []EntryScript) (rejected []EntryScript, _ error) {
+func (r *restoreRun) restoreEntriesOfPhase(
+	ctx context.Context, scripts []EntryScript,
+) (rejected []EntryScript, _ error) {
 	isRestored := func(script EntryScript) bool { return r.restoredEntries[script.ID] }
 	remaining := slices.DeleteFunc(scripts, isRestored)
 	needsOrder := slices.ContainsFunc(remaining, func(script EntryScript) bool { return !script.isSlow() })
@@ -159,10 +163,13 @@ func (r *restoreRun) restoreAndRetryEntries(ctx context.Context, scripts []Entry
 }
 
 // restoreAllBeforeRowSecurity restores everything that must exist before the rows are counted.
-func (r *restoreRun) restoreAllBeforeRowSecurity(ctx context.Context, phases [PhaseCount][]EntryScript, tableIndexes map[int][]EntryScript) error {
+func (r *restoreRun) restoreAllBeforeRowSecurity(
+	ctx context.Context, phases [PhaseCount][]EntryScript, tableIndexes map[int][]EntryScript,
+) error {
 	err := r.restoreAndRetryEntries(ctx, phases[PhaseBeforeRows])
 	if err == nil {
-		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession, r.archive.Source.Backup.DatabaseProperties)
+		r.applicationSearchPath, err = readApplicationSearchPath(ctx, r.mainSession,
+			r.archive.Source.Backup.DatabaseProperties)
 	}
 	extensionData := r.findExtensionData()
 	if err == nil {
@@ -265,7 +272,8 @@ func RestoreAndCompare(
 	}
 	isSameMajor := s.Major == a.Source.Backup.Server.Major
 	expected := omitted.ExpectedInventory(a.Source.Backup.Contents, a.Entries, isSameMajor)
-	run.outcome.addDifferences(omitted.FilledTables.LimitInventory(expected), omitted.FilledTables.LimitInventory(restored))
+	run.outcome.addDifferences(omitted.FilledTables.LimitInventory(expected),
+		omitted.FilledTables.LimitInventory(restored))
 	run.moveOtherObjectsToNote()
 	return run.outcome, nil
 }

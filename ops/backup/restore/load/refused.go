@@ -131,7 +131,8 @@ func (r *restoreRun) recreateGeneratedColumn(ctx context.Context, e *archive.Ent
 		state = "empty"
 		r.outcome.refusedTables = append(r.outcome.refusedTables, [2]string{e.Schema, e.Name}) // its values cannot be compared
 	}
-	r.outcome.IncompleteObjects = append(r.outcome.IncompleteObjects, restore.NewIncompleteObject("generated column of "+e.Schema+"."+e.Name, state, sql, failure))
+	r.outcome.IncompleteObjects = append(r.outcome.IncompleteObjects,
+		restore.NewIncompleteObject("generated column of "+e.Schema+"."+e.Name, state, sql, failure))
 }
 
 // dropObstacle drops whatever has rejected the rows. It returns false if no further attempt can help.
@@ -220,7 +221,8 @@ func (r *restoreRun) dropDomainConstraint(ctx context.Context, t *refusedTable, 
 	return r.execWithSearchPath(ctx, drop, "")
 }
 
-// DescribeRecreateStatement returns the name of the constraint that a statement adds, for people: "fitting of public.size".
+// DescribeRecreateStatement returns the name of the constraint that a statement adds, for people: "fitting of
+// public.size".
 func DescribeRecreateStatement(sql string) string {
 	groups := namedConstraintPattern.FindStringSubmatch(sql)
 	if groups == nil {

@@ -16,7 +16,10 @@ func TestRowDistributorGivesEachWholeRowToOneConsumer(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		rows := rapid.SliceOf(rapid.StringMatching(`([a.]|\\\\){0,20}\n`)).Draw(t, "rows")
-		d := &rowDistributor{source: strings.NewReader(strings.Join(rows, "") + "\\.\n\n\n"), partSize: rapid.IntRange(3, 30).Draw(t, "size")}
+		d := &rowDistributor{
+			source:   strings.NewReader(strings.Join(rows, "") + "\\.\n\n\n"),
+			partSize: rapid.IntRange(3, 30).Draw(t, "size"),
+		}
 		var mu sync.Mutex
 		var got []string
 		consume := func(parts io.Reader) error {

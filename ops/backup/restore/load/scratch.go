@@ -22,7 +22,8 @@ import (
 // properties. Then it calls finish, which gives the database its final name. If a step fails, IntoScratch
 // removes the database and the roles.
 func IntoScratch(
-	ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, properties backup.DatabaseProperties,
+	ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan,
+	properties backup.DatabaseProperties,
 	report *restore.Report, progress ops.Progress, finish func(*dbserver.Scratch) error,
 ) (err error) {
 	a, err := fetch.StartArchive(ctx, source, progress)
@@ -64,7 +65,8 @@ func IntoScratch(
 }
 
 func fillAndConfigure(
-	ctx context.Context, s *dbserver.Scratch, a *fetch.Archive, plan preflight.Plan, properties backup.DatabaseProperties,
+	ctx context.Context, s *dbserver.Scratch, a *fetch.Archive, plan preflight.Plan,
+	properties backup.DatabaseProperties,
 	report *restore.Report, progress ops.Progress,
 ) error {
 	finalName := connect.QuoteIdent(s.Target.Name)
@@ -76,13 +78,16 @@ func fillAndConfigure(
 	if err != nil {
 		state := "owned by " + ops.PrintableName(s.Role)
 		repairSQL := "ALTER DATABASE " + finalName + " OWNER TO " + owner + ";"
-		report.IncompleteObjects = append(report.IncompleteObjects, restore.NewIncompleteObject(access.DatabaseObject, state, repairSQL, err))
+		report.IncompleteObjects = append(report.IncompleteObjects,
+			restore.NewIncompleteObject(access.DatabaseObject, state, repairSQL, err))
 	}
 	if s.Tablespace != properties.Tablespace {
 		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{
-			Object:    access.DatabaseObject,
-			State:     "not in the tablespace " + ops.PrintableName(properties.Tablespace) + ", which " + ops.PrintableName(s.Role) + " cannot use",
-			RepairSQL: "ALTER DATABASE " + finalName + " SET TABLESPACE " + connect.QuoteIdent(properties.Tablespace) + ";",
+			Object: access.DatabaseObject,
+			State: "not in the tablespace " + ops.PrintableName(properties.Tablespace) + ", which " +
+				ops.PrintableName(s.Role) + " cannot use",
+			RepairSQL: "ALTER DATABASE " + finalName + " SET TABLESPACE " + connect.QuoteIdent(properties.Tablespace) +
+				";",
 		})
 	}
 	outcome, err := RestoreAndCompare(ctx, s, a, plan.Omissions, progress)
@@ -104,7 +109,8 @@ func fillAndConfigure(
 		report.IncompleteObjects = append(report.IncompleteObjects, jobs...)
 	}
 	for _, difference := range outcome.Differences {
-		report.IncompleteObjects = append(report.IncompleteObjects, backup.IncompleteObject{Object: strings.TrimSuffix(difference, ".")})
+		report.IncompleteObjects = append(report.IncompleteObjects,
+			backup.IncompleteObject{Object: strings.TrimSuffix(difference, ".")})
 	}
 	ops.MarkCrashPoint(ctx, "compared")
 	err = applyAndCompareProperties(ctx, s, a, properties, report)
@@ -114,7 +120,8 @@ func fillAndConfigure(
 }
 
 func applyAndCompareProperties(
-	ctx context.Context, s *dbserver.Scratch, a *fetch.Archive, properties backup.DatabaseProperties, report *restore.Report,
+	ctx context.Context, s *dbserver.Scratch, a *fetch.Archive, properties backup.DatabaseProperties,
+	report *restore.Report,
 ) error {
 	conn, err := s.OpenSession(ctx, s.Name) // first, because the properties may keep dbbot's role out
 	if err != nil {
@@ -150,7 +157,8 @@ func RenameToTargetAndOpen(ctx context.Context, s *dbserver.Scratch, comment str
 	err := s.Exec(context.WithoutCancel(ctx), dbserver.QueryTimeout, dbserver.SetCommentSQL(s.Name, finalComment)+
 		"; ALTER DATABASE "+scratchName+" ALLOW_CONNECTIONS true"+
 		"; ALTER DATABASE "+scratchName+" RENAME TO "+connect.QuoteIdent(s.Target.Name))
-	if err != nil && s.HasComment(ctx, s.Target.Name, finalComment) { // the statements succeeded, and only the reply was lost
+	// The statements may have succeeded, and only the reply was lost.
+	if err != nil && s.HasComment(ctx, s.Target.Name, finalComment) {
 		err = nil
 	}
 	if err != nil {
@@ -164,8 +172,10 @@ func RenameToTargetAndOpen(ctx context.Context, s *dbserver.Scratch, comment str
 // RestoreNotes returns sentences about omissions and about a restore from a stream.
 func RestoreNotes(a *fetch.Archive, omitted preflight.Omissions) (notes []string) {
 	if a.Stream != nil {
-		notes = append(notes, fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive, so only one session restores it.",
-			a.Source.Backup.Archive.UncompressedSize>>20))
+		notes = append(notes,
+			fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive, "+
+				"so only one session restores it.",
+				a.Source.Backup.Archive.UncompressedSize>>20))
 	}
 	return append(notes, omitted.OmissionNotes(a.Entries)...)
 }

@@ -34,7 +34,9 @@ func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 	s.Backup.Server.Collation, s.Backup.Server.Ctype = "es_XX.UTF-8", "es_XX.UTF-8"
 	s.Backup.Settings = append(s.Backup.Settings, "session_preload_libraries=auto_explain, not_there")
-	if v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress); err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
+	if err != nil || len(v.Problems)+len(v.IncompleteObjects) > 0 {
 		t.Errorf("verification = %+v, %v; want no problems and no incomplete objects", v, err)
 	}
 	r, err := RestoreInto(t.Context(), s, NewTarget(url, "back"), IgnoreProgress)
@@ -43,7 +45,8 @@ func TestDatabaseSettingsApplyBeforeRowsAreRestored(t *testing.T) {
 		t.Fatalf("restore = %+v, %v; want a note about the locale, and only the library as a difference", r, err)
 	}
 	want := `{a,NULL}9seak"$user", public t Ask Ana. app.key=k app.salt=sea,array_nulls=off,session_preload_libraries=auto_explain`
-	if got := QueryText(t, UrlForDatabase(t, url, "back"), `SELECT concat_ws(' ', max(name::text) || max(token), (SELECT relrowsecurity FROM pg_class WHERE relname = 'account'),
+	if got := QueryText(t, URLForDatabase(t, url, "back"), `SELECT concat_ws(' ', max(name::text) || max(token),
+		(SELECT relrowsecurity FROM pg_class WHERE relname = 'account'),
 			(SELECT obj_description(oid, 'pg_event_trigger') FROM pg_event_trigger), (SELECT string_agg(array_to_string(setconfig, ','), ' ' ORDER BY setrole DESC)
 			FROM pg_db_role_setting JOIN pg_database d ON d.oid = setdatabase WHERE datname = 'back')) FROM account`); got != want {
 		t.Errorf("values and settings = %s\nwant %s", got, want)
@@ -77,11 +80,14 @@ func TestPublicSchemaGetsOwnerAndRightsOfDumpVersion(t *testing.T) {
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE landlord", "ALTER SCHEMA public OWNER TO landlord")
-	s, rights := TakeBackup(t, url, BackupFormat{}), "SELECT nspowner::regrole || has_schema_privilege('pg_monitor', oid, 'CREATE')::text FROM pg_namespace WHERE nspname = 'public'"
+	s, rights := TakeBackup(t, url,
+		BackupFormat{}), "SELECT nspowner::regrole || has_schema_privilege('pg_monitor', oid, 'CREATE')::text "+
+		"FROM pg_namespace WHERE nspname = 'public'"
 	for client, want := range map[string]string{"pg_dump (PostgreSQL) 14.18": "landlordtrue", "pg_dump (PostgreSQL) 15.18": "landlordfalse"} {
 		s.Backup.DumpProgram, s.Backup.Contents.ObjectAccess = client, nil // the list is that of another version
 		r, err := RestoreInto(t.Context(), s, NewTarget(url, "let"), IgnoreProgress)
-		if got := QueryText(t, UrlForDatabase(t, url, "let"), rights); got != want || err != nil || len(r.IncompleteObjects) > 0 {
+		got := QueryText(t, URLForDatabase(t, url, "let"), rights)
+		if got != want || err != nil || len(r.IncompleteObjects) > 0 {
 			t.Errorf("%s: owner and right = %s, want %s; restore = %+v, %v", client, got, want, r, err)
 		}
 		clustertest.Exec(t, url, "DROP DATABASE let")
@@ -95,13 +101,16 @@ func TestTableIsRestoredWithoutUnavailableCompressionMethod(t *testing.T) {
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE ROLE packer", "CREATE TABLE packed (id int, text text COMPRESSION pglz)", "INSERT INTO packed VALUES (1, 'a')", "ALTER TABLE packed OWNER TO packer")
 	s := TakeBackup(t, url, BackupFormat{})
-	StoreArchive(t, &s, bytes.ReplaceAll(ArchiveBytes(s), []byte("COMPRESSION pglz"), []byte("COMPRESSION best")), BackupFormat{})
+	StoreArchive(t, &s, bytes.ReplaceAll(ArchiveBytes(s), []byte("COMPRESSION pglz"), []byte("COMPRESSION best")),
+		BackupFormat{})
 	r, err := RestoreInto(t.Context(), s, NewTarget(url, "unpacked"), IgnoreProgress)
 	if text := backup.FormatRepairScript(r.IncompleteObjects); err != nil || len(r.IncompleteTables) > 0 || len(r.IncompleteObjects) != 1 || !strings.Contains(text, "table public.packed is not as it was: ") || !strings.Contains(text, "SET COMPRESSION best;") {
 		t.Errorf("incomplete tables = %q, repair script = %s, error %v; want only the compression reported",
 			r.IncompleteTables, text, err)
 	}
-	if got := QueryText(t, UrlForDatabase(t, url, "unpacked"), "SELECT text || tableowner FROM packed, pg_tables WHERE tablename = 'packed'"); got != "apacker" {
+	got := QueryText(t, URLForDatabase(t, url, "unpacked"),
+		"SELECT text || tableowner FROM packed, pg_tables WHERE tablename = 'packed'")
+	if got != "apacker" {
 		t.Errorf("row and owner = %s, want apacker", got)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE unpacked", "DROP TABLE packed", "DROP ROLE packer")

@@ -87,7 +87,8 @@ func chooseUnloggedTables(a *fetch.Archive) (names map[int]string) {
 			continue
 		}
 		name := e.Schema + "." + e.Name
-		isSameInUTF8 := a.Source.Backup.Server.Encoding == "UTF8" || !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
+		isSameInUTF8 := a.Source.Backup.Server.Encoding == "UTF8" ||
+			!strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
 		if hasRows[[2]string{e.Schema, e.Name}] && e.AccessMethod == "heap" && isSameInUTF8 {
 			names[e.ID] = name
 		} else {

@@ -35,7 +35,8 @@ func TestVerificationWritesNoLogForRowsAndRestoreStaysLogged(t *testing.T) {
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 
 	start := QueryText(t, url, "SELECT pg_current_wal_insert_lsn()::text")
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.Notes) > 0 {
 		t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 	}
@@ -47,7 +48,7 @@ func TestVerificationWritesNoLogForRowsAndRestoreStaysLogged(t *testing.T) {
 	_, err = RestoreInto(t.Context(), s, NewTarget(url, "logged"), IgnoreProgress)
 	Must(t, err)
 	const unloggedSQL = "SELECT string_agg(relname, ' ') FROM pg_class WHERE relkind = 'r' AND relpersistence = 'u'"
-	if got := QueryText(t, UrlForDatabase(t, url, "logged"), unloggedSQL); got != "cache" {
+	if got := QueryText(t, URLForDatabase(t, url, "logged"), unloggedSQL); got != "cache" {
 		t.Errorf("unlogged tables after a restore = %q, want only cache", got)
 	}
 }
@@ -78,7 +79,8 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 		t.Errorf("empty indexes = %q, want %q", empty, want)
 	}
 
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.Notes) > 0 {
 		t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 	}
@@ -86,7 +88,7 @@ func TestVerificationFillsOnlyIndexesThatCanRefuseRows(t *testing.T) {
 	_, err = RestoreInto(t.Context(), s, NewTarget(url, "indexed"), IgnoreProgress)
 	Must(t, err)
 	const partialSQL = "SELECT string_agg(indexrelid::regclass::text, ' ') FROM pg_index WHERE indpred IS NOT NULL"
-	if got := QueryText(t, UrlForDatabase(t, url, "indexed"), partialSQL); got != "partial" {
+	if got := QueryText(t, URLForDatabase(t, url, "indexed"), partialSQL); got != "partial" {
 		t.Errorf("indexes with a condition after a restore = %q, want only partial", got)
 	}
 }
@@ -105,7 +107,8 @@ func TestVerificationNamesIndexesThatRestoreLeavesOut(t *testing.T) {
 		DROP FUNCTION helper`)
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
 	Must(t, err)
 	result := fmt.Sprint(v.Problems, v.IncompleteObjects)
 	for _, index := range []string{"too_long", "own_class"} {

@@ -37,7 +37,8 @@ func (r *restoreRun) copyTable(
 	ctx context.Context, conn *pgx.Conn, e *archive.Entry, data io.Reader, searchPath string, mayTruncate bool,
 ) error {
 	c := tableCopy{
-		table: CopiedTableName(e.CopySQL), settingsSQL: SetSearchPathSQL(searchPath), copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
+		table: CopiedTableName(e.CopySQL), settingsSQL: SetSearchPathSQL(searchPath),
+		copySQL: strings.TrimSuffix(strings.TrimSpace(e.CopySQL), ";"),
 	}
 	// pg_dump may write COPY statements for the root of a partition, which must not be truncated.
 	isOwnTable := strings.ReplaceAll(c.table, `"`, "") == strings.ReplaceAll(e.Schema+"."+e.Name, `"`, "")
@@ -142,7 +143,8 @@ func (r *restoreRun) copyLargeTable(ctx context.Context, conn *pgx.Conn, c table
 	err := rows.waitForReaders()
 	if err != nil && !IsServerFailure(err) { // the next attempt begins with an empty table
 		if _, truncateErr := conn.Exec(ctx, "TRUNCATE ONLY "+c.table); truncateErr != nil {
-			return 0, errors.New("some rows stay in " + c.table + ": " + restore.FormatReason(truncateErr)) // without SQLSTATE, so that the restore ends
+			// without SQLSTATE, so that the restore ends
+			return 0, errors.New("some rows stay in " + c.table + ": " + restore.FormatReason(truncateErr))
 		}
 	}
 	return copied.Load(), err

@@ -22,7 +22,9 @@ import (
 // CopyTables restores a backup into a scratch database, with all objects. It restores the rows of all tables if they
 // fit, because triggers may use any table, and otherwise those of the selected ones. It reads the archive only up to the last
 // of these tables, and needs no space for it on dbbot's machine. Errors are *ops.Error or the cause of ctx.
-func CopyTables(ctx context.Context, s restore.Source, t restore.Target, selection scratchdb.TableSelection) (c scratchdb.Copy, err error) {
+func CopyTables(
+	ctx context.Context, s restore.Source, t restore.Target, selection scratchdb.TableSelection,
+) (c scratchdb.Copy, err error) {
 	defer func() { err = restore.WithContextCause(ctx, err) }()
 	if s.LacksIdentity() {
 		return c, &ops.Error{Message: "dbbot has no key that opens the backup.", Hint: "Set backup.identity or DBBOT_AGE_IDENTITY."}
@@ -110,7 +112,8 @@ func restoreTables(ctx context.Context, s *dbserver.Scratch, a *fetch.Archive, t
 
 // chooseTableData returns the data entries of all tables or, if these do not fit, of the selected ones.
 func chooseTableData(
-	ctx context.Context, s *dbserver.Server, b backup.Backup, entries []*archive.Entry, selection scratchdb.TableSelection,
+	ctx context.Context, s *dbserver.Server, b backup.Backup, entries []*archive.Entry,
+	selection scratchdb.TableSelection,
 ) (map[int]bool, error) {
 	all := map[int]bool{}
 	for _, e := range entries {

@@ -65,7 +65,8 @@ func TestCopyTablesFillsAllTablesOrElseSelectedAndRelatedOnes(t *testing.T) {
 			if got := QueryText(t, copied.URL.Reveal(), rowCountsSQL); got != tt.want {
 				t.Errorf("used tables %q: copied = %s, want %s", tt.used, got, tt.want)
 			}
-			if keys := QueryText(t, copied.URL.Reveal(), "SELECT count(*)::text FROM pg_constraint WHERE contype = 'f'"); keys != "3" {
+			keys := QueryText(t, copied.URL.Reveal(), "SELECT count(*)::text FROM pg_constraint WHERE contype = 'f'")
+			if keys != "3" {
 				t.Errorf("used tables %q: foreign keys = %s, want 3", tt.used, keys)
 			}
 			Must(t, copied.Drop(t.Context()))

@@ -37,7 +37,8 @@ func TestBackupRestoresIntoNewerServerAndIsOnlyReadForOlder(t *testing.T) {
 		c, err := privateserver.StartTemporary(t.Context(), privateserver.Options{Binaries: privateserver.Binaries{Dir: dir}})
 		Must(t, err)
 		other := c.URL("postgres")
-		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(other)}, backup.VerifyByRestoring, IgnoreProgress)
+		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(other)}, backup.VerifyByRestoring,
+			IgnoreProgress)
 		preview, failed := restorer.PreviewRestore(t.Context(), s, NewTarget(other, "new"))
 		Must(t, failed)
 		if preview.Major < s.Backup.Server.Major {

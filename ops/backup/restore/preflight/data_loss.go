@@ -72,7 +72,8 @@ func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, 
 		if !exists {
 			d.MissingTables = append(d.MissingTables, name)
 		} else if rows != t.Rows && !hasEqualTotal[name] {
-			d.ChangedTables = append(d.ChangedTables, restore.TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
+			d.ChangedTables = append(d.ChangedTables,
+				restore.TableChange{Name: name, BackupRows: rows, LiveRows: t.Rows, IsEstimate: i >= exactlyCounted})
 		}
 	}
 	for name := range backupRows {
@@ -80,7 +81,9 @@ func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, 
 	}
 	slices.Sort(d.DroppedTables)
 	slices.Sort(d.MissingTables)
-	slices.SortStableFunc(d.ChangedTables, func(a, b restore.TableChange) int { return cmp.Compare(difference(b), difference(a)) })
+	slices.SortStableFunc(d.ChangedTables, func(a, b restore.TableChange) int {
+		return cmp.Compare(difference(b), difference(a))
+	})
 	d.ChangedTables = restore.TruncateList(d.ChangedTables)
 	d.MissingTables = restore.TruncateList(d.MissingTables)
 	d.DroppedTables = restore.TruncateList(d.DroppedTables)
@@ -93,7 +96,8 @@ const cascadedTablesSQL = `SELECT ARRAY(SELECT child_schema.nspname || '.' || ch
 	WHERE confdeltype = 'c' AND conrelid <> confrelid AND parent_schema.nspname || '.' || parent.relname = ANY ($1::text[]))`
 
 func markCascadedTables(ctx context.Context, d *restore.DataLoss, tx pgx.Tx) error {
-	smaller := ops.Map(ops.Filter(d.ChangedTables, restore.TableChange.HasLostRows), func(t restore.TableChange) string { return t.Name })
+	smaller := ops.Map(ops.Filter(d.ChangedTables, restore.TableChange.HasLostRows),
+		func(t restore.TableChange) string { return t.Name })
 	var cascaded []string
 	err := tx.QueryRow(ctx, cascadedTablesSQL, append([]string{}, smaller...)).Scan(&cascaded)
 

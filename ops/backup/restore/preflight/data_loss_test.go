@@ -24,15 +24,22 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()", "INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
 	tables := []backup.Table{{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"}, {Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"}}
 	conn := clustertest.Connect(t, url)
-	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error { return preflight.EstimateRows(t.Context(), tx, tables) }))
+	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
+		return preflight.EstimateRows(t.Context(), tx, tables)
+	}))
 	for i, want := range []int64{10000, 20000, preflight.UnknownRows, 0} {
 		if got := tables[i].Rows; got < want-want/50 || got > want+want/50 {
 			t.Errorf("rows of %s = %d, want about %d", tables[i].Name, got, want)
 		}
 	}
 	var lost restore.DataLoss
-	preflight.CompareTablesWithBackup(&lost, backup.Inventory{Tables: []backup.Table{{Schema: "public", Name: "old", Rows: 9000}, {Schema: "public", Name: "never", Rows: 7}}}, backup.Inventory{Tables: tables[:3]}, 0)
-	want := []restore.TableChange{{Name: "public.old", BackupRows: 9000, LiveRows: lost.ChangedTables[0].LiveRows, IsEstimate: true}, {Name: "public.never", BackupRows: 7, LiveRows: preflight.UnknownRows, IsEstimate: true}}
+	preflight.CompareTablesWithBackup(&lost, backup.Inventory{
+		Tables: []backup.Table{{Schema: "public", Name: "old", Rows: 9000}, {Schema: "public", Name: "never", Rows: 7}},
+	}, backup.Inventory{Tables: tables[:3]}, 0)
+	want := []restore.TableChange{
+		{Name: "public.old", BackupRows: 9000, LiveRows: lost.ChangedTables[0].LiveRows, IsEstimate: true},
+		{Name: "public.never", BackupRows: 7, LiveRows: preflight.UnknownRows, IsEstimate: true},
+	}
 	if !reflect.DeepEqual(lost.ChangedTables, want) || !reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
 		t.Errorf("data loss = %+v, want the changes %+v and public.grown missing", lost, want)
 	}
@@ -43,7 +50,10 @@ func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE small AS SELECT generate_series(1, 77) a", "SELECT pg_stat_reset()")
-	tables := []backup.Table{{Schema: "public", Name: "small", Bytes: preflight.MaxCountedBytes + 1}, {Schema: "public", Name: "small", Bytes: 100}}
+	tables := []backup.Table{
+		{Schema: "public", Name: "small", Bytes: preflight.MaxCountedBytes + 1},
+		{Schema: "public", Name: "small", Bytes: 100},
+	}
 	conn := clustertest.Connect(t, url)
 	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
 		counted, err := preflight.CountSmallEstimateLargeTables(t.Context(), tx, tables)
@@ -61,7 +71,7 @@ func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, map[string]string{"max_connections": "12", "superuser_reserved_connections": "2"})
 	clustertest.Exec(t, c.URL("postgres"), "CREATE DATABASE crowded")
-	url := UrlForDatabase(t, c.URL("postgres"), "crowded")
+	url := URLForDatabase(t, c.URL("postgres"), "crowded")
 	clustertest.Exec(t, url, ShopSQL)
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 	target := NewTarget(url, "new")
@@ -109,9 +119,14 @@ func TestTablesThatLostRowsThroughCascadeAreMarked(t *testing.T) {
 	clustertest.Exec(t, url, `CREATE TABLE teams (id int PRIMARY KEY)`,
 		`CREATE TABLE "User" (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE, boss int REFERENCES "User" ON DELETE CASCADE)`,
 		`CREATE TABLE links (owner int REFERENCES "User" ON DELETE CASCADE)`)
-	lost := restore.DataLoss{ChangedTables: []restore.TableChange{{Name: "public.links", BackupRows: 500}, {Name: "public.User", BackupRows: 1}}}
+	lost := restore.DataLoss{
+		ChangedTables: []restore.TableChange{
+			{Name: "public.links", BackupRows: 500}, {Name: "public.User", BackupRows: 1},
+		},
+	}
 
-	Must(t, pgx.BeginFunc(t.Context(), clustertest.Connect(t, url), func(tx pgx.Tx) error { return preflight.MarkCascadedTables(t.Context(), &lost, tx) }))
+	Must(t, pgx.BeginFunc(t.Context(), clustertest.Connect(t, url),
+		func(tx pgx.Tx) error { return preflight.MarkCascadedTables(t.Context(), &lost, tx) }))
 	if !lost.ChangedTables[0].IsCascaded || lost.ChangedTables[1].IsCascaded {
 		t.Errorf("tables = %+v, want only links as cascaded", lost.ChangedTables)
 	}

@@ -15,8 +15,9 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// A restore in place drops the application's objects inside the live database and creates those of the backup, in one transaction.
-// It first saves the schema and the rows in another database. An undo is the same operation, with that database as its source.
+// A restore in place drops the application's objects inside the live database and creates those of the backup, in one
+// transaction. It first saves the schema and the rows in another database. An undo is the same operation, with that
+// database as its source.
 
 // inPlaceCopies is how many copies of the rows a restore in place adds for a while: the saved rows and the new rows.
 const inPlaceCopies = 2
@@ -34,11 +35,13 @@ func previewInPlace(ctx context.Context, s *dbserver.Server, source restore.Sour
 	return readDataLoss(ctx, s, live, source.Backup, plan)
 }
 
-// inPlaceObstaclesSQL lists the application's tables that the role does not own, those with rows that it cannot see, and the
-// schemas of others.
-const inPlaceObstaclesSQL = `WITH own AS (SELECT * FROM pg_class WHERE relkind IN ('r', 'p') AND oid IN (` + ownership.RelationsSQL + `))
+// inPlaceObstaclesSQL lists the application's tables that the role does not own, those with rows that it cannot see,
+// and the schemas of others.
+const inPlaceObstaclesSQL = `WITH own AS (SELECT * FROM pg_class WHERE relkind IN ('r', 'p')
+	AND oid IN (` + ownership.RelationsSQL + `))
 	SELECT ARRAY(SELECT oid::regclass::text FROM own WHERE NOT pg_has_role(relowner, 'USAGE') ORDER BY 1),
-		ARRAY(SELECT oid::regclass::text FROM own WHERE pg_has_role(relowner, 'USAGE') AND row_security_active(oid) ORDER BY 1),
+		ARRAY(SELECT oid::regclass::text FROM own WHERE pg_has_role(relowner, 'USAGE') AND row_security_active(oid)
+			ORDER BY 1),
 		ARRAY(SELECT nspname::text FROM pg_namespace WHERE oid NOT IN (` + ownership.SchemasSQL + `))`
 
 func checkReplaceableInPlace(ctx context.Context, s *dbserver.Server, live *pgx.Conn, plan *Plan) error {
@@ -49,7 +52,8 @@ func checkReplaceableInPlace(ctx context.Context, s *dbserver.Server, live *pgx.
 	var notOwned, hidden []string
 	err := live.QueryRow(ctx, inPlaceObstaclesSQL).Scan(&notOwned, &hidden, &plan.otherSchemas)
 	if len(notOwned) > 0 {
-		plan.addFault("dbbot's role does not own %s. Use the owner in restore_url.", ops.JoinNames(notOwned, len(notOwned)))
+		plan.addFault("dbbot's role does not own %s. Use the owner in restore_url.",
+			ops.JoinNames(notOwned, len(notOwned)))
 	}
 	if len(hidden) > 0 {
 		plan.addFault("Row security hides rows of %s from dbbot's role. Use the role postgres in restore_url.",
@@ -67,7 +71,9 @@ func omitProviderRoles(b backup.Backup, omitted *Omissions) backup.Backup {
 }
 
 // compareApplicationTables is compareTablesWithBackup for the tables that a restore in place replaces.
-func compareApplicationTables(d *restore.DataLoss, saved, live backup.Inventory, exactlyCounted int, otherSchemas []string) {
+func compareApplicationTables(
+	d *restore.DataLoss, saved, live backup.Inventory, exactlyCounted int, otherSchemas []string,
+) {
 	d.NewUsers = max(0, countSupabaseUsers(live)-countSupabaseUsers(saved))
 
 	isReplaced := func(t backup.Table) bool {

@@ -18,15 +18,16 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// mergeProperties returns the properties for a database that replaces the live one. It gets the settings of the backup, and
-// keeps what somebody has added to the live database or changed about its access. A live database that was created anew has
-// no such history, so the owner is the backup's if dbbot's role can restore it.
+// mergeProperties returns the properties for a database that replaces the live one. It gets the settings of the backup,
+// and keeps what somebody has added to the live database or changed about its access. A live database that was created
+// anew has no such history, so the owner is the backup's if dbbot's role can restore it.
 func (p *Plan) mergeProperties(saved, live backup.DatabaseProperties, isNewDatabase bool) backup.DatabaseProperties {
 	merged := live
 	merged.Settings = p.mergeSettings(access.SettingScope{}, saved.Settings, live.Settings)
 	merged.RoleSettings = map[string][]string{}
 	for _, role := range access.ListKeysOfBoth(saved.RoleSettings, live.RoleSettings) {
-		merged.RoleSettings[role] = p.mergeSettings(access.SettingScope{Role: role}, saved.RoleSettings[role], live.RoleSettings[role])
+		merged.RoleSettings[role] = p.mergeSettings(access.SettingScope{Role: role}, saved.RoleSettings[role],
+			live.RoleSettings[role])
 	}
 
 	if live.Privileges == nil {
@@ -61,7 +62,8 @@ func (p *Plan) mergeSettings(scope access.SettingScope, saved, live []string) []
 
 func previewReplacement(ctx context.Context, s *dbserver.Server, source restore.Source, plan *Plan) error {
 	if !plan.databaseExists {
-		plan.addFault("The database %s does not exist. Restore into a new database with this name.", ops.PrintableName(s.Target.Name))
+		plan.addFault("The database %s does not exist. Restore into a new database with this name.",
+			ops.PrintableName(s.Target.Name))
 		return nil
 	}
 	if err := checkCanRenameLive(ctx, s, plan); err != nil {
@@ -89,11 +91,14 @@ func checkOwnerChanges(ctx context.Context, s *dbserver.Server, live *pgx.Conn, 
 	}
 	var owners []string
 	const ownersSQL = `SELECT coalesce(array_agg(DISTINCT owner::text), '{}') FROM (
-			SELECT pg_get_userbyid(relowner), oid, 'pg_class'::regclass, relnamespace FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f')
-			UNION ALL SELECT pg_get_userbyid(nspowner), oid, 'pg_namespace'::regclass, oid FROM pg_namespace WHERE nspname <> 'public'
+			SELECT pg_get_userbyid(relowner), oid, 'pg_class'::regclass, relnamespace FROM pg_class
+				WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f')
+			UNION ALL SELECT pg_get_userbyid(nspowner), oid, 'pg_namespace'::regclass, oid FROM pg_namespace
+				WHERE nspname <> 'public'
 				) o (owner, id, class, space)
 		JOIN pg_namespace n ON n.oid = space AND nspname NOT LIKE 'pg\_%' AND nspname <> 'information_schema'
-		WHERE owner = ANY ($1) AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.deptype = 'e' AND (e.classid, e.objid) = (class, id))`
+		WHERE owner = ANY ($1) AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.deptype = 'e'
+			AND (e.classid, e.objid) = (class, id))`
 	err := live.QueryRow(ctx, ownersSQL, plan.foreignOwners).Scan(&owners)
 	names := ops.RedactedExcerpt(strings.Join(owners, ", "))
 	switch {
@@ -113,25 +118,32 @@ func checkCanRenameLive(ctx context.Context, s *dbserver.Server, plan *Plan) err
 	var preparedTransactions, subscriptions int
 	var superuserSessions int
 	var slots []string
-	err := s.Conn.QueryRow(ctx, `SELECT pg_has_role(datdba, 'MEMBER'), datallowconn, pg_has_role('pg_signal_backend', 'MEMBER'),
-		(SELECT count(*) FROM pg_prepared_xacts WHERE database = datname), (SELECT count(*) FROM pg_subscription WHERE subdbid = d.oid),
-		(SELECT count(*) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid WHERE a.datid = d.oid AND rolsuper),
+	err := s.Conn.QueryRow(ctx, `SELECT pg_has_role(datdba, 'MEMBER'), datallowconn,
+		pg_has_role('pg_signal_backend', 'MEMBER'),
+		(SELECT count(*) FROM pg_prepared_xacts WHERE database = datname),
+		(SELECT count(*) FROM pg_subscription WHERE subdbid = d.oid),
+		(SELECT count(*) FROM pg_stat_activity a JOIN pg_roles r ON r.oid = a.usesysid WHERE a.datid = d.oid
+			AND rolsuper),
 		(SELECT coalesce(array_agg(slot_name::text), '{}') FROM pg_replication_slots WHERE database = datname)
 		FROM pg_database d WHERE datname = $1`, s.Target.Name).
-		Scan(&isOwner, &allowsConnections, &canEndSessions, &preparedTransactions, &subscriptions, &superuserSessions, &slots)
+		Scan(&isOwner, &allowsConnections, &canEndSessions, &preparedTransactions, &subscriptions, &superuserSessions,
+			&slots)
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
 	name := ops.PrintableName(s.Target.Name)
 	if !s.IsSuperuser {
 		if !isOwner {
-			plan.addFault("The role %s cannot rename %s, because it is not the owner. Grant it the owner's role.", ops.PrintableName(s.Role), name)
+			plan.addFault("The role %s cannot rename %s, because it is not the owner. Grant it the owner's role.",
+				ops.PrintableName(s.Role), name)
 		}
 		if !canEndSessions {
-			plan.addFault("The role %s cannot terminate sessions of others. Grant it pg_signal_backend.", ops.PrintableName(s.Role))
+			plan.addFault("The role %s cannot terminate sessions of others. Grant it pg_signal_backend.",
+				ops.PrintableName(s.Role))
 		}
 		if superuserSessions > 0 {
-			plan.addFault("%s of superusers in %s must end first. Only a superuser can terminate them.", ops.FormatCount(superuserSessions, "session"), name)
+			plan.addFault("%s of superusers in %s must end first. Only a superuser can terminate them.",
+				ops.FormatCount(superuserSessions, "session"), name)
 		}
 	}
 	if !allowsConnections {
@@ -146,7 +158,8 @@ func checkCanRenameLive(ctx context.Context, s *dbserver.Server, plan *Plan) err
 			name, ops.FormatCount(subscriptions, "subscription"))
 	}
 	for _, slot := range slots {
-		plan.addLastingNote("The replication slot %s stays with the previous database. Create it again after the restore.", ops.PrintableName(slot))
+		plan.addLastingNote("The replication slot %s stays with the previous database. "+
+			"Create it again after the restore.", ops.PrintableName(slot))
 	}
 	return nil
 }
@@ -155,7 +168,8 @@ func checkCanRenameLive(ctx context.Context, s *dbserver.Server, plan *Plan) err
 func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b backup.Backup, plan *Plan) error {
 	loss := &restore.DataLoss{Since: b.Started, WALBytes: -1}
 	replaced := &restore.LiveDatabase{IsInPlace: s.RestoresInPlace()}
-	err := pgx.BeginTxFunc(ctx, live, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	snapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
+	err := pgx.BeginTxFunc(ctx, live, snapshot, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = '2s'"); err != nil {
 			return err
 		}
@@ -184,21 +198,23 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 	}
 	if b.Server.SystemID == s.SystemID && b.LSN != "" {
 		// Some managed servers refuse this. The number only adds to the list of changed tables.
-		_ = s.Conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).Scan(&loss.WALBytes)
+		_ = s.Conn.QueryRow(ctx, "SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), $1::text::pg_lsn)::bigint", b.LSN).
+			Scan(&loss.WALBytes)
 	}
 	if !replaced.IsInPlace {
 		loss.Sessions, err = describeLiveSessionsByRole(ctx, s)
 	}
 	if err == nil {
-		replaced.RetainedName, err = s.FindFreeDatabaseName(ctx, s.Target.Name+"_before_"+time.Now().UTC().Format("20060102"))
+		replaced.RetainedName, err = s.FindFreeDatabaseName(ctx,
+			s.Target.Name+"_before_"+time.Now().UTC().Format("20060102"))
 	}
 	plan.ReplacedDatabase = replaced
 	plan.Current.DataLoss = loss
 	return dbserver.ExplainServerError(err)
 }
 
-// describeLiveSessionsByRole counts the sessions in the live database by role, without dbbot's own. PostgreSQL hides application name
-// and type of sessions whose role dbbot's role may not read, so a NULL must not exclude them.
+// describeLiveSessionsByRole counts the sessions in the live database by role, without dbbot's own. PostgreSQL hides
+// application name and type of sessions whose role dbbot's role may not read, so a NULL must not exclude them.
 func describeLiveSessionsByRole(ctx context.Context, s *dbserver.Server) (sessions []string, err error) {
 	rows, _ := s.Conn.Query(ctx, `SELECT coalesce(usename::text, ''), count(*) FROM pg_stat_activity
 		WHERE datname = $1 AND usesysid IS NOT NULL AND coalesce(backend_type IN ('client backend', 'walsender'), true)

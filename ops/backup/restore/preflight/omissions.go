@@ -15,17 +15,18 @@ import (
 
 // Omissions decides which entries cannot or need not be restored on this server.
 type Omissions struct {
-	// extensions has the extensions that the role may not create, according to the catalogue. The value says whether the
-	// extension is installed.
-	extensions        map[string]bool
-	missingRoles      []string // roles of the backup that do not exist on this server
-	foreignRoles      []string // roles that dbbot's role is not a member of
-	isSuperuser       bool
-	IsScratch         bool // nobody will use the database, so it needs no owners, privileges and tablespaces, which PostgreSQL could reject
+	// extensions has the extensions that the role may not create, according to the catalogue. The value says whether
+	// the extension is installed.
+	extensions   map[string]bool
+	missingRoles []string // roles of the backup that do not exist on this server
+	foreignRoles []string // roles that dbbot's role is not a member of
+	isSuperuser  bool
+	// nobody will use the database, so it needs no owners, privileges and tablespaces, which PostgreSQL could reject
+	IsScratch         bool
 	omitsPublications bool // a publication has a foreign role as its owner, so all are omitted
 
-	// supabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need their owners
-	// and privileges.
+	// supabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need
+	// their owners and privileges.
 	SupabaseCopy *fetch.Index
 
 	FilledTables tableSet
@@ -116,13 +117,20 @@ func (o Omissions) OmissionNotes(entries []*archive.Entry) (notes []string) {
 		case e.Kind == "EXTENSION":
 			notes = append(notes, "Not restored: the extension "+name+", "+jobsOmittedReason+".")
 		case e.Kind == "PUBLICATION" && !o.IsScratch:
-			notes = append(notes, "Not restored: the publication "+name+". One publication belongs to a role that dbbot's role is not a member of.")
+			notes = append(notes,
+				"Not restored: the publication "+name+". "+
+					"One publication belongs to a role that dbbot's role is not a member of.")
 		case e.Kind == "DEFAULT ACL" && !o.IsScratch:
-			notes = append(notes, "Not restored: the default privileges of "+ops.PrintableName(e.Owner)+", because dbbot's role is not a member of it.")
+			notes = append(notes,
+				"Not restored: the default privileges of "+ops.PrintableName(e.Owner)+", "+
+					"because dbbot's role is not a member of it.")
 		case e.Kind == "SUBSCRIPTION":
-			notes = append(notes, "Not restored: the subscription "+name+", because two databases would receive the same changes.")
+			notes = append(notes,
+				"Not restored: the subscription "+name+", because two databases would receive the same changes.")
 		case e.Kind == "POLICY":
-			notes = append(notes, "Not restored: the policy "+ops.PrintableName(e.Name)+", because some roles do not exist on this server.")
+			notes = append(notes,
+				"Not restored: the policy "+ops.PrintableName(e.Name)+", "+
+					"because some roles do not exist on this server.")
 		case e.Kind == "USER MAPPING":
 			notes = append(notes, "Not restored: a user mapping, because some roles do not exist on this server.")
 		}
@@ -131,7 +139,8 @@ func (o Omissions) OmissionNotes(entries []*archive.Entry) (notes []string) {
 }
 
 // jobsOmittedReason says why an extension in singleDatabaseExtensions is omitted.
-const jobsOmittedReason = "with its jobs, because only one database of a server can have it. Create both again where you need them"
+const jobsOmittedReason = "with its jobs, because only one database of a server can have it. " +
+	"Create both again where you need them"
 
 // ExpectedInventory returns the part of a backup's inventory that a restore should produce. Definitions can only be
 // compared between servers of the same major version.
@@ -161,7 +170,8 @@ var inventoryKinds = map[string]string{"PUBLICATION": "publication", "POLICY": "
 
 // missingPartsSQL returns four lists of names: extensions that only a superuser may create, extensions that are not
 // installed, missing roles, and roles that dbbot's role is not a member of.
-const missingPartsSQL = `WITH wanted AS (SELECT w.name, v.superuser AND NOT v.trusted AS super, e.name IS NOT NULL AS installed
+const missingPartsSQL = `WITH wanted AS (SELECT w.name, v.superuser AND NOT v.trusted AS super,
+	e.name IS NOT NULL AS installed
 	FROM unnest($1::text[]) w (name)
 		LEFT JOIN pg_available_extensions e ON e.name = w.name
 		LEFT JOIN pg_available_extension_versions v ON v.name = e.name AND v.version = e.default_version

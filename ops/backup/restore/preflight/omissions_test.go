@@ -69,14 +69,25 @@ func TestRestoreOmitsArchiveEntriesByRightsAndForScratchDatabase(t *testing.T) {
 		out         Omissions
 		wantOmitted string // numbers of the omitted entries
 	}{
-		"a superuser":                          {Omissions{isSuperuser: true}, "3420 3290"},
-		"a superuser, scratch database":        {Omissions{isSuperuser: true, IsScratch: true}, "3420 3422 3280 3281 3290 3292"},
-		"an owner":                             {Omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290"},
-		"no member of the publication's owner": {Omissions{foreignRoles: []string{"admin"}}, "3420 3422 3280 3281 3290"},
-		"no member of the tables' owner":       {Omissions{foreignRoles: []string{"shop"}}, "3420 3290 3292"},
-		"an owner, scratch database":           {Omissions{IsScratch: true}, "3420 3422 3280 3281 3290 3292"},
-		"missing role, scratch database":       {Omissions{IsScratch: true, isSuperuser: true, missingRoles: []string{"reader"}}, "3420 3421 3422 3270 3280 3281 3290 3292"},
-		"missing role, real restore":           {Omissions{isSuperuser: true, missingRoles: []string{"reader"}}, "3420 3290"},
+		"a superuser": {Omissions{isSuperuser: true}, "3420 3290"},
+		"a superuser, scratch database": {
+			Omissions{isSuperuser: true, IsScratch: true}, "3420 3422 3280 3281 3290 3292",
+		},
+		"an owner": {
+			Omissions{extensions: map[string]bool{"pg_stat_statements": true}}, "3420 3290",
+		},
+		"no member of the publication's owner": {
+			Omissions{foreignRoles: []string{"admin"}}, "3420 3422 3280 3281 3290",
+		},
+		"no member of the tables' owner": {Omissions{foreignRoles: []string{"shop"}}, "3420 3290 3292"},
+		"an owner, scratch database":     {Omissions{IsScratch: true}, "3420 3422 3280 3281 3290 3292"},
+		"missing role, scratch database": {
+			Omissions{IsScratch: true, isSuperuser: true, missingRoles: []string{"reader"}},
+			"3420 3421 3422 3270 3280 3281 3290 3292",
+		},
+		"missing role, real restore": {
+			Omissions{isSuperuser: true, missingRoles: []string{"reader"}}, "3420 3290",
+		},
 	} {
 		tt.out.DetectForeignPublications(all)
 		if got := filterEntryIDs(all, tt.out.ShouldOmit, true); got != tt.wantOmitted {
@@ -110,13 +121,15 @@ func TestPgCronIsOmittedWithNoteInsteadOfFailingRestore(t *testing.T) {
 	var b backup.Backup
 	b.Contents.Extensions = []backup.Extension{{Name: "pg_cron"}}
 	out, err := FindOmissions(t.Context(), s, b)
-	if obstacles, spaceErr := FindVerifyObstacles(t.Context(), s, b, out); err != nil || spaceErr != nil || len(obstacles) > 0 {
+	obstacles, spaceErr := FindVerifyObstacles(t.Context(), s, b, out)
+	if err != nil || spaceErr != nil || len(obstacles) > 0 {
 		t.Errorf("obstacles = %q, errors %v and %v; want none", obstacles, err, spaceErr)
 	}
 	if got := filterEntryIDs(parseTOC(cronTOC), out.ShouldOmit, false); got != "215 3400 3404 3407" {
 		t.Errorf("restored entries = %s, want those outside the schema cron", got)
 	}
-	if notes := out.OmissionNotes(parseTOC(cronTOC)); len(notes) != 1 || !strings.Contains(notes[0], "the extension pg_cron, with its jobs") {
+	notes := out.OmissionNotes(parseTOC(cronTOC))
+	if len(notes) != 1 || !strings.Contains(notes[0], "the extension pg_cron, with its jobs") {
 		t.Errorf("notes = %q, want one about pg_cron", notes)
 	}
 	if want := out.ExpectedInventory(b.Contents, parseTOC(cronTOC), true); len(want.Extensions) > 0 {

@@ -146,7 +146,8 @@ func estimateCopyBytes(b backup.Backup, tables tableSet) int64 {
 			copied += float64(table.Bytes)
 		}
 	}
-	return dbserver.EmptyDatabaseBytes + int64(float64(max(0, b.Server.Bytes-dbserver.EmptyDatabaseBytes))*copied/max(all, 1))
+	return dbserver.EmptyDatabaseBytes +
+		int64(float64(max(0, b.Server.Bytes-dbserver.EmptyDatabaseBytes))*copied/max(all, 1))
 }
 
 // LimitInventory removes what needsOmittedRows changes.

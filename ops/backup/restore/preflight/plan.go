@@ -65,12 +65,15 @@ func PlanRestore(ctx context.Context, s *dbserver.Server, source restore.Source)
 	return plan, err
 }
 
-// previewWithoutExtensionsOrReplacement does everything of PlanRestore except the notes about extensions and space, and the
-// replacement of a live database. CheckRestorability instead tries whether the role can create the extensions.
-func previewWithoutExtensionsOrReplacement(ctx context.Context, s *dbserver.Server, source restore.Source) (plan Plan, err error) {
+// previewWithoutExtensionsOrReplacement does everything of PlanRestore except the notes about extensions and space, and
+// the replacement of a live database. CheckRestorability instead tries whether the role can create the extensions.
+func previewWithoutExtensionsOrReplacement(
+	ctx context.Context, s *dbserver.Server, source restore.Source,
+) (plan Plan, err error) {
 	b := source.Backup
 	plan.Preview = restore.Preview{
-		Name: s.Target.Name, ServerAddress: s.Address(), SystemID: s.SystemID, NeonTimeline: s.NeonTimeline, Major: s.Major,
+		Name: s.Target.Name, ServerAddress: s.Address(), SystemID: s.SystemID, NeonTimeline: s.NeonTimeline,
+		Major:   s.Major,
 		Current: restore.CurrentState{NeededBytes: b.Server.Bytes, FreeBytes: -1},
 	}
 	replacesDefault := s.Target.ReplacesLive && s.Target.Name == dbserver.DefaultDatabase
@@ -84,7 +87,8 @@ func previewWithoutExtensionsOrReplacement(ctx context.Context, s *dbserver.Serv
 		plan.addNote("%s A restore skips what needs the newer version, and names it.", older)
 	}
 	if !s.CanCreateDatabases {
-		plan.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role), formatNamesForHint(ctx, s, s.Role))
+		plan.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role),
+			formatNamesForHint(ctx, s, s.Role))
 	}
 	if excluded := b.DescribeExcludedExtensionRows(); excluded != "" {
 		plan.addNote("%s", excluded)
@@ -113,8 +117,9 @@ func isRestorableName(name string) bool {
 
 // MonitoringExtensions only show information about a server, so no data depend on them.
 var MonitoringExtensions = []string{
-	"amcheck", "auto_explain", "hypopg", "pageinspect", "pg_buffercache", "pg_freespacemap", "pg_prewarm", "pg_qualstats", "pg_stat_kcache",
-	"pg_stat_monitor", "pg_stat_statements", "pg_visibility", "pg_wait_sampling", "pg_walinspect", "pgaudit", "pgrowlocks", "pgstattuple",
+	"amcheck", "auto_explain", "hypopg", "pageinspect", "pg_buffercache", "pg_freespacemap", "pg_prewarm",
+	"pg_qualstats", "pg_stat_kcache", "pg_stat_monitor", "pg_stat_statements", "pg_visibility", "pg_wait_sampling",
+	"pg_walinspect", "pgaudit", "pgrowlocks", "pgstattuple",
 }
 
 // addExtensionNotes says which extensions may be missing after the restore. Managed services let roles create
@@ -153,7 +158,8 @@ const foreignOwnersSQL = `SELECT coalesce(array_agg(rolname::text ORDER BY rolna
 func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
 	plan.MissingRoles = slices.Compact(slices.Sorted(slices.Values(plan.Omissions.missingRoles)))
 	if len(plan.MissingRoles) > 0 && !s.CanCreateRoles {
-		plan.addFault("These roles do not exist there, and %s cannot create them: %s. Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
+		plan.addFault("These roles do not exist there, and %s cannot create them: %s. "+
+			"Run CREATE ROLE … NOLOGIN for each, or give our role CREATEROLE.",
 			ops.PrintableName(s.Role), restore.JoinNames(plan.MissingRoles))
 	}
 	owners := b.Owners
@@ -161,7 +167,8 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 		owners = b.Roles
 	}
 	canJoinAll := s.CanCreateRoles && s.Major < 16
-	err := s.Conn.QueryRow(ctx, foreignOwnersSQL, owners, s.RequiredMembership(), canJoinAll).Scan(&plan.foreignOwners, &plan.RolesToJoin)
+	err := s.Conn.QueryRow(ctx, foreignOwnersSQL, owners, s.RequiredMembership(), canJoinAll).
+		Scan(&plan.foreignOwners, &plan.RolesToJoin)
 	if err != nil || s.IsSuperuser {
 		plan.foreignOwners, plan.RolesToJoin = nil, nil
 		return dbserver.ExplainServerError(err)
@@ -170,13 +177,15 @@ func checkRoles(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *
 	plan.RolesToJoin = slices.DeleteFunc(plan.RolesToJoin, ownership.IsProviderRole)
 	if len(plan.RolesToJoin) > 0 {
 		roles := ops.RedactedExcerpt(strings.Join(plan.RolesToJoin, ", "))
-		plan.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role), roles)
+		plan.addLastingNote("%s becomes a member of %s, to restore the owners of objects.", ops.PrintableName(s.Role),
+			roles)
 	}
 	if len(plan.foreignOwners) > 0 {
 		plan.FallbackOwner = s.Role
 		owners := ops.RedactedExcerpt(strings.Join(plan.foreignOwners, ", "))
 		note := fmt.Sprintf("Objects of %s will belong to %s.", owners, ops.PrintableName(s.Role))
-		if grantable := slices.DeleteFunc(slices.Clone(plan.foreignOwners), ownership.IsProviderRole); len(grantable) > 0 {
+		grantable := slices.DeleteFunc(slices.Clone(plan.foreignOwners), ownership.IsProviderRole)
+		if len(grantable) > 0 {
 			plan.addNote("%s To keep the owner: %s.", note, formatGrantToSelf(ctx, s, grantable))
 		} else {
 			plan.addLastingNote("%s", note)
@@ -192,13 +201,15 @@ func formatGrantToSelf(ctx context.Context, s *dbserver.Server, roles []string) 
 // formatNamesForHint lists names for SQL in a message: quoted where necessary, redacted and shortened.
 func formatNamesForHint(ctx context.Context, s *dbserver.Server, names ...string) string {
 	list := strings.Join(names, ", ")
-	const quoteSQL = "SELECT string_agg(quote_ident(name), ', ' ORDER BY n) FROM unnest($1::text[]) WITH ORDINALITY all_of (name, n)"
+	const quoteSQL = "SELECT string_agg(quote_ident(name), ', ' ORDER BY n) " +
+		"FROM unnest($1::text[]) WITH ORDINALITY all_of (name, n)"
 	_ = s.Conn.QueryRow(ctx, quoteSQL, names).Scan(&list) // if this fails, the names stay unquoted
 	return ops.RedactedExcerpt(list)
 }
 
 func checkConnectionsAndReadSpace(ctx context.Context, s *dbserver.Server, b backup.Backup, plan *Plan) error {
-	err := s.Conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)", s.Target.Name).Scan(&plan.databaseExists)
+	err := s.Conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_database WHERE datname = $1)", s.Target.Name).
+		Scan(&plan.databaseExists)
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
@@ -207,7 +218,8 @@ func checkConnectionsAndReadSpace(ctx context.Context, s *dbserver.Server, b bac
 		return err
 	}
 	if freeConnections < ExtraSessions+1 {
-		plan.addFault("The server has %s left, but a restore needs at least %d. End idle sessions, or raise max_connections.",
+		plan.addFault("The server has %s left, but a restore needs at least %d. "+
+			"End idle sessions, or raise max_connections.",
 			ops.FormatCount(max(freeConnections, 0), "connection"), ExtraSessions+1)
 	}
 	plan.room, err = s.ReadRoom(ctx, s.SystemID == b.Server.SystemID)
@@ -219,8 +231,8 @@ func checkConnectionsAndReadSpace(ctx context.Context, s *dbserver.Server, b bac
 // the restore, and two stay free for others.
 const ExtraSessions = 4
 
-// addSpaceShortage refuses a restore that does not fit. An assumed limit only refuses a second database beside the live one,
-// because a guess must not keep a team from getting its only database back.
+// addSpaceShortage refuses a restore that does not fit. An assumed limit only refuses a second database beside the live
+// one, because a guess must not keep a team from getting its only database back.
 func (p *Plan) addSpaceShortage(replacesLive bool) {
 	subject := "The restore"
 	if p.CopiedTables != nil {
@@ -228,7 +240,8 @@ func (p *Plan) addSpaceShortage(replacesLive bool) {
 	}
 
 	found, reason := p.room.CheckSpace(subject, p.Current.NeededBytes)
-	p.LacksSpace = found == dbserver.CertainShortage || found == dbserver.ProbableShortage && p.room.IsLiveServer && !replacesLive
+	p.LacksSpace = found == dbserver.CertainShortage ||
+		found == dbserver.ProbableShortage && p.room.IsLiveServer && !replacesLive
 	switch {
 	case !p.LacksSpace:
 		p.SpaceWarning = reason
@@ -241,19 +254,22 @@ func (p *Plan) addSpaceShortage(replacesLive bool) {
 
 // CheckRoomForTables refuses tables that are too large for the server's disk or for the limit of the selection.
 func CheckRoomForTables(
-	ctx context.Context, s *dbserver.Server, b backup.Backup, entries []*archive.Entry, tables map[int]bool, maxBytes int64,
+	ctx context.Context, s *dbserver.Server, b backup.Backup, entries []*archive.Entry, tables map[int]bool,
+	maxBytes int64,
 ) error {
 	var size int64
 	for _, e := range entries {
-		i := slices.IndexFunc(b.Contents.Tables, func(t backup.Table) bool { return t.Schema == e.Schema && t.Name == e.Name })
+		i := slices.IndexFunc(b.Contents.Tables,
+			func(t backup.Table) bool { return t.Schema == e.Schema && t.Name == e.Name })
 		if tables[e.ID] && i >= 0 {
 			size += b.Contents.Tables[i].Bytes
 		}
 	}
 	if maxBytes > 0 && size > maxBytes {
 		return &ops.Error{
-			Message: fmt.Sprintf("The tables have %s, and a copy may have at most %s.", ops.Bytes(size), ops.Bytes(maxBytes)),
-			Hint:    "Measure it on a staging database.",
+			Message: fmt.Sprintf("The tables have %s, and a copy may have at most %s.", ops.Bytes(size),
+				ops.Bytes(maxBytes)),
+			Hint: "Measure it on a staging database.",
 		}
 	}
 	var plan Plan
@@ -265,12 +281,15 @@ func CheckRoomForTables(
 	return plan.FaultsError()
 }
 
-// rewriteFactor is how much space a table may need compared to its size: for itself, its indexes, and a second version of both.
+// rewriteFactor is how much space a table may need compared to its size: for itself, its indexes, and a second version
+// of both.
 const rewriteFactor = 3
 
 // FindVerifyObstacles returns the reasons why this server cannot restore the backup for a verification. They say
 // nothing about the backup itself.
-func FindVerifyObstacles(ctx context.Context, s *dbserver.Server, b backup.Backup, omitted Omissions) ([]string, error) {
+func FindVerifyObstacles(
+	ctx context.Context, s *dbserver.Server, b backup.Backup, omitted Omissions,
+) ([]string, error) {
 	var plan Plan
 	if older := s.DescribeOlderVersion(b); older != "" { // what it cannot create says nothing about the backup
 		plan.addFault("%s", older)
@@ -282,7 +301,8 @@ func FindVerifyObstacles(ctx context.Context, s *dbserver.Server, b backup.Backu
 		return nil, err
 	}
 
-	if found, reason := plan.room.CheckSpace("A test restore", b.Server.Bytes); found != dbserver.NoShortage { // nobody has asked for this risk
+	found, reason := plan.room.CheckSpace("A test restore", b.Server.Bytes)
+	if found != dbserver.NoShortage { // nobody has asked for this risk
 		plan.addFault("%s To restore it for a verification, set restore_url to another server.", reason)
 	}
 	return plan.Faults, nil

@@ -17,14 +17,18 @@ func TestRestoreIsRefusedOrWarnedByCertaintyOfShortage(t *testing.T) {
 		replacesLive        bool
 		wantFault, wantWarn string
 	}{
-		"room":                          {room: newRoom(2*size, unknown, true)},
-		"no reserve":                    {room: newRoom(size, unknown, true), wantFault: "set restore_url"},
-		"full, over":                    {room: newRoom(0, unknown, false), replacesLive: true, wantFault: "Free some space first"},
+		"room":       {room: newRoom(2*size, unknown, true)},
+		"no reserve": {room: newRoom(size, unknown, true), wantFault: "set restore_url"},
+		"full, over": {
+			room: newRoom(0, unknown, false), replacesLive: true, wantFault: "Free some space first",
+		},
 		"unseen disk":                   {room: newRoom(unknown, unknown, true), wantWarn: "cannot see"},
 		"unseen disk of another server": {room: newRoom(unknown, unknown, false)},
 		"free plan":                     {room: newRoom(unknown, 200e6, true), wantFault: "free plan"},
-		"free plan, over":               {room: newRoom(unknown, 200e6, true), replacesLive: true, wantWarn: "free plan"},
-		"free plan of a new project":    {room: newRoom(unknown, 200e6, false), wantWarn: "free plan"},
+		"free plan, over": {
+			room: newRoom(unknown, 200e6, true), replacesLive: true, wantWarn: "free plan",
+		},
+		"free plan of a new project": {room: newRoom(unknown, 200e6, false), wantWarn: "free plan"},
 	} {
 		preview := Plan{room: tt.room}
 		preview.Current.NeededBytes = size
@@ -32,7 +36,8 @@ func TestRestoreIsRefusedOrWarnedByCertaintyOfShortage(t *testing.T) {
 
 		matches := func(got, want string) bool { return strings.Contains(got, want) && (got == "") == (want == "") }
 		if !matches(strings.Join(preview.Faults, " "), tt.wantFault) || !matches(preview.SpaceWarning, tt.wantWarn) {
-			t.Errorf("%s: faults = %q, warning = %q; want %q and %q", name, preview.Faults, preview.SpaceWarning, tt.wantFault, tt.wantWarn)
+			t.Errorf("%s: faults = %q, warning = %q; want %q and %q", name, preview.Faults, preview.SpaceWarning,
+				tt.wantFault, tt.wantWarn)
 		}
 	}
 }

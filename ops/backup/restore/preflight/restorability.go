@@ -20,7 +20,9 @@ const futureDatabaseName = "dbbot_restored"
 // before they need the backup. It makes the same checks as a restore, over the same connection. It tries to create
 // doubtful extensions in a scratch database. The findings have no title. An error means that the server cannot be used
 // at all.
-func CheckRestorability(ctx context.Context, manifest backup.Manifest, t restore.Target) (findings []ops.Finding, err error) {
+func CheckRestorability(
+	ctx context.Context, manifest backup.Manifest, t restore.Target,
+) (findings []ops.Finding, err error) {
 	t.Name = futureDatabaseName
 	s, err := dbserver.Connect(ctx, t, dbserver.ApplicationName(t, "foreseen"))
 	if err != nil {
@@ -64,7 +66,9 @@ func CheckRestorability(ctx context.Context, manifest backup.Manifest, t restore
 func judgeRoom(s *dbserver.Server, plan Plan) ops.Finding {
 	found, reason := plan.room.CheckSpace("A second database", plan.Current.NeededBytes)
 	if found < dbserver.ProbableShortage {
-		return ops.Finding{Severity: ops.OK, Summary: "can be restored on " + plan.ServerAddress + " as " + ops.PrintableName(s.Role)}
+		return ops.Finding{
+			Severity: ops.OK, Summary: "can be restored on " + plan.ServerAddress + " as " + ops.PrintableName(s.Role),
+		}
 	}
 	return ops.Finding{
 		Severity: ops.Warning, Summary: reason + " So backups get no test restore, and copies have only some tables",
@@ -81,7 +85,8 @@ func CheckReplaceability(ctx context.Context, manifest backup.Manifest, t restor
 	}
 	defer s.Close()
 
-	plan, err := previewWithoutExtensionsOrReplacement(ctx, s, restore.Source{Backup: backup.Backup{Manifest: manifest}})
+	plan, err := previewWithoutExtensionsOrReplacement(ctx, s,
+		restore.Source{Backup: backup.Backup{Manifest: manifest}})
 	if err != nil {
 		return nil, restore.WithContextCause(ctx, err)
 	}
@@ -91,7 +96,9 @@ func CheckReplaceability(ctx context.Context, manifest backup.Manifest, t restor
 
 // tryCreateRestrictedExtensions tries to create the extensions that PostgreSQL's catalogue reserves for superusers, since managed
 // services allow some of them. It removes these extensions from the map.
-func tryCreateRestrictedExtensions(ctx context.Context, s *dbserver.Server, b backup.Backup, extensions map[string]bool) (findings []ops.Finding, err error) {
+func tryCreateRestrictedExtensions(
+	ctx context.Context, s *dbserver.Server, b backup.Backup, extensions map[string]bool,
+) (findings []ops.Finding, err error) {
 	var restricted, refused, unneeded []string
 	for name, isInstalled := range extensions {
 		if isInstalled && singleDatabaseExtensions[name] == "" {
@@ -144,7 +151,9 @@ func tryCreateRestrictedExtensions(ctx context.Context, s *dbserver.Server, b ba
 	return findings, nil
 }
 
-func checkReplacingLive(ctx context.Context, s *dbserver.Server, live string, plan Plan) (findings []ops.Finding, err error) {
+func checkReplacingLive(
+	ctx context.Context, s *dbserver.Server, live string, plan Plan,
+) (findings []ops.Finding, err error) {
 	s.Target.Name = live
 	replacement := Plan{foreignOwners: plan.foreignOwners}
 	checkLiveTables := checkOwnerChanges

@@ -31,7 +31,8 @@ func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
 		contents, err := inventory.Read(t.Context(), tx)
 		Must(t, err)
 		_ = conn.Close(t.Context())
-		found, err := preflight.CheckRestorability(t.Context(), backup.Manifest{DatabaseProperties: properties, Contents: contents}, restore.Target{URL: ops.Secret(url)})
+		found, err := preflight.CheckRestorability(t.Context(),
+			backup.Manifest{DatabaseProperties: properties, Contents: contents}, restore.Target{URL: ops.Secret(url)})
 		Must(t, err)
 		var all strings.Builder
 		for _, f := range found {

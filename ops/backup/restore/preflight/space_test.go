@@ -64,17 +64,19 @@ func TestCopyThatDoesNotFitGetsOnlyNeededTables(t *testing.T) {
 	if err != nil || len(r.IncompleteTables)+len(r.IncompleteObjects)+len(r.Notes) > 0 || len(r.CopiedTables) != 2 {
 		t.Fatalf("restore = %+v, %v; want two tables and no warning", r, err)
 	}
-	if copies, err := dbserver.ListRestoredCopies(t.Context(), target.URL); err != nil || len(copies) != 1 || !copies[0].IsPartial {
+	copies, err := dbserver.ListRestoredCopies(t.Context(), target.URL)
+	if err != nil || len(copies) != 1 || !copies[0].IsPartial {
 		t.Errorf("copies = %+v, %v; want one that is partial", copies, err)
 	}
 	const contentsSQL = `SELECT concat_ws(' ', (SELECT count(*) FROM users), (SELECT count(*) FROM posts), (SELECT count(*) FROM events),
 		(SELECT string_agg(conname, ',') FROM pg_constraint WHERE contype = 'f' AND conparentid = 0))`
-	if got := QueryText(t, UrlForDatabase(t, url, "part"), contentsSQL); got != "2 2 0 posts_author_fkey" {
+	if got := QueryText(t, URLForDatabase(t, url, "part"), contentsSQL); got != "2 2 0 posts_author_fkey" {
 		t.Errorf("rows and foreign keys = %s, want the users and their posts, no events, and the key between the first two", got)
 	}
 
 	target.Name, target.DropAt, target.Tables = DatabaseName(t, url), time.Time{}, nil
-	if preview, err := PreviewRestoreOver(t.Context(), s, target); err != nil || !preview.LacksSpace || preview.Current.DataLoss == nil {
+	preview, err := PreviewRestoreOver(t.Context(), s, target)
+	if err != nil || !preview.LacksSpace || preview.Current.DataLoss == nil {
 		t.Errorf("preview of over = %+v, %v; want a refusal that still lists the changed tables", preview, err)
 	}
 }

@@ -30,9 +30,12 @@ func PreviewRestore(ctx context.Context, s restore.Source, t restore.Target) (re
 	return plan.Preview, restore.WithContextCause(ctx, err)
 }
 
-// UndoReplacement makes a replaced database the live one again. The database that is live now is closed and retained with
-// everything that was written since. Errors are *ops.Error or the cause of ctx. After an error, nothing has changed.
-func UndoReplacement(ctx context.Context, t restore.Target, name string, progress ops.Progress) (restore.Report, error) {
+// UndoReplacement makes a replaced database the live one again. The database that is live now is closed and retained
+// with everything that was written since. Errors are *ops.Error or the cause of ctx. After an error, nothing has
+// changed.
+func UndoReplacement(
+	ctx context.Context, t restore.Target, name string, progress ops.Progress,
+) (restore.Report, error) {
 	started := time.Now()
 	s, report, err := dbserver.ConnectLockAndCleanUp(ctx, t, "of "+backup.ID(name))
 	if err != nil {
@@ -51,7 +54,10 @@ func UndoReplacement(ctx context.Context, t restore.Target, name string, progres
 	return report, nil
 }
 
-func undoReplacement(ctx context.Context, s *dbserver.Server, retained restore.RetainedDatabase, report *restore.Report, progress ops.Progress) error {
+func undoReplacement(
+	ctx context.Context, s *dbserver.Server, retained restore.RetainedDatabase, report *restore.Report,
+	progress ops.Progress,
+) error {
 	if s.Target.Name == s.Conn.Config().Database && !retained.IsInPlace {
 		return &ops.Error{
 			Message: ops.PrintableName(retained.LiveName) + " cannot be renamed, because restore_url connects to it.",
@@ -105,7 +111,9 @@ func undoReplacement(ctx context.Context, s *dbserver.Server, retained restore.R
 // Restore ends the sessions and renames both databases in one transaction. The old database stays closed
 // under a name with the date until DropRetainedDatabase drops it or UndoReplacement brings it back. At Supabase,
 // the application is replaced inside the live database (package inplace).
-func Restore(ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress) (r restore.Report, err error) {
+func Restore(
+	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
+) (r restore.Report, err error) {
 	started := time.Now()
 	server, r, err := dbserver.ConnectLockAndCleanUp(ctx, t, s.Backup.ID)
 	if err != nil {

@@ -42,7 +42,8 @@ func TestCleanupReopensLiveDatabaseLeftClosedByFailedRestore(t *testing.T) {
 	closed := func(r restore.Report, err error) {
 		t.Helper()
 		step = ""
-		if !errors.Is(err, dbserver.ErrLiveClosed) || r.Name != "" || r.RetainedName != "" || !strings.Contains(FormatErrorChain(err), "does not accept connections, and dbbot could not change that") {
+		if !errors.Is(err, dbserver.ErrLiveClosed) || r.Name != "" || r.RetainedName != "" ||
+			!strings.Contains(FormatErrorChain(err), "does not accept connections, and dbbot could not change that") {
 			t.Errorf("restore = %+v, %v; want ErrLiveClosed with its explanation", r, err)
 		}
 		execute("ALTER ROLE keyless LOGIN")
@@ -64,7 +65,9 @@ func TestCleanupReopensLiveDatabaseLeftClosedByFailedRestore(t *testing.T) {
 	target.Request = 99
 	step = "emptied"
 	closed(restorer.UndoReplacement(ctx, target, r.RetainedName, IgnoreProgress))
-	if after, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, db); err != nil || len(after) != 1 || !after[0].Since.Equal(before[0].Since) || after[0].Request != before[0].Request {
+	after, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, db)
+	if err != nil || len(after) != 1 || !after[0].Since.Equal(before[0].Since) ||
+		after[0].Request != before[0].Request {
 		t.Errorf("replaced databases = %+v, want %+v; error: %v", after, before, err)
 	}
 	_, err = dbserver.DropRetainedDatabase(t.Context(), target, r.RetainedName)
@@ -79,11 +82,14 @@ func TestLiveDatabaseIsNotReplacedAfterLockSessionIsLost(t *testing.T) {
 	db := DatabaseName(t, url)
 	onStep := func(at string) {
 		if at == "framed" {
-			QueryText(t, url, "SELECT count(pg_terminate_backend(pid))::text FROM pg_locks JOIN pg_database d ON d.oid = database WHERE locktype = 'advisory' AND objsubid = 1 AND datname = current_database()")
+			QueryText(t, url,
+				"SELECT count(pg_terminate_backend(pid))::text FROM pg_locks JOIN pg_database d ON d.oid = database "+
+					"WHERE locktype = 'advisory' AND objsubid = 1 AND datname = current_database()")
 		}
 	}
 	r, err := RestoreOver(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, db), IgnoreProgress)
-	if err == nil || !strings.Contains(FormatErrorChain(err), "lost the session that blocks migrations") || r.Name != "" {
+	if err == nil || !strings.Contains(FormatErrorChain(err), "lost the session that blocks migrations") ||
+		r.Name != "" {
 		t.Errorf("restore = %+v, %v; want an error about the lost session", r, err)
 	}
 	if QueryText(t, url, "SELECT count(*)::text FROM later") != "0" || FindLeftovers(t, url) != "" {
@@ -106,7 +112,9 @@ func TestRefuseConnectionsFinishesDespiteCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	closeErr := make(chan error)
 	go func() { closeErr <- s.RefuseConnections(ctx, db) }()
-	for QueryText(t, url, "SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE 'ALTER DATABASE%ALLOW%' AND wait_event_type = 'Lock'") == "0" {
+	for QueryText(t, url,
+		"SELECT count(*)::text FROM pg_stat_activity WHERE query LIKE 'ALTER DATABASE%ALLOW%' "+
+			"AND wait_event_type = 'Lock'") == "0" {
 	}
 	cancel()
 	_, err = other.Exec(t.Context(), "ROLLBACK")

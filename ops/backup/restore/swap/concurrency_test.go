@@ -32,7 +32,8 @@ func TestCleanupDropsRolesOfKilledRestoreOnly(t *testing.T) {
 	if _, err := RestoreInto(t.Context(), s, NewTarget(other, "haunted"), IgnoreProgress); err != nil {
 		t.Fatal(FormatErrorChain(err))
 	}
-	if repairs, err := dbserver.CleanUpOrphanedRestores(t.Context(), ops.Secret(other)); err != nil || len(repairs) > 0 {
+	repairs, err := dbserver.CleanUpOrphanedRestores(t.Context(), ops.Secret(other))
+	if err != nil || len(repairs) > 0 {
 		t.Errorf("repairs after a completed restore = %q, %v; want none", repairs, err)
 	}
 	if n := QueryText(t, other, "SELECT count(*)::text FROM pg_roles WHERE rolname = 'ghost'"); n != "1" {
@@ -54,7 +55,8 @@ func TestCleanupLeavesRunningRestoreAlone(t *testing.T) {
 			repairs = append(repairs, repaired...)
 		}
 	}
-	r, err := RestoreOver(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, DatabaseName(t, url)), IgnoreProgress)
+	r, err := RestoreOver(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, DatabaseName(t, url)),
+		IgnoreProgress)
 	if err != nil || len(repairs) > 0 {
 		t.Fatalf("restore = %+v, %v, with repairs %q; want success without repairs", r, err, repairs)
 	}
@@ -99,7 +101,9 @@ func TestRestoreFailsCleanlyIfTargetNameIsTakenMeanwhile(t *testing.T) {
 	if err == nil || r.Name != "" || !strings.Contains(err.Error(), "already exists") {
 		t.Errorf("restore = %+v, %v; want that the name already exists", r, err)
 	}
-	if n := QueryText(t, UrlForDatabase(t, url, "rival"), "SELECT count(*)::text FROM pg_tables WHERE schemaname = 'public'"); n != "0" {
+	n := QueryText(t, URLForDatabase(t, url, "rival"),
+		"SELECT count(*)::text FROM pg_tables WHERE schemaname = 'public'")
+	if n != "0" {
 		t.Errorf("tables in the conflicting database = %s, want 0", n)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE rival")
@@ -115,16 +119,18 @@ func TestRestoreSucceedsDespiteForeignSessionInScratchDatabase(t *testing.T) {
 	url, s := newChangedLiveDatabase(t, "looker")
 	onStep := func(step string) {
 		if step == "framed" {
-			clustertest.Connect(t, UrlForDatabase(t, url, QueryText(t, url, "SELECT datname FROM pg_database WHERE datname LIKE 'dbbot_scratch_%'")))
+			clustertest.Connect(t, URLForDatabase(t, url,
+				QueryText(t, url, "SELECT datname FROM pg_database WHERE datname LIKE 'dbbot_scratch_%'")))
 		}
 	}
 	r, err := RestoreInto(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, "watched"), IgnoreProgress)
 	Must(t, err)
-	if n := QueryText(t, UrlForDatabase(t, url, r.Name), "SELECT count(*)::text FROM orders"); n != "5000" {
+	if n := QueryText(t, URLForDatabase(t, url, r.Name), "SELECT count(*)::text FROM orders"); n != "5000" {
 		t.Errorf("rows = %s, want 5000", n)
 	}
 	clustertest.Exec(t, url, "DROP DATABASE watched")
-	r, err = RestoreOver(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, DatabaseName(t, url)), IgnoreProgress)
+	r, err = RestoreOver(ops.WithCrashPoints(t.Context(), onStep), s, NewTarget(url, DatabaseName(t, url)),
+		IgnoreProgress)
 	Must(t, err)
 	_, err = dbserver.DropRetainedDatabase(t.Context(), NewTarget(url, DatabaseName(t, url)), r.RetainedName)
 	Must(t, err)
@@ -141,7 +147,8 @@ func TestRestoreOverLiveDatabaseGivesUpWhileMigrationRuns(t *testing.T) {
 	before, _ := ReadInventory(t, url)
 	target := NewTarget(url, DatabaseName(t, url))
 	target.LockTimeout = 250 * time.Millisecond
-	if _, err := RestoreOver(t.Context(), s, target, IgnoreProgress); err == nil || !strings.Contains(err.Error(), "is running") {
+	_, err = RestoreOver(t.Context(), s, target, IgnoreProgress)
+	if err == nil || !strings.Contains(err.Error(), "is running") {
 		t.Errorf("error = %v, want that a migration is running", err)
 	}
 	after, _ := ReadInventory(t, url)

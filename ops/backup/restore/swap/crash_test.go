@@ -79,7 +79,7 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 				t.Fatalf("outcome = %+v, repairs %q, error %v; want finished: %t, and the repair %q",
 					found, repairs, err, test.wantFinished, test.wantRepair)
 			}
-			if got := FindLeftovers(t, UrlForDatabase(t, url, "postgres")); got != "" {
+			if got := FindLeftovers(t, URLForDatabase(t, url, "postgres")); got != "" {
 				t.Errorf("leftovers = %s, want none", got)
 			}
 			if rest, err := filepath.Glob(folder + "/" + workdir.FolderPrefix + "*"); err != nil || len(rest) > 0 {
@@ -88,7 +88,9 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 			if test.wantFinished {
 				revertFinishedRun(t, url, found)
 			}
-			if n := QueryText(t, url, "SELECT count(*)::text FROM pg_database WHERE datname = 'fresh' OR datname ~ '_(before|undone)_'"); n != "0" {
+			n := QueryText(t, url,
+				"SELECT count(*)::text FROM pg_database WHERE datname = 'fresh' OR datname ~ '_(before|undone)_'")
+			if n != "0" {
 				t.Errorf("remaining databases = %s, want 0", n)
 			}
 			got, gotProperties := ReadInventory(t, url)
@@ -123,7 +125,9 @@ func TestKilledUndoLeavesLiveDatabaseOpenAndKeepsReplacedOne(t *testing.T) {
 	r, err := RestoreOver(t.Context(), s, NewTarget(url, db), IgnoreProgress)
 	Must(t, err)
 	for _, step := range []string{"marked", "closed", "emptied", "swapped"} {
-		RunUntilKilled(t, s, ChildTask{Operation: "undo", Step: step, Occurrence: 1, URL: url, Name: db, RetainedName: r.RetainedName})
+		RunUntilKilled(t, s, ChildTask{
+			Operation: "undo", Step: step, Occurrence: 1, URL: url, Name: db, RetainedName: r.RetainedName,
+		})
 		found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(url, db))
 		all, failed := dbserver.ListReplacedDatabases(t.Context(), ops.Secret(url), db)
 		Must(t, failed)

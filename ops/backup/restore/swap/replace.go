@@ -22,17 +22,21 @@ import (
 func checkMayReplace(r *restore.Report, b backup.Backup) error {
 	unprotected := ops.Filter(r.IncompleteObjects, func(o backup.IncompleteObject) bool { return o.ProtectsData })
 	if len(unprotected) > 0 {
-		list := ops.Map(restore.TruncateList(unprotected), func(o backup.IncompleteObject) string { return restore.Capitalize(o.String()) })
+		list := ops.Map(restore.TruncateList(unprotected),
+			func(o backup.IncompleteObject) string { return restore.Capitalize(o.String()) })
 		return &ops.Error{
-			Message: "The live database was not replaced, because objects that protect data would be missing. " + strings.Join(list, " "),
-			Hint:    "Use a role in restore_url that can create them, or restore into a new database and create them there.",
+			Message: "The live database was not replaced, because objects that protect data would be missing. " +
+				strings.Join(list, " "),
+			Hint: "Use a role in restore_url that can create them, " +
+				"or restore into a new database and create them there.",
 		}
 	}
 	for _, sentence := range r.IncompleteTables {
 		isKnown := b.LastVerification != nil && slices.Contains(b.LastVerification.ListIncompleteTables(), sentence)
 		if sentence != r.ExcludedRows && !isKnown {
 			return &ops.Error{
-				Message: "The live database was not replaced, because rows would be missing. " + strings.Join(r.IncompleteTables, " "),
+				Message: "The live database was not replaced, because rows would be missing. " +
+					strings.Join(r.IncompleteTables, " "),
 				Hint: "Run /db backup verify " + string(b.ID) + ", so that approvers see what is missing. " +
 					"Or restore into a new database, and copy the rows.",
 			}
@@ -42,7 +46,10 @@ func checkMayReplace(r *restore.Report, b backup.Backup) error {
 }
 
 // ReplaceLive restores into a scratch database and then exchanges it for the live database.
-func ReplaceLive(ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, report *restore.Report, progress ops.Progress) error {
+func ReplaceLive(
+	ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, report *restore.Report,
+	progress ops.Progress,
+) error {
 	live := s.Target.Name
 	guard, err := s.LockLiveDatabase(ctx, live, progress)
 	if err != nil {
@@ -53,12 +60,15 @@ func ReplaceLive(ctx context.Context, s *dbserver.Server, source restore.Source,
 		if err := checkMayReplace(report, source.Backup); err != nil {
 			return err
 		}
-		retainedName, err := WithLive(ctx, d, guard, plan.ReplacedDatabase.RetainedName, restore.PurposeReplaced, report, progress)
+		retainedName, err := WithLive(ctx, d, guard, plan.ReplacedDatabase.RetainedName, restore.PurposeReplaced,
+			report, progress)
 		report.Name = live
 		report.RetainedName = retainedName
 		if report.ExcludedRows != "" {
-			const note = "The rows that the backup lacks are still in %s. To copy them: ALTER DATABASE %s ALLOW_CONNECTIONS true."
-			report.Notes = append(report.Notes, fmt.Sprintf(note, ops.PrintableName(retainedName), connect.QuoteIdent(retainedName)))
+			const note = "The rows that the backup lacks are still in %s. " +
+				"To copy them: ALTER DATABASE %s ALLOW_CONNECTIONS true."
+			report.Notes = append(report.Notes,
+				fmt.Sprintf(note, ops.PrintableName(retainedName), connect.QuoteIdent(retainedName)))
 		}
 		return err
 	})

@@ -29,7 +29,8 @@ func newChangedLiveDatabase(tb testing.TB, role string) (string, restore.Source)
 	SetDatabaseProperties(tb, url, role)
 	s := TakeBackup(tb, url, BackupFormat{HasZstd: true})
 	clustertest.Exec(tb, url, "INSERT INTO orders (customer, total) SELECT 1, 9 FROM generate_series(1, 77)", "CREATE TABLE later ()",
-		"ALTER DATABASE "+DatabaseName(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+DatabaseName(tb, url)+" IS 'the shop''s'")
+		"ALTER DATABASE "+DatabaseName(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+DatabaseName(tb,
+			url)+" IS 'the shop''s'")
 	return url, s
 }
 
@@ -46,11 +47,13 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	}
 	clustertest.Exec(t, url, "SELECT pg_stat_force_next_flush()", "ANALYZE")
 	preview, err := PreviewRestoreOver(t.Context(), s, target)
-	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil || !strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {
+	if err != nil || len(preview.Faults) > 0 || preview.ReplacedDatabase == nil ||
+		!strings.HasPrefix(preview.ReplacedDatabase.RetainedName, db+"_before_2") {
 		t.Fatalf("preview = %+v, %v; want no faults and a retained name", preview, err)
 	}
 	if lost := preview.Current.DataLoss; lost.WALBytes <= 0 || !reflect.DeepEqual(lost.MissingTables, []string{"public.later"}) || !reflect.DeepEqual(lost.Sessions, []string{"1 session of postgres"}) ||
-		!reflect.DeepEqual(lost.ChangedTables, []restore.TableChange{{Name: "public.orders", BackupRows: 5000, LiveRows: 5077}}) {
+		!reflect.DeepEqual(lost.ChangedTables,
+			[]restore.TableChange{{Name: "public.orders", BackupRows: 5000, LiveRows: 5077}}) {
 		t.Errorf("data loss = %+v, want the new table, 77 new orders and one session", lost)
 	}
 	want, wantProperties := ReadInventory(t, url)
@@ -72,13 +75,19 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	if !reflect.DeepEqual(wantProperties, gotProperties) {
 		t.Errorf("properties = %+v, want %+v", gotProperties, wantProperties)
 	}
-	if text := QueryText(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
+	text := QueryText(t, url,
+		"SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()")
+	if text != "the shop's" {
 		t.Errorf("comment = %q, want that of the live database", text)
 	}
-	if found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), target); err != nil || !found.IsFinished || found.Name != db || found.RetainedName != r.RetainedName || len(found.Repairs) > 0 {
+	found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), target)
+	if err != nil || !found.IsFinished || found.Name != db || found.RetainedName != r.RetainedName ||
+		len(found.Repairs) > 0 {
 		t.Errorf("outcome = %+v, %v; want a finished restore without repairs", found, err)
 	}
-	if all, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, db); err != nil || len(all) != 1 || all[0].Name != r.RetainedName || all[0].IsUndone || all[0].BackupID != s.Backup.ID || all[0].Bytes <= 0 {
+	all, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, db)
+	if err != nil || len(all) != 1 || all[0].Name != r.RetainedName || all[0].IsUndone ||
+		all[0].BackupID != s.Backup.ID || all[0].Bytes <= 0 {
 		t.Errorf("replaced databases = %+v, %v; want only %s", all, err, r.RetainedName)
 	}
 	back := target
@@ -95,19 +104,24 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	if !reflect.DeepEqual(wantProperties, gotProperties) {
 		t.Errorf("properties after the undo = %+v, want %+v", gotProperties, wantProperties)
 	}
-	if found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), back); err != nil || !found.IsFinished || found.RetainedName != u.RetainedName {
+	found, err = dbserver.CleanUpAndFindRestoreOutcome(t.Context(), back)
+	if err != nil || !found.IsFinished || found.RetainedName != u.RetainedName {
 		t.Errorf("outcome = %+v, %v; want a finished undo", found, err)
 	}
-	if all, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, ""); err != nil || len(all) != 1 || !all[0].IsUndone {
+	all, err = dbserver.ListReplacedDatabases(t.Context(), target.URL, "")
+	if err != nil || len(all) != 1 || !all[0].IsUndone {
 		t.Errorf("replaced databases = %+v, %v; want one that is undone", all, err)
 	}
 	if n, err := dbserver.DropRetainedDatabase(t.Context(), back, u.RetainedName); err != nil || n <= 0 {
 		t.Errorf("DropRetainedDatabase = %d, %v; want its size", n, err)
 	}
-	if _, err := dbserver.DropRetainedDatabase(t.Context(), back, db); err == nil || !strings.Contains(err.Error(), "There is no previous database") {
+	_, err = dbserver.DropRetainedDatabase(t.Context(), back, db)
+	if err == nil || !strings.Contains(err.Error(), "There is no previous database") {
 		t.Errorf("DropRetainedDatabase of the live database = %v, want a refusal", err)
 	}
-	if text := QueryText(t, url, "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()"); text != "the shop's" {
+	text = QueryText(t, url,
+		"SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()")
+	if text != "the shop's" {
 		t.Errorf("comment after the undo = %q, want that of the live database", text)
 	}
 	if got := FindLeftovers(t, url); got != "" {
@@ -161,7 +175,8 @@ func TestCancelledRestoreLeavesLiveDatabaseUnchangedAndOpen(t *testing.T) {
 		if found := inventory.Compare(want, got); len(found) > 0 {
 			t.Errorf("%s: differences of the live database = %q, want none", step, found)
 		}
-		if found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(url, db)); err != nil || found.IsFinished || len(found.Repairs) > 0 {
+		found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(url, db))
+		if err != nil || found.IsFinished || len(found.Repairs) > 0 {
 			t.Errorf("%s: outcome = %+v, %v; want an unfinished run without repairs", step, found, err)
 		}
 		if got := FindLeftovers(t, url); got != "" {
@@ -215,31 +230,37 @@ func TestMissingRowsBlockReplacementUnlessVerificationReportedThem(t *testing.T)
 	if s.Backup.LastVerification = &v; !s.Backup.FailedOnlyForMissingRows() {
 		t.Errorf("verification = %+v, want only missing rows", v)
 	}
-	if r, err = RestoreOver(t.Context(), s, target, IgnoreProgress); err != nil || r.Name == "" || !slices.Equal(r.IncompleteTables, v.IncompleteTables) {
+	r, err = RestoreOver(t.Context(), s, target, IgnoreProgress)
+	if err != nil || r.Name == "" || !slices.Equal(r.IncompleteTables, v.IncompleteTables) {
 		t.Errorf("restore after the verification = %+v, %v; want success with the same incomplete tables", r, err)
 	}
 	_, err = dbserver.DropRetainedDatabase(t.Context(), target, r.RetainedName)
 	Must(t, err)
 }
 
-// The archive has the rows of an extension's table without the table itself, as it has those of Supabase's vault.secrets.
+// The archive has the rows of an extension's table without the table itself, as it has those of Supabase's
+// vault.secrets.
 func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE secrets AS SELECT 1 AS id", "CREATE TABLE empty (id int)",
 		"ALTER EXTENSION plpgsql ADD TABLE secrets", "ALTER EXTENSION plpgsql ADD TABLE empty",
-		"UPDATE pg_extension SET extconfig = ARRAY['secrets'::regclass, 'empty'::regclass]::oid[], extcondition = '{\"\", \"\"}'",
+		"UPDATE pg_extension SET extconfig = ARRAY['secrets'::regclass, 'empty'::regclass]::oid[], "+
+			"extcondition = '{\"\", \"\"}'",
 		"CREATE TABLE orders AS SELECT 1 AS id")
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
 
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
-	if notes := strings.Join(v.Notes, " "); err != nil || len(v.Problems) > 0 || !strings.Contains(notes, "Table public.secrets is not filled") {
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
+	notes := strings.Join(v.Notes, " ")
+	if err != nil || len(v.Problems) > 0 || !strings.Contains(notes, "Table public.secrets is not filled") {
 		t.Errorf("verification = %+v, %v; want only a note about the table", v, err)
 	}
 
 	r, err := RestoreInto(t.Context(), s, NewTarget(url, "with_secrets"), IgnoreProgress)
-	if err != nil || len(r.IncompleteTables) != 1 || !strings.HasPrefix(r.IncompleteTables[0], "The rows of table public.secrets are missing") {
+	if err != nil || len(r.IncompleteTables) != 1 ||
+		!strings.HasPrefix(r.IncompleteTables[0], "The rows of table public.secrets are missing") {
 		t.Errorf("restore = %+v, %v; want only the rows of secrets missing", r, err)
 	}
 
@@ -248,6 +269,7 @@ func TestRefusedRowsOfExtensionAreMissingOnlyInRealRestore(t *testing.T) {
 	}
 	s.Backup.LastVerification = &v
 	if err := swap.CheckMayReplace(&r, s.Backup); err != nil || len(v.IncompleteOtherTables) != 1 {
-		t.Errorf("after the verification: error = %v, tables = %q; want no error and one table", err, v.IncompleteOtherTables)
+		t.Errorf("after the verification: error = %v, tables = %q; want no error and one table", err,
+			v.IncompleteOtherTables)
 	}
 }

@@ -14,10 +14,11 @@ import (
 )
 
 // WithLive replaces the live database with d. The old live database gets the name newName and a mark with the given
-// purpose. liveLockSession is the session that has the lock of LockLiveDatabase. WithLive closes it last. After an error,
-// the live database accepts connections again under its own name, unless the error is ErrLiveClosed.
+// purpose. liveLockSession is the session that has the lock of LockLiveDatabase. WithLive closes it last. After an
+// error, the live database accepts connections again under its own name, unless the error is ErrLiveClosed.
 func WithLive(
-	ctx context.Context, s *dbserver.Scratch, liveLockSession *pgx.Conn, newNameOfOldLive string, oldLivePurpose restore.Purpose,
+	ctx context.Context, s *dbserver.Scratch, liveLockSession *pgx.Conn, newNameOfOldLive string,
+	oldLivePurpose restore.Purpose,
 	report *restore.Report, progress ops.Progress,
 ) (string, error) {
 	live := s.Target.Name
@@ -52,8 +53,8 @@ func WithLive(
 	return newNameOfOldLive, nil
 }
 
-// closeBothDatabases closes this database and the live one for new connections, and ends their sessions. It ends liveSession last,
-// and uses it before that to continue the live sequences, when nobody can take another number.
+// closeBothDatabases closes this database and the live one for new connections, and ends their sessions. It ends
+// liveSession last, and uses it before that to continue the live sequences, when nobody can take another number.
 func closeBothDatabases(ctx context.Context, s *dbserver.Scratch, liveSession *pgx.Conn, report *restore.Report) error {
 	own, err := s.OpenOnlySession(ctx, s.Name)
 	if err != nil {
@@ -71,7 +72,8 @@ func closeBothDatabases(ctx context.Context, s *dbserver.Scratch, liveSession *p
 	}
 
 	if err := dbserver.ContinueSequences(ctx, liveSession, own); err != nil {
-		report.Notes = append(report.Notes, "Sequences may repeat numbers that were already issued: "+restore.FormatReason(err)+".")
+		report.Notes = append(report.Notes,
+			"Sequences may repeat numbers that were already issued: "+restore.FormatReason(err)+".")
 	}
 	connect.Close(own)
 	connect.Close(liveSession)
@@ -83,7 +85,9 @@ func closeBothDatabases(ctx context.Context, s *dbserver.Scratch, liveSession *p
 }
 
 // exchangeNamesWithLive renames both databases, opens the new live one and sets the comments, all in one transaction.
-func exchangeNamesWithLive(ctx context.Context, s *dbserver.Scratch, live, newName string, oldLivePurpose restore.Purpose) error {
+func exchangeNamesWithLive(
+	ctx context.Context, s *dbserver.Scratch, live, newName string, oldLivePurpose restore.Purpose,
+) error {
 	var liveComment string
 	if err := s.Conn.QueryRow(ctx, dbserver.CommentSQL, live).Scan(&liveComment); err != nil {
 		return err
@@ -106,7 +110,8 @@ func exchangeNamesWithLive(ctx context.Context, s *dbserver.Scratch, live, newNa
 		return context.Cause(ctx)
 	}
 	err := s.Exec(context.WithoutCancel(ctx), dbserver.QueryTimeout, sql)
-	if err != nil && s.HasComment(ctx, newName, liveMark.String()) { // the statements succeeded, and only the reply was lost
+	// The statements may have succeeded, and only the reply was lost.
+	if err != nil && s.HasComment(ctx, newName, liveMark.String()) {
 		return nil
 	}
 	return err

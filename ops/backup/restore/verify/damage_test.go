@@ -35,7 +35,10 @@ func flippedByteCount() int { return map[bool]int{false: 5, true: 25}[clustertes
 // damageInStore returns copies of a backup with every kind of damage that a store can cause.
 func damageInStore(tb testing.TB, s, other restore.Source) map[string]restore.Source {
 	raw := ArchiveBytes(s)
-	all := map[string]restore.Source{"emptied": WithArchiveBytes(s, nil), "swapped": WithArchiveBytes(s, ArchiveBytes(other)), "longer": WithArchiveBytes(s, append(bytes.Clone(raw), 0))}
+	all := map[string]restore.Source{
+		"emptied": WithArchiveBytes(s, nil), "swapped": WithArchiveBytes(s, ArchiveBytes(other)),
+		"longer": WithArchiveBytes(s, append(bytes.Clone(raw), 0)),
+	}
 	for _, size := range []int{1, len(raw) / 4, len(raw) / 2, len(raw) - 1} {
 		all[fmt.Sprintf("cut at %d", size)] = WithArchiveBytes(s, raw[:size])
 	}
@@ -70,7 +73,8 @@ func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 	n := 0
 	forms := []BackupFormat{{}, {HasZstd: true, IsEncrypted: true}}
 	if clustertest.WantsAllTests() {
-		forms = append(forms, BackupFormat{HasZstd: true}, BackupFormat{IsEncrypted: true}, BackupFormat{HasZstd: true, IsDirectory: true}, BackupFormat{IsEncrypted: true, IsDirectory: true})
+		forms = append(forms, BackupFormat{HasZstd: true}, BackupFormat{IsEncrypted: true},
+			BackupFormat{HasZstd: true, IsDirectory: true}, BackupFormat{IsEncrypted: true, IsDirectory: true})
 	}
 	for _, format := range forms {
 		s := TakeBackup(t, url, format)
@@ -78,7 +82,8 @@ func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 		for i, what := range slices.Sorted(maps.Keys(all)) {
 			damaged := all[what]
 			n++
-			if found, err := verify.ByChecksum(t.Context(), damaged, IgnoreProgress); err != nil || (len(found) == 0) != (what == "wrong key") {
+			found, err := verify.ByChecksum(t.Context(), damaged, IgnoreProgress)
+			if err != nil || (len(found) == 0) != (what == "wrong key") {
 				t.Errorf("%+v, %s: VerifyByChecksum = %q, %v; want problems unless only the key is wrong",
 					format, what, found, err)
 			}
@@ -88,7 +93,9 @@ func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 			if i%3 > 0 && !clustertest.WantsAllTests() { // reads the store in the same way as ByReading
 				continue
 			}
-			if v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress); err != nil || len(v.Problems) == 0 {
+			v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(url)},
+				backup.VerifyByRestoring, IgnoreProgress)
+			if err != nil || len(v.Problems) == 0 {
 				t.Errorf("%+v, %s: verification by restoring = %q, %v; want problems", format, what, v.Problems, err)
 			}
 		}
@@ -100,7 +107,9 @@ func TestEveryVerifyMethodDetectsDamagedBackupInStore(t *testing.T) {
 }
 
 // damageBeforeChecksum returns backups whose archive was damaged before its checksum was computed.
-func damageBeforeChecksum(tb testing.TB, s restore.Source, url, elsewhere string, format BackupFormat) map[string]restore.Source {
+func damageBeforeChecksum(
+	tb testing.TB, s restore.Source, url, elsewhere string, format BackupFormat,
+) map[string]restore.Source {
 	major := s.Backup.Server.Major
 	raw := RunPgDump(tb, url, major, format)
 	all := map[string]restore.Source{}
@@ -145,7 +154,9 @@ func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
 	t.Parallel()
 	elsewhere := NewExclusiveDatabase(t)
 	clustertest.Exec(t, elsewhere, ShopSQL, "ALTER TABLE customers RENAME TO clients")
-	for _, format := range []BackupFormat{{}, {HasZstd: true, IsEncrypted: true}}[:map[bool]int{false: 1, true: 2}[clustertest.WantsAllTests()]] {
+	for _, format := range []BackupFormat{
+		{}, {HasZstd: true, IsEncrypted: true},
+	}[:map[bool]int{false: 1, true: 2}[clustertest.WantsAllTests()]] {
 		url := NewExclusiveDatabase(t)
 		clustertest.Exec(t, url, ShopSQL)
 		s := TakeBackup(t, url, format)
@@ -158,7 +169,9 @@ func TestVerificationDetectsDamagedDumpWithValidChecksum(t *testing.T) {
 			if found, err := verify.ByReading(t.Context(), damaged, IgnoreProgress); err != nil || len(found) == 0 {
 				t.Errorf("%s: VerifyByReading = %q, %v; want problems", what, found, err)
 			}
-			if v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(elsewhere)}, backup.VerifyByRestoring, IgnoreProgress); err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
+			v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(elsewhere)},
+				backup.VerifyByRestoring, IgnoreProgress)
+			if err != nil || len(v.Problems) == 0 || v.Method != backup.VerifyByRestoring {
 				t.Errorf("%s: verification by restoring = %q, %v; want problems", what, v.Problems, err)
 			} else {
 				t.Logf("%s: %q", what, v.Problems)
@@ -180,7 +193,8 @@ func TestVerificationDetectsChangedValueWithSameRowCount(t *testing.T) {
 	s := TakeBackup(t, url, format)
 	clustertest.Exec(t, url, "UPDATE orders SET note = 'x' WHERE id = 77")
 	StoreArchive(t, &s, RunPgDump(t, url, s.Backup.Server.Major, format), format)
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
 	if err != nil || !slices.Equal(v.Problems, []string{"Table public.orders has the right number of rows, but not the same ones."}) {
 		t.Errorf("problems = %q, %v; want that orders has other rows", v.Problems, err)
 	}

@@ -39,8 +39,8 @@ func ByReading(ctx context.Context, s restore.Source, progress ops.Progress) (fo
 	return append(problems, archiveProblems...), err
 }
 
-// verifyGlobals reads the roles and settings of the cluster. It checks only the encoding, because they are a script that
-// only psql could parse.
+// verifyGlobals reads the roles and settings of the cluster. It checks only the encoding, because they are a script
+// that only psql could parse.
 func verifyGlobals(ctx context.Context, s restore.Source, progress ops.Progress) ([]string, error) {
 	if s.Backup.Globals == nil {
 		return nil, nil
@@ -49,7 +49,9 @@ func verifyGlobals(ctx context.Context, s restore.Source, progress ops.Progress)
 }
 
 // verifyFile reads a file completely and returns a sentence for each problem.
-func verifyFile(ctx context.Context, s restore.Source, f backup.File, decode bool, progress ops.Progress) (foundProblems []string, _ error) {
+func verifyFile(
+	ctx context.Context, s restore.Source, f backup.File, decode bool, progress ops.Progress,
+) (foundProblems []string, _ error) {
 	in, err := fetch.OpenFile(ctx, s, f, decode, func(done int64) { progress("reading "+f.Name, done, f.Size) })
 	if err == nil {
 		defer in.Close()
@@ -61,7 +63,8 @@ func verifyFile(ctx context.Context, s restore.Source, f backup.File, decode boo
 // verifyArchive reads the archive completely and compares its contents with the manifest.
 func verifyArchive(ctx context.Context, s restore.Source, progress ops.Progress) (foundProblems []string, _ error) {
 	f := s.Backup.Archive
-	in, err := fetch.OpenFile(ctx, s, f, fetch.DecodeFile, func(done int64) { progress("reading "+f.Name, done, f.Size) })
+	in, err := fetch.OpenFile(ctx, s, f, fetch.DecodeFile,
+		func(done int64) { progress("reading "+f.Name, done, f.Size) })
 	if err != nil {
 		return restore.SplitDamage(err)
 	}
@@ -80,8 +83,8 @@ func verifyArchive(ctx context.Context, s restore.Source, progress ops.Progress)
 	return inventory.Compare(s.Backup.Contents, inventoryOfArchive(contents, s.Backup)), nil
 }
 
-// inventoryOfArchive returns the tables and large objects in an archive as an inventory. It takes from the manifest what
-// cannot be counted there.
+// inventoryOfArchive returns the tables and large objects in an archive as an inventory. It takes from the manifest
+// what cannot be counted there.
 func inventoryOfArchive(c archive.Contents, b backup.Backup) backup.Inventory {
 	got := b.Contents
 	if !c.IsKnownFormat {
@@ -108,9 +111,12 @@ func inventoryOfArchive(c archive.Contents, b backup.Backup) backup.Inventory {
 	return got
 }
 
-// Backup verifies a backup. backup.VerifyByRestoring restores it into a scratch database, compares that with the manifest, and always
-// removes it. Without a key, Verify compares only the checksums and adds a note. An error means that the backup could not be verified.
-func Backup(ctx context.Context, s restore.Source, t restore.Target, method backup.VerifyMethod, progress ops.Progress) (v backup.Verification, err error) {
+// Backup verifies a backup. backup.VerifyByRestoring restores it into a scratch database, compares that with the
+// manifest, and always removes it. Without a key, Verify compares only the checksums and adds a note. An error means
+// that the backup could not be verified.
+func Backup(
+	ctx context.Context, s restore.Source, t restore.Target, method backup.VerifyMethod, progress ops.Progress,
+) (v backup.Verification, err error) {
 	started := time.Now()
 	v = backup.Verification{At: started.UTC(), By: t.By, Method: method}
 	if s.LacksIdentity() && method != backup.VerifyByChecksum {

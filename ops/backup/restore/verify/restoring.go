@@ -17,7 +17,9 @@ import (
 
 // verifyByRestoring restores the backup into a scratch database and compares it with the manifest. It always removes
 // the scratch database. If the server cannot restore the backup, it only reads it.
-func verifyByRestoring(ctx context.Context, s restore.Source, t restore.Target, v *backup.Verification, progress ops.Progress) (err error) {
+func verifyByRestoring(
+	ctx context.Context, s restore.Source, t restore.Target, v *backup.Verification, progress ops.Progress,
+) (err error) {
 	server, report, err := dbserver.ConnectLockAndCleanUp(ctx, t, s.Backup.ID)
 	if err != nil {
 		return err
@@ -60,8 +62,10 @@ func verifyByRestoring(ctx context.Context, s restore.Source, t restore.Target, 
 	isExtension := func(o backup.IncompleteObject) bool { return o.IsExtension }
 	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {
 		// Rows are missing because dbbot's role could not create an extension, which says nothing about the backup.
-		v.Method, v.NotRestoredReason = backup.VerifyByReading, restore.Capitalize(outcome.IncompleteObjects[0].String())
-		v.Notes = append(v.Notes, "The backup was read completely, but not restored: "+outcome.IncompleteObjects[0].String())
+		v.Method, v.NotRestoredReason = backup.VerifyByReading,
+			restore.Capitalize(outcome.IncompleteObjects[0].String())
+		v.Notes = append(v.Notes,
+			"The backup was read completely, but not restored: "+outcome.IncompleteObjects[0].String())
 		v.Problems, err = ByReading(ctx, s, progress)
 		return err
 	}
@@ -70,7 +74,8 @@ func verifyByRestoring(ctx context.Context, s restore.Source, t restore.Target, 
 	v.IncompleteObjects = outcome.IncompleteObjects
 	v.Problems = append(append(v.Problems, outcome.IncompleteTables...), outcome.Differences...)
 	for _, object := range outcome.IncompleteObjects {
-		v.Notes = append(v.Notes, "A restore has all rows, but some objects differ. "+restore.Capitalize(object.String()))
+		v.Notes = append(v.Notes,
+			"A restore has all rows, but some objects differ. "+restore.Capitalize(object.String()))
 	}
 	v.Notes = append(v.Notes, outcome.Notes...)
 	if outcome.ExcludedRows != "" {

@@ -16,7 +16,8 @@ func TestOperatorWithoutFunctionPassesVerification(t *testing.T) {
 	clustertest.Exec(t, url, `CREATE OPERATOR === (FUNCTION = int4eq, LEFTARG = int, RIGHTARG = int, NEGATOR = !==);
 		CREATE OPERATOR <<< (FUNCTION = int4lt, LEFTARG = int, RIGHTARG = int, COMMUTATOR = >>>); DROP OPERATOR <<< (int, int)`)
 
-	v, err := verify.Backup(t.Context(), TakeBackup(t, url, BackupFormat{}), NewTarget(url, ""), backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), TakeBackup(t, url, BackupFormat{}), NewTarget(url, ""),
+		backup.VerifyByRestoring, IgnoreProgress)
 	if err != nil || len(v.Problems) > 0 {
 		t.Errorf("problems = %q, %v; want none", v.Problems, err)
 	}

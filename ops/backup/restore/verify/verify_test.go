@@ -25,9 +25,12 @@ func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, ShopSQL)
 	for name, format := range map[string]BackupFormat{
-		"plain": {}, "zstd": {HasZstd: true}, "age": {IsEncrypted: true}, "both, hashed": {HasZstd: true, IsEncrypted: true}, "directory": {IsDirectory: true, HasZstd: true, IsEncrypted: true},
+		"plain": {}, "zstd": {HasZstd: true}, "age": {IsEncrypted: true},
+		"both, hashed": {HasZstd: true, IsEncrypted: true},
+		"directory":    {IsDirectory: true, HasZstd: true, IsEncrypted: true},
 	} {
-		if !clustertest.WantsAllTests() && (format == BackupFormat{HasZstd: true} || format == BackupFormat{IsEncrypted: true}) {
+		if !clustertest.WantsAllTests() && (format == BackupFormat{HasZstd: true} ||
+			format == BackupFormat{IsEncrypted: true}) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -38,8 +41,10 @@ func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 			if found, err := verify.ByReading(t.Context(), s, IgnoreProgress); err != nil || len(found) > 0 {
 				t.Errorf("VerifyByReading = %q, %v; want no problems", found, err)
 			}
-			v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
-			if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || len(v.Notes) > 0 || v.Server == "" || v.Took <= 0 {
+			v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+				IgnoreProgress)
+			if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring || len(v.Notes) > 0 ||
+				v.Server == "" || v.Took <= 0 {
 				t.Errorf("verification = %+v, %v; want a restore without problems and notes", v, err)
 			}
 			if got := FindLeftovers(t, url); got != "" {
@@ -51,7 +56,9 @@ func TestIntactBackupPassesEveryVerifyMethod(t *testing.T) {
 
 func TestVerificationWithoutKeyClaimsOnlyChecksum(t *testing.T) {
 	t.Parallel()
-	s := restore.Source{Store: MemoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}}}
+	s := restore.Source{
+		Store: MemoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}},
+	}
 	StoreArchive(t, &s, []byte("PGDMP"), BackupFormat{IsEncrypted: true})
 	s.Identity = ""
 	for _, method := range []backup.VerifyMethod{backup.VerifyByReading, backup.VerifyByRestoring} {
@@ -85,9 +92,11 @@ func TestVerificationOnlyReadsWithoutRoom(t *testing.T) {
 		"the provider is beyond": {provider: withRoom(-1), want: backup.VerifyByReading},
 	} {
 		clustertest.Exec(t, url, "ALTER DATABASE postgres SET neon.max_cluster_size = '"+tt.neonLimit+"'")
-		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url), ReadLiveSpace: tt.provider}, backup.VerifyByRestoring, IgnoreProgress)
+		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url), ReadLiveSpace: tt.provider},
+			backup.VerifyByRestoring, IgnoreProgress)
 		hasReason := strings.HasPrefix(v.NotRestoredReason, "A test restore needs about ")
-		if err != nil || len(v.Problems) > 0 || v.Method != tt.want || hasReason != (tt.want == backup.VerifyByReading) {
+		if err != nil || len(v.Problems) > 0 || v.Method != tt.want ||
+			hasReason != (tt.want == backup.VerifyByReading) {
 			t.Errorf("%s: verification = %+v, %v; want the method %s", name, v, err, tt.want)
 		}
 	}
@@ -110,12 +119,18 @@ func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 		{dbserver.MaxUnseenDiskBytes, s.Backup.Server.SystemID, "", backup.VerifyByRestoring},
 		{dbserver.MaxUnseenDiskBytes + 1, s.Backup.Server.SystemID, "", backup.VerifyByReading},
 		{dbserver.MaxUnseenDiskBytes + 1, "elsewhere", "", backup.VerifyByRestoring},
-		{dbserver.MaxUnseenDiskBytes + 1, s.Backup.Server.SystemID, "GRANT pg_read_all_settings TO blind", backup.VerifyByRestoring},
+		{
+			dbserver.MaxUnseenDiskBytes + 1, s.Backup.Server.SystemID, "GRANT pg_read_all_settings TO blind",
+			backup.VerifyByRestoring,
+		},
 	} {
 		s.Backup.Server.Bytes, s.Backup.Server.SystemID = tt.bytes, tt.system
 		clustertest.Exec(t, super, tt.rights)
-		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring, IgnoreProgress)
-		if err != nil || v.Method != tt.method || len(v.Problems) > 0 || (v.Method == backup.VerifyByReading) != strings.Contains(strings.Join(v.Notes, " "), "cannot see the free space of its server") {
+		v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring,
+			IgnoreProgress)
+		if err != nil || v.Method != tt.method || len(v.Problems) > 0 ||
+			(v.Method == backup.VerifyByReading) != strings.Contains(strings.Join(v.Notes, " "),
+				"cannot see the free space of its server") {
 			t.Errorf("%+v: verification = %+v, %v; want this method, and a note if the backup is only read", tt, v, err)
 		}
 	}
@@ -129,11 +144,15 @@ func TestBackupIsVerifiedByReadingIfServerLacksExtension(t *testing.T) {
 	clustertest.Exec(t, url, ShopSQL)
 	s := TakeBackup(t, url, BackupFormat{})
 	s.Backup.Contents.Extensions = append(s.Backup.Contents.Extensions, backup.Extension{Name: "postgis"})
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
-	if err != nil || v.Method != backup.VerifyByReading || len(v.Problems) > 0 || !strings.Contains(strings.Join(v.Notes, " "), "no extension postgis") {
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
+	if err != nil || v.Method != backup.VerifyByReading || len(v.Problems) > 0 ||
+		!strings.Contains(strings.Join(v.Notes, " "), "no extension postgis") {
 		t.Errorf("verification = %+v, %v; want it only read, with a note about postgis", v, err)
 	}
-	if preview, err := restorer.PreviewRestore(t.Context(), s, NewTarget(url, "new")); err != nil || len(preview.Faults) > 0 || !strings.Contains(strings.Join(preview.Notes, " "), "not installed on that server: postgis") {
+	preview, err := restorer.PreviewRestore(t.Context(), s, NewTarget(url, "new"))
+	if err != nil || len(preview.Faults) > 0 ||
+		!strings.Contains(strings.Join(preview.Notes, " "), "not installed on that server: postgis") {
 		t.Errorf("preview = %+v, %v; want no faults and a note about postgis", preview, err)
 	}
 }
@@ -145,7 +164,8 @@ func TestVerificationStreamsArchiveIfTempSpaceIsShort(t *testing.T) {
 	format := BackupFormat{HasZstd: true, IsEncrypted: true}
 	s := TakeBackup(t, url, format)
 	s.ExtraTempBytes = 1 << 60
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
 	if err != nil || len(v.Problems) > 0 || len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "only one session") {
 		t.Errorf("verification = %+v, %v; want no problems and a note about one session", v, err)
 	}
@@ -155,12 +175,16 @@ func TestVerificationStreamsArchiveIfTempSpaceIsShort(t *testing.T) {
 			continue
 		}
 		damaged := all[what]
-		if v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress); err != nil || len(v.Problems) == 0 {
+		v, err := verify.Backup(t.Context(), damaged, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+			IgnoreProgress)
+		if err != nil || len(v.Problems) == 0 {
 			t.Errorf("%s: verification = %+v, %v; want problems", what, v, err)
 		}
 	}
 	s.Backup.Archive.Format = fetch.DirectoryFormat
-	if _, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring, IgnoreProgress); err == nil || !strings.Contains(FormatErrorChain(err), "cannot be restored as a stream") {
+	_, err = verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(url)}, backup.VerifyByRestoring,
+		IgnoreProgress)
+	if err == nil || !strings.Contains(FormatErrorChain(err), "cannot be restored as a stream") {
 		t.Errorf("error for the directory format = %v, want that it cannot be streamed", err)
 	}
 	if got := FindLeftovers(t, url); got != "" {
