@@ -62,7 +62,7 @@ func (s *Server) CreateScratchDatabase(
 }
 
 // createWithLocaleOrNearest creates the database. If the server lacks the backup's locale, it uses the nearest one and
-// sets localeNote.
+// sets LocaleNote.
 func (s *Scratch) createWithLocaleOrNearest(ctx context.Context, source backup.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()

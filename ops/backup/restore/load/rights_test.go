@@ -177,7 +177,7 @@ func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
 func TestDatabaseWithAllObjectKindsIsRestoredWithoutDifferences(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	rich, err := os.ReadFile("../inventory/testdata/rich.sql")
+	rich, err := os.ReadFile("../../inventory/testdata/rich.sql")
 	Must(t, err)
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, string(rich))

@@ -25,7 +25,7 @@ type Omissions struct {
 	IsScratch         bool
 	omitsPublications bool // a publication has a foreign role as its owner, so all are omitted
 
-	// supabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need
+	// SupabaseCopy is set for a new database at Supabase. No service uses it, so only the application's objects need
 	// their owners and privileges.
 	SupabaseCopy *fetch.Index
 
