@@ -16,9 +16,12 @@ import (
 // than the minute after which clients give up.
 const seriesStatementTimeout = 30 * time.Second
 
-// RequestChange requests a change as the agent's owner. Another person must approve it, even if the policy lets the owner make it alone. If
-// the same change is requested already, RequestChange returns that request. If series is not 0, the approvals of that series count, and
-// RequestChange waits for the outcome. If the change belongs in a migration, it returns only that. Errors are *ops.Error.
+// RequestChange requests a change as the agent's owner. It needs an approval or Break glass, even if the policy lets
+// the owner make it alone.
+//
+// If the same change is requested already, RequestChange returns that request. If series is not 0, the approvals of
+// that series count, and RequestChange waits for the outcome. If the change belongs in a migration, it returns only
+// that. Errors are *ops.Error.
 func (a *Agent) RequestChange(
 	ctx context.Context, in parse.ExactCommand, reason string, series approval.RequestID,
 ) (_ approval.Request, migration *answer.View, _ error) {

@@ -33,6 +33,7 @@ func (b *Bot) MessagesFor(m approval.Transition) []statedb.Message {
 	case approval.EventGlassBroken:
 		a.addMessageToRequesterUnlessActor()
 		a.addBreakGlassMessagesToApprovers()
+		a.addNoticeToDatabaseChannel()
 	case approval.EventRejected, approval.EventExpired, approval.EventInvalidated:
 		a.addMessageToRequesterUnlessActor()
 		a.addNoticeOfFailedDbbotRequest()
@@ -45,7 +46,7 @@ func (b *Bot) MessagesFor(m approval.Transition) []statedb.Message {
 		a.addMessageToRequesterUnlessActor()
 		a.addNoticeOfFailedDbbotRequest()
 		a.addOutcomeDetails()
-		a.addOutcomeToDatabaseChannel()
+		a.addNoticeToDatabaseChannel()
 	}
 	return a.messages
 }
@@ -134,8 +135,8 @@ func (t *transitionMessages) addReminder() {
 	t.addMessage("reminder", statedb.ReplyMessage, r.Conversation.Channel, MessageBody{View: view, MentionedGroups: r.RequiredApprovals.Groups})
 }
 
-// addOutcomeToDatabaseChannel tells the database's channel about the outcome if the request was made in another channel.
-func (t *transitionMessages) addOutcomeToDatabaseChannel() {
+// addNoticeToDatabaseChannel tells the database's channel the new state if the request was made in another channel.
+func (t *transitionMessages) addNoticeToDatabaseChannel() {
 	r := t.transition.After
 	channel := t.bot.configuredChannel(r.Target.Database)
 	if channel == "" || channel == r.Conversation.Channel || r.Requester.IsDbbot() {

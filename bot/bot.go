@@ -6,6 +6,7 @@
 //	change.go       turns a Change into a request: check permissions, plan, store
 //	offer.go        the message about merged migrations, until it becomes the card of their request
 //	decide.go       the buttons of a request: approve, reject, withdraw, cancel, and their forms
+//	break_glass.go  when one approver can approve alone, and how people learn of that
 //	plan.go         lets people approve a request only if they can read its complete plan
 //	run.go          runs an approved request on a worker: check again, run, inspect after a crash
 //	announce.go     builds the messages about a request, and its card

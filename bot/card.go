@@ -17,6 +17,7 @@ import (
 
 // buildRequestCard builds the card of a request: its one message, which dbbot updates at every transition.
 func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approval.Request) chat.Post {
+	r = b.withCurrentBreakGlass(r)
 	facts := ParseCardSupplement(m.Body).cardFacts()
 	if r.State == approval.Pending {
 		facts.Approvers = b.people.listMembers(ctx, r.RequiredApprovals.Groups, r.Requester.User)

@@ -93,11 +93,7 @@ func (c *changeRequest) createRequest() (noteForRequester answer.View, _ error) 
 		if c.findOpenRequest(draft) {
 			return c.describeExistingRequest(), nil // the only approver may approve the request of somebody else
 		}
-		hint := "Ask dbbot's operator to add approvers or break_glass to the policy."
-		if c.findPressedOffer() != "" {
-			hint = "Let somebody else press Request it. Or ask dbbot's operator to add approvers or break_glass to the policy."
-		}
-		return answer.View{}, newOutcomeError(outcomeRefused, shortage, hint)
+		return answer.View{}, newOutcomeError(outcomeRefused, shortage, c.describeShortageFix(draft))
 	}
 	offerKey := c.findPressedOffer()
 	request, created, err := c.stateDB.CreateRequest(c.ctx, func(now time.Time) (approval.Transition, error) {

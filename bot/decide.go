@@ -161,6 +161,7 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 	press.PersonName, press.Button = person.Name, d.name
 	var approverGroups, requesterGroups []string
 	var plan planCheck
+	wayToProceedAlone := ""
 	decideAsVoter := func(q approval.Request, now time.Time) (approval.Transition, error) {
 		approverGroups = q.RequiredApprovals.Groups
 		if q.Requester.IsDbbot() {
@@ -176,7 +177,12 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 				return approval.Transition{}, err
 			}
 		}
-		transition, err := decide(q, people.describeVoterOnRequest(i.who, q), now)
+		voter := people.describeVoterOnRequest(i.who, q)
+		if voter.IsEntitled && d.name == answer.Approve {
+			wayToProceedAlone = i.bot.describeWayToProceedAlone(q)
+		}
+
+		transition, err := decide(i.bot.withCurrentBreakGlass(q), voter, now)
 		if hasRefusalCode(err, approval.Unidentified) && people.checkRostersFetched() != nil {
 			return transition, errRostersNeeded
 		}
@@ -207,8 +213,17 @@ func (i *interaction) decideRequest(press approval.ButtonPress, d decisionButton
 		i.addHelpersToRefusal(err, requesterGroups)
 	case hasRefusalCode(err, approval.OwnRequest) && d.name == answer.Approve:
 		i.addHelpersToRefusal(err, approverGroups)
+		appendHintToRefusal(err, wayToProceedAlone)
+	case hasRefusalCode(err, approval.VotedAlready):
+		appendHintToRefusal(err, wayToProceedAlone)
 	}
 	return err
+}
+
+func appendHintToRefusal(err error, hint string) {
+	if refusal, isRefusal := errors.AsType[*approval.Refusal](err); isRefusal {
+		refusal.UserError.Hint = answer.JoinNonEmpty(" ", refusal.UserError.Hint, hint)
+	}
 }
 
 // addHelpersToRefusal may ask Slack for names, so it runs after the transaction that has refused.
@@ -307,14 +322,6 @@ func rejectForm(q approval.Request) *chat.Form {
 		Title: formTitle("Reject", q), SubmitLabel: answer.Reject, IsMultiline: true, MaxInputLength: approval.MaxReason,
 		Lead:       fmt.Sprintf("“%s” will not run.", requests.PlanTitle(q)),
 		FieldLabel: "Why", FieldHint: "The requester will read this.",
-	}
-}
-
-func breakGlassForm(q approval.Request) *chat.Form {
-	return &chat.Form{
-		Title: formTitle("Break glass", q), SubmitLabel: answer.BreakGlass, IsMultiline: true, MaxInputLength: approval.MaxReason,
-		Lead:       fmt.Sprintf("“%s” (%s) will run without another approval.", requests.PlanTitle(q), q.Target.Environment),
-		FieldLabel: "Why it cannot wait", FieldHint: "All approvers will read this. The audit log keeps it.",
 	}
 }
 

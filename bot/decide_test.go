@@ -49,7 +49,8 @@ func TestApprovingDestructiveChangeRequiresTypingDatabaseName(t *testing.T) {
 	expectEqual(t, "and nothing", w.submitForm("U0LEE", "  "), "fault: The field is empty. Write one sentence.")
 	expectEqual(t, "and the right one, with a capital and blanks around it", w.submitForm("U0LEE", " Orders\n"), "")
 	expectEqual(t, "one approval", w.describeState(1)+" "+listVoters(w.requireFirstRequest(t, approval.Pending)), "pending U0LEE")
-	expectEqual(t, "lee sends it again", w.submitForm("U0LEE", "orders"), "fault: You have already approved this. 1 more must approve.")
+	expectEqual(t, "lee sends it again", w.submitForm("U0LEE", "orders"),
+		"fault: You have already approved this. 1 more must approve. If it cannot wait, press Break glass on the card.")
 	expectEqual(t, "ben submits lee's form", w.submitForm("U0BEN", "orders"), "fault: Only U0LEE or U0MIA can decide this.")
 	w.pressCardButton("U0MIA", "approve", 1)
 	expectEqual(t, "mia approves", w.submitForm("U0MIA", "orders"), "")

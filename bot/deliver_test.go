@@ -28,7 +28,8 @@ func TestOneCardIsUpdatedFromRequestToOutcome(t *testing.T) {
 		id := p.newRequest(t)
 		p.deliverAll(t)
 		expectEqual(t, "asked", p.workspace.formatChannel("C0GENERAL"),
-			"✋ Up orders / @U0ANA requests this for orders (production). [Approve] [Reject] [Withdraw] [Show plan]")
+			"✋ Up orders / @U0ANA requests this for orders (production). "+
+				"[Approve] [Reject] [Withdraw] [Break glass] [Show plan]")
 		card := p.workspace.messages[0]
 		if want := "@U0LEE or @U0MIA, please decide by 2000-01-01 01:00"; !strings.Contains(card.text, want) {
 			t.Errorf("card = %s, want %q", card.text, want)
@@ -98,7 +99,8 @@ func TestRequestTransitionsNotifyRequesterOrRemindApprovers(t *testing.T) {
 		{"an automatic approval causes no message", func(r *approval.Request) { r.RequiredApprovals = approval.RequiredApprovals{} }, func(p *deliveryFixture, _ approval.RequestID) {}, "U0ANA", ""},
 		{"the reminder mentions the approvers", nil, func(p *deliveryFixture, id approval.RequestID) {
 			p.applyTransition(id, func(r approval.Request, now time.Time) (approval.Transition, error) { return r.Remind(now) })
-		}, "C0GENERAL", "✋ Up orders / @U0ANA requests this for orders (production). [Approve] [Reject] [Withdraw] [Show plan]\n" +
+		}, "C0GENERAL", "✋ Up orders / @U0ANA requests this for orders (production). " +
+			"[Approve] [Reject] [Withdraw] [Break glass] [Show plan]\n" +
 			"in thread 1.0: ⏰ Reminder: Up orders / Request #1 for orders (production) is still pending. Needs 1 approval from leads by 2000-01-01 01:00:00 UTC. @U0LEE, @U0MIA"},
 	}
 	for _, tt := range tests {

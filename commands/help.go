@@ -21,11 +21,14 @@ func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Comman
 	})
 }
 
-// helpView explains the wanted command. wanted may also be empty, "all", or the first word of several commands.
+// helpView explains the wanted command. wanted may also be empty, "all", a topic, or the first word of several
+// commands.
 func (t Tools) helpView(asker command.Asker, commands []command.CommandInfo, wanted string) answer.View {
 	switch wanted {
 	case "":
 		return t.helpStartView(asker)
+	case command.BreakGlassTopic:
+		return t.breakGlassHelpView(asker)
 	case command.EveryCommand:
 		view := commandListView(commands)
 		view.Short = t.mainCommandsShort(commands)

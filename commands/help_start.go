@@ -64,6 +64,9 @@ func (t Tools) helpStartView(asker command.Asker) answer.View {
 			if call, ok := t.buildExampleCall(asker, entry.info); ok {
 				section.Lines = append(section.Lines, answer.Textf("%s  %v", entry.purpose, answer.LiteralSpan(prompt+command.FormatCall(call))))
 			}
+			if entry.info.Path == command.RequestsInfo.Path {
+				section.Lines = append(section.Lines, t.listBreakGlassHelpLines(asker, prompt)...)
+			}
 		}
 		if len(section.Lines) > 0 {
 			view.AddSection(section)

@@ -59,7 +59,8 @@ type withdrawArguments struct {
 func addChangeTools(server *mcp.Server, commands []command.CommandInfo, desk ChangeDesk) {
 	mcp.AddTool(server, &mcp.Tool{
 		Name: "ask", Title: "Request a change",
-		Description: "Requests a change and returns its number and plan at once. Another person than your user must approve it in Slack. " +
+		Description: "Requests a change and returns its number and plan at once. " +
+			"Another person than your user must approve it in Slack, unless your user may press Break glass. " +
 			"Then dbbot runs it. Use wait to read the outcome. If many statements must change rows, request a series first: " +
 			"one approval covers all, and ask runs each and returns its outcome. Give sql, or one of these commands:\n" +
 			listUsages(commands, true),

@@ -25,6 +25,9 @@ var (
 // EveryCommand replaces the name of a command in /db help all.
 const EveryCommand = "all"
 
+// BreakGlassTopic replaces the name of a command in /db help break glass.
+const BreakGlassTopic = "break glass"
+
 func (c CommandInfo) TakesDatabase() bool { return c.HasArg(DatabaseArg) || c.HasArg(DatabasesArg) }
 
 const (

@@ -127,7 +127,7 @@ func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) e
 func (c CommandSet) replaceCommandArgWithPath(v *command.Values, arg command.Arg) error {
 	text := v.Word(arg.Name)
 	isPath := slices.ContainsFunc(c.commands, func(command command.Command) bool { return strings.HasPrefix(command.Path+" ", text+" ") })
-	if text == command.EveryCommand || isPath {
+	if text == command.EveryCommand || text == command.BreakGlassTopic || isPath {
 		return nil
 	}
 	words, err := splitWords(text)

@@ -85,10 +85,23 @@ func (c CommandSet) parseWords(line string) ([]Word, error) {
 	}
 	words, err := splitWords(line)
 	words = c.replaceSpelling(c.splitDatabaseLists(removeMentionAndChatMarks(words)))
+	words = replaceBreakGlassQuestion(words)
 	if err == nil && len(words) == 0 {
 		words = []Word{{Text: command.HelpInfo.Path}}
 	}
 	return words, err
+}
+
+// breakGlassQuestion matches the name of the button or of its setting, also after "help".
+var breakGlassQuestion = lazyregexp.New(`(?i)^(?:help )?break(?: the |[ _-]?)glass$`)
+
+// replaceBreakGlassQuestion turns a question for Break glass, which is no command, into the call of its help page.
+func replaceBreakGlassQuestion(words []Word) []Word {
+	text := strings.Join(ops.Map(words, func(w Word) string { return w.Text }), " ")
+	if !breakGlassQuestion.MatchString(text) {
+		return words
+	}
+	return []Word{{Text: command.HelpInfo.Path}, {Text: command.BreakGlassTopic, Quoted: true}}
 }
 
 // replaceSpelling puts the path of a command in place of its spelling, at the beginning or after "help". Elsewhere the same words

@@ -17,6 +17,9 @@ const (
 	maxMentionedApprovers = 120
 )
 
+// BreakGlassCommand turns Break glass on, at a terminal of dbbot's machine.
+const BreakGlassCommand = "dbbot init --break-glass"
+
 // DescribeTarget names a database and its environment: "orders (production)".
 func DescribeTarget(target ops.Target) answer.Text {
 	name := answer.Text{answer.StrongSpan(target.Database)}

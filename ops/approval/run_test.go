@@ -277,3 +277,13 @@ func TestLateVoteRefusalNamesWhoDecided(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestStartsAfterBreakGlassThatThePolicyAllowedLater(t *testing.T) {
+	t.Parallel()
+	r := requestAfter(t, requireLeads(2), breakGlass(lee, "mia is away"), claimRequest)
+	r.RequiredApprovals.AllowsBreakGlass = false
+
+	if m, err := r.Start(r.Fence, r.Digest, noon.Add(time.Minute)); err != nil || m.After.State != approval.Running {
+		t.Errorf("state = %q, error = %v; want running", m.After.State, err)
+	}
+}

@@ -192,11 +192,13 @@ func (r RequiredApprovals) isValid() bool {
 }
 
 // hasRequiredApprovals reports whether the request may run: enough people other than the requester have approved, one person broke the
-// glass, or nobody else must approve.
+// glass, or nobody else must approve. The policy may have allowed Break glass only after the request was made, so the
+// check before the run asks the policy for that.
 func (r Request) hasRequiredApprovals() bool {
 	required := r.RequiredApprovals
 	needsNobody := required.Count == 0 || required.RequesterSuffices
-	brokeGlass := r.BrokeGlass && required.AllowsBreakGlass
+	hasReason := func(v Vote) bool { return v.By == r.DecidedBy && v.Approves && v.Why != "" }
+	brokeGlass := r.BrokeGlass && slices.ContainsFunc(r.Votes, hasReason)
 	return required.isValid() && (needsNobody || brokeGlass || r.CountApprovals() >= required.Count)
 }
 

@@ -52,7 +52,7 @@ func (r Request) Approve(v Voter, now time.Time) (Transition, error) {
 		return Transition{}, refusal
 	}
 	if slices.ContainsFunc(r.Votes, func(old Vote) bool { return old.By == v.ID && old.Approves }) {
-		return Transition{}, newRefusal(actionApprove, "voted already", "You have already approved this.",
+		return Transition{}, newRefusal(actionApprove, VotedAlready, "You have already approved this.",
 			fmt.Sprintf("%d more must approve.", r.RequiredApprovals.Count-r.CountApprovals()))
 	}
 	t := r.newPersonTransition(EventVoted, v)
@@ -197,6 +197,9 @@ const Unidentified = "unseen"
 
 // OwnRequest is the code of a refusal to the requester, whose vote does not count.
 const OwnRequest = "own request"
+
+// VotedAlready is the code of a refusal to a person whose approval is already counted.
+const VotedAlready = "voted already"
 
 // RefuseMisplacedButton refuses a click whose token belongs to another message, or to another person's home tab: the button was copied,
 // forwarded or made up.

@@ -116,14 +116,14 @@ func (p Policy) approvalsForPerson(c *RequiredApprovals, user string, rosters Ro
 	return &required
 }
 
-// ForAgent returns the approvals that a change by a coding agent needs. Another person than the agent's owner must always approve: if the
-// policy does not say who, then somebody who could request the change.
+// ForAgent returns the approvals that a change by a coding agent needs. A person must always decide: if the policy
+// does not say who, then somebody who could request the change. The agent's owner can do so only with Break glass.
 func (r *RequiredApprovals) ForAgent(rule Rule) *RequiredApprovals {
 	if r == nil {
 		return &RequiredApprovals{By: slices.Clone(rule.Allow), Count: 1, Within: defaultApprovalTimeout}
 	}
 	required := *r
-	required.Alone, required.BreakGlass = false, false
+	required.Alone = false
 	return &required
 }
 

@@ -151,7 +151,7 @@ func (v *validator) checkEnoughApprovers(path string, requiredCount int, approve
 	}
 }
 
-// checkApprovalExceptions finds exceptions that would make approvals meaningless, or that have no effect.
+// checkApprovalExceptions finds exceptions that would make approvals meaningless.
 func (v *validator) checkApprovalExceptions(path string, a RequiredApprovals) {
 	mayEveryoneApprove := slices.Contains(a.By, Everyone)
 	if a.Alone && mayEveryoneApprove {
@@ -160,10 +160,6 @@ func (v *validator) checkApprovalExceptions(path string, a RequiredApprovals) {
 	}
 	if a.BreakGlass && mayEveryoneApprove {
 		v.addFault(path+".break_glass", "true", "lets everyone approve their own requests", "Name the groups under by, or remove break_glass.")
-	}
-	if a.Alone && a.BreakGlass && a.Count == 1 && !mayEveryoneApprove {
-		v.addFault(path+".break_glass", "true", "has no effect: with alone, the same people need no approval",
-			"Remove one of the two.")
 	}
 }
 

@@ -91,7 +91,6 @@ func TestPolicyValidationReportsEachFaultWithPathAndFix(t *testing.T) {
 		{"approval for reading", "policy: [{environments: [a], read: {allow: [everyone], approve: {by: [everyone], count: 1}}}]", "policy[0].read.approve", "need no approval"},
 		{"everyone alone", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 1, alone: true}}}]", "policy[0].change.approve.alone", "nothing needs approval"},
 		{"everyone may break the glass", "policy: [{environments: [a], change: {allow: [everyone], approve: {by: [everyone], count: 2, break_glass: true}}}]", "policy[0].change.approve.break_glass", "approve their own requests"},
-		{"glass for those who need nobody", "groups: {g: {users: [U0ONE]}}\npolicy: [{environments: [a], change: {allow: [g], approve: {by: [g], count: 1, alone: true, break_glass: true}}}]", "policy[0].change.approve.break_glass", "the same people need no approval"},
 		{"an empty group", "groups: {g: {}}", "groups.g", "the group is empty"},
 		{"a handle for an id", `groups: {g: {users: ["@ana"]}}`, "groups.g.users[0]", `"@ana" is not a Slack member id`},
 		{"a handle for a user group", `groups: {g: {usergroups: ["@engineers"]}}`, "groups.g.usergroups[0]", "begins with S"},
@@ -117,6 +116,7 @@ func TestPolicyValidationAcceptsAloneAndBreakGlass(t *testing.T) {
 		{"{by: [leads], count: 1}", false, false},
 		{"{by: [leads], count: 1, alone: true}", true, false},
 		{"{by: [leads], count: 1, break_glass: true}", false, true},
+		{"{by: [leads], count: 1, alone: true, break_glass: true}", true, true}, // for the requests of agents
 		{"{by: [leads], count: 2, alone: true, break_glass: true}", true, true},
 		{"{by: [leads], count: 2, alone: false, break_glass: false}", false, false},
 	} {

@@ -41,7 +41,7 @@ policy:
     destroy: {allow: [engineers], approve: {by: [engineers, leads], count: 1}}
     # Under approve, you can add:
     #   alone: true          approvers need nobody else for their own requests
-    #   break_glass: true    one approver can approve alone, with a written reason that all approvers get
+    #   break_glass: true    one approver can approve alone, also for their agent. All approvers get the reason
 
 databases:
   - name: orders                           # what people type

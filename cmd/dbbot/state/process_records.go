@@ -9,6 +9,7 @@ import (
 
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/version"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/job"
@@ -35,11 +36,15 @@ func (s *storeWithQueue) recordProcessStart(ctx context.Context, cfg config.Conf
 		return err
 	}
 	digest := cfg.PolicyDigest()
-	if last.Seq != 0 && last.PolicyDigest != digest {
-		if err := s.Store.RedrawPendingCards(ctx); err != nil { // they name the approvers
+	hasNewPolicy := last.Seq != 0 && last.PolicyDigest != digest
+	hasNewVersion := last.Seq != 0 && last.Version != version.String()
+	if hasNewPolicy || hasNewVersion { // both decide about the approvers and the buttons of a card
+		if err := s.Store.RedrawPendingCards(ctx); err != nil {
 			return err
 		}
+	}
 
+	if hasNewPolicy {
 		change := audit.Entry{Event: audit.Reconfigured, Detail: fmt.Sprintf("rules %s, before %s", digest, last.PolicyDigest)}
 		if err := s.Store.RecordAuditEntry(ctx, change); err != nil {
 			return err
