@@ -246,7 +246,9 @@ func (s storedViews) buildEndedCard(facts CardFacts) answer.View {
 	card.Lead = describeEnd(r, outcome.Lead)
 	card.AddParagraph(ops.NoSeverity, describeBrokenGlass(r))
 
-	card.Parts = slices.Concat(card.Parts, outcome.Parts, s.choiceParts())
+	card.Parts = append(card.Parts, outcome.Parts...)
+	s.addStatementAndReason(card)
+	card.Parts = append(card.Parts, s.choiceParts()...)
 	if facts.FollowUp != nil {
 		card.AddSections(AsParagraph(*facts.FollowUp))
 	}

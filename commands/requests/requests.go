@@ -113,6 +113,7 @@ func requestListShort(scope string, list []approval.Request, links map[approval.
 	for _, r := range append(open, ended...)[:min(len(list), maxShortRequests)] {
 		paragraph := ListParagraph(r, links[r.ID])
 		paragraph.Lines[0] = answer.Textf("%v · %v", DescribeTarget(r.Target), paragraph.Lines[0])
+		paragraph.Lines = append(paragraph.Lines, listStatementLines(r)...)
 		paragraph.Buttons = undoButtons(r, list)
 		short.AddSections(paragraph)
 	}
