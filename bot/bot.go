@@ -140,7 +140,7 @@ func (b *Bot) CountAnswers() (answering int, answered int64) {
 // is sent.
 func (b *Bot) AnswerQuestionPrivately(ctx context.Context, in Invocation) {
 	r := b.newInteraction(ctx, "command", in.Who, in.Location, in.ReceivedAt)
-	r.sendWaitingMessage = r.replyWhileWaiting
+	r.sendWaitingMessage, r.canSendFiles = r.replyWhileWaiting, b.Messenger != nil
 	charts := &chartUpload{interaction: r}
 	defer charts.postChartsAfterAnswer() // runs after the answer is sent and counted
 	defer r.finishAndLog()

@@ -40,6 +40,7 @@ type interaction struct {
 	err         error     // nil if the user got an answer
 
 	sendWaitingMessage sendFunc       // nil for terminals and agents, which simply wait
+	canSendFiles       bool           // the person has asked a question in Slack, and gets a private answer
 	waitingMessage     *chat.Location // the next reply replaces it; nil if none was sent, or if Slack cannot replace it
 }
 

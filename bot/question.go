@@ -194,6 +194,9 @@ func (i *interaction) runQuestion(call command.BoundCall, asker command.Asker, t
 		activity = "reading " + command.NameDatabases(ops.Map(targets, func(t ops.Target) string { return t.Database }))
 	}
 
+	if i.canSendFiles {
+		asker.SendFile = i.sendFileToAsker
+	}
 	asker.PartialAnswer = command.NewPartialAnswer(targets)
 	defer i.showProgress(asker.PartialAnswer, answer.Textf("%s %s. The answer follows.", WaitingText, activity))()
 

@@ -57,19 +57,23 @@ func (t Tools) areQueriesOn(target ops.Target) bool {
 
 // listRules returns the policy's rules that can allow something on a database.
 func (t Tools) listRules(target ops.Target) []ops.Risk {
-	if t.areQueriesOn(target) {
+	switch {
+	case !t.areQueriesOn(target):
+		return ops.Risks()
+	case len(t.Policy.Rule(policy.ExportRows, target).Allow) == 0:
 		return append(ops.Risks(), policy.QueryRows)
 	}
-	return ops.Risks()
+	return append(ops.Risks(), policy.QueryRows, policy.ExportRows)
 }
 
 // riskActivities says in everyday words what each risk allows.
 var riskActivities = map[ops.Risk]string{
-	ops.RiskRead:     "ask questions",
-	ops.RiskOperate:  "take backups and cancel queries",
-	ops.RiskChange:   "change rows, schema or releases",
-	ops.RiskDestroy:  "do things that can lose data",
-	policy.QueryRows: "read rows with /db query",
+	ops.RiskRead:      "ask questions",
+	ops.RiskOperate:   "take backups and cancel queries",
+	ops.RiskChange:    "change rows, schema or releases",
+	ops.RiskDestroy:   "do things that can lose data",
+	policy.QueryRows:  "read rows with /db query",
+	policy.ExportRows: "get rows as a CSV file",
 }
 
 // permissionsShort says what the asker can do. Databases with the same permissions share a paragraph.

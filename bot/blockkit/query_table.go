@@ -155,7 +155,9 @@ func describeOmittedValues(t *answer.Table, shownRows, shownColumns int, hasCutV
 		rest := answer.FormatGroupedCount(int64(omitted), "row") + ops.Plural(omitted, " is", " are")
 		sentences = append(sentences, fmt.Sprintf(format, ops.FormatCount(shownRows, "row"), rest))
 	}
-	if hasCutValues {
+	if isOnlyValue := len(t.Values) == 1 && len(t.Columns) == 1; hasCutValues && isOnlyValue {
+		sentences = append(sentences, "The value is cut. A CSV file has all of it, if the policy allows exports.")
+	} else if hasCutValues {
 		sentences = append(sentences, "Values that end with … are cut. Select one alone to see more of it.")
 	}
 	if omitted := t.Columns[shownColumns:]; len(omitted) > 0 {

@@ -3,6 +3,8 @@
 package chat
 
 import (
+	"io"
+
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
@@ -37,6 +39,10 @@ type Attachment struct {
 	Title   string
 	AltText string // describes a picture to people who cannot see it
 	Content []byte
+
+	// Stream replaces Content for a large file. It has StreamSize bytes, and is read once.
+	Stream     io.Reader
+	StreamSize int
 }
 
 // Location says where somebody typed a command or pressed a button. dbbot answers there.

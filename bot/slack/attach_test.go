@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +35,44 @@ func TestAttachFilesUploadsIntoCardsThread(t *testing.T) {
 	defer got.Body.Close()
 	if body, err := io.ReadAll(got.Body); err != nil || string(body) != content {
 		t.Errorf("the file has %d bytes, want %d; %v", len(body), len(content), err)
+	}
+}
+
+func TestStreamedFileReachesDirectMessages(t *testing.T) {
+	t.Parallel()
+	w := newFakeSlack(t, nil)
+	const content = "id\n1\n"
+	attachment := chat.Attachment{Name: "rows.csv", Stream: strings.NewReader(content), StreamSize: len(content)}
+	if err := w.client.AttachFiles(t.Context(), chat.MessageLocation{Channel: "U0BEN"}, attachment); err != nil {
+		t.Fatal(err)
+	}
+
+	channel, err := w.client.openDirectMessagesIfPerson(t.Context(), "U0BEN")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := w.lastMessage("U0BEN", channel, ""); len(m.Files) != 1 || m.Files[0]["name"] != "rows.csv" {
+		t.Errorf("Ben sees %+v, want rows.csv", m)
+	}
+}
+
+func TestUploadIsNotLimitedByCallTimeout(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(respondWith(200, "OK"))
+	defer server.Close()
+	client := newHTTPClient()
+	client.client.Timeout = time.Nanosecond
+
+	request, err := http.NewRequestWithContext(withoutCallTimeout(t.Context()), http.MethodPost, server.URL, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := client.Do(request)
+	if err == nil {
+		err = response.Body.Close()
+	}
+	if err != nil {
+		t.Errorf("error = %v, want none", err)
 	}
 }
 

@@ -45,9 +45,21 @@ func newHTTPClient() *httpClient {
 	}}
 }
 
+type ownTimeoutKey struct{}
+
+// withoutCallTimeout is for an upload, whose time depends on its size. ctx must have a deadline.
+func withoutCallTimeout(ctx context.Context) context.Context {
+	return context.WithValue(ctx, ownTimeoutKey{}, true)
+}
+
 // Do sends the request once. slack-go retries it if retryPolicy allows that.
 func (h *httpClient) Do(request *http.Request) (*http.Response, error) {
-	response, connected, err := ops.SendHTTP(h.client, request)
+	client := *h.client
+	if request.Context().Value(ownTimeoutKey{}) != nil {
+		client.Timeout = 0
+	}
+
+	response, connected, err := ops.SendHTTP(&client, request)
 	if err != nil && !connected {
 		return nil, notSentError{err}
 	}

@@ -1,6 +1,7 @@
 package slack
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -96,8 +97,15 @@ func (c *Client) fetchPermalink(ctx context.Context, at chat.MessageLocation) st
 }
 
 // AttachFiles attaches files in the thread of a message. Slack needs three steps: two for each file, which nobody sees, and a last one that
-// shows all files.
+// shows all files. Without a timestamp, the files become a new message. The channel may then be the id of a person.
 func (c *Client) AttachFiles(ctx context.Context, to chat.MessageLocation, files ...chat.Attachment) error {
+	openCtx, cancelOpen := context.WithTimeout(ctx, messageTimeout)
+	defer cancelOpen()
+	channel, err := c.openDirectMessagesIfPerson(openCtx, to.Channel)
+	if err != nil {
+		return classifyUploadError(err)
+	}
+
 	uploads := make([]slackgo.FileSummary, len(files))
 	for i, file := range files {
 		upload, err := c.uploadUnsharedFile(ctx, file)
@@ -109,29 +117,40 @@ func (c *Client) AttachFiles(ctx context.Context, to chat.MessageLocation, files
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	response, err := c.web.CompleteUploadExternalContext(ctx, slackgo.CompleteUploadExternalParameters{
-		Files: uploads, Channel: to.Channel, ThreadTimestamp: to.Timestamp,
+		Files: uploads, Channel: channel, ThreadTimestamp: to.Timestamp,
 	})
 	hasFiles := err == nil && len(response.Files) > 0
 	return classifyError(checkResponse("files.completeUploadExternal", err, hasFiles, "the answer names no file"))
 }
 
 func (c *Client) uploadUnsharedFile(ctx context.Context, file chat.Attachment) (slackgo.FileSummary, error) {
-	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
+	content, size := file.Stream, file.StreamSize
+	if content == nil {
+		content, size = bytes.NewReader(file.Content), len(file.Content)
+	}
+
+	transferTime := time.Duration(size/minUploadBytesPerSecond) * time.Second
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout+transferTime)
 	defer cancel()
 	upload, err := c.web.GetUploadURLExternalContext(ctx, slackgo.GetUploadURLExternalParameters{
-		FileName: file.Name, FileSize: len(file.Content), AltTxt: ops.Printable(file.AltText, maxAltTextLength),
+		FileName: file.Name, FileSize: size, AltTxt: ops.Printable(file.AltText, maxAltTextLength),
 	})
 	err = checkResponse("files.getUploadURLExternal", err, err == nil && upload.FileID != "", "the answer names no file")
 	if err != nil {
 		return slackgo.FileSummary{}, classifyUploadError(err)
 	}
-	err = c.web.UploadToURL(ctx, slackgo.UploadToURLParameters{UploadURL: upload.UploadURL, Filename: file.Name, Content: string(file.Content)})
+	err = c.web.UploadToURL(withoutCallTimeout(ctx), slackgo.UploadToURLParameters{
+		UploadURL: upload.UploadURL, Filename: file.Name, Reader: content,
+	})
 	if err != nil {
 		err = hideUploadURL(upload.UploadURL, withoutURL(err))
 		return slackgo.FileSummary{}, classifyUploadError(explainError("the upload", err))
 	}
 	return slackgo.FileSummary{ID: upload.FileID, Title: file.Title}, nil
 }
+
+// minUploadBytesPerSecond gives 50 MB three minutes.
+const minUploadBytesPerSecond = 300_000
 
 // maxAltTextLength is Slack's limit, in characters.
 const maxAltTextLength = 1000

@@ -1,15 +1,12 @@
 package answer
 
 import (
-	"bytes"
-	"encoding/csv"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
 // maxMessageRows is how many rows of a table a message shows. An attached file contains all rows.
@@ -55,36 +52,34 @@ func LongTableFiles(v View) (files []TableFile) {
 	for _, part := range v.Parts {
 		if t := part.Table; t != nil && len(t.Rows) > maxMessageRows {
 			title := strings.TrimSpace(v.Title + " " + t.Title)
-			files = append(files, TableFile{Name: fileNameFromTitle(title) + ".csv", Title: title, CSV: t.formatCSV()})
+			files = append(files, TableFile{Name: FileNameFromTitle(title) + ".csv", Title: title, CSV: t.formatCSV()})
 		}
 	}
 	return files
 }
 
-// formatCSV formats a table as described in RFC 4180, in UTF-8, with the exact values of all cells.
+// formatCSV formats a table in UTF-8, with the exact values of all cells.
 func (t Table) formatCSV() []byte {
-	var b bytes.Buffer
-	header := ops.Map(t.Columns, func(c Column) string { return escapeFormulas(c.Name) })
-	rows := t.formatCells(func(cell Text) string { return escapeFormulas(exactValues(cell)) })
-	_ = csv.NewWriter(&b).WriteAll(append([][]string{header}, rows...)) // writing to memory cannot fail
-	return b.Bytes()
-}
-
-// escapeFormulas prevents a spreadsheet from running names of a database as formulas (OWASP, CSV injection). It also escapes a
-// formula after a separator inside the cell, because in some countries spreadsheets split cells at semicolons.
-func escapeFormulas(cell string) string {
-	cell = formulaAfterSeparator.ReplaceAllString(cell, "$1'$2")
-	if cell == "" || !strings.ContainsAny(cell[:1], "=+-@\t\r") || numberPattern.MatchString(cell) {
-		return cell
+	file := AppendCSVLine(nil, ops.Map(t.Columns, func(c Column) []byte { return toCSVCell(c.Name) }))
+	for _, row := range t.formatCells(exactValues) {
+		file = AppendCSVLine(file, ops.Map(row, toCSVCell))
 	}
-	return "'" + cell
+	return file
 }
 
-// formulaAfterSeparator matches the beginning of a formula if the cell is split at a semicolon or a tab.
-var formulaAfterSeparator = lazyregexp.New(`([;\t])([=+@-])`)
+// toCSVCell leaves empty cells without quotes, and writes a growth such as +5 as a plain number.
+func toCSVCell(text string) []byte {
+	if numberPattern.MatchString(text) {
+		text = strings.TrimPrefix(text, "+")
+	}
+	if text == "" {
+		return nil
+	}
+	return []byte(text)
+}
 
-// fileNameFromTitle keeps the letters, digits and underscores of a title.
-func fileNameFromTitle(title string) string {
+// FileNameFromTitle keeps the letters, digits and underscores of a title.
+func FileNameFromTitle(title string) string {
 	words := strings.FieldsFunc(strings.ToLower(title), func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_'
 	})

@@ -43,7 +43,7 @@ func TestAnswerJSONHasExactSizesAndTimesWhileTextIsRounded(t *testing.T) {
 // Spreadsheets that separate cells by semicolons must not find a formula after one.
 func TestCSVEscapesFormulasAfterSeparators(t *testing.T) {
 	for cell, want := range map[string]string{"a;=1+1": "a;'=1+1", "a\t@SUM(1)": "a\t'@SUM(1)", "=1;-1": "'=1;'-1", "a; b": "a; b", "-1.5": "-1.5"} {
-		if got := escapeFormulas(cell); got != want {
+		if got := string(escapeFormulas([]byte(cell))); got != want {
 			t.Errorf("%q: got %q, want %q", cell, got, want)
 		}
 	}

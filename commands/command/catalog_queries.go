@@ -5,6 +5,12 @@ import "github.com/dbbot/dbbot/ops"
 // CopyArg names a restored copy of the database.
 const CopyArg = "copy"
 
+// FormatArg with the value CSVFormat asks for the rows of a query as a file.
+const (
+	FormatArg = "format"
+	CSVFormat = "csv"
+)
+
 var QueryInfo = declare(CommandInfo{
 	Path: "query", Chapter: "One statement", Risk: ops.RiskRead, Needs: NeedsQueries,
 	Summary: "run one SELECT, and see its rows privately",
@@ -13,6 +19,7 @@ var QueryInfo = declare(CommandInfo{
 		{Name: StatementArg, Kind: WordArg, Hint: "one SELECT"},
 		{Name: "database", Kind: DatabaseArg, Hint: "where it runs"},
 		{Name: CopyArg, Kind: NamedArg, Optional: true, Hint: "read this copy that /db restore has made"},
+		{Name: FormatArg, Kind: NamedArg, Hint: "csv sends the rows as a file. Buttons fill this in"},
 	},
 })
 

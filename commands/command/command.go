@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -120,6 +121,16 @@ type Asker struct {
 	// CheckPermission says whether the person may run commands of this risk on a database. If not, explanation is the reason. If so,
 	// explanation is the condition ("if one of leads approves"), or empty.
 	CheckPermission func(risk ops.Risk, target ops.Target) (allowed bool, explanation string)
+	// SendFile gives a file to this person alone. It is nil if the asker cannot receive files, like a coding agent.
+	SendFile func(ctx context.Context, file File) error
+}
+
+// File is a result that is too large for an answer.
+type File struct {
+	Name    string // with its extension
+	Title   string
+	Content io.Reader
+	Size    int // in bytes
 }
 
 // Question is a command that only reads. dbbot answers at once, and only to the person who asked.

@@ -157,9 +157,10 @@ var commandPhrases = []commandPhrase{
 		Phrases:     []string{"how many came", "how many today", "how many have", "how many signed up"},
 	},
 	{
-		Path:        command.BackupListInfo.Path,
-		Explanation: "dbbot does not export rows. It can restore a backup into a new database next to the live one.",
-		Phrases:     []string{"clone", "copy", "export", "csv"},
+		Path: command.BackupListInfo.Path,
+		Explanation: "For a CSV file, type /db query and a SELECT, and press Send as CSV. The policy must allow exports. " +
+			"For a copy, dbbot can restore a backup into a new database.",
+		Phrases: []string{"clone", "copy", "export", "csv"},
 	},
 	{Path: command.MigratePlanInfo.Path, Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{
 		"reset", "seed", "wipe", "prisma migrate reset", "supabase db reset", "migrate -database drop",

@@ -1,5 +1,5 @@
 // Package queries has the commands that read rows of the application, and that grant the columns for this. Read
-// query.go first. rows.go shows a result, and grants.go is the request for new columns.
+// query.go first. rows.go shows a result, export.go sends it as a file, and grants.go is the request for new columns.
 package queries
 
 import (
@@ -21,18 +21,40 @@ import (
 const auditTimeout = 3 * time.Second
 
 type queryArgs struct {
-	sql      string
-	target   ops.Target
-	copyName string // empty for the live database
+	sql       string
+	target    ops.Target
+	copyName  string // empty for the live database
+	wantsFile bool
+}
+
+func parseQueryArgs(v command.Values) (queryArgs, []ops.Target, error) {
+	format := v.Word(command.FormatArg)
+	if format != "" && format != command.CSVFormat {
+		return queryArgs{}, nil, &ops.Error{Message: "The only format of a query is csv.", Hint: "Leave it out."}
+	}
+
+	return queryArgs{
+		sql: v.Word(command.StatementArg), target: v.Databases()[0], copyName: v.Word(command.CopyArg),
+		wantsFile: format == command.CSVFormat,
+	}, v.Databases(), nil
+}
+
+func (a queryArgs) toCall() ops.CommandCall {
+	call := command.QueryInfo.Call(a.sql, a.target.Database)
+	if a.copyName != "" {
+		call.Args[command.CopyArg] = a.copyName
+	}
+	if a.wantsFile {
+		call.Args[command.FormatArg] = command.CSVFormat
+	}
+	return call
 }
 
 // QueryCommand runs one SELECT, and shows its rows only to the person who asked.
 func QueryCommand(t Tools) command.Command {
 	c := command.QuestionCommand(command.Question[queryArgs]{
 		CommandInfo: command.QueryInfo,
-		Parse: func(v command.Values) (queryArgs, []ops.Target, error) {
-			return queryArgs{v.Word(command.StatementArg), v.Databases()[0], v.Word(command.CopyArg)}, v.Databases(), nil
-		},
+		Parse:       parseQueryArgs,
 		Answer: func(ctx context.Context, asker command.Asker, args queryArgs, _ []ops.Target) (answer.View, error) {
 			view, err := t.answerQuery(ctx, asker, args)
 			return view, addNextStep(err, args)
@@ -56,6 +78,10 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 		return answer.View{}, err
 	}
 
+	if args.wantsFile {
+		return t.exportRows(ctx, asker, args, statement)
+	}
+
 	result, err := t.Service.Run(ctx, args.target.Database, statement)
 	outcome := "failed"
 	if result.Plan != nil {
@@ -63,10 +89,7 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 	} else if err == nil {
 		outcome = ops.FormatCount(len(result.Rows), "row")
 	}
-	if args.copyName != "" {
-		outcome += " in the copy " + args.copyName
-	}
-	if auditErr := t.recordQuery(ctx, asker, args.target, statement, outcome); auditErr != nil {
+	if auditErr := t.recordQuery(ctx, asker, args, statement, outcome); auditErr != nil {
 		return answer.View{}, auditErr // instead of the error of the query, which can contain values, too
 	}
 
@@ -76,7 +99,10 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 	if result.Plan != nil {
 		return planView(result, args)
 	}
-	return rowsView(result, args.target, args.copyName), nil
+
+	view := rowsView(result, args.target, args.copyName)
+	t.offerExport(&view, asker, args, result)
+	return view, nil
 }
 
 // addNextStep gives an error the button that corrects a name or requests the grants.
@@ -86,10 +112,8 @@ func addNextStep(err error, args queryArgs) error {
 	switch {
 	case !isExplained:
 	case isCorrected:
-		call := command.QueryInfo.Call(correction.SQL, args.target.Database)
-		if args.copyName != "" {
-			call.Args[command.CopyArg] = args.copyName
-		}
+		args.sql = correction.SQL
+		call := args.toCall()
 		problem.Suggestions = []ops.Suggestion{{Name: "Use " + answer.ShortName(strings.Join(correction.Names, " and ")), Call: call}}
 	case errors.Is(err, query.ErrNotGranted) && args.copyName != "":
 		problem.Hint = "A copy has the grants from the time of its data."
@@ -122,6 +146,8 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 		refusal.Message = reason
 	case t.Audit == nil:
 		refusal.Hint = "They need the audit log. dbbot's operator can run dbbot check to see what is missing."
+	case args.wantsFile:
+		return t.checkExportPermission(asker, target)
 	default:
 		return nil
 	}
@@ -137,12 +163,16 @@ func explainCall(args queryArgs) ops.CommandCall {
 
 // recordQuery must succeed before anybody sees the result.
 func (t Tools) recordQuery(
-	ctx context.Context, asker command.Asker, target ops.Target, statement query.Statement, outcome string,
+	ctx context.Context, asker command.Asker, args queryArgs, statement query.Statement, outcome string,
 ) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 	defer cancel()
 
-	person := asker.Person
+	if args.copyName != "" {
+		outcome += " in the copy " + args.copyName
+	}
+
+	person, target := asker.Person, args.target
 	err := t.Audit.RecordAuditEntry(ctx, audit.Entry{
 		Team: person.ID.Team, User: person.ID.User, Name: person.Name, Event: audit.RowsQueried,
 		Database: target.Database, Environment: target.Environment,

@@ -28,6 +28,7 @@ type fakeService struct {
 	runErr, auditErr error
 	grants           query.Grants
 	entries          []audit.Entry
+	exportedRows     [][][]byte
 }
 
 func (f *fakeService) IsConfigured(database string) bool { return database == "orders" }

@@ -22,6 +22,9 @@ type Tools struct {
 type Service interface {
 	IsConfigured(database string) bool
 	Run(ctx context.Context, database string, statement query.Statement) (query.Result, error)
+	Export(
+		ctx context.Context, database string, statement query.Statement, writer query.RowWriter,
+	) (query.Result, error)
 	PlanGrants(ctx context.Context, database string) (query.Grants, error)
 	ListColumns(ctx context.Context, database string) (query.ColumnSet, error)
 	GrantNewColumns(ctx context.Context, database string, old query.ColumnSet) (query.Grants, error)
@@ -34,6 +37,10 @@ type AuditRecorder interface {
 
 func (t Tools) allowsQueries(target ops.Target) bool {
 	return len(t.Policy.Rule(policy.QueryRows, target).Allow) > 0 && t.isConfigured(target)
+}
+
+func (t Tools) allowsExports(target ops.Target) bool {
+	return len(t.Policy.Rule(policy.ExportRows, target).Allow) > 0
 }
 
 func (t Tools) isConfigured(target ops.Target) bool {

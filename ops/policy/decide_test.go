@@ -275,7 +275,7 @@ func TestAgentChangeAlwaysNeedsAnotherApprover(t *testing.T) {
 	}{
 		"nobody has to approve": {nil, policy.RequiredApprovals{By: []string{"engineers"}, Count: 1, Within: 30 * time.Minute}},
 		"alone":                 {&policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Alone: true, Within: 1}, policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Within: 1}},
-		"break glass":           {
+		"break glass": {
 			&policy.RequiredApprovals{By: []string{"leads"}, Count: 2, BreakGlass: true, Severe: 3},
 			policy.RequiredApprovals{By: []string{"leads"}, Count: 2, BreakGlass: true, Severe: 3},
 		},

@@ -66,6 +66,9 @@ func (s *session) explainError(err error) error {
 		return explained
 	}
 	if _, isTooLarge := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); isTooLarge {
+		if s.exportWriter != nil {
+			return ErrExportTooLarge
+		}
 		return statementError(fmt.Sprintf("One row has more than %s.", ops.Bytes(maxMessageBytes)), "Select fewer columns.")
 	}
 

@@ -3,6 +3,7 @@
 //
 // Read query.go first. statement.go parses the SQL, unsafe_code.go refuses functions with side effects, watch.go stops
 // a query, tables.go and hidden.go say which columns are hidden, and grants.go keeps the login's grants up to date.
+// export.go passes on a larger result row by row.
 package query
 
 import (
@@ -48,7 +49,7 @@ type Database struct {
 	OwnerURL ops.Secret // a login that can grant columns; may be empty
 	Hide     []Pattern
 	Show     []Pattern // columns that only a guess of dbbot would hide
-	// Timeout replaces MaxDuration if it is not zero.
+	// Timeout replaces MaxDuration and MaxExportDuration if it is not zero.
 	Timeout time.Duration
 	// History is the configured migration history, whose new columns dbbot does not grant.
 	History ownership.HistoryTable
@@ -74,34 +75,39 @@ func (s *Service) IsConfigured(database string) bool { return s.databases[databa
 // Run runs a statement in a read-only transaction of a new session, and never commits it. Errors are *ops.Error. Those
 // with the cause ErrStatement may contain values of rows, so they are only for the person who asked.
 func (s *Service) Run(ctx context.Context, database string, statement Statement) (Result, error) {
-	d := s.databases[database]
+	return s.runSession(ctx, &session{Database: s.databases[database], statement: statement})
+}
+
+// runSession waits for the database's turn, and connects.
+func (s *Service) runSession(ctx context.Context, q *session) (Result, error) {
+	d := q.Database
 	ctx, cancel := context.WithTimeoutCause(ctx, MaxTotalDuration-MaxDuration+d.timeout(), d.timeoutError())
 	defer cancel()
 
 	select {
-	case s.turns[database] <- struct{}{}:
-		defer func() { <-s.turns[database] }()
+	case s.turns[d.Name] <- struct{}{}:
+		defer func() { <-s.turns[d.Name] }()
 	case <-ctx.Done():
 		return Result{}, d.busyError(ctx.Err())
 	}
 
-	conn, watchConn, err := d.openSessions(ctx, statement.copy)
+	conn, watchConn, err := d.openSessions(ctx, q.statement.copy, q.maxRowBytes())
 	if err != nil {
 		return Result{}, err
 	}
 	defer connect.Close(watchConn)
 
-	q := &session{Database: d, conn: conn, statement: statement, applicationName: "dbbot query " + rand.Text()}
+	q.conn, q.applicationName = conn, "dbbot query "+rand.Text()
 	return q.runWatched(ctx, watchConn)
 }
 
 func (d Database) timeout() time.Duration { return cmp.Or(d.Timeout, MaxDuration) }
 
-func (d Database) openSessions(ctx context.Context, c Copy) (conn, watchConn *pgx.Conn, _ error) {
+func (d Database) openSessions(ctx context.Context, c Copy, maxRowBytes int) (conn, watchConn *pgx.Conn, _ error) {
 	var err, watchErr error
 	watchOptions := connect.Options{URL: d.WatchURL, Host: c.Host, DisplayName: d.Name, URLSetting: "url", Application: "dbbot"}
 	ops.RunParallel(
-		func() { conn, err = d.openQuerySession(ctx, c) },
+		func() { conn, err = d.openQuerySession(ctx, c, maxRowBytes) },
 		func() { watchConn, watchErr = connect.Open(ctx, watchOptions) },
 	)
 	if err == nil && watchErr == nil {
@@ -116,7 +122,7 @@ func (d Database) openSessions(ctx context.Context, c Copy) (conn, watchConn *pg
 	return nil, nil, cmp.Or(err, watchErr)
 }
 
-func (d Database) openQuerySession(ctx context.Context, c Copy) (*pgx.Conn, error) {
+func (d Database) openQuerySession(ctx context.Context, c Copy, maxRowBytes int) (*pgx.Conn, error) {
 	options := connect.Options{
 		URL: d.URL, DisplayName: d.Name, URLSetting: "query_url", Application: "dbbot query", CancelTimeout: cancelTimeout,
 	}
@@ -127,7 +133,7 @@ func (d Database) openQuerySession(ctx context.Context, c Copy) (*pgx.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	config.MaxProtocolMessageBodyLen = maxMessageBytes
+	config.MaxProtocolMessageBodyLen = maxRowBytes
 
 	conn, err := connect.Dial(ctx, config, false)
 	if err != nil {
@@ -141,12 +147,20 @@ type session struct {
 	Database
 	conn            *pgx.Conn
 	statement       Statement
-	applicationName string // identifies the session on the server, also behind a pooler
+	exportWriter    RowWriter // nil unless the query is an export
+	applicationName string    // identifies the session on the server, also behind a pooler
 	tables          []Table
 	similarTables   []Table         // whose names resemble unknown ones
 	closedTables    []filteredTable // row security filters them, and no policy names the role
 	hasStarted      bool            // dbbot's own checks are done, and the statement was sent
 	isFinished      bool            // the server has answered everything, so closing the connection ends the session
+}
+
+func (s *session) maxRowBytes() int {
+	if s.exportWriter != nil {
+		return MaxExportBytes
+	}
+	return maxMessageBytes
 }
 
 // runWatched closes the connection, and makes sure that the session has ended on the server.
@@ -213,6 +227,8 @@ func (s *session) runInTransaction(ctx context.Context) (Result, error) {
 	read := readRows
 	if s.statement.explain != nil {
 		read = s.readPlan
+	} else if s.exportWriter != nil {
+		read = s.exportRows
 	}
 	result, err := read(ctx, s.conn.PgConn(), sql)
 	result.Tables = s.tables

@@ -43,7 +43,7 @@ wanted AS (
 // ReadRoleRights logs in as the role for queries. Errors are *ops.Error.
 func (s *Service) ReadRoleRights(ctx context.Context, database string) (rights RoleRights, _ error) {
 	d := s.databases[database]
-	conn, err := d.openQuerySession(ctx, Copy{})
+	conn, err := d.openQuerySession(ctx, Copy{}, maxMessageBytes)
 	if err != nil {
 		return RoleRights{}, err
 	}

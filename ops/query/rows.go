@@ -21,6 +21,7 @@ type Result struct {
 	HasMoreRows  bool        // beyond MaxRows or MaxBytes
 	HasCutValues bool        // a value was longer than MaxValueRunes
 	Tables       []Table     // that the statement names
+	ExportedRows int         // instead of Rows, after an export
 	Took         time.Duration
 	Plan         []byte // as JSON; instead of rows, after EXPLAIN
 }
@@ -37,15 +38,18 @@ var numberTypes = []uint32{
 
 var timeTypes = []uint32{pgtype.TimestampOID, pgtype.TimestamptzOID, pgtype.TimeOID, pgtype.TimetzOID}
 
+func newColumn(field pgconn.FieldDescription) Column {
+	dataType := field.DataTypeOID
+	return Column{field.Name, slices.Contains(numberTypes, dataType), slices.Contains(timeTypes, dataType)}
+}
+
 // readRows uses the extended protocol, in which the server refuses a second statement.
 func readRows(ctx context.Context, conn *pgconn.PgConn, sql string) (result Result, _ error) {
 	description, err := conn.Prepare(ctx, "", sql, nil)
 	if err != nil {
 		return Result{}, err
 	}
-	result.Columns = ops.Map(description.Fields, func(field pgconn.FieldDescription) Column {
-		return Column{field.Name, slices.Contains(numberTypes, field.DataTypeOID), slices.Contains(timeTypes, field.DataTypeOID)}
-	})
+	result.Columns = ops.Map(description.Fields, newColumn)
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

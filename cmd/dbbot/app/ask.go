@@ -15,17 +15,27 @@ type AskCommand struct {
 	terminal.ConfigFlag
 	Words []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
 	JSON  bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
+	CSV   bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
 }
 
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
+	if a.CSV && a.JSON {
+		terminal.PrintError(p.Stderr, errCSVWithJSON)
+		return terminal.ExitUnknown
+	}
+
 	question := command.ShellArgsToTypedLine(a.Words)
 	terminalApp, err := a.newApp(p, question)
 	if err != nil {
 		return a.reportError(ctx, p, question, err, terminal.ExitCodeOf(err))
 	}
 	defer terminalApp.Close()
+	if a.CSV {
+		return terminalApp.printCSV(ctx, p, question)
+	}
+
 	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), question)
 	if err != nil {
 		return a.reportError(ctx, p, question, terminal.AdaptError(ctx, err), terminal.ExitUnknown)

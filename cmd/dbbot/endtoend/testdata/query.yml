@@ -6,6 +6,7 @@ policy:
   - environments: [production]
     read: {allow: [engineers, leads]}
     query: {allow: [engineers]}
+    export: {allow: [engineers]}
     run: [rows]
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}
   - environments: [development]

@@ -1,0 +1,126 @@
+package queries
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+const exportButtonName = "Send as CSV"
+
+// maxConcurrentExports limits the space of temporary files, which stay until Slack has received them.
+const maxConcurrentExports = 4
+
+// exportSlots holds one element for each export of this process.
+var exportSlots = make(chan struct{}, maxConcurrentExports)
+
+var (
+	errTooManyExports = &ops.Error{
+		Message: "dbbot is busy with other CSV files.", Hint: "Try again in a minute.", Cause: ops.ErrUnavailable,
+	}
+	errCannotReceiveFiles = &ops.Error{
+		Message: "Only a person can get rows as a file.",
+		Hint:    "Press " + exportButtonName + " below the rows in Slack, or run dbbot ask --csv.",
+	}
+)
+
+func (t Tools) checkExportPermission(asker command.Asker, target ops.Target) error {
+	if asker.SendFile == nil {
+		return errCannotReceiveFiles
+	}
+	if !t.allowsExports(target) {
+		return &ops.Error{
+			Message: "CSV files are off for " + ops.PrintableName(target.Database) + ".",
+			Hint:    "dbbot's operator can turn them on, with a rule export in the policy.",
+		}
+	}
+	if isAllowed, reason := asker.CheckPermission(policy.ExportRows, target); !isAllowed {
+		return &ops.Error{Message: reason, Hint: "See your permissions with /db whoami."}
+	}
+	return nil
+}
+
+// offerExport adds the button for a file to the rows in Slack. If the asker cannot get one although the result is cut,
+// it says why.
+func (t Tools) offerExport(view *answer.View, asker command.Asker, args queryArgs, result query.Result) {
+	if asker.SendFile == nil || len(result.Rows) == 0 {
+		return
+	}
+
+	err := t.checkExportPermission(asker, args.target)
+	switch {
+	case err == nil:
+		args.wantsFile = true
+		view.Buttons = append(view.Buttons, answer.Button{Name: exportButtonName, Call: args.toCall()})
+	case result.HasMoreRows || result.HasCutValues:
+		view.Notes = append(view.Notes, answer.PlainText(ops.ErrorMessageWithHint(err, "")))
+	}
+}
+
+// exportRows sends the file only when it has all rows, and the audit log has their number.
+func (t Tools) exportRows(
+	ctx context.Context, asker command.Asker, args queryArgs, statement query.Statement,
+) (answer.View, error) {
+	select {
+	case exportSlots <- struct{}{}:
+		defer func() { <-exportSlots }()
+	default:
+		return answer.View{}, errTooManyExports
+	}
+
+	file, err := newExportFile()
+	if err != nil {
+		return answer.View{}, err
+	}
+	defer file.discard()
+
+	result, err := t.Service.Export(ctx, args.target.Database, statement, file)
+	if err == nil {
+		err = file.finish()
+	}
+
+	outcome := "CSV export failed"
+	if err == nil {
+		outcome = ops.FormatCount(result.ExportedRows, "row") + " as a CSV file"
+	}
+	if auditErr := t.recordQuery(ctx, asker, args, statement, outcome); auditErr != nil {
+		return answer.View{}, auditErr
+	}
+	if err != nil {
+		return answer.View{}, err
+	}
+
+	view := exportView(result, args)
+	if err := asker.SendFile(ctx, describeFile(file, asker, view.Title, args.target)); err != nil {
+		return answer.View{}, err
+	}
+	if !asker.AtTerminal {
+		view.Lead = answer.Textf("The CSV file (%s) is in your direct messages with dbbot.", ops.Bytes(file.size))
+	}
+	return view, nil
+}
+
+func exportView(result query.Result, args queryArgs) answer.View {
+	count := answer.FormatGroupedCount(int64(result.ExportedRows), "row")
+	view := answer.NewShort(ops.NoSeverity, count+formatSource(result.Tables))
+	return completePrivateView(view, result, args.target, args.copyName)
+}
+
+func describeFile(file *exportFile, asker command.Asker, title string, target ops.Target) command.File {
+	open := file.openForSpreadsheets
+	if asker.AtTerminal {
+		open = file.openForPrograms
+	}
+
+	content, size := open()
+	return command.File{
+		Name:    answer.FileNameFromTitle(target.Database+" "+time.Now().UTC().Format("2006-01-02 150405")) + ".csv",
+		Title:   title + " · " + answer.FormatTarget(target),
+		Content: content, Size: size,
+	}
+}

@@ -1,0 +1,92 @@
+package queries
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/query"
+)
+
+// byteOrderMark tells spreadsheets that a file is in UTF-8. Excel otherwise shows wrong letters.
+const byteOrderMark = "\uFEFF"
+
+// exportFile collects an export on disk until it is complete, so that nobody gets a part of it. The file has no name,
+// so the system deletes it even if dbbot is killed.
+type exportFile struct {
+	file        *os.File
+	buffer      *bufio.Writer
+	line        []byte
+	size        int
+	hasNonASCII bool
+}
+
+func newExportFile() (*exportFile, error) {
+	file, err := os.CreateTemp("", "dbbot-export-")
+	if err != nil {
+		return nil, temporaryFileError(err)
+	}
+
+	f := &exportFile{file: file, buffer: bufio.NewWriterSize(file, 64<<10)}
+	if err := os.Remove(file.Name()); err != nil {
+		f.discard()
+		return nil, temporaryFileError(err)
+	}
+	return f, nil
+}
+
+func (f *exportFile) discard() {
+	_ = f.file.Close() //nolint:errcheck // nobody needs the content any more
+}
+
+func (f *exportFile) WriteHeader(columns []query.Column) error {
+	return f.WriteRow(ops.Map(columns, func(c query.Column) []byte { return []byte(c.Name) }))
+}
+
+func (f *exportFile) WriteRow(values [][]byte) error {
+	f.line = answer.AppendCSVLine(f.line[:0], values)
+	f.size += len(f.line)
+	if f.size+len(byteOrderMark) > query.MaxExportBytes {
+		return query.ErrExportTooLarge
+	}
+
+	f.hasNonASCII = f.hasNonASCII || slices.ContainsFunc(f.line, func(b byte) bool { return b >= utf8.RuneSelf })
+	if _, err := f.buffer.Write(f.line); err != nil {
+		return temporaryFileError(err)
+	}
+	return nil
+}
+
+// finish writes the rest to the disk.
+func (f *exportFile) finish() error {
+	if err := f.buffer.Flush(); err != nil {
+		return temporaryFileError(err)
+	}
+	return nil
+}
+
+// openForPrograms returns the content after finish.
+func (f *exportFile) openForPrograms() (content io.Reader, size int) {
+	return io.NewSectionReader(f.file, 0, int64(f.size)), f.size
+}
+
+// openForSpreadsheets is openForPrograms with a byte order mark, if the content needs one.
+func (f *exportFile) openForSpreadsheets() (content io.Reader, size int) {
+	content, size = f.openForPrograms()
+	if !f.hasNonASCII {
+		return content, size
+	}
+	return io.MultiReader(strings.NewReader(byteOrderMark), content), size + len(byteOrderMark)
+}
+
+func temporaryFileError(cause error) error {
+	return &ops.Error{
+		Message: "dbbot could not write a temporary file in " + ops.PrintableName(os.TempDir()) + ".",
+		Hint:    "dbbot's operator can free space there, or set TMPDIR to another folder.", Cause: cause,
+	}
+}
