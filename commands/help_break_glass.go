@@ -62,8 +62,6 @@ func (t Tools) listBreakGlassHelpLines(asker command.Asker, prompt string) []ans
 	return nil
 }
 
-const maxBreakGlassDatabases = 10
-
 func (t Tools) breakGlassHelpView(asker command.Asker) answer.View {
 	view := answer.View{
 		Title: "Break glass lets one approver approve alone",
@@ -77,13 +75,13 @@ func (t Tools) breakGlassHelpView(asker command.Asker) answer.View {
 	if len(state.on) > 0 {
 		view.AddSection(answer.Section{
 			ID: "break_glass_on", Title: "On",
-			Summary: answer.PlainText("for " + ops.JoinNames(state.on, maxBreakGlassDatabases)),
+			Summary: answer.PlainText("for " + ops.JoinNames(state.on, len(state.on))),
 		})
 	}
 	if len(state.off) > 0 {
 		view.AddSection(answer.Section{
 			ID: "break_glass_off", Title: "Off",
-			Summary: answer.PlainText("for " + ops.JoinNames(state.off, maxBreakGlassDatabases)),
+			Summary: answer.PlainText("for " + ops.JoinNames(state.off, len(state.off))),
 			Lines: []answer.Text{
 				answer.Textf("dbbot's operator turns it on with %v, or with %v under %v in the policy.",
 					answer.LiteralSpan(requests.BreakGlassCommand), answer.LiteralSpan("break_glass: true"),

@@ -27,9 +27,9 @@ func TestHelpNamesBreakGlassOrItsCommand(t *testing.T) {
 	}{
 		{on, on, "help", "/db help break glass"},
 		{off, off, "help", "dbbot init --break-glass"},
-		{on, on, "help break glass", "On: for orders"},
+		{on, on, "help break glass", "On: for orders\n"},
 		{off, off, "help break glass", "dbbot init --break-glass"},
-		{on, off, "help break glass", "Off: for orders (destroy)"},
+		{on, off, "help break glass", "Off: for orders (destroy)\n"},
 		{nil, nil, "help break glass", "No change here needs a second approver."},
 	} {
 		got := AskAsText(t, newCommandsWithApprovals(tt.forChange, tt.forDestroy), tt.line)

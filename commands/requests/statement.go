@@ -31,26 +31,25 @@ func describeReason(r approval.Request) answer.Text {
 // listStatementParts returns the SQL as the card showed it before the decision.
 func (s storedViews) listStatementParts() []answer.Part {
 	plan, _ := answer.TruncateForMessage(s.shortPlan())
-	return ops.Filter(plan.Parts, func(p answer.Part) bool { return p.Code != nil })
+	return ops.Filter(plan.Parts, isCode)
 }
 
-// addStatementAndReason leaves out a statement that the outcome already shows.
+// addStatementAndReason leaves out the statement if the outcome has SQL of its own, such as an index for a migration.
 func (s storedViews) addStatementAndReason(card *answer.View) {
 	if !isEndedStatement(s.request) {
 		return
 	}
 
 	card.AddParagraph(ops.NoSeverity, describeReason(s.request))
-	for _, statement := range s.listStatementParts() {
-		hasSameSQL := func(p answer.Part) bool { return p.Code != nil && p.Code.Text == statement.Code.Text }
-		if !slices.ContainsFunc(card.Parts, hasSameSQL) {
-			card.Parts = append(card.Parts, statement)
-		}
+	if !slices.ContainsFunc(card.Parts, isCode) {
+		card.Parts = append(card.Parts, s.listStatementParts()...)
 	}
 }
 
-// listStatementLines returns the lines for a list of requests. A statement that does not fit one line of the list refers
-// to its request, because a part of it would do something else.
+func isCode(p answer.Part) bool { return p.Code != nil }
+
+// listStatementLines returns the lines for a list of requests. A statement that does not fit one line refers to its
+// request, because a part of it would do something else.
 func listStatementLines(r approval.Request) (lines []answer.Text) {
 	if !isEndedStatement(r) {
 		return nil
