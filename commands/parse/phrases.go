@@ -158,8 +158,8 @@ var commandPhrases = []commandPhrase{
 	},
 	{
 		Path: command.BackupListInfo.Path,
-		Explanation: "For a CSV file, type /db query and a SELECT, and press Send as CSV. The policy must allow exports. " +
-			"For a copy, dbbot can restore a backup into a new database.",
+		Explanation: "For a CSV file, type /db query and a SELECT, and press Send as CSV. " +
+			"The policy must allow exports. For a copy, dbbot can restore a backup into a new database.",
 		Phrases: []string{"clone", "copy", "export", "csv"},
 	},
 	{Path: command.MigratePlanInfo.Path, Explanation: "dbbot has no command that empties or fills a database. Use a migration.", Phrases: []string{

@@ -32,7 +32,7 @@ oauth_config:
       - channels:read                    # finds channels that other organisations can read …
       - chat:write                       # answers, shared messages, notices
       - commands                         # /db
-      - files:write                      # long plans and tables, in the thread of a message
+      - files:write                      # long plans and tables, and the rows of a query as a file
       - groups:history                   # … in private channels, too …
       - groups:read                      # … in private channels, too
       - im:history                       # … and in direct messages to dbbot, where people can type commands
