@@ -94,6 +94,9 @@ type Options struct {
 	// ChannelOf returns the channel of a database, for messages that cannot be posted where the user asked. It returns "" for a private
 	// database without a channel of its own. For an empty name, it returns the default channel.
 	ChannelOf func(database string) string
+	// CommandsIn returns the commands for people in a channel, whose questions may have a default database. If it is nil,
+	// people get Commands.
+	CommandsIn func(channel string) Commands
 	// HandleNewRequest is called after a request was stored; nil if nothing depends on that.
 	HandleNewRequest func(approval.Request)
 	// FindPersonByEmail returns the zero id if nobody has the address. nil if dbbot looks nobody up by address.
@@ -286,10 +289,15 @@ func isAnswerButton(name string) bool {
 func (b *Bot) parseInvocation(in *Invocation) (command.BoundCall, error) {
 	if in.parsed == nil {
 		in.parsed = new(parseResult)
+		commands := b.Commands
+		if b.CommandsIn != nil {
+			commands = b.CommandsIn(in.Location.Channel)
+		}
+
 		if in.Call.IsZero() {
-			in.parsed.BoundCall, in.parsed.err = b.Commands.ParseLine(in.Text)
+			in.parsed.BoundCall, in.parsed.err = commands.ParseLine(in.Text)
 		} else {
-			in.parsed.BoundCall, in.parsed.err = b.Commands.Bind(in.Call)
+			in.parsed.BoundCall, in.parsed.err = commands.Bind(in.Call)
 		}
 	}
 	return in.parsed.BoundCall, in.parsed.err

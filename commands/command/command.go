@@ -236,6 +236,8 @@ const (
 type Values struct {
 	Targets []ops.Target
 	Args    ops.Args
+
+	HasDefaultDatabase bool // the person has named no database, and dbbot has chosen one of several
 }
 
 // Databases returns the databases of a DatabaseArg or DatabasesArg. For a DatabasesArg without a name it returns all configured

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -53,6 +54,7 @@ func (t Tools) whichAppOrDatabaseError(about command.CommandInfo, args ops.Args)
 	return &ops.Error{
 		Message:     "Which application or database?",
 		Hint:        "For example /db " + command.FormatCall(calls[0]),
+		Cause:       parse.ErrNeedsDatabase,
 		Suggestions: command.CallSuggestions(calls[:min(len(calls), command.MaxSuggestionButtons)]...),
 	}
 }

@@ -12,26 +12,38 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
+// ErrNeedsDatabase is the cause of a command's error if its database is optional, but this call needs one.
+var ErrNeedsDatabase = errors.New("the call needs a database")
+
 // ErrAmbiguousBackup means that an id does not say to which database the backup belongs. dbbot then asks the person.
-var ErrAmbiguousBackup = errors.New("the backup may be of several databases")
+var ErrAmbiguousBackup = fmt.Errorf("the backup may be of several databases: %w", ErrNeedsDatabase)
 
 func (c CommandSet) bindCall(call ops.CommandCall) (command.BoundCall, error) {
 	i := c.indexOf(call.Path)
 	if i < 0 {
 		return command.BoundCall{}, command.OtherVersionError(call)
 	}
-	v, err := c.checkAndCompleteArgs(c.commands[i].CommandInfo, call)
+	about := c.commands[i].CommandInfo
+	v, err := c.checkAndCompleteArgs(about, call)
 	if err != nil {
 		return command.BoundCall{}, err
 	}
+
 	bound, err := c.commands[i].Bind(v)
+	if errors.Is(err, ErrNeedsDatabase) && c.addDefaultDatabaseOrApp(about, &v) {
+		bound, err = c.commands[i].Bind(v)
+	}
 	if errors.Is(err, ErrAmbiguousBackup) {
-		err = c.missingNameError(c.commands[i].CommandInfo, v, command.BackupDatabaseArg)
+		err = c.missingNameError(about, v, command.BackupDatabaseArg)
 	}
 	if err != nil {
 		return command.BoundCall{}, err
 	}
+
 	bound.Call = ops.CommandCall{Path: call.Path, Args: v.Args, Reason: call.Reason}
+	if v.HasDefaultDatabase {
+		bound = nameDefaultDatabase(bound, bound.Targets[0])
+	}
 	return markGuess(bound, call), nil
 }
 
@@ -84,6 +96,10 @@ func (c CommandSet) checkAndCompleteArgs(about command.CommandInfo, call ops.Com
 
 // completeArgs fills in missing arguments that have only one possible value. It returns an error that asks for the others.
 func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) error {
+	defaultTarget, hasDefault := c.findDefaultDatabase(about)
+	prefersOtherDatabase := hasDefault && about.TakesDatabase() &&
+		len(command.FindAppsOfDatabase(c.apps, defaultTarget)) == 0
+
 	for _, arg := range about.Args {
 		id := v.Word("id")
 		isNewName := arg.Kind == command.WordArg && about.HasArg(command.PointInTimeArg) && len(v.Targets) == 1 &&
@@ -97,12 +113,15 @@ func (c CommandSet) completeArgs(about command.CommandInfo, v *command.Values) e
 		case isSet:
 		case arg.Kind == command.DatabasesArg:
 			v.Targets = c.databases
-		case arg.Kind == command.AppArg && len(c.apps) == 1 && len(v.Targets) == 0:
+		case arg.Kind == command.AppArg && len(c.apps) == 1 && len(v.Targets) == 0 && !prefersOtherDatabase:
 			v.Args[arg.Name] = c.apps[0].Name
 		case arg.Optional, arg.Kind == command.NamedArg, arg.Kind == command.FlagArg, arg.Kind == command.ToArg, arg.Kind == command.FromArg:
 		case arg.Kind == command.DatabaseArg && len(c.listUsableDatabases(about)) == 1:
 			v.Targets = c.listUsableDatabases(about)
 			v.Args[arg.Name] = v.Targets[0].Database
+		case arg.Kind == command.DatabaseArg && hasDefault:
+			v.Targets, v.HasDefaultDatabase = []ops.Target{defaultTarget}, true
+			v.Args[arg.Name] = defaultTarget.Database
 		case arg.Kind == command.DatabaseArg, arg.Kind == command.AppArg:
 			return c.missingNameError(about, *v, arg)
 		case isNewName: // "restore orders into copy" has no id, so parseArgs took the name for it
@@ -155,6 +174,7 @@ var targetListQuestions = []struct{ firstWord, question string }{
 	{command.ExplainInfo.FirstWord(), command.SlowInfo.Path},
 	{command.RequestInfo.FirstWord(), command.RequestsInfo.Path},
 	{command.MigrateUpInfo.FirstWord(), command.MigrateStatusInfo.Path},
+	{command.DeployPromoteInfo.FirstWord(), command.DeployListInfo.Path},
 }
 
 // suggestListForMissingArg suggests the question that lists what a command can be about, for people who left that out. The question is about

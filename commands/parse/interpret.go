@@ -15,6 +15,7 @@ import (
 // interpretWords finds the command that the words mean. It reports a wrong argument only if the person typed the command.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
 	words = c.expandAbbreviation(words)
+	c = c.adaptDefaultDatabase(words)
 	bound, err := c.chooseCommand(words)
 	if refusal, isWrongArg := errors.AsType[unexpectedWord](err); isWrongArg && !c.beginsWithCommand(words, refusal.path) {
 		err = c.unclearWordsError(words)
@@ -83,6 +84,9 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 	if wantsRefusedChange || refused.Path == best.Path && c.onlyLacksArgs(refused, refusal) {
 		return command.BoundCall{}, refusal
 	}
+	if c.isOnlyMatchingWord(words, matches) {
+		return command.BoundCall{}, c.unclearWordsError(words)
+	}
 	if best.explanation != "" {
 		return command.BoundCall{}, &ops.Error{
 			Message:     best.explanation,
@@ -102,10 +106,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 // isAboutSomethingElse reports whether the words outweigh a weak sign of a command, such as a corrected word or a mere
 // subject. They do if several of them carry a meaning that the guess ignores, and dbbot does not know one of these at all.
 func (c CommandSet) isAboutSomethingElse(words []Word) bool {
-	ignored := ops.Filter(c.correctDatabaseNames(words), func(w Word) bool {
-		isNumber := strings.ContainsAny(w.Text, "0123456789")
-		return !isNumber && !isCommonWord(w) && !c.isName(w) && !strings.EqualFold(w.Text, "help")
-	})
+	ignored := c.listMeaningfulWords(words)
 	return len(ignored) > 1 && slices.ContainsFunc(ignored, func(w Word) bool { return !c.isKnownWord(w) })
 }
 
@@ -270,6 +271,10 @@ func (c CommandSet) bindWords(about command.CommandInfo, rest []Word) (command.B
 	values, err := c.parseArgs(about, rest)
 	if err != nil {
 		return command.BoundCall{}, err
+	}
+
+	if values.HasDefaultDatabase { // bindCall adds it again, and lets the answer name it
+		delete(values.Args, command.RequiredDatabaseArg.Name)
 	}
 	return c.bindCall(ops.CommandCall{Path: about.Path, Args: values.Args})
 }

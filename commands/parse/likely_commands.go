@@ -63,7 +63,7 @@ func formatSlashCommand(call ops.CommandCall) string { return "/db " + command.F
 // findLikelyCalls returns calls that work as they are: first those with a whole phrase among the words, then those that
 // share single words with the sentence, then common questions.
 func (c CommandSet) findLikelyCalls(words []Word) (calls []ops.CommandCall) {
-	matched := ops.Map(c.findMatches(words), func(m phraseMatch) string { return m.Path })
+	matched := ops.Map(c.findMatches(words), findHarmlessPath)
 
 	for _, path := range slices.Concat(matched, c.rankBySharedWords(words), commonQuestions) {
 		isListed := slices.ContainsFunc(calls, func(call ops.CommandCall) bool { return call.Path == path })
@@ -76,6 +76,16 @@ func (c CommandSet) findLikelyCalls(words []Word) (calls []ops.CommandCall) {
 		}
 	}
 	return calls
+}
+
+// findHarmlessPath replaces a change that dbbot does not offer on a guess by the question that lists what it can be about.
+func findHarmlessPath(m phraseMatch) string {
+	for _, entry := range targetListQuestions {
+		if !isHarmless(m.CommandInfo) && entry.firstWord == m.FirstWord() {
+			return entry.question
+		}
+	}
+	return m.Path
 }
 
 // isHarmless reports whether dbbot may offer a command on a mere guess: it changes neither data nor schema.

@@ -14,6 +14,7 @@ type CommandSet struct {
 	databases       []ops.Target
 	databasesByName databaseIndex
 	apps            []command.App
+	defaultDatabase string // see WithDefaultDatabase
 
 	phraseTable []phrase        // the phrases that lead to each command
 	phraseStems map[string]bool // the stems of all words in phraseTable; true if a stem has a meaning of its own

@@ -88,6 +88,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		FindPersonByEmail: a.Slack.FindPersonByEmail,
 		HandleNewRequest:  func(r approval.Request) { a.Scheduler.QueueRowRehearsal(r) },
 		ChannelOf:         cfg.Channel,
+		CommandsIn:        a.listCommandsIn,
 		Operator:          cfg.Operator,
 		AlertGroups:       cfg.AlertGroups,
 		StateDB:           func() (bot.StateDB, error) { return a.State.CurrentStore() },
@@ -108,6 +109,10 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	}
 	a.State.Bot, a.State.Scheduler = a.Bot, a.Scheduler
 	return a, nil
+}
+
+func (a *App) listCommandsIn(channel string) bot.Commands {
+	return a.commands.WithDefaultDatabase(a.config.DefaultDatabase(channel))
 }
 
 // NewForTerminal creates the program without Slack. Its bot only answers questions at a terminal.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,6 +63,23 @@ func (c Config) Channel(database string) string {
 		return ""
 	}
 	return cmp.Or(d.Channel, c.Slack.Channel)
+}
+
+// DefaultDatabase returns the database that a question in a channel means if it names none, or "" if dbbot must ask. That
+// is the channel's only database, or its only production database. If no database names the channel, all of them count.
+func (c Config) DefaultDatabase(channel string) string {
+	candidates := c.Databases
+	if channel != "" && slices.ContainsFunc(c.Databases, func(d Database) bool { return d.Channel == channel }) {
+		candidates = ops.Filter(c.Databases, func(d Database) bool { return c.Channel(d.Name) == channel })
+	}
+
+	if len(candidates) > 1 {
+		candidates = ops.Filter(candidates, func(d Database) bool { return d.Target().IsProduction() })
+	}
+	if len(candidates) != 1 {
+		return ""
+	}
+	return candidates[0].Name
 }
 
 // PolicyDigest identifies the rules in force for the audit. It covers the policy and the environment of each database, which

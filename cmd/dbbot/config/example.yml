@@ -53,7 +53,7 @@ databases:
     # query_url: ${ORDERS_QUERY_URL}       # optional: a role of its own for /db query
     # hide: [users.email]                  # columns that /db query does not show. Passwords and tokens are hidden by their names
     # show: [files.path_tokens]            # columns that /db query shows although their names look secret
-    channel: C0ORDERS                      # for messages about this database
+    channel: C0ORDERS                      # for messages about this database, and questions that name none
     migrations:                            # tool: golang-migrate, prisma, drizzle or supabase
       tool: golang-migrate
       dir: ./migrations                    # relative to this file

@@ -1,0 +1,71 @@
+package parse
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// isOnlyMatchingWord reports whether a single word leads to the best match, while the other words of the sentence are
+// about something else: "stop pinging me". A typed command and the command line of another tool are no such sentences.
+func (c CommandSet) isOnlyMatchingWord(words []Word, matches []phraseMatch) bool {
+	best := matches[0]
+	if len(best.stems) > 1 || c.beginsWithCommand(words, best.Path) || slices.ContainsFunc(words, isTechnicalWord) {
+		return false
+	}
+
+	_, unplaced := c.assignWords(best.CommandInfo, best.RemainingWords)
+	others := c.listMeaningfulWords(unplaced)
+	if len(others) == 0 {
+		return false
+	}
+
+	switch {
+	case len(c.bestMatches(matches)) > 1: // dbbot offers all of them anyway
+		return false
+	case best.IsChange:
+		return !slices.ContainsFunc(others, func(w Word) bool { return c.isWordOfChapter(w, best.Chapter) })
+	}
+	return !c.mayDescribeIncident(words, others) && (len(others) > 1 || lacksEnding(words[best.startIndex], best.text))
+}
+
+// mayDescribeIncident reports whether a question is worth its answer although only one word matches. People describe an
+// incident with words of their own, and a wrong answer does no harm. others are the meaningful words beside the match.
+func (c CommandSet) mayDescribeIncident(words, others []Word) bool {
+	namesSubjectOrState := func(w Word) bool {
+		text := strings.ToLower(w.Text)
+		isParticiple := strings.HasSuffix(text, "ing") || strings.HasSuffix(text, "ed") // "alerts firing everywhere"
+		return isParticiple || c.isName(w) || slices.Contains(command.ComplaintSubjects, text)
+	}
+
+	knowsHalfOfOthers := 2*len(ops.Filter(others, c.isKnownWord)) >= len(others)
+	return knowsHalfOfOthers || slices.ContainsFunc(words, namesSubjectOrState) || c.reportsTrouble(words)
+}
+
+// lacksEnding reports whether a word is only the stem of a phrase, as "connect" is of "connected". A plural is no ending.
+func lacksEnding(w Word, phrase string) bool {
+	return len(w.Text) < len(strings.TrimSuffix(phrase, "s"))
+}
+
+// isTechnicalWord reports whether a word is a number, an option, an address or an identifier.
+func isTechnicalWord(w Word) bool {
+	return w.Quoted || strings.HasPrefix(w.Text, "-") || strings.ContainsAny(w.Text, "0123456789_/")
+}
+
+// isWordOfChapter reports whether a phrase of a command in a chapter of the help has the word.
+func (c CommandSet) isWordOfChapter(w Word, chapter string) bool {
+	stem := stemWord(w.Text)
+	return slices.ContainsFunc(c.phraseTable, func(p phrase) bool {
+		return c.commands[p.commandIndex].Chapter == chapter && slices.Contains(p.stems, stem)
+	})
+}
+
+// listMeaningfulWords leaves out names, numbers, and words that occur in sentences about any command.
+func (c CommandSet) listMeaningfulWords(words []Word) []Word {
+	return ops.Filter(c.correctDatabaseNames(words), func(w Word) bool {
+		isNumber := strings.ContainsAny(w.Text, "0123456789")
+		return !isNumber && !isCommonWord(w) && !c.isName(w) && !strings.EqualFold(w.Text, "help")
+	})
+}
