@@ -241,8 +241,8 @@ func TestAgentTerminatesBlockingSessionAfterApproval(t *testing.T) {
 	c.PlayStep("bot to mia, again: Audit…Requested…@U0ANA's agent…")
 }
 
-// The policy lets engineers change reporting alone, but not their agents. If nobody else may approve, dbbot refuses.
-func TestAgentChangesAlwaysNeedAnotherPersonsApproval(t *testing.T) {
+// The policy lets engineers change reporting alone, but not their agents. On orders, a lead may break glass.
+func TestAgentChangesNeedAnotherPersonOrBreakGlass(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, address := newAgentConversation(t)
@@ -267,9 +267,18 @@ func TestAgentChangesAlwaysNeedAnotherPersonsApproval(t *testing.T) {
 	c.PlayStep("a session of orders, called eva")
 	text = callAgentTool(t, session, "ask",
 		map[string]any{"command": c.ExpandPlaceholders("terminate {eva} orders"), "reason": "tests"})
-	if !strings.Contains(text, "Too few people can approve this") {
-		t.Errorf("want a refusal, because orders needs two other leads; got:\n%s", text)
+	if !strings.HasPrefix(text, "Request 2: pending.") {
+		t.Fatalf("want a pending request, although orders lacks two other leads; got:\n%s", text)
 	}
+	c.PlayStep("eva is there")
+	c.PlayStep("lee clicks Break glass")
+	c.PlayStep("bot to lee in a form: Break glass…")
+	c.PlayStep("lee writes: Mia is on holiday.")
+	text = callAgentTool(t, session, "wait", map[string]any{"request": 2})
+	if !strings.HasPrefix(text, "Request 2: succeeded.") {
+		t.Errorf("want success after Break glass, got:\n%s", text)
+	}
+	c.PlayStep("eva is gone")
 	c.PlayStep("bob is there")
 
 	// Engineers may cancel a query without approval. For an agent, another engineer must approve.
@@ -285,11 +294,12 @@ func TestAgentChangesAlwaysNeedAnotherPersonsApproval(t *testing.T) {
 		t.Fatalf("want a waiting query, got:\n%s", activity)
 	}
 	text = callAgentTool(t, session, "ask", map[string]any{"command": "cancel " + found[1] + " reporting", "reason": "tests"})
-	if !strings.HasPrefix(text, "Request 2: pending.") || !strings.Contains(text, "Needs 1 approval from engineers") {
+	if !strings.HasPrefix(text, "Request 3: pending.") || !strings.Contains(text, "Needs 1 approval from engineers") {
 		t.Fatalf("want a request that needs another engineer, got:\n%s", text)
 	}
 	c.PlayStep("ben clicks Approve")
-	if text := callAgentTool(t, session, "wait", map[string]any{"request": 2}); !strings.HasPrefix(text, "Request 2: succeeded.") {
+	text = callAgentTool(t, session, "wait", map[string]any{"request": 3})
+	if !strings.HasPrefix(text, "Request 3: succeeded.") {
 		t.Errorf("want success after the approval, got:\n%s", text)
 	}
 }
