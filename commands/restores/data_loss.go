@@ -41,7 +41,7 @@ func DescribeDataLoss(loss restore.DataLoss) (sentences []string) {
 
 // InPlaceRestoreText says what a restore over a Supabase project does.
 const InPlaceRestoreText = "dbbot replaces the application's schema, rows, privileges and policies, and blocks reads and writes meanwhile. " +
-	"It fills auth and storage only if they are empty."
+	"It fills auth only if none of the backup's users exists, and storage only if it is empty."
 
 // InPlaceUndoText says what the undo of such a restore does.
 const InPlaceUndoText = "dbbot brings back what the restore has replaced, and blocks reads and writes meanwhile. It keeps the current data."
@@ -50,4 +50,16 @@ const InPlaceUndoText = "dbbot brings back what the restore has replaced, and bl
 func DescribeNewUsers(loss restore.DataLoss) string {
 	return "auth.users has " + answer.FormatGroupedCount(loss.NewUsers, "user") + " more than in the backup. " +
 		"New users keep their login, but lose their rows, such as a profile."
+}
+
+// DescribeRemovedUsers says that the users of the backup replace those who signed up at Supabase after a reset.
+func DescribeRemovedUsers(loss restore.DataLoss) string {
+	return "Removes " + answer.FormatGroupedCount(loss.RemovedUsers, "new account") + ". " +
+		"None of the backup's users exists, so they replace everything in auth. An undo brings the new accounts back."
+}
+
+// DescribeReplacedUsers is DescribeRemovedUsers for the result.
+func DescribeReplacedUsers(result restore.Report) string {
+	return "The backup's users have replaced " + answer.FormatGroupedCount(result.RemovedUsers, "new account") + ". " +
+		"An undo brings the new accounts back."
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -116,6 +117,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 			ServerVersion: strconv.Itoa(preview.Major), NewRoles: preview.MissingRoles, Owner: preview.FallbackOwner,
 			ReplacesSchemaInPlace: preview.ReplacedDatabase != nil && preview.ReplacedDatabase.IsInPlace,
 			Tables:                wanted.tables,
+			RemovedUsers:          preview.CountRemovedUsers(),
 		},
 		View:             view,
 		DatabaseIdentity: approval.IdentifyDatabase(preview.SystemID, preview.NeonTimeline, preview.Name),
@@ -217,7 +219,11 @@ func restorePlanView(
 		}
 
 		lines := answer.PrintableLines(DescribeDataLoss(*preview.Current.DataLoss))
-		if loss := *preview.Current.DataLoss; loss.NewUsers > 0 {
+		loss := *preview.Current.DataLoss
+		if loss.RemovedUsers > 0 {
+			lines = slices.Insert(lines, 0, answer.PlainText(DescribeRemovedUsers(loss)))
+		}
+		if loss.NewUsers > 0 {
 			lines = append(lines, answer.PlainText(DescribeNewUsers(loss)))
 		}
 		if sessions := preview.Current.DataLoss.Sessions; len(sessions) > 0 {
@@ -286,6 +292,9 @@ func restoredView(alias string, result restore.Report) answer.View {
 		view.AddCode("SQL to repair it", formatRepairSQL(result))
 	}
 	view.Notes = append(describeCopiedTables(result.CopiedTables), ops.Map(result.Notes, answer.PlainText)...)
+	if result.RemovedUsers > 0 {
+		view.Notes = append(view.Notes, answer.PlainText(DescribeReplacedUsers(result)))
+	}
 	view.Short = restoredShort(alias, result)
 	return view
 }
@@ -293,7 +302,7 @@ func restoredView(alias string, result restore.Report) answer.View {
 func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress ops.Progress) (answer.View, error) {
 	destination := service.Destination{Name: plan.DatabaseName}
 	if plan.ReplacesLive { // the service finds the live database by its alias
-		destination = service.Destination{ReplacesLive: true}
+		destination = service.Destination{ReplacesLive: true, MaxRemovedUsers: plan.RemovedUsers}
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {

@@ -2,6 +2,7 @@ package restores
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,11 +29,15 @@ type RestorePlan struct {
 
 	ReplacesSchemaInPlace bool     `json:"in_place,omitempty"` // at Supabase; older plans there replaced only rows
 	Tables                []string `json:"tables,omitempty"`   // of a copy, as typed
+
+	RemovedUsers int64 `json:"removed_users,omitempty"` // at most; see restore.DataLoss
 }
 
 // approvalCovers reports whether the new plan is the same. It ignores RestoreProgram, which only old plans have.
+// The new plan may remove fewer accounts.
 func (r RestorePlan) approvalCovers(newPlan RestorePlan) bool {
 	r.RestoreProgram = ""
+	r.RemovedUsers = min(r.RemovedUsers, newPlan.RemovedUsers)
 	return reflect.DeepEqual(r, newPlan)
 }
 
@@ -47,7 +52,14 @@ func describeRestoreDifference(was, is RestorePlan) string {
 		schema = "The approval was only for rows, but this version of dbbot also replaces the schema."
 	}
 
-	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema)
+	users := ""
+	if is.RemovedUsers > was.RemovedUsers {
+		users = fmt.Sprintf("The restore would now remove %s, but the approval was for %d. "+
+			"Turn off sign-ups in Supabase's dashboard first.",
+			answer.FormatGroupedCount(is.RemovedUsers, "new account"), was.RemovedUsers)
+	}
+
+	return cmp.Or(backups.DescribeOtherBackup(was.ID, is.ID), roles, schema, users)
 }
 
 // notRestoredView says that a restore that failed or was cancelled changed nothing. leftovers describe what could not be removed.

@@ -25,6 +25,10 @@ func restorePlanShort(d backups.DatabaseBackups, b backup.Backup, preview restor
 			answer.LiteralName(preview.ReplacedDatabase.RetainedName))
 
 		loss := *preview.Current.DataLoss
+		if loss.RemovedUsers > 0 {
+			short.AddProblem(ops.Critical, answer.PlainText(DescribeRemovedUsers(loss)))
+		}
+
 		lines := append([]answer.Text{describeLostChanges(b.Started)},
 			answer.FirstSentences(DescribeDataLoss(loss), "table")...)
 		if preview.ReplacedDatabase.IsInPlace {
@@ -94,6 +98,9 @@ func restoredShort(alias string, result restore.Report) *answer.View {
 		short.Lead = answer.Textf("%v does not have all rows of the backup.", name)
 	}
 
+	if result.RemovedUsers > 0 {
+		short.AddParagraph(ops.NoSeverity, answer.PlainText(DescribeReplacedUsers(result)))
+	}
 	short.AddParagraph(ops.NoSeverity, describeCopiedTables(result.CopiedTables)...)
 	addRestoreGaps(short, result)
 	return short

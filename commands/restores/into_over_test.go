@@ -48,7 +48,10 @@ func (f *fakeRestores) Restore(_ context.Context, database string, id backup.ID,
 	switch {
 	case to.ReplacesLive:
 		f.calls = append(f.calls, fmt.Sprintf("%s over %s", id, database))
-		return restore.Report{Name: "shop", RetainedName: "shop_old_20261123_090000", Leftovers: f.leftovers, IncompleteObjects: f.differences}, f.changeErr
+		return restore.Report{
+			Name: "shop", RetainedName: "shop_old_20261123_090000", Leftovers: f.leftovers,
+			IncompleteObjects: f.differences, RemovedUsers: to.MaxRemovedUsers,
+		}, f.changeErr
 	case !to.DropAt.IsZero():
 		f.calls = append(f.calls, fmt.Sprintf("%s lent as %s", id, to.Name))
 		f.copies = append(f.copies, restore.RetainedDatabase{Name: to.Name, DropAt: BackupsReadAt.Add(24 * time.Hour)})

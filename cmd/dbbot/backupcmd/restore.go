@@ -108,7 +108,13 @@ func (r RestoreCommand) restoreBackup(ctx context.Context, p *terminal.Process, 
 		return err
 	}
 	defer d.Close()
-	isDone, err := r.previewAndConfirm(ctx, p, d, b, to)
+	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
+	if err != nil {
+		return terminal.AdaptError(ctx, err)
+	}
+
+	to.MaxRemovedUsers = preview.CountRemovedUsers()
+	isDone, err := r.printPreviewAndConfirm(ctx, p, b, to, preview)
 	if isDone || err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -150,15 +156,11 @@ func (r RestoreCommand) openBackup(ctx context.Context, p *terminal.Process, idO
 	return nil, b, err
 }
 
-// previewAndConfirm prints what the restore would do, and asks before it replaces a live database. isDone is true if
-// somebody only asked for the preview.
-func (r RestoreCommand) previewAndConfirm(
-	ctx context.Context, p *terminal.Process, d *backupStoreSession, b backup.Backup, to service.Destination,
+// printPreviewAndConfirm prints what the restore would do, and asks before it replaces a live database. isPreviewOnly
+// is true if somebody only asked for the preview.
+func (r RestoreCommand) printPreviewAndConfirm(
+	ctx context.Context, p *terminal.Process, b backup.Backup, to service.Destination, preview restore.Preview,
 ) (isPreviewOnly bool, err error) {
-	preview, err := d.PreviewRestore(ctx, d.database.Name, b.ID, to)
-	if err != nil {
-		return false, err
-	}
 	printLine := func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
 	printLine("Backup %s of %s, taken %s UTC, %s", b.ID, ops.Printable(b.Database, terminal.MaxLineLength),
 		b.Started.UTC().Format(time.DateTime), backups.VerificationSummary(b))
@@ -201,6 +203,10 @@ func printDataLoss(printLine func(format string, args ...any), preview restore.P
 	if loss == nil {
 		return
 	}
+	if loss.RemovedUsers > 0 {
+		printLine("WARNING: %s", restores.DescribeRemovedUsers(*loss))
+	}
+
 	since := loss.Since.UTC().Format(time.DateTime)
 	differences := restores.DescribeDataLoss(*loss)
 	if loss.NewUsers > 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
@@ -33,6 +34,9 @@ func printResultAndWriteRepairScript(p *terminal.Process, b backup.Backup, r res
 		fmt.Fprintf(p.Stdout, "The application in %s has the schema and rows of %s. It took %s.\n", name, b.ID, took)
 	default:
 		fmt.Fprintf(p.Stdout, "%s is restored from %s and matches its manifest. It took %s.\n", name, b.ID, took)
+	}
+	if r.RemovedUsers > 0 {
+		fmt.Fprintln(p.Stdout, restores.DescribeReplacedUsers(r))
 	}
 	return printObjectsAndWriteRepairScript(p, r)
 }

@@ -34,6 +34,14 @@ type CurrentState struct {
 	DataLoss    *DataLoss // nil if the restore makes a new database
 }
 
+// CountRemovedUsers returns the value for Target.MaxRemovedUsers once people have approved the preview.
+func (p Preview) CountRemovedUsers() int64 {
+	if p.Current.DataLoss == nil {
+		return 0
+	}
+	return p.Current.DataLoss.RemovedUsers
+}
+
 // FaultsError combines all faults in one error. It returns nil if there are none.
 func (p Preview) FaultsError() error {
 	if len(p.Faults) == 0 {
@@ -57,9 +65,11 @@ type DataLoss struct {
 	ChangedTables []TableChange // tables with other row counts than in the backup, largest difference first
 	MissingTables []string      // tables that the backup lacks
 	DroppedTables []string      // tables that only the backup has
-	// at Supabase: how many more logins there are than in the backup; the restore does not remove them
-	NewUsers int64
-	Sessions []string // sessions that will be ended: "12 sessions of app"
+	Sessions      []string      // sessions that will be ended: "12 sessions of app"
+
+	// At Supabase, at most one of these is above 0.
+	NewUsers     int64 // how many more accounts there are than in the backup; they stay
+	RemovedUsers int64 // all accounts, if none of them is in the backup; its users replace them
 }
 
 // TableChange is the difference between the row counts of a table.

@@ -72,6 +72,8 @@ type Report struct {
 	Leftovers []string `json:"Left"`
 	Took      time.Duration
 	IsInPlace bool `json:"RowsOnly,omitempty"` // the application was replaced inside the live database
+	// RemovedUsers is how many accounts at Supabase the users of the backup have replaced.
+	RemovedUsers int64 `json:",omitempty"`
 	// CopiedTables has the only tables with rows in a partial copy.
 	CopiedTables []string `json:",omitempty"`
 

@@ -45,6 +45,9 @@ type Target struct {
 	DropAt       time.Time // when the new database is dropped again; zero: never
 	Tables       []string  // a copy gets the rows of only these tables; nil: of all, or of those with losses if not all fit
 
+	// MaxRemovedUsers is the DataLoss.RemovedUsers that people have approved. A restore fails before it removes more.
+	MaxRemovedUsers int64
+
 	// ReadLiveSpace asks the provider for the use and the limit of the live storage. It is nil without a provider.
 	ReadLiveSpace func(ctx context.Context) (usedBytes, limitBytes int64)
 

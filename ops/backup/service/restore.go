@@ -30,6 +30,8 @@ type Destination struct {
 
 	DropAt time.Time // when a new database is dropped again; zero: never
 	Tables []string  // see restore.Target
+
+	MaxRemovedUsers int64 // see restore.Target
 }
 
 func (s *Service) PreviewRestore(ctx context.Context, database string, id backup.ID, destination Destination) (restore.Preview, error) {
@@ -81,6 +83,8 @@ func (s *Service) Restore(
 		return restore.Report{}, err
 	}
 	defer leased.release()
+
+	target.MaxRemovedUsers = destination.MaxRemovedUsers
 	report, err := restorer.Restore(ctx, leased.Source, target, progress)
 	report.Notes = append(report.Notes, leased.notes...)
 	return report, err

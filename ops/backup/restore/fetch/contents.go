@@ -34,40 +34,53 @@ func (a *Archive) LocateAllData() error {
 	}
 }
 
-// ListCronJobs returns the jobs of pg_cron in the backup. No restore brings them back, because only one database of a
-// server can have pg_cron.
-func (a *Archive) ListCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
-	jobTable, hasJobs := ops.Find(a.Entries, func(e *archive.Entry) bool {
-		return e.Kind == archive.KindTableData && e.Schema == "cron" && e.Name == "job"
+// ForEachRow calls visit with the values of each row of a table, by column and without NULL, until visit returns an
+// error. It does nothing if the archive lacks the table.
+func (a *Archive) ForEachRow(ctx context.Context, schema, table string, visit func(map[string]string) error) error {
+	entry, exists := ops.Find(a.Entries, func(e *archive.Entry) bool {
+		return e.Kind == archive.KindTableData && e.Schema == schema && e.Name == table
 	})
-	if !hasJobs {
-		return nil, nil
+	if !exists {
+		return nil
 	}
-	data, closeData, err := a.ReopenData(ctx, jobTable)
+
+	data, closeData, err := a.ReopenData(ctx, entry)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer closeData()
-	columns := jobTable.CopiedColumns()
-	err = a.ReadRows(data, func(rows io.Reader) error {
+
+	columns := entry.CopiedColumns()
+	return a.ReadRows(data, func(rows io.Reader) error {
 		lines := bufio.NewScanner(rows)
-		lines.Buffer(nil, maxCronJobBytes)
+		lines.Buffer(nil, maxRowBytes)
 		for lines.Scan() && lines.Text() != `\.` {
-			job := map[string]string{}
+			row := map[string]string{}
 			for i, value := range strings.Split(lines.Text(), "\t") {
 				if i < len(columns) && value != `\N` {
-					job[columns[i]] = copyUnescaper.Replace(value)
+					row[columns[i]] = copyUnescaper.Replace(value)
 				}
 			}
-			jobs = append(jobs, OmittedCronJob(job))
+			if err := visit(row); err != nil {
+				return err
+			}
 		}
 		return lines.Err()
 	})
-	return jobs, err
 }
 
-// maxCronJobBytes limits the size of one job.
-const maxCronJobBytes = 256 << 10
+// maxRowBytes limits a row in ForEachRow. The metadata of a user may contain a picture.
+const maxRowBytes = 64 << 20
+
+// ListCronJobs returns the jobs of pg_cron in the backup. No restore brings them back, because only one database of a
+// server can have pg_cron.
+func (a *Archive) ListCronJobs(ctx context.Context) (jobs []backup.IncompleteObject, err error) {
+	err = a.ForEachRow(ctx, "cron", "job", func(job map[string]string) error {
+		jobs = append(jobs, OmittedCronJob(job))
+		return nil
+	})
+	return jobs, err
+}
 
 // copyUnescaper reverses the escapes of COPY's text format.
 var copyUnescaper = strings.NewReplacer(

@@ -22,6 +22,10 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
 
+// A restore in place drops the application's objects inside the live database and creates those of the backup, in one
+// transaction. It first saves the schema and the rows in another database. An undo is the same operation, with that
+// database as its source.
+
 // Restore replaces the application in the live database with that of the backup.
 func Restore(
 	ctx context.Context, s *dbserver.Server, source restore.Source, plan preflight.Plan, report *restore.Report,
@@ -46,6 +50,7 @@ func Restore(
 	if err != nil {
 		return dbserver.ExplainServerError(err)
 	}
+	run.replacesUsers = plan.Current.DataLoss.RemovedUsers > 0
 	fillSQL, err := run.stageServiceRows(ctx, a)
 	if err == nil {
 		err = run.listRemainingWork(ctx, a)
@@ -66,7 +71,7 @@ func Restore(
 			source.Backup.ID)
 	}
 	if err != nil {
-		report.IncompleteObjects = nil
+		report.IncompleteObjects, report.RemovedUsers = nil, 0
 		return errors.Join(err, report.AddLeftover("The new roles", s.DropCreatedRoles(ctx, report)))
 	}
 	s.UnmarkRoles(ctx, report.CreatedRoles, source.Backup.ID)
@@ -93,6 +98,9 @@ func copyData(ctx context.Context, a *fetch.Archive, to *pgx.Conn, entries []*ar
 
 // loadArchiveRows fills the application's tables, and compares their numbers of rows with the manifest.
 func (r *replacementRun) loadArchiveRows(ctx context.Context, a *fetch.Archive, fillSQL []string) error {
+	if err := r.removeNewUsers(ctx); err != nil {
+		return err
+	}
 	if err := connect.ExecScript(ctx, r.live, fillSQL...); err != nil {
 		return err
 	}

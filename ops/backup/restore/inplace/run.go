@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
+	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -50,6 +51,8 @@ type replacementRun struct {
 	wanted               *fetch.Archive
 	wantedProperties     backup.DatabaseProperties // only its settings are applied
 	changedServiceTables []savedTable
+	replacesUsers        bool         // auth.users has accounts, but none of the backup
+	fillsUsers           bool         // auth.users gets the rows of the backup
 	loadRows             func() error // fills the new tables and changedServiceTables
 
 	plan      inPlacePlan
@@ -71,7 +74,7 @@ func prepareReplacementRun(
 	r.maySkipTriggers = connect.ExecScript(ctx, live, "SET session_replication_role = origin") == nil
 	err := connect.ExecScript(ctx, live, inPlaceSessionSQL)
 	if err == nil {
-		r.serviceTables, err = readTables(ctx, live, serviceTablesSQL)
+		r.serviceTables, err = readTables(ctx, live, preflight.ServiceTablesSQL)
 	}
 	return r, err
 }

@@ -24,10 +24,6 @@ var mainServiceTables = map[string]string{
 	ownership.StorageSchema: "storage.objects",
 }
 
-// serviceTablesSQL is the condition for the tables of these services whose rows the role may change.
-const serviceTablesSQL = `c.oid IN (` + ownership.ServiceDataTablesSQL + `)
-	AND has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'DELETE') AND NOT row_security_active(c.oid)`
-
 // findDataWithRows returns the data entries outside the application that have rows, in the archive's order.
 func findDataWithRows(ctx context.Context, a *fetch.Archive) (entries []*archive.Entry, _ error) {
 	index := fetch.NewIndex(a.Entries)
@@ -69,6 +65,12 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *fetch.Archive)
 		return nil, err
 	}
 
+	if r.replacesUsers {
+		maps.DeleteFunc(isInUse, func(name string, _ bool) bool {
+			return strings.HasPrefix(name, ownership.AuthSchema+".")
+		})
+	}
+
 	isFilled := map[string]bool{} // by schema
 	for _, e := range entries {
 		mainTable, isService := mainServiceTables[e.Schema]
@@ -82,6 +84,7 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *fetch.Archive)
 		if hasRows && isFilled[t.Schema] {
 			fillSQL = append(fillSQL, staging.add(e, t))
 			isInUse[t.QuotedName] = true
+			r.fillsUsers = r.fillsUsers || t.QuotedName == mainServiceTables[ownership.AuthSchema]
 		} else if hasRows && t.QuotedName == mainServiceTables[ownership.AuthSchema] {
 			staging.add(e, t)
 		}
@@ -107,10 +110,19 @@ func (r *replacementRun) stageServiceRows(ctx context.Context, a *fetch.Archive)
 	return fillSQL, err
 }
 
+// setServiceSequenceSQL never moves a sequence back, because a rollback would not undo that. Its parameters are the
+// name of the sequence and the statement that sets it.
+const setServiceSequenceSQL = `DECLARE sequence regclass := to_regclass(%s); issued bigint; BEGIN
+	IF has_sequence_privilege(sequence, 'UPDATE') THEN
+		IF has_sequence_privilege(sequence, 'SELECT, USAGE') THEN issued := pg_sequence_last_value(sequence); END IF;
+		EXECUTE %s;
+		IF issued IS NOT NULL THEN PERFORM setval(sequence, greatest(issued, pg_sequence_last_value(sequence))); END IF;
+	END IF; END`
+
 // buildServiceSequenceSQL sets a sequence if this version of the service has it, and if the role may.
 func buildServiceSequenceSQL(e *archive.Entry) string {
-	condition := " WHERE has_sequence_privilege(to_regclass(" + ops.QuoteLiteral(quoteEntryName(e)) + "), 'UPDATE')"
-	return "DO " + ops.QuoteLiteral("BEGIN IF EXISTS (SELECT"+condition+") THEN EXECUTE "+ops.QuoteLiteral(e.CreateSQL)+"; END IF; END")
+	body := fmt.Sprintf(setServiceSequenceSQL, ops.QuoteLiteral(quoteEntryName(e)), ops.QuoteLiteral(e.CreateSQL))
+	return "DO " + ops.QuoteLiteral(body)
 }
 
 // stagedTables are temporary tables with the columns of the backup. A newer version of a service may have other columns.
@@ -158,17 +170,6 @@ func (r *replacementRun) reportMissingRows(entries []*archive.Entry, isFilled ma
 	if len(names) > 0 {
 		r.report.Notes = append(r.report.Notes, "Outside the application, the rows of "+ops.JoinNames(names, len(names))+" are not restored.")
 	}
-}
-
-func (r *replacementRun) reportMissingUsers(ctx context.Context) error {
-	var missing int
-	const missingSQL = "SELECT count(*) FROM pg_temp.auth_users b WHERE NOT EXISTS (SELECT FROM auth.users u WHERE u.id = b.id)"
-	err := r.live.QueryRow(ctx, missingSQL).Scan(&missing)
-	if missing > 0 {
-		r.addRemainingWork("auth.users lacks " + ops.FormatCount(missing, "user") + " of the backup, because dbbot fills it only if it is empty. " +
-			"To bring them back from a copy, type /db restore in Slack")
-	}
-	return err
 }
 
 func (r *replacementRun) addRemainingWork(sentence string) {

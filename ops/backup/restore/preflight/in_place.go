@@ -15,10 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// A restore in place drops the application's objects inside the live database and creates those of the backup, in one
-// transaction. It first saves the schema and the rows in another database. An undo is the same operation, with that
-// database as its source.
-
 // inPlaceCopies is how many copies of the rows a restore in place adds for a while: the saved rows and the new rows.
 const inPlaceCopies = 2
 
@@ -32,7 +28,16 @@ func previewInPlace(ctx context.Context, s *dbserver.Server, source restore.Sour
 	if err := checkReplaceableInPlace(ctx, s, live, plan); err != nil || len(plan.Faults) > 0 {
 		return err
 	}
-	return readDataLoss(ctx, s, live, source.Backup, plan)
+	if err := readDataLoss(ctx, s, live, source.Backup, plan); err != nil {
+		return err
+	}
+
+	loss := plan.Current.DataLoss
+	loss.RemovedUsers, err = countRemovedUsers(ctx, live, source)
+	if loss.RemovedUsers > 0 {
+		loss.NewUsers = 0
+	}
+	return err
 }
 
 // inPlaceObstaclesSQL lists the application's tables that the role does not own, those with rows that it cannot see,
