@@ -90,7 +90,8 @@ func (d DatabaseBackups) detailView(b backup.Backup, requester answer.Text) answ
 	if table := largestTables(b.Contents.Tables); len(table.Rows) > 0 {
 		view.Parts = append(view.Parts, answer.Part{Table: &table})
 	}
-	view.Parts = append(view.Parts, answer.Part{Code: &answer.Code{Title: "Restore without dbbot", Text: manualRestoreCommand(b.Manifest)}})
+	manual := answer.Code{Title: "Restore without dbbot", Text: formatManualRestore(b.Manifest)}
+	view.Parts = append(view.Parts, answer.Part{Code: &manual})
 	view.Short = d.backupShort(b, requester)
 	return view
 }

@@ -217,42 +217,6 @@ func describeEncryption(recipients []string) string {
 	return "encrypted to " + ops.FormatCount(len(recipients), "key")
 }
 
-// manualRestoreCommand returns the shell command that restores a backup without dbbot. It uses --create, because that applies the
-// database's settings before the rows, which may depend on them.
-func manualRestoreCommand(m backup.Manifest) string {
-	restore := "pg_restore --create --exit-on-error --dbname=…"
-	if m.MonetaryLocale != "" {
-		restore = "PGOPTIONS='-c lc_monetary=C' " + restore
-	}
-
-	var steps []string
-	addStep := func(command string) {
-		if len(steps) == 0 { // the first step reads the file, the others read its output
-			command += " " + m.Archive.Name
-		}
-		steps = append(steps, command)
-	}
-
-	if m.Archive.IsEncrypted {
-		addStep("age -d -i key.txt")
-	}
-	if m.Archive.HasZstdLayer {
-		addStep("zstd -d -c")
-	}
-	if m.Archive.Format != "directory" {
-		addStep(restore)
-		return strings.Join(steps, " | ")
-	}
-
-	if len(steps) == 0 {
-		addStep("tar -x -f")
-	} else {
-		addStep("tar -x")
-	}
-
-	return strings.Join(steps, " | ") + "; " + restore + " --jobs=2 archive"
-}
-
 // BackupsTopic is a topic like those of package postgres. It is here because it needs the backup store, not the database.
 var BackupsTopic = ops.Topic{ID: "backups", Title: "Backups"}
 

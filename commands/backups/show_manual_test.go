@@ -24,8 +24,19 @@ func TestManualRestoreCommandFitsArchiveFormat(t *testing.T) {
 			Name: "a.tar.age", Format: "directory", IsEncrypted: true,
 		},
 	} {
-		if got := manualRestoreCommand(backup.Manifest{Archive: file}); got != want {
+		if got := formatArchiveCommand(backup.Manifest{Archive: file}); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestManualRestoreBeginsWithRolesAndCreatesNoDatabasePostgres(t *testing.T) {
+	m := backup.Manifest{Archive: backup.File{Name: "a.dump"}, Globals: &backup.File{Name: "globals.sql"}}
+	m.Server.DatabaseName = "postgres"
+
+	want := "grep -v '^ALTER ROLE postgres ' globals.sql | psql --dbname=…\n" +
+		"pg_restore --exit-on-error --dbname=… a.dump"
+	if got := formatManualRestore(m); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

@@ -1,0 +1,58 @@
+package backups
+
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// formatManualRestore returns the shell commands that restore a backup without dbbot. The roles come first, because
+// otherwise the objects get neither their owners nor their privileges.
+func formatManualRestore(m backup.Manifest) string {
+	return formatRolesCommand(m) + "\n" + formatArchiveCommand(m)
+}
+
+// formatRolesCommand keeps the password of the administrator, who must still log in for the next command.
+func formatRolesCommand(m backup.Manifest) string {
+	if m.Globals == nil {
+		return "# First create the roles that the backup needs."
+	}
+	return pipeDecodedFile(*m.Globals, "grep -v '^ALTER ROLE postgres '") + " | psql --dbname=…"
+}
+
+// formatArchiveCommand uses --create, because that applies the database's settings before the rows, which may depend on
+// them. The database postgres exists on every server.
+func formatArchiveCommand(m backup.Manifest) string {
+	restore := "pg_restore --create --exit-on-error --dbname=…"
+	if m.Server.DatabaseName == "postgres" {
+		restore = "pg_restore --exit-on-error --dbname=…"
+	}
+	if m.MonetaryLocale != "" {
+		restore = "PGOPTIONS='-c lc_monetary=C' " + restore
+	}
+
+	if m.Archive.Format != "directory" {
+		return pipeDecodedFile(m.Archive, restore)
+	}
+
+	unpack := "tar -x"
+	if !m.Archive.IsEncrypted && !m.Archive.HasZstdLayer {
+		unpack = "tar -x -f"
+	}
+	return pipeDecodedFile(m.Archive, unpack) + "; " + restore + " --jobs=2 archive"
+}
+
+// pipeDecodedFile returns a pipeline that decrypts and decompresses a file for the consumer.
+func pipeDecodedFile(file backup.File, consumer string) string {
+	var steps []string
+	if file.IsEncrypted {
+		steps = append(steps, "age -d -i key.txt")
+	}
+	if file.HasZstdLayer {
+		steps = append(steps, "zstd -d -c")
+	}
+
+	steps = append(steps, consumer)
+	steps[0] += " " + file.Name
+	return strings.Join(steps, " | ")
+}
