@@ -101,6 +101,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 		destination.DropAt = time.Now().Add(restorepoint.TemporaryCopyTTL)
 	}
 	preview, err := t.Restores.PreviewRestore(ctx, wanted.target.Database, b.ID, destination)
+	err = t.offerToCreateMissingDatabase(ctx, wanted.target, b, err)
 	if err == nil && preview.LacksSpace {
 		err = t.lackOfSpaceError(ctx, wanted, b, preview)
 	}

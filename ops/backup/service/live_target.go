@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/jackc/pgerrcode"
+
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup/restore"
@@ -26,6 +28,9 @@ func (s *Service) resolveLiveTarget(
 		func() { live, err = readRunningDatabase(ctx, config.LiveURL) },
 		func() { restoreServer, restoreErr = readRunningDatabase(ctx, target.URL) },
 	)
+	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {
+		return target, live.DatabaseIdentity, explainMissingDatabase(config.LiveURL, err)
+	}
 	if err != nil {
 		return target, live.DatabaseIdentity, noAnswerError(database, "its url", err)
 	}
@@ -73,6 +78,26 @@ func (s *Service) checkNotStateDatabase(ctx context.Context, database string, li
 	return &ops.Error{
 		Message: ops.PrintableName(database) + " contains dbbot's own tables. A restore would delete this request and the newest audit entries.",
 		Hint:    "Set state.url to another database. Or stop dbbot, and restore at a terminal: dbbot restore --help",
+	}
+}
+
+// MissingDatabaseError is the cause of an error if the server answers, but no longer has the live database.
+type MissingDatabaseError struct {
+	Name string // on the server
+}
+
+func (m *MissingDatabaseError) Error() string { return "the live database does not exist" }
+
+func explainMissingDatabase(url ops.Secret, refusal error) error {
+	address, fault := connect.ParseAddress(url)
+	if fault != nil {
+		return refusal
+	}
+
+	return &ops.Error{
+		Message: "The database " + ops.PrintableName(address.Database) + " does not exist on its server.",
+		Hint:    "Create an empty database with this name, and try again.",
+		Cause:   &MissingDatabaseError{Name: address.Database},
 	}
 }
 

@@ -105,3 +105,23 @@ func TestLongNameOfReplacedDatabaseIsCutBetweenCharacters(t *testing.T) {
 		t.Errorf("name = %q, want it to begin with %q", got, want)
 	}
 }
+
+func TestDroppedDatabaseIsNamedAndCanBeRestoredUnderItsName(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	d := newShopDatabase(t)
+	s, id := takeBackup(t, d)
+	name := clustertest.QueryText(t, d.LiveURL.Reveal(), "SELECT current_database()::text")
+	clustertest.Exec(t, strings.Replace(d.LiveURL.Reveal(), "/"+name, "/postgres", 1),
+		"DROP DATABASE "+name+" WITH (FORCE)")
+
+	_, err := s.PreviewRestore(t.Context(), d.Name, id, Destination{ReplacesLive: true})
+	missing, isMissing := errors.AsType[*MissingDatabaseError](err)
+	if !isMissing || missing.Name != name || errors.Is(err, ops.ErrUnavailable) {
+		t.Fatalf("preview = %v, want that %s does not exist", err, name)
+	}
+
+	_, err = s.Restore(t.Context(), d.Name, id, Destination{Name: missing.Name}, Origin{}, ignoreProgress)
+	testkit.FailOnError(t, err)
+	testkit.FailOnError(t, s.CheckLiveReplaceable(t.Context(), d.Name))
+}
