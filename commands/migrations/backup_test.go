@@ -209,3 +209,15 @@ func TestMigratePlanShowsPolicyRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestCardOfLossSaysThatValuesAfterItsBackupAreLost(t *testing.T) {
+	for line, want := range map[string]bool{"migrate up orders": true, "migrate up 1 orders": false} {
+		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+		s.WithPolicy(policy.Rule{Backup: policy.BeforeMigration}, &FakeRequiredBackups{})
+
+		card := s.Plan(t, line).View.FirstAnswer().FormatText()
+		if strings.Contains(card, "values written after that backup are lost") != want {
+			t.Errorf("%s: got\n%s\nwant the lost values: %t", line, card, want)
+		}
+	}
+}

@@ -223,9 +223,10 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	b := m.backup
 	switch {
 	case plannedPointOf(b.restorePoint) != nil:
-		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+".")
+		return paragraph(ops.NoSeverity, "dbbot first creates a restore point at "+b.restorePoint.Past.Service+"."+
+			m.describeRecoveryGap("restore point"))
 	case b.rule.Backup == policy.BeforeMigration:
-		return paragraph(ops.NoSeverity, "dbbot first takes and verifies a backup.")
+		return paragraph(ops.NoSeverity, "dbbot first takes and verifies a backup."+m.describeRecoveryGap("backup"))
 	case len(m.DataLossFindings()) == 0:
 		return nil
 	case b.storeError != nil:
@@ -240,7 +241,16 @@ func (m migrationPreview) recoveryParagraph() *answer.Section {
 	if !b.newestVerified.IsVerified() {
 		return paragraph(ops.Warning, "Only a backup can undo this. The latest is "+age+" old, and dbbot could only compare its checksum.")
 	}
-	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old.")
+	return paragraph(ops.NoSeverity, "Only a backup can undo this. The latest verified one is "+age+" old."+
+		m.describeRecoveryGap("backup"))
+}
+
+// describeRecoveryGap returns a sentence to append if the plan destroys data. The application can write until it runs.
+func (m migrationPreview) describeRecoveryGap(recoveryPoint string) string {
+	if len(m.DataLossFindings()) == 0 {
+		return ""
+	}
+	return " Affected values written after that " + recoveryPoint + " are lost for good."
 }
 
 // joinRedactedSQL returns the SQL of all files. If there are several, a comment with its name precedes each.
