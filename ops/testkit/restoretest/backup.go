@@ -140,7 +140,7 @@ func StoreArchive(tb testing.TB, s *restore.Source, raw []byte, format BackupFor
 		raw, s.Identity = encrypted.Bytes(), ops.Secret(key.String())
 		s.Backup.Recipients = []string{key.Recipient().String()}
 	}
-	f.Size, f.SHA256 = int64(len(raw)), sha256Hex(raw)
+	f.Size, f.SHA256 = int64(len(raw)), SHA256Hex(raw)
 	s.Backup.Archive = f
 	s.Store.(MemoryStore)[s.Backup.ID.FilePath(f.Name)] = raw
 }
@@ -150,7 +150,7 @@ func ArchiveBytes(s restore.Source) []byte {
 	return s.Store.(MemoryStore)[s.Backup.ID.FilePath(s.Backup.Archive.Name)]
 }
 
-func sha256Hex(raw []byte) string {
+func SHA256Hex(raw []byte) string {
 	all := sha256.Sum256(raw)
 	return hex.EncodeToString(all[:])
 }

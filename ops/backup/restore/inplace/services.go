@@ -183,6 +183,9 @@ func (r *replacementRun) listRemainingWork(ctx context.Context, a *fetch.Archive
 	if b.Server.SystemID != r.SystemID {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage, Edge Functions, or the settings of Auth and the API. "+
 			"Bring them into this project, and give the application its new address and keys.")
+		if err := r.reportRoleSettings(ctx, a.Source); err != nil {
+			return err
+		}
 	} else if slices.ContainsFunc(r.changedServiceTables, isOfStorage) {
 		r.report.Notes = append(r.report.Notes, "No backup has the files in Storage. Upload those that were deleted.")
 	}
