@@ -17,8 +17,11 @@ func TestRestoreCardsAtSupabaseSayWhatIsReplaced(t *testing.T) {
 	restores.replaced[0].IsInPlace = true
 
 	for line, wantTexts := range map[string][]string{
-		"restore latest over orders": {"schema, rows, privileges and policies", "12 users more", "blocks reads and writes", "postgres_before_20261123"},
-		"restore undo orders":        {"blocks reads and writes", "keeps the current data"},
+		"restore latest over orders": {
+			"schema, rows, privileges and policies", "12 users more", "blocks reads and writes",
+			"postgres_before_20261123",
+		},
+		"restore undo orders": {"blocks reads and writes", "keeps the current data"},
 	} {
 		planned, err := ParseChange(t, tools, line).Plan(t.Context())
 		if err != nil {

@@ -18,7 +18,8 @@ func (t Tools) offerToCreateMissingDatabase(ctx context.Context, target ops.Targ
 		return err
 	}
 
-	preview, previewErr := t.Restores.PreviewRestore(ctx, target.Database, b.ID, service.Destination{Name: missing.Name})
+	destination := service.Destination{Name: missing.Name}
+	preview, previewErr := t.Restores.PreviewRestore(ctx, target.Database, b.ID, destination)
 	if previewErr != nil || len(preview.Faults) > 0 || preview.SystemID != b.Server.SystemID {
 		return err
 	}

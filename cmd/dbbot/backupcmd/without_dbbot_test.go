@@ -65,7 +65,8 @@ func TestRestoreWithoutDbbotWorksAsPrinted(t *testing.T) {
 
 			app := empty.URLWithLogin("shop_app", "app", "shop")
 			clustertest.Exec(t, app, "INSERT INTO orders DEFAULT VALUES")
-			if got := clustertest.QueryText(t, app, "SELECT array_agg(id ORDER BY id)::text FROM orders"); got != "{1,3}" {
+			got := clustertest.QueryText(t, app, "SELECT array_agg(id ORDER BY id)::text FROM orders")
+			if got != "{1,3}" {
 				t.Errorf("orders that the application sees = %s, want its old one and its new one", got)
 			}
 			clustertest.Exec(t, empty.URLWithLogin("shop_owner", "owner", "shop"), "ALTER TABLE orders ADD note text")

@@ -16,8 +16,8 @@ import (
 const roleSettingsSQL = `SELECT jsonb_object_agg(rolname, coalesce(setconfig, '{}'))
 	FROM pg_roles r LEFT JOIN pg_db_role_setting ON setrole = r.oid AND setdatabase = 0`
 
-// reportRoleSettings names the settings that the roles of a new project lack, such as `pgrst.db_pre_request`. No restore
-// changes a role that the project has of its own. Missing roles get their settings from restorer.RestoreRoles.
+// reportRoleSettings names the settings that the roles of a new project lack, such as `pgrst.db_pre_request`. No
+// restore changes a role that the project has of its own. Missing roles get theirs from restorer.RestoreRoles.
 func (r *replacementRun) reportRoleSettings(ctx context.Context, source restore.Source) error {
 	script, err := fetch.ReadGlobals(ctx, source)
 	if err != nil {
