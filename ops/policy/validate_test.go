@@ -76,7 +76,10 @@ func TestPolicyValidationReportsEachFaultWithPathAndFix(t *testing.T) {
 		{"unknown group", "policy: [{environments: [a], change: {allow: [everyone, enginers]}}]", "policy[0].change.allow[1]", `"enginers" is not defined`},
 		{"empty allow", "policy: [{environments: [a], change: {allow: []}}]", "policy[0].change.allow", "nobody is allowed"},
 		{"no allow", "policy: [{environments: [a], change: {}}]", "policy[0].change.allow", "nobody is allowed"},
-		{"unknown risk", "policy: [{environments: [a], destory: {allow: [everyone]}}]", "policy[0].destory", "read, query, export, operate, change and destroy"},
+		{
+			"unknown risk", "policy: [{environments: [a], destory: {allow: [everyone]}}]",
+			"policy[0].destory", "read, query, export, operate, change and destroy",
+		},
 		{"no kind of statement", `policy: [{environments: [a], run: [rows, writes]}]`, "policy[0].run[1]", "is not a kind of statement"},
 		{"off and on", `policy: [{environments: [a], run: [rows, off]}]`, "policy[0].run[1]", "is not a kind of statement"},
 		{"no environments", "policy: [{read: {allow: [everyone]}}]", "policy[0].environments", "no environment"},

@@ -95,7 +95,10 @@ var invalidSections = map[string]struct{ text, field, wantText string }{
 	"token in file":    {"slack: {bot_token: xoxb-swordfish}", "slack.bot_token", "Secrets must not be in the file"},
 	"typing error":     {"slak: {team: T0}", "slak", "Did you mean slack"},
 	"unknown":          {"colour: red", "colour", "Possible settings: slack, groups, policy"},
-	"risk":             {"policy: [{environments: ['*'], destory: {allow: [everyone]}}]", "policy[0].destory", "read, query, operate, change and destroy"},
+	"risk": {
+		"policy: [{environments: ['*'], destory: {allow: [everyone]}}]",
+		"policy[0].destory", "read, query, export, operate, change and destroy",
+	},
 	"environments":     {"policy: [{environment: production, read: {allow: everyone}}]", "policy[0].environment", "Did you mean environments"},
 	"rule":             {"policy: [{environments: ['*'], read: {alow: [everyone]}}]", "policy[0].read.alow", "Did you mean allow"},
 	"group":            {"policy: [{environments: ['*'], read: {allow: [leads]}}]", "policy[0].read.allow[0]", "is not defined under groups"},
