@@ -185,6 +185,21 @@ func TestCardRepeatsOnlyPrismaWarningsThatLinterHasNotChecked(t *testing.T) {
 	}
 }
 
+func TestCardOfNewDatabaseHasNoWarningsOfPrisma(t *testing.T) {
+	const warning = "/*\n  Warnings:\n\n  - You are about to drop the column `title` on the `notes` table.\n*/\n"
+	const sql = "CREATE TABLE notes (id bigint PRIMARY KEY, title text); ALTER TABLE notes DROP COLUMN title;"
+
+	for _, hasTables := range []bool{false, true} {
+		s := newCardFixture(t, warning+sql)
+		s.History = migrate.History{TableMissing: true, HasApplicationTables: hasTables}
+
+		card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{}).FormatText()
+		if got := strings.Contains(card, "Prisma warns"); got != hasTables {
+			t.Errorf("got\n%s\nwant Prisma's warning: %t", card, hasTables)
+		}
+	}
+}
+
 func TestCardSaysSameWarningAboutSeveralObjectsOnce(t *testing.T) {
 	function := func(name string) string {
 		return "CREATE FUNCTION " + name + " RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN DELETE FROM orders; END';"

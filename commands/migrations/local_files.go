@@ -55,7 +55,7 @@ func lintFile(ctx context.Context, tool migrate.Tool, step migrate.Step, earlier
 
 	warnings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
 	section.Severity = max(ops.OK, severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(warnings)}))
-	section.Summary = answer.PlainText(preview.summarizeLinterWarnings())
+	section.Summary = answer.PlainText(ops.FormatCount(len(warnings), "finding"))
 	section.Lines = preview.findingLines(warnings[:min(len(warnings), maxShownRisks)])
 	if hidden := len(warnings) - maxShownRisks; hidden > 0 {
 		section.Lines = append(section.Lines, answer.Textf("and %d more, which dbbot lint --all shows", hidden))

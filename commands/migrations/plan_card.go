@@ -171,7 +171,7 @@ func (m migrationPreview) describeUncheckedParts() []answer.Text {
 		if s.Script.ParseError != "" {
 			sentences = append(sentences, "dbbot cannot read "+answer.ShortName(s.Step.Migration.Name)+", so treat it as risky: "+s.Script.ParseError)
 		}
-		for _, warning := range m.UncheckedPrismaWarnings(i) {
+		for _, warning := range m.listPrismaWarnings(i) {
 			sentences = append(sentences, "Prisma warns: "+ops.Printable(warning, maxSQLRunes))
 		}
 	}

@@ -125,13 +125,21 @@ func (m migrationPreview) stepSeverity(step int) ops.Severity {
 	if failed := m.Rehearsal.Failure; failed != nil && failed.Step == step {
 		severity = ops.Critical
 	}
-	if m.steps[step].Script.ParseError != "" || len(m.UncheckedPrismaWarnings(step)) > 0 {
+	if m.steps[step].Script.ParseError != "" || len(m.listPrismaWarnings(step)) > 0 {
 		severity = max(severity, ops.Warning)
 	}
 	if _, isUnchecked := m.FindUncheckedStatement(step); isUnchecked {
 		severity = max(severity, ops.Unknown)
 	}
 	return max(severity, ops.OK)
+}
+
+// listPrismaWarnings returns none for a new database, because Prisma warns of the rows and tables that it has already.
+func (m migrationPreview) listPrismaWarnings(step int) []string {
+	if m.Status.IsNewDatabase() && m.Unchecked.FactsErr == nil && len(m.DataLossFindings()) == 0 {
+		return nil
+	}
+	return m.UncheckedPrismaWarnings(step)
 }
 
 // irreversibleSteps are the names of the migrations that have no down migration.

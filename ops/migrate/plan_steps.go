@@ -78,6 +78,11 @@ func (s Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
 	return append([]Step{*resumeStep}, steps...), err
 }
 
+// IsNewDatabase reports whether the tool's schema has neither a migration history nor other tables.
+func (s Status) IsNewDatabase() bool {
+	return s.history.TableMissing && !s.history.HasApplicationTables
+}
+
 // formatCountWithVerb returns for example "1 migration is" or "2 migrations are".
 func formatCountWithVerb(n int, noun string) string {
 	return ops.FormatCount(n, noun) + ops.Plural(n, " is", " are")
