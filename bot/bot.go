@@ -94,8 +94,8 @@ type Options struct {
 	// ChannelOf returns the channel of a database, for messages that cannot be posted where the user asked. It returns "" for a private
 	// database without a channel of its own. For an empty name, it returns the default channel.
 	ChannelOf func(database string) string
-	// CommandsIn returns the commands for people in a channel, whose questions may have a default database. If it is nil,
-	// people get Commands.
+	// CommandsIn returns the commands for people in a channel, whose questions may have a default database. If it is
+	// nil, people get Commands.
 	CommandsIn func(channel string) Commands
 	// HandleNewRequest is called after a request was stored; nil if nothing depends on that.
 	HandleNewRequest func(approval.Request)

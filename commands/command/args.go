@@ -61,7 +61,8 @@ var (
 	// sentence.
 	ChatterWords = strings.Fields("already are any around before between by did can't do does doesn't do don't done during everything " +
 		"fatal finished get getting has have how how's i'm isn't it's just keep left " +
-		"many much now ok okay really so sorry still that that's there there's this time today tonight too until urgent use uses using very " +
+		"many much now ok okay really so sorry still that that's there there's this time today tonight too " +
+		"until urgent use uses using very " +
 		"we we're whats when where's which who who's why why's won't")
 	// ComplaintSubjects are things that people complain about when a database may be the cause.
 	ComplaintSubjects = strings.Fields("api app application aws cart checkout customers dashboard frontend homepage login neon open page " +

@@ -73,9 +73,11 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 		change func(*postgres.LatentRisks)
 		want   string
 	}{
-		"read-only server":    {func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") }, "the server is set to read-only"},
-		"published table":     {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
-		"sequence is behind":  {func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, "already exists in its table"},
+		"read-only server": {func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") }, "the server is set to read-only"},
+		"published table":  {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
+		"sequence is behind": {
+			func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, "already exists in its table",
+		},
 		"seeded table":        {func(r *postgres.LatentRisks) { r.NextIDs.Value.NameList = orders }, ""},
 		"no partition":        {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(true) }, "events has no partition"},
 		"no partition needed": {func(r *postgres.LatentRisks) { r.NextPartitions.Value = missingPartition(false) }, ""},

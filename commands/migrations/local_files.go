@@ -30,8 +30,9 @@ func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet) (view answer
 		return view
 	}
 
-	view.Title = "The linter's view of " + ops.Plural(count, "the only migration", fmt.Sprintf("the newest %d migrations", count))
-	view.Lead = answer.PlainText("dbbot has read only the files. A plan also knows the sizes and the use of the tables.")
+	subject := ops.Plural(count, "the only migration", fmt.Sprintf("the newest %d migrations", count))
+	view.Title = "The linter's view of " + subject
+	view.Lead = answer.PlainText("dbbot has read only the files. A plan also knows the size and use of the tables.")
 	for i := len(steps) - 1; i >= len(steps)-count; i-- {
 		view.AddSection(lintFile(ctx, set.Tool, steps[i], steps[:i]))
 	}

@@ -27,8 +27,8 @@ type Tools struct {
 	ReadSizes      databases.ReadFunc[postgres.SizeReport]
 	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report
 
-	// DescribeLocalMigrations is for migrations that are not configured, but that dbbot has found in the current folder.
-	// They do not change the verdict. It may be nil, and returns "" if there are none.
+	// DescribeLocalMigrations is for migrations that are not configured, but that dbbot has found in the current
+	// folder. They do not change the verdict. It may be nil, and returns "" if there are none.
 	DescribeLocalMigrations func(ctx context.Context) string
 
 	Servers    databases.Tools

@@ -78,7 +78,8 @@ func (c CommandSet) findLikelyCalls(words []Word) (calls []ops.CommandCall) {
 	return calls
 }
 
-// findHarmlessPath replaces a change that dbbot does not offer on a guess by the question that lists what it can be about.
+// findHarmlessPath replaces a change that dbbot does not offer on a guess by the question that lists what it can be
+// about.
 func findHarmlessPath(m phraseMatch) string {
 	for _, entry := range targetListQuestions {
 		if !isHarmless(m.CommandInfo) && entry.firstWord == m.FirstWord() {

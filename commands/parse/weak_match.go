@@ -44,7 +44,8 @@ func (c CommandSet) mayDescribeIncident(words, others []Word) bool {
 	return knowsHalfOfOthers || slices.ContainsFunc(words, namesSubjectOrState) || c.reportsTrouble(words)
 }
 
-// lacksEnding reports whether a word is only the stem of a phrase, as "connect" is of "connected". A plural is no ending.
+// lacksEnding reports whether a word is only the stem of a phrase, as "connect" is of "connected". A plural is no
+// ending.
 func lacksEnding(w Word, phrase string) bool {
 	return len(w.Text) < len(strings.TrimSuffix(phrase, "s"))
 }

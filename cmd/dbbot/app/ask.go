@@ -75,7 +75,8 @@ func (a AskCommand) reportError(
 	return code
 }
 
-// newQuietTerminalApp logs only errors. The answer itself says everything that a warning would, also in mails from cron.
+// newQuietTerminalApp logs only errors. The answer itself says everything that a warning would, also in mails from
+// cron.
 func newQuietTerminalApp(cfg config.Config, p *terminal.Process) (*App, error) {
 	if cfg.Log.Level != "debug" {
 		cfg.Log.Level = "error"

@@ -84,8 +84,8 @@ func newNoAddressError(message, hint string) error {
 	return &ops.Error{Message: message, Hint: hint, Cause: errors.Join(terminal.ExitUnknown, errNoAddress)}
 }
 
-// findDirectURL avoids the application's pooler. It takes a variable such as DIRECT_URL only if it has the same login and
-// database, because an application's file can have addresses of several environments.
+// findDirectURL avoids the application's pooler. It takes a variable such as DIRECT_URL only if it has the same login
+// and database, because an application's file can have addresses of several environments.
 func findDirectURL(url ops.Secret, env config.Environment) ops.Secret {
 	address, fault := connect.ParseAddress(url)
 	if fault != nil {

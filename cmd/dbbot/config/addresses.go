@@ -17,7 +17,8 @@ var (
 	directVariables = []string{"DIRECT_URL", "DIRECT_DATABASE_URL", "DATABASE_URL_UNPOOLED", "POSTGRES_URL_NON_POOLING"}
 	// addressVariables are the usual variables with a database's address, the best first.
 	addressVariables = slices.Concat(directVariables, []string{DatabaseVariable, "POSTGRES_URL", "POSTGRES_PRISMA_URL"})
-	// otherPurposePattern matches variables for tests, Prisma's shadow database, connections without encryption and dbbot.
+	// otherPurposePattern matches variables for tests, Prisma's shadow database, connections without encryption and
+	// dbbot.
 	otherPurposePattern = lazyregexp.New(`(?i)SHADOW|TEST|NO_SSL|^DBBOT_`)
 )
 
@@ -53,8 +54,8 @@ func (v AddressVariable) HasUsualName() bool { return slices.Contains(addressVar
 // IsDirect reports whether the name says that the variable has the same database as others, but without the pooler.
 func (v AddressVariable) IsDirect() bool { return slices.Contains(directVariables, v.Name) }
 
-// ListAddressVariables returns the usual variables that are set, the best first. If none of them has an address, it adds
-// the other addresses in the file of WithEnvFile.
+// ListAddressVariables returns the usual variables that are set, the best first. If none of them has an address, it
+// adds the other addresses in the file of WithEnvFile.
 func (e Environment) ListAddressVariables() []AddressVariable {
 	path := e.EnvFilePath()
 	variables := readAddressVariables(e, addressVariables)

@@ -65,8 +65,9 @@ func (c Config) Channel(database string) string {
 	return cmp.Or(d.Channel, c.Slack.Channel)
 }
 
-// DefaultDatabase returns the database that a question in a channel means if it names none, or "" if dbbot must ask. That
-// is the channel's only database, or its only production database. If no database names the channel, all of them count.
+// DefaultDatabase returns the database that a question in a channel means if it names none, or "" if dbbot must ask.
+// That is the channel's only database, or its only production database. If no database names the channel, all of them
+// count.
 func (c Config) DefaultDatabase(channel string) string {
 	candidates := c.Databases
 	if channel != "" && slices.ContainsFunc(c.Databases, func(d Database) bool { return d.Channel == channel }) {

@@ -158,7 +158,8 @@ var (
 	// envFilePattern matches the files of dotenv and similar libraries, of direnv, and of Cloudflare's Wrangler.
 	envFilePattern = lazyregexp.New(`^\.env\.|\.env$|^\.envrc$|^\.dev\.vars$`)
 	// unusedFilePattern matches examples, old copies and files for tests.
-	unusedFilePattern = lazyregexp.New(`(?i)example|sample|templ|test|e2e|\.(?:tpl|dist|ci|bak|backup|old|orig|swp)\b|~$`)
+	unusedFilePattern = lazyregexp.New(
+		`(?i)example|sample|templ|test|e2e|\.(?:tpl|dist|ci|bak|backup|old|orig|swp)\b|~$`)
 )
 
 // listOtherEnvFiles returns the names of the files of variables that are not among the usual ones.

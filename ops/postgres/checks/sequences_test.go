@@ -33,7 +33,8 @@ func TestStatusFindsLaggingSequencesAndMissingPartitions(t *testing.T) {
 			t.Fatalf("finding = %+v, want a warning for the unused sequence shared, and not for the table fine", ids)
 		}
 
-		clustertest.Exec(t, url, "INSERT INTO by_hand VALUES (2)", "INSERT INTO by_hand DEFAULT VALUES ON CONFLICT DO NOTHING")
+		clustertest.Exec(t, url, "INSERT INTO by_hand VALUES (2)",
+			"INSERT INTO by_hand DEFAULT VALUES ON CONFLICT DO NOTHING")
 		s = readStatus(t, newTestReader(t, postgres.Database{URL: ops.Secret(url)}))
 		ids = findFinding(StatusFindings(s, s.Thresholds), NextIDsTopic)
 		if ids.Severity != ops.Critical || !ids.StopsCustomers || !strings.Contains(ids.Summary, "inserts fail") {

@@ -19,12 +19,14 @@ numbered AS MATERIALIZED (
     AND has_schema_privilege(t.relnamespace, 'USAGE') AND has_table_privilege(t.oid, 'SELECT') AND has_sequence_privilege(s.seqrelid, 'SELECT')
   ORDER BY pg_stat_get_tuples_inserted(t.oid) DESC, t.oid LIMIT $1::int),
 statement AS MATERIALIZED (
-  SELECT string_agg(format('SELECT %L AS sequence, %L AS relation, %L AS name, s.is_called FROM %s s WHERE EXISTS (SELECT FROM ONLY %s WHERE %s = s.last_value + CASE WHEN s.is_called THEN %s ELSE 0 END)',
+  SELECT string_agg(format('SELECT %L AS sequence, %L AS relation, %L AS name, s.is_called FROM %s s
+    WHERE EXISTS (SELECT FROM ONLY %s WHERE %s = s.last_value + CASE WHEN s.is_called THEN %s ELSE 0 END)',
     sequence, relation, name, sequence, relation, name, step), ' UNION ALL ') AS text FROM numbered),
 taken AS MATERIALIZED (
   SELECT * FROM statement, LATERAL json_to_recordset(convert_from(decode(substring(query_to_xml(format(
     'SELECT encode(convert_to(coalesce(json_agg(t), ''[]'')::text, ''UTF8''), ''hex'') AS json FROM (%s) t', text),
-    false, true, '')::text FROM '<json>(.*)</json>'), 'hex'), 'UTF8')::json) AS r (sequence text, relation text, name text, is_called boolean)
+    false, true, '')::text FROM '<json>(.*)</json>'), 'hex'), 'UTF8')::json)
+    AS r (sequence text, relation text, name text, is_called boolean)
   WHERE text IS NOT NULL)
 SELECT json_build_object('count', count(*), 'first', (array_agg(sequence ORDER BY sequence))[:10],
   'is_any_used', coalesce(bool_or(is_called), false),
