@@ -77,7 +77,7 @@ func dropTestDatabases(url string) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer conn.Close(context.Background())
+	defer connect.Close(conn)
 	rows, err := conn.Query(context.Background(),
 		"SELECT datname::text FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'")
 	if err != nil {

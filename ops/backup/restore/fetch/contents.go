@@ -129,6 +129,6 @@ func ReadArchiveContents(in *FileReader) (contents archive.Contents, err error) 
 	pipeReader, pipeWriter := io.Pipe()
 	go func() { pipeWriter.CloseWithError(tempFolder{folder}.writeAsCustom(in, pipeWriter)) }()
 	contents, err = archive.ReadContents(pipeReader, nil)
-	pipeReader.Close()
+	_ = pipeReader.Close() // closing a pipe cannot fail
 	return contents, err
 }

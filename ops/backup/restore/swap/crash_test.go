@@ -79,12 +79,7 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 				t.Fatalf("outcome = %+v, repairs %q, error %v; want finished: %t, and the repair %q",
 					found, repairs, err, test.wantFinished, test.wantRepair)
 			}
-			if got := FindLeftovers(t, URLForDatabase(t, url, "postgres")); got != "" {
-				t.Errorf("leftovers = %s, want none", got)
-			}
-			if rest, err := filepath.Glob(folder + "/" + workdir.FolderPrefix + "*"); err != nil || len(rest) > 0 {
-				t.Errorf("temporary folders = %v, %v; want none", rest, err)
-			}
+			expectNoLeftovers(t, url, folder)
 			if test.wantFinished {
 				revertFinishedRun(t, url, found)
 			}
@@ -99,6 +94,16 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 					differences, gotProperties.Owner, wantProperties.Owner)
 			}
 		})
+	}
+}
+
+func expectNoLeftovers(t *testing.T, url, folder string) {
+	t.Helper()
+	if got := FindLeftovers(t, URLForDatabase(t, url, "postgres")); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
+	}
+	if rest, err := filepath.Glob(folder + "/" + workdir.FolderPrefix + "*"); err != nil || len(rest) > 0 {
+		t.Errorf("temporary folders = %v, %v; want none", rest, err)
 	}
 }
 

@@ -29,8 +29,8 @@ func newChangedLiveDatabase(tb testing.TB, role string) (string, restore.Source)
 	SetDatabaseProperties(tb, url, role)
 	s := TakeBackup(tb, url, BackupFormat{HasZstd: true})
 	clustertest.Exec(tb, url, "INSERT INTO orders (customer, total) SELECT 1, 9 FROM generate_series(1, 77)", "CREATE TABLE later ()",
-		"ALTER DATABASE "+DatabaseName(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+DatabaseName(tb,
-			url)+" IS 'the shop''s'")
+		"ALTER DATABASE "+DatabaseName(tb, url)+" SET work_mem = '7MB'", "COMMENT ON DATABASE "+DatabaseName(tb, url)+
+			" IS 'the shop''s'")
 	return url, s
 }
 
@@ -75,11 +75,7 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	if !reflect.DeepEqual(wantProperties, gotProperties) {
 		t.Errorf("properties = %+v, want %+v", gotProperties, wantProperties)
 	}
-	text := QueryText(t, url,
-		"SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()")
-	if text != "the shop's" {
-		t.Errorf("comment = %q, want that of the live database", text)
-	}
+	expectLiveComment(t, url)
 	found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), target)
 	if err != nil || !found.IsFinished || found.Name != db || found.RetainedName != r.RetainedName ||
 		len(found.Repairs) > 0 {
@@ -108,24 +104,34 @@ func TestRestoreReplacesLiveDatabaseAndCanBeUndone(t *testing.T) {
 	if err != nil || !found.IsFinished || found.RetainedName != u.RetainedName {
 		t.Errorf("outcome = %+v, %v; want a finished undo", found, err)
 	}
-	all, err = dbserver.ListReplacedDatabases(t.Context(), target.URL, "")
+	dropUndoneDatabase(t, back, u.RetainedName)
+	expectLiveComment(t, url)
+	if got := FindLeftovers(t, url); got != "" {
+		t.Errorf("leftovers = %s, want none", got)
+	}
+}
+
+func expectLiveComment(t *testing.T, url string) {
+	t.Helper()
+	const commentSQL = "SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_catalog"
+	if got := QueryText(t, url, commentSQL); got != "the shop's" {
+		t.Errorf("comment = %q, want that of the live database", got)
+	}
+}
+
+// dropUndoneDatabase expects that it is the only replaced database, and that the live one cannot be dropped.
+func dropUndoneDatabase(t *testing.T, target restore.Target, undoneName string) {
+	t.Helper()
+	all, err := dbserver.ListReplacedDatabases(t.Context(), target.URL, "")
 	if err != nil || len(all) != 1 || !all[0].IsUndone {
 		t.Errorf("replaced databases = %+v, %v; want one that is undone", all, err)
 	}
-	if n, err := dbserver.DropRetainedDatabase(t.Context(), back, u.RetainedName); err != nil || n <= 0 {
+	if n, err := dbserver.DropRetainedDatabase(t.Context(), target, undoneName); err != nil || n <= 0 {
 		t.Errorf("DropRetainedDatabase = %d, %v; want its size", n, err)
 	}
-	_, err = dbserver.DropRetainedDatabase(t.Context(), back, db)
+	_, err = dbserver.DropRetainedDatabase(t.Context(), target, target.Name)
 	if err == nil || !strings.Contains(err.Error(), "There is no previous database") {
 		t.Errorf("DropRetainedDatabase of the live database = %v, want a refusal", err)
-	}
-	text = QueryText(t, url,
-		"SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = current_database()")
-	if text != "the shop's" {
-		t.Errorf("comment after the undo = %q, want that of the live database", text)
-	}
-	if got := FindLeftovers(t, url); got != "" {
-		t.Errorf("leftovers = %s, want none", got)
 	}
 }
 
