@@ -31,7 +31,6 @@ type tableChanges struct {
 type rowChange struct {
 	isDeleted bool
 	columns   []string // that change
-	isFinal   bool     // dbbot writes the row itself, before foreign keys act
 }
 
 func (c *changeSet) changesOf(t *table) *tableChanges {
@@ -43,17 +42,18 @@ func (c *changeSet) changesOf(t *table) *tableChanges {
 }
 
 // addOwnRows adds rows that the statement itself changes.
-func (c *changeSet) addOwnRows(group rowGroup, isFinal bool) {
+func (c *changeSet) addOwnRows(group rowGroup) {
 	changes := c.changesOf(group.table)
 	changes.writes += int64(len(group.keys))
 	for _, key := range group.keys {
-		changes.rows[key] = &rowChange{isDeleted: group.isDeleted(), columns: group.columns, isFinal: isFinal}
+		changes.rows[key] = &rowChange{isDeleted: group.isDeleted(), columns: group.columns}
 	}
 }
 
-// addRelatedRows adds all rows that foreign keys change with the groups. It returns an *ops.Error if dbbot could not restore them.
-func (c *changeSet) addRelatedRows(ctx context.Context, tables *catalog, groups []rowGroup) error {
-	return tables.followReferences(ctx, groups, func(rows referringRows) (rowGroup, error) {
+// addRelatedRows adds all rows that foreign keys change with a group. It returns an *ops.Error if dbbot could not
+// restore them.
+func (c *changeSet) addRelatedRows(ctx context.Context, tables *catalog, group rowGroup) error {
+	return tables.followReferences(ctx, group, func(rows referringRows) (rowGroup, error) {
 		switch {
 		case rows.action().refuses():
 			c.blockers = append(c.blockers, rows)
@@ -90,7 +90,7 @@ func (c *changeSet) addReferringRows(rows referringRows) rowGroup {
 			changes.rows[key], changes.relatedKeys = row, append(changes.relatedKeys, key)
 			c.relatedRows++
 		}
-		if row.isFinal || row.isDeleted && next.isDeleted() {
+		if row.isDeleted && next.isDeleted() {
 			continue
 		}
 

@@ -2,7 +2,6 @@ package tablerows
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -84,11 +83,16 @@ type DroppedColumn struct{ Name, Type string }
 // PreviewRestore returns a function that says what RestoreFromCopy would do.
 func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context, *pgx.Conn) (CopyPreview, error) {
 	return withComparisonTimeout(func(ctx context.Context, live *catalog) (preview CopyPreview, err error) {
+		defer connect.DiscardTransaction(ctx, c.Conn)
 		compared, err := c.compareWith(ctx, live, selection)
 		if err != nil {
 			return preview, err
 		}
-		plan, err := planWrite(ctx, live, compared.wantedRows())
+		wanted, err := compared.listWantedRows(ctx)
+		if err != nil {
+			return preview, err
+		}
+		plan, err := planWrite(ctx, live, wanted)
 		if err != nil {
 			return preview, err
 		}
@@ -126,13 +130,18 @@ func findBypassedTables(ctx context.Context, plan *writePlan) (TriggerEffect, er
 // cleared. It saves the current rows, so that UndoChanges can return to them. If more than maxRows are affected, it changes nothing.
 func (u UndoTable) RestoreFromCopy(from CopyConnection, selection Selection, maxRows int64, result *ChangeResult) TxFunc {
 	return u.recordChange(result, func(ctx context.Context, live *catalog) error {
+		defer connect.DiscardTransaction(ctx, from.Conn)
 		compared, err := from.compareWith(ctx, live, selection)
 		if err != nil {
 			return err
 		}
 
 		for {
-			if err := u.writeRows(ctx, live, compared.wantedRows(), maxRows, result); err != nil {
+			wanted, err := compared.listWantedRows(ctx)
+			if err != nil {
+				return err
+			}
+			if err := u.writeRows(ctx, live, wanted, maxRows, result); err != nil {
 				return err
 			}
 			compared.addRemainingDifferences(result)
@@ -156,7 +165,7 @@ func (c *comparison) addRemainingDifferences(result *ChangeResult) {
 		}
 
 		isWritten := slices.ContainsFunc(result.Tables, func(t ChangedTable) bool { return t.Table == pair.Table })
-		hasWholeRows := len(c.selection.Columns) == 0 && len(pair.missing.ordered)+len(pair.changed.ordered) > 0
+		hasWholeRows := len(c.selection.Columns) == 0 && pair.missing.count+pair.changed.count > 0
 		if isWritten && hasWholeRows && difference.MayHaveRenamedColumns() {
 			result.Incomplete = append(result.Incomplete, difference)
 		}
@@ -174,8 +183,9 @@ type comparison struct {
 	pairs        []*tablePair
 }
 
+// compareWith begins a transaction in the copy, which the caller must end.
 func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selection Selection) (*comparison, error) {
-	if err := c.adoptTextSettings(ctx, live.conn); err != nil {
+	if err := c.beginReading(ctx, live.conn); err != nil {
 		return nil, err
 	}
 	oids, err := c.selectTables(ctx, selection.Table)
@@ -207,17 +217,20 @@ func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selectio
 
 // textSettingsSQL returns SQL that gives another session the settings that influence how this session converts values to text.
 const textSettingsSQL = `SELECT string_agg(
-		format('SELECT pg_catalog.set_config(%1$L, %2$L, false) WHERE pg_catalog.current_setting(%1$L) <> %2$L',
+		format('SELECT pg_catalog.set_config(%1$L, %2$L, true) WHERE pg_catalog.current_setting(%1$L) <> %2$L',
 			name, setting), ';')
 	FROM pg_catalog.pg_settings WHERE name = ANY ('{DateStyle,IntervalStyle,TimeZone,bytea_output,extra_float_digits,lc_monetary,search_path}')`
 
-// adoptTextSettings makes the copy's session convert values to text like the live session, because dbbot compares and copies text.
-func (c CopyConnection) adoptTextSettings(ctx context.Context, live *pgx.Conn) error {
+// beginReading makes the copy's session convert values to text like the live session, because dbbot compares and copies
+// text. It also takes a snapshot, in which the addresses of rows stay valid while dbbot works in the live database.
+func (c CopyConnection) beginReading(ctx context.Context, live *pgx.Conn) error {
 	var settings string
 	if err := live.QueryRow(ctx, textSettingsSQL).Scan(&settings); err != nil {
 		return err
 	}
-	return connect.ExecScript(ctx, c.Conn, settings, "SET default_transaction_read_only = on", "SET jit = off")
+
+	return connect.ExecScript(ctx, c.Conn, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", connect.DiscardPointSQL,
+		settings, "SET LOCAL jit = off", "SET LOCAL idle_in_transaction_session_timeout = '1h'")
 }
 
 // tablePair is a table of the copy and the live table with the same name.
@@ -226,11 +239,14 @@ type tablePair struct {
 	copied, live *table
 	columns      []string // that both have, and that dbbot can write
 
-	missing      keySet              // rows that return
-	changed      keySet              // rows that get their old values in changedColumns
-	stillChanged map[string]bool     // by key: true for rows that differ in other columns too, or are not selected
-	cleared      map[string][]string // by key: the columns of cleared references
-	referring    keySet              // missing rows that refer to missing rows, but were not deleted with them
+	// These are rows of the copy.
+	missing      addressSet // that return
+	changed      addressSet // that get their old values in changedColumns
+	stillChanged addressSet // that differ in other columns too, or are not selected
+	referring    addressSet // that are missing and refer to missing rows, but were not deleted with them
+	cleared      addressSet // whose references to missing rows were cleared
+
+	clearedByColumn map[string]*addressSet
 
 	changedColumns                     []string
 	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
@@ -252,7 +268,7 @@ func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, erro
 		return nil, err
 	}
 
-	pair := &tablePair{copied: copied, live: live, cleared: map[string][]string{}, stillChanged: map[string]bool{}}
+	pair := &tablePair{copied: copied, live: live, clearedByColumn: map[string]*addressSet{}}
 	pair.TableDifference = TableDifference{Table: copied.Name, IsRelated: true, IsDropped: live == nil, SkipReason: pair.findSkipReason()}
 	if pair.SkipReason == "" {
 		pair.matchColumns()
@@ -306,60 +322,52 @@ func (t *tablePair) matchColumns() {
 func (t *tablePair) summarize() TableDifference {
 	difference := t.TableDifference
 	difference.HasLostRowSecurity = t.live != nil && t.copied.HasRowSecurity && !t.live.HasRowSecurity
-	difference.MissingRows, difference.ClearedRows = int64(len(t.missing.ordered)), int64(len(t.cleared))
-	for _, isChanged := range t.stillChanged {
-		if isChanged {
-			difference.StillChangedRows++
-		}
-	}
+	difference.MissingRows = int64(t.missing.count)
+	difference.ClearedRows = int64(t.cleared.count)
+	difference.StillChangedRows = int64(t.stillChanged.count)
 	return difference
 }
 
-// wantedRows returns the rows that the live tables should get.
-func (c *comparison) wantedRows() (wanted []wantedRows) {
+// listWantedRows returns the rows that the live tables should get.
+func (c *comparison) listWantedRows(ctx context.Context) (wanted []*wantedRows, _ error) {
 	for _, pair := range c.pairs {
-		var keys keySet
-		keys.add(slices.Concat(pair.missing.ordered, pair.changed.ordered, slices.Sorted(maps.Keys(pair.cleared)))...)
-
-		rows := wantedRows{table: pair.live, columns: pair.columns, keys: keys.ordered}
-		if len(c.selection.Columns) > 0 {
-			rows.columns, rows.updatedColumns = pair.changedColumns, map[string][]string{}
-			for _, key := range rows.keys {
-				rows.updatedColumns[key] = pair.changedColumns
-			}
+		if pair.SkipReason != "" {
+			continue
 		}
-		rows.readValues = func(ctx context.Context, keys, columns []string) (map[string]rowValues, error) {
-			return pair.readWantedValues(ctx, c.copied.conn, keys, columns)
+
+		rows, err := c.groupWantedRows(ctx, pair)
+		if err != nil {
+			return nil, err
 		}
 		wanted = append(wanted, rows)
 	}
-	return wanted
+	return wanted, nil
 }
 
-// readWantedValues returns all values of missing rows, and the chosen values of the others.
-func (t *tablePair) readWantedValues(ctx context.Context, copied *pgx.Conn, keys, columns []string) (map[string]rowValues, error) {
-	rows, err := t.copied.readRows(ctx, copied, columns, keys)
-	if err != nil {
-		return nil, err
+// groupWantedRows gives missing rows all their values, and the other rows those that are chosen and differ.
+func (c *comparison) groupWantedRows(ctx context.Context, pair *tablePair) (*wantedRows, error) {
+	rows := &wantedRows{table: pair.live, columns: pair.columns, source: pair.copied.asSource(c.copied.conn)}
+	if len(c.selection.Columns) > 0 {
+		rows.columns = pair.changedColumns
+		rows.findOrAddGroup(updates, pair.changedColumns).rows = pair.changed.clone()
+		return rows, nil
 	}
-	if len(rows) != len(keys) { // the writer would delete a row without values
-		return nil, &ops.Error{
-			Message: "dbbot did not find all rows of " + ops.PrintableName(t.Table) + " again in the copy. Nothing was changed.",
-			Hint:    "Somebody may be changing the copy, or the type of its key differs. Make a new copy.",
+
+	rows.findOrAddGroup(inserts, pair.columns).rows = pair.missing.clone()
+
+	for address := range pair.cleared.all() {
+		if !pair.changed.has(address) {
+			rows.findOrAddGroup(updates, pair.listClearedColumns(address)).rows.add(address)
 		}
 	}
 
-	for key, values := range rows {
-		if t.missing.has[key] {
-			continue
+	err := c.compareColumns(ctx, pair, &pair.changed, pair.columns, func(row comparedRow) {
+		switch {
+		case !row.existsNow: // somebody has just deleted it
+			rows.findOrAddGroup(inserts, pair.columns).rows.add(row.address)
+		case len(row.differingColumns) > 0:
+			rows.findOrAddGroup(updates, row.differingColumns).rows.add(row.address)
 		}
-		chosen := t.cleared[key]
-		if t.changed.has[key] {
-			chosen = t.changedColumns
-		}
-		for _, name := range withoutNames(t.columns, chosen) {
-			delete(values, name)
-		}
-	}
-	return rows, nil
+	})
+	return rows, err
 }

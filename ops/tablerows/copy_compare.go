@@ -15,6 +15,7 @@ import (
 
 // rowDigest has the key of a row and hashes of its values.
 type rowDigest struct {
+	address       rowAddress
 	key           string
 	chosen, other string // of the selected columns, and of the rest
 	isSelected    bool   // by the condition
@@ -27,21 +28,38 @@ type digestReader struct {
 	hasRow bool
 }
 
-// openDigests reads the rows with the given keys, or all rows if keys is nil.
+// digestsSQL selects the fields of rowDigest.
+const digestsSQL = `SELECT * FROM (
+		SELECT %[1]s.tableoid, %[1]s.ctid, %[2]s::text AS key, %[3]s, %[4]s, (%[5]s) IS TRUE FROM %[6]s %[1]s
+	) digests
+	ORDER BY key COLLATE "C"`
+
+// openDigests reads the rows with the given keys, or all rows if keys is nil. The reader returns errors when it advances.
 func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string, keys []string) *digestReader {
-	fromSQL, args := of.Name, []any{}
-	if keys != nil {
-		fromSQL, args = fmt.Sprintf("(SELECT t.* FROM %s JOIN %s t ON %s)", givenKeysSQL, of.Name, of.hasKeySQL()), []any{keys}
+	alias := of.BareName // a condition may use it
+	buildQuery := func(fromSQL string) string {
+		return fmt.Sprintf(digestsSQL, connect.QuoteIdent(alias), of.objectSQL(alias, of.KeyColumns),
+			of.digestSQL(alias, t.changedColumns), of.digestSQL(alias, withoutNames(t.columns, t.changedColumns)),
+			conditionSQL, fromSQL)
 	}
 
-	const digestsSQL = `SELECT * FROM (SELECT %s::text, pg_catalog.md5(%s::text), pg_catalog.md5(%s::text), (%s) IS TRUE FROM %s %s)
-		digests (key) ORDER BY key COLLATE "C"`
-	alias := of.BareName // a condition may use it
-	sql := fmt.Sprintf(digestsSQL, of.objectSQL(alias, of.KeyColumns), of.objectSQL(alias, t.changedColumns),
-		of.objectSQL(alias, withoutNames(t.columns, t.changedColumns)), conditionSQL, fromSQL, connect.QuoteIdent(alias))
+	if keys != nil {
+		sql := buildQuery("(SELECT t.* FROM " + of.rowsWithKeysSQL() + ")")
+		return &digestReader{rows: byLookups.query(ctx, conn, sql, keys)}
+	}
 
-	rows, _ := conn.Query(ctx, sql, args...) // advance returns the error
+	rows, _ := conn.Query(ctx, buildQuery(of.Name))
 	return &digestReader{rows: rows}
+}
+
+// digestSQL returns SQL for one hash of some values of a row.
+func (t *table) digestSQL(alias string, columns []string) string {
+	if len(columns) == 0 {
+		return "''"
+	}
+
+	texts := joinWithCommas(columns, func(name string) string { return t.textSQL(alias, name) })
+	return "pg_catalog.md5(ARRAY[" + texts + "]::text)"
 }
 
 func (d *digestReader) advance() error {
@@ -49,7 +67,7 @@ func (d *digestReader) advance() error {
 	if !d.hasRow {
 		return d.rows.Err()
 	}
-	return d.rows.Scan(&d.row.key, &d.row.chosen, &d.row.other, &d.row.isSelected)
+	return d.rows.Scan(d.row.address.scanTargets(&d.row.key, &d.row.chosen, &d.row.other, &d.row.isSelected)...)
 }
 
 // seek advances to the row with a key. It returns nil if there is none.
@@ -94,21 +112,26 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []st
 		return err
 	}
 
-	var changedKeys []string
+	var changedRows int
+	var firstChangedKeys []string
 	for err = copied.advance(); err == nil && copied.hasRow; err = copied.advance() {
 		now, err := live.seek(copied.row.key)
 		if err != nil {
 			return err
 		}
 		if pair.addRow(copied.row, now, c.selection) {
-			changedKeys = append(changedKeys, copied.row.key)
+			changedRows++
+			if len(firstChangedKeys) < maxSampleKeys {
+				firstChangedKeys = append(firstChangedKeys, copied.row.key)
+			}
 		}
-		if len(pair.missing.ordered)+len(changedKeys) > maxCopiedRows {
+		if pair.missing.count+changedRows > maxCopiedRows {
 			return tooManyDifferencesError(pair.Table)
 		}
 	}
 
-	pair.ChangedRows, pair.SampleKeys = int64(len(changedKeys)), pair.live.formatSampleKeys(changedKeys, false)
+	pair.ChangedRows = int64(changedRows)
+	pair.SampleKeys = pair.live.formatSampleKeys(firstChangedKeys, false)
 	return err
 }
 
@@ -116,7 +139,7 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []st
 func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (isChanged bool) {
 	if now == nil {
 		if was.isSelected {
-			t.missing.add(was.key)
+			t.missing.add(was.address)
 		}
 		return false
 	}
@@ -125,12 +148,12 @@ func (t *tablePair) addRow(was rowDigest, now *rowDigest, selection Selection) (
 	isChanged = differs && now.isSelected
 	returns := isChanged && selection.IncludeChanged
 	if returns {
-		t.changed.add(was.key)
+		t.changed.add(was.address)
 	}
 
 	staysChanged := differs && !returns || now.other != was.other
-	if staysChanged && len(t.stillChanged) < maxCopiedRows {
-		t.stillChanged[was.key] = true
+	if staysChanged && t.stillChanged.count < maxCopiedRows {
+		t.stillChanged.add(was.address)
 	}
 	return isChanged
 }

@@ -70,7 +70,9 @@ func (c *comparison) compareNextPage(ctx context.Context, pair *tablePair) error
 		return err
 	}
 
-	pair.changed, pair.stillChanged, pair.nextPage = keySet{}, map[string]bool{}, ""
+	pair.changed = addressSet{}
+	pair.stillChanged = addressSet{}
+	pair.nextPage = ""
 	if len(keys) > c.pageRows() {
 		keys = keys[:c.pageRows()]
 		pair.nextPage = keys[len(keys)-1]
@@ -112,9 +114,9 @@ func (c *comparison) estimateAllPages(ctx context.Context, plan *writePlan) (*Es
 	}
 	estimate.MaxRows = min(estimate.MaxRows, maxCopiedRows)
 
-	clear(pair.stillChanged)
+	pair.stillChanged = addressSet{}
 	plan.preview.Tables = []ChangedTable{{pair.Table, estimate.MaxRows}}
-	plan.changes.addOwnRows(rowGroup{table: pair.live, keys: []string{pair.nextPage}, columns: pair.changedColumns}, true)
+	plan.changes.addOwnRows(rowGroup{table: pair.live, keys: []string{pair.nextPage}, columns: pair.changedColumns})
 	return estimate, plan.findTriggers(ctx)
 }
 

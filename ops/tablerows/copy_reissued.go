@@ -34,9 +34,9 @@ func (c *comparison) checkKeysNotReissued(ctx context.Context) error {
 	for _, pair := range compared {
 		var written []string
 		switch {
-		case len(pair.missing.ordered)+len(pair.cleared) > 0:
+		case pair.missing.count+pair.cleared.count > 0:
 			written = pair.columns
-		case len(pair.changed.ordered) > 0, pair.nextPage != "":
+		case pair.changed.count > 0, pair.nextPage != "":
 			written = pair.changedColumns
 		case pair.ChangedRows == 0: // otherwise the answer would offer to overwrite those rows
 			continue
@@ -146,13 +146,15 @@ func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, colu
 	}
 	isIssuedSQL := fmt.Sprintf("%s %s %d AND %[1]s %[2]s %[4]d", number, notAfter, *column.LastNumber, *lastInTable)
 	var numbers []string
-	numbers, sample.live, err = queryOrderedRowValues(ctx, c.live.conn, lastRowsSQL(pair.live, isIssuedSQL))
+	liveRows, _ := c.live.conn.Query(ctx, lastRowsSQL(pair.live, isIssuedSQL))
+	numbers, sample.live, err = collectRowValues(liveRows)
 	if err != nil {
 		return sample, err
 	}
 
 	sql := lastRowsSQL(pair.copied, number+" = ANY ($1::text[]::bigint[])") + " UNION ALL " + lastRowsSQL(pair.copied, "true")
-	sample.copied, err = queryRowValues(ctx, c.copied.conn, sql, numbers)
+	copiedRows, _ := c.copied.conn.Query(ctx, sql, numbers)
+	_, sample.copied, err = collectRowValues(copiedRows)
 
 	sample.numbers = ops.Filter(numbers, func(n string) bool { return sample.copied[n] != nil })
 	sample.columns = withoutNames(pair.columns, pair.live.KeyColumns)

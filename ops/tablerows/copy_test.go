@@ -56,6 +56,10 @@ func TestRestoreFromCopyCopiesExactlyOrExplainsWhyNot(t *testing.T) {
 			t.Errorf("%s: got %+v, %v, not compared %q; want %d rows, not compared %q", tt.table, done, err, notCompared, tt.rows, tt.notCompared)
 		}
 	}
+
+	if _, err := copied.Exec(t.Context(), "RESET ALL"); err != nil {
+		t.Fatal(err)
+	}
 	if now, was := readText(t, conn, allRowsSQL), readText(t, copied, allRowsSQL); now != was {
 		t.Errorf("rows after the copy:\n%s\nwant\n%s", now, was)
 	}

@@ -55,7 +55,7 @@ const setReplicaSQL = "SET LOCAL session_replication_role = replica"
 // setting also skips foreign keys, so it suits only new rows of a table that refers to no other.
 func (w *writePlan) chooseTablesWrittenAsReplica(ctx context.Context) error {
 	tables := ops.Filter(w.tables, func(t *tablePlan) bool {
-		return !t.table.IsOwned && len(t.table.Triggers) > 0 && t.kinds == inserts && len(t.table.References) == 0
+		return !t.table.IsOwned && len(t.table.Triggers) > 0 && t.kinds() == inserts && len(t.table.References) == 0
 	})
 	if len(tables) == 0 {
 		return nil

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -26,6 +27,8 @@ type referringRows struct {
 	keys       []string // nil if the role cannot read the table
 }
 
+func (r referringRows) link() link { return linkToChildren(r.foreignKey, r.parent.table, r.table) }
+
 // action returns what PostgreSQL does with the rows.
 func (r referringRows) action() keyAction {
 	if r.parent.isDeleted() {
@@ -34,11 +37,13 @@ func (r referringRows) action() keyAction {
 	return r.foreignKey.OnUpdate
 }
 
-// followReferences calls visit for the rows that refer to the groups, and then for those that refer to the group that visit
+// followReferences calls visit for the rows that refer to a group, and then for those that refer to the group that visit
 // returns, until nothing new appears. visit must not return a row twice. So the search also ends in tables that refer to
 // themselves or to each other.
-func (c *catalog) followReferences(ctx context.Context, groups []rowGroup, visit func(referringRows) (rowGroup, error)) error {
-	for queue := slices.Clone(groups); len(queue) > 0; queue = queue[1:] {
+func (c *catalog) followReferences(
+	ctx context.Context, group rowGroup, visit func(referringRows) (rowGroup, error),
+) error {
+	for queue := []rowGroup{group}; len(queue) > 0; queue = queue[1:] {
 		parent := queue[0]
 		if len(parent.keys) == 0 {
 			continue
@@ -78,30 +83,60 @@ func (c *catalog) findReferringRows(ctx context.Context, parent rowGroup, f fore
 		return rows, true, err
 	}
 
-	lockSQL := ""
-	if !rows.action().refuses() {
-		lockSQL = c.lockSQL()
+	rows.keys, err = c.readReferringKeys(ctx, rows)
+	if err == nil && len(rows.keys) > c.maxRows {
+		err = tooManyRowsError(c.maxRows)
 	}
-	rows.keys, err = c.readLinkedKeys(ctx, parent, f.ParentColumns, rows.table, f.Columns, lockSQL)
 	for _, changes := range c.earlier {
 		rows.keys = changes.selectStillReferring(rows)
 	}
 	return rows, len(rows.keys) > 0, err
 }
 
-// readLinkedKeys returns the keys of the rows of a table whose columns have the values of a group's columns.
-func (c *catalog) readLinkedKeys(
-	ctx context.Context, from rowGroup, fromColumns []string, to *table, toColumns []string, lockSQL string,
-) ([]string, error) {
-	const linkedSQL = "SELECT %s::text FROM %s t WHERE (%s) IN (SELECT %s FROM %s JOIN %s t ON %s) LIMIT %d %s"
-	sql := fmt.Sprintf(linkedSQL, to.keySQL(), to.Name, joinWithCommas(toColumns, rowColumnSQL),
-		joinWithCommas(fromColumns, rowColumnSQL), givenKeysSQL, from.table.Name, from.table.hasKeySQL(), c.maxRows+1, lockSQL)
-
-	keys, err := queryTexts(ctx, c.conn, sql, from.keys)
-	if err == nil && len(keys) > c.maxRows {
-		err = tooManyRowsError(c.maxRows)
+// readReferringKeys may stop once it has more than the most rows that a search may find.
+func (c *catalog) readReferringKeys(ctx context.Context, rows referringRows) ([]string, error) {
+	lockSQL := ""
+	if !rows.action().refuses() {
+		lockSQL = c.lockSQL()
 	}
-	return keys, err
+
+	if c.plan != nil {
+		if own := c.plan.findPlanOfExistingRows(rows.table); own != nil {
+			return c.readKeysOfOtherRows(ctx, rows, own, lockSQL)
+		}
+	}
+
+	sql, method := rows.link().buildQuery(rows.parent.table.rowsWithKeysSQL(), rows.table.keySQL()+"::text", lockSQL)
+	sql += fmt.Sprint(" LIMIT ", c.maxRows+1)
+	return pgx.CollectRows(method.query(ctx, c.conn, sql, rows.parent.keys), pgx.RowTo[string])
+}
+
+// readKeysOfOtherRows omits the referring rows that dbbot writes itself, which may be many more.
+func (c *catalog) readKeysOfOtherRows(
+	ctx context.Context, rows referringRows, own *tablePlan, lockSQL string,
+) (others []string, _ error) {
+	var referring addressSet
+	err := rows.link().addAddresses(ctx, c.conn, &referring, rows.parent.table.rowsWithKeysSQL(), lockSQL, rows.parent.keys)
+	if err != nil {
+		return nil, err
+	}
+
+	for page := range splitIntoPages(referring.all(), pageRows) {
+		keys, err := rows.table.asSource(c.conn).readKeys(ctx, page, rows.table.KeyColumns)
+		if err != nil {
+			return nil, err
+		}
+		keys, err = own.omitOwnRows(ctx, rows, keys)
+		if err != nil {
+			return nil, err
+		}
+
+		others = append(others, keys...)
+		if len(others) > c.maxRows {
+			break
+		}
+	}
+	return others, nil
 }
 
 // lockSQL returns the end of a query that finds rows t.

@@ -17,9 +17,6 @@ import (
 // dbbot stores a row as a JSON object with the text of each value, and identifies it by such an object with the columns of
 // its key. In all SQL of this package, t is a row of the application's table and k a row with such objects.
 
-// batchRows is how many rows one query reads or saves with their values.
-const batchRows = 2000
-
 // rowValues has the text of each column, or nil for NULL.
 type rowValues map[string]*string
 
@@ -43,15 +40,15 @@ func (r rowValues) differingColumns(other rowValues, columns []string) []string 
 	})
 }
 
-// joinValues returns the values of a foreign key as one text. isComplete is false if one of them is NULL.
-func (r rowValues) joinValues(columns []string) (joined string, isComplete bool) {
+// list returns the values of a foreign key. isComplete is false if one of them is NULL.
+func (r rowValues) list(columns []string) (values []string, isComplete bool) {
 	for _, name := range columns {
 		if r[name] == nil {
-			return "", false
+			return nil, false
 		}
-		joined += *r[name] + "\x00"
+		values = append(values, *r[name])
 	}
-	return joined, true
+	return values, true
 }
 
 // exactTextSQL makes the transaction convert values to text without loss. The session still reads dates in the role's own
@@ -65,16 +62,9 @@ func queryTexts(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([
 	return pgx.CollectRows(found, pgx.RowTo[string])
 }
 
-// queryRowValues runs a query for keys and JSON objects, both as text.
-func queryRowValues(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (map[string]rowValues, error) {
-	_, rows, err := queryOrderedRowValues(ctx, conn, sql, args...)
-	return rows, err
-}
-
-// queryOrderedRowValues also returns the keys in the order of the query.
-func queryOrderedRowValues(ctx context.Context, conn *pgx.Conn, sql string, args ...any) (keys []string, _ map[string]rowValues, _ error) {
+// collectRowValues reads keys and JSON objects, both as text. It also returns the keys in the order of the query.
+func collectRowValues(found pgx.Rows) (keys []string, _ map[string]rowValues, _ error) {
 	rows := map[string]rowValues{}
-	found, _ := conn.Query(ctx, sql, args...)
 	var key, object string
 	_, err := pgx.ForEachRow(found, []any{&key, &object}, func() error {
 		values := rowValues{}
@@ -87,14 +77,22 @@ func queryOrderedRowValues(ctx context.Context, conn *pgx.Conn, sql string, args
 // givenKeysSQL is the keys in $1, as the rows k.
 const givenKeysSQL = "(SELECT id, id::jsonb AS key FROM pg_catalog.unnest($1::text[]) id) k"
 
-// givenRowsSQL is the keys in $1 with the values in $2, as the rows k. An empty text in $2 stands for a deleted row.
-const givenRowsSQL = `(SELECT id, id::jsonb AS key, nullif(object, '')::jsonb AS became, place
-	FROM ROWS FROM (pg_catalog.unnest($1::text[]), pg_catalog.unnest($2::text[])) WITH ORDINALITY given(id, object, place)) k`
+// rowsWithKeysSQL returns a FROM clause for the rows t that have the keys k in $1. It joins byLookups.
+func (t *table) rowsWithKeysSQL() string {
+	const rowsSQL = "%s, LATERAL (SELECT t.tableoid, t.ctid, t.* FROM %s t WHERE %s OFFSET 0) t"
+	return fmt.Sprintf(rowsSQL, givenKeysSQL, t.Name, t.hasKeySQL())
+}
 
 // readRows returns the rows that exist, by their keys.
 func (t *table) readRows(ctx context.Context, conn *pgx.Conn, columns, keys []string) (map[string]rowValues, error) {
-	const readSQL = "SELECT k.id, %s::text FROM %s JOIN %s t ON %s"
-	return queryRowValues(ctx, conn, fmt.Sprintf(readSQL, t.objectSQL("t", columns), givenKeysSQL, t.Name, t.hasKeySQL()), keys)
+	sql := fmt.Sprintf("SELECT k.id, %s::text FROM %s", t.objectSQL("t", columns), t.rowsWithKeysSQL())
+	_, rows, err := collectRowValues(byLookups.query(ctx, conn, sql, keys))
+	return rows, err
+}
+
+func (t *table) hasRows(ctx context.Context, conn *pgx.Conn) (hasRows bool, err error) {
+	err = conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+t.Name+")").Scan(&hasRows)
+	return hasRows, err
 }
 
 func joinWithCommas(names []string, format func(string) string) string {
@@ -103,16 +101,26 @@ func joinWithCommas(names []string, format func(string) string) string {
 
 func rowColumnSQL(name string) string { return "t." + connect.QuoteIdent(name) }
 
+// textSQL returns SQL for the text of a column of a row.
+func (t *table) textSQL(alias, name string) string {
+	value := connect.QuoteIdent(alias) + "." + connect.QuoteIdent(name)
+	if liveType := t.findColumn(name).convertTo; liveType != "" {
+		value += "::" + liveType
+	}
+	return value + "::text"
+}
+
+// rowTextSQL returns SQL for the text of a column of t.
+func (t *table) rowTextSQL(name string) string { return t.textSQL("t", name) }
+
 // objectSQL returns SQL for a JSON object with columns of a row.
 func (t *table) objectSQL(alias string, columns []string) string {
-	values := joinWithCommas(columns, func(name string) string {
-		value := connect.QuoteIdent(alias) + "." + connect.QuoteIdent(name)
-		if liveType := t.findColumn(name).convertTo; liveType != "" {
-			value += "::" + liveType
-		}
-		return value + "::text"
-	})
-	return "pg_catalog.jsonb_object(ARRAY[" + joinWithCommas(columns, ops.QuoteLiteral) + "]::text[], ARRAY[" + values + "]::text[])"
+	return buildObjectSQL(columns, func(name string) string { return t.textSQL(alias, name) })
+}
+
+func buildObjectSQL(columns []string, textSQL func(column string) string) string {
+	const objectSQL = "pg_catalog.jsonb_object(ARRAY[%s]::text[], ARRAY[%s]::text[])"
+	return fmt.Sprintf(objectSQL, joinWithCommas(columns, ops.QuoteLiteral), joinWithCommas(columns, textSQL))
 }
 
 // keySQL returns SQL for the key of t. For a table without a key, it is the row's address, which is only good for counting.

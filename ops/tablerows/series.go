@@ -122,6 +122,11 @@ func (u UndoTable) RunInSeries(series UndoTable, limits SeriesLimits, statements
 		if err != nil {
 			return err
 		}
-		return series.checkAndGrantReading(ctx, newCatalog(tx, MaxRows), limits.Tables, maxUndoBytes)
+
+		c := newCatalog(tx, MaxRows)
+		if err := series.checkOneKeyPerRow(ctx, c); err != nil {
+			return err
+		}
+		return series.checkAndGrantReading(ctx, c, limits.Tables, maxUndoBytes)
 	}
 }

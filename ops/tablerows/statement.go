@@ -118,12 +118,16 @@ func (s Statement) previewUpdateOrDelete(ctx context.Context, c *catalog) (effec
 // if a statement changes other rows than those that were saved or approved.
 func (u UndoTable) SaveRowsThenRunStatements(statements Statements, maxRows int64, result *ChangeResult) TxFunc {
 	return u.recordChange(result, func(ctx context.Context, c *catalog) error {
+		if err := connect.ExecScript(ctx, c.conn, u.addKeySQL()); err != nil { // several statements may save one row
+			return err
+		}
+
 		for _, s := range statements {
 			if err := u.runStatement(ctx, c, s, maxRows, result); err != nil {
 				return err
 			}
 		}
-		return nil
+		return u.checkOneKeyPerRow(ctx, c)
 	})
 }
 
@@ -163,7 +167,8 @@ func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s
 		return err
 	}
 
-	if err := u.saveCurrentRows(ctx, tx, own.table, own.keys); err != nil {
+	watch.catalog.progress.beginPhase(readingPhase, int64(len(own.keys)+changes.relatedRows))
+	if err := u.saveCurrentRows(ctx, watch.catalog, own.table, own.keys); err != nil {
 		return err
 	}
 	if err := u.saveRelatedRows(ctx, watch, changes); err != nil {
@@ -171,6 +176,7 @@ func (u UndoTable) runUpdateOrDelete(ctx context.Context, watch *triggerWatch, s
 	}
 	ops.MarkCrashPoint(ctx, "rows saved")
 
+	watch.catalog.progress.beginPhase(writingPhase, 0)
 	results := tx.PgConn().Exec(ctx, s.SQL)
 	var changedRows int64
 	for results.NextResult() { // discards the rows of RETURNING
@@ -197,8 +203,9 @@ func checkOwnRowsChanged(ctx context.Context, tx *pgx.Conn, own rowGroup, change
 		return nil
 	}
 
-	remaining, err := own.table.readRows(ctx, tx, nil, own.keys)
-	if err == nil && len(remaining) != len(own.keys) {
+	countSQL := "SELECT pg_catalog.count(*) FROM " + own.table.rowsWithKeysSQL()
+	remaining, err := lookUpValue[int](ctx, tx, countSQL, own.keys)
+	if err == nil && remaining != len(own.keys) {
 		err = &ops.Error{Message: "A trigger deletes the updated rows or changes their keys. Everything was rolled back.", Hint: hint}
 	}
 	return err
@@ -253,8 +260,8 @@ func (s statementParts) findChangedRows(ctx context.Context, c *catalog) (own ro
 	}
 
 	changes = &changeSet{}
-	changes.addOwnRows(own, false)
-	return own, changes, changes.addRelatedRows(ctx, c, []rowGroup{own})
+	changes.addOwnRows(own)
+	return own, changes, changes.addRelatedRows(ctx, c, own)
 }
 
 // buildSelectSQL completes a SELECT without FROM, so that it reads the rows of the statement.
@@ -272,18 +279,29 @@ func (s statementParts) buildSelectSQL(selectSQL string) (string, error) {
 
 func (s statementParts) readOwnKeys(ctx context.Context, c *catalog, t *table) ([]string, error) {
 	keyColumns := joinWithCommas(t.KeyColumns, func(name string) string { return pgx.Identifier{relationAlias(s.relation), name}.Sanitize() })
+	if len(s.from) > 0 { // a join can find a row several times
+		keyColumns = "DISTINCT " + keyColumns
+	}
 	matchingSQL, err := s.buildSelectSQL("SELECT " + keyColumns)
 	if err != nil {
 		return nil, err
 	}
 
-	const keysSQL = "SELECT %s::text FROM (SELECT %s FROM %s t WHERE (%[2]s) IN (%[4]s) LIMIT %d %s) t ORDER BY %[2]s"
-	sql := fmt.Sprintf(keysSQL, t.keySQL(), joinWithCommas(t.KeyColumns, rowColumnSQL), t.Name, matchingSQL, MaxRows+1, c.lockSQL())
+	const keysSQL = "SELECT %s::text FROM (%s LIMIT %d) t ORDER BY %s"
+	sql := fmt.Sprintf(keysSQL, t.keySQL(), matchingSQL, MaxRows+1, joinWithCommas(t.KeyColumns, rowColumnSQL))
 	keys, err := queryTexts(ctx, c.conn, sql)
-	if err == nil && len(keys) > MaxRows {
-		err = tooManyRowsError(MaxRows)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(keys) > MaxRows:
+		return nil, tooManyRowsError(MaxRows)
+	case !c.locksRows:
+		return keys, nil
 	}
-	return keys, err
+
+	const lockedKeysSQL = "SELECT k.id FROM %s, LATERAL (SELECT FROM %s t WHERE %s OFFSET 0 %s) t"
+	sql = fmt.Sprintf(lockedKeysSQL, givenKeysSQL, t.Name, t.hasKeySQL(), c.lockSQL())
+	return pgx.CollectRows(byLookups.query(ctx, c.conn, sql, keys), pgx.RowTo[string])
 }
 
 // relationAlias returns the name by which a statement refers to its table.

@@ -32,6 +32,7 @@ type table struct {
 	CanWrite bool
 
 	HasRowSecurity bool
+	EstimatedRows  int64 // by the statistics
 
 	Columns       []column
 	KeyColumns    []string // of the primary key, or of a unique index on NOT NULL columns
@@ -53,6 +54,7 @@ type column struct {
 	DeclaredType     string // as people write it
 	IsGenerated      bool   // its value follows from other columns
 	IsAlwaysIdentity bool   // only an INSERT can set it
+	IgnoresCase      bool   // when PostgreSQL compares its values
 
 	convertTo string // the type of the live column, if a copy has another one
 }
@@ -60,10 +62,12 @@ type column struct {
 // uniqueIndex is a unique index or an exclusion constraint. Two rows conflict if all operators are true for their values.
 type uniqueIndex struct {
 	Columns       []string // all that it reads
-	Parts         []struct{ ValueSQL, OperatorSQL string }
+	Parts         []indexPart
 	PredicateSQL  string
 	NullsAreEqual bool
 }
+
+type indexPart struct{ ValueSQL, OperatorSQL string }
 
 type foreignKey struct {
 	Child, Parent          int64
@@ -71,6 +75,7 @@ type foreignKey struct {
 	OnDelete, OnUpdate     keyAction
 	ClearedColumns         []string          // that ON DELETE SET NULL or SET DEFAULT sets
 	ClearedValuesSQL       map[string]string // what each of them gets
+	IsIndexed              bool              // an index of the child begins with the columns
 }
 
 // keyAction is what PostgreSQL does with the rows that refer to a deleted or changed row, as a letter of pg_constraint.
@@ -87,6 +92,8 @@ const (
 	inserts writeKinds = 4 << iota
 	deletes
 	updates
+
+	allWrites = inserts | deletes | updates
 )
 
 // trigger is an enabled trigger or rule.
@@ -173,6 +180,9 @@ type catalog struct {
 	locksRows bool // other sessions cannot change the rows that a search has found, or add rows that refer to them
 
 	earlier []*changeSet // in a preview: what the statements before this one will have changed
+	plan    *writePlan   // while it searches for the other rows that refer to its own
+
+	progress progress
 }
 
 func newCatalog(conn *pgx.Conn, maxRows int) *catalog {

@@ -17,6 +17,11 @@ foreign_keys AS (
             FROM unnest(f.conkey) WITH ORDINALITY k(number, place) JOIN columns USING (number) WHERE relid = f.conrelid),
         'ParentColumns', (SELECT json_agg(name ORDER BY place)
             FROM unnest(f.confkey) WITH ORDINALITY k(number, place) JOIN columns USING (number) WHERE relid = f.confrelid),
+        'IsIndexed', EXISTS (
+            SELECT FROM pg_catalog.pg_index i
+            WHERE i.indrelid = f.conrelid AND i.indisvalid AND i.indpred IS NULL
+                AND (i.indkey::int2[])[0:least(cardinality(f.conkey), i.indnkeyatts) - 1] @> f.conkey
+                AND pg_catalog.pg_index_has_property(i.indexrelid, 'index_scan') IS NOT false),
         -- PostgreSQL 14 has no confdelsetcols.
         'ClearedColumns', (SELECT json_agg(name) FROM columns WHERE relid = f.conrelid AND number = ANY (f.conkey)
             AND coalesce(nullif(to_jsonb(f)->'confdelsetcols', 'null') @> to_jsonb(number), true)),
@@ -30,11 +35,14 @@ SELECT json_build_object(
     'OID', c.oid::bigint, 'Name', format('%I.%I', n.nspname, c.relname), 'BareName', c.relname, 'Kind', c.relkind::text,
     'RootOID', coalesce(pg_catalog.pg_partition_root(c.oid)::oid, c.oid)::bigint,
     'HasRowSecurity', c.relrowsecurity,
+    'EstimatedRows', c.reltuples::bigint,
     'HasInheritors', c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid),
     'IsOwned', pg_has_role(c.relowner, 'USAGE'),
     'CanRead', has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
     'CanWrite', has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'UPDATE') AND has_table_privilege(c.oid, 'DELETE'),
     'Columns', (SELECT json_agg(json_build_object('Name', a.attname, 'IsAlwaysIdentity', a.attidentity = 'a', 'IsGenerated', a.attgenerated <> '',
+            'IgnoresCase', t.typname = 'citext' OR t.typbasetype::regtype::text ~ '(^|[.])citext$'
+                OR a.attcollation IN (SELECT oid FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
             'DeclaredType', pg_catalog.format_type(a.atttypid, a.atttypmod),
             'Type', CASE tn.nspname WHEN 'pg_catalog' THEN pg_catalog.format_type(a.atttypid, a.atttypmod)
                 ELSE format('%I.%I', tn.nspname, t.typname) END) ORDER BY a.attnum)
@@ -49,7 +57,10 @@ SELECT json_build_object(
             'Columns', (SELECT json_agg(name) FROM columns WHERE relid = c.oid AND (number = ANY (i.numbers)
                 OR number > 0 AND number IN (SELECT refobjsubid FROM pg_catalog.pg_depend
                     WHERE classid = 'pg_catalog.pg_class'::regclass AND objid = i.indexrelid AND refobjid = c.oid))),
-            'Parts', (SELECT json_agg(json_build_object('ValueSQL', pg_get_indexdef(i.indexrelid, place, false),
+            'Parts', (SELECT json_agg(json_build_object(
+                    'ValueSQL', concat('(', pg_get_indexdef(i.indexrelid, place, false), ')',
+                        (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+                        FROM pg_catalog.pg_collation WHERE oid = i.indcollation[place - 1])),
                     'OperatorSQL', coalesce((SELECT format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname)
                         FROM pg_catalog.pg_constraint x JOIN pg_catalog.pg_operator o ON o.oid = x.conexclop[place]
                         WHERE x.conrelid = c.oid AND x.conindid = i.indexrelid), '=')) ORDER BY place)

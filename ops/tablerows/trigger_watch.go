@@ -114,11 +114,11 @@ func (t *triggerWatch) saveChangedRows(ctx context.Context, saved *table) (rows 
 
 	for _, sql := range []string{oldRowsSQL, newRowsSQL} {
 		sql = fmt.Sprintf(sql, t.undoTable, saved.keySQL(), t.copyName(saved), saved.Name, saved.rowSQL())
-		tag, err := t.catalog.conn.Exec(ctx, sql, saved.Name)
+		savedRows, err := byOneScan.exec(ctx, t.catalog.conn, sql, saved.Name)
 		if err != nil {
 			return 0, err
 		}
-		rows += tag.RowsAffected()
+		rows += savedRows
 	}
 	return rows, connect.ExecScript(ctx, t.catalog.conn, "DROP TABLE "+t.copyName(saved))
 }

@@ -3,7 +3,6 @@ package tablerows
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -51,14 +50,16 @@ func (u UndoTable) UndoChanges(earlier UndoTable, includeChangedSince bool, maxR
 }
 
 // findRowsToRestore returns the saved rows that differ from the current ones.
-func (u UndoTable) findRowsToRestore(ctx context.Context, c *catalog, includeChangedSince bool) (wanted []wantedRows, later LaterChanges, err error) {
+func (u UndoTable) findRowsToRestore(
+	ctx context.Context, c *catalog, includeChangedSince bool,
+) (wanted []*wantedRows, later LaterChanges, err error) {
 	wanted, err = u.readSavedTables(ctx, c)
 	if err != nil {
 		return nil, later, err
 	}
 
-	for i := range wanted {
-		if err := u.compareSavedRows(ctx, c, &wanted[i], includeChangedSince, &later); err != nil {
+	for _, rows := range wanted {
+		if err := u.compareSavedRows(ctx, c, rows, includeChangedSince, &later); err != nil {
 			return nil, later, err
 		}
 	}
@@ -66,22 +67,27 @@ func (u UndoTable) findRowsToRestore(ctx context.Context, c *catalog, includeCha
 }
 
 // compareSavedRowsSQL returns the fields of savedRow, for the rows of the table $1 that a request has changed.
-const compareSavedRowsSQL = `SELECT key::text, was IS NOT NULL, became IS NOT NULL, now IS NOT NULL,
+const compareSavedRowsSQL = `SELECT kept.tableoid, kept.ctid, was IS NOT NULL, became IS NOT NULL, now IS NOT NULL,
 		coalesce(was @> now, false), coalesce(became @> now, false), untouched, overwritten
-	FROM (SELECT k.*, (SELECT %s FROM %s t WHERE %s %s) AS now FROM %s k WHERE relation = $1 AND was IS DISTINCT FROM became OFFSET 0) kept,
-		LATERAL (SELECT array_agg(c.key) FILTER (WHERE now -> c.key = became -> c.key) AS untouched,
-				array_agg(c.key) FILTER (WHERE now -> c.key <> became -> c.key) AS overwritten
-			FROM pg_catalog.jsonb_each(CASE WHEN became IS NOT NULL THEN was END) c
-			WHERE c.value <> became -> c.key AND c.value <> now -> c.key) columns
-	ORDER BY n`
+	FROM (
+		SELECT k.tableoid, k.ctid, was, became, (SELECT %s FROM %s t WHERE %s %s) AS now
+		FROM %s k
+		WHERE relation = $1 AND was IS DISTINCT FROM became
+		OFFSET 0
+	) kept, LATERAL (
+		SELECT array_agg(c.key) FILTER (WHERE now -> c.key = became -> c.key) AS untouched,
+			array_agg(c.key) FILTER (WHERE now -> c.key IS DISTINCT FROM became -> c.key) AS overwritten
+		FROM pg_catalog.jsonb_each(CASE WHEN now IS NOT NULL THEN was END) c
+		WHERE c.value <> now -> c.key AND (became IS NULL OR c.value <> became -> c.key)
+	) columns`
 
 // savedRow compares a saved row with the current one.
 type savedRow struct {
-	key                                     string
+	address                                 rowAddress
 	existedBefore, existedAfter, existsNow  bool
 	hasValuesFromBefore, hasValuesFromAfter bool
 
-	// Of an updated row: the columns that lack their old value.
+	// Of a row that existed before and exists now: the columns that lack their old value.
 	untouched   []string // they have the value that the request gave them
 	overwritten []string // somebody has changed them since
 }
@@ -93,33 +99,37 @@ func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wante
 	sql := fmt.Sprintf(compareSavedRowsSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), u)
 
 	var r savedRow
-	fields := []any{
-		&r.key, &r.existedBefore, &r.existedAfter, &r.existsNow, &r.hasValuesFromBefore, &r.hasValuesFromAfter, &r.untouched, &r.overwritten,
-	}
-	found, _ := c.conn.Query(ctx, sql, t.Name)
-	_, err := pgx.ForEachRow(found, fields, func() error {
-		needsWrite, hasChangedSince := false, false
+	fields := r.address.scanTargets(&r.existedBefore, &r.existedAfter, &r.existsNow,
+		&r.hasValuesFromBefore, &r.hasValuesFromAfter, &r.untouched, &r.overwritten)
+
+	_, err := pgx.ForEachRow(byLookups.query(ctx, c.conn, sql, t.Name), fields, func() error {
+		var updatedColumns []string
+		if includeChangedSince {
+			updatedColumns = r.overwritten
+		}
+
+		hasChangedSince := false
 		switch {
 		case !r.existedBefore:
 			hasChangedSince = r.existsNow && !r.hasValuesFromAfter
-			needsWrite = r.existsNow && (!hasChangedSince || includeChangedSince)
+			if r.existsNow && (!hasChangedSince || includeChangedSince) {
+				rows.findOrAddGroup(deletes, nil).rows.add(r.address)
+			}
 		case !r.existedAfter:
 			hasChangedSince = r.existsNow && !r.hasValuesFromBefore
-			needsWrite = !r.existsNow || hasChangedSince && includeChangedSince
+			if !r.existsNow {
+				rows.findOrAddGroup(inserts, rows.columns).rows.add(r.address)
+			}
 		case !r.existsNow:
 			deleted.Rows++
 		default:
-			columns := slices.Clone(r.untouched)
-			if includeChangedSince {
-				columns = append(columns, r.overwritten...)
-			}
-			rows.updatedColumns[r.key] = columns
+			updatedColumns = slices.Concat(r.untouched, updatedColumns)
 			later.ChangedColumns = append(later.ChangedColumns, withoutNames(r.overwritten, later.ChangedColumns)...)
-			needsWrite, hasChangedSince = len(columns) > 0, len(r.overwritten) > 0
+			hasChangedSince = len(r.overwritten) > 0
 		}
 
-		if needsWrite {
-			rows.keys = append(rows.keys, r.key)
+		if len(updatedColumns) > 0 {
+			rows.findOrAddGroup(updates, updatedColumns).rows.add(r.address)
 		}
 		if hasChangedSince {
 			changed.Rows++
@@ -140,8 +150,9 @@ func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wante
 const savedTablesSQL = `SELECT relation, ARRAY(SELECT jsonb_object_keys(key)), ARRAY(SELECT jsonb_object_keys(coalesce(was, became)))
 	FROM %s WHERE n IN (SELECT min(n) FROM %[1]s WHERE coalesce(was, became) IS NOT NULL GROUP BY relation) ORDER BY n`
 
-// readSavedTables returns the tables that have saved rows, without keys. It returns an *ops.Error if the rows no longer fit a table.
-func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (wanted []wantedRows, err error) {
+// readSavedTables returns the tables that have saved rows, without groups. It returns an *ops.Error if the rows no
+// longer fit a table.
+func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (wanted []*wantedRows, err error) {
 	exists, err := u.exists(ctx, c.conn)
 	if err != nil {
 		return nil, err
@@ -174,11 +185,7 @@ func (u UndoTable) readSavedTables(ctx context.Context, c *catalog) (wanted []wa
 		}
 
 		columns := ops.Filter(saved.Columns, func(name string) bool { return slices.Contains(t.writableColumns(), name) })
-		rows := wantedRows{table: t, columns: columns, updatedColumns: map[string][]string{}}
-		rows.readValues = func(ctx context.Context, keys, columns []string) (map[string]rowValues, error) {
-			return u.readOldValues(ctx, c.conn, rows, keys, withoutNames(saved.Columns, columns))
-		}
-		wanted = append(wanted, rows)
+		wanted = append(wanted, &wantedRows{table: t, columns: columns, source: u.asSourceFor(c.conn, t)})
 	}
 	return wanted, nil
 }
@@ -203,17 +210,17 @@ func (u UndoTable) checkRowsFit(ctx context.Context, tx *pgx.Conn, t *table, sav
 	return nil
 }
 
-// readOldValues returns the values of deleted rows, and of the columns that return in updated rows.
-func (u UndoTable) readOldValues(ctx context.Context, tx *pgx.Conn, rows wantedRows, keys, omittedColumns []string) (map[string]rowValues, error) {
-	// OFFSET 0 makes PostgreSQL look up each key. Without statistics, it would read the whole table for each batch.
-	const lookUpSQL = `SELECT k.id, (was - $3::text[])::text
-		FROM %s, LATERAL (SELECT was FROM %s WHERE relation = $2 AND key = k.key OFFSET 0) kept WHERE was IS NOT NULL`
-	found, err := queryRowValues(ctx, tx, fmt.Sprintf(lookUpSQL, givenKeysSQL, u), keys, rows.table.Name, append([]string{}, omittedColumns...))
-
-	for key, values := range found {
-		if columns, isUpdated := rows.updatedColumns[key]; isUpdated {
-			maps.DeleteFunc(values, func(name string, _ *string) bool { return !slices.Contains(columns, name) })
-		}
+// asSourceFor returns the values that the saved rows of a table had before the change.
+func (u UndoTable) asSourceFor(tx *pgx.Conn, t *table) rowSource {
+	return rowSource{
+		conn:      tx,
+		name:      u.String(),
+		hasKeySQL: "t.relation = " + ops.QuoteLiteral(t.Name) + " AND t.key = k.key",
+		valueSQL: func(column string) string {
+			if slices.Contains(t.KeyColumns, column) {
+				return "(t.key ->> " + ops.QuoteLiteral(column) + ")"
+			}
+			return "(t.was ->> " + ops.QuoteLiteral(column) + ")"
+		},
 	}
-	return found, err
 }

@@ -30,6 +30,7 @@ type UndoTable struct {
 	RequestedAt time.Time `json:"Asked"` // the number may repeat in another installation, so the table's name contains the time too
 
 	keepsWholeRows bool
+	report         ops.Progress // may be nil
 }
 
 func (u UndoTable) tableName() string {
@@ -51,8 +52,17 @@ type ChangeResult struct {
 	Unprotected []string          // the restored tables that have row security only in the copy
 }
 
-const createUndoTableSQL = `CREATE %s TABLE %s (n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL,
-	key jsonb NOT NULL, was jsonb, became jsonb, PRIMARY KEY (relation, key))`
+const undoColumnsSQL = `n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL,
+	was jsonb, became jsonb`
+
+// createWorkTableSQL creates the undo table for the time of the change. If dbbot writes a row itself, kind says how.
+const createWorkTableSQL = "CREATE UNLOGGED TABLE %[1]s (" + undoColumnsSQL + ", kind int);" +
+	"CREATE INDEX ON %[1]s (relation, n)"
+
+// addKeySQL returns a statement that adds the primary key. That is faster for a table that has its rows already.
+func (u UndoTable) addKeySQL() string {
+	return "ALTER TABLE " + u.String() + " ADD PRIMARY KEY (relation, key)"
+}
 
 // recordChange returns a TxFunc that creates the undo table and calls change, which saves whole rows and changes them. Then it
 // keeps what differs.
@@ -60,12 +70,14 @@ func (u UndoTable) recordChange(result *ChangeResult, change func(context.Contex
 	return func(ctx context.Context, tx *pgx.Conn) error {
 		*result = ChangeResult{} // the caller repeats the transaction after a lock timeout
 
-		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createUndoTableSQL, "UNLOGGED", u), exactTextSQL); err != nil {
+		if err := connect.ExecScript(ctx, tx, fmt.Sprintf(createWorkTableSQL, u), exactTextSQL); err != nil {
 			return err
 		}
 
 		c := newCatalog(tx, MaxRows)
 		c.locksRows = true
+		c.progress.report = u.report
+		c.progress.beginPhase(comparingPhase, 0)
 		if err := change(ctx, c); err != nil {
 			return err
 		}
@@ -90,13 +102,15 @@ func (u UndoTable) exists(ctx context.Context, tx *pgx.Conn) (exists bool, err e
 }
 
 // saveCurrentRows saves rows as they are before the change. A row that an earlier statement of the request has saved keeps that state.
-func (u UndoTable) saveCurrentRows(ctx context.Context, tx *pgx.Conn, t *table, keys []string) error {
-	const saveSQL = "INSERT INTO %s (relation, key, was) SELECT $2, %s, %s FROM %s JOIN %s t ON %s ON CONFLICT DO NOTHING"
-	sql := fmt.Sprintf(saveSQL, u, t.keySQL(), t.rowSQL(), givenKeysSQL, t.Name, t.hasKeySQL())
-	for batch := range slices.Chunk(keys, batchRows) {
-		if _, err := tx.Exec(ctx, sql, batch, t.Name); err != nil {
+func (u UndoTable) saveCurrentRows(ctx context.Context, c *catalog, t *table, keys []string) error {
+	const saveSQL = "INSERT INTO %s (relation, key, was) SELECT $2, %s, %s FROM %s ON CONFLICT DO NOTHING"
+	sql := fmt.Sprintf(saveSQL, u, t.keySQL(), t.rowSQL(), t.rowsWithKeysSQL())
+
+	for page := range slices.Chunk(keys, pageRows) {
+		if _, err := byLookups.exec(ctx, c.conn, sql, page, t.Name); err != nil {
 			return err
 		}
+		c.progress.addRows(len(page))
 	}
 	return nil
 }
@@ -105,87 +119,127 @@ func (u UndoTable) saveCurrentRows(ctx context.Context, tx *pgx.Conn, t *table, 
 func (u UndoTable) saveRelatedRows(ctx context.Context, watch *triggerWatch, changes *changeSet) error {
 	for _, changed := range changes.tables {
 		watch.expectWrites(changed.table, changed.writes)
-		if err := u.saveCurrentRows(ctx, watch.catalog.conn, changed.table, changed.relatedKeys); err != nil {
+		if err := u.saveCurrentRows(ctx, watch.catalog, changed.table, changed.relatedKeys); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keepDifferencesSQL copies the saved rows of the table $1, with what they have become. It leaves out those of the columns $2 that
-// are the same in all rows. A new or deleted row differs in every column.
-const keepDifferencesSQL = `WITH found AS MATERIALIZED (SELECT n, key, was, %s AS became FROM %s k WHERE relation = $1),
-	same AS MATERIALIZED (SELECT ARRAY(SELECT pg_catalog.unnest($2::text[]) EXCEPT
-		SELECT c.key FROM found, pg_catalog.jsonb_each(coalesce(was, became)) c WHERE was IS NULL OR c.value IS DISTINCT FROM became -> c.key
-	) AS columns)
-	INSERT INTO %s OVERRIDING SYSTEM VALUE SELECT n, $1, key, was - columns, became - columns FROM found, same`
-
 // keepDifferences replaces the undo table by one with what the change has changed. An UPDATE would not free the space of the rest.
 func (u UndoTable) keepDifferences(ctx context.Context, c *catalog, maxBytes int64) error {
-	names, err := queryTexts(ctx, c.conn, "SELECT DISTINCT relation FROM "+u.String())
+	c.progress.beginPhase(keepingPhase, 0)
+	tables, err := u.listTables(ctx, c)
 	if err != nil {
 		return err
 	}
 
 	wholeRowsName := "whole_" + u.tableName()
 	wholeRows := pgx.Identifier{undoSchema, wholeRowsName}.Sanitize()
-	err = connect.ExecScript(ctx, c.conn, fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u, wholeRowsName), fmt.Sprintf(createUndoTableSQL, "", u))
+	err = connect.ExecScript(ctx, c.conn,
+		fmt.Sprintf("ALTER TABLE %s RENAME TO %s", u, wholeRowsName),
+		fmt.Sprintf("CREATE TABLE %s (%s)", u, undoColumnsSQL))
 	if err != nil {
 		return err
+	}
+
+	for _, t := range tables {
+		if err := u.keepDifferencesOfTable(ctx, c.conn, t, wholeRows); err != nil {
+			return err
+		}
+	}
+
+	if err := connect.ExecScript(ctx, c.conn, "DROP TABLE "+wholeRows, u.addKeySQL()); err != nil {
+		return err
+	}
+	return u.checkAndGrantReading(ctx, c, ops.Map(tables, func(t *table) string { return t.Name }), maxBytes)
+}
+
+// listTables returns the tables that have saved rows.
+func (u UndoTable) listTables(ctx context.Context, c *catalog) (tables []*table, _ error) {
+	names, err := queryTexts(ctx, c.conn, "SELECT relation FROM "+u.String()+" GROUP BY relation ORDER BY min(n)")
+	if err != nil {
+		return nil, err
 	}
 
 	for _, name := range names {
 		t, err := c.findExistingTable(ctx, name)
 		if err != nil {
-			return err
+			return nil, err
 		}
-
-		removable := t.writableColumns()
-		if u.keepsWholeRows {
-			removable = []string{}
-		}
-		sql := fmt.Sprintf(keepDifferencesSQL, t.currentRowSQL(t.savedColumns()), wholeRows, u)
-		if _, err := c.conn.Exec(ctx, sql, name, removable); err != nil {
-			return err
-		}
+		tables = append(tables, t)
 	}
-
-	if err := connect.ExecScript(ctx, c.conn, "DROP TABLE "+wholeRows); err != nil {
-		return err
-	}
-	return u.checkAndGrantReading(ctx, c, names, maxBytes)
+	return tables, nil
 }
 
-// checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a citext column.
-// An undo would delete that row and restore nothing.
-func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog, tableName string) error {
-	t, err := c.findExistingTable(ctx, tableName)
+// keepDifferencesOfTable copies the saved rows of a table, with what they have become.
+func (u UndoTable) keepDifferencesOfTable(ctx context.Context, tx *pgx.Conn, t *table, wholeRows string) error {
+	const foundSQL = "(SELECT n, key, was, %s AS became FROM %s k WHERE relation = $1 OFFSET 0) found"
+	rowsSQL := fmt.Sprintf(foundSQL, t.currentRowSQL(t.savedColumns()), wholeRows)
+
+	omitted, err := u.findUnchangedColumns(ctx, tx, t, rowsSQL)
 	if err != nil {
 		return err
 	}
 
-	const sharedRowSQL = `SELECT EXISTS (SELECT FROM %s k JOIN %s t ON %s WHERE k.relation = $1
-		GROUP BY t.tableoid, t.ctid HAVING pg_catalog.count(*) > 1)`
-	var isShared bool
-	err = c.conn.QueryRow(ctx, fmt.Sprintf(sharedRowSQL, u, t.Name, t.hasKeySQL()), t.Name).Scan(&isShared)
-	if err != nil || !isShared {
-		return err
-	}
-	return &ops.Error{
-		Message: "This gives a key of " + ops.PrintableName(t.Name) + " another spelling, which dbbot could not undo. Nothing was changed.",
-		Hint:    "Keep the key's spelling, or request each statement on its own.",
-	}
+	const keepSQL = `INSERT INTO %s OVERRIDING SYSTEM VALUE
+		SELECT n, $1, key, was - $2::text[], became - $2::text[] FROM %s`
+	_, err = byLookups.exec(ctx, tx, fmt.Sprintf(keepSQL, u, rowsSQL), t.Name, append([]string{}, omitted...))
+	return err
 }
 
-// checkAndGrantReading returns an error if dbbot could not undo the saved rows. Roles that may read all of the tables may then read the
-// saved rows too, because otherwise their backups would fail.
-func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string, maxBytes int64) error {
-	for _, name := range tables {
-		if err := u.checkOneKeyPerRow(ctx, c, name); err != nil {
-			return err
-		}
+// unchangedColumnsSQL selects those of the columns $2 that are the same in all rows. A new or deleted row differs in
+// every column, so the first of them ends the search.
+const unchangedColumnsSQL = `SELECT CASE
+	WHEN EXISTS (SELECT FROM %[1]s WHERE (was IS NULL) <> (became IS NULL)) THEN '{}'
+	ELSE ARRAY(
+		SELECT pg_catalog.unnest($2::text[])
+		EXCEPT
+		SELECT c.key FROM %[1]s, pg_catalog.jsonb_each(was) c WHERE c.value IS DISTINCT FROM became -> c.key)
+	END`
+
+func (u UndoTable) findUnchangedColumns(ctx context.Context, tx *pgx.Conn, t *table, rowsSQL string) ([]string, error) {
+	if u.keepsWholeRows {
+		return nil, nil
+	}
+	return lookUpValue[[]string](ctx, tx, fmt.Sprintf(unchangedColumnsSQL, rowsSQL), t.Name, t.writableColumns())
+}
+
+// sharedRowSQL finds out whether two saved keys of the table $1 lead to the same row.
+const sharedRowSQL = `SELECT EXISTS (
+	SELECT FROM %s k, LATERAL (SELECT t.tableoid, t.ctid FROM %s t WHERE %s OFFSET 0) t
+	WHERE k.relation = $1
+	GROUP BY t.tableoid, t.ctid
+	HAVING pg_catalog.count(*) > 1)`
+
+// checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a citext column.
+// An undo would delete that row and restore nothing.
+func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog) error {
+	tables, err := u.listTables(ctx, c)
+	if err != nil {
+		return err
 	}
 
+	for _, t := range tables {
+		isShared, err := lookUpValue[bool](ctx, c.conn, fmt.Sprintf(sharedRowSQL, u, t.Name, t.hasKeySQL()), t.Name)
+		if err != nil {
+			return err
+		}
+
+		if isShared {
+			return &ops.Error{
+				Message: "This gives a key of " + ops.PrintableName(t.Name) + " another spelling, " +
+					"which dbbot could not undo. Nothing was changed.",
+				Hint: "Keep the key's spelling, or request each statement on its own.",
+			}
+		}
+	}
+	return nil
+}
+
+// checkAndGrantReading returns an error if the saved rows are too large. Roles that may read all of the tables may then
+// read the saved rows too, because otherwise their backups would fail.
+func (u UndoTable) checkAndGrantReading(ctx context.Context, c *catalog, tables []string, maxBytes int64) error {
 	var bytes int64
 	var readers *string
 	const sizeAndReadersSQL = `SELECT pg_catalog.pg_total_relation_size($1::regclass),

@@ -12,7 +12,9 @@ import (
 
 // writeRows gives tables the wanted rows, with foreign keys on and the tables' own triggers off. It saves the current rows first, so
 // that people can undo it. It adds to result, and fails if that has more than maxRows then.
-func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRows, maxRows int64, result *ChangeResult) error {
+func (u UndoTable) writeRows(
+	ctx context.Context, c *catalog, wanted []*wantedRows, maxRows int64, result *ChangeResult,
+) error {
 	plan, err := planWrite(ctx, c, wanted)
 	if err != nil {
 		return err
@@ -24,26 +26,25 @@ func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRow
 		return err
 	}
 
-	lastEarlier, err := u.readLastRowNumber(ctx, c)
+	write := savedWrite{writePlan: plan, undoTable: u}
+	write.earlierRows, err = u.readLastRowNumber(ctx, c)
 	if err != nil {
 		return err
 	}
+	if err := write.saveWantedRows(ctx); err != nil {
+		return err
+	}
+
 	watch := u.newTriggerWatch(c, plan.preview.TriggerEffect)
 	for _, t := range plan.tables {
-		if err := u.saveWantedRows(ctx, watch, t); err != nil {
-			return err
-		}
-	}
-	lastWanted, err := u.readLastRowNumber(ctx, c)
-	if err != nil {
-		return err
+		watch.expectWrites(t.table, t.countRows(allWrites))
 	}
 	if err := u.saveRelatedRows(ctx, watch, plan.changes); err != nil {
 		return err
 	}
 	ops.MarkCrashPoint(ctx, "rows saved")
 
-	write := savedWrite{writePlan: plan, undoTable: u, firstRowNumber: lastEarlier + 1, lastRowNumber: lastWanted}
+	c.progress.beginPhase(writingPhase, 0)
 	err = WithoutTriggers(ctx, c.conn, plan.ownedTableNames(), func() error {
 		if err := watch.start(ctx); err != nil {
 			return err
@@ -64,37 +65,9 @@ func (u UndoTable) writeRows(ctx context.Context, c *catalog, wanted []wantedRow
 	return err
 }
 
-// saveWantedRows puts the planned rows into the undo table, with their current values in was and the wanted ones in became.
-func (u UndoTable) saveWantedRows(ctx context.Context, watch *triggerWatch, t *tablePlan) error {
-	const saveSQL = `INSERT INTO %s (relation, key, was, became) SELECT $3, key, was, coalesce(was, '{}') || became
-		FROM (SELECT k.*, (SELECT %s FROM %s t WHERE %s FOR UPDATE) AS was FROM %s OFFSET 0) k ORDER BY place`
-	sql := fmt.Sprintf(saveSQL, u, t.table.rowSQL(), t.table.Name, t.table.hasKeySQL(), givenRowsSQL)
-
-	for rows := range slices.Chunk(t.rows, batchRows) {
-		keys := ops.Map(rows, func(row *plannedRow) string { return row.key })
-		values, err := t.readValues(ctx, keys, t.columns)
-		if err != nil {
-			return err
-		}
-
-		objects := make([]string, len(rows))
-		for i, row := range rows {
-			if row.kind != deletes {
-				objects[i] = values[row.key].encode(t.columns)
-			}
-			if row.kind == inserts { // the plan's changeSet has the others
-				watch.expectWrites(t.table, 1)
-			}
-		}
-		if _, err := watch.catalog.conn.Exec(ctx, sql, keys, objects, t.table.Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (u UndoTable) readLastRowNumber(ctx context.Context, c *catalog) (n int64, err error) {
-	err = c.conn.QueryRow(ctx, "SELECT coalesce(max(n), 0) FROM "+u.String()).Scan(&n)
+	const numberSQL = "SELECT coalesce(pg_catalog.pg_sequence_last_value(pg_catalog.pg_get_serial_sequence($1, 'n')), 0)"
+	err = c.conn.QueryRow(ctx, numberSQL, u.String()).Scan(&n)
 	return n, err
 }
 
@@ -106,9 +79,8 @@ func (w *writePlan) ownedTableNames() []string {
 // savedWrite is a plan whose rows are in the undo table.
 type savedWrite struct {
 	*writePlan
-	undoTable      UndoTable
-	firstRowNumber int64 // earlier rows of the undo table are those of earlier pages
-	lastRowNumber  int64 // later rows of the undo table are those that foreign keys change
+	undoTable   UndoTable
+	earlierRows int64 // the number of the last row that an earlier write of the request has saved
 }
 
 func (s savedWrite) run(ctx context.Context) error {
@@ -125,17 +97,20 @@ func (s savedWrite) run(ctx context.Context) error {
 		return err
 	}
 
-	var moreKinds writeKinds
+	var existingKinds writeKinds
 	if len(first) > 0 {
-		moreKinds = updates
+		existingKinds = inserts
 	}
-	if err := s.writeTables(ctx, others, moreKinds); err != nil {
+	if err := s.writeTables(ctx, others, existingKinds); err != nil {
 		return err
 	}
 
 	for _, t := range s.tables {
-		if t.kinds&inserts == 0 {
+		if t.kinds()&inserts == 0 {
 			continue
+		}
+		if err := s.analyseGrownTable(ctx, t); err != nil {
+			return err
 		}
 		if err := AdvanceSequences(ctx, s.catalog.conn, t.table.Name); err != nil {
 			return err
@@ -149,79 +124,130 @@ func (s savedWrite) mustPrecedeOthers(t *tablePlan) bool {
 		return other != t && slices.ContainsFunc(t.table.References, func(f foreignKey) bool { return f.Parent == other.table.OID })
 	})
 	hasRunningTriggers := !t.table.IsOwned && len(t.table.Triggers) > 0
-	return hasRunningTriggers && t.kinds == inserts && !needsOtherTable
-}
-
-// followRowOrderSQL makes an UPDATE read the undo table in its order and look up each row, because UPDATE has no ORDER BY.
-var followRowOrderSQL = []string{
-	"SET LOCAL enable_hashjoin = off", "SET LOCAL enable_mergejoin = off",
-	"SET LOCAL enable_material = off", "SET LOCAL enable_seqscan = off",
+	return hasRunningTriggers && t.kinds() == inserts && !needsOtherTable
 }
 
 // writeTables writes all tables in one statement. PostgreSQL checks foreign keys at its end, so the order of tables and rows does
-// not matter for them. It checks unique values at once, so deletions come first and new rows last.
-func (s savedWrite) writeTables(ctx context.Context, tables []*tablePlan, moreKinds writeKinds) error {
-	var parts, counts, settings []string
-	for _, kind := range []writeKinds{deletes, updates, inserts} {
-		for _, t := range tables {
-			sql := s.buildWriteSQL(t, kind)
-			if (t.kinds|moreKinds)&kind == 0 || sql == "" {
-				continue
-			}
-			name := fmt.Sprintf("write_%d", len(parts))
-			parts = append(parts, name+" AS ("+sql+" RETURNING 1)")
-			counts = append(counts, "(SELECT pg_catalog.count(*) FROM "+name+")") // runs the parts in this order
-		}
+// not matter for them. It checks unique values at once, so deletions come first and new rows last. createdKinds is
+// inserts if a trigger may have created some of the new rows.
+func (s savedWrite) writeTables(ctx context.Context, tables []*tablePlan, createdKinds writeKinds) error {
+	var statements []string
+	for _, t := range tables {
+		statements = append(statements, s.buildDelete(t))
+	}
+	for _, t := range tables {
+		statements = append(statements, s.buildUpdate(t, updates|createdKinds))
+	}
+	for _, t := range tables {
+		statements = append(statements, s.buildInsert(t, createdKinds))
+	}
+
+	var parts, counts []string
+	for i, sql := range ops.Filter(statements, func(sql string) bool { return sql != "" }) {
+		name := fmt.Sprint("write_", i)
+		parts = append(parts, name+" AS ("+sql+" RETURNING 1)")
+		counts = append(counts, "(SELECT pg_catalog.count(*) FROM "+name+")") // runs the parts in this order
 	}
 	if len(parts) == 0 {
 		return nil
 	}
 
-	waits := func(row *plannedRow) bool { return row.kind == updates && len(row.waitsFor) > 0 }
-	if slices.ContainsFunc(tables, func(t *tablePlan) bool { return slices.ContainsFunc(t.rows, waits) }) {
-		settings = followRowOrderSQL
-	}
 	sql := "WITH " + strings.Join(parts, ",\n") + "\nSELECT " + strings.Join(counts, " + ")
-	return connect.ExecScript(ctx, s.catalog.conn, append(slices.Clone(settings), sql)...)
+	return byLookups.runScript(ctx, s.catalog.conn, sql)
 }
 
-// buildWriteSQL returns "" for an UPDATE of a table that has no column to change.
-func (s savedWrite) buildWriteSQL(plan *tablePlan, kind writeKinds) string {
-	t := plan.table
-	newValueSQL := func(name string) string { return t.storedValueSQL("became", name) }
+// hasAddressSQL is a condition: t is the row that existingRowsSQL has found. No index has addresses, so PostgreSQL can
+// only take the rows k in their order, and fetch each t.
+const hasAddressSQL = "t.ctid = k.ctid_now AND t.tableoid = k.tableoid_now"
 
-	switch kind {
-	case deletes:
-		return fmt.Sprintf("DELETE FROM %s t USING %s WHERE %s", t.Name, s.wantedRowsSQL(t, "became IS NULL"), t.hasKeySQL())
-	case inserts:
-		const insertSQL = "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s WHERE NOT EXISTS (SELECT FROM %[1]s t WHERE %[5]s)"
-		return fmt.Sprintf(insertSQL, t.Name, joinWithCommas(plan.columns, connect.QuoteIdent), joinWithCommas(plan.columns, newValueSQL),
-			s.wantedRowsSQL(t, "was IS NULL AND became IS NOT NULL"), t.hasKeySQL())
-	}
+// existingRowsSQL returns the planned rows of some kinds that exist, with their addresses, as k.
+func (s savedWrite) existingRowsSQL(t *table, kinds writeKinds) string {
+	const rowsSQL = `(SELECT k.became, live.* FROM %s,
+		LATERAL (SELECT t.tableoid AS tableoid_now, t.ctid AS ctid_now FROM %s t WHERE %s OFFSET 0) live OFFSET 0) k`
+	return fmt.Sprintf(rowsSQL, s.plannedRowsSQL(t, kinds), t.Name, t.hasKeySQL())
+}
 
-	changeable := ops.Filter(withoutNames(plan.columns, t.KeyColumns), func(name string) bool { return !t.findColumn(name).IsAlwaysIdentity })
-	if len(changeable) == 0 {
+// plannedRowsSQL returns the planned rows of some kinds, as k. It omits those that somebody has deleted meanwhile.
+func (s savedWrite) plannedRowsSQL(t *table, kinds writeKinds) string {
+	const rowsSQL = "(SELECT key, became FROM %s WHERE %s AND (kind = %d OR was IS NOT NULL) ORDER BY n OFFSET 0) k"
+	return fmt.Sprintf(rowsSQL, s.undoTable, s.isPlannedSQL(t, kinds), inserts)
+}
+
+// buildDelete returns "" if the table has nothing to delete.
+func (s savedWrite) buildDelete(plan *tablePlan) string {
+	if plan.kinds()&deletes == 0 {
 		return ""
 	}
-	assignments := joinWithCommas(changeable, func(name string) string { return connect.QuoteIdent(name) + " = " + newValueSQL(name) })
-	return fmt.Sprintf("UPDATE %s t SET %s FROM %s WHERE %s", t.Name, assignments, s.wantedRowsSQL(t, "became IS NOT NULL"), t.hasKeySQL())
+
+	t := plan.table
+	return fmt.Sprintf("DELETE FROM %s t USING %s WHERE %s", t.Name, s.existingRowsSQL(t, deletes), hasAddressSQL)
 }
 
-// wantedRowsSQL returns the planned rows of a table that meet a condition, as k.
-func (s savedWrite) wantedRowsSQL(t *table, condition string) string {
-	const rowsSQL = "(SELECT key, became FROM %s WHERE relation = %s AND n BETWEEN %d AND %d AND %s ORDER BY n OFFSET 0) k"
-	return fmt.Sprintf(rowsSQL, s.undoTable, ops.QuoteLiteral(t.Name), s.firstRowNumber, s.lastRowNumber, condition)
+// buildUpdate returns "" if the table has no rows of these kinds, or no column to change.
+func (s savedWrite) buildUpdate(plan *tablePlan, kinds writeKinds) string {
+	t := plan.table
+	changeable := ops.Filter(withoutNames(plan.columns, t.KeyColumns), func(name string) bool {
+		return !t.findColumn(name).IsAlwaysIdentity
+	})
+	if plan.kinds()&kinds == 0 || len(changeable) == 0 {
+		return ""
+	}
+
+	assignments := joinWithCommas(changeable, func(name string) string {
+		return connect.QuoteIdent(name) + " = " + t.storedValueSQL("became", name)
+	})
+	const updateSQL = "UPDATE %s t SET %s FROM %s WHERE %s"
+	return fmt.Sprintf(updateSQL, t.Name, assignments, s.existingRowsSQL(t, kinds), hasAddressSQL)
 }
 
-// countAlteredRows counts the rows that do not have the wanted values, for example because a trigger could not be disabled.
+// buildInsert returns "" if the table gets no new rows.
+func (s savedWrite) buildInsert(plan *tablePlan, createdKinds writeKinds) string {
+	if plan.kinds()&inserts == 0 {
+		return ""
+	}
+
+	t := plan.table
+	names := joinWithCommas(plan.columns, connect.QuoteIdent)
+	values := joinWithCommas(plan.columns, func(name string) string { return t.storedValueSQL("became", name) })
+	const insertSQL = "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s"
+	sql := fmt.Sprintf(insertSQL, t.Name, names, values, s.plannedRowsSQL(t, inserts))
+
+	if createdKinds&inserts != 0 {
+		sql += fmt.Sprintf(" WHERE NOT EXISTS (SELECT FROM %s t WHERE %s OFFSET 0)", t.Name, t.hasKeySQL())
+	}
+	return sql
+}
+
+// minAnalysedRows is how many new rows are worth new statistics.
+const minAnalysedRows = 1000
+
+// analyseGrownTable renews the statistics of a table that has more than doubled. If they say that it is empty, all its
+// indexes seem equally good, also for the application's statements. It does not wait for autovacuum.
+func (s savedWrite) analyseGrownTable(ctx context.Context, t *tablePlan) error {
+	hasGrown := t.countRows(inserts) > max(t.table.EstimatedRows, minAnalysedRows)
+	if !hasGrown || !t.table.IsOwned {
+		return nil
+	}
+
+	return connect.ExecScript(ctx, s.catalog.conn,
+		"SET LOCAL client_min_messages TO error",
+		"ANALYZE (SKIP_LOCKED) "+t.table.Name,
+		"SET LOCAL client_min_messages TO DEFAULT")
+}
+
+// countAlteredRows counts the rows that do not have the wanted values, because a trigger could not be disabled.
 func (s savedWrite) countAlteredRows(ctx context.Context) (altered int64, err error) {
+	if len(s.preview.RunningTriggers) == 0 {
+		return 0, nil
+	}
+
 	for _, t := range s.tables {
 		const countSQL = `SELECT count(*) FROM (SELECT became, %s AS now FROM %s OFFSET 0) k
 			WHERE NOT coalesce(now @> became, now IS NULL AND became IS NULL)`
-		sql := fmt.Sprintf(countSQL, t.table.currentRowSQL(t.table.savedColumns()), s.wantedRowsSQL(t.table, "true"))
+		sql := fmt.Sprintf(countSQL, t.table.currentRowSQL(t.table.savedColumns()), s.plannedRowsSQL(t.table, allWrites))
 
-		var rows int64
-		if err := s.catalog.conn.QueryRow(ctx, sql).Scan(&rows); err != nil {
+		rows, err := lookUpValue[int64](ctx, s.catalog.conn, sql)
+		if err != nil {
 			return 0, err
 		}
 		altered += rows

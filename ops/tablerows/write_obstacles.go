@@ -3,6 +3,7 @@ package tablerows
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,91 +13,133 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// rowState is a planned row with the values that it will have.
+// PostgreSQL would refuse a row whose unique value is taken, or whose parent is missing. This file asks it for such
+// rows. It leaves constraints to PostgreSQL that read generated columns, defaults or tables that the role cannot read.
+
+// rowState is a planned row with the values that its key and its constrained columns will have.
 type rowState struct {
-	*plannedRow
+	wantedRow
 	values rowValues
 }
 
-// referencedValue is the values of columns to which a foreign key refers.
-type referencedValue struct{ columns, values string }
-
-func newReferencedValue(columns []string, joinedValues string) referencedValue {
-	return referencedValue{strings.Join(columns, "\x00"), joinedValues}
+// selectConstrainedGroups returns the rows that another row can prevent, or that another row may need as its parent.
+func (t *tablePlan) selectConstrainedGroups() []*writeGroup {
+	constrained := t.table.constrainedColumns()
+	return ops.Filter(t.groups, func(group *writeGroup) bool {
+		return group.kind == inserts || containsAny(group.columns, constrained)
+	})
 }
 
-// inLowerCase finds the parent in columns that ignore case, such as citext. PostgreSQL refuses the write if they do not.
-func (r referencedValue) inLowerCase() referencedValue {
-	return referencedValue{r.columns, strings.ToLower(r.values)}
-}
+// checkConstraints skips the rows of a table that PostgreSQL would refuse, and records those that depend on others.
+func (w *writePlan) checkConstraints(ctx context.Context, t *tablePlan) error {
+	groups := t.selectConstrainedGroups()
+	if len(groups) == 0 {
+		return nil
+	}
 
-// obstacle is a reason why PostgreSQL would refuse a row, unless dbbot also writes another one.
-type obstacle struct {
-	row *plannedRow
+	indexes, err := t.listIndexesWithRows(ctx, w.catalog.conn)
+	if err != nil {
+		return err
+	}
+	parentChecks, err := w.listParentChecks(ctx, t)
+	if err != nil {
+		return err
+	}
 
-	parent      *table // lacks the row with parentValue; nil if a unique value is taken
-	parentValue referencedValue
+	referenced := w.listReferencedColumns(t)
+	t.newValues = make([]hashedRow, 0, int64(len(referenced))*countRowsOfGroups(groups))
 
-	table         *tablePlan
-	holderKey     string // of the row that has the unique value
-	uniqueColumns []string
-}
+	for page := range splitIntoPages(rowsOfGroups(groups), pageRows) {
+		states, err := t.readStates(ctx, w.catalog.conn, page)
+		if err != nil {
+			return err
+		}
+		t.recordNewValues(referenced, states)
 
-// dependent is a row that can only be written together with another one.
-type dependent struct {
-	row           *plannedRow
-	missingParent string // see SkippedRows
-}
-
-// recordReferencedValues remembers the rows to which other planned rows may refer.
-func (t *tablePlan) recordReferencedValues(batch []rowState) {
-	for _, f := range t.table.ReferredBy {
-		for _, state := range batch {
-			joined, isComplete := state.values.joinValues(f.ParentColumns)
-			if !isComplete || !containsAny(state.columns, f.ParentColumns) {
-				continue
-			}
-
-			value := newReferencedValue(f.ParentColumns, joined)
-			t.newRows[value] = state.plannedRow
-			if t.newRows[value.inLowerCase()] == nil {
-				t.newRows[value.inLowerCase()] = state.plannedRow
+		for _, index := range indexes {
+			if err := t.checkUniqueValues(ctx, w.catalog.conn, index, states); err != nil {
+				return err
 			}
 		}
+
+		for _, check := range parentChecks {
+			orphans, err := check.findOrphans(ctx, w.catalog.conn, states)
+			if err != nil {
+				return err
+			}
+			w.addMissingParents(check.openReferences, orphans)
+		}
+		w.catalog.progress.addRows(len(page))
 	}
+	return nil
 }
 
-// findObstacles leaves constraints to PostgreSQL that read generated columns, defaults or tables that the role cannot read.
-func (t *tablePlan) findObstacles(ctx context.Context, c *catalog, batch []rowState) (obstacles []obstacle, err error) {
-	for _, index := range t.table.UniqueIndexes {
-		found, err := t.findTakenValues(ctx, c.conn, index, selectRowsThatSet(batch, index.Columns))
-		if err != nil {
-			return nil, err
-		}
-		obstacles = append(obstacles, found...)
+// readStates takes the columns that change from the source, and the others from the live rows.
+func (t *tablePlan) readStates(ctx context.Context, live *pgx.Conn, page []wantedRow) ([]rowState, error) {
+	constrained := t.table.constrainedColumns()
+	written := ops.Filter(constrained, func(name string) bool { return slices.Contains(t.columns, name) })
+	wanted, err := t.source.readValues(ctx, listAddresses(page), sortedUnique(slices.Concat(t.table.KeyColumns, written)))
+	if err != nil {
+		return nil, err
 	}
 
-	for _, f := range t.table.References {
-		parent, err := c.readTable(ctx, f.Parent)
-		if err != nil {
-			return nil, err
+	states := make([]rowState, len(page))
+	var updated []rowState
+	var updatedKeys []string
+	for i, row := range page {
+		states[i] = rowState{row, wanted[i]}
+		if row.kind == updates {
+			updated = append(updated, states[i])
+			updatedKeys = append(updatedKeys, wanted[i].encode(t.table.KeyColumns))
 		}
-		if !parent.CanRead || !containsAll(parent.writableColumns(), f.ParentColumns) {
-			continue
-		}
-
-		found, err := t.findMissingParents(ctx, c.conn, f, parent, selectRowsThatSet(batch, f.Columns))
-		if err != nil {
-			return nil, err
-		}
-		obstacles = append(obstacles, found...)
 	}
-	return obstacles, nil
+	if len(updated) == 0 {
+		return states, nil
+	}
+
+	current, err := t.table.readRows(ctx, live, constrained, updatedKeys)
+	if err != nil {
+		return nil, err
+	}
+	for i, state := range updated {
+		kept := current[updatedKeys[i]]
+		maps.DeleteFunc(kept, func(name string, _ *string) bool { return slices.Contains(state.columns, name) })
+		maps.Copy(state.values, kept)
+	}
+	return states, nil
+}
+
+// listReferencedColumns returns the columns of each foreign key by which a planned row may refer to the table.
+func (w *writePlan) listReferencedColumns(t *tablePlan) (referenced [][]string) {
+	for _, child := range w.tables {
+		for _, f := range child.table.References {
+			parent := w.catalog.tables[f.Parent] // orderParentsFirst has read it
+			isKnown := slices.ContainsFunc(referenced, func(known []string) bool {
+				return slices.Equal(known, f.ParentColumns)
+			})
+			if parent.RootOID == t.table.RootOID && !isKnown {
+				referenced = append(referenced, f.ParentColumns)
+			}
+		}
+	}
+	return referenced
+}
+
+// recordNewValues remembers the rows to which other planned rows may refer.
+func (t *tablePlan) recordNewValues(referenced [][]string, states []rowState) {
+	for _, columns := range referenced {
+		for _, state := range selectRowsThatSet(states, columns) {
+			if values, isComplete := state.values.list(columns); isComplete {
+				hash := hashReferencedValues(t.table, columns, values)
+				t.newValues = append(t.newValues, hashedRow{hash, state.address})
+			}
+		}
+	}
 }
 
 // selectRowsThatSet returns the rows in which some of the columns change, and all of them have known values.
-func selectRowsThatSet(batch []rowState, columns []string) []rowState {
-	return ops.Filter(batch, func(state rowState) bool {
+func selectRowsThatSet(states []rowState, columns []string) []rowState {
+	return ops.Filter(states, func(state rowState) bool {
 		isUnknown := func(name string) bool {
 			_, isKnown := state.values[name]
 			return !isKnown
@@ -105,14 +148,88 @@ func selectRowsThatSet(batch []rowState, columns []string) []rowState {
 	})
 }
 
-// encodeRows returns the parameters of givenRowsSQL.
-func encodeRows(batch []rowState, columns []string) (keys, objects []string) {
-	return ops.Map(batch, func(s rowState) string { return s.key }), ops.Map(batch, func(s rowState) string { return s.values.encode(columns) })
+// givenValuesSQL returns a FROM clause for the parameters of encodeColumns. Its rows have the columns with their types,
+// and their position as dbbot_place.
+func (t *table) givenValuesSQL(columns []string) string {
+	var arrays, names, values []string
+	for i, name := range columns {
+		arrays = append(arrays, fmt.Sprintf("pg_catalog.unnest($%d::text[])", i+1))
+		names = append(names, fmt.Sprint("text_", i))
+		values = append(values, fmt.Sprintf("text_%d::%s AS %s", i, t.findColumn(name).Type, connect.QuoteIdent(name)))
+	}
+
+	const valuesSQL = "(SELECT dbbot_place, %s FROM ROWS FROM (%s) WITH ORDINALITY texts (%s, dbbot_place)) given"
+	return fmt.Sprintf(valuesSQL, strings.Join(values, ", "), strings.Join(arrays, ", "), strings.Join(names, ", "))
 }
 
-// findTakenValues asks PostgreSQL for other rows with the same values in an index, by the index's own expressions.
-func (t *tablePlan) findTakenValues(ctx context.Context, tx *pgx.Conn, index uniqueIndex, batch []rowState) (obstacles []obstacle, err error) {
-	if len(batch) == 0 {
+// encodeColumns returns an array for each column, with its value in each row.
+func encodeColumns(states []rowState, columns []string) []any {
+	return ops.Map(columns, func(name string) any {
+		return ops.Map(states, func(state rowState) *string { return state.values[name] })
+	})
+}
+
+// listIndexesWithRows returns the unique indexes with the key, or none for an empty table. The key of a missing row can
+// be taken under another spelling.
+func (t *tablePlan) listIndexesWithRows(ctx context.Context, live *pgx.Conn) ([]uniqueIndex, error) {
+	hasRows, err := t.table.hasRows(ctx, live)
+	if err != nil || !hasRows {
+		return nil, err
+	}
+
+	key := uniqueIndex{Columns: t.table.KeyColumns, PredicateSQL: "true"}
+	for _, name := range key.Columns {
+		key.Parts = append(key.Parts, indexPart{ValueSQL: connect.QuoteIdent(name), OperatorSQL: "="})
+	}
+	return append([]uniqueIndex{key}, t.table.UniqueIndexes...), nil
+}
+
+// checkUniqueValues skips the rows whose value is taken, unless the row that has it will give it up.
+func (t *tablePlan) checkUniqueValues(ctx context.Context, live *pgx.Conn, index uniqueIndex, states []rowState) error {
+	taken, err := t.findTakenValues(ctx, live, index, selectRowsThatSet(states, index.Columns))
+	if err != nil || len(taken) == 0 {
+		return err
+	}
+
+	var holders map[string]rowAddress
+	if t.kinds()&(deletes|updates) != 0 {
+		holders, err = t.source.findAddresses(ctx, ops.Map(taken, func(v takenValue) string { return v.holderKey }))
+		if err != nil {
+			return err
+		}
+	}
+
+	for _, value := range taken {
+		holder := holders[value.holderKey]
+		group := t.findGroupOf(holder)
+		isUpdated := group != nil && group.kind == updates
+
+		switch {
+		case isUpdated && holder == value.row, group != nil && group.kind == deletes: // dbbot deletes first
+		case isUpdated && containsAny(group.columns, index.Columns):
+			t.waits = append(t.waits, dependency{row: value.row, needed: holder})
+		default:
+			t.skipRow(value.row, "")
+		}
+	}
+	return nil
+}
+
+// takenValue is a planned row whose value in a unique index a live row has.
+type takenValue struct {
+	row       rowAddress
+	holderKey string
+}
+
+// holdersSQL finds the rows that have the planned values, by the expressions and the condition of the index.
+const holdersSQL = `SELECT wanted.dbbot_place, holder.key
+	FROM (SELECT dbbot_place, %[1]s FROM %[2]s WHERE %[3]s OFFSET 0) wanted,
+		LATERAL (SELECT %[4]s::text AS key FROM %[5]s t WHERE %[3]s AND %[6]s OFFSET 0) holder`
+
+func (t *tablePlan) findTakenValues(
+	ctx context.Context, live *pgx.Conn, index uniqueIndex, states []rowState,
+) ([]takenValue, error) {
+	if len(states) == 0 {
 		return nil, nil
 	}
 
@@ -125,100 +242,96 @@ func (t *tablePlan) findTakenValues(ctx context.Context, tx *pgx.Conn, index uni
 		}
 		comparisons = append(comparisons, "("+comparison+")")
 	}
-	columns := joinWithCommas(index.Columns, func(name string) string {
-		return t.table.storedValueSQL("became", name) + " AS " + connect.QuoteIdent(name)
-	})
+	sql := fmt.Sprintf(holdersSQL, strings.Join(values, ", "), t.table.givenValuesSQL(index.Columns),
+		index.PredicateSQL, t.table.keySQL(), t.table.Name, strings.Join(comparisons, " AND "))
 
-	const holdersSQL = `SELECT k.place, holder.key FROM %s, LATERAL (SELECT %s FROM (SELECT %s) planned WHERE %s) wanted,
-		LATERAL (SELECT %s::text AS key FROM %s t WHERE %[4]s AND %[7]s AND NOT (%s)) holder`
-	sql := fmt.Sprintf(holdersSQL, givenRowsSQL, strings.Join(values, ", "), columns, index.PredicateSQL,
-		t.table.keySQL(), t.table.Name, strings.Join(comparisons, " AND "), t.table.hasKeySQL())
-
-	keys, objects := encodeRows(batch, index.Columns)
-	found, _ := tx.Query(ctx, sql, keys, objects)
+	var taken []takenValue
 	var place int
 	var holderKey string
-	_, err = pgx.ForEachRow(found, []any{&place, &holderKey}, func() error {
-		obstacles = append(obstacles, obstacle{row: batch[place-1].plannedRow, table: t, holderKey: holderKey, uniqueColumns: index.Columns})
+	found := byLookups.query(ctx, live, sql, encodeColumns(states, index.Columns)...)
+	_, err := pgx.ForEachRow(found, []any{&place, &holderKey}, func() error {
+		taken = append(taken, takenValue{states[place-1].address, holderKey})
 		return nil
 	})
-	return obstacles, err
+	return taken, err
 }
 
-// findMissingParents returns the rows that refer to a row that does not exist now.
-func (t *tablePlan) findMissingParents(
-	ctx context.Context, tx *pgx.Conn, f foreignKey, parent *table, batch []rowState,
-) (obstacles []obstacle, err error) {
-	if len(batch) == 0 {
-		return nil, nil
-	}
-
-	var isParent, isSet, parentValues []string
-	for i, name := range f.Columns {
-		value := t.table.storedValueSQL("became", name)
-		isParent = append(isParent, rowColumnSQL(f.ParentColumns[i])+" = "+value)
-		isSet = append(isSet, value+" IS NOT NULL")
-		parentValues = append(parentValues, value+"::"+parent.findColumn(f.ParentColumns[i]).Type+"::text")
-	}
-	const orphansSQL = "SELECT k.place, ARRAY[%s] FROM %s WHERE %s AND NOT EXISTS (SELECT FROM %s t WHERE %s)"
-	sql := fmt.Sprintf(orphansSQL, strings.Join(parentValues, ", "), givenRowsSQL, strings.Join(isSet, " AND "),
-		parent.Name, strings.Join(isParent, " AND "))
-
-	keys, objects := encodeRows(batch, f.Columns)
-	found, _ := tx.Query(ctx, sql, keys, objects)
-	var place int
-	var values []string
-	_, err = pgx.ForEachRow(found, []any{&place, &values}, func() error {
-		value := newReferencedValue(f.ParentColumns, strings.Join(values, "\x00")+"\x00")
-		obstacles = append(obstacles, obstacle{row: batch[place-1].plannedRow, parent: parent, parentValue: value})
-		return nil
-	})
-	return obstacles, err
+// parentCheck finds the rows that refer by one foreign key to a row that does not exist now.
+type parentCheck struct {
+	*openReferences
+	foreignKey    foreignKey
+	hasParentRows bool
 }
 
-// skipBlockedRows skips the rows whose obstacle no planned row removes, and then all rows that depend on skipped ones.
-func (w *writePlan) skipBlockedRows(obstacles []obstacle) {
-	var blocked []dependent
-	for _, o := range obstacles {
-		needing, needed := dependent{row: o.row}, w.findRemovingRow(o)
-		if o.parent != nil {
-			needing.missingParent = o.parent.Name
-		}
-		if needed == nil {
-			blocked = append(blocked, needing)
+func (w *writePlan) listParentChecks(ctx context.Context, t *tablePlan) (checks []parentCheck, _ error) {
+	for _, f := range t.table.References {
+		parent := w.catalog.tables[f.Parent] // orderParentsFirst has read it
+		if !parent.CanRead || !containsAll(parent.writableColumns(), f.ParentColumns) {
 			continue
 		}
 
-		needed.dependents = append(needed.dependents, needing)
-		if o.parent == nil {
-			o.row.waitsFor = append(o.row.waitsFor, needed)
+		hasRows, err := parent.hasRows(ctx, w.catalog.conn)
+		if err != nil {
+			return nil, err
 		}
+		checks = append(checks, parentCheck{&openReferences{child: t, parent: parent}, f, hasRows})
 	}
-
-	for ; len(blocked) > 0; blocked = blocked[1:] {
-		if row := blocked[0].row; !row.isSkipped {
-			row.isSkipped, row.missingParent = true, blocked[0].missingParent
-			blocked = append(blocked, row.dependents...)
-		}
-	}
+	return checks, nil
 }
 
-// findRemovingRow returns the planned row that is the missing parent, or that gives up the unique value. It may return nil.
-func (w *writePlan) findRemovingRow(o obstacle) *plannedRow {
-	if o.parent == nil {
-		holder := o.table.byKey[o.holderKey]
-		if holder != nil && (holder.kind == deletes || containsAny(holder.columns, o.uniqueColumns)) {
-			return holder
+// findOrphans asks PostgreSQL once for each parent.
+func (p parentCheck) findOrphans(ctx context.Context, live *pgx.Conn, states []rowState) ([]hashedRow, error) {
+	var firstChildren []rowState
+	var children [][]rowAddress
+	positions := map[string]int{}
+	for _, state := range selectRowsThatSet(states, p.foreignKey.Columns) {
+		values, isComplete := state.values.list(p.foreignKey.Columns)
+		if !isComplete {
+			continue
 		}
-		return nil
+
+		reference := strings.Join(values, "\x00")
+		if _, isKnown := positions[reference]; !isKnown {
+			positions[reference] = len(children)
+			firstChildren = append(firstChildren, state)
+			children = append(children, nil)
+		}
+		children[positions[reference]] = append(children[positions[reference]], state.address)
+	}
+	if len(children) == 0 {
+		return nil, nil
 	}
 
-	for _, value := range []referencedValue{o.parentValue, o.parentValue.inLowerCase()} {
-		for _, t := range w.tables {
-			if t.table.RootOID == o.parent.RootOID && t.newRows[value] != nil {
-				return t.newRows[value]
-			}
+	var orphans []hashedRow
+	var place int
+	var values []string
+	found := byLookups.query(ctx, live, p.missingParentsSQL(), encodeColumns(firstChildren, p.foreignKey.Columns)...)
+	_, err := pgx.ForEachRow(found, []any{&place, &values}, func() error {
+		hash := hashReferencedValues(p.parent, p.foreignKey.ParentColumns, values)
+		for _, address := range children[place-1] {
+			orphans = append(orphans, hashedRow{hash, address})
 		}
+		return nil
+	})
+	return orphans, err
+}
+
+// missingParentsSQL selects the given values that no parent has, with their text in the types of the parent.
+func (p parentCheck) missingParentsSQL() string {
+	var comparisons, texts []string
+	for i, name := range p.foreignKey.Columns {
+		value := "given." + connect.QuoteIdent(name)
+		parentColumn := p.parent.findColumn(p.foreignKey.ParentColumns[i])
+		comparisons = append(comparisons, rowColumnSQL(parentColumn.Name)+" = "+value)
+		texts = append(texts, value+"::"+parentColumn.Type+"::text")
 	}
-	return nil
+
+	const valuesSQL = "SELECT dbbot_place, ARRAY[%s] FROM %s"
+	sql := fmt.Sprintf(valuesSQL, strings.Join(texts, ", "), p.child.table.givenValuesSQL(p.foreignKey.Columns))
+	if !p.hasParentRows {
+		return sql
+	}
+
+	const isMissingSQL = " WHERE NOT EXISTS (SELECT FROM %s t WHERE %s OFFSET 0)"
+	return sql + fmt.Sprintf(isMissingSQL, p.parent.Name, strings.Join(comparisons, " AND "))
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgerrcode"
@@ -14,19 +13,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
-
-// wantedRows is the rows that a table should get, from an undo table or from a copy.
-type wantedRows struct {
-	table   *table
-	columns []string // that dbbot writes; other columns keep their values, and get their default in new rows
-	keys    []string
-
-	// updatedColumns has, by key, the columns that change in rows that the server has compared already. It may be nil.
-	updatedColumns map[string][]string
-
-	// readValues leaves out the rows that should be deleted. An existing row keeps the values that its rowValues lack.
-	readValues func(ctx context.Context, keys, columns []string) (map[string]rowValues, error)
-}
 
 // WritePreview says what restoring rows would change.
 type WritePreview struct {
@@ -58,29 +44,23 @@ type SkippedRows struct {
 type writePlan struct {
 	catalog *catalog
 	tables  []*tablePlan
-	changes *changeSet
+	changes *changeSet // of the rows that foreign keys change
 	preview WritePreview
+
+	openReferences []*openReferences
 }
 
+// tablePlan has the wanted rows of a table. The plan removes those that it skips.
 type tablePlan struct {
-	wantedRows
-	rows    []*plannedRow // in the order of writing
-	byKey   map[string]*plannedRow
-	newRows map[referencedValue]*plannedRow // the rows that get values to which others may refer
-	kinds   writeKinds
+	*wantedRows
+	skippedRows map[string]int64 // by the MissingParent of SkippedRows
+
+	newValues []hashedRow  // the rows that get values to which other planned rows may refer
+	waits     []dependency // of rows on those that must first give up their unique values
+	isChecked bool         // newValues and waits are complete
+	isFinal   bool         // no further row will be skipped
 
 	isWrittenAsReplica bool // so the triggers do not run, although the role does not own the table
-}
-
-type plannedRow struct {
-	key     string
-	kind    writeKinds
-	columns []string // that get other values
-
-	isSkipped     bool
-	missingParent string        // see SkippedRows
-	waitsFor      []*plannedRow // these rows must first give up their unique values
-	dependents    []dependent
 }
 
 // comparisonTimeout limits each query of a plan that compares rows.
@@ -102,31 +82,25 @@ func withComparisonTimeout[T any](preview func(context.Context, *catalog) (T, er
 }
 
 // planWrite only reads. It skips the rows that PostgreSQL would refuse, so that they do not stop the others.
-func planWrite(ctx context.Context, c *catalog, wanted []wantedRows) (*writePlan, error) {
+func planWrite(ctx context.Context, c *catalog, wanted []*wantedRows) (*writePlan, error) {
 	plan := &writePlan{catalog: c, changes: &changeSet{}}
-	for _, rows := range ops.Filter(wanted, func(w wantedRows) bool { return len(w.keys) > 0 }) {
-		plan.tables = append(plan.tables, &tablePlan{
-			wantedRows: rows, byKey: map[string]*plannedRow{}, newRows: map[referencedValue]*plannedRow{},
-		})
+	for _, rows := range wanted {
+		plan.tables = append(plan.tables, &tablePlan{wantedRows: rows, skippedRows: map[string]int64{}})
 	}
+	plan.removeEmptyTables()
 
-	var obstacles []obstacle
-	for _, t := range plan.tables {
-		for keys := range slices.Chunk(t.keys, batchRows) {
-			found, err := t.planRows(ctx, c, keys)
-			if err != nil {
-				return nil, err
-			}
-			obstacles = append(obstacles, found...)
-		}
+	if err := plan.skipBlockedRows(ctx); err != nil {
+		return nil, err
 	}
-	plan.skipBlockedRows(obstacles)
+	for _, t := range plan.tables {
+		plan.preview.Skipped = append(plan.preview.Skipped, t.listSkippedRows()...)
+	}
+	plan.removeEmptyTables()
 
 	for _, t := range plan.tables {
-		plan.preview.Skipped = append(plan.preview.Skipped, t.countSkippedRows()...)
-		t.orderRows()
+		plan.preview.Tables = append(plan.preview.Tables, ChangedTable{t.table.Name, t.countRows(allWrites)})
+		plan.preview.RemovedRows += t.countRows(deletes)
 	}
-	plan.tables = ops.Filter(plan.tables, func(t *tablePlan) bool { return len(t.rows) > 0 })
 
 	if err := plan.findRelatedRows(ctx); err != nil {
 		return nil, err
@@ -137,147 +111,111 @@ func planWrite(ctx context.Context, c *catalog, wanted []wantedRows) (*writePlan
 	return plan, plan.changes.checkNotReferenced(TriggerEffect{})
 }
 
-// planRows compares a batch of wanted rows with the table, and returns what may prevent writing them. It reads only the values that
-// it needs for this.
-func (t *tablePlan) planRows(ctx context.Context, c *catalog, keys []string) ([]obstacle, error) {
-	constrained := t.table.constrainedColumns()
-	keys = t.addUnconstrainedUpdates(keys, constrained)
-	if len(keys) == 0 {
-		return nil, nil
-	}
-
-	current, err := t.table.readRows(ctx, c.conn, sortedUnique(slices.Concat(t.columns, constrained)), keys)
-	if err != nil {
-		return nil, err
-	}
-	neededColumns := t.columns
-	if len(current) == 0 {
-		neededColumns = ops.Filter(t.columns, func(name string) bool { return slices.Contains(constrained, name) })
-	}
-	wanted, err := t.readValues(ctx, keys, neededColumns)
-	if err != nil {
-		return nil, err
-	}
-
-	var batch []rowState
-	for _, key := range keys {
-		row, values := &plannedRow{key: key}, wanted[key]
-		switch {
-		case values == nil:
-			row.kind = deletes
-		case current[key] == nil:
-			row.kind, row.columns = inserts, t.columns
-		default:
-			values = maps.Clone(current[key])
-			maps.Copy(values, wanted[key])
-			row.kind, row.columns = updates, values.differingColumns(current[key], t.columns)
-		}
-
-		t.rows, t.byKey[key] = append(t.rows, row), row
-		if row.kind != deletes {
-			batch = append(batch, rowState{row, values})
-		}
-	}
-
-	t.recordReferencedValues(batch)
-	return t.findObstacles(ctx, c, batch)
+func (w *writePlan) removeEmptyTables() {
+	w.tables = ops.Filter(w.tables, func(t *tablePlan) bool { return t.kinds() != 0 })
 }
 
-// addUnconstrainedUpdates plans the updates that no other row can prevent. It returns the remaining keys.
-func (t *tablePlan) addUnconstrainedUpdates(keys, constrained []string) (remaining []string) {
-	for _, key := range keys {
-		columns, isKnown := t.updatedColumns[key]
-		if !isKnown || containsAny(columns, constrained) {
-			remaining = append(remaining, key)
-			continue
-		}
-
-		row := &plannedRow{key: key, kind: updates, columns: columns}
-		t.rows, t.byKey[key] = append(t.rows, row), row
-	}
-	return remaining
+// findTablePlans returns the plans for a table, for its partitions, or for the table of which it is a partition.
+func (w *writePlan) findTablePlans(of *table) []*tablePlan {
+	return ops.Filter(w.tables, func(t *tablePlan) bool { return t.table.RootOID == of.RootOID })
 }
 
-func (t *tablePlan) countSkippedRows() (skipped []SkippedRows) {
-	counts := map[string]int64{}
-	for _, row := range t.rows {
-		if row.isSkipped {
-			counts[row.missingParent]++
-		}
+// skipRow reports whether the row was still planned. missingParent is that of SkippedRows.
+func (t *tablePlan) skipRow(address rowAddress, missingParent string) bool {
+	group := t.findGroupOf(address)
+	if group == nil {
+		return false
 	}
 
-	for _, parent := range slices.Sorted(maps.Keys(counts)) {
-		skipped = append(skipped, SkippedRows{ChangedTable{t.table.Name, counts[parent]}, parent})
+	t.skippedRows[missingParent]++
+	return group.rows.remove(address)
+}
+
+func (t *tablePlan) listSkippedRows() (skipped []SkippedRows) {
+	for _, parent := range slices.Sorted(maps.Keys(t.skippedRows)) {
+		skipped = append(skipped, SkippedRows{ChangedTable{t.table.Name, t.skippedRows[parent]}, parent})
 	}
 	return skipped
 }
 
-// orderRows removes the skipped rows, and puts each row after those that must first give up their unique values.
-func (t *tablePlan) orderRows() {
-	var ordered []*plannedRow
-	isVisited := map[*plannedRow]bool{}
-	var visit func(*plannedRow)
-	visit = func(row *plannedRow) {
-		if row.isSkipped || isVisited[row] {
-			return
-		}
-		isVisited[row] = true
-		for _, earlier := range row.waitsFor {
-			visit(earlier)
-		}
-		ordered = append(ordered, row)
-		t.kinds |= row.kind
-	}
-
-	for _, row := range t.rows {
-		visit(row)
-	}
-	t.rows = ordered
-}
-
 // findRelatedRows finds the rows that foreign keys change when dbbot deletes or updates the planned ones.
 func (w *writePlan) findRelatedRows(ctx context.Context) error {
-	var groups []rowGroup
-	for _, t := range w.tables {
-		w.preview.Tables = append(w.preview.Tables, ChangedTable{t.table.Name, int64(len(t.rows))})
-		groups = append(groups, t.groupExistingRows()...)
-	}
+	w.catalog.plan = w
+	defer func() { w.catalog.plan = nil }()
 
-	for _, group := range groups {
-		w.changes.addOwnRows(group, true)
-		if group.isDeleted() {
-			w.preview.RemovedRows += int64(len(group.keys))
+	for _, t := range w.tables {
+		for _, group := range t.groups {
+			if err := w.addRowsReferringTo(ctx, t, group); err != nil {
+				return err
+			}
 		}
 	}
-	err := w.changes.addRelatedRows(ctx, w.catalog, groups)
+
 	w.preview.ReferencingTables = w.changes.referencingTables()
-	return err
+	return nil
 }
 
-// groupExistingRows groups the deleted rows, and the updated ones by their changed columns.
-func (t *tablePlan) groupExistingRows() (groups []rowGroup) {
-	positions := map[string]int{}
-	for _, row := range t.rows {
-		if row.kind == inserts {
-			continue
+func (w *writePlan) addRowsReferringTo(ctx context.Context, t *tablePlan, group *writeGroup) error {
+	referenced := t.table.referencedColumns()
+	removesParents := group.kind == deletes && len(referenced) > 0
+	changesParents := group.kind == updates && containsAny(group.columns, referenced)
+	if !removesParents && !changesParents {
+		return nil
+	}
+
+	for page := range splitIntoPages(group.rows.all(), linkPageRows) {
+		keys, err := t.source.readKeys(ctx, page, t.table.KeyColumns)
+		if err != nil {
+			return err
 		}
 
-		group, id := rowGroup{table: t.table}, ""
-		if row.kind == updates {
-			group.columns, id = append([]string{}, row.columns...), "\x00"+strings.Join(row.columns, "\x00")
+		parents := rowGroup{table: t.table, keys: keys, columns: group.columns}
+		if err := w.changes.addRelatedRows(ctx, w.catalog, parents); err != nil {
+			return err
 		}
-		if _, exists := positions[id]; !exists {
-			positions[id], groups = len(groups), append(groups, group)
-		}
-		groups[positions[id]].keys = append(groups[positions[id]].keys, row.key)
 	}
-	return groups
+	return nil
+}
+
+// findPlanOfExistingRows returns nil unless dbbot itself deletes or updates rows of the table.
+func (w *writePlan) findPlanOfExistingRows(of *table) *tablePlan {
+	plan, _ := ops.Find(w.tables, func(t *tablePlan) bool {
+		return t.table == of && t.kinds()&(deletes|updates) != 0
+	})
+	return plan
+}
+
+// omitOwnRows returns the keys of the referring rows that their foreign key still concerns after dbbot's own write.
+func (t *tablePlan) omitOwnRows(ctx context.Context, referring referringRows, keys []string) ([]string, error) {
+	addresses, err := t.source.findAddresses(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
+
+	return ops.Filter(keys, func(key string) bool {
+		group := t.findGroupOf(addresses[key])
+		if group == nil {
+			return true
+		}
+
+		keepsReference := group.kind == updates && !containsAny(group.columns, referring.foreignKey.Columns)
+		return keepsReference && referring.action().refuses()
+	}), nil
 }
 
 // tableEvents returns what happens to each table that dbbot or a foreign key writes.
 func (w *writePlan) tableEvents() []tableEvent {
-	events := ops.Map(w.tables, func(t *tablePlan) tableEvent { return tableEvent{table: t.table, kinds: t.kinds & inserts} })
-	return append(events, w.changes.tableEvents()...)
+	return append(ops.Map(w.tables, (*tablePlan).tableEvent), w.changes.tableEvents()...)
+}
+
+func (t *tablePlan) tableEvent() tableEvent {
+	event := tableEvent{table: t.table, kinds: t.kinds()}
+	for _, group := range t.groups {
+		if group.kind == updates && group.rows.count > 0 {
+			event.columns = append(event.columns, withoutNames(group.columns, event.columns)...)
+		}
+	}
+	return event
 }
 
 func (w *writePlan) findTriggers(ctx context.Context) error {
