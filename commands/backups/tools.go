@@ -26,6 +26,8 @@ type BackupReader interface {
 	TryReadBackupStore(ctx context.Context, database string) (service.StoreContents, error)
 	// Get reads a backup with its contents. service.StoreContents has the contents of the newest backup only.
 	Get(ctx context.Context, database string, id backup.ID) (backup.Backup, error)
+	// ReadLiveTables counts the rows of the live database, for a comparison with a backup.
+	ReadLiveTables(ctx context.Context, database string) ([]backup.LiveTable, error)
 }
 
 // BackupTaker takes and verifies backups. Its errors are *ops.Error. They wrap ops.ErrUnavailable if a later attempt may succeed, and the

@@ -15,6 +15,7 @@ import (
 // FakeBackupStore has the same backups for every database.
 type FakeBackupStore struct {
 	Contents service.StoreContents
+	Live     []backup.LiveTable // nil if the live database does not answer
 	Err      error
 }
 
@@ -29,6 +30,13 @@ func (f FakeBackupStore) Get(_ context.Context, _ string, id backup.ID) (backup.
 
 func (f FakeBackupStore) TryReadBackupStore(context.Context, string) (service.StoreContents, error) {
 	return f.Contents, f.Err
+}
+
+func (f FakeBackupStore) ReadLiveTables(context.Context, string) ([]backup.LiveTable, error) {
+	if f.Live == nil {
+		return nil, ops.ErrUnavailable
+	}
+	return f.Live, nil
 }
 
 // BackupsReadAt is the present time of these tests.

@@ -57,6 +57,7 @@ type Tools struct {
 	BackupTaker     backups.BackupTaker
 	BackupEditor    backups.BackupEditor
 	Restores        restores.Restorer
+	Losses          restores.LossFinder
 	Requests        requests.RequestReader
 	Audit           requests.AuditReader
 
@@ -109,7 +110,7 @@ func (t Tools) Wire() commands.Tools {
 	}
 	w.Backups = backups.Tools{Finder: finder, BackupTaker: t.BackupTaker, BackupEditor: t.BackupEditor}
 	w.Restores = restores.Tools{
-		Finder: finder, Restores: t.Restores, RequiredBackups: t.RequiredBackups, CanRunStatements: t.Statements != nil,
+		Finder: finder, Restores: t.Restores, RequiredBackups: t.RequiredBackups, Losses: t.Losses,
 	}
 	w.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: querier, Requests: t.Requests,

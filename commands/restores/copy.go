@@ -1,7 +1,6 @@
 package restores
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -85,9 +85,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		return command.PlannedChange[rewindPlan]{}, err
 	}
 	if i := slices.IndexFunc(copies, func(l restore.RetainedDatabase) bool { return l.Name == copyName }); i >= 0 {
-		return command.PlannedChange[rewindPlan]{}, ops.NewError(
-			ops.Textf("The data of %s is already in the database %s.", b.ID, copyName),
-			ops.Textf("dbbot deletes this copy %v.", ops.Time(copies[i].DropAt)), nil)
+		return command.PlannedChange[rewindPlan]{}, t.existingCopyError(ctx, b, copies[i])
 	}
 	planned, err := t.planRestore(ctx, wantedRestore{
 		target: wanted.Target, id: string(b.ID), newDatabase: copyName, isCopy: true, tables: wanted.tables,
@@ -114,6 +112,24 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 	}, nil
 }
 
+// existingCopyError offers the buttons of the copy's card for the rows that are missing now.
+func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing restore.RetainedDatabase) error {
+	compared := copyComparison{losses: t.listLosses(ctx, b.Database, existing.Name)}
+	sentences := append([]string{"The data of " + string(b.ID) + " is already in the database " + existing.Name + "."},
+		answer.FormatTexts(compared.describeTables())...)
+
+	refusal := ops.NewError(ops.Words(strings.Join(sentences, " ")),
+		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
+	if t.Losses == nil {
+		return refusal
+	}
+
+	buttons := compared.listRestoreButtons(existing.Name, b.Database)
+	return command.WithSuggestions(refusal, ops.Map(buttons, func(button answer.Button) ops.Suggestion {
+		return ops.Suggestion{Name: button.Name, Call: button.Call}
+	}))
+}
+
 func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {
 	if plan.RestorePlan != nil {
 		dropAt := time.Now().Add(restorepoint.TemporaryCopyTTL).UTC().Truncate(time.Second)
@@ -123,122 +139,24 @@ func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request
 		if err != nil {
 			return plan.RestorePlan.notRestoredView(result.Leftovers), err
 		}
-		return t.temporaryCopyView(restoredView(plan.Alias, result), plan, result.Name, t.compareWithBackup(ctx, plan, result.CopiedTables)), nil
+
+		compared := t.compareWithCopy(ctx, plan, result.Name, result.CopiedTables, progress)
+		return t.temporaryCopyView(restoredView(plan.Alias, result), plan, result.Name, compared), nil
 	}
 	copyName := restorepoint.TemporaryCopyName(int64(request.ID), request.RequestedAt)
 	if err := t.Databases[plan.Alias].Provider.CreateCopy(ctx, plan.Point, copyName, func(phase string) { progress(phase, 0, 0) }); err != nil {
 		return answer.View{}, err
 	}
-	return t.temporaryCopyView(answer.View{}, plan, copyName, restore.DataLoss{}), nil
-}
 
-// maxShownChangedTables is how many tables with changed rows the card names.
-const maxShownChangedTables = 6
-
-// compareWithBackup returns a zero DataLoss if the databases could not be compared. It omits the changes that a partial copy cannot undo.
-func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan, copiedTables []string) restore.DataLoss {
-	preview, err := t.Restores.PreviewRestore(ctx, p.Alias, p.RestorePlan.ID, service.Destination{ReplacesLive: true})
-	if err != nil || preview.Current.DataLoss == nil {
-		return restore.DataLoss{}
-	}
-
-	loss := *preview.Current.DataLoss
-	isCopied := func(table restore.TableChange) bool {
-		return copiedTables == nil || slices.Contains(copiedTables, table.Name)
-	}
-	loss.ChangedTables = ops.Filter(loss.ChangedTables, isCopied)
-	return loss
-}
-
-// maxTableButtons is how many buttons for one table the card has.
-const maxTableButtons = 3
-
-// restoreTableButtons lets people choose a table if several have fewer rows than the copy, because the application may have deleted the rows
-// of the others itself. The root of a cascade comes first, because its rows bring the others along.
-func restoreTableButtons(difference restore.DataLoss, copyName, alias string) (buttons []answer.Button) {
-	smaller := ops.Filter(difference.ChangedTables, restore.TableChange.HasLostRows)
-	if len(smaller) < 2 {
-		return nil
-	}
-
-	roots := ops.Filter(smaller, func(t restore.TableChange) bool { return !t.IsCascaded })
-	smaller = append(roots, ops.Filter(smaller, func(t restore.TableChange) bool { return t.IsCascaded })...)
-	for _, table := range smaller[:min(len(smaller), maxTableButtons)] {
-		name := strings.TrimPrefix(table.Name, "public.")
-		call := ops.CommandCall{Path: command.RestoreRowsInfo.Path, Args: ops.Args{"copy": copyName, "database": alias, command.TableArg: table.Name}}
-		buttons = append(buttons, answer.Button{
-			Name: "Restore " + answer.ShortName(name), Call: call,
-			Confirm: command.NewRequestConfirm("Restore missing rows?", "dbbot copies the rows that the live table "+answer.ShortName(name)+" lacks."),
-		})
-	}
-	return buttons
-}
-
-func describeChangedTables(difference restore.DataLoss) []answer.Text {
-	lines := answer.PrintableLines(DescribeDataLoss(difference))
-	if hidden := len(lines) - maxShownChangedTables; hidden > 0 {
-		lines = append(lines[:maxShownChangedTables:maxShownChangedTables], answer.Textf("%s more have changed.", ops.FormatCount(hidden, "table")))
-	}
-	return lines
-}
-
-// temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in the channel.
-func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string, difference restore.DataLoss) answer.View {
-	view.Title, view.Severity = "Earlier data of "+answer.ShortName(p.Alias), max(view.Severity, ops.OK)
-	kind, access := "copy", "Its address and logins are in the console of "+p.Service+"."
-	if p.RestorePlan != nil {
-		kind, access = "database", "It is on the same server. Connect with the same address and login, and this name."
-	}
-	if t.Databases[p.Alias].HasQueryLogin {
-		access = "To read it: /db query SELECT … " + command.QuoteArg(p.Alias) + " " + command.CopyArg + "=" + copyName + "."
-	}
-	if p.IsOnOtherServer {
-		access = "It is on the server of restore_url."
-	}
-	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralName(copyName))
-	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))
-	section := answer.Section{
-		ID: "copy", Title: "Copy",
-		Summary: answer.Text{answer.LiteralName(copyName), {Text: ", until "}, until},
-		Lines:   append(describeChangedTables(difference), answer.NonEmptyLines(access)...),
-	}
-	if t.CanRunStatements {
-		section.Buttons = append(section.Buttons, answer.Button{
-			Name: command.CopyRowsBackText, Style: answer.Primary,
-			Call:    command.RestoreRowsInfo.Call(copyName, p.Alias),
-			Confirm: command.NewRequestConfirm("Restore missing rows?", "dbbot copies the rows that the live database lacks."),
-		})
-		section.Buttons = append(section.Buttons, restoreTableButtons(difference, copyName, p.Alias)...)
-	}
-	var putBack ops.CommandCall
-	switch {
-	case p.RestorePlan != nil:
-		putBack = command.RestoreOverInfo.Call(string(p.RestorePlan.ID), p.Alias)
-	case p.CanPutBack:
-		putBack = command.RewindLiveInfo.Call(cmp.Or(p.Point.Name, answer.FormatExactTime(p.Point.At)), p.Alias)
-	}
-	if !putBack.IsZero() {
-		section.Buttons = append(section.Buttons,
-			command.RestoreDataButton(putBack, command.DataLossWarning(p.Point.At)))
-	}
-	section.Buttons = append(section.Buttons, answer.Button{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)})
-	view.AddSection(section)
-
-	if view.Short == nil { // a copy at the provider has no report of a restore
-		view.Short = answer.NewShort(ops.OK, "")
-	}
-	view.Short.Title, view.Short.Lead = "Restored earlier data of "+answer.ShortName(p.Alias)+" to a copy", view.Lead
-	view.Short.AddParagraph(ops.NoSeverity, describeChangedTables(difference)...)
-	view.Short.Buttons = section.Buttons
-	view.Short.Notes = append(view.Short.Notes, answer.Textf("%s dbbot deletes the copy %v.", access, until))
-	return view
+	compared := t.compareWithCopy(ctx, plan, copyName, nil, progress)
+	return t.temporaryCopyView(answer.View{}, plan, copyName, compared), nil
 }
 
 func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval.Request, plan rewindPlan) (command.ChangeOutcome, answer.View, error) {
 	if plan.RestorePlan != nil {
 		outcome, view, err := t.cleanUpAndInspectOrphanedRestore(ctx, request, *plan.RestorePlan)
 		if outcome == command.ChangeDone {
-			view = t.temporaryCopyView(view, plan, plan.RestorePlan.DatabaseName, restore.DataLoss{})
+			view = t.temporaryCopyView(view, plan, plan.RestorePlan.DatabaseName, copyComparison{})
 		}
 		return outcome, view, err
 	}
@@ -249,7 +167,7 @@ func (t Tools) cleanUpOrphanedCopyCreation(ctx context.Context, request approval
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
 	case exists:
-		view := t.temporaryCopyView(answer.View{}, plan, copyName, restore.DataLoss{})
+		view := t.temporaryCopyView(answer.View{}, plan, copyName, copyComparison{})
 		if past.IsCopyBeingCreated(copyName) {
 			view = view.WithNotes(answer.PlainText(plan.Service + " is still creating it. " + past.CopyCost))
 		}

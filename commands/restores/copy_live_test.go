@@ -1,6 +1,7 @@
 package restores_test
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -12,9 +13,10 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/commands/restores"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
+	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
@@ -63,19 +65,26 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	}
 }
 
-// If several tables have fewer rows than the copy, people choose the table: the application may have deleted the rows of the others itself.
-func TestRewindLookOffersButtonForEachTableWithMissingRows(t *testing.T) {
+// fakeLosses has the names of the tables that lack rows, with spaces between them.
+type fakeLosses string
+
+func (f fakeLosses) ListLosses(context.Context, string, string, string) ([]tablerows.TableLoss, error) {
+	return ops.Map(strings.Fields(string(f)), func(table string) tablerows.TableLoss {
+		return tablerows.TableLoss{Table: "public." + table, MissingRows: 396}
+	}), nil
+}
+
+// The application may have deleted the rows of other tables itself.
+func TestCopyOffersTableWithMissingRowsBeforeAllTables(t *testing.T) {
+	const all = "restore rows orders_20261122_030000_7f3a orders"
 	for missing, want := range map[string]string{
-		"":                  "restore rows orders_20261122_030000_7f3a orders",
-		"carts":             "restore rows orders_20261122_030000_7f3a orders",
-		"carts order_items": "restore rows orders_20261122_030000_7f3a orders|restore rows orders_20261122_030000_7f3a orders public.carts|restore rows orders_20261122_030000_7f3a orders public.order_items",
+		"":                   all,
+		"carts":              all + " public.carts|" + all,
+		`"Cart" order_items`: all + " public.Cart|" + all + "|" + all + " public.order_items",
+		"one two three four": all + " public.one|" + all + "|" + all + " public.two|" + all + " public.three",
 	} {
-		restores, tools := restoreTools(NightlyBackups())
-		tools.Statements = StubStatementRunner{}
-		for _, table := range strings.Fields(missing) {
-			restores.preview.Current.DataLoss.ChangedTables = append(restores.preview.Current.DataLoss.ChangedTables,
-				restore.TableChange{Name: "public." + table, LiveRows: 79, BackupRows: 475})
-		}
+		_, tools := restoreTools(NightlyBackups())
+		tools.Losses = fakeLosses(missing)
 		change := ParseChange(t, tools, "rewind look orders-20261122-030000-7f3a orders")
 		planned, err := change.Plan(t.Context())
 		if err != nil {

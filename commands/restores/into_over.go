@@ -318,7 +318,12 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 		view.Short.AddProblem(ops.Critical, answer.FirstSentences(result.Problems, "problem")...)
 		return view, err
 	}
-	return addUndoRestoreSection(restoredView(plan.Alias, result), plan.Alias, result), nil
+
+	view := restoredView(plan.Alias, result)
+	if plan.ReplacesLive {
+		backups.AddNewerBackup(ctx, &view, t.BackupReader, plan.Alias, plan.ID)
+	}
+	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 
 func (t Tools) cleanUpAndInspectOrphanedRestore(ctx context.Context, request approval.Request, plan RestorePlan) (command.ChangeOutcome, answer.View, error) {

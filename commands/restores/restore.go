@@ -30,7 +30,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			view := answer.View{
 				Title: "Lost rows", Buttons: answer.RefreshAndShareButtons(),
 				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
-					"Then “" + command.CopyRowsBackText + "” restores only what is missing."),
+					"Its card then offers to restore only what is missing."),
 			}
 			changes := requests.UndoSections(ctx, t.Requests, targets)
 			if len(changes) > 0 {
@@ -90,8 +90,7 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 	}
 	if hasEarlierData {
 		short.Lead = answer.Textf("What was lost? Restore earlier data to a copy first. The live database does not change. "+
-			"Then choose “%s” for some rows, or “%s” for the whole database.",
-			command.CopyRowsBackText, command.RestoreDataButtonName)
+			"Then restore the missing rows, or choose “%s” for the whole database.", command.RestoreDataButtonName)
 		short.Notes = []answer.Text{answer.Textf("To go back two hours, type %v. More ways to get data back: %v",
 			answer.LiteralSpan("/db restore 2h"), answer.LiteralSpan("/db help restore"))}
 	}
@@ -132,18 +131,36 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 	if earlier, lostData := backup.FindBackupBeforeLoss(stored.Backups, b.ID); lostData != "" {
-		offerEarlierBackupFirst(&section, wanted.Target, earlier, lostData)
+		lostSince, _ := backups.ReadLostRows(ctx, t.BackupReader, b) // without them, only the earlier loss is known
+		lossAge := stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started)
+		if backup.IsEarlierLossMeant(lossAge, lostSince) {
+			offerEarlierBackupFirst(&section, earlier, lostData)
+		} else {
+			offerEarlierBackupSecond(&section, earlier, lostData, lostSince)
+		}
 	}
 	return section
 }
 
 // offerEarlierBackupFirst keeps the later data as a second choice, because people may have lost something else.
-func offerEarlierBackupFirst(section *answer.Section, target ops.Target, earlier backup.Backup, loss string) {
+func offerEarlierBackupFirst(section *answer.Section, earlier backup.Backup, loss string) {
 	later := section.Buttons[0]
-	later.Name, later.Style = "Restore later data to a copy", answer.Ordinary
-	look := command.RewindLookInfo.Call(string(earlier.ID), target.Database)
+	later.Name, later.Style = backups.RestoreLaterDataButtonName, answer.Ordinary
+	look := command.RewindLookInfo.Call(string(earlier.ID), earlier.Database)
 
 	section.Lines = []answer.Text{answer.Textf("This is the last backup before a loss: %s. There is also later %v.", loss, section.Summary)}
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(earlier.Started)}
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}, later}
+}
+
+// offerEarlierBackupSecond takes the rows that the live database has lost since the backup of the section.
+func offerEarlierBackupSecond(section *answer.Section, earlier backup.Backup, loss string, since []backup.LostRows) {
+	if len(since) > 0 {
+		section.Lines = append(section.Lines, answer.Textf("Lost since then: %v.", backups.DescribeLostRows(since)))
+	}
+	section.Lines = append(section.Lines,
+		answer.Textf("dbbot also keeps the backup from %v, because %s.", answer.MomentSpan(earlier.Started), loss))
+
+	look := command.RewindLookInfo.Call(string(earlier.ID), earlier.Database)
+	section.Buttons = append(section.Buttons, answer.Button{Name: "Restore older data to a copy", Call: look})
 }

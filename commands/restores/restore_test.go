@@ -1,6 +1,7 @@
 package restores_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -89,5 +90,45 @@ func TestRestoreOfWipedDatabaseBeginsAtTheLastGoodTime(t *testing.T) {
 	buttons := listButtons(Ask(t, tools, Ana, "restore orders").FirstAnswer())
 	if first := command.FormatCall(buttons[0].Call); !strings.Contains(first, string(good)) {
 		t.Errorf("first button = %q, want %s", first, good)
+	}
+}
+
+// listLiveTables returns the tables of a backup, of which the first has lost some rows.
+func listLiveTables(b backup.Backup, lostRows int64) []backup.LiveTable {
+	live := ops.Map(b.Contents.Tables, func(t backup.Table) backup.LiveTable { return backup.LiveTable{Table: t} })
+	live[0].Rows -= lostRows
+	return live
+}
+
+func TestFirstButtonRestoresTheBackupFromBeforeTheNewestLoss(t *testing.T) {
+	for name, tt := range map[string]struct {
+		lostRows    int64
+		days        time.Duration // since the last backup
+		wantsLatest bool
+		wantText    string
+	}{
+		"only the earlier loss": {wantText: "This is the last backup before a loss"},
+		"a newer loss":          {lostRows: 300, wantsLatest: true, wantText: "Lost since then: 300 rows of orders."},
+		"after a week":          {days: 7, wantsLatest: true, wantText: "dbbot also keeps the backup from"},
+	} {
+		contents, kept := backupsAfterLoss()
+		contents.ReadAt = contents.ReadAt.Add(tt.days * 24 * time.Hour)
+		tools := BackupTools(contents)
+		tools.BackupReader = FakeBackupStore{Contents: contents, Live: listLiveTables(contents.Backups[0], tt.lostRows)}
+
+		want := []backup.ID{kept, contents.Backups[0].ID}
+		if tt.wantsLatest {
+			slices.Reverse(want)
+		}
+
+		short := Ask(t, tools, Ana, "restore orders").FirstAnswer()
+		if text := short.FormatText(); !strings.Contains(text, tt.wantText) {
+			t.Errorf("%s: got\n%s\nwant %q", name, text, tt.wantText)
+		}
+		for i, id := range want {
+			if call := command.FormatCall(listButtons(short)[i].Call); !strings.Contains(call, string(id)) {
+				t.Errorf("%s: button %d = %q, want %s", name, i+1, call, id)
+			}
+		}
 	}
 }

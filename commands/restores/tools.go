@@ -12,14 +12,21 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
 type Tools struct {
 	backups.Finder
-	Restores         Restorer
-	RequiredBackups  backups.RequiredBackupTaker
-	Alarms           command.AlarmReader // nil without a state database
-	CanRunStatements bool                // so that rows can be copied back
+	Restores        Restorer
+	RequiredBackups backups.RequiredBackupTaker
+	Alarms          command.AlarmReader // nil without a state database
+	Losses          LossFinder          // nil if rows cannot be copied back
+}
+
+// LossFinder compares the live database with a copy, as a restore of rows does.
+type LossFinder interface {
+	// ListLosses takes an empty host if the copy is on the same server.
+	ListLosses(ctx context.Context, database, copyName, host string) ([]tablerows.TableLoss, error)
 }
 
 // Restorer restores backups. Its errors are *ops.Error, or wrap ops.ErrUnavailable, ops.ErrOutcomeUnclear or the

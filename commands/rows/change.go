@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
@@ -40,9 +42,13 @@ func (t Tools) createRecoveryPointAndRun(
 }
 
 func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress) (answer.View, error) {
+	progress = serializeProgress(progress)
 	step, statement := plan.asMigrationStep()
 	undoTable, maxRows := tablerows.UndoTable{Request: int64(request.ID), RequestedAt: request.RequestedAt}, maxApprovedRows(plan.RowCount)
+	undoTable = undoTable.WithProgress(command.WithRemainingTime(progress))
+
 	var result tablerows.ChangeResult
+	var restoredBackup backup.ID // of a copy whose whole rows return
 	switch {
 	case plan.CopyName != "":
 		source, err := t.connectToTemporaryCopy(ctx, plan.Alias, plan.CopyName)
@@ -51,6 +57,9 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 		}
 		defer source.Close(context.WithoutCancel(ctx))
 		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
+		if len(plan.Columns) == 0 {
+			restoredBackup = source.backup.ID
+		}
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
 	case plan.Series != 0:
@@ -81,6 +90,9 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	}
 
 	view := plan.outcomeView(request, &result)
+	if restoredBackup != "" {
+		backups.AddNewerBackup(ctx, &view, t.BackupReader, plan.Alias, restoredBackup)
+	}
 	migrations.AddServerWarnings(&view, report.Warnings)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect
 		view.Short.Title = "Ran " + statement.Tag + ", with a warning"
@@ -89,6 +101,16 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	inSchema := t.describeIndexInSchema(ctx, plan.Alias, plan.SQL, plan.UndoSQL)
 	view.Parts, view.Short.Parts = append(view.Parts, inSchema...), append(view.Short.Parts, inSchema...)
 	return view, nil
+}
+
+// serializeProgress lets a change of rows report its phases while another goroutine reports its waits for locks.
+func serializeProgress(progress ops.Progress) ops.Progress {
+	var lock sync.Mutex
+	return func(phase string, done, total int64) {
+		lock.Lock()
+		defer lock.Unlock()
+		progress(phase, done, total)
+	}
 }
 
 func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request approval.Request, plan rowChangePlan) (command.ChangeOutcome, answer.View, error) {

@@ -186,6 +186,10 @@ func (r restoreCard) describeReturningRows() (lines []answer.Text) {
 		lines = append(lines, answer.Textf("The references to them return in %v.", joinRowCounts(cleared)))
 	}
 
+	if r.HasAccounts {
+		lines = append(lines, answer.PlainText("Sessions and refresh tokens do not return, so these users must sign in again."))
+	}
+
 	for _, d := range r.Differences {
 		if d.MissingRows > 0 && len(d.AddedColumns) > 0 {
 			lines = append(lines, answer.Textf("The copy lacks %v, so the returning rows of %v get the default there.",

@@ -114,6 +114,7 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 			schemasWithRows[t.Schema] = true
 		}
 	}
+	hadRows := findTablesWithRows(before)
 	usualRows := medianRowCounts(before)
 	for name := range usualRows {
 		surplus[removeDigits(name)]--
@@ -121,7 +122,7 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 	for name, usual := range usualRows {
 		table, exists := tables[name]
 		if !exists {
-			if surplus[removeDigits(name)] < 0 {
+			if surplus[removeDigits(name)] < 0 && hadRows[name] {
 				lost = append(lost, name)
 			}
 			continue
@@ -134,6 +135,19 @@ func findLostTables(b Backup, before []Backup) (lost, shrunk []string) {
 		}
 	}
 	return lost, shrunk
+}
+
+// findTablesWithRows returns the tables that have or may have rows in some backup. Dropping another one loses nothing.
+func findTablesWithRows(backups []Backup) map[string]bool {
+	hasRows := map[string]bool{}
+	for _, b := range backups {
+		for _, t := range b.Contents.Tables {
+			if t.Rows > 0 || t.CountError != "" {
+				hasRows[t.Schema+"."+t.Name] = true
+			}
+		}
+	}
+	return hasRows
 }
 
 // isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.

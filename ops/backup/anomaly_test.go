@@ -60,10 +60,11 @@ func TestAnomaliesCompareOnlyWithSevenPreviousBackups(t *testing.T) {
 	}
 	for i := 1; i < 8; i++ {
 		if i > 3 {
-			all[i].Contents.Tables = append(all[i].Contents.Tables, Table{Schema: "public", Name: "left"})
+			all[i].Contents.Tables = append(all[i].Contents.Tables, Table{Schema: "public", Name: "left", Rows: 1})
 		}
 		if i > 4 {
-			all[i].Contents.Tables = append(all[i].Contents.Tables, Table{Schema: "public", Name: "temporary"})
+			temporary := Table{Schema: "public", Name: "temporary", Rows: 1}
+			all[i].Contents.Tables = append(all[i].Contents.Tables, temporary)
 		}
 	}
 	if got := DescribeAnomalies(all[0], all); len(got) != 1 || got[0] != "Missing tables: public.left." {
@@ -99,7 +100,8 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 func TestAnomalyNamesOnlyFiveOfManyMissingTables(t *testing.T) {
 	all := nightlyBackups(2)
 	for n := range 1000 {
-		all[1].Contents.Tables = append(all[1].Contents.Tables, Table{Schema: "public", Name: fmt.Sprintf("t%04d\n", n)})
+		table := Table{Schema: "public", Name: fmt.Sprintf("t%04d\n", n), Rows: 1}
+		all[1].Contents.Tables = append(all[1].Contents.Tables, table)
 	}
 	want := `Missing tables: public.t0000\u000a, public.t0001\u000a, public.t0002\u000a, public.t0003\u000a, public.t0004\u000a and 995 more.`
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {

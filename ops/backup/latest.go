@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/ops"
 )
@@ -66,4 +67,31 @@ func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, loss str
 		return Backup{}, ""
 	}
 	return earlier, loss
+}
+
+// recentLossTTL is how long people probably mean a loss between two backups when they ask for lost data. After that,
+// they have had its alarm for days, and the deletion was probably intended.
+const recentLossTTL = 7 * 24 * time.Hour
+
+// IsEarlierLossMeant decides whether a backup from before a loss is offered before a later one. That needs a recent
+// loss, and no sign of a newer one. lostSince is what the live database lacks of the later backup.
+func IsEarlierLossMeant(lossAge time.Duration, lostSince []LostRows) bool {
+	return lossAge < recentLossTTL && len(lostSince) == 0
+}
+
+// FindSuccessor returns the backup that was taken next after another one. It is zero if there is none. backups are
+// newest first.
+func FindSuccessor(backups []Backup, id ID) Backup {
+	i := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == id })
+	if i <= 0 {
+		return Backup{}
+	}
+	return backups[i-1]
+}
+
+// FindNewerRestorable returns the latest backup that did not fail its verification, if that is newer than another one.
+// backups are newest first.
+func FindNewerRestorable(backups []Backup, than ID) (_ Backup, isFound bool) {
+	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == than })
+	return ops.Find(backups[:max(position, 0)], func(b Backup) bool { return !b.FailedVerification() })
 }

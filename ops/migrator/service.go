@@ -108,6 +108,19 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 	return tablerows.CopyConnection{Conn: conn, History: history}, err
 }
 
+// ListLosses finds the tables that lack rows of a copy. ConnectToCopy explains the name and the host.
+func (s Service) ListLosses(ctx context.Context, database, copyName, copyHost string) ([]tablerows.TableLoss, error) {
+	source, err := s.ConnectToCopy(ctx, database, copyName, copyHost)
+	if err != nil {
+		return nil, err
+	}
+	defer source.Close(context.WithoutCancel(ctx))
+
+	var losses []tablerows.TableLoss
+	_, err = s.RunReadOnly(ctx, database, tablerows.StoreResult(&losses, source.ListLosses()))
+	return losses, err
+}
+
 // DropExpiredUndoTables drops the tables with old rows that are kept for a week, so that people can undo a change.
 func (s Service) DropExpiredUndoTables(ctx context.Context, database string, now time.Time) error {
 	o := s.ConnectionOptions(database, approval.Request{})

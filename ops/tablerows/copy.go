@@ -50,6 +50,8 @@ type CopyPreview struct {
 	// restore does not change them back.
 	Bypassed TriggerEffect
 
+	HasAccounts bool // users of Supabase return, but not their sessions
+
 	// Estimate is set for columns of a large table. All other counts are then those of its first page.
 	Estimate *Estimate
 }
@@ -105,6 +107,7 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 		}
 
 		preview.WritePreview, preview.Differences = plan.preview, ops.Map(compared.pairs, (*tablePair).summarize)
+		preview.HasAccounts = slices.ContainsFunc(plan.tables, compared.restoresAccounts)
 		preview.Bypassed, err = findBypassedTables(ctx, plan)
 		return preview, err
 	})
@@ -181,30 +184,23 @@ type comparison struct {
 	selection    Selection
 	copied, live *catalog
 	pairs        []*tablePair
+	maxRows      int // that may differ in one table
+
+	authTables []string // of Supabase's service Auth, without their schema
 }
 
 // compareWith begins a transaction in the copy, which the caller must end.
 func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selection Selection) (*comparison, error) {
-	if err := c.beginReading(ctx, live.conn); err != nil {
-		return nil, err
-	}
-	oids, err := c.selectTables(ctx, selection.Table)
+	compared, err := c.pairSelectedTables(ctx, live, selection)
 	if err != nil {
 		return nil, err
 	}
 
-	compared := &comparison{source: c, selection: selection, copied: newCatalog(c.Conn, maxCopiedRows), live: live}
-	for _, oid := range oids {
-		pair, err := compared.pairTable(ctx, oid)
-		if err != nil {
-			return nil, err
-		}
-
-		pair.IsRelated = false
+	for _, pair := range compared.pairs {
 		if pair.SkipReason != "" {
 			continue
 		}
-		if err := compared.compareTable(ctx, pair, len(oids) == 1); err != nil {
+		if err := compared.compareTable(ctx, pair, len(compared.pairs) == 1); err != nil {
 			return nil, err
 		}
 	}

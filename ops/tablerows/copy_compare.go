@@ -125,7 +125,7 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []st
 				firstChangedKeys = append(firstChangedKeys, copied.row.key)
 			}
 		}
-		if pair.missing.count+changedRows > maxCopiedRows {
+		if pair.missing.count+changedRows > c.maxRows {
 			return tooManyDifferencesError(pair.Table)
 		}
 	}

@@ -19,7 +19,10 @@ type missingRows struct {
 func (c *comparison) addRelatedRows(ctx context.Context) (err error) {
 	queue := ops.Map(c.pairs, func(p *tablePair) missingRows { return missingRows{p, p.missing.clone()} })
 	for len(queue) > 0 {
-		if err := c.followReferences(ctx, queue); err != nil {
+		err = followCopiedReferences(queue, func(parents missingRows, f foreignKey) (missingRows, error) {
+			return c.addReferringRows(ctx, parents, f)
+		})
+		if err != nil {
 			return err
 		}
 
@@ -31,7 +34,9 @@ func (c *comparison) addRelatedRows(ctx context.Context) (err error) {
 	return nil
 }
 
-func (c *comparison) followReferences(ctx context.Context, queue []missingRows) error {
+// followCopiedReferences calls visit for each foreign key that refers to the rows, and then for the rows that visit
+// returns. visit must not return a row twice.
+func followCopiedReferences(queue []missingRows, visit func(missingRows, foreignKey) (missingRows, error)) error {
 	for ; len(queue) > 0; queue = queue[1:] {
 		parents := queue[0]
 		if parents.rows.count == 0 {
@@ -39,7 +44,7 @@ func (c *comparison) followReferences(ctx context.Context, queue []missingRows) 
 		}
 
 		for _, f := range parents.pair.copied.ReferredBy {
-			children, err := c.addReferringRows(ctx, parents, f)
+			children, err := visit(parents, f)
 			if err != nil {
 				return err
 			}
@@ -76,7 +81,7 @@ func (c *comparison) addReferringRows(ctx context.Context, parents missingRows, 
 			children.rows.add(row.address)
 		}
 	})
-	if err == nil && pair.missing.count > maxCopiedRows {
+	if err == nil && pair.missing.count > c.maxRows {
 		err = tooManyDifferencesError(pair.Table)
 	}
 	return children, err
@@ -94,7 +99,7 @@ func (c *comparison) findReferringRows(
 	}
 
 	child, err := c.copied.readTable(ctx, f.Child)
-	if err != nil {
+	if err != nil || c.isSignInTable(child) {
 		return nil, referring, err
 	}
 	if child.CanRead {

@@ -2,6 +2,7 @@ package tablerows
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -48,4 +49,73 @@ func (c CopyConnection) selectTables(ctx context.Context, name string) (oids []i
 		}
 	}
 	return oids, nil
+}
+
+// pairSelectedTables begins a transaction in the copy, which the caller must end. It compares no rows.
+func (c CopyConnection) pairSelectedTables(
+	ctx context.Context, live *catalog, selection Selection,
+) (*comparison, error) {
+	if err := c.beginReading(ctx, live.conn); err != nil {
+		return nil, err
+	}
+	oids, err := c.selectTables(ctx, selection.Table)
+	if err != nil {
+		return nil, err
+	}
+
+	compared := &comparison{
+		source: c, selection: selection, copied: newCatalog(c.Conn, maxCopiedRows), live: live, maxRows: maxCopiedRows,
+	}
+	compared.authTables, err = queryTexts(ctx, live.conn, authTablesSQL) // a copy may have other owners
+	if err != nil {
+		return nil, err
+	}
+
+	for _, oid := range oids {
+		if err := compared.pairSelectedTable(ctx, oid); err != nil {
+			return nil, err
+		}
+	}
+	return compared, nil
+}
+
+const authTablesSQL = "SELECT relname::text FROM pg_catalog.pg_class " +
+	"WHERE oid IN (" + ownership.ProviderAuthTablesSQL + ")"
+
+// pairSelectedTable signs nobody in again. Of Supabase's tables, only the users count among all tables. So a login
+// method returns with its deleted user, but not if the user has removed it.
+func (c *comparison) pairSelectedTable(ctx context.Context, oid int64) error {
+	copied, err := c.copied.readTable(ctx, oid)
+	if err != nil {
+		return err
+	}
+
+	belongsToUsers := c.isAuthTable(copied) && copied.BareName != ownership.AuthUsersTable
+	if belongsToUsers && c.selection.Table == "" {
+		return nil
+	}
+	if c.isSignInTable(copied) {
+		return &ops.Error{
+			Message: ops.PrintableName(copied.Name) + " is not restored, because that could sign people in again.",
+			Hint:    "Restore auth.users. These users can then sign in themselves.",
+		}
+	}
+
+	pair, err := c.pairTable(ctx, oid)
+	if err == nil {
+		pair.IsRelated = false
+	}
+	return err
+}
+
+func (c *comparison) isAuthTable(t *table) bool {
+	return t.Schema == ownership.AuthSchema && slices.Contains(c.authTables, t.BareName)
+}
+
+func (c *comparison) isSignInTable(t *table) bool {
+	return c.isAuthTable(t) && ownership.IsSignInTable(t.Schema, t.BareName)
+}
+
+func (c *comparison) restoresAccounts(t *tablePlan) bool {
+	return c.isAuthTable(t.table) && t.table.BareName == ownership.AuthUsersTable && t.kinds()&inserts != 0
 }

@@ -128,7 +128,9 @@ func TestRestoreFromCopySkipsChainOfRowsAcrossPagesAndReportsProgress(t *testing
 
 	var done tablerows.ChangeResult
 	var reports []string
-	report := func(phase string, done, total int64) { reports = append(reports, fmt.Sprint(phase, " ", done, "/", total)) }
+	report := func(phase string, done, total int64) {
+		reports = append(reports, fmt.Sprint(phase, " ", done, "/", total))
+	}
 	live.failOnError("restore", live.change(func(u tablerows.UndoTable) tablerows.TxFunc {
 		return u.WithProgress(report).RestoreFromCopy(from, tablerows.Selection{}, 25_000, &done)
 	}))

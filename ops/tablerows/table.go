@@ -23,6 +23,7 @@ type table struct {
 	OID           int64
 	RootOID       int64  // of the partitioned table, if this is a partition; otherwise OID
 	Name          string // with its schema, quoted
+	Schema        string // without quotes
 	BareName      string // without schema and quotes
 	Kind          string
 	HasInheritors bool // tables that are not partitions inherit from it
@@ -33,6 +34,7 @@ type table struct {
 
 	HasRowSecurity bool
 	EstimatedRows  int64 // by the statistics
+	Deletions      int64 // since the statistics began
 
 	Columns       []column
 	KeyColumns    []string // of the primary key, or of a unique index on NOT NULL columns

@@ -35,6 +35,8 @@ SELECT json_build_object(
     'OID', c.oid::bigint, 'Name', format('%I.%I', n.nspname, c.relname), 'BareName', c.relname, 'Kind', c.relkind::text,
     'RootOID', coalesce(pg_catalog.pg_partition_root(c.oid)::oid, c.oid)::bigint,
     'HasRowSecurity', c.relrowsecurity,
+    'Schema', n.nspname,
+    'Deletions', (SELECT sum(pg_catalog.pg_stat_get_tuples_deleted(relid))::bigint FROM parts),
     'EstimatedRows', c.reltuples::bigint,
     'HasInheritors', c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid),
     'IsOwned', pg_has_role(c.relowner, 'USAGE'),

@@ -63,7 +63,8 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	}
 	t.Backups = backups.Tools{Finder: finder, BackupTaker: a.Backups, BackupEditor: a.Backups}
 	t.Restores = restores.Tools{
-		Finder: finder, Restores: a.Backups, RequiredBackups: a.Backups, Alarms: optional.state, CanRunStatements: true,
+		Finder: finder, Restores: a.Backups, RequiredBackups: a.Backups, Alarms: optional.state,
+		Losses: migrator.ForStatements(),
 	}
 	t.Migrations = migrations.Tools{
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,

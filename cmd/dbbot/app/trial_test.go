@@ -104,7 +104,6 @@ func TestTrialWorksFromAnyFolderDespiteOtherVariables(t *testing.T) {
 	}
 	expectAnswer(t, "--env-file ../api/.env.local redis", 1, "Redis URL")
 
-
 	_, status, _ := programtest.Run(t, nil, "ask", "status")
 	if !strings.Contains(status, "2 pending ("+folder+")") || strings.Contains(status, "migrations pending") {
 		t.Errorf("status:\n%s\nwant the pending migrations as a figure, and not as a warning", status)

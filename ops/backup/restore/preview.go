@@ -77,6 +77,4 @@ type TableChange struct {
 	Name                 string
 	BackupRows, LiveRows int64 // LiveRows is -1 if the table is too large to count and has no estimate
 	IsEstimate           bool  // LiveRows is an estimate
-
-	IsCascaded bool `json:"-"` // its rows are deleted with those of another table, which has lost rows too
 }

@@ -39,6 +39,15 @@ func (s *Service) Preflight(ctx context.Context, database string) (dump.Preview,
 	return preview, markRetryableIfUnreachable(err)
 }
 
+// ReadLiveTables counts the rows of the live database, for a comparison with a backup.
+func (s *Service) ReadLiveTables(ctx context.Context, database string) ([]backup.LiveTable, error) {
+	options, err := s.dumpOptions(ctx, database, Origin{})
+	if err != nil {
+		return nil, err
+	}
+	return dump.ReadLiveTables(ctx, options)
+}
+
 // TakeBackup takes a backup. If ctx ends before that, nothing remains in the store.
 func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin, progress ops.Progress) (backup.Manifest, error) {
 	options, err := s.dumpOptions(ctx, database, origin)

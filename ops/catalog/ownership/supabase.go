@@ -1,6 +1,10 @@
 package ownership
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+)
 
 // The schemas of Supabase's services and extensions.
 const (
@@ -41,3 +45,20 @@ func IsServiceHistory(qualifiedName string) bool {
 
 // IsServiceRole is true for the roles of Supabase's services, which need only the objects of their hooks.
 func IsServiceRole(name string) bool { return strings.HasPrefix(name, "supabase_") }
+
+// AuthUsersTable has the accounts. The rows of the other tables in its schema belong to these, or to the service.
+const AuthUsersTable = "users"
+
+// ProviderAuthTablesSQL selects the tables of Supabase's service Auth. An application may have a schema auth too.
+const ProviderAuthTablesSQL = `SELECT own.oid
+  FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
+  WHERE home.nspname = '` + AuthSchema + `' AND own.relkind = 'r' AND own.relowner IN (` + ProviderRolesSQL + `)`
+
+// signInTableName matches `sessions`, `refresh_tokens`, `one_time_tokens`, `flow_state`, `saml_relay_states`,
+// `mfa_challenges`, `mfa_amr_claims` and `oauth_authorizations`, and later tables of these kinds.
+var signInTableName = lazyregexp.New(`(^|_)(sessions|tokens|states?|challenges|claims|authorizations)$`)
+
+// IsSignInTable reports whether the rows of a table of Auth keep somebody signed in, or let them finish a login.
+func IsSignInTable(schema, name string) bool {
+	return schema == AuthSchema && signInTableName.MatchString(name)
+}

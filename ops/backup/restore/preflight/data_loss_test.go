@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
@@ -14,6 +15,9 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
 )
+
+// largeTableBytes is the smallest size of a table whose rows are only estimated.
+const largeTableBytes = 256<<20 + 1
 
 // If the server has lost its activity statistics, which somebody can reset at any time, a table does not count as
 // empty.
@@ -23,11 +27,16 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TABLE old AS SELECT generate_series(1, 10000) a", "CREATE TABLE grown AS SELECT generate_series(1, 10000) a", "CREATE TABLE never AS SELECT generate_series(1, 10000) a",
 		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()", "INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
 	tables := []backup.Table{{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"}, {Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"}}
+	for i := range tables {
+		tables[i].Bytes = largeTableBytes
+	}
+
 	conn := clustertest.Connect(t, url)
 	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
-		return preflight.EstimateRows(t.Context(), tx, tables)
+		_, err := inventory.CountOrEstimateRows(t.Context(), tx, tables)
+		return err
 	}))
-	for i, want := range []int64{10000, 20000, preflight.UnknownRows, 0} {
+	for i, want := range []int64{10000, 20000, inventory.UnknownRows, 0} {
 		if got := tables[i].Rows; got < want-want/50 || got > want+want/50 {
 			t.Errorf("rows of %s = %d, want about %d", tables[i].Name, got, want)
 		}
@@ -38,7 +47,7 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 	}, backup.Inventory{Tables: tables[:3]}, 0)
 	want := []restore.TableChange{
 		{Name: "public.old", BackupRows: 9000, LiveRows: lost.ChangedTables[0].LiveRows, IsEstimate: true},
-		{Name: "public.never", BackupRows: 7, LiveRows: preflight.UnknownRows, IsEstimate: true},
+		{Name: "public.never", BackupRows: 7, LiveRows: inventory.UnknownRows, IsEstimate: true},
 	}
 	if !reflect.DeepEqual(lost.ChangedTables, want) || !reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
 		t.Errorf("data loss = %+v, want the changes %+v and public.grown missing", lost, want)
@@ -51,13 +60,13 @@ func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.
 	url := NewExclusiveDatabase(t)
 	clustertest.Exec(t, url, "CREATE TABLE small AS SELECT generate_series(1, 77) a", "SELECT pg_stat_reset()")
 	tables := []backup.Table{
-		{Schema: "public", Name: "small", Bytes: preflight.MaxCountedBytes + 1},
+		{Schema: "public", Name: "small", Bytes: largeTableBytes},
 		{Schema: "public", Name: "small", Bytes: 100},
 	}
 	conn := clustertest.Connect(t, url)
 	Must(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
-		counted, err := preflight.CountSmallEstimateLargeTables(t.Context(), tx, tables)
-		if counted != 1 || tables[0].Rows != 77 || tables[1].Rows != preflight.UnknownRows {
+		counted, err := inventory.CountOrEstimateRows(t.Context(), tx, tables)
+		if counted != 1 || tables[0].Rows != 77 || tables[1].Rows != inventory.UnknownRows {
 			t.Errorf("counted = %d, tables = %+v; want only the small table counted, with 77 rows", counted, tables)
 		}
 		return err
@@ -110,24 +119,5 @@ func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
 	want := []restore.TableChange{{Name: "public.steps", BackupRows: 1, LiveRows: 3}}
 	if !reflect.DeepEqual(lost.ChangedTables, want) || len(lost.MissingTables)+len(lost.DroppedTables) > 0 {
 		t.Errorf("data loss = %+v, want only %+v", lost, want)
-	}
-}
-
-func TestTablesThatLostRowsThroughCascadeAreMarked(t *testing.T) {
-	t.Parallel()
-	url := clustertest.NewDatabase(t)
-	clustertest.Exec(t, url, `CREATE TABLE teams (id int PRIMARY KEY)`,
-		`CREATE TABLE "User" (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE, boss int REFERENCES "User" ON DELETE CASCADE)`,
-		`CREATE TABLE links (owner int REFERENCES "User" ON DELETE CASCADE)`)
-	lost := restore.DataLoss{
-		ChangedTables: []restore.TableChange{
-			{Name: "public.links", BackupRows: 500}, {Name: "public.User", BackupRows: 1},
-		},
-	}
-
-	Must(t, pgx.BeginFunc(t.Context(), clustertest.Connect(t, url),
-		func(tx pgx.Tx) error { return preflight.MarkCascadedTables(t.Context(), &lost, tx) }))
-	if !lost.ChangedTables[0].IsCascaded || lost.ChangedTables[1].IsCascaded {
-		t.Errorf("tables = %+v, want only links as cascaded", lost.ChangedTables)
 	}
 }

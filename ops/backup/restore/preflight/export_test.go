@@ -1,15 +1,4 @@
 package preflight
 
-// The tests in package preflight_test use these private names.
-
-const (
-	MaxCountedBytes = maxCountedBytes
-	UnknownRows     = unknownRows
-)
-
-var (
-	CompareTablesWithBackup       = compareTablesWithBackup
-	MarkCascadedTables            = markCascadedTables
-	CountSmallEstimateLargeTables = countSmallEstimateLargeTables
-	EstimateRows                  = estimateRows
-)
+// The tests in package preflight_test use this private name.
+var CompareTablesWithBackup = compareTablesWithBackup

@@ -179,7 +179,7 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 		}
 		counted := 0
 		if err == nil {
-			counted, err = countSmallEstimateLargeTables(ctx, tx, contents.Tables)
+			counted, err = inventory.CountOrEstimateRows(ctx, tx, contents.Tables)
 		}
 		if replaced.IsInPlace {
 			compareApplicationTables(loss, b.Contents, contents, counted, plan.otherSchemas)
@@ -188,10 +188,7 @@ func readDataLoss(ctx context.Context, s *dbserver.Server, live *pgx.Conn, b bac
 		}
 		isNewDatabase := b.Server.SystemID != s.SystemID || len(contents.Tables) == 0
 		plan.Properties = plan.mergeProperties(b.DatabaseProperties, plan.Properties, isNewDatabase)
-		if err != nil {
-			return err
-		}
-		return markCascadedTables(ctx, loss, tx)
+		return err
 	})
 	if err != nil {
 		return dbserver.ExplainServerError(err)

@@ -88,11 +88,11 @@ func findTablesWithLosses(ctx context.Context, tx pgx.Tx, saved []backup.Table) 
 	if err != nil {
 		return nil, err
 	}
-	counted, err := countSmallEstimateLargeTables(ctx, tx, live.Tables)
+	counted, err := inventory.CountOrEstimateRows(ctx, tx, live.Tables)
 
 	liveTables := map[string]backup.Table{}
 	for i, table := range live.Tables {
-		if i >= counted && table.Rows != unknownRows {
+		if i >= counted && table.Rows != inventory.UnknownRows {
 			table.Rows += table.Rows / 10 // an estimate may be too low
 		}
 		liveTables[qualifyTable(table)] = table

@@ -1,0 +1,64 @@
+package backup
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestListLostRowsIgnoresRoutineDeletionsAndUncertainNumbers(t *testing.T) {
+	orders := func(rows int64) Table { return Table{Schema: "public", Name: "orders", Rows: rows} }
+	partition := func(name string, rows int64) Table {
+		return Table{Schema: "public", Name: name, Rows: rows, PartitionRoot: "public.events"}
+	}
+
+	for name, tt := range map[string]struct {
+		saved []Table
+		live  []LiveTable
+		want  string
+	}{
+		"grown":         {[]Table{orders(900)}, []LiveTable{{Table: orders(901)}}, "[]"},
+		"one row fewer": {[]Table{orders(900)}, []LiveTable{{Table: orders(899)}}, "[{public.orders 1 false}]"},
+		"dropped":       {[]Table{orders(900)}, nil, "[{public.orders 900 true}]"},
+		"empty dropped": {[]Table{orders(0)}, nil, "[]"},
+		"not counted":   {[]Table{orders(900)}, []LiveTable{{Table: orders(-1), IsEstimate: true}}, "[]"},
+		"low estimate":  {[]Table{orders(900)}, []LiveTable{{Table: orders(850), IsEstimate: true}}, "[]"},
+		"half estimate": {
+			[]Table{orders(900)}, []LiveTable{{Table: orders(450), IsEstimate: true}}, "[{public.orders 450 false}]",
+		},
+		"a queue": {[]Table{orders(900)}, []LiveTable{{Table: orders(0), Deletions: 90_000}}, "[]"},
+		"emptied twice": {
+			[]Table{orders(900)}, []LiveTable{{Table: orders(0), Deletions: 1800}}, "[{public.orders 900 false}]",
+		},
+		"logins and jobs": {
+			[]Table{
+				{Schema: "public", Name: "Session", Rows: 5},
+				{Schema: "auth", Name: "flow_state", Rows: 5},
+				{Schema: "pgboss", Name: "archive", Rows: 5},
+			},
+			nil, "[]",
+		},
+		"the history": {[]Table{{Schema: "public", Name: "_prisma_migrations", Rows: 5}}, nil, "[]"},
+		"rows in other partitions": {
+			[]Table{partition("events_1", 10)}, []LiveTable{{Table: partition("events_2", 10)}}, "[]",
+		},
+	} {
+		b := Backup{Manifest: Manifest{Contents: Inventory{Tables: tt.saved}}}
+		if got := fmt.Sprint(b.ListLostRows(tt.live)); got != tt.want {
+			t.Errorf("%s: got %s, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func TestDroppedTableIsALossOnlyIfSomeBackupHasItsRows(t *testing.T) {
+	for lastRows, want := range map[int64]string{0: "", 1: "public.coupons"} {
+		all := nightlyBackups(4)
+		for i, rows := range []int64{lastRows, 0, 0} {
+			all[i+1].Contents.Tables = []Table{{Schema: "public", Name: "coupons", Rows: rows}}
+		}
+		all[0].Contents.Tables = nil
+
+		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != want {
+			t.Errorf("with %d rows, lost = %q, want %q", lastRows, lost, want)
+		}
+	}
+}
