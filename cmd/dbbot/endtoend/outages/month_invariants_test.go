@@ -166,7 +166,10 @@ func (m *month) isOfferedOrExplained(file monthFile) bool {
 	return len(filterByButton(offers, answer.AskAgain)) > 0 && strings.Contains(programtest.MessageText(offers[0]), commit)
 }
 
-func (m *month) expectNewBackup() { m.backupsBeforeDue = m.listManifests() }
+func (m *month) expectNewBackup() {
+	m.addCustomersForBackup()
+	m.backupsBeforeDue = m.listManifests()
+}
 
 func (m *month) listManifests() (paths []string) {
 	testkit.FailOnError(m.t, filepath.WalkDir(m.store, func(path string, _ fs.DirEntry, _ error) error {

@@ -56,6 +56,7 @@ const (
 	hotfixEvent         = "merge a hotfix"
 	ignoredEvent        = "merge an ignored file"
 	revertIgnoredEvent  = "revert the ignored file"
+	deletionEvent       = "rows are deleted"
 	secondInstanceEvent = "a second instance starts"
 )
 
@@ -65,6 +66,7 @@ var monthEvents = []monthEvent{
 	{"approve the backup", 1, monthModel.canApproveBackup, (*monthModel).takeDueBackup, (*month).approveBackup},
 	{"kill during a backup", 1, monthModel.isWorking, (*monthModel).interruptBackup, (*month).killDuringBackup},
 	{"the backup's retry is due", 20, monthModel.awaitsRetry, (*monthModel).takeDueBackup, (*month).makeRetryDue},
+	{deletionEvent, 4, monthModel.isWorking, nil, (*month).loseAndRestoreRows},
 
 	{harmlessEvent, 6, monthModel.canMerge, mergeFile(harmlessFile), (*month).commitFiles},
 	{lossyEvent, 3, monthModel.canMergeLossy, mergeFile(lossyFile), (*month).commitFiles},

@@ -30,13 +30,13 @@ var fixedMonths = map[int][]string{
 		approveEvent, earlyPrefix + hotfixEvent,
 		buttonEvent, approveEvent,
 		correctEvent, earlyPrefix + killEvent,
-		"migrate with the tool", "a new password",
+		"migrate with the tool", "a new password", deletionEvent,
 	},
 	19: { // Neon, golang-migrate, commit statuses
 		dueBackupEvent, earlyPrefix + secondInstanceEvent, earlyPrefix + harmlessEvent,
 		commandEvent, expiryEvent, hotfixEvent,
 		revertEvent, earlyPrefix + lossyEvent, "defer the drops",
-		buttonEvent, "another lead", approveEvent,
+		buttonEvent, "another lead", approveEvent, deletionEvent, deletionEvent,
 		"the older instance stops", "edit the schema by hand",
 	},
 	17: { // Supabase, its tool, staged builds
@@ -45,6 +45,7 @@ var fixedMonths = map[int][]string{
 		buttonEvent, "kill after the first file",
 		ignoredEvent, revertIgnoredEvent, earlyPrefix + restartEvent,
 		"kill during a backup", "the backup's retry is due", "request a backup", "approve the backup",
+		deletionEvent,
 	},
 }
 

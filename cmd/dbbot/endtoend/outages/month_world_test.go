@@ -45,6 +45,7 @@ type month struct {
 	acceptedDrops   []int            // spare columns that people have dropped at their own risk
 
 	backupsBeforeDue []string          // the manifests that existed when the last backup became due
+	savedCustomers   []string          // the rows that this backup has at least
 	approvals        []string          // the request and the lead of each approval
 	requestEnds      map[string]string // by request, according to the model
 	tickCount        int
