@@ -59,16 +59,18 @@ func AddNewerBackup(ctx context.Context, view *answer.View, reader BackupReader,
 		return
 	}
 
+	// A migration may have dropped or renamed a table on purpose.
 	lost, err := ReadLostRows(ctx, reader, latest)
-	lost = ops.Filter(lost, func(table backup.LostRows) bool { return !table.IsDropped }) // no restore of rows fills those
+	lost = ops.Filter(lost, func(table backup.LostRows) bool { return !table.IsDropped })
 	started := answer.MomentSpan(latest.Started)
 
 	section := &answer.Section{ID: "newer_backup", Title: "Newer backup"}
 	switch {
 	case err != nil:
-		section.Summary = answer.Textf("The backup from %v is newer. dbbot could not check whether it has more rows.", started)
+		const text = "The backup from %v is newer. dbbot could not check whether it has more rows."
+		section.Summary = answer.Textf(text, started)
 	case len(lost) == 0:
-		const text = "The backup from %v is newer. Its tables have no more rows than now, but dbbot has only counted them."
+		const text = "The backup from %v is newer. It has no more rows, but dbbot has compared only their numbers."
 		section.Summary = answer.Textf(text, started)
 	default:
 		section.Severity = ops.Warning

@@ -62,7 +62,8 @@ func (t Tools) listLosses(ctx context.Context, database, copyName string) []tabl
 	return losses[:min(len(losses), maxTableButtons)]
 }
 
-// compareWithBackup returns a zero DataLoss if the databases could not be compared. It omits the changes that a partial copy cannot undo.
+// compareWithBackup returns a zero DataLoss if the databases could not be compared. It omits the changes that a
+// partial copy cannot undo.
 func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan, copiedTables []string) restore.DataLoss {
 	preview, err := t.Restores.PreviewRestore(ctx, p.Alias, p.RestorePlan.ID, service.Destination{ReplacesLive: true})
 	if err != nil || preview.Current.DataLoss == nil {
@@ -130,7 +131,8 @@ func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Butt
 	})
 
 	allTables := answer.Button{
-		Name: command.CopyRowsBackText, ID: command.CopyRowsBackText, Call: command.RestoreRowsInfo.Call(copyName, alias),
+		Name: command.CopyRowsBackText, ID: command.CopyRowsBackText,
+		Call: command.RestoreRowsInfo.Call(copyName, alias),
 		Confirm: command.NewRequestConfirm(question,
 			"dbbot copies the rows that any table lacks, also those that were deleted on purpose."),
 	}
@@ -143,7 +145,8 @@ func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Butt
 	return buttons
 }
 
-// temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in the channel.
+// temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in
+// the channel.
 func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string, compared copyComparison) answer.View {
 	view.Title, view.Severity = "Earlier data of "+answer.ShortName(p.Alias), max(view.Severity, ops.OK)
 	kind, access := "copy", "Its address and logins are in the console of "+p.Service+"."
@@ -151,12 +154,14 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		kind, access = "database", "It is on the same server. Connect with the same address and login, and this name."
 	}
 	if t.Databases[p.Alias].HasQueryLogin {
-		access = "To read it: /db query SELECT … " + command.QuoteArg(p.Alias) + " " + command.CopyArg + "=" + copyName + "."
+		copyArg := command.CopyArg + "=" + copyName
+		access = "To read it: /db query SELECT … " + command.QuoteArg(p.Alias) + " " + copyArg + "."
 	}
 	if p.IsOnOtherServer {
 		access = "It is on the server of restore_url."
 	}
-	view.Lead = answer.Textf("The data from %v is in the %s %v.", answer.MomentSpan(p.Point.At), kind, answer.LiteralName(copyName))
+	view.Lead = answer.Textf("The data from %v is in the %s %v.",
+		answer.MomentSpan(p.Point.At), kind, answer.LiteralName(copyName))
 	until := answer.MomentSpan(time.Now().Add(restorepoint.TemporaryCopyTTL))
 	section := answer.Section{
 		ID: "copy", Title: "Copy",
@@ -177,7 +182,8 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		section.Buttons = append(section.Buttons,
 			command.RestoreDataButton(putBack, command.DataLossWarning(p.Point.At)))
 	}
-	section.Buttons = append(section.Buttons, answer.Button{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)})
+	deleteCopy := answer.Button{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)}
+	section.Buttons = append(section.Buttons, deleteCopy)
 	view.AddSection(section)
 
 	if view.Short == nil { // a copy at the provider has no report of a restore

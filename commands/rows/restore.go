@@ -187,7 +187,8 @@ func (r restoreCard) describeReturningRows() (lines []answer.Text) {
 	}
 
 	if r.HasAccounts {
-		lines = append(lines, answer.PlainText("Sessions and refresh tokens do not return, so these users must sign in again."))
+		const text = "Sessions and refresh tokens do not return, so these users must sign in again."
+		lines = append(lines, answer.PlainText(text))
 	}
 
 	for _, d := range r.Differences {

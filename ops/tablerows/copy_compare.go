@@ -34,7 +34,7 @@ const digestsSQL = `SELECT * FROM (
 	) digests
 	ORDER BY key COLLATE "C"`
 
-// openDigests reads the rows with the given keys, or all rows if keys is nil. The reader returns errors when it advances.
+// openDigests reads the rows with the given keys, or all rows if keys is nil. Advancing returns its errors.
 func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, conditionSQL string, keys []string) *digestReader {
 	alias := of.BareName // a condition may use it
 	buildQuery := func(fromSQL string) string {

@@ -63,7 +63,8 @@ func compareLosses(a, b TableLoss) int {
 
 func (t *tablePair) isShortLived() bool {
 	missing := int64(t.missing.count)
-	return loss.IsShortLived(t.live.Schema, t.live.BareName, max(t.copied.EstimatedRows, missing), t.live.Deletions-missing)
+	copiedRows := max(t.copied.EstimatedRows, missing)
+	return loss.IsShortLived(t.live.Schema, t.live.BareName, copiedRows, t.live.Deletions-missing)
 }
 
 // compareAllKeys finds the missing rows of all tables, however many they are.

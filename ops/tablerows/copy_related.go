@@ -177,7 +177,8 @@ func (c *comparison) addRowsOfCycles(ctx context.Context) (added []missingRows, 
 				continue
 			}
 
-			needed, err := linkToParents(f, child.copied, parent.copied).findAddresses(ctx, c.copied.conn, &child.missing)
+			link := linkToParents(f, child.copied, parent.copied)
+			needed, err := link.findAddresses(ctx, c.copied.conn, &child.missing)
 			if err != nil {
 				return nil, err
 			}

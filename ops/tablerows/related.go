@@ -37,9 +37,9 @@ func (r referringRows) action() keyAction {
 	return r.foreignKey.OnUpdate
 }
 
-// followReferences calls visit for the rows that refer to a group, and then for those that refer to the group that visit
-// returns, until nothing new appears. visit must not return a row twice. So the search also ends in tables that refer to
-// themselves or to each other.
+// followReferences calls visit for the rows that refer to a group, and then for those that refer to the group that
+// visit returns, until nothing new appears. visit must not return a row twice. So the search also ends in tables that
+// refer to themselves or to each other.
 func (c *catalog) followReferences(
 	ctx context.Context, group rowGroup, visit func(referringRows) (rowGroup, error),
 ) error {
@@ -116,7 +116,8 @@ func (c *catalog) readKeysOfOtherRows(
 	ctx context.Context, rows referringRows, own *tablePlan, lockSQL string,
 ) (others []string, _ error) {
 	var referring addressSet
-	err := rows.link().addAddresses(ctx, c.conn, &referring, rows.parent.table.rowsWithKeysSQL(), lockSQL, rows.parent.keys)
+	parentsSQL := rows.parent.table.rowsWithKeysSQL()
+	err := rows.link().addAddresses(ctx, c.conn, &referring, parentsSQL, lockSQL, rows.parent.keys)
 	if err != nil {
 		return nil, err
 	}

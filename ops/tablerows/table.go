@@ -1,6 +1,7 @@
 // Package tablerows counts the rows that an INSERT, UPDATE or DELETE affects, saves them in the same database before
 // the change, and restores them. Start with statement.go. undo.go restores saved rows, and copy.go restores rows from a
-// copy. All three find related rows with related.go, and the last two write with write.go.
+// copy. The last two plan with write_plan.go and write with write.go. address.go explains why they need little memory,
+// and join_method.go why their time does not depend on statistics.
 package tablerows
 
 import (

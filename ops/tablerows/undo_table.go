@@ -212,8 +212,8 @@ const sharedRowSQL = `SELECT EXISTS (
 	GROUP BY t.tableoid, t.ctid
 	HAVING pg_catalog.count(*) > 1)`
 
-// checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a citext column.
-// An undo would delete that row and restore nothing.
+// checkOneKeyPerRow returns an *ops.Error if two keys in an undo table find the same row, such as Bob and bob in a
+// citext column. An undo would delete that row and restore nothing.
 func (u UndoTable) checkOneKeyPerRow(ctx context.Context, c *catalog) error {
 	tables, err := u.listTables(ctx, c)
 	if err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 )
 
-// compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first exactlyCounted
-// tables of live have exact row counts. It omits dbbot's record of migrations, which is no data of the application.
+// compareTablesWithBackup finds the tables that one side lacks or has with another number of rows. Only the first
+// exactlyCounted tables of live have exact row counts. It omits dbbot's record of migrations, which is no data of the
+// application.
 func compareTablesWithBackup(d *restore.DataLoss, saved, live backup.Inventory, exactlyCounted int) {
 	hasEqualTotal := inventory.PartitionsWithEqualParentTotal(saved.Tables, live.Tables)
 	backupRows := map[[2]string]int64{}
