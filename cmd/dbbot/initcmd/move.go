@@ -17,7 +17,8 @@ import (
 )
 
 // moveDatabase gives a configured database a new address, for example after a restore on a new server. dbbot's roles keep their
-// names and passwords, because the backups have their privileges. It returns the database as it is configured afterwards.
+// names and passwords if they suit that server, because the backups have their privileges. It returns the database as
+// it is configured afterwards.
 func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Database, error) {
 	old, err := parseOwnerAddress(d.URL)
 	if err != nil {
@@ -47,7 +48,10 @@ func (s *setupRun) moveDatabase(ctx context.Context, d databaseSetup) (config.Da
 	if d.Provider != "" {
 		fmt.Fprintln(s.process.Stderr, "If the project or branch is new, correct provider in "+s.pathInConfigFolder(config.DefaultFile)+".")
 	}
-	return d.Database, s.createMissingRoles(ctx, &d)
+
+	d.isMoved = true
+	err = s.createMissingRoles(ctx, &d)
+	return d.Database, err
 }
 
 // planMovedAddresses returns the new secrets by variable name. An address on a third server, such as one for restores, stays.
@@ -108,7 +112,57 @@ func (s *setupRun) createMissingRoles(ctx context.Context, d *databaseSetup) err
 	if err != nil {
 		return err
 	}
+	if err := s.replaceUnsuitableRoles(d, plan); err != nil {
+		return err
+	}
 	return s.restoreRoles(ctx, *d, plan)
+}
+
+// replaceUnsuitableRoles gives each duty the role that a first setup would choose. At a provider, only the owner can
+// take backups. On an own server, dbbot must not keep the administrator's login.
+func (s *setupRun) replaceUnsuitableRoles(d *databaseSetup, plan rolePlan) error {
+	addresses, report := map[string]string{}, ""
+	for _, duty := range duties {
+		url := listAddressesByDuty(d.Database)[duty]
+		current, fault := connect.ParseAddress(url)
+		if fault != nil || config.ServerKey(current) != config.ServerKey(d.owner) {
+			continue
+		}
+
+		chosen, fault := connect.ParseAddress(ops.Secret(plan.addresses[duty]))
+		mayBeReplaced := d.isMoved || isOwnRole(current.RoleName())
+		if fault == nil && mayBeReplaced && chosen.RoleName() != current.RoleName() {
+			addresses[duty] = plan.addresses[duty]
+			report += fmt.Sprintf("%s now has the role %s.\n", formatURLSetting(duty), ops.PrintableName(chosen.RoleName()))
+		} else if duty != "read" {
+			addresses[duty] = url.Reveal() // its variable may be shared with a duty that changes
+		}
+	}
+	if report == "" {
+		return nil
+	}
+
+	if err := s.writeAddresses(d.Database, addresses); err != nil {
+		return err
+	}
+	fmt.Fprint(s.process.Stderr, report)
+	d.Database = s.cfg.Database(d.Name)
+	return nil
+}
+
+func formatURLSetting(duty string) string { return strings.TrimPrefix(duty+"_url", "read_") }
+
+// writeAddresses takes the addresses by duty.
+func (s *setupRun) writeAddresses(d config.Database, addresses map[string]string) (err error) {
+	text := s.configText
+	variables, secrets := s.assignVariables(d, addresses)
+	for duty, variable := range variables {
+		text, err = setSetting(text, s.databasePath(d)+"."+formatURLSetting(duty), "${"+variable+"}")
+		if err != nil {
+			return err
+		}
+	}
+	return s.writeConfig(text, secrets)
 }
 
 // restoreRoles also gives a login to those of dbbot's roles that a restore has created without one.
@@ -148,7 +202,8 @@ func (s *setupRun) restoreRoles(ctx context.Context, d databaseSetup, plan roleP
 func (s *setupRun) askForRolesThatNeedPasswords(ctx context.Context, d databaseSetup, roles ownRoles, withoutLogin []string) []string {
 	var refusing []string
 	for _, role := range roles {
-		if !role.exists || slices.Contains(withoutLogin, role.name) {
+		isUsed := s.findConfiguredPassword(d.owner, role.name) != ""
+		if !role.exists || !isUsed || slices.Contains(withoutLogin, role.name) {
 			continue
 		}
 		err := connect.TryLogin(ctx, connect.Options{URL: ops.Secret(d.urlForRole(role.name, role.password))})

@@ -1,9 +1,12 @@
 package initcmd
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -70,4 +73,33 @@ func TestInitSetsPasswordOfRoleOnNewServerOnlyAfterYes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInitChoosesRolesOfNewServerLikeFirstSetup(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	own, neon, otherOwn := hosted.StartOwn(t), hosted.StartNeon(t), hosted.StartOwn(t)
+	clustertest.Exec(t, neon.OwnerURL(), "CREATE TABLE users (id int)",
+		"CREATE ROLE dbbot NOLOGIN", "CREATE ROLE dbbot_backup NOLOGIN") // as a restore creates them
+	in, _ := newInstaller(t, own.SuperuserURL())
+	in.runInit(t, "\n", "name", "shop", "backups", t.TempDir())
+
+	moveTo := func(address string, wantRoles ...string) {
+		t.Helper()
+		in.vars["DIRECT_URL"] = address
+		t.Log(in.runInit(t, "y\n\n", "name", "shop"))
+
+		cfg, err := config.Load(filepath.Join(in.dir, "dbbot.yml"), configtest.NewEnvironment(nil), config.Need{})
+		testkit.FailOnError(t, err)
+		for i, duty := range duties {
+			url := listAddressesByDuty(cfg.Database("shop"))[duty]
+			if got := clustertest.QueryText(t, url.Reveal(), "SELECT session_user::text"); got != wantRoles[i] {
+				t.Errorf("role for %s = %s, want %s", duty, got, wantRoles[i])
+			}
+		}
+		in.expectRun(t, 0, "Nothing is missing", "ask", "setup", "shop")
+	}
+
+	moveTo(neon.OwnerURL(), "dbbot", "neondb_owner", "neondb_owner", "neondb_owner")
+	moveTo(otherOwn.SuperuserURL(), "dbbot", "dbbot_migrate", "dbbot_backup", "dbbot_restore")
 }

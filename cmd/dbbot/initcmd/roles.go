@@ -30,21 +30,21 @@ func (s *setupRun) findMissingRights(ctx context.Context, d databaseSetup, roles
 		return postgres.MissingSetup{}, err
 	}
 	defer reader.Close()
-	duties := []postgres.Duty{{Name: "read", Role: roles["read"].name}, {Name: "cancel", Role: roles["read"].name}}
+	wanted := []postgres.Duty{{Name: "read", Role: roles["read"].name}, {Name: "cancel", Role: roles["read"].name}}
 	if migrations := cmp.Or(d.Migrations, d.newMigrations); migrations != nil {
 		hasRestoreRole := d.newStore != "" || d.RestoreURL != "" // it creates the scratch databases of rehearsals
-		duties = append(duties, postgres.Duty{
+		wanted = append(wanted, postgres.Duty{
 			Name: "migrate", Role: roles["migrate"].name, CreatesSchema: migrations.Tool.RequiredSchema(),
 			CreatesDatabases: d.Migrations == nil && !hasRestoreRole,
 		})
 	} else if s.needsMigrateRole(d) {
-		duties = append(duties, postgres.Duty{Name: "migrate", Role: roles["migrate"].name})
+		wanted = append(wanted, postgres.Duty{Name: "migrate", Role: roles["migrate"].name})
 	}
 	if d.newStore != "" || d.Backup != nil {
-		duties = append(duties,
+		wanted = append(wanted,
 			postgres.Duty{Name: "backup", Role: roles["backup"].name}, postgres.Duty{Name: "restore", Role: roles["restore"].name})
 	}
-	setup := reader.CheckSetup(ctx, d.Name, duties)
+	setup := reader.CheckSetup(ctx, d.Name, wanted)
 	if fault := setup.ExplainFault(); fault != nil {
 		return postgres.MissingSetup{}, fault
 	}
@@ -56,6 +56,7 @@ type rolePlan struct {
 	roleStatements
 	secrets   map[string]string // the addresses with the roles' logins, by variable name
 	variables map[string]string // their names, by duty
+	addresses map[string]string // of the role that suits the server, by duty; missing if its password is unknown
 	roles     ownRoles
 	created   []string
 	ownRole   string // the role in the owner's address, if dbbot uses it too
@@ -81,6 +82,13 @@ func (s *setupRun) chooseAndPlanRoles(ctx context.Context, d *databaseSetup) (ro
 	return plan, err
 }
 
+// duties are in the order in which they name a shared variable.
+var duties = []string{"read", "migrate", "backup", "restore"}
+
+func listAddressesByDuty(d config.Database) map[string]ops.Secret {
+	return map[string]ops.Secret{"read": d.URL, "migrate": d.MigrateURL, "backup": d.BackupURL, "restore": d.RestoreURL}
+}
+
 // planRoles sets passwords only for the roles that it creates.
 func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRoles) (rolePlan, error) {
 	missing, err := s.findMissingRights(ctx, d, roles)
@@ -88,13 +96,12 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 		return rolePlan{}, err
 	}
 
-	variables := map[string]string{"read": "DATABASE_URL", "migrate": "MIGRATE_URL", "backup": "BACKUP_URL", "restore": "RESTORE_URL"}
-	configured := map[string]ops.Secret{"read": d.URL, "migrate": d.MigrateURL, "backup": d.BackupURL, "restore": d.RestoreURL}
-	plan := rolePlan{secrets: map[string]string{}, variables: map[string]string{}, roles: roles}
-	addresses := map[string]string{}
+	configured := listAddressesByDuty(d.Database)
+	plan := rolePlan{addresses: map[string]string{}, roles: roles}
+	newAddresses := map[string]string{}
 
 	for _, account := range missing.Accounts {
-		if variables[account.Duty] == "" {
+		if !slices.Contains(duties, account.Duty) {
 			continue
 		}
 		role := roles[account.Duty]
@@ -102,36 +109,56 @@ func (s *setupRun) planRoles(ctx context.Context, d databaseSetup, roles ownRole
 			plan.created = append(plan.created, role.name)
 			plan.required = append(plan.required, "CREATE ROLE "+role.name+" LOGIN;", setPasswordSQL(role.name, role.password))
 		}
+
+		isOwner := account.Role == d.owner.RoleName()
+		if isOwner {
+			role.password = d.owner.Password()
+		} else if account.Role != role.name {
+			role.password = s.findConfiguredPassword(d.owner, account.Role)
+		}
+		if isOwner || role.password != "" {
+			plan.addresses[account.Duty] = d.urlForRole(account.Role, role.password)
+		}
+
 		if configured[account.Duty] != "" {
 			continue
 		}
-
-		if account.Role == d.owner.RoleName() {
-			role.password, plan.ownRole = d.owner.Password(), account.Role
-		} else if account.Role != role.name {
-			if role.password = s.findConfiguredPassword(d.owner, account.Role); role.password == "" {
-				return plan, newMissingLoginError(account.Role)
-			}
+		if plan.addresses[account.Duty] == "" {
+			return plan, newMissingLoginError(account.Role)
 		}
-		addresses[account.Duty] = d.urlForRole(account.Role, role.password)
+		if isOwner {
+			plan.ownRole = account.Role
+		}
+		newAddresses[account.Duty] = plan.addresses[account.Duty]
 	}
 
-	// Duties with the same login share one variable, so that a new password has one place.
-	names, stored := map[string]string{}, s.readStoredSecrets()
-	for _, duty := range []string{"read", "migrate", "backup", "restore"} {
-		name := s.secretVariableName(d.Database, variables[duty])
-		if address := addresses[duty]; address != "" {
-			names[address] = cmp.Or(names[address], name)
-			plan.variables[duty], plan.secrets[names[address]] = names[address], address
-		} else if stored[name] == configured[duty].Reveal() {
-			names[stored[name]] = name
-		}
-	}
-
+	plan.variables, plan.secrets = s.assignVariables(d.Database, newAddresses)
 	plan.grants = ops.Filter(missing.Statements(), func(sql string) bool { return !slices.Contains(plan.required, sql) })
 	// PostgreSQL allows these only to a superuser, but providers such as Neon also to their administration role.
 	plan.optional = ops.Filter(missing.SuperuserStatements(), func(sql string) bool { return strings.HasPrefix(sql, "CREATE EXTENSION") })
 	return plan, nil
+}
+
+// assignVariables takes new addresses by duty. It returns the variables by duty, and the addresses by variable. Duties
+// with the same login share one variable, so that a new password has one place.
+func (s *setupRun) assignVariables(d config.Database, addresses map[string]string) (_, _ map[string]string) {
+	usualNames := map[string]string{
+		"read": "DATABASE_URL", "migrate": "MIGRATE_URL", "backup": "BACKUP_URL", "restore": "RESTORE_URL",
+	}
+	configured, stored := listAddressesByDuty(d), s.readStoredSecrets()
+	variables, secrets, namesByAddress := map[string]string{}, map[string]string{}, map[string]string{}
+
+	for _, duty := range duties {
+		name := s.secretVariableName(d, usualNames[duty])
+		if address := addresses[duty]; address != "" {
+			namesByAddress[address] = cmp.Or(namesByAddress[address], name)
+			variables[duty] = namesByAddress[address]
+			secrets[variables[duty]] = address
+		} else if stored[name] == configured[duty].Reveal() {
+			namesByAddress[stored[name]] = name
+		}
+	}
+	return variables, secrets
 }
 
 func newMissingLoginError(role string) error {
