@@ -19,6 +19,7 @@ require (
 	github.com/chromedp/cdproto v0.162.1 // tests: what the browser says of the page, in chromedp's own types
 	github.com/chromedp/chromedp v0.24.8 // tests: the workspace's page in a real browser
 	github.com/coder/websocket v1.8.16 // Socket Mode, both ends: our own loop and the local workspace
+	github.com/creack/pty v1.1.24 // tests: a real terminal for dbbot init
 	github.com/go-analyze/charts v0.6.4 // the canvas and the letters of the pictures of /db trend
 	github.com/go-redis/redis_rate/v10 v10.0.1 // the rate limit that replicas share (GCRA in Redis)
 	github.com/golang-migrate/migrate/v4 v4.20.1 // migration files and their state table

@@ -16,7 +16,7 @@ const (
 
 func (c *commandNode) formatHelp() string {
 	var b strings.Builder
-	b.WriteString("Usage: " + c.path + c.formatUsage() + "\n\n" + wrapText(c.summary, "") + "\n")
+	b.WriteString("Usage: " + c.path + c.formatUsage() + "\n\n" + WrapText(c.summary, "") + "\n")
 	if more, ok := c.value.Addr().Interface().(interface{ Help() string }); ok {
 		b.WriteString("\n" + wrapParagraphs(more.Help()) + "\n")
 	}
@@ -101,7 +101,7 @@ func writeHelpSection(b *strings.Builder, title string, rows [][2]string) {
 	}
 	indent := strings.Repeat(" ", 2+widest+4)
 	for _, row := range rows {
-		text := wrapText(row[1], indent)
+		text := WrapText(row[1], indent)
 		long := utf8.RuneCountInString(row[0])
 		if long > widest {
 			b.WriteString("  " + row[0] + "\n" + indent + text + "\n")
@@ -116,14 +116,14 @@ func wrapParagraphs(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if !strings.HasPrefix(line, " ") {
-			lines[i] = wrapText(line, "")
+			lines[i] = WrapText(line, "")
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-// wrapText breaks a text into lines. All lines except the first begin with indent.
-func wrapText(text, indent string) string {
+// WrapText breaks a text into lines. All lines except the first begin with indent.
+func WrapText(text, indent string) string {
 	lines, maxLength := []string{""}, helpWidth-len(indent)
 	for _, word := range strings.Fields(text) {
 		last := &lines[len(lines)-1]

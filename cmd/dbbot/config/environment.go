@@ -195,6 +195,16 @@ func (c *Config) readEnvironmentSecrets(env Environment, needs Need, faults *Fau
 	}
 }
 
+// ReadSlackVariables returns the tokens and the address of Slack, for a setup that has no configuration file yet.
+func ReadSlackVariables(env Environment) (Slack, error) {
+	c, faults := Defaults(), Faults{}
+	c.readEnvironmentSecrets(env, Need{}, &faults)
+	if len(faults) > 0 {
+		return c.Slack, faults
+	}
+	return c.Slack, nil
+}
+
 // configureFromEnvironment configures one database without a file. Every full member may ask questions about it.
 func (c *Config) configureFromEnvironment(env Environment, faults *Faults) {
 	faultCount := len(*faults)

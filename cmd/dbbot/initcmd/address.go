@@ -34,10 +34,12 @@ func (s *setupRun) findOrAskForDatabaseAddress(
 		return "", nil, err
 	}
 
+	s.foundAddress = chosen
 	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, describeAddress(address))
 	hasPulledFile := func(folder string) bool { return !isFileMissing(filepath.Join(folder, ".env.local")) }
 	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(project.ListLocalPackages(), hasPulledFile) {
-		fmt.Fprintln(s.process.Stderr, "Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
+		s.prompt.printParagraph(
+			"Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
 	}
 	if s.process.IsInteractive && s.findConfiguredDatabase(address).Name == "" {
 		if err := tryOwnerAddress(ctx, dsn); err != nil {
@@ -48,8 +50,10 @@ func (s *setupRun) findOrAskForDatabaseAddress(
 	return dsn, address, nil
 }
 
+const addressQuestion = "The database's address, with the owner's login (postgres://…):"
+
 func (s *setupRun) requireAddress(ctx context.Context) (ops.Secret, *connect.Address, error) {
-	dsn := s.askForAddress(ctx, "The database's address, with the owner's login: postgres://user:password@host:5432/name")
+	dsn := s.askForAddress(ctx, addressQuestion)
 	if dsn == "" {
 		return "", nil, terminal.NewUsageError("The database's address is missing.",
 			"Set DATABASE_URL to postgres://user:password@host:5432/database, or name a file that contains it: --env-file=.env")

@@ -40,7 +40,7 @@ func (s *setupRun) warnAboutMigratingBuilds(context.Context) error {
 	}
 	for _, migration := range found {
 		fmt.Fprintf(s.process.Stderr, "\nWarning: %s. This bypasses every approval.\n"+
-			"Remove that step from the build. dbbot runs the migrations after a lead has approved them.\n", migration)
+			"Remove that step from the build. dbbot runs the migrations after an approval.\n", migration)
 	}
 	return nil
 }

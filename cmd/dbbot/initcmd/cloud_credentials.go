@@ -123,15 +123,23 @@ func (s *setupRun) askForCredentials(cloud config.Cloud, variables ops.Variables
 
 	switch cloud.Scheme {
 	case config.Amazon.Scheme:
-		keep(accessKeyVariable, readVisibly("The access key ID for S3 or Amazon (Enter: the machine's role)"))
-		if variables[accessKeyVariable] != "" {
-			keep("AWS_SECRET_ACCESS_KEY", prompt.readSecret("Its secret access key:"))
+		id, key := prompt.readTwoSecrets("S3 or Amazon needs an access key ID and its secret key.\n" +
+			"Paste both, with a space between them (Enter: the machine's role)")
+		if id != "" && key == "" {
+			key = prompt.readSecret("Its secret access key:")
 		}
+		keep(accessKeyVariable, id)
+		keep("AWS_SECRET_ACCESS_KEY", key)
 	case config.Google.Scheme:
 		keep(googleKeyVariable, readVisibly("The path of the bucket's key file (Enter: the machine's account)"))
 	case config.Azure.Scheme:
-		keep(azureAccountVariable, readVisibly("The name of the storage account (Enter: it is already set)"))
-		keep("AZURE_STORAGE_KEY", prompt.readSecret("The account's key (Enter: the machine's identity)"))
+		account, key := prompt.readTwoSecrets("Azure needs the name of the storage account and its key.\n" +
+			"Paste both, with a space between them (Enter: the name is already set)")
+		if key == "" {
+			key = prompt.readSecret("The account's key (Enter: the machine's identity)")
+		}
+		keep(azureAccountVariable, account)
+		keep("AZURE_STORAGE_KEY", key)
 	}
 }
 

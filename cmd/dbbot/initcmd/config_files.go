@@ -21,8 +21,8 @@ func (s *setupRun) pathOfSecret(name string) string {
 	return filepath.Join(s.Dir, config.CredentialsDir, name)
 }
 
-// lookupUnlessStored returns a variable of the environment, unless the folder of secrets has it too. If DATABASE_URL is in
-// that folder, the environment's DATABASE_URL may be another database that is to be added.
+// lookupUnlessStored returns a variable of the environment, unless the folder of secrets has it too.
+// If DATABASE_URL is in that folder, the environment's DATABASE_URL may be another database that is to be added.
 func (s *setupRun) lookupUnlessStored(name string) (string, bool) {
 	if name == sessionTokenVariable && s.isSaved(accessKeyVariable) {
 		return "", false // it belongs to the key of the environment
@@ -33,17 +33,21 @@ func (s *setupRun) lookupUnlessStored(name string) (string, bool) {
 	return s.process.Env(name)
 }
 
-// readConfig reads the configuration. It treats a file with nothing but comments, as packages install it, like a missing one.
+// readConfig reads the configuration. It treats a file with nothing but comments, as packages install it,
+// like a missing one.
 func (s *setupRun) readConfig() (err error) {
 	content, err := os.ReadFile(s.pathInConfigFolder(config.DefaultFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return terminal.NewUsageError(s.pathInConfigFolder(config.DefaultFile)+" cannot be read: "+terminal.InnermostErrorMessage(err)+".",
+		return terminal.NewUsageError(
+			s.pathInConfigFolder(config.DefaultFile)+" cannot be read: "+terminal.InnermostErrorMessage(err)+".",
 			"Run this as the user who owns the file.")
 	}
 	s.configText = string(content)
 	if config.IsBlank(content) {
-		s.configText = "# The configuration of dbbot. `dbbot example` explains every setting, and `dbbot check` finds problems.\n" +
-			"# dbbot reads ${NAME} from the environment, or from the file NAME in the folder " + config.CredentialsDir + ".\ndatabases:\n"
+		s.configText = "# The configuration of dbbot. " +
+			"`dbbot example` explains every setting, and `dbbot check` finds problems.\n" +
+			"# dbbot reads ${NAME} from the environment, or from the file NAME in the folder " +
+			config.CredentialsDir + ".\ndatabases:\n"
 		return nil
 	}
 	s.cfg, err = config.Load(s.pathInConfigFolder(config.DefaultFile), s.lookupUnlessStored, config.Need{})
@@ -60,6 +64,9 @@ func (s *setupRun) lookupSecret(name string) (string, bool) {
 
 // readKnownSecret returns "" for a variable that is missing or unusable, so that init asks for it.
 func (s *setupRun) readKnownSecret(name string) ops.Secret {
+	if value, isNew := s.newSecrets[name]; isNew {
+		return ops.Secret(value)
+	}
 	value, _, _ := config.Environment(s.lookupSecret).Get(name)
 	return ops.Secret(value)
 }
@@ -83,30 +90,49 @@ func (s *setupRun) validateConfig(text string, secrets map[string]string) error 
 
 // writeConfig writes the text and the new secrets if dbbot would accept them, and reads everything again.
 func (s *setupRun) writeConfig(text string, secrets map[string]string) error {
-	if s.prompt.isInterrupted() { // the text has defaults for the unanswered questions, and the next run would not ask them
+	// After an interruption, the text has defaults for unanswered questions, and the next run would not ask them.
+	if s.prompt.isInterrupted() {
 		return errInterrupted
 	}
 	if err := s.validateConfig(text, secrets); err != nil {
 		return err
 	}
-	secretsDir := s.pathInConfigFolder(config.CredentialsDir)
-	files := map[string]string{
-		s.pathInConfigFolder(config.DefaultFile): text,
-		filepath.Join(secretsDir, ".gitignore"):  "*\n",
-	}
+
 	maps.Copy(s.newSecrets, secrets)
-	for name, value := range s.newSecrets {
-		files[filepath.Join(secretsDir, name)] = value + "\n"
+	if err := s.writeWithNewSecrets(map[string]string{s.pathInConfigFolder(config.DefaultFile): text}); err != nil {
+		return err
 	}
-	if err := s.writeFiles(files); err != nil {
-		return terminal.NewUsageError("dbbot could not write the configuration: "+terminal.InnermostErrorMessage(err)+".",
-			"Choose a folder with write permission: dbbot init FOLDER")
-	}
+
 	s.configText = text
-	clear(s.newSecrets)
 	var err error
 	s.cfg, err = config.Load(s.pathInConfigFolder(config.DefaultFile), s.lookupUnlessStored, config.Need{})
 	return err
+}
+
+// saveNewSecrets also works before the first configuration, because services show a token only once.
+func (s *setupRun) saveNewSecrets() error {
+	switch {
+	case len(s.newSecrets) == 0:
+		return nil
+	case len(s.cfg.Databases) == 0:
+		return s.writeWithNewSecrets(map[string]string{})
+	}
+	return s.writeConfig(s.configText, nil)
+}
+
+func (s *setupRun) writeWithNewSecrets(files map[string]string) error {
+	files[s.pathOfSecret(".gitignore")] = "*\n"
+	for name, value := range s.newSecrets {
+		files[s.pathOfSecret(name)] = value + "\n"
+	}
+
+	if err := s.writeFiles(files); err != nil {
+		return terminal.NewUsageError(
+			"dbbot could not write the configuration: "+terminal.InnermostErrorMessage(err)+".",
+			"Choose a folder with write permission: dbbot init FOLDER")
+	}
+	clear(s.newSecrets)
+	return nil
 }
 
 // writeFiles writes files into the folder of the configuration. Only the owner may read the secrets.

@@ -1,6 +1,7 @@
 package initcmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/statedb"
 
@@ -26,29 +28,72 @@ type databaseSetup struct {
 	newMigrations *config.Migrations
 	newStore      string // for backups
 	isMoved       bool   // by this run, which has then offered the roles already
+	auditKey      string // only for the first database
+
+	// The summary can change these.
+	schedule        backupSchedule // the zero value means defaultSchedule
+	skipsRehearsals bool
+	roleDecision    roleDecision
 }
+
+type backupSchedule struct{ hour, dailyCount, weeklyCount int }
+
+var defaultSchedule = backupSchedule{hour: 3, dailyCount: 7, weeklyCount: 4}
+
+func (ds databaseSetup) findSchedule() backupSchedule { return cmp.Or(ds.schedule, defaultSchedule) }
+
+func (ds databaseSetup) isNew() bool { return ds.URL == "" }
 
 func (ds databaseSetup) openAsOwner(ctx context.Context) (*pgx.Conn, error) {
 	return openOwnerAddress(ctx, ds.owner.DirectURL(), ds.owner)
 }
 
-// configureDatabaseAndCreateRoles finds a database, its migrations and a store for its backups, and adds what is not configured yet.
-func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
+// configureDatabase finds a database, its migrations and a store for its backups, and adds what is not configured yet.
+func (s *setupRun) configureDatabase(ctx context.Context) error {
+	if s.continuesWithoutAddress() {
+		return s.continueEarlierSetup(ctx)
+	}
+
 	folder, err := s.findMigrations(ctx)
 	if err != nil {
 		return err
 	}
-	dsn, address, err := s.findOrAskForDatabaseAddress(ctx, folder.Dir)
+	d, err := s.identifyDatabase(ctx, folder)
 	if err != nil {
 		return err
 	}
 
-	d := databaseSetup{ownerURL: dsn, owner: address}
-	if err := s.storeNewPassword(ctx, d); err != nil {
-		return err
+	// At a terminal, the menu offers what a configured database lacks.
+	isLeftToMenu := s.process.IsInteractive && !d.isNew()
+	if d.Migrations == nil && (!isLeftToMenu || s.namesMigrations()) {
+		if d.newMigrations, err = s.chooseMigrationsOfDatabase(ctx, d, folder); err != nil {
+			return err
+		}
+	}
+	if d.Migrations != nil && d.Migrations.Git != nil {
+		s.addPostponedGitToken(ctx, *d.Migrations.Git)
+	}
+	if d.Backup == nil && (!isLeftToMenu || s.Backups != "") {
+		d.newStore = s.chooseBackupStore()
 	}
 
-	d.Database = s.findConfiguredDatabase(address)
+	if err := s.addSettingsAndCreateRoles(ctx, d); err != nil {
+		return err
+	}
+	return s.reviewTeamAlone(ctx)
+}
+
+// identifyDatabase finds or asks for an address. It belongs to a configured database, a moved one or a new one.
+func (s *setupRun) identifyDatabase(ctx context.Context, folder migrate.Folder) (d databaseSetup, err error) {
+	d.ownerURL, d.owner, err = s.findOrAskForDatabaseAddress(ctx, folder.Dir)
+	if err != nil {
+		return d, err
+	}
+	if err := s.storeNewPassword(ctx, d); err != nil {
+		return d, err
+	}
+
+	d.Database = s.findConfiguredDatabase(d.owner)
 	switch {
 	case d.Name != "":
 		d.Database, err = s.applyNameAndEnvironmentFlags(d.Database)
@@ -56,42 +101,33 @@ func (s *setupRun) configureDatabaseAndCreateRoles(ctx context.Context) error {
 		d.Database, d.isMoved = s.cfg.Database(s.Name), true
 		d.Database, err = s.moveDatabase(ctx, d)
 	default:
-		d.Environment = s.chooseEnvironment()
-		d.Name = s.Name
-		if d.Name == "" {
-			d.Name = s.askForName(config.SuggestDatabaseName(dsn))
-		}
+		d.Environment = cmp.Or(s.Environment, production) // dbbot is most careful with production
+		d.Name = cmp.Or(s.Name, s.suggestName(d, folder))
 		if s.cfg.Database(d.Name).Name != "" {
-			err = terminal.NewUsageError(describeTakenName(d.Name), "To add this database, choose another name with --name.")
+			const hint = "To add this database, choose another name with --name."
+			err = terminal.NewUsageError(describeTakenName(d.Name), hint)
 		}
 	}
-	if err != nil {
-		return err
-	}
+	return d, err
+}
 
+// chooseMigrationsOfDatabase returns nil if it gets none.
+func (s *setupRun) chooseMigrationsOfDatabase(
+	ctx context.Context, d databaseSetup, folder migrate.Folder,
+) (_ *config.Migrations, err error) {
 	wasAsked := s.needsMigrations()
-	s.isAddingDatabase = d.URL == ""
-	if folder.Tool == "" && s.isAddingDatabase && !wasAsked && s.process.IsInteractive {
-		if folder, err = s.findMigrations(ctx); err != nil {
-			return err
-		}
-	} else if d.Migrations == nil {
+	s.wantsMigrations = d.isNew()
+	if folder.Tool == "" && !wasAsked && s.process.IsInteractive {
+		folder, err = s.findMigrations(ctx)
+	} else {
 		folder = s.confirmMigrations(ctx, d.Database, folder)
 	}
-	if folder.Tool != "" && d.Migrations == nil {
-		fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
-		d.newMigrations = s.chooseMigrationSettings(ctx, folder)
+	if err != nil || folder.Tool == "" {
+		return nil, err
 	}
-	if d.Migrations != nil && d.Migrations.Git != nil {
-		s.addPostponedGitToken(ctx, *d.Migrations.Git)
-	}
-	if d.Backup == nil {
-		d.newStore = s.Backups
-		if d.newStore == "" {
-			d.newStore = s.askForBackupStore()
-		}
-	}
-	return s.addSettingsAndCreateRoles(ctx, d)
+
+	fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
+	return s.chooseMigrationSettings(ctx, folder), nil
 }
 
 func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) (err error) {
@@ -99,50 +135,71 @@ func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetu
 		if !d.isMoved && s.remainingTask == "" && findRefusedLogin(ctx, d.Database) != nil {
 			err = s.createMissingRoles(ctx, &d)
 		}
-		s.databases = append(s.databases, d)
+		s.rememberDatabase(d)
 		return err
 	}
 
-	plan, err := s.chooseAndPlanRoles(ctx, &d)
+	plan, err := s.planDatabase(ctx, &d)
+	if err == nil && s.process.IsInteractive {
+		plan, err = s.reviewDatabase(ctx, &d, plan)
+	}
 	if err != nil {
 		return err
 	}
-	if s.cfg.Audit.Key == "" {
-		plan.secrets["DBBOT_AUDIT_KEY"], err = s.readAskForOrCreateAuditKey(ctx, d.ownerURL)
-		if err != nil {
-			return err
-		}
-	}
-	text := insertDatabaseSettings(s.configText, d.Database, s.missingSettings(d, plan.variables))
-	if d.URL == "" {
-		text = addRelaxedPolicyEntry(text, d.Database)
-	}
-	if err := s.writeConfig(text, plan.secrets); err != nil {
+	if err := s.writeConfig(s.formatConfigWith(d, plan), plan.secrets); err != nil {
 		return err
 	}
 
 	d.Database = s.cfg.Database(d.Name)
-	s.databases = append(s.databases, d)
+	s.rememberDatabase(d)
 	if role := plan.roles["query"]; !role.exists && s.findConfiguredPassword(d.owner, role.name) != "" { // the server is new
 		return s.restoreRoles(ctx, d, plan)
 	}
-	if len(plan.required)+len(plan.grants) == 0 {
+	if !plan.hasStatements() {
 		return nil
 	}
 	return s.createRolesOrWriteScript(ctx, d, plan)
 }
 
+// planDatabase changes nothing. The plan's secrets include the key for the audit log.
+func (s *setupRun) planDatabase(ctx context.Context, d *databaseSetup) (rolePlan, error) {
+	plan, err := s.chooseAndPlanRoles(ctx, d)
+	if err != nil || s.cfg.Audit.Key != "" {
+		return plan, err
+	}
+
+	if d.auditKey == "" {
+		d.auditKey, err = s.readAskForOrCreateAuditKey(ctx, d.ownerURL)
+	}
+	plan.secrets["DBBOT_AUDIT_KEY"] = d.auditKey
+	return plan, err
+}
+
+func (s *setupRun) formatConfigWith(d databaseSetup, plan rolePlan) string {
+	text := insertDatabaseSettings(s.configText, d.Database, s.missingSettings(d, plan.variables))
+	if d.isNew() {
+		return addRelaxedPolicyEntry(text, d.Database)
+	}
+	return text
+}
+
+func (s *setupRun) chooseBackupStore() string {
+	if s.Backups != "" {
+		return s.Backups
+	}
+	return s.askForBackupStore()
+}
+
 // askForBackupStore repeats the question for answers like “no”, and for ~/backups, which only a shell understands.
 func (s *setupRun) askForBackupStore() string {
-	for {
-		store, isAnswered := s.prompt.readLine(
-			"Where do you want to store backups? Type a folder's full path, s3://bucket/path, gs://… or azblob://… (Enter: decide later)")
-		isUnusable := store != "" && (store[0] == '~' || !strings.Contains(store, "/"))
-		if !isUnusable || !isAnswered {
-			return store
+	const question = "A store is a folder's full path, s3://bucket/path, gs://… or azblob://…\n" +
+		"Where do you want to store backups? (Enter: decide later)"
+	return s.prompt.askUntilValid(question, func(store string) string {
+		if store[0] == '~' || !strings.Contains(store, "/") {
+			return "Begin a folder with /, as in /var/backups/dbbot. For no backups, only press Enter."
 		}
-		fmt.Fprintln(s.process.Stderr, "Begin a folder with /, as in /var/backups/dbbot. For no backups, only press Enter.")
-	}
+		return ""
+	})
 }
 
 // findConfiguredDatabase returns the configured database with this address, or the zero Database.
@@ -180,7 +237,9 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 	}
 	if migrations := d.newMigrations; migrations != nil {
 		rehearsal := ", rehearse: rows"
-		if !strings.HasPrefix(d.Provider, "neon://") && (d.newStore != "" || d.Backup != nil) {
+		if d.skipsRehearsals {
+			rehearsal = ""
+		} else if !strings.HasPrefix(d.Provider, "neon://") && (d.newStore != "" || d.Backup != nil) {
 			if address, _ := s.process.Env(rehearsalVariable); address != "" {
 				rehearsal += ", rehearsal_url: \"${" + rehearsalVariable + "}\""
 			} else {
@@ -200,8 +259,12 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 				lines += duty + "_url: ${" + variable + "}\n"
 			}
 		}
-		lines += fmt.Sprintf("backup: {store: %q, schedule: \"0 3 * * *\", keep: {daily: 7, weekly: 4}, verify: each, digest: \"0 9 * * 1\"}\n",
-			services.StoreURL(d.newStore))
+
+		const format = `backup: {store: %q, schedule: "0 %d * * *", keep: {daily: %d, weekly: %d}, ` +
+			`verify: each, digest: "0 9 * * 1"}` + "\n"
+		schedule := d.findSchedule()
+		lines += fmt.Sprintf(format, services.StoreURL(d.newStore),
+			schedule.hour, schedule.dailyCount, schedule.weeklyCount)
 	}
 	return lines
 }

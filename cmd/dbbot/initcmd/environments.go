@@ -7,63 +7,110 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
-// offerOtherEnvironments offers to add production and staging, as far as they are missing.
-func (s *setupRun) offerOtherEnvironments(ctx context.Context) error {
-	if s.isUnattended {
-		return s.addStagingFromVariable(ctx)
-	}
-
-	for _, environment := range []string{production, staging} {
-		isConfigured := slices.ContainsFunc(s.cfg.Databases, func(d config.Database) bool {
-			return d.Environment == environment || environment == production && d.Target().IsProduction()
-		})
-		if s.process.IsInteractive && s.remainingTask == "" && !isConfigured {
-			s.offerEnvironment(ctx, environment)
-		}
-	}
-	return nil
+func (s *setupRun) lacksEnvironment(environment string) bool {
+	return !slices.ContainsFunc(s.cfg.Databases, func(d config.Database) bool {
+		return d.Environment == environment || environment == production && isProduction(d)
+	})
 }
 
-// offerEnvironment asks until a database is added, or somebody gives no address.
-func (s *setupRun) offerEnvironment(ctx context.Context, environment string) {
+// addStaging takes the address from its variable, else from somebody at a terminal.
+func (s *setupRun) addStaging(ctx context.Context) error {
+	switch {
+	case s.remainingTask != "":
+		return nil
+	case s.readKnownSecret(stagingURLVariable) != "":
+		return s.addStagingFromVariable(ctx)
+	case !s.lacksEnvironment(staging):
+		return nil
+	case !s.process.IsInteractive:
+		return terminal.NewUsageError("--staging needs "+stagingURLVariable+".",
+			"Set it to staging's address with the owner's login.")
+	}
+	return s.askForAndAddEnvironment(ctx, staging)
+}
+
+// askForAndAddEnvironment asks until it gets the address of a new database, or none.
+func (s *setupRun) askForAndAddEnvironment(ctx context.Context, environment string) error {
 	for {
 		d := databaseSetup{Database: config.Database{Environment: environment}}
-		d.ownerURL = s.askForAddress(ctx, "To add "+environment+", paste its database's address with the owner's login (Enter: none)")
+		d.ownerURL = s.askForAddress(ctx, "The address of "+environment+", with the owner's login (Enter: none)")
 		if d.ownerURL == "" {
-			return
+			return nil
 		}
 
-		err := s.addEnvironment(ctx, d)
+		_, err := s.parseAddressOfNewDatabase(d.ownerURL)
 		if err == nil {
-			return
+			return s.addEnvironment(ctx, d)
 		}
 		terminal.PrintError(s.process.Stderr, err)
 	}
 }
 
-// addEnvironment adds a database with the same migrations as the first one.
-func (s *setupRun) addEnvironment(ctx context.Context, d databaseSetup) (err error) {
-	d.owner, err = parseOwnerAddress(d.ownerURL)
+func (s *setupRun) parseAddressOfNewDatabase(dsn ops.Secret) (*connect.Address, error) {
+	address, err := parseOwnerAddress(dsn)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if same := s.findConfiguredDatabase(d.owner); same.Name != "" {
-		return terminal.NewUsageError(fmt.Sprintf("This is the address of %s (%s).", same.Name, same.Environment),
+	if same := s.findConfiguredDatabase(address); same.Name != "" {
+		return nil, terminal.NewUsageError(fmt.Sprintf("This is the address of %s (%s).", same.Name, same.Environment),
 			"Each environment needs its own database or branch.")
 	}
+	return address, nil
+}
 
-	first := s.databases[0]
-	d.Name = s.askForName(first.Name + "-" + d.Environment)
-	if from := first.Migrations; from != nil {
+// addEnvironment adds a database with the same migrations as the main one.
+func (s *setupRun) addEnvironment(ctx context.Context, d databaseSetup) (err error) {
+	if d.owner, err = s.parseAddressOfNewDatabase(d.ownerURL); err != nil {
+		return err
+	}
+
+	original := s.findMainDatabase()
+	d.Name = original.Name + "-" + d.Environment
+	if !s.isUnattended {
+		d.Name = s.findFreeName(d.Name)
+	}
+	if from := original.Migrations; from != nil {
 		d.newMigrations = &config.Migrations{Tool: from.Tool, Dir: from.Dir, Table: from.Table}
 		if from.Git != nil {
-			d.newMigrations.Git = &config.Git{URL: from.Git.URL, Branch: s.askForBranch(ctx, from.Git.URL, d.Environment)}
+			branch := s.suggestBranch(ctx, from.Git.URL, d.Environment)
+			d.newMigrations.Git = &config.Git{URL: from.Git.URL, Branch: branch}
 		}
 	}
-	if d.Target().IsProduction() {
+	if isProduction(d.Database) {
 		d.newStore = s.askForBackupStore()
 	}
-	return s.addSettingsAndCreateRoles(ctx, d)
+	if !s.process.IsInteractive { // the flag or the variable is the consent
+		d.roleDecision = rolesCreatedNow
+	}
+
+	hadBreakGlass := s.isBreakGlassOn()
+	if err := s.addSettingsAndCreateRoles(ctx, d); err != nil || s.isUnattended {
+		return err
+	}
+	if hadBreakGlass { // the new environment may have got its own rules
+		if err := s.writeBreakGlass(); err != nil {
+			return err
+		}
+	}
+	if added := s.databases[len(s.databases)-1]; added.newStore != "" {
+		return s.saveCloudCredentials(ctx)
+	}
+	return nil
+}
+
+// suggestBranch prefers a branch that is named like the environment. It returns "" for the default branch.
+func (s *setupRun) suggestBranch(ctx context.Context, address, environment string) string {
+	switch {
+	case s.isUnattended:
+		return s.readKnownSecret(stagingBranchVariable).Reveal()
+	case s.StagingBranch != "" && environment == staging:
+		return s.StagingBranch
+	case s.tryBranch(ctx, address, environment) == nil:
+		return environment
+	}
+	return ""
 }

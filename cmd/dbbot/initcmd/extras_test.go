@@ -20,16 +20,17 @@ func TestInitOffersExtrasAndAsksForMigrationsOfSecondDatabase(t *testing.T) {
 	t.Chdir(in.app)
 
 	output := programtest.RunAtTerminal(t, in.vars, replies(
-		"store backups", "", "Create the roles", "", "To add staging", "", "To set up releases", "", "Turn on break_glass", "y",
-		"Turn on /db query", "", "health endpoint", "no", "health endpoint", "http://127.0.0.1:1/health",
-		"Turn on pg_stat_statements", "y", "Use the Redis", "y",
+		"store backups", "", summaryQuestion, "",
+		menuQuestion, "break glass, health, statistics, redis",
+		"health endpoint", "no", "health endpoint", "http://127.0.0.1:1/health",
 	), "init", in.dir, "--name", "shop", "--environment", "production", "--lead", "lee, mia", "--operator", "lee", "--channel", "orders")
 	expectParts(t, output, "records nothing yet")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "break_glass: true", `health: ["http://127.0.0.1:1/health"]`, "redis: {url: ${REDIS_URL}}")
 
 	in.vars["DIRECT_URL"] = server.URL("reports")
-	programtest.RunAtTerminal(t, in.vars, replies("Which name", "", "Use them for reports too? [y/N]", "", "folder of its migrations", ""),
-		"init", in.dir, "--environment", "production")
+	programtest.RunAtTerminal(t, in.vars, replies(
+		"Use them for reports too? [y/N]", "", "folder of its migrations", "", "store backups", "", summaryQuestion, "",
+	), "init", in.dir, "--environment", "production")
 	if text := in.readFile(t, "dbbot.yml"); strings.Count(text, "migrations:") != 1 || !strings.Contains(text, "name: reports") {
 		t.Errorf("want a second database without migrations, got:\n%s", text)
 	}

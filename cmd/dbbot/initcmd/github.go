@@ -15,66 +15,90 @@ import (
 // gitHubFeature is a setting under git that needs another permission of the token.
 type gitHubFeature struct {
 	title, setting, permission string
-	questionFormat             string // with the repository's name
-	isDecided                  func(config.Database) bool
-	tryPermission              func(*gitrepo.Repository) error
+	isOn                       func(config.Database) bool
+	tryPermission              func(context.Context, *gitrepo.Repository) error
 }
 
-func (s *setupRun) offerPullRequestComments(ctx context.Context) error {
-	s.offerGitHubFeature(gitHubFeature{
+var (
+	pullRequestComments = gitHubFeature{
 		title: "Comments", setting: "comments", permission: gitrepo.CommentPermission,
-		questionFormat: "Comment on pull requests of %s that change migrations?",
-		isDecided:      func(d config.Database) bool { return d.Migrations.Git.Comments },
-		tryPermission:  func(r *gitrepo.Repository) error { return gitrepo.NewPullRequestClient(r).TryPermission(ctx) },
-	})
-	return nil
-}
-
-// offerCommitStatuses does not ask teams whose releases wait at Vercel.
-func (s *setupRun) offerCommitStatuses(ctx context.Context) error {
-	s.offerGitHubFeature(gitHubFeature{
-		title: "Commit statuses", setting: "statuses", permission: gitrepo.StatusPermission,
-		questionFormat: "Write a status on commits of %s, so that deployments can wait for their migrations?",
-		isDecided: func(d config.Database) bool {
-			waitsAtVercel := func(a config.App) bool { return a.Database == d.Name && a.Release == config.ReleaseAfterMigrations }
-			return d.WritesCommitStatuses() || slices.ContainsFunc(s.cfg.Apps, waitsAtVercel)
+		isOn: func(d config.Database) bool { return d.Migrations.Git.Comments },
+		tryPermission: func(ctx context.Context, r *gitrepo.Repository) error {
+			return gitrepo.NewPullRequestClient(r).TryPermission(ctx)
 		},
-		tryPermission: func(r *gitrepo.Repository) error { return r.TryStatusPermission(ctx) },
+	}
+	commitStatuses = gitHubFeature{
+		title: "Commit statuses", setting: "statuses", permission: gitrepo.StatusPermission,
+		isOn:          config.Database.WritesCommitStatuses,
+		tryPermission: func(ctx context.Context, r *gitrepo.Repository) error { return r.TryStatusPermission(ctx) },
+	}
+)
+
+func (s *setupRun) hasBuildsThatWait() bool {
+	return slices.ContainsFunc(s.cfg.Apps, func(a config.App) bool {
+		return a.Release == config.ReleaseAfterMigrations
 	})
-	return nil
 }
 
-// offerGitHubFeature asks once for each repository at GitHub. dbbot works without the feature, so init goes on after an error.
-func (s *setupRun) offerGitHubFeature(feature gitHubFeature) {
-	isDecided := map[string]bool{}
+// listGitHubRepositories returns each repository once, unless isSkipped is true for one of its databases.
+func (s *setupRun) listGitHubRepositories(isSkipped func(config.Database) bool) (found []*gitrepo.Repository) {
+	isDone := map[string]bool{}
 	for _, d := range s.cfg.Databases {
-		if d.Migrations != nil && d.Migrations.Git != nil && feature.isDecided(d) {
-			isDecided[d.Migrations.Git.URL] = true
+		if d.Migrations != nil && d.Migrations.Git != nil && isSkipped(d) {
+			isDone[d.Migrations.Git.URL] = true
 		}
 	}
 
 	folders := services.MigrationFolders(s.cfg)
 	for _, d := range s.cfg.Databases {
 		repository, isInGit := folders[d.Name].Repository.(*gitrepo.Repository)
-		if !isInGit || repository.GitHubName() == "" || isDecided[repository.URL] {
-			continue
-		}
-
-		isDecided[repository.URL] = true
-		question := fmt.Sprintf(feature.questionFormat, repository) + " The token needs " + feature.permission + "."
-		if s.prompt.onlyAtTerminal().askNoYes(question) {
-			terminal.PrintError(s.process.Stderr, s.turnOnGitHubFeature(feature, repository))
+		if isInGit && repository.GitHubName() != "" && !isDone[repository.URL] {
+			isDone[repository.URL] = true
+			found = append(found, repository)
 		}
 	}
+	return found
 }
 
-func (s *setupRun) turnOnGitHubFeature(feature gitHubFeature, repository *gitrepo.Repository) error {
-	if err := feature.tryPermission(repository); err != nil {
+func (s *setupRun) lacksGitHubFeature(feature gitHubFeature) bool {
+	return len(s.listGitHubRepositories(feature.isOn)) > 0
+}
+
+func (s *setupRun) addGitHubFeature(ctx context.Context, feature gitHubFeature) error {
+	if len(s.listGitHubRepositories(func(config.Database) bool { return false })) == 0 {
+		return terminal.NewUsageError("--"+feature.setting+" needs migrations in a repository at GitHub.",
+			"Add them with --repository.")
+	}
+
+	for _, repository := range s.listGitHubRepositories(feature.isOn) {
+		if err := s.turnOnGitHubFeature(ctx, feature, repository); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.process.Stderr, "%s are on for %s.\n", feature.title, repository)
+	}
+	return nil
+}
+
+// turnOnGitHubFeature asks for a token if dbbot has read the repository without one.
+func (s *setupRun) turnOnGitHubFeature(
+	ctx context.Context, feature gitHubFeature, repository *gitrepo.Repository,
+) error {
+	var typedToken ops.Secret
+	if repository.Token == "" {
+		question := "A GitHub token with " + feature.permission + " (Enter: later)"
+		typedToken = s.prompt.onlyAtTerminal().readSecret(question)
+		settings := repository.Config
+		settings.Token = typedToken
+		repository = gitrepo.New(settings)
+	}
+
+	if err := feature.tryPermission(ctx, repository); err != nil {
 		return &ops.Error{
 			Message: feature.title + " stay off. " + ops.ErrorMessage(err, "GitHub did not answer."),
-			Hint:    "Give the token the permission " + feature.permission + ", and run dbbot init again.", Cause: err,
+			Hint:    "Give the token the permission " + feature.permission + ", and try again.", Cause: err,
 		}
 	}
+	s.keepSecret(gitTokenVariable, typedToken)
 
 	var paths []string
 	for _, d := range s.cfg.Databases {

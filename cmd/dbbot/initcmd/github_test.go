@@ -1,7 +1,6 @@
 package initcmd
 
 import (
-	"bufio"
 	"fmt"
 	"net/http/httptest"
 	"path/filepath"
@@ -11,15 +10,17 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
-func TestInitTurnsOnCommentsAndStatusesOnlyWithConsentAndPermission(t *testing.T) {
+func TestInitTurnsOnCommentsAndStatusesOnlyWithFlagAndPermission(t *testing.T) {
 	for _, c := range []struct {
-		typed     string
+		hasFlags  bool
 		isRefused bool
 		wantsOn   bool
-	}{{"yes\n", false, true}, {"yes\n", true, false}, {"\n", false, false}} {
+	}{{true, false, true}, {true, true, false}, {false, false, false}} {
 		api := &emulator.GitHub{Token: "emulated-token", Repository: "acme/shop", RefusesComments: c.isRefused}
 		api.AllowStatuses(!c.isRefused)
 		gitHub := httptest.NewServer(api)
@@ -34,23 +35,25 @@ func TestInitTurnsOnCommentsAndStatusesOnlyWithConsentAndPermission(t *testing.T
 
 		var screen strings.Builder
 		vars := map[string]string{"DATABASE_URL": "postgres://127.0.0.1:1/shop", "GIT_TOKEN": "emulated-token"}
-		p := &terminal.Process{Env: configtest.NewEnvironment(vars), Stdout: &screen, Stderr: &screen, IsInteractive: true}
-		s := &setupRun{
-			Command: Command{Dir: dir}, process: p, newSecrets: map[string]string{},
-			prompt: prompter{process: p, input: bufio.NewReader(strings.NewReader(c.typed + c.typed)), ctx: t.Context()},
-		}
-		if err := s.readConfig(); err != nil {
-			t.Fatal(err)
-		}
+		p := &terminal.Process{Env: configtest.NewEnvironment(vars), Stdout: &screen, Stderr: &screen}
 
-		err := s.offerPullRequestComments(t.Context())
-		if got := s.cfg.Databases[0].Migrations.Git.Comments; err != nil || got != c.wantsOn || strings.Contains(screen.String(), "stay off") != c.isRefused {
-			t.Errorf("%+v: comments = %v, %v after:\n%s", c, got, err, &screen)
-		}
+		for _, command := range []Command{{Dir: dir, Comments: c.hasFlags}, {Dir: dir, Statuses: c.hasFlags}} {
+			s, err := command.begin(t.Context(), p)
+			testkit.FailOnError(t, err)
+			s.includeConfiguredDatabases()
+			err = s.addRequestedFeatures(t.Context())
+			s.unlockFolder()
 
-		err = s.offerCommitStatuses(t.Context())
-		if got := s.cfg.Databases[0].WritesCommitStatuses(); err != nil || got != c.wantsOn || len(api.Statuses()) > 0 {
-			t.Errorf("%+v: statuses = %v, %v after:\n%s", c, got, err, &screen)
+			if strings.Contains(ops.ErrorMessage(err, ""), "stay off") != c.isRefused || !c.isRefused && err != nil {
+				t.Errorf("%+v: got %v after:\n%s", c, err, &screen)
+			}
+			isOn := s.cfg.Databases[0].Migrations.Git.Comments
+			if command.Statuses {
+				isOn = s.cfg.Databases[0].WritesCommitStatuses()
+			}
+			if isOn != c.wantsOn || s.lacksGitHubFeature(pullRequestComments) == c.wantsOn || len(api.Statuses()) > 0 {
+				t.Errorf("%+v: is on = %v after:\n%s", c, isOn, &screen)
+			}
 		}
 	}
 }

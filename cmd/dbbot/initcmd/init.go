@@ -2,12 +2,15 @@
 //
 // Scripts pipe their answers in a fixed order: the folder of migrations, the address, backups, roles, Slack's tokens, approvers,
 // channel and start. So all other questions are asked only at a terminal, and have a safe default.
+//
+// At a terminal, one summary replaces the question about the roles, and a menu the question about the start.
 package initcmd
 
 import (
 	"bufio"
 	"cmp"
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -19,25 +22,32 @@ import (
 
 // Command creates the configuration, or adds to it. It does not ask for what is there already.
 type Command struct {
-	Dir         string `arg:"" optional:""`
-	Name        string `placeholder:"NAME" help:"The name that people type after /db status. This can also rename or move a configured database."`
-	Environment string `placeholder:"NAME" help:"The database's environment, which selects the policy. Without a terminal, the default is production."`
-	App         string `default:"dbbot" help:"The name of the app in Slack."`
-	Migrations  string `placeholder:"FOLDER"`
-	Repository  string `placeholder:"URL" help:"The application's repository, on a machine without a copy. For a private one, set GIT_TOKEN."`
-	Backups     string `placeholder:"STORE" help:"The store for backups: /var/backups/dbbot, s3://bucket/path, gs://… or azblob://…"`
-	Vercel      string `placeholder:"PAGE" help:"Sets up releases for a project, such as https://vercel.com/acme/web. Set VERCEL_TOKEN."`
-	Query       string `placeholder:"GROUPS" help:"Turns on /db query for these groups, such as leads or everyone."`
-	Hide        string `placeholder:"COLUMNS" help:"With --query: more columns to hide, such as users.email,*.phone."`
-	VercelAPI   string `name:"vercel-api" placeholder:"URL" help:"Replaces the address of Vercel's API."`
-	Lead        string `placeholder:"NAMES" help:"Adds people who can approve changes, by their names in Slack."`
-	Operator    string `placeholder:"NAME" help:"Whom people ask for help with dbbot. Default: the first lead."`
-	Channel     string `placeholder:"NAME" help:"The channel for alarms, backups and merged migrations, for the first setup."`
-	NeonAPI     string `name:"neon-api" placeholder:"URL" help:"Replaces the address of Neon's API."`
-	Health      string `placeholder:"URL" help:"Adds the application's health endpoint."`
-	Statistics  bool   `help:"Creates the extension pg_stat_statements."`
-	Redis       bool   `help:"Uses the Redis in REDIS_URL."`
-	BreakGlass  bool   `name:"break-glass" help:"Lets a lead approve alone, with a written reason."`
+	Dir           string `arg:"" optional:""`
+	Name          string `placeholder:"NAME"`
+	Environment   string `placeholder:"NAME"`
+	App           string `default:"dbbot" help:"The name of the app in Slack."`
+	Migrations    string `placeholder:"FOLDER"`
+	Repository    string `placeholder:"URL"`
+	Backups       string `placeholder:"STORE"`
+	Staging       bool   `help:"Adds staging, with the owner's address in STAGING_DATABASE_URL."`
+	StagingBranch string `name:"staging-branch" placeholder:"NAME" help:"With --staging: its git branch."`
+	Comments      bool   `help:"Comments on pull requests that change migrations."`
+	Statuses      bool   `help:"Writes a status on commits, for which deployments can wait."`
+	Vercel        string `placeholder:"PAGE"`
+	Query         string `placeholder:"GROUPS" help:"Turns on /db query for these groups, such as leads or everyone."`
+	Hide          string `placeholder:"COLUMNS" help:"With --query: more columns to hide, such as users.email,*.phone."`
+	Export        bool   `help:"Lets those who can query get rows as a CSV file, which Slack keeps."`
+	VercelAPI     string `name:"vercel-api" placeholder:"URL" help:"Replaces the address of Vercel's API."`
+	Lead          string `placeholder:"NAMES" help:"Adds people who can approve changes, by their names in Slack."`
+	Operator      string `placeholder:"NAME" help:"Whom people ask for help with dbbot. Default: the first lead."`
+	Channel       string `placeholder:"NAME"`
+	NeonAPI       string `name:"neon-api" placeholder:"URL" help:"Replaces the address of Neon's API."`
+	Health        string `placeholder:"URL" help:"Adds the application's health endpoint."`
+	Heartbeat     bool   `help:"Calls the monitor at DBBOT_HEARTBEAT_URL every minute."`
+	Live          bool   `help:"Tries the real services before the start, like dbbot check --live."`
+	Statistics    bool   `help:"Creates the extension pg_stat_statements."`
+	Redis         bool   `help:"Uses the Redis in REDIS_URL."`
+	BreakGlass    bool   `name:"break-glass" help:"Lets a lead approve alone, with a written reason."`
 	terminal.EnvFlag
 }
 
@@ -47,15 +57,23 @@ func (Command) FieldHelp() map[string]string {
 			"otherwise this folder.",
 		"Migrations": "A folder with migrations of Prisma, Drizzle, Supabase or golang-migrate. Default: the migrations in " +
 			"the current git checkout.",
+		"Name": "The name that people type after /db status. " +
+			"This can also rename or move a configured database.",
+		"Environment": "The database's environment, which selects the policy. Default: production.",
+		"Repository":  "The application's repository, on a machine without a copy. For a private one, set GIT_TOKEN.",
+		"Backups":     "The store for backups: /var/backups/dbbot, s3://bucket/path, gs://… or azblob://…",
+		"Vercel":      "Sets up releases for a project, such as https://vercel.com/acme/web. Set VERCEL_TOKEN.",
+		"Channel":     "The channel for alarms, backups and merged migrations, for the first setup.",
 	}
 }
 
 func (Command) Help() string {
-	return "In your application's folder, this finds the database's address, the migrations, their repository and the project at Vercel. " +
-		"Elsewhere, it asks for them. It offers to create dbbot's roles, and to add staging, releases and /db query. " +
-		"It helps you to set up Slack, checks everything and starts dbbot. To add something later, run it again: " +
-		"at a terminal, with --migrations, --backups or --lead, or with --name and another DATABASE_URL. " +
-		"It also takes the owner's new password from DATABASE_URL."
+	return "In your application's folder, this finds the database's address, the migrations and their repository. " +
+		"It asks for the rest, and shows a summary in which you can change the defaults. " +
+		"Then it creates dbbot's roles, checks everything and starts dbbot.\n\n" +
+		"A menu offers staging, releases, queries and more. To see it later, run dbbot init again, or use a flag. " +
+		"To add another database, give --name and its DATABASE_URL. " +
+		"dbbot also takes the owner's new password from DATABASE_URL."
 }
 
 // setupRun holds what one run of init knows and has created so far.
@@ -67,12 +85,14 @@ type setupRun struct {
 	configText    string        // the text of dbbot.yml
 	remainingTask string        // what somebody else has to do before init can go on
 
-	databases         []databaseSetup   // those whose owner's address this run knows; the first one is found, not offered
+	databases         []databaseSetup // those to which the flags apply; the first one is found, not offered
+	hasAllDatabases   bool            // databases has all configured ones, also those whose owner's address is unknown
+	team              team
 	newSecrets        map[string]string // by variable name; they are written with the next configuration
+	foundAddress      project.Address   // in a variable or a file
 	administrator     *connect.Address  // only if an owner could not create roles
 	isRepositoryTried bool
-	hasWrittenPolicy  bool
-	isAddingDatabase  bool // known only after its address
+	wantsMigrations   bool // for a new database, or from the menu
 	buildMigrations   []buildMigration
 
 	isUnattended bool   // nobody can answer, so the variables are the consent
@@ -97,15 +117,14 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	defer s.unlockFolder()
 
 	if s.onlyNamesPeople() {
-		if err := s.choosePeopleAndChannel(ctx); err != nil {
-			return err
-		}
-		return s.offerBreakGlass(ctx)
+		return s.applyFlagsAboutPeople(ctx)
 	}
+
+	textBefore := s.configText
 	if err := s.runSteps(ctx); err != nil {
 		return err
 	}
-	return s.checkAndOfferToStart(ctx)
+	return s.checkAndOfferToStart(ctx, textBefore)
 }
 
 // begin locks the folder and reads its configuration. The caller unlocks it.
@@ -128,29 +147,49 @@ func (c Command) begin(ctx context.Context, p *terminal.Process) (*setupRun, err
 
 // onlyNamesPeople reports whether the run needs no database.
 func (s *setupRun) onlyNamesPeople() bool {
-	addsMore := cmp.Or(s.Name, s.Environment, s.Migrations, s.Repository, s.Backups, s.Vercel, s.Query, s.Health) != "" ||
-		s.Statistics || s.Redis
-	namesPeople := cmp.Or(s.Lead, s.Operator) != "" || s.BreakGlass
-	return s.cfg.Policy != nil && s.cfg.Slack.BotToken != "" && namesPeople && !addsMore
+	addsMore := s.namesDatabase() || s.hasFlagsForOneDatabase() || s.hasFlagsForInstallation()
+	if s.cfg.Policy == nil || addsMore {
+		return false
+	}
+	if cmp.Or(s.Lead, s.Operator) != "" {
+		return s.cfg.Slack.BotToken != ""
+	}
+	return s.BreakGlass
+}
+
+func (c Command) namesDatabase() bool { return c.Name != "" || c.Environment != "" }
+
+// hasFlagsForOneDatabase reports the flags with which a script must give an address.
+func (c Command) hasFlagsForOneDatabase() bool {
+	return cmp.Or(c.Migrations, c.Repository, c.Backups, c.Vercel, c.Query, c.Health) != "" || c.Statistics || c.Redis
+}
+
+func (c Command) hasFlagsForInstallation() bool {
+	return c.Staging || c.Comments || c.Statuses || c.Export || c.Heartbeat || c.Live
+}
+
+func (s *setupRun) applyFlagsAboutPeople(ctx context.Context) error {
+	if err := s.writeTeam(ctx); err != nil || !s.BreakGlass {
+		return err
+	}
+	if err := s.turnOnBreakGlass(ctx); err != nil {
+		return err
+	}
+
+	fmt.Fprintln(s.process.Stdout, "If dbbot is running, restart it.")
+	return nil
 }
 
 func (s *setupRun) runSteps(ctx context.Context) error {
 	reportUnreadableJSON(s.process.Stderr, ".", project.ListLocalPackages())
 	steps := []func(context.Context) error{
-		s.configureDatabaseAndCreateRoles,
-		s.offerOtherEnvironments,
+		s.configureDatabase,
 		s.saveCloudCredentials,
-		s.offerNeonAPI,
-		s.offerReleases,
-		s.offerPullRequestComments,
-		s.askForSlackTokens,
-		s.choosePeopleAndChannel,
-		s.offerBreakGlass,
-		s.offerQueries,
-		s.offerCommitStatuses,
-		s.offerHealthEndpoint,
-		s.offerStatistics,
-		s.offerRedis,
+		s.askAboutTeam,
+		s.writeTeam,
+		s.addRequestedFeatures,
+		s.addNeonAPIIfKeyIsKnown,
+		s.mentionFeaturesToScript,
 		s.saveSecretsOfShell,
 		s.warnAboutMigratingBuilds,
 	}
@@ -175,6 +214,8 @@ func (c Command) checkFlags() error {
 		return terminal.NewUsageError("--repository and --migrations both say where the migrations are.", "Remove one of them.")
 	case c.Hide != "" && c.Query == "":
 		return terminal.NewUsageError("--hide needs --query.", "Add --query with a group, such as --query leads.")
+	case c.StagingBranch != "" && !c.Staging:
+		return terminal.NewUsageError("--staging-branch needs --staging.", "Add --staging.")
 	case !areColumnsValid:
 		return terminal.NewUsageError("--hide has a name that is no column.", columnRule)
 	}

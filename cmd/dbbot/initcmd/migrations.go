@@ -46,16 +46,26 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 
 	folders, searchError := project.FindMigrations()
 	if len(folders) == 0 && searchError == nil && s.process.IsInteractive && s.needsMigrations() {
-		folders = s.askForRepository(ctx, "Your application's repository, such as https://github.com/acme/shop.git")
+		folders = s.askForRepository(ctx, "Your application's repository, such as github.com/acme/shop")
 	}
 	return s.chooseMigrations(folders, searchError), nil
 }
 
+func (c Command) namesMigrations() bool { return c.Migrations != "" || c.Repository != "" }
+
 func (s *setupRun) needsMigrations() bool {
-	lacksMigrations := func(d config.Database) bool { return d.Migrations == nil }
+	switch {
+	case s.wantsMigrations || len(s.cfg.Databases) == 0:
+		return true
+	case s.process.IsInteractive && !s.namesMigrations(): // the menu offers them
+		return false
+	}
+
 	isNamedWithoutMigrations := s.Name != "" && lacksMigrations(s.cfg.Database(s.Name))
-	return s.isAddingDatabase || len(s.cfg.Databases) == 0 || isNamedWithoutMigrations || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
+	return isNamedWithoutMigrations || slices.ContainsFunc(s.cfg.Databases, lacksMigrations)
 }
+
+func lacksMigrations(d config.Database) bool { return d.Migrations == nil }
 
 // chooseMigrations returns the only folder, or the one that somebody chooses for the database.
 func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error) (none migrate.Folder) {
@@ -95,7 +105,13 @@ func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, fol
 	if ask(ops.PrintableName(folder.Dir) + " has the migrations of " + users[0].Name + ". Use them for " + d.Name + " too?") {
 		return folder
 	}
-	return s.chooseMigrations(s.askForRepository(ctx, "Your application's repository, or the folder of its migrations"), nil)
+	return s.askForOtherMigrations(ctx)
+}
+
+func (s *setupRun) askForOtherMigrations(ctx context.Context) migrate.Folder {
+	s.wantsMigrations = true
+	const question = "Your application's repository, or the folder of its migrations"
+	return s.chooseMigrations(s.askForRepository(ctx, question), nil)
 }
 
 // chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
@@ -124,9 +140,7 @@ func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.F
 
 // keepKnownGitToken stores the token of the environment, unless somebody has typed another one.
 func (s *setupRun) keepKnownGitToken() {
-	if s.newSecrets[gitTokenVariable] == "" {
-		s.keepSecret(gitTokenVariable, s.readKnownSecret(gitTokenVariable))
-	}
+	s.keepSecret(gitTokenVariable, s.readKnownSecret(gitTokenVariable))
 }
 
 // addPostponedGitToken is for a repository that an earlier run has configured.
@@ -208,26 +222,28 @@ func (s *setupRun) newRepositoryConfig(address string) gitrepo.Config {
 	return gitrepo.Config{URL: address, Token: s.readKnownSecret(gitTokenVariable), Key: s.readKnownSecret(gitKeyVariable)}
 }
 
-// askForBranch returns "" for the default branch. dbbot does not start while a configured branch is missing.
-func (s *setupRun) askForBranch(ctx context.Context, address, environment string) string {
-	if s.isUnattended {
-		return s.readKnownSecret(stagingBranchVariable).Reveal()
-	}
-
+// tryBranch matters because dbbot does not start while a configured branch is missing.
+func (s *setupRun) tryBranch(ctx context.Context, address, branch string) error {
 	settings := s.newRepositoryConfig(address)
+	settings.Branch = branch
+	return gitrepo.New(settings).CopyFiles(ctx, os.TempDir(), func(string) bool { return false })
+}
+
+// askForBranch returns "" for the default branch.
+func (s *setupRun) askForBranch(ctx context.Context, address string) string {
 	for {
-		settings.Branch, _ = s.prompt.readLine("Which git branch has the migrations for " + environment + "? (Enter: the default branch)")
-		if settings.Branch == "" {
+		branch, _ := s.prompt.readLine("Which git branch has the migrations? (Enter: the default branch)")
+		if branch == "" {
 			return ""
 		}
 
-		err := gitrepo.New(settings).CopyFiles(ctx, os.TempDir(), func(string) bool { return false })
+		err := s.tryBranch(ctx, address, branch)
 		if err == nil {
-			return settings.Branch
+			return branch
 		}
 		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the branch."))
 		if s.prompt.askNoYes("Use it anyway?") {
-			return settings.Branch
+			return branch
 		}
 	}
 }
@@ -248,7 +264,8 @@ func (s *setupRun) copyProjectFiles(ctx context.Context, address, dir string) (i
 			return false
 		}
 		fmt.Fprintln(s.process.Stderr, ops.ErrorMessage(err, "dbbot could not read the repository."))
-		settings.Token = s.prompt.onlyAtTerminal().readSecret("At GitHub, a token needs Contents: read, and for releases also Commit statuses: write.\n" +
+		settings.Token = s.prompt.onlyAtTerminal().readSecret("At GitHub, a token needs Contents: read. " +
+			"Releases also need Commit statuses:\nwrite, and comments Pull requests: write.\n" +
 			"A token that can read the repository (Enter: later)")
 		if settings.Token == "" {
 			return false

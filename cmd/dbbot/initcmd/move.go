@@ -133,7 +133,7 @@ func (s *setupRun) replaceUnsuitableRoles(d *databaseSetup, plan rolePlan) error
 		mayBeReplaced := d.isMoved || isOwnRole(current.RoleName())
 		if fault == nil && mayBeReplaced && chosen.RoleName() != current.RoleName() {
 			addresses[duty] = plan.addresses[duty]
-			report += fmt.Sprintf("%s now has the role %s.\n", formatURLSetting(duty), ops.PrintableName(chosen.RoleName()))
+			report += formatURLSetting(duty) + " now has the role " + ops.PrintableName(chosen.RoleName()) + ".\n"
 		} else if duty != "read" {
 			addresses[duty] = url.Reveal() // its variable may be shared with a duty that changes
 		}
@@ -180,7 +180,7 @@ func (s *setupRun) restoreRoles(ctx context.Context, d databaseSetup, plan roleP
 		s.switchToAdministrator(ctx, &d)
 	}
 
-	if len(plan.required)+len(plan.grants) > 0 {
+	if plan.hasStatements() {
 		if err := s.createRolesOrWriteScript(ctx, d, plan); err != nil || s.remainingTask != "" {
 			return err
 		}

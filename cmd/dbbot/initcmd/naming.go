@@ -3,10 +3,13 @@ package initcmd
 import (
 	"cmp"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 const (
@@ -17,42 +20,58 @@ const (
 
 const nameRule = "Use up to 63 characters: lower-case letters, digits, _ . and -"
 
-// chooseEnvironment has no default for Enter, because an address in a file often belongs to another environment than people expect.
-// If nobody answers, the environment is production, for which dbbot is most careful.
-func (s *setupRun) chooseEnvironment() string {
-	if s.Environment != "" || !s.process.IsInteractive {
-		return cmp.Or(s.Environment, production)
-	}
-
-	environments := []string{production, staging, development}
-	for {
-		answer, isAnswered := s.prompt.readLine("Which environment is this database: production, staging or development?")
-		if !isAnswered {
-			return production
-		}
-		for _, environment := range environments {
+// askForEnvironment accepts the beginning of a name.
+func (s *setupRun) askForEnvironment(current string) string {
+	complete := func(answer string) string {
+		for _, environment := range []string{production, staging, development} {
 			if answer != "" && strings.HasPrefix(environment, strings.ToLower(answer)) {
 				return environment
 			}
 		}
-		fmt.Fprintln(s.process.Stderr, "Type one of the three. For another name, run dbbot init --environment NAME.")
+		return ""
 	}
+
+	question := "Which environment: production, staging or development? (Enter: " + current + ")"
+	answer := s.prompt.askUntilValid(question, func(answer string) string {
+		if complete(answer) == "" {
+			return "Type one of the three. For another name, run dbbot init --environment NAME."
+		}
+		return ""
+	})
+	return cmp.Or(complete(answer), current)
 }
 
-func (s *setupRun) askForName(suggestion string) string {
+// providerDatabaseNames are the same in each project at Neon and Supabase.
+var providerDatabaseNames = []string{"neondb", "postgres"}
+
+// suggestName returns the name of the database. At a terminal, where people see and can change it, the repository's
+// name replaces one that says nothing, and a taken name gets a number.
+func (s *setupRun) suggestName(d databaseSetup, folder migrate.Folder) string {
+	name := config.SuggestDatabaseName(d.ownerURL)
 	if !s.process.IsInteractive {
-		return suggestion
+		return name
 	}
 
-	for {
-		answer, isAnswered := s.prompt.readLine("Which name do people type for it, as in /db status NAME? (Enter: " + suggestion + ")")
-		name := cmp.Or(answer, suggestion)
-		problem := s.findNameProblem(name)
-		if problem == "" || !isAnswered {
-			return name
+	if folder.Repository != nil && slices.Contains(providerDatabaseNames, name) {
+		ofRepository := strings.ToLower(strings.TrimSuffix(path.Base(folder.Repository.Address()), ".git"))
+		if s.findNameProblem(ofRepository) == "" {
+			return ofRepository
 		}
-		fmt.Fprintln(s.process.Stderr, problem)
 	}
+	return s.findFreeName(name)
+}
+
+func (s *setupRun) findFreeName(wanted string) string {
+	name := wanted
+	for number := 2; s.cfg.Database(name).Name != ""; number++ {
+		name = fmt.Sprintf("%s-%d", wanted, number)
+	}
+	return name
+}
+
+func (s *setupRun) askForName(current string) string {
+	question := "Which name do people type, as in /db status NAME? (Enter: " + current + ")"
+	return cmp.Or(s.prompt.askUntilValid(question, s.findNameProblem), current)
 }
 
 // findNameProblem returns why a database cannot get this name, or "".

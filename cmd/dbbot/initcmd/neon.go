@@ -20,15 +20,27 @@ const neonKeyVariable = "NEON_API_KEY"
 type neonIdentity struct {
 	isNeon              bool
 	projectID, branchID string
+	host                string
 }
 
-// offerNeonAPI sets the provider of each database at Neon. dbbot works without it, so init goes on after an error.
-func (s *setupRun) offerNeonAPI(ctx context.Context) error {
+// addNeonAPIIfKeyIsKnown asks nothing, because the menu offers that.
+func (s *setupRun) addNeonAPIIfKeyIsKnown(ctx context.Context) error {
+	return s.addNeonAPI(ctx, s.prompt.silence())
+}
+
+func (s *setupRun) hasNeonWithoutAPI(ctx context.Context) bool {
+	return slices.ContainsFunc(s.listDatabases(), func(d databaseSetup) bool {
+		return d.Provider == "" && readNeonIdentity(ctx, d).isNeon
+	})
+}
+
+// addNeonAPI sets the provider of each database at Neon. dbbot works without it, so init goes on after an error.
+func (s *setupRun) addNeonAPI(ctx context.Context, prompt prompter) error {
 	if s.NeonAPI != "" && !config.IsSafeForToken(s.NeonAPI) {
 		return terminal.NewUsageError("--neon-api would send the key unencrypted.", "Use an address with https://.")
 	}
 
-	for _, d := range s.databases {
+	for _, d := range s.listDatabases() {
 		if d.Provider != "" {
 			continue
 		}
@@ -37,7 +49,10 @@ func (s *setupRun) offerNeonAPI(ctx context.Context) error {
 			continue
 		}
 
-		provider, key := s.askForNeonKey(ctx, d, identity)
+		provider, key := s.askForNeonKey(ctx, prompt, d.Name, identity)
+		if key == "" && s.process.IsInteractive {
+			return nil
+		}
 		if key == "" {
 			fmt.Fprintf(s.process.Stderr, "Without Neon's API key, %s gets no restore points and no alarms. "+
 				"To add it, set %s and run dbbot init again.\n", d.Name, neonKeyVariable)
@@ -58,6 +73,12 @@ func (s *setupRun) offerNeonAPI(ctx context.Context) error {
 
 // readNeonIdentity returns the zero value for a server that does not answer. dbbot check reports that server.
 func readNeonIdentity(ctx context.Context, d databaseSetup) (identity neonIdentity) {
+	d, err := d.withAnyLogin()
+	if err != nil {
+		return identity
+	}
+	identity.host = d.owner.WithoutPooler().Host
+
 	const sql = `SELECT coalesce(pg_catalog.current_setting('neon.timeline_id', true), '') <> '',
 		coalesce(pg_catalog.current_setting('neon.project_id', true), ''), coalesce(pg_catalog.current_setting('neon.branch_id', true), '')`
 	_ = d.queryRowAsOwner(ctx, sql, &identity.isNeon, &identity.projectID, &identity.branchID)
@@ -65,11 +86,12 @@ func readNeonIdentity(ctx context.Context, d databaseSetup) (identity neonIdenti
 }
 
 // askForNeonKey returns the setting provider, and a key that can read the project. The key is empty if there is none.
-func (s *setupRun) askForNeonKey(ctx context.Context, d databaseSetup, identity neonIdentity) (provider string, _ ops.Secret) {
-	prompt := s.prompt.onlyAtTerminal()
+func (s *setupRun) askForNeonKey(
+	ctx context.Context, prompt prompter, name string, identity neonIdentity,
+) (provider string, _ ops.Secret) {
 	for key := s.cfg.Platform.Neon.Token; ; key = "" {
 		if key == "" {
-			key = prompt.readSecret("Neon's API key for the project of " + d.Name + ", for restore points and alarms (Enter: later)")
+			key = prompt.readSecret("Neon's API key for the project of " + name + " (Enter: later)")
 		}
 		project := identity.projectID
 		if key != "" && project == "" {
@@ -80,7 +102,7 @@ func (s *setupRun) askForNeonKey(ctx context.Context, d databaseSetup, identity 
 		}
 
 		settings := neon.Config{
-			APIURL: cmp.Or(s.cfg.Platform.Neon.API, s.NeonAPI), Token: key, ProjectID: project, Host: d.owner.WithoutPooler().Host,
+			APIURL: cmp.Or(s.cfg.Platform.Neon.API, s.NeonAPI), Token: key, ProjectID: project, Host: identity.host,
 		}
 		branch, err := neon.New(settings).FindBranchName(ctx, identity.branchID)
 		if err == nil {

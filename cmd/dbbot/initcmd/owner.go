@@ -111,11 +111,12 @@ func (ds databaseSetup) withPassword(role, password string) databaseSetup {
 
 // switchToAdministrator asks for another login if the present one cannot create roles. It reports whether d has changed.
 func (s *setupRun) switchToAdministrator(ctx context.Context, d *databaseSetup) (hasSwitched bool) {
-	for s.process.IsInteractive && d.lacksRightToCreateRoles(ctx) {
+	for s.process.IsInteractive && d.roleDecision != rolesWrittenToScript && d.lacksRightToCreateRoles(ctx) {
 		dsn := s.askForAddress(ctx, ops.PrintableName(d.owner.RoleName())+" cannot create roles.\n"+
 			"An administrator's address, such as that of postgres (Enter: none)")
 		address, err := parseOwnerAddress(dsn)
 		if dsn == "" || err != nil {
+			d.roleDecision = rolesWrittenToScript
 			break
 		}
 		if config.ServerKey(address) != config.ServerKey(d.owner) {

@@ -65,19 +65,22 @@ func TestInitAsksForAdministratorIfLoginCannotChangeRoles(t *testing.T) {
 			server := hosted.StartOwn(t)
 			clustertest.Exec(t, server.SuperuserURL(), "CREATE DATABASE trial OWNER app")
 			administrator, staging := server.Cluster.URL("postgres"), server.Cluster.URLWithLogin("app", hosted.Password, "trial")
-			in, _ := newInstaller(t, server.OwnerURL())
+			in, slack := newInstaller(t, server.OwnerURL())
+			in.addSlackTokens(slack)
 			runInit := func(answers []string, flags ...string) {
 				programtest.RunAtTerminal(t, in.vars, replies(answers...), append([]string{"init", in.dir, "--migrations", in.app}, flags...)...)
 			}
 
-			answers := []string{question, server.OwnerURL(), question, administrator, "in shop now, as postgres", ""}
+			answers := []string{question, server.OwnerURL(), question, administrator, summaryQuestion, ""}
 			if stagingRun == "same run" {
-				answers = append(answers, "To add staging", staging, "Which name", "", "in trial now, as postgres", "")
+				answers = append(answers, menuQuestion, "staging",
+					"The address of staging", staging, summaryQuestion, "")
 			}
-			runInit(answers, "--name", "shop", "--environment", "production", "--backups", t.TempDir())
+			runInit(answers, "--name", "shop", "--environment", "production", "--backups", t.TempDir(),
+				"--lead", "lee, mia", "--channel", "orders")
 			if stagingRun == "later run" {
 				in.vars["DIRECT_URL"] = staging
-				answers = []string{"store backups", "", question, administrator, "in trial now, as postgres", ""}
+				answers = []string{"store backups", "", question, administrator, summaryQuestion, ""}
 				runInit(answers, "--name", "shop-staging", "--environment", "staging")
 			}
 

@@ -49,36 +49,8 @@ func matchNames(names, ids []string, flag string) (chosen []int, problem string)
 	return chosen, ""
 }
 
-// chooseLeads asks again if somebody does not want a single approver after all.
-func (s *setupRun) chooseLeads(people []ops.Person) ([]ops.Person, error) {
-	if s.Lead != "" {
-		return findPeople(people, s.Lead)
-	}
-
-	for {
-		chosen := s.prompt.chooseFromList("Who can approve changes? Nobody can approve their own requests, so enter at least two people, "+
-			"with commas (Enter: decide later)", listNames(people))
-		leads := ops.Map(chosen, func(i int) ops.Person { return people[i] })
-		if len(leads) != 1 || len(people) == 1 {
-			return leads, nil
-		}
-		question := "Without break_glass, nobody could approve the changes of " + ops.PrintableName(leads[0].Name) + ". Choose again?"
-		if s.BreakGlass || !s.prompt.onlyAtTerminal().askYesNo(question) {
-			return leads, nil
-		}
-	}
-}
-
-func (s *setupRun) chooseOperator(people []ops.Person, firstLead ops.Person) (ops.Person, error) {
-	chosen, err := findPeople(people, s.Operator)
-	if s.Operator == "" {
-		question := "Whom should people ask for help with dbbot? (Enter: " + ops.PrintableName(firstLead.Name) + ")"
-		chosen = ops.Map(s.prompt.onlyAtTerminal().chooseFromList(question, listNames(people)), func(i int) ops.Person { return people[i] })
-	}
-	if len(chosen) == 0 {
-		return firstLead, err
-	}
-	return chosen[0], nil
+func (s *setupRun) askForPeople(question string, people []ops.Person) []ops.Person {
+	return ops.Map(s.prompt.chooseFromList(question, listNames(people)), func(i int) ops.Person { return people[i] })
 }
 
 // addNamedPeople applies --lead and --operator to an existing policy.

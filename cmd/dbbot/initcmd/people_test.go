@@ -57,10 +57,11 @@ func TestInitAsksForNeonKeyUntilOneWorks(t *testing.T) {
 	neon := &emulator.Neon{Token: "the right key", Project: hosted.NeonProject}
 	site := httptest.NewServer(neon)
 	defer site.Close()
-	in, _ := newInstaller(t, hosted.StartNeon(t).OwnerURL())
+	in, slack := newInstaller(t, hosted.StartNeon(t).OwnerURL())
+	in.addSlackTokens(slack)
 
 	programtest.RunAtTerminal(t, in.vars, replies(
-		"Which environment", "production", "Which name", "shop", "store backups", "", "Create the role", "", "To add staging", "",
+		"store backups", "", "Who can approve", "", summaryQuestion, "", menuQuestion, "neon",
 		"Neon's API key", "wrong", "Neon's API key", "NEON_API_KEY="+neon.Token,
 	), "init", in.dir, "--migrations", in.app, "--neon-api", site.URL)
 	expectParts(t, in.readFile(t, "dbbot.yml"), `provider: "neon://`+hosted.NeonProject+`/main"`)

@@ -2,15 +2,13 @@ package initcmd
 
 import (
 	"context"
-	"maps"
+	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
-	"github.com/dbbot/dbbot/cmd/dbbot/services"
-	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/policy"
 )
 
 // defaultPolicyEntry lets everybody request everything, so that people get a card for a lead instead of a refusal. Leads need no
@@ -36,10 +34,13 @@ func relaxedPolicyEntry(environment string) string {
 `
 }
 
+func isForTests(d config.Database) bool {
+	return d.Environment == staging || d.Environment == development
+}
+
 // addRelaxedPolicyEntry adds the entry for a database's environment. It leaves a policy alone that somebody has changed.
 func addRelaxedPolicyEntry(text string, d config.Database) string {
-	isForTests := d.Environment == staging || d.Environment == development
-	if !isForTests || !hasDefaultPolicyEntry(text) || strings.Contains(text, "environments: ["+d.Environment+"]") {
+	if !isForTests(d) || !hasDefaultPolicyEntry(text) || strings.Contains(text, "environments: ["+d.Environment+"]") {
 		return text
 	}
 	firstLine, _, _ := strings.Cut(defaultPolicyEntry, "\n")
@@ -50,73 +51,65 @@ func hasDefaultPolicyEntry(text string) bool {
 	return strings.Contains(strings.ReplaceAll(text, ", break_glass: true", ""), defaultPolicyEntry)
 }
 
-// choosePeopleAndChannel writes the first policy. Later, it only applies --lead and --operator.
-func (s *setupRun) choosePeopleAndChannel(ctx context.Context) error {
-	hasFlags := s.Lead != "" || s.Operator != ""
-	if s.cfg.Policy != nil && !hasFlags || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
+func (s *setupRun) findRule(d config.Database, risk ops.Risk) policy.Rule {
+	return s.cfg.EffectivePolicy().Rule(risk, d.Target())
+}
+
+// breakGlassRule is a rule in which an approver needs the approval of another one.
+type breakGlassRule struct {
+	risk      ops.Risk
+	path      string
+	isOn      bool
+	isOfLeads bool
+}
+
+func (s *setupRun) listBreakGlassRules(d config.Database) (rules []breakGlassRule) {
+	for _, risk := range []ops.Risk{ops.RiskChange, ops.RiskDestroy} {
+		if required := s.findRule(d, risk).Approve; required != nil && !required.Alone {
+			rules = append(rules, breakGlassRule{
+				risk: risk, path: s.rulePath(d, risk) + ".approve.break_glass",
+				isOn: required.BreakGlass, isOfLeads: slices.Contains(required.By, leadsGroup),
+			})
+		}
+	}
+	return rules
+}
+
+func (s *setupRun) listBreakGlassRulesOfLeads(d config.Database) []breakGlassRule {
+	return ops.Filter(s.listBreakGlassRules(d), func(rule breakGlassRule) bool { return rule.isOfLeads })
+}
+
+// listAllBreakGlassRules returns the rules of the leads. If the policy calls its approvers differently,
+// it returns theirs.
+func (s *setupRun) listAllBreakGlassRules() []breakGlassRule {
+	if rules := slices.Concat(ops.Map(s.cfg.Databases, s.listBreakGlassRulesOfLeads)...); len(rules) > 0 {
+		return rules
+	}
+	return slices.Concat(ops.Map(s.cfg.Databases, s.listBreakGlassRules)...)
+}
+
+func (s *setupRun) listMissingBreakGlassPaths() []string {
+	rules := ops.Filter(s.listAllBreakGlassRules(), func(rule breakGlassRule) bool { return !rule.isOn })
+	return ops.Map(rules, func(rule breakGlassRule) string { return rule.path })
+}
+
+func (s *setupRun) isBreakGlassOn() bool {
+	return len(s.listAllBreakGlassRules()) > 0 && len(s.listMissingBreakGlassPaths()) == 0
+}
+
+func (s *setupRun) writeBreakGlass() error {
+	return s.writeSettings("true", s.listMissingBreakGlassPaths()...)
+}
+
+func (s *setupRun) turnOnBreakGlass(context.Context) error {
+	if len(s.listAllBreakGlassRules()) == 0 {
+		fmt.Fprintln(s.process.Stderr, "Break glass stays off, because no rule of the policy needs another approver.")
 		return nil
 	}
-	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
-	if err != nil {
-		return err
-	}
-	people, err := client.ListFullMembers(ctx)
-	if err != nil {
+	if err := s.writeBreakGlass(); err != nil {
 		return err
 	}
 
-	if s.cfg.Policy != nil {
-		return s.addNamedPeople(people)
-	}
-	return s.writeFirstPolicy(ctx, client, people)
-}
-
-func (s *setupRun) writeFirstPolicy(ctx context.Context, client *slack.Client, people []ops.Person) error {
-	leads, err := s.chooseLeads(people)
-	if err != nil || len(leads) == 0 {
-		return err
-	}
-	ids := ops.Map(leads, func(lead ops.Person) string { return lead.ID.User })
-	text := appendSection(s.configText, "groups:\n  leads: {users: ["+strings.Join(ids, ", ")+"]}\npolicy:\n"+defaultPolicyEntry)
-	for _, d := range s.cfg.Databases {
-		text = addRelaxedPolicyEntry(text, d)
-	}
-
-	if s.cfg.Slack.Channel == "" && !strings.Contains(s.configText, "\nslack:") {
-		channel, err := s.chooseChannel(ctx, client, s.Channel)
-		if err != nil {
-			return err
-		}
-		if channel != "" {
-			text += "slack: {channel: " + channel + "}\n"
-		}
-	}
-
-	operator, err := s.chooseOperator(people, leads[0])
-	if err != nil {
-		return err
-	}
-	s.hasWrittenPolicy = true
-	return s.writeEdit(setSetting(text, "operator", operator.ID.User))
-}
-
-// chooseChannel returns a channel's id, or "".
-func (s *setupRun) chooseChannel(ctx context.Context, client *slack.Client, flag string) (string, error) {
-	channels, err := client.ListChannelIDs(ctx)
-	if err != nil {
-		return "", err
-	}
-
-	names := slices.Sorted(maps.Keys(channels))
-	chosen, problem := matchNames(names, ops.Map(names, func(name string) string { return channels[name] }), flag)
-	if problem != "" {
-		return "", terminal.NewUsageError(problem+" among the channels.", "Name a public channel, or invite dbbot to a private one.")
-	}
-	if flag == "" {
-		chosen = s.prompt.chooseFromList("In which channel should dbbot post alarms, backups and merged migrations? (Enter: none)", names)
-	}
-	if len(chosen) == 0 {
-		return "", nil
-	}
-	return channels[names[chosen[0]]], nil
+	fmt.Fprintln(s.process.Stdout, "Break glass is on.")
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -28,6 +29,11 @@ type prompter struct {
 // onlyAtTerminal is for the questions that are not in the fixed order of piped answers.
 func (p prompter) onlyAtTerminal() prompter {
 	p.isSilent = p.isSilent || !p.process.IsInteractive
+	return p
+}
+
+func (p prompter) silence() prompter {
+	p.isSilent = true
 	return p
 }
 
@@ -63,6 +69,53 @@ func (p prompter) readLine(question string) (typed string, isAnswered bool) {
 	return p.ask(question, func() (string, error) { return p.input.ReadString('\n') })
 }
 
+// askUntilValid repeats a question while findProblem returns a text. It returns "" for Enter.
+func (p prompter) askUntilValid(question string, findProblem func(answer string) string) string {
+	for {
+		answer, _ := p.readLine(question)
+		if answer == "" {
+			return ""
+		}
+
+		problem := findProblem(answer)
+		if problem == "" {
+			return answer
+		}
+		fmt.Fprintln(p.process.Stderr, problem)
+	}
+}
+
+func (p prompter) askForNumber(question string, current, lowest, highest int) int {
+	answer := p.askUntilValid(fmt.Sprintf("%s (Enter: %d)", question, current), func(answer string) string {
+		if number, err := strconv.Atoi(answer); err != nil || number < lowest || number > highest {
+			return fmt.Sprintf("Type a number from %d to %d.", lowest, highest)
+		}
+		return ""
+	})
+
+	if number, err := strconv.Atoi(answer); err == nil {
+		return number
+	}
+	return current
+}
+
+// printRow wraps the text below its own beginning. A row with the number 0 cannot be chosen.
+func (p prompter) printRow(number int, label, text string) {
+	start := fmt.Sprintf("%4d  %-12s  ", number, label)
+	if number == 0 {
+		start = fmt.Sprintf("%4s  %-12s  ", "", label)
+	}
+	fmt.Fprintln(p.process.Stderr, start+cli.WrapText(text, strings.Repeat(" ", len(start))))
+}
+
+func (p prompter) printParagraph(text string) { fmt.Fprintln(p.process.Stderr, cli.WrapText(text, "")) }
+
+func isYes(answer string) bool { return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer)) }
+
+func isNo(answer string) bool {
+	return slices.Contains([]string{"n", "no", "q", "quit"}, strings.ToLower(answer))
+}
+
 // askYesNo asks a question to which Enter means yes, and the end of the input means no.
 func (p prompter) askYesNo(question string) bool {
 	answer, isAnswered := p.readLine(question + " [Y/n]")
@@ -75,12 +128,16 @@ func (p prompter) askNoYes(question string) bool {
 	return strings.HasPrefix(strings.ToLower(answer), "y")
 }
 
-// readSecret hides the answer while somebody types it.
 func (p prompter) readSecret(question string) ops.Secret {
+	return ops.Secret(unwrapPastedValue(p.readHidden(question)))
+}
+
+// readHidden hides the answer while somebody types it.
+func (p prompter) readHidden(question string) string {
 	input, isFile := p.process.Stdin.(*os.File)
 	if !isFile || !term.IsTerminal(int(input.Fd())) {
 		answer, _ := p.readLine(question)
-		return ops.Secret(unwrapPastedValue(answer))
+		return answer
 	}
 
 	descriptor := int(input.Fd())
@@ -91,7 +148,22 @@ func (p prompter) readSecret(question string) ops.Secret {
 		secret, err := term.ReadPassword(descriptor)
 		return string(secret), err
 	})
-	return ops.Secret(unwrapPastedValue(answer))
+	return answer
+}
+
+// readTwoSecrets is for the parts of a login. The second is empty if somebody has pasted only one.
+func (p prompter) readTwoSecrets(question string) (first, second ops.Secret) {
+	return splitSecrets(p.readHidden(question))
+}
+
+// secretPartPattern matches a value, also with its variable. A key of Azure ends with =.
+var secretPartPattern = lazyregexp.New(`(?:export +)?(?:A(?:WS|ZURE)_[A-Z_]+ *= *)?["']?([^\s"',;:]+)`)
+
+func splitSecrets(pasted string) (first, second ops.Secret) {
+	matches := secretPartPattern.FindAllStringSubmatch(pasted, 2)
+	parts := ops.Map(matches, func(match []string) string { return match[1] })
+	parts = append(parts, "", "")
+	return ops.Secret(parts[0]), ops.Secret(parts[1])
 }
 
 // pastedValuePattern matches the forms in which services and .env files offer a value: NAME=…, psql … and quotation marks.
@@ -160,8 +232,14 @@ func parseChosenNames(names []string, answer string) (chosen []int, problem stri
 	return chosen, ""
 }
 
+var numberListPattern = lazyregexp.New(`^\d{1,2}(?: +\d{1,2})+$`)
+
 // splitNames returns the names in lower case.
 func splitNames(answer string) []string {
+	if numberListPattern.MatchString(answer) {
+		return splitList(answer)
+	}
+
 	words := strings.Split(nameSeparatorPattern.ReplaceAllString(answer, ","), ",")
 	words = ops.Map(words, func(word string) string { return strings.ToLower(strings.Trim(word, " \t@#")) })
 	return ops.Filter(words, func(word string) bool { return word != "" })

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -17,44 +18,103 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// offerQueries offers /db query for each database of this run. dbbot works without it, so init goes on after an error, unless
-// --query has asked for it.
-func (s *setupRun) offerQueries(ctx context.Context) error {
+// queryChoices apply to all databases for which somebody turns queries on.
+type queryChoices struct {
+	groups        []string // only where the policy allows nobody yet
+	hiddenColumns []string // only where the configuration hides none yet
+}
+
+func lacksQueries(d config.Database) bool { return d.QueryURL == "" }
+
+func (s *setupRun) listQueryGroups(d config.Database) []string {
+	return s.findRule(d, policy.QueryRows).Allow
+}
+
+// addQueries asks each question once, for all databases.
+func (s *setupRun) addQueries(ctx context.Context) error {
 	if s.cfg.Policy == nil || s.remainingTask != "" {
-		if s.Query != "" {
-			fmt.Fprintln(s.process.Stderr, "/db query stays off until dbbot has its roles and its approvers.")
-		}
+		fmt.Fprintln(s.process.Stderr, "/db query stays off until dbbot has its roles and its approvers.")
 		return nil
 	}
 
-	for _, d := range s.databases {
-		question := "Turn on /db query for " + d.Name + "? People can then read rows, which pass through Slack."
-		switch {
-		case d.QueryURL != "":
-		case s.Query != "":
-			if err := s.turnOnQueries(ctx, d); err != nil {
-				return err
-			}
-		case s.prompt.onlyAtTerminal().askNoYes(question):
-			terminal.PrintError(s.process.Stderr, s.turnOnQueries(ctx, d))
+	databases := s.chooseDatabases(s.filterDatabases(lacksQueries))
+	choices, err := s.askForQueryChoices(databases)
+	if err != nil {
+		return err
+	}
+	for _, d := range databases {
+		if err := s.requireOwner(ctx, &d); err != nil {
+			return err
+		}
+		if err := s.turnOnQueries(ctx, d, choices); err != nil {
+			return err
 		}
 	}
-	if s.Query == "" && !s.process.IsInteractive && s.databases[0].QueryURL == "" {
-		fmt.Fprintln(s.process.Stderr, "/db query is off. To let people read rows, add --query with their group, such as --query leads.")
+
+	const question = "Can they also get rows as a CSV file? Slack keeps such files."
+	if s.Query != "" || !s.prompt.onlyAtTerminal().askNoYes(question) {
+		return nil
+	}
+	return s.allowExports(databases)
+}
+
+func (s *setupRun) askForQueryChoices(databases []databaseSetup) (choices queryChoices, err error) {
+	if slices.ContainsFunc(databases, func(d databaseSetup) bool { return len(s.listQueryGroups(d.Database)) == 0 }) {
+		if choices.groups, err = s.chooseQueryGroups(); err != nil {
+			return choices, err
+		}
+	}
+	if slices.ContainsFunc(databases, func(d databaseSetup) bool { return len(d.Hide) == 0 }) {
+		choices.hiddenColumns = s.chooseHiddenColumns()
+	}
+	return choices, nil
+}
+
+func (s *setupRun) lacksExports(d config.Database) bool {
+	return !lacksQueries(d) && len(s.listQueryGroups(d)) > 0 && len(s.findRule(d, policy.ExportRows).Allow) == 0
+}
+
+func (s *setupRun) addExports(context.Context) error {
+	if len(s.filterDatabases(lacksQueries)) == len(s.databases) {
+		return terminal.NewUsageError("--export needs /db query.", "Add --query with a group, such as --query leads.")
+	}
+	return s.allowExports(s.chooseDatabases(s.filterDatabases(s.lacksExports)))
+}
+
+// allowExports allows them for the groups that can query.
+func (s *setupRun) allowExports(databases []databaseSetup) error {
+	for _, d := range databases {
+		if !s.lacksExports(s.cfg.Database(d.Name)) { // it may share its rules with an earlier one
+			continue
+		}
+
+		groups := s.listQueryGroups(d.Database)
+		if err := s.writeEdit(s.allowGroups(d.Database, policy.ExportRows, groups)); err != nil {
+			return err
+		}
+		fmt.Fprintf(s.process.Stderr, "CSV files of %s are on for %s.\n", d.Name, ops.JoinNames(groups, len(groups)))
 	}
 	return nil
 }
 
+// allowGroups returns the configuration's text with that rule.
+func (s *setupRun) allowGroups(d config.Database, rule ops.Risk, groups []string) (string, error) {
+	return setSetting(s.configText, s.rulePath(d, rule)+".allow", "["+strings.Join(groups, ", ")+"]")
+}
+
 // turnOnQueries writes the settings only after the role exists, and creates the role only if the settings are valid.
-func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup) error {
-	text, err := s.askForQueryRule(d)
-	if err != nil {
+func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup, choices queryChoices) (err error) {
+	text := s.configText
+	if allowed := s.listQueryGroups(d.Database); len(allowed) > 0 {
+		fmt.Fprintln(s.process.Stderr, "The policy allows queries for "+ops.JoinNames(allowed, len(allowed))+".")
+	} else if text, err = s.allowGroups(d.Database, policy.QueryRows, choices.groups); err != nil {
 		return err
 	}
+
 	variable := s.secretVariableName(d.Database, "QUERY_URL")
 	settings := "query_url: ${" + variable + "}\n"
-	if len(d.Hide) == 0 {
-		settings += s.askForHiddenColumns()
+	if len(d.Hide) == 0 && len(choices.hiddenColumns) > 0 {
+		settings += "hide: [" + strings.Join(ops.Map(choices.hiddenColumns, strconv.Quote), ", ") + "]\n"
 	}
 	text = insertDatabaseSettings(text, d.Database, settings)
 
@@ -64,6 +124,7 @@ func (s *setupRun) turnOnQueries(ctx context.Context, d databaseSetup) error {
 	}
 	role := roles["query"]
 	if !role.exists {
+		s.reuseAdministrator(ctx, &d)
 		s.switchToAdministrator(ctx, &d)
 	}
 	secrets := map[string]string{variable: d.urlForRole(role.name, role.password)}
@@ -89,51 +150,38 @@ func newManualQuerySetupError(cause error) error {
 	}
 }
 
-// askForQueryRule returns the configuration's text with a rule that lets somebody query the database.
-func (s *setupRun) askForQueryRule(d databaseSetup) (string, error) {
-	if allowed := s.findRule(d.Database, policy.QueryRows).Allow; len(allowed) > 0 {
-		fmt.Fprintln(s.process.Stderr, "The policy allows queries for "+ops.JoinNames(allowed, len(allowed))+".")
-		return s.configText, nil
-	}
-
+func (s *setupRun) chooseQueryGroups() ([]string, error) {
 	groups := s.listGroups()
 	chosen, problem := parseChosenNames(groups, s.Query)
 	if problem != "" {
-		return "", terminal.NewUsageError(problem+" in --query.", "Name "+policy.JoinWithOr(groups)+".")
+		return nil, terminal.NewUsageError(problem+" in --query.", "Name "+policy.JoinWithOr(groups)+".")
 	}
 	if s.Query == "" {
-		chosen = s.prompt.chooseFromList("Who can read rows? (Enter: nobody)", groups)
+		chosen = s.prompt.chooseFromList("Who can read rows? They pass through Slack. (Enter: nobody)", groups)
 	}
 	if len(chosen) == 0 {
-		return "", &ops.Error{Message: "/db query stays off."}
+		return nil, &ops.Error{Message: "/db query stays off."}
 	}
-
-	allowed := ops.Map(chosen, func(i int) string { return groups[i] })
-	return setSetting(s.configText, s.rulePath(d.Database, policy.QueryRows)+".allow", "["+strings.Join(allowed, ", ")+"]")
+	return ops.Map(chosen, func(i int) string { return groups[i] }), nil
 }
 
 func (s *setupRun) listGroups() []string {
 	return append(slices.Sorted(maps.Keys(s.cfg.Groups)), policy.Everyone)
 }
 
-// askForHiddenColumns returns the setting hide, or "".
-func (s *setupRun) askForHiddenColumns() string {
-	answer := s.Hide
-	for {
-		if s.Hide == "" {
-			answer, _ = s.prompt.onlyAtTerminal().readLine("Columns named like a password, token or key stay hidden.\n" +
-				"Which others, such as users.email, *.phone? (Enter: none)")
-		}
-
-		columns, areValid := parseColumns(answer)
-		switch {
-		case len(columns) == 0:
-			return ""
-		case areValid || s.Hide != "": // Run has checked the flag
-			return "hide: [" + strings.Join(ops.Map(columns, strconv.Quote), ", ") + "]\n"
-		}
-		fmt.Fprintln(s.process.Stderr, columnRule)
+func (s *setupRun) chooseHiddenColumns() []string {
+	if s.Hide != "" { // Run has checked the flag
+		return splitList(s.Hide)
 	}
+
+	const question = "Columns named like a password, token or key stay hidden.\n" +
+		"Which others, such as users.email, *.phone? (Enter: none)"
+	return splitList(s.prompt.onlyAtTerminal().askUntilValid(question, func(answer string) string {
+		if _, areValid := parseColumns(answer); !areValid {
+			return columnRule
+		}
+		return ""
+	}))
 }
 
 const columnRule = "Write each column as table.column."

@@ -65,13 +65,15 @@ func (lp linkedProject) toSetting() config.VercelProject {
 	return config.VercelProject{Project: lp.ProjectID}
 }
 
-// offerReleases adds the application at Vercel that uses the production database, unless there are applications already.
-func (s *setupRun) offerReleases(ctx context.Context) error {
-	index := slices.IndexFunc(s.databases, func(d databaseSetup) bool { return d.Target().IsProduction() })
-	if index < 0 || len(s.cfg.Apps) > 0 {
-		if s.Vercel != "" {
-			fmt.Fprintln(s.process.Stderr, "--vercel has no effect: it adds only the first application, and only for a production database.")
-		}
+func (s *setupRun) canAddReleases() bool {
+	return len(s.cfg.Apps) == 0 && isProduction(s.findMainDatabase().Database)
+}
+
+// addReleases adds the application at Vercel that uses the production database, unless there are applications already.
+func (s *setupRun) addReleases(ctx context.Context) error {
+	if !s.canAddReleases() {
+		fmt.Fprintln(s.process.Stderr,
+			"--vercel has no effect: it adds only the first application, and only for a production database.")
 		return nil
 	}
 	if s.VercelAPI != "" && !config.IsSafeForToken(s.VercelAPI) {
@@ -87,11 +89,11 @@ func (s *setupRun) offerReleases(ctx context.Context) error {
 		return terminal.NewUsageError("Releases are not set up.", "Check --vercel, and set VERCEL_TOKEN to a token for that project.")
 	}
 	if token == "" {
-		fmt.Fprintln(s.process.Stderr, "Releases are not set up. To add them, run dbbot init again.")
+		fmt.Fprintln(s.process.Stderr, "Releases are not set up.")
 		return nil
 	}
 
-	database := s.databases[index].Database
+	database := s.findMainDatabase().Database
 	s.askForCommitStatusToken(database)
 	if s.VercelAPI != "" && s.cfg.Platform.Vercel.API == "" {
 		if err := s.writeSettings(formatValue(s.VercelAPI), "platform.vercel.api"); err != nil {
@@ -110,17 +112,13 @@ func (s *setupRun) chooseVercelProject() (none config.VercelProject) {
 
 	linked := findLinkedProjects()
 	sources := ops.Map(linked, func(project linkedProject) string { return project.source })
-	switch {
-	case len(linked) == 0:
-		page, _ := s.prompt.onlyAtTerminal().readLine(
-			"To set up releases, paste your project's page, such as https://vercel.com/acme/web (Enter: none)")
+	switch len(linked) {
+	case 0:
+		page, _ := s.prompt.readLine("Your project's page, such as https://vercel.com/acme/web (Enter: none)")
 		return parseVercelProject(page)
-	case !s.process.IsInteractive:
-		fmt.Fprintf(s.process.Stderr, "Found %s. To set up releases, run dbbot init at a terminal, or add --vercel.\n", ops.PrintableName(sources[0]))
-	case len(linked) == 1:
-		if s.prompt.askYesNo("Set up releases for the Vercel project in " + ops.PrintableName(sources[0]) + "?") {
-			return linked[0].toSetting()
-		}
+	case 1:
+		fmt.Fprintf(s.process.Stderr, "Found the Vercel project in %s.\n", ops.PrintableName(sources[0]))
+		return linked[0].toSetting()
 	default:
 		if chosen := s.prompt.chooseFromList("Which Vercel project should dbbot release? Type one number (Enter: none)", sources); len(chosen) == 1 {
 			return linked[chosen[0]].toSetting()
@@ -147,7 +145,7 @@ func (s *setupRun) askForVercelToken(ctx context.Context, project *config.Vercel
 	prompt, token := s.prompt.onlyAtTerminal(), services.VercelConfig(s.cfg, config.App{Vercel: project}).Token
 	for {
 		if token == "" {
-			token = prompt.readSecret("A Vercel token for this project, from https://vercel.com/account/tokens (Enter: later)")
+			token = prompt.readSecret("A Vercel token, from https://vercel.com/account/tokens (Enter: later)")
 		}
 		if token == "" {
 			return "", ""
@@ -180,7 +178,8 @@ func (s *setupRun) askForCommitStatusToken(d config.Database) {
 	}
 	if address := d.Migrations.Git.URL; strings.HasPrefix(address, gitHubPrefix) || strings.HasPrefix(address, gitHubSSHPrefix) {
 		s.keepSecret(gitTokenVariable, s.prompt.onlyAtTerminal().readSecret(
-			"To hold builds, dbbot needs a GitHub token with Contents: read and Commit statuses: write (Enter: later)"))
+			"To hold builds, dbbot needs a GitHub token with Commit statuses: write.\n"+
+				"A token for the repository (Enter: later)"))
 	}
 }
 

@@ -35,7 +35,7 @@ func (s *setupRun) findMissingRights(ctx context.Context, d databaseSetup, roles
 		hasRestoreRole := d.newStore != "" || d.RestoreURL != "" // it creates the scratch databases of rehearsals
 		wanted = append(wanted, postgres.Duty{
 			Name: "migrate", Role: roles["migrate"].name, CreatesSchema: migrations.Tool.RequiredSchema(),
-			CreatesDatabases: d.Migrations == nil && !hasRestoreRole,
+			CreatesDatabases: d.Migrations == nil && !hasRestoreRole && !d.skipsRehearsals,
 		})
 	} else if s.needsMigrateRole(d) {
 		wanted = append(wanted, postgres.Duty{Name: "migrate", Role: roles["migrate"].name})
@@ -61,6 +61,17 @@ type rolePlan struct {
 	created   []string
 	ownRole   string // the role in the owner's address, if dbbot uses it too
 }
+
+// roleDecision says who runs the statements of a plan.
+type roleDecision int
+
+const (
+	rolesUndecided roleDecision = iota
+	rolesCreatedNow
+	rolesWrittenToScript
+)
+
+func (rp rolePlan) hasStatements() bool { return len(rp.required)+len(rp.grants) > 0 }
 
 func (rp rolePlan) changesRoles() bool {
 	altersRole := func(sql string) bool { return strings.HasPrefix(sql, "ALTER ROLE") }
@@ -175,27 +186,37 @@ func setPasswordSQL(role, password string) string {
 	return fmt.Sprintf("ALTER ROLE %s PASSWORD %s;", pgx.Identifier{role}.Sanitize(), ops.QuoteLiteral(password))
 }
 
-// formatQuestion says what happens to existing roles, and asks whether to run the plan.
-func (rp rolePlan) formatQuestion(owner *connect.Address) (text string) {
-	if rp.ownRole != "" {
-		text += "dbbot also uses your role " + ops.PrintableName(rp.ownRole) + ", and keeps its password.\n"
+// describeOwnRole returns "" if dbbot uses only its own roles.
+func (rp rolePlan) describeOwnRole() string {
+	if rp.ownRole == "" {
+		return ""
 	}
+	return "dbbot also uses your role " + ops.PrintableName(rp.ownRole) + ", and keeps its password.\n"
+}
 
+func (rp rolePlan) describeStatements(owner *connect.Address) (text string) {
 	switch len(rp.created) {
 	case 0:
-		text += "Set up the existing roles"
+		text = "Set up the existing roles"
 	case 1:
-		text += "Create the role " + ops.PrintableName(rp.created[0])
+		text = "Create the role " + ops.PrintableName(rp.created[0])
 	default:
-		text += "Create the roles " + ops.JoinNames(rp.created, len(rp.created))
+		text = "Create the roles " + ops.JoinNames(rp.created, len(rp.created))
 	}
-	return text + " in " + ops.PrintableName(owner.Database) + " now, as " + ops.PrintableName(owner.RoleName()) + "?"
+	return text + " in " + ops.PrintableName(owner.Database) + " now, as " + ops.PrintableName(owner.RoleName())
+}
+
+func (s *setupRun) mayCreateRoles(d databaseSetup, plan rolePlan) bool {
+	if d.roleDecision != rolesUndecided {
+		return d.roleDecision == rolesCreatedNow
+	}
+	return s.isUnattended || s.prompt.askYesNo(plan.describeOwnRole()+plan.describeStatements(d.owner)+"?")
 }
 
 // createRolesOrWriteScript runs the plan after a yes, with the owner's login. Otherwise, it writes the SQL to a file for
 // somebody who may create roles.
 func (s *setupRun) createRolesOrWriteScript(ctx context.Context, d databaseSetup, plan rolePlan) error {
-	if s.isUnattended || s.prompt.askYesNo(plan.formatQuestion(d.owner)) {
+	if s.mayCreateRoles(d, plan) {
 		err := s.execRoleStatements(ctx, d, plan.roleStatements)
 		if err == nil {
 			return nil
@@ -210,6 +231,6 @@ func (s *setupRun) createRolesOrWriteScript(ctx context.Context, d databaseSetup
 	}
 	content := "-- This creates dbbot's roles. Delete the file afterwards, because it contains their passwords.\n" + sql + "\n"
 	s.remainingTask = "Ask somebody who can create roles to run " + shellQuote(s.pathInConfigFolder(rolesFile)) + " in the database " + database +
-		", in psql or in your provider's SQL editor. "
+		", in psql or in your provider's SQL editor."
 	return os.WriteFile(s.pathInConfigFolder(rolesFile), []byte(content), 0o600)
 }

@@ -85,10 +85,7 @@ func (s *setupRun) saveSecretsOfShell(context.Context) error {
 		fmt.Fprintf(s.process.Stderr, "Not saved: %s. Give the service the same variables, or files in %s.\n",
 			strings.Join(unsaved, ", "), s.pathInConfigFolder(config.CredentialsDir))
 	}
-	if len(s.newSecrets) == 0 {
-		return nil
-	}
-	return s.writeConfig(s.configText, nil)
+	return s.saveNewSecrets()
 }
 
 // listVariablesFromShell returns the secrets that the configuration reads, and that have no file.

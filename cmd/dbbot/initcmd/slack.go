@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"path/filepath"
 
 	"github.com/dbbot/dbbot/bot/slack"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -18,62 +17,101 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
+// slackToken is one of the two tokens of the app.
+type slackToken struct {
+	variable, question string
+	value              *ops.Secret
+	try                func(ops.Secret) error
+}
+
+// listSlackTokens tries each token with a placeholder for the other, because the client needs two.
+func (s *setupRun) listSlackTokens(ctx context.Context) []slackToken {
+	newClient := func(botToken, appToken ops.Secret) (*slack.Client, error) {
+		settings := services.SlackConfig(s.cfg.Slack)
+		settings.BotToken, settings.AppToken = botToken, appToken
+		return slack.New(settings)
+	}
+	tryAppToken := func(token ops.Secret) error {
+		client, err := newClient("xoxb-none", token)
+		if err == nil {
+			_, err = client.TestConnection(ctx)
+		}
+		return err
+	}
+	tryBotToken := func(token ops.Secret) error {
+		client, err := newClient(token, "xapp-none")
+		if err == nil {
+			_, err = client.FetchIdentity(ctx)
+		}
+		return err
+	}
+
+	return []slackToken{
+		{"SLACK_APP_TOKEN", "The app-level token, xapp-… (Enter: later)", &s.cfg.Slack.AppToken, tryAppToken},
+		{"SLACK_BOT_TOKEN", "The bot token, xoxb-… (Enter: later)", &s.cfg.Slack.BotToken, tryBotToken},
+	}
+}
+
+func (s *setupRun) hasSlackTokens() bool {
+	return s.cfg.Slack.BotToken != "" && s.cfg.Slack.AppToken != ""
+}
+
 // askForSlackTokens explains how to get the two tokens, asks for them, and tries each at once.
-func (s *setupRun) askForSlackTokens(ctx context.Context) error {
-	secrets := map[string]string{}
-	configured := map[string]ops.Secret{"SLACK_BOT_TOKEN": s.cfg.Slack.BotToken, "SLACK_APP_TOKEN": s.cfg.Slack.AppToken}
-	for name, token := range configured {
-		if token != "" && isFileMissing(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, name))) { // the service has another environment
-			secrets[name] = token.Reveal()
+func (s *setupRun) askForSlackTokens(ctx context.Context) (err error) {
+	if len(s.cfg.Databases) == 0 {
+		if s.cfg.Slack, err = config.ReadSlackVariables(s.lookupSecret); err != nil {
+			return err
 		}
 	}
-	if s.cfg.Slack.BotToken != "" && s.cfg.Slack.AppToken != "" {
-		return s.writeConfig(s.configText, secrets)
+
+	tokens := s.listSlackTokens(ctx)
+	for _, token := range tokens {
+		if !s.isSaved(token.variable) {
+			s.keepSecret(token.variable, *token.value)
+		}
 	}
+	if s.prompt.isInterrupted() {
+		return errInterrupted
+	}
+	if err := s.saveNewSecrets(); err != nil || s.hasSlackTokens() {
+		return err
+	}
+
 	fmt.Fprintf(s.process.Stderr, `
-To create the Slack app, open this link and press Create. The form is already filled in.
+To create the Slack app, open this link and press Create. The form is filled in.
   %s
 Then, on the page of the new app:
-  Basic Information, App-Level Tokens: generate a token with the scope connections:write (xapp-…).
-  Install App: install the app, and copy the bot token (xoxb-…).
+  Basic Information, App-Level Tokens: generate one with connections:write.
+  Install App: install the app, and copy the bot token.
 `, s.slackAppURL())
-	for _, token := range []struct {
-		name, question string
-		configured     ops.Secret
-		try            func(*slack.Client) error
-	}{
-		{"SLACK_APP_TOKEN", "The app-level token, xapp-… (Enter: later)", s.cfg.Slack.AppToken, func(client *slack.Client) error {
-			_, err := client.TestConnection(ctx)
+	for _, token := range tokens {
+		if *token.value != "" {
+			continue
+		}
+
+		*token.value = s.askForSlackToken(token)
+		s.keepSecret(token.variable, *token.value)
+		if err := s.saveNewSecrets(); err != nil {
 			return err
-		}},
-		{"SLACK_BOT_TOKEN", "The bot token, xoxb-… (Enter: later)", s.cfg.Slack.BotToken, func(client *slack.Client) error {
-			_, err := client.FetchIdentity(ctx)
-			return err
-		}},
-	} {
-		for token.configured == "" {
-			answer := s.prompt.readSecret(token.question)
-			if answer == "" {
-				break
-			}
-			// The client needs two tokens, and only uses the one that is tried.
-			cfg := services.SlackConfig(s.cfg.Slack)
-			cfg.BotToken, cfg.AppToken = answer, "xapp-none"
-			if token.name == "SLACK_APP_TOKEN" {
-				cfg.BotToken, cfg.AppToken = "xoxb-none", answer
-			}
-			client, err := slack.New(cfg)
-			if err == nil {
-				err = token.try(client)
-			}
-			if err == nil {
-				secrets[token.name] = answer.Reveal()
-				break
-			}
-			terminal.PrintError(s.process.Stderr, err)
 		}
 	}
-	return s.writeConfig(s.configText, secrets)
+	return nil
+}
+
+// askForSlackToken returns a token that works, or "".
+func (s *setupRun) askForSlackToken(token slackToken) ops.Secret {
+	for {
+		answer := s.prompt.readSecret(token.question)
+		if answer == "" {
+			return ""
+		}
+
+		err := token.try(answer)
+		if err == nil {
+			return answer
+		}
+		terminal.PrintError(s.process.Stderr, err)
+	}
 }
 
 func isFileMissing(path string) bool {
@@ -101,18 +139,22 @@ func (s *setupRun) slackAppURL() string {
 
 // askWhoOperates returns the member id of the person at the terminal, or "".
 func (s *setupRun) askWhoOperates(ctx context.Context) (string, error) {
-	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
-	if err != nil {
-		return "", err
-	}
-	people, err := client.ListFullMembers(ctx)
+	people, err := s.listPeople(ctx)
 	if err != nil {
 		return "", err
 	}
 
-	names := listNames(people)
-	if chosen := s.prompt.chooseFromList("Who are you in Slack? You get a message with a button (Enter: skip the test)", names); len(chosen) > 0 {
-		return people[chosen[0]].ID.User, nil
+	const question = "Who are you in Slack? You get a message with a button (Enter: skip the test)"
+	if chosen := s.askForPeople(question, people); len(chosen) > 0 {
+		return chosen[0].ID.User, nil
 	}
 	return "", nil
+}
+
+func (s *setupRun) listPeople(ctx context.Context) ([]ops.Person, error) {
+	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
+	if err != nil {
+		return nil, err
+	}
+	return client.ListFullMembers(ctx)
 }

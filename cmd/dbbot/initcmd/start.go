@@ -14,74 +14,151 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func (s *setupRun) checkAndOfferToStart(ctx context.Context) error {
-	file := terminal.ConfigFlag{Config: s.pathInConfigFolder(config.DefaultFile), EnvFlag: s.EnvFlag}
-	startCommand := "dbbot serve -c " + shellQuote(file.Config)
-	hasService := s.hasSystemService(ctx)
-	if hasService {
-		startCommand = "systemctl enable --now dbbot"
-	}
-	if s.remainingTask != "" || s.cfg.Slack.BotToken == "" || s.cfg.Slack.AppToken == "" {
-		fmt.Fprintf(s.process.Stdout, "\nWritten: %s.\n%sThen run the same command again. It continues from here.\n",
-			file.Config, cmp.Or(s.remainingTask, "Slack's tokens are still missing. Create them first. "))
+// checkAndOfferToStart shows the menu after the first success, and at once if the run has changed nothing.
+func (s *setupRun) checkAndOfferToStart(ctx context.Context, textBefore string) error {
+	if s.remainingTask != "" || !s.hasSlackTokens() {
+		s.explainHowToContinue()
 		return nil
 	}
-	fmt.Fprintln(s.process.Stdout)
-	p := *s.process
-	p.Env = s.lookupAsService
+
+	checkedText := ""
+	if !s.process.IsInteractive || s.configText != textBefore || s.Live {
+		if err := s.checkInstallation(ctx); err != nil {
+			return err
+		}
+		checkedText = s.configText
+	}
+	if s.Live {
+		if err := s.runLiveTest(ctx); err != nil {
+			return err
+		}
+	}
+
+	textBeforeMenu := s.configText
+	wantsStart := s.askWhetherToStart(ctx)
+	if s.prompt.isInterrupted() {
+		return errInterrupted
+	}
+	if s.configText != textBeforeMenu {
+		if err := s.saveSecretsOfShell(ctx); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case s.remainingTask != "":
+		s.explainHowToContinue()
+		return nil
+	case s.configText != checkedText:
+		if err := s.checkInstallation(ctx); err != nil {
+			return err
+		}
+	}
+
+	s.printNextSteps()
+	return s.startOrSayHow(ctx, wantsStart)
+}
+
+func (s *setupRun) newConfigFlag() terminal.ConfigFlag {
+	return terminal.ConfigFlag{Config: s.pathInConfigFolder(config.DefaultFile), EnvFlag: s.EnvFlag}
+}
+
+func (s *setupRun) explainHowToContinue() {
+	fmt.Fprintf(s.process.Stdout, "\nWritten: %s.\n%s\nThen run the same command again. It continues from here.\n",
+		s.newConfigFlag().Config, cmp.Or(s.remainingTask, "Slack's tokens are still missing. Create them first."))
+}
+
+// runAsService runs a sub-command without the secrets that only this shell has.
+func (s *setupRun) runAsService(ctx context.Context, run func(context.Context, *terminal.Process) error) error {
 	restore, err := s.hideLoginsFromLibraries()
 	if err != nil {
 		return err
 	}
 	defer restore()
 
-	if err := (check.Command{ConfigFlag: file}).Run(ctx, &p); err != nil {
-		fmt.Fprintf(s.process.Stdout, "\nWritten: %s. dbbot was not started.\nCorrect what is critical, then run the same command again.\n", file.Config)
-		return err
+	p := *s.process
+	p.Env = s.lookupAsService
+	return run(ctx, &p)
+}
+
+func (s *setupRun) checkInstallation(ctx context.Context) error {
+	fmt.Fprintln(s.process.Stdout)
+	err := s.runAsService(ctx, check.Command{ConfigFlag: s.newConfigFlag()}.Run)
+	if err != nil {
+		fmt.Fprintf(s.process.Stdout, "\nWritten: %s. dbbot was not started.\n"+
+			"Correct what is critical, then run the same command again.\n", s.newConfigFlag().Config)
 	}
-	s.offerLiveCheck(ctx, &p, file)
-	if s.prompt.isInterrupted() {
-		return errInterrupted
-	}
-	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\nIn each channel that dbbot should post in: /invite @%s\n", s.App)
-	for _, a := range s.cfg.Apps {
-		if a.Release == config.ReleaseAfterMigrations {
-			fmt.Fprintf(s.process.Stdout, "Builds wait for their migrations only after a lead has approved: /db deploy wait %s\n", a.Name)
+	return err
+}
+
+// runLiveTest must run before dbbot starts, which would get the click. In a script, the flag is the consent, and the
+// operator gets the message.
+func (s *setupRun) runLiveTest(ctx context.Context) (err error) {
+	command := check.Command{ConfigFlag: s.newConfigFlag(), Live: true, User: s.cfg.Operator, Confirm: "yes"}
+	if s.process.IsInteractive {
+		command.Confirm = ""
+		command.User, err = s.askWhoOperates(ctx)
+		if err != nil || command.User == "" {
+			return err
 		}
 	}
-	if !s.process.BecomesService && !isFileMissing(config.ContainerMarkerFile) {
-		fmt.Fprintln(s.process.Stdout, "The container now starts dbbot. If dbbot was already running, restart the container.")
-		return nil
+	return s.runAsService(ctx, command.Run)
+}
+
+// isStartedByContainer reports whether the container's main process waits for the configuration.
+func (s *setupRun) isStartedByContainer() bool {
+	return !s.process.BecomesService && !isFileMissing(config.ContainerMarkerFile)
+}
+
+func (s *setupRun) askWhetherToStart(ctx context.Context) bool {
+	switch {
+	case !s.process.IsInteractive:
+		return !s.isStartedByContainer() && s.prompt.askYesNo("\nStart dbbot now?")
+	case s.isStartedByContainer():
+		return s.runMenu(ctx, "finish")
 	}
-	if !s.prompt.askYesNo("Start dbbot now?") {
-		fmt.Fprintln(s.process.Stdout, "To start it: "+startCommand)
-		return nil
+	return s.runMenu(ctx, "start dbbot")
+}
+
+func (s *setupRun) printNextSteps() {
+	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\n"+
+		"In each channel that dbbot should post in: /invite @%s\n", s.App)
+	for _, a := range s.cfg.Apps {
+		if a.Release == config.ReleaseAfterMigrations {
+			fmt.Fprintf(s.process.Stdout,
+				"Builds wait for migrations only after a lead has approved: /db deploy wait %s\n", a.Name)
+		}
 	}
-	if !hasService {
+}
+
+func (s *setupRun) startOrSayHow(ctx context.Context, wantsStart bool) error {
+	hasService := s.hasSystemService(ctx)
+	switch {
+	case s.isStartedByContainer():
+		fmt.Fprintln(s.process.Stdout,
+			"The container now starts dbbot. If dbbot was already running, restart the container.")
+	case !wantsStart && hasService:
+		fmt.Fprintln(s.process.Stdout, "To start it: systemctl enable --now dbbot")
+	case !wantsStart:
+		fmt.Fprintln(s.process.Stdout, "To start it: dbbot serve -c "+shellQuote(s.newConfigFlag().Config))
+	case hasService:
+		return restartSystemService(ctx)
+	default:
 		s.unlockFolder()
-		return (app.ServeCommand{ConfigFlag: file}).Run(ctx, &p)
+		return s.runAsService(ctx, app.ServeCommand{ConfigFlag: s.newConfigFlag()}.Run)
 	}
-	out, err := exec.CommandContext(ctx, "sh", "-c", "systemctl enable dbbot && systemctl restart dbbot").CombinedOutput()
-	if err != nil {
+	return nil
+}
+
+func restartSystemService(ctx context.Context) error {
+	command := exec.CommandContext(ctx, "sh", "-c", "systemctl enable dbbot && systemctl restart dbbot")
+	if out, err := command.CombinedOutput(); err != nil {
 		return &ops.Error{
 			Message: "The service did not start: " + ops.RedactedExcerpt(string(out)),
 			Hint:    "See its log: journalctl -u dbbot", Cause: err,
 		}
 	}
 	return nil
-}
-
-// offerLiveCheck must run before dbbot starts, which would get the click. dbbot can start whatever the result is.
-func (s *setupRun) offerLiveCheck(ctx context.Context, p *terminal.Process, file terminal.ConfigFlag) {
-	if !s.prompt.onlyAtTerminal().askNoYes("\nTry the real services now, with dbbot check --live? It first says what it will do.") {
-		return
-	}
-
-	user, err := s.askWhoOperates(ctx)
-	if err == nil && user != "" {
-		err = check.Command{ConfigFlag: file, Live: true, User: user}.Run(ctx, p)
-	}
-	terminal.PrintError(p.Stderr, err)
 }
 
 func shellQuote(path string) string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -29,6 +30,15 @@ func replies(pairs ...string) (all []programtest.Reply) {
 	return all
 }
 
+// Parts of the questions below the summary and below the menu.
+const (
+	summaryQuestion = "Set this up?"
+	menuQuestion    = "Type numbers to add them"
+)
+
+// addSlackTokens lets init find the tokens in its environment.
+func (in installer) addSlackTokens(slack map[string]string) { maps.Copy(in.vars, slack) }
+
 func expectParts(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -48,7 +58,8 @@ func writeProjectFiles(t *testing.T, root string, files map[string]string) {
 func TestInitSetsUpReleasesFromLinkedProjectInCheckout(t *testing.T) {
 	testkit.SkipIfShort(t)
 	databases := programtest.StartDatabases(t) // roles belong to a whole server
-	in, _ := newInstaller(t, "")
+	in, slack := newInstaller(t, "")
+	in.addSlackTokens(slack)
 	vercel := &emulator.Vercel{Token: "the right token", Team: "team_1", Project: "store"}
 	site := httptest.NewServer(vercel)
 	defer site.Close()
@@ -65,36 +76,24 @@ func TestInitSetsUpReleasesFromLinkedProjectInCheckout(t *testing.T) {
 	t.Chdir(in.app)
 
 	output := programtest.RunAtTerminal(t, in.vars, replies(
-		"Which environment", "", "Which environment", "dev",
-		"Which name", "My Store", "Which name", "dev",
-		"store backups", "", "Create the roles", "",
-		"To add production", databases.Server.URL("reporting"), "To add production", "psql '"+databases.Server.URL("orders")+"'",
-		"Which name", "dev", "Which name", "shop",
-		"Which git branch", "", "store backups", "", "Set up the existing roles", "",
-		"To add staging", "",
-		"Set up releases for the Vercel project in apps/web/.vercel/project.json", "",
-		"A Vercel token", vercel.Token,
+		"store backups", "", "Who can approve", "lee, mia", "In which channel", "",
+		summaryQuestion, "environment, name",
+		"Which environment", "test", "Which environment", "dev", "Which name", "My Store", "Which name", "dev",
+		summaryQuestion, "",
+		menuQuestion, "production",
+		"The address of production", databases.Server.URL("reporting"),
+		"The address of production", "psql '"+databases.Server.URL("orders")+"'",
+		"store backups", "", summaryQuestion, "2", "Which name", "dev", "Which name", "shop", summaryQuestion, "",
+		menuQuestion, "releases", "A Vercel token", vercel.Token,
 	), "init", in.dir, "--vercel-api", site.URL)
 
-	expectParts(t, output, "`vercel env pull` writes the variables of development", "lower-case letters",
+	expectParts(t, output, "`vercel env pull` writes the variables", "lower-case letters",
+		"Type one of the three", "Check that", "Found the Vercel project in apps/web/.vercel/project.json",
 		"This is the address of dev (development)", "Another database is called dev",
 		"“build” in apps/web/package.json runs prisma migrate deploy. This bypasses every approval")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "name: dev\n    environment: development", "name: shop\n    environment: production",
 		"name: store\n    database: shop\n    vercel: {project: \"prj_store\", team: \"team_1\"}\n    release: after migrations")
 	expectParts(t, in.readFile(t, "credentials/VERCEL_TOKEN"), vercel.Token)
-}
-
-func TestInitTakesSafeDefaultsIfInputEnds(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	in, _ := newInstaller(t, programtest.StartDatabases(t).Server.URL("orders"))
-	programtest.RunAtTerminal(t, in.vars, nil, "init", in.dir, "--migrations", in.app)
-
-	text := in.readFile(t, "dbbot.yml")
-	expectParts(t, text, "name: orders\n    environment: production")
-	if strings.Contains(text, "apps:") || strings.Contains(text, "query") || !programtest.FileExists(filepath.Join(in.dir, rolesFile)) {
-		t.Errorf("want no application, no queries and a script for the roles, got:\n%s", text)
-	}
 }
 
 func TestInitRenamesDatabaseOrSaysWhyNot(t *testing.T) {
@@ -131,19 +130,21 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 	in, slack := newInstaller(t, databases.Server.URL("orders"))
 	in.runInit(t, "\nyes\n"+slack["SLACK_APP_TOKEN"]+"\n"+slack["SLACK_BOT_TOKEN"]+"\nlee, mia\norders\n")
 	before := in.readFile(t, "dbbot.yml")
+	delete(in.vars, "DIRECT_URL")
 	run := func(answers ...string) string {
-		skipped := replies("store backups", "", "To add staging", "", "To set up releases", "")
-		return programtest.RunAtTerminal(t, in.vars, append(skipped, replies(answers...)...), "init", in.dir, "--migrations", in.app)
+		return programtest.RunAtTerminal(t, in.vars, replies(answers...), "init", in.dir)
 	}
 
-	expectParts(t, run("Turn on /db query for orders?", "", "health endpoint", "", "Try the real services", "y", "Who are you", "ben"),
+	expectParts(t, run(menuQuestion, "queries", "Who can read rows?", "", menuQuestion, "live", "Who are you", "ben"),
 		"a file to ben in Slack", "To start it")
 	roleCount := clustertest.QueryText(t, databases.Server.URL("orders"), "SELECT count(*)::text FROM pg_roles WHERE rolname = 'dbbot_query'")
 	if got := in.readFile(t, "dbbot.yml"); got != before || roleCount != "0" {
 		t.Errorf("want no change without a yes, got %s roles and:\n%s", roleCount, got)
 	}
 
-	output := run("Turn on /db query", "y", "Who can read rows?", "leads", "Which others", "email", "Which others", "*.email")
+	output := run(menuQuestion, "queries", "Who can read rows?", "leads",
+		"Which others", "email", "Which others", "*.email",
+		"The address of orders", databases.Server.URL("orders"), "CSV file? Slack keeps such files. [y/N]", "")
 	expectParts(t, output, "Write each column as table.column", "Hidden: users.email, users.password_hash.", "the role dbbot_query can only read")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "query_url: ${QUERY_URL}", "\n    query: {allow: [leads]}\n")
 
@@ -151,6 +152,12 @@ func TestInitTurnsOnQueriesOnlyAfterYes(t *testing.T) {
 	if got := clustertest.QueryText(t, strings.TrimSpace(in.readFile(t, "credentials/QUERY_URL")), readableSQL); got != "id" {
 		t.Errorf("readable columns = %s, want id", got)
 	}
+
+	if text := in.readFile(t, "dbbot.yml"); strings.Contains(text, "export") {
+		t.Errorf("want no exports without a yes, got:\n%s", text)
+	}
+	run(menuQuestion, "exports")
+	expectParts(t, in.readFile(t, "dbbot.yml"), "\n    export: {allow: [leads]}\n")
 }
 
 func TestInitAsksAgainAfterMistakes(t *testing.T) {
@@ -167,16 +174,19 @@ func TestInitAsksAgainAfterMistakes(t *testing.T) {
 		"repository, such as", "git clone "+in.app,
 		"The database's address", "orders", "The database's address", databases.Server.URL("ordres"),
 		"The database's address", `export DATABASE_URL="`+databases.Server.URL("orders")+`"`,
-		"Which environment", "Prod", "Which name", "", "store backups", "no", "store backups", "", "Create the roles", "",
-		"To add staging", databases.Server.URL("reporting"), "Which name", "",
-		"Which git branch", "stagng", "Use it anyway?", "", "Which git branch", "main", "Set up the existing roles", "",
-		"To set up releases", "vercel.com/acme/stroe", "A Vercel token", "VERCEL_TOKEN='"+vercel.Token+"'",
-		"Paste the project's page", "https://vercel.com/acme/store/settings?tab=git",
+		"store backups", "no", "store backups", "",
 		"The app-level token", `"`+slack["SLACK_APP_TOKEN"]+`"`, "The bot token", "SLACK_BOT_TOKEN="+slack["SLACK_BOT_TOKEN"],
-		"Who can approve", "lee", "Choose again?", "", "Who can approve", "@lee @mia, lee", "In which channel", "#orders",
+		"Who can approve", "lee", "In which channel", "#orders",
+		summaryQuestion, "99", summaryQuestion, "leads", "Who can approve", "@lee @mia, lee", summaryQuestion, "Yes",
+		menuQuestion, "yes", menuQuestion, "1 99", menuQuestion, "staging, releases",
+		"The address of staging", databases.Server.URL("reporting"), summaryQuestion, "branch",
+		"Which git branch", "stagng", "Use it anyway?", "", "Which git branch", "main", summaryQuestion, "",
+		"Your project's page", "vercel.com/acme/stroe", "A Vercel token", "VERCEL_TOKEN='"+vercel.Token+"'",
+		"Paste the project's page", "https://vercel.com/acme/store/settings?tab=git",
 	), "init", in.dir, "--vercel-api", site.URL)
 
-	expectParts(t, output, "For no backups, only press Enter", "has no branch stagng", "cannot find the project “stroe”")
+	expectParts(t, output, "For no backups, only press Enter", "only lead's requests", "No name matches “99”",
+		"has no branch stagng", "cannot find the project “stroe”")
 	expectParts(t, in.readFile(t, "dbbot.yml"), `branch: "main"`, `vercel: {project: "store", team: "acme"}`,
 		"users: [U0LEE, U0MIA]", "channel: C0ORDERS")
 }
@@ -272,7 +282,8 @@ func TestInitStopsAtInterruptionAndWritesNoDefaults(t *testing.T) {
 		Env: configtest.NewEnvironment(in.vars), Stdin: interruptingInput{interrupt, t.Context().Done()},
 		Stdout: &output, Stderr: &output, IsInteractive: true,
 	})
-	if !errors.Is(err, errInterrupted) || strings.Contains(output.String(), "Which name") || programtest.FileExists(in.dir) {
+	hasGoneOn := strings.Contains(output.String(), "Slack app") || strings.Contains(output.String(), "Summary")
+	if !errors.Is(err, errInterrupted) || hasGoneOn || programtest.FileExists(in.dir) {
 		t.Errorf("got %v, want an interruption without further questions and files:\n%s", err, &output)
 	}
 }
@@ -294,6 +305,22 @@ func TestInitAcceptsValuesAsPeopleCopyThem(t *testing.T) {
 	} {
 		if got := test.read(test.typed); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.typed, got, test.want)
+		}
+	}
+}
+
+func TestInitSplitsPastedLoginOfBucket(t *testing.T) {
+	t.Parallel()
+	for pasted, want := range map[string][2]ops.Secret{
+		"":                  {},
+		"AKIA1":             {"AKIA1"},
+		"AKIA1  a/b+c":      {"AKIA1", "a/b+c"},
+		"AKIA1,a/b+c":       {"AKIA1", "a/b+c"},
+		"shop:aHVudGVyMg==": {"shop", "aHVudGVyMg=="},
+		`export AWS_ACCESS_KEY_ID='AKIA1'; export AWS_SECRET_ACCESS_KEY="a/b+c"`: {"AKIA1", "a/b+c"},
+	} {
+		if first, second := splitSecrets(pasted); first != want[0] || second != want[1] {
+			t.Errorf("%s: got %q and %q", pasted, first.Reveal(), second.Reveal())
 		}
 	}
 }

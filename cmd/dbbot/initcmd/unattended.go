@@ -53,6 +53,7 @@ func SetUpFromVariables(ctx context.Context, p *terminal.Process, dir string) er
 	}
 	defer s.unlockFolder()
 
+	s.Staging = s.readKnownSecret(stagingURLVariable) != ""
 	if err := s.runUnattended(ctx, marker); err != nil {
 		return err
 	}

@@ -243,7 +243,7 @@ func (vd variableDatabase) applyReleases(ctx context.Context) {
 
 	vd.applySetting(variableSetting{
 		variable: variable, path: "apps.0.vercel.project", current: listValue(configured().Project), wanted: listValue(wanted.Project),
-		mustStay: true, create: vd.asOwner(func(databaseSetup) error { return vd.offerReleases(ctx) }),
+		mustStay: true, create: vd.asOwner(func(databaseSetup) error { return vd.addReleases(ctx) }),
 	})
 	if wanted.Project != "" && configured().Project == wanted.Project {
 		vd.applySetting(variableSetting{
@@ -255,7 +255,7 @@ func (vd variableDatabase) applyReleases(ctx context.Context) {
 func (vd variableDatabase) applySharedSettings(ctx context.Context) {
 	scope := vd.addressVariable
 	vd.applyQueries(ctx)
-	for _, rule := range vd.listBreakGlassRules(vd.configured()) {
+	for _, rule := range vd.listBreakGlassRulesOfLeads(vd.configured()) {
 		vd.applySwitch("DBBOT_BREAK_GLASS", scope+" "+string(rule.risk), rule.path, rule.isOn)
 	}
 
@@ -272,7 +272,7 @@ func (vd variableDatabase) applySharedSettings(ctx context.Context) {
 
 	if vd.read(neonKeyVariable) != "" && vd.configured().Provider == "" {
 		vd.runIfChanged(neonKeyVariable, scope, vd.asOwner(func(d databaseSetup) error {
-			if err := vd.offerNeonAPI(ctx); err != nil || vd.configured().Provider != "" {
+			if err := vd.addNeonAPIIfKeyIsKnown(ctx); err != nil || vd.configured().Provider != "" {
 				return err
 			}
 			if readNeonIdentity(ctx, d).isNeon {
@@ -309,7 +309,9 @@ func (vd variableDatabase) applyQueries(ctx context.Context) {
 	case d.QueryURL != "" && d.MigrateURL != "":
 		vd.runIfChanged(hideVariable, scope+" grants", func() error { return vd.revokeHiddenColumns(ctx) })
 	case d.QueryURL == "" && len(groups) > 0 && len(vd.findRule(d, policy.QueryRows).Allow) > 0:
-		vd.runIfChanged(queryVariable, scope+" role", vd.asOwner(func(d databaseSetup) error { return vd.turnOnQueries(ctx, d) }))
+		vd.runIfChanged(queryVariable, scope+" role", vd.asOwner(func(d databaseSetup) error {
+			return vd.turnOnQueries(ctx, d, queryChoices{})
+		}))
 	}
 }
 

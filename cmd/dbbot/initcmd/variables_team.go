@@ -44,14 +44,13 @@ func (v *variablesRun) applyTokens() {
 }
 
 func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
-	client, err := slack.New(services.SlackConfig(v.cfg.Slack))
-	if err != nil {
+	if _, err := slack.New(services.SlackConfig(v.cfg.Slack)); err != nil {
 		v.reportFailure(leadsVariable, err)
 		return
 	}
 
 	oldLeads := v.cfg.Groups[leadsGroup].Users
-	listPeople := sync.OnceValues(func() ([]ops.Person, error) { return client.ListFullMembers(ctx) })
+	listPeople := sync.OnceValues(func() ([]ops.Person, error) { return v.listPeople(ctx) })
 	findPerson := func(name string) (string, error) {
 		people, err := listPeople()
 		if err != nil {
@@ -87,7 +86,10 @@ func (v *variablesRun) applyPeopleAndChannel(ctx context.Context) {
 		v.applySetting(variableSetting{variable: operatorVariable, path: "operator", current: listValue(v.cfg.Operator), wanted: operators[:1]})
 	}
 
-	channels := v.findIDs(channelVariable, func(name string) (string, error) { return v.chooseChannel(ctx, client, name) })
+	channels := v.findIDs(channelVariable, func(name string) (string, error) {
+		channel, err := v.chooseChannel(ctx, name)
+		return channel.id, err
+	})
 	v.applySetting(variableSetting{
 		variable: channelVariable, path: "slack.channel", current: listValue(v.cfg.Slack.Channel), wanted: listFirst(channels), mustStay: true,
 	})

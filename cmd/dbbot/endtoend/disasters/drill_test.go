@@ -62,7 +62,7 @@ func (d *drill) createConfiguration() {
 	testkit.FailOnError(d.T, os.Chmod(dir, 0o755)) // under root, the server runs as another user
 
 	vars := configtest.WithVariables(d.slackVars, "DIRECT_URL", worldtest.AdministratorURL(d.app.server))
-	d.T.Log(programtest.RunAtTerminal(d.T, vars, []programtest.Reply{{Question: "Create the role"}},
+	d.T.Log(programtest.RunAtTerminal(d.T, vars, []programtest.Reply{{Question: "Set this up?"}},
 		"init", dir, "--name", "orders", "--environment", "production", "--migrations", d.app.folder.Dir,
 		"--backups", d.store, "--lead", "lee, mia", "--channel", "orders"))
 

@@ -74,9 +74,9 @@ func playAfterInit(t *testing.T, story string, coldStart time.Duration, producti
 			clustertest.Exec(t, server.SuperuserURL(), "ALTER ROLE dbbot_query BYPASSRLS")
 		}
 	}
-	setUp(production, []programtest.Reply{{Question: "Create the role"}},
+	setUp(production, []programtest.Reply{{Question: "Set this up?"}},
 		"--name", "shop", "--environment", "production", "--backups", t.TempDir(), "--lead", "lee, mia", "--channel", "orders")
-	setUp(staging, []programtest.Reply{{Question: "store backups"}, {Question: "Create the role"}},
+	setUp(staging, []programtest.Reply{{Question: "store backups"}, {Question: "Set this up?"}},
 		"--name", "shop-staging", "--environment", "staging", "--hide", "Customer.phone")
 
 	written, err := os.ReadFile(filepath.Join(dir, "dbbot.yml"))

@@ -54,7 +54,7 @@ func serveAfterInitWithoutDueBackup(t *testing.T, url string) {
 
 	vars, _ := programtest.StartSlack(t, nil)
 	vars["DIRECT_URL"], vars["DBBOT_STATE_URL"] = url, clustertest.NewDatabase(t)
-	programtest.RunAtTerminal(t, vars, []programtest.Reply{{Question: "Create the role"}},
+	programtest.RunAtTerminal(t, vars, []programtest.Reply{{Question: "Set this up?"}},
 		"init", dir, "--repository", "file://"+repository, "--query", "everyone", "--name", "shop", "--environment", "production",
 		"--backups", t.TempDir(), "--lead", "lee, mia", "--channel", "orders")
 

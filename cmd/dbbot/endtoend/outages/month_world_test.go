@@ -66,7 +66,7 @@ func startMonth(t *testing.T, setup monthSetup) *month {
 	}
 	m.createProject()
 
-	m.runInit(m.network.URL, []programtest.Reply{{Question: "Create the role"}}, "--environment", "production",
+	m.runInit(m.network.URL, []programtest.Reply{{Question: "Set this up?"}}, "--environment", "production",
 		"--repository", "file://"+w.Shop.Repository, "--backups", m.store, "--lead", "lee, ben", "--channel", "orders")
 	m.adaptConfigToTest()
 	m.startHosts()

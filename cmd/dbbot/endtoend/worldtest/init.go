@@ -22,8 +22,8 @@ func (w *World) RunInitOnEmptyServer(t *testing.T, replies []programtest.Reply, 
 		t.Chdir(t.TempDir())
 		output := programtest.RunAtTerminal(t, vars, replies, "init", dir, "--vercel-api", vercelAPI)
 		t.Log(output)
-		for _, want := range append(wantOutput, "dbbot also uses your role neondb_owner, and keeps its password.",
-			"/db deploy wait web") {
+		for _, want := range append(wantOutput, "Create the role dbbot in neondb now, as neondb_owner.",
+			"neondb_owner, and keeps its password.", "/db deploy wait web") {
 			if !strings.Contains(output, want) {
 				t.Errorf("want %q in:\n%s", want, output)
 			}

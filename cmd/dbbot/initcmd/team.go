@@ -1,0 +1,139 @@
+package initcmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/bot/slack"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// team has the answers for the first policy, until that is written.
+type team struct {
+	isAsked  bool
+	people   []ops.Person // all full members in Slack
+	leads    []ops.Person
+	operator ops.Person // the zero value means the first lead
+	channel  slackChannel
+}
+
+type slackChannel struct{ id, name string }
+
+func (t team) findOperator() ops.Person {
+	if t.operator.ID.User == "" {
+		return t.leads[0]
+	}
+	return t.operator
+}
+
+// askAboutTeam asks once in a run. At a terminal, that is before the summary.
+func (s *setupRun) askAboutTeam(ctx context.Context) (err error) {
+	if s.team.isAsked {
+		return nil
+	}
+	s.team.isAsked = true
+
+	if err := s.askForSlackTokens(ctx); err != nil {
+		return err
+	}
+	if s.cfg.Policy != nil || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
+		return nil
+	}
+
+	if s.team.people, err = s.listPeople(ctx); err != nil {
+		return err
+	}
+	if s.team.leads, err = findPeople(s.team.people, s.Lead); err != nil {
+		return err
+	}
+	operators, err := findPeople(s.team.people, s.Operator)
+	if err != nil {
+		return err
+	}
+	if len(operators) > 0 {
+		s.team.operator = operators[0]
+	}
+
+	if s.Lead == "" {
+		s.team.leads = s.askForLeads("decide later")
+	}
+	if len(s.team.leads) > 0 && s.needsChannel() {
+		s.team.channel, err = s.chooseChannel(ctx, s.Channel)
+	}
+	return err
+}
+
+func (s *setupRun) askForLeads(meaningOfEnter string) []ops.Person {
+	return s.askForPeople("Nobody can approve their own requests, so name at least two people, with commas.\n"+
+		"Who can approve changes? (Enter: "+meaningOfEnter+")", s.team.people)
+}
+
+func (s *setupRun) needsChannel() bool {
+	return s.cfg.Slack.Channel == "" && !strings.Contains(s.configText, "\nslack:")
+}
+
+// chooseChannel returns the zero value if somebody wants none.
+func (s *setupRun) chooseChannel(ctx context.Context, flag string) (none slackChannel, _ error) {
+	client, err := slack.New(services.SlackConfig(s.cfg.Slack))
+	if err != nil {
+		return none, err
+	}
+	channels, err := client.ListChannelIDs(ctx)
+	if err != nil {
+		return none, err
+	}
+
+	names := slices.Sorted(maps.Keys(channels))
+	chosen, problem := matchNames(names, ops.Map(names, func(name string) string { return channels[name] }), flag)
+	if problem != "" {
+		return none, terminal.NewUsageError(problem+" among the channels.",
+			"Name a public channel, or invite dbbot to a private one.")
+	}
+	if flag == "" {
+		const question = "In which channel should dbbot post alarms and migrations? (Enter: none)"
+		chosen = s.prompt.chooseFromList(question, names)
+	}
+	if len(chosen) == 0 {
+		return none, nil
+	}
+
+	name := names[chosen[0]]
+	return slackChannel{id: channels[name], name: name}, nil
+}
+
+// writeTeam writes the first policy. Later, it only applies --lead and --operator.
+func (s *setupRun) writeTeam(ctx context.Context) error {
+	if len(s.team.leads) > 0 {
+		return s.writeFirstPolicy()
+	}
+
+	hasFlags := s.Lead != "" || s.Operator != ""
+	if s.cfg.Policy == nil || !hasFlags || s.cfg.Slack.BotToken == "" || s.remainingTask != "" {
+		return nil
+	}
+	people, err := s.listPeople(ctx)
+	if err != nil {
+		return err
+	}
+	return s.addNamedPeople(people)
+}
+
+func (s *setupRun) writeFirstPolicy() error {
+	ids := ops.Map(s.team.leads, func(lead ops.Person) string { return lead.ID.User })
+	groups := "groups:\n  leads: {users: [" + strings.Join(ids, ", ") + "]}\n"
+	text := appendSection(s.configText, groups+"policy:\n"+defaultPolicyEntry)
+	for _, d := range s.cfg.Databases {
+		text = addRelaxedPolicyEntry(text, d)
+	}
+	if s.team.channel.id != "" {
+		text += "slack: {channel: " + s.team.channel.id + "}\n"
+	}
+
+	operator := s.team.findOperator()
+	s.team.leads = nil
+	return s.writeEdit(setSetting(text, "operator", operator.ID.User))
+}
