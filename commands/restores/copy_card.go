@@ -85,17 +85,18 @@ func formatLostTable(loss tablerows.TableLoss) string {
 	return strings.TrimPrefix(unquoteTableName(loss.Table), "public.")
 }
 
+// withoutRowCounts omits the numbers of rows if dbbot knows which rows are missing.
+func (c copyComparison) withoutRowCounts() copyComparison {
+	if len(c.losses) > 0 {
+		c.rowCounts.ChangedTables = nil
+	}
+	return c
+}
+
 // describeTables begins with the missing rows for which the card has buttons.
 func (c copyComparison) describeTables() []answer.Text {
 	lines := ops.Map(c.losses, describeTableLoss)
-
-	others := c.rowCounts
-	others.ChangedTables = ops.Filter(others.ChangedTables, func(table restore.TableChange) bool {
-		return !slices.ContainsFunc(c.losses, func(loss tablerows.TableLoss) bool {
-			return unquoteTableName(loss.Table) == table.Name
-		})
-	})
-	lines = append(lines, answer.PrintableLines(DescribeDataLoss(others))...)
+	lines = append(lines, answer.PrintableLines(DescribeDataLoss(c.rowCounts))...)
 
 	if hidden := len(lines) - maxShownChangedTables; hidden > 0 {
 		lines = lines[:maxShownChangedTables]
@@ -190,7 +191,7 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		view.Short = answer.NewShort(ops.OK, "")
 	}
 	view.Short.Title, view.Short.Lead = "Restored earlier data of "+answer.ShortName(p.Alias)+" to a copy", view.Lead
-	view.Short.AddParagraph(ops.NoSeverity, compared.describeTables()...)
+	view.Short.AddParagraph(ops.NoSeverity, compared.withoutRowCounts().describeTables()...)
 	view.Short.Buttons = section.Buttons
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("%s dbbot deletes the copy %v.", access, until))
 	return view

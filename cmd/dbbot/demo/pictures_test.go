@@ -24,7 +24,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	ana.typeKeys("/db restore\r")
 	ana.pressInMessage("Your data may still exist", "Restore to a copy")
 	lee.pressInMessage("Request #1 · pending", "Approve")
-	lee.expectText(lee.waitForMessage(restored), "Restore missing rows")
+	lee.expectText(lee.waitForMessage(restored), "rows of orders are missing", "Restore orders", "Restore all tables")
 	lee.saveMessagePicture(restored, "../testdata/restore.png")
 
 	const alarm = "The application on orders fails"
