@@ -46,8 +46,8 @@ policy:
 databases:
   - name: orders                           # what people type
     environment: production                # selects the policy
-    url: ${DATABASE_URL}                   # for questions. Use a role with only pg_monitor
-    migrate_url: ${ORDERS_MIGRATE_URL}     # optional: the owner's role, without a pooler
+    url: ${DATABASE_URL}                   # for questions. It needs pg_monitor, and pg_signal_backend to end sessions
+    migrate_url: ${ORDERS_MIGRATE_URL}     # optional: the owner's role, direct or through a session pooler
     backup_url: ${ORDERS_BACKUP_URL}       # optional: a role with pg_read_all_data
     restore_url: ${ORDERS_RESTORE_URL}     # optional: a role that can create databases. Default: migrate_url
     # query_url: ${ORDERS_QUERY_URL}       # optional: a role of its own for /db query
