@@ -194,6 +194,14 @@ func TestConcurrentStatusCallsShareOneRead(t *testing.T) {
 	if first, second := readStatus(t, r), readStatus(t, r); first.At != second.At {
 		t.Error("the status was read again within its TTL, want the cached one")
 	}
+
+	cached, fresh := readStatus(t, r), r.FreshStatus(t.Context(), "orders")
+	if fresh.At.Equal(cached.At) {
+		t.Error("FreshStatus returned the cached status, want a new read")
+	}
+	if next := readStatus(t, r); !next.At.Equal(fresh.At) {
+		t.Errorf("the next status is from %v, want the fresh one from %v", next.At, fresh.At)
+	}
 }
 
 // The memory for the messages of a server is limited. A server that exceeds the limit loses its connection, and what was read

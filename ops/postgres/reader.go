@@ -57,8 +57,8 @@ type database struct {
 	loginHistory   loginHistory
 	queryRole      string
 
-	mu            sync.Mutex
-	currentStatus *statusRead // the running status read, or one that has just ended; everybody who asks meanwhile joins it
+	mu         sync.Mutex
+	lastStatus *statusRead // it may still run; nil before the first read
 }
 
 // NewReader prepares a reader without I/O. The error for an invalid URL is an *ops.Error that does not contain the URL.
@@ -114,11 +114,20 @@ func (d Database) connConfig(url ops.Secret, setting string) ask.ConnConfig {
 // Status reads a database, or joins a read that is running. It never fails: each section that could not be read has a
 // fault instead of a value.
 func (r *Reader) Status(ctx context.Context, name string) Status {
+	return r.readStatus(ctx, name, r.StatusTTL)
+}
+
+// FreshStatus is like Status, but never returns the result of a read that has ended.
+func (r *Reader) FreshStatus(ctx context.Context, name string) Status {
+	return r.readStatus(ctx, name, 0)
+}
+
+func (r *Reader) readStatus(ctx context.Context, name string, maxAge time.Duration) Status {
 	d, found := r.databases[name]
 	if !found {
 		return Status{ReportHeader: unknownDatabaseHeader(name)}
 	}
-	return d.joinOrStartStatusRead(r.StatusTTL).await(ctx)
+	return d.joinOrStartStatusRead(maxAge).await(ctx)
 }
 
 // Locks reads who waits for whom, and how many deadlocks there were, in one round trip. Like Status, it never fails.

@@ -13,33 +13,42 @@ type statusRead struct {
 	*ask.Read
 	database *database
 	status   *Status
+
+	// The mutex of the database guards these fields.
+	endedAt time.Time // zero while the read runs
+	isDown  bool
 }
 
-// joinOrStartStatusRead returns the running status read, or one that ended less than ttl ago. If there is none, it starts one.
-func (d *database) joinOrStartStatusRead(ttl time.Duration) *statusRead {
+// joinOrStartStatusRead returns the running status read, or one that ended less than maxAge ago. If there is none, it
+// starts one. It always tries a server again that was down.
+func (d *database) joinOrStartStatusRead(maxAge time.Duration) *statusRead {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.currentStatus == nil {
-		s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
-		queries := d.toAsk(s, d.statementCache.skipKnownStatementTexts(d.statusQueries, d.queryRole))
-		read := d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
-			if ttl == 0 || outcome.Down != nil { // the next caller tries a server that is down again
-				defer d.clearCurrentStatus()
-			} else {
-				defer time.AfterFunc(ttl, d.clearCurrentStatus) // deferred, because the next read uses the history, too
-			}
-			d.statusHistory.fillChanges(s, time.Now())
-		})
-		d.currentStatus = &statusRead{Read: read, database: d, status: s}
+
+	if last := d.lastStatus; last != nil {
+		isRunning := last.endedAt.IsZero()
+		isRecent := !last.isDown && time.Since(last.endedAt) < maxAge
+		if isRunning || isRecent {
+			return last
+		}
 	}
-	return d.currentStatus
+
+	s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
+	queries := d.toAsk(s, d.statementCache.skipKnownStatementTexts(d.statusQueries, d.queryRole))
+	read := &statusRead{database: d, status: s}
+	read.Read = d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
+		defer read.markEnded(outcome) // deferred, because the next read uses the history, too
+		d.statusHistory.fillChanges(s, time.Now())
+	})
+
+	d.lastStatus = read
+	return read
 }
 
-// clearCurrentStatus makes the next caller start a new read.
-func (d *database) clearCurrentStatus() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.currentStatus = nil
+func (s *statusRead) markEnded(outcome ask.Outcome) {
+	s.database.mu.Lock()
+	defer s.database.mu.Unlock()
+	s.endedAt, s.isDown = time.Now(), outcome.Down != nil
 }
 
 // await returns what is known when the read has finished or when ctx ends.

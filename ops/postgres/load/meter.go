@@ -44,16 +44,21 @@ func NewMeter(reader *postgres.Reader, history HistoryReader) *Meter {
 	return &Meter{reader: reader, explainer: explain.New(reader), history: history}
 }
 
-// ReadStatus is ReadStatusForAlarms with the slow statements.
+// ReadStatus is Reader.Status with the load, the usual rollbacks and the slow statements.
 func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status {
-	status := m.ReadStatusForAlarms(ctx, database)
+	status := m.addLoadAndUsualRollbacks(ctx, database, m.reader.Status(ctx, database))
 	m.reader.AddSlowStatements(ctx, &status)
 	return status
 }
 
-// ReadStatusForAlarms is Reader.Status with the load, and with the rollbacks that are usual at this time of day.
+// ReadStatusForAlarms is Reader.FreshStatus with the load and the usual rollbacks. Each instance has its own cache, so
+// a cached status could undo what another instance has just stored.
 func (m *Meter) ReadStatusForAlarms(ctx context.Context, database string) postgres.Status {
-	status := m.reader.Status(ctx, database)
+	return m.addLoadAndUsualRollbacks(ctx, database, m.reader.FreshStatus(ctx, database))
+}
+
+// addLoadAndUsualRollbacks adds the load, and the share of rollbacks that is usual at this time of day.
+func (m *Meter) addLoadAndUsualRollbacks(ctx context.Context, database string, status postgres.Status) postgres.Status {
 	status.Load = m.measureIfActive(ctx, status)
 	if failing := &status.Counters.Value.Failing; failing.Period > 0 {
 		failing.UsualPercent = max(failing.UsualPercent, m.readHistory(ctx, database).UsualRollbackPercent())
