@@ -149,6 +149,8 @@ func (s *StatementTrace) scansRelation(statement script.Statement, expected, tra
 		return traced.Scan
 	case sqltree.UsesPlanner(statement.Node), statement.Node.GetDoStmt() != nil && traced.BlockedAccess() == "":
 		return expected.Scan
+	case statement.Node.GetCreateStmt().GetPartbound() != nil: // PostgreSQL searches even an empty default partition
+		return traced.Scan
 	}
 	isRehearsalReliable := statement.Node.GetAlterTableStmt() != nil && !checksForeignKey(statement.Node, expected)
 	return traced.Scan || expected.Scan && !isRehearsalReliable
