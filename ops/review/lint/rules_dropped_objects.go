@@ -69,14 +69,29 @@ func (j *judgedStatement) mayCascadeFurther(object *pg.Node) bool {
 		!slices.ContainsFunc(j.file.Script.Statements[:j.index], removesTriggers)
 }
 
-// checkEnumReplaced finds DROP TYPE, and Prisma's way to remove values from an enum: a new type with the suffix _new replaces
-// the old one.
+// checkEnumReplaced finds DROP TYPE, and Prisma's way to remove values from an enum: a new type with the suffix _new
+// replaces the old one. Live code uses no type that the plan itself has created.
 func checkEnumReplaced(s *judgedStatement) {
-	if d := s.Node.GetDropStmt(); d.GetRemoveType() == pg.ObjectType_OBJECT_TYPE {
-		f := Finding{Level: Note, Why: "Code that names the type, for example in a cast, fails."} // cascade reports lost columns
-		s.addRelevantFinding(f.withMessage("The type %s is dropped.", truncateName(strings.Join(sqltree.NameParts(d.GetObjects()[0]), "."))))
+	isCreatedByPlan := func(names []string) bool {
+		return s.schema.IsCreated(s.schema.KeyOfNamedObject("type", names, ""))
 	}
-	if old, isReplacement := strings.CutSuffix(sqltree.UnqualifiedName(s.Node.GetCreateEnumStmt().GetTypeName()), "_new"); isReplacement {
+
+	if drop := s.Node.GetDropStmt(); drop.GetRemoveType() == pg.ObjectType_OBJECT_TYPE {
+		dropped := slices.DeleteFunc(ops.Map(drop.GetObjects(), sqltree.NameParts), isCreatedByPlan)
+		if len(dropped) > 0 { // the rule cascade reports lost columns
+			f := Finding{Level: Note, Why: "Code that names the type, for example in a cast, fails."}
+			s.addRelevantFinding(f.withMessage("The type %s is dropped.", truncateName(strings.Join(dropped[0], "."))))
+		}
+	}
+
+	newName := s.Node.GetCreateEnumStmt().GetTypeName()
+	old, isReplacement := strings.CutSuffix(sqltree.UnqualifiedName(newName), "_new")
+	if !isReplacement {
+		return
+	}
+
+	schemaName := sqltree.StringValues(newName[:len(newName)-1]) // empty if the statement names no schema
+	if !isCreatedByPlan(append(schemaName, old)) {
 		s.addRelevantFinding(Finding{
 			Message:  "A new type replaces the enum " + truncateName(old) + ".",
 			SaferSQL: "-- to add values only: ALTER TYPE … ADD VALUE",

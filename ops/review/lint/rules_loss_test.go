@@ -138,3 +138,25 @@ func TestRequiredColumnWithoutDefaultFailsIfPostgreSQLFindsRow(t *testing.T) {
 		}
 	}
 }
+
+func TestPrismasEnumReplacementHasNoWarningOnNewDatabase(t *testing.T) {
+	const create = `CREATE TYPE "Role" AS ENUM ('USER', 'GUEST', 'ADMIN'); CREATE TABLE "User" (role "Role");`
+	const replace = `BEGIN;
+		CREATE TYPE "Role_new" AS ENUM ('USER');
+		ALTER TABLE "User" ALTER COLUMN role TYPE "Role_new" USING (role::text::"Role_new");
+		ALTER TYPE "Role" RENAME TO "Role_old";
+		ALTER TYPE "Role_new" RENAME TO "Role";
+		DROP TYPE "public"."Role_old";
+		COMMIT;`
+	empty := schema.Facts{Tables: map[string]schema.Table{}, SearchPath: []string{"public"}}
+
+	for _, f := range checkFiles(empty, create, replace, replace) {
+		if f.Level != Note || f.Rule == "enum-replaced" {
+			t.Errorf("got the finding %s: %s", f.Rule, f.Message)
+		}
+	}
+
+	if got := findingsOfRule("enum-replaced", checkFiles(sampleFacts(), replace, replace)); len(got) != 2 {
+		t.Errorf("findings for an existing enum = %+v, want one for each file", got)
+	}
+}

@@ -342,12 +342,21 @@ func (tr *Tracker) trackAlterCommand(t *trackedObject, cmd *pg.AlterTableCmd) {
 		} else if col.isRequired {
 			t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 		}
-	case pg.AlterTableType_AT_ColumnDefault:
-		col := tr.findColumn(t, cmd.GetName())
-		col.hasDefault = cmd.GetDef() != nil
-		col.losesDefault = !col.hasDefault
-		col.change.Migration, col.change.Statement = tr.migration, tr.statement
+	case pg.AlterTableType_AT_ColumnDefault, pg.AlterTableType_AT_AddIdentity:
+		tr.trackDefault(tr.findColumn(t, cmd.GetName()), cmd.GetDef() != nil)
+	case pg.AlterTableType_AT_DropIdentity:
+		if !cmd.GetMissingOk() { // with IF EXISTS, the column may have an ordinary default, which stays
+			col := tr.findColumn(t, cmd.GetName())
+			col.isRequired = true // every identity column is NOT NULL, and stays so
+			tr.trackDefault(col, false)
+		}
 	case pg.AlterTableType_AT_AddConstraint:
 		t.constrained = tr.newChange(schema.DisplayName(t.oldName), Constrained, "")
 	}
+}
+
+// trackDefault records whether PostgreSQL fills a column, from a default or as an identity column.
+func (tr *Tracker) trackDefault(column *trackedObject, hasDefault bool) {
+	column.hasDefault, column.losesDefault = hasDefault, !hasDefault
+	column.change.Migration, column.change.Statement = tr.migration, tr.statement
 }
