@@ -36,7 +36,7 @@ func (t Tools) checkExportPermission(asker command.Asker, target ops.Target) err
 	if !t.allowsExports(target) {
 		return &ops.Error{
 			Message: "CSV files are off for " + ops.PrintableName(target.Database) + ".",
-			Hint:    "dbbot's operator can turn them on, with a rule export in the policy.",
+			Hint:    "dbbot's operator can turn them on with dbbot init --export, or a rule export in the policy.",
 		}
 	}
 	if isAllowed, reason := asker.CheckPermission(policy.ExportRows, target); !isAllowed {
