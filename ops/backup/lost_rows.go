@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/loss"
 )
 
 // LiveTable is a table of the live database, with its present number of rows.
@@ -43,7 +42,7 @@ func (b Backup) ListLostRows(live []LiveTable) (lost []LostRows) {
 		}
 
 		schema, table, _ := strings.Cut(name, ".")
-		if !loss.IsShortLived(schema, table, total.savedRows, total.deletions-missing) {
+		if !ownership.IsShortLived(schema, table, total.savedRows, total.deletions-missing) {
 			lost = append(lost, LostRows{Table: name, Rows: missing, IsDropped: !total.exists})
 		}
 	}

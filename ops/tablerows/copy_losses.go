@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -64,7 +64,7 @@ func compareLosses(a, b TableLoss) int {
 func (t *tablePair) isShortLived() bool {
 	missing := int64(t.missing.count)
 	copiedRows := max(t.copied.EstimatedRows, missing)
-	return loss.IsShortLived(t.live.Schema, t.live.BareName, copiedRows, t.live.Deletions-missing)
+	return ownership.IsShortLived(t.live.Schema, t.live.BareName, copiedRows, t.live.Deletions-missing)
 }
 
 // compareAllKeys finds the missing rows of all tables, however many they are.

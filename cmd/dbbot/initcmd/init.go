@@ -205,7 +205,9 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 	return nil
 }
 
-var errInterrupted = &ops.Error{Message: "The setup has stopped.", Hint: "Run the same command again. It asks only for what is missing."}
+var errInterrupted = &ops.Error{
+	Message: "The setup has stopped.", Hint: "Run the same command again. It keeps the tokens and all finished steps.",
+}
 
 func (c Command) checkFlags() error {
 	_, areColumnsValid := parseColumns(c.Hide)

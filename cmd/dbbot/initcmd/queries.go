@@ -234,7 +234,8 @@ func (s *setupRun) grantColumns(ctx context.Context, d databaseSetup) error {
 		}
 	}
 
-	fmt.Fprintf(s.process.Stderr, "Granted %s to the role %s.\n", ops.FormatCount(len(grants.Granted), "column"), grants.Role)
+	fmt.Fprintf(s.process.Stderr, "Granted %s to the role %s in %s.\n",
+		ops.FormatCount(len(grants.Granted), "column"), grants.Role, d.Name)
 	if len(grants.Hidden) > 0 {
 		fmt.Fprintln(s.process.Stderr, "Hidden: "+strings.Join(ops.Map(grants.Hidden, ops.PrintableName), ", ")+".")
 	}

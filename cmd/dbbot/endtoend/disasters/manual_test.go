@@ -12,7 +12,8 @@ import (
 )
 
 // manualStepPattern matches a command for Slack, a button, a line for a terminal, and the advice to set passwords.
-var manualStepPattern = regexp.MustCompile("(?m)`(/db [^`]+|ALTER ROLE … PASSWORD)`|(press \\*[^*]+)\\*|^ +((?:dbbot|export) .+)$")
+var manualStepPattern = regexp.MustCompile("(?m)`(/db [^`]+|ALTER ROLE … PASSWORD)`|(press \\*[^*]+)\\*|" +
+	"press the (first) button|^ +((?:dbbot|export) .+)$")
 
 // readBadDaySteps returns the steps of the manual's section “The bad day”, by their headings.
 func readBadDaySteps(t *testing.T) map[string][]string {
@@ -46,6 +47,8 @@ func (d *drill) followSteps(steps []string) {
 			d.typeInSlack(d.fillInCopyName(step))
 		case "press":
 			d.pressInSlack(strings.TrimPrefix(step, "press *"))
+		case "first":
+			d.pressInSlack(worldtest.FindFirstButtonName(d.replies[len(d.replies)-1].Message.Blocks))
 		case "export":
 			d.exportVariables(exported, words[1:])
 		case "dbbot":

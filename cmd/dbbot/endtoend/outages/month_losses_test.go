@@ -1,13 +1,12 @@
 package outages
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/bot/workspace"
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/testkit"
 )
 
 const customersSQL = "SELECT concat(id, ' ', name) FROM customers ORDER BY id"
@@ -37,7 +36,7 @@ func (m *month) loseAndRestoreRows() {
 
 // pressFirstButton returns the card of the request that the button has made, once that has ended, or else the answer.
 func (m *month) pressFirstButton(message workspace.Message) workspace.Message {
-	button := listButtonNames(m, message)[0]
+	button := worldtest.FindFirstButtonName(message.Blocks)
 	next := m.awaitNextMessage(button+" has had an effect", func() { m.pressButton(monthEngineer, message, button) })
 	if next.Ephemeral {
 		return next
@@ -65,9 +64,8 @@ func (m *month) findLastRestoreRequest() string {
 // awaitNextMessage repeats an action until the engineer has the card of a new restore, or an answer about one.
 func (m *month) awaitNextMessage(effect string, act func()) (next workspace.Message) {
 	listAnswers := func() []workspace.Message {
-		isRestoreButton := func(name string) bool { return strings.HasPrefix(name, "Restore ") }
 		return ops.Filter(m.space.Messages(monthChannel, monthEngineer), func(message workspace.Message) bool {
-			return message.Ephemeral && slices.ContainsFunc(listButtonNames(m, message), isRestoreButton)
+			return message.Ephemeral && strings.HasPrefix(worldtest.FindFirstButtonName(message.Blocks), "Restore ")
 		})
 	}
 	earlierAnswers := len(listAnswers())
@@ -86,31 +84,4 @@ func (m *month) awaitNextMessage(effect string, act func()) (next workspace.Mess
 	}
 	m.repeatUntil(effect, hasNextMessage, act)
 	return next
-}
-
-func listButtonNames(m *month, message workspace.Message) (names []string) {
-	type element struct {
-		Type string
-		Text json.RawMessage
-	}
-	var blocks []struct {
-		Accessory element
-		Elements  []element
-	}
-	if len(message.Blocks) > 0 {
-		testkit.FailOnError(m.t, json.Unmarshal(message.Blocks, &blocks))
-	}
-
-	for _, block := range blocks {
-		for _, e := range append(block.Elements, block.Accessory) {
-			if e.Type != "button" {
-				continue
-			}
-
-			var label struct{ Text string }
-			testkit.FailOnError(m.t, json.Unmarshal(e.Text, &label))
-			names = append(names, label.Text)
-		}
-	}
-	return names
 }

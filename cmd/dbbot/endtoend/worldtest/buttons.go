@@ -85,6 +85,13 @@ func FindButtonInBlocks(raw json.RawMessage, name string) map[string]any {
 	return nil
 }
 
+// FindFirstButtonName returns "" if the blocks have no row of buttons.
+func FindFirstButtonName(raw json.RawMessage) string {
+	text, _ := FindButtonInBlocks(raw, "")["text"].(map[string]any)
+	name, _ := text["text"].(string)
+	return name
+}
+
 // submit fills in the field of the open form, if it has one, and sends the form. If the form shows an error, the person
 // reads it in the form.
 func (l *Listener) submit(t *testing.T, line, text string) {

@@ -1,9 +1,9 @@
-package loss
+package ownership
 
-import (
-	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
-)
+import "github.com/dbbot/dbbot/ops/lazyregexp"
+
+// minTurnover is how often all rows of a short-lived table have been replaced.
+const minTurnover = 5
 
 // shortLivedName matches the usual names of tables for logins and background jobs, with their schemas.
 var shortLivedName = lazyregexp.New(`(?i)^(pgboss|graphile_worker|pgmq|cron|net)\.|(session|token|job|queue|cache)s?$`)
@@ -12,6 +12,6 @@ var shortLivedName = lazyregexp.New(`(?i)^(pgboss|graphile_worker|pgmq|cron|net)
 // are no sign of a loss. earlierDeletions is from the statistics. A restart or a suspension may have reset them, so
 // the name counts too. Callers only choose by this what they offer first.
 func IsShortLived(schema, name string, rows, earlierDeletions int64) bool {
-	hasTurnover := earlierDeletions >= minQueueTurnover*max(rows, 1)
-	return hasTurnover || ownership.IsSignInTable(schema, name) || shortLivedName.MatchString(schema+"."+name)
+	hasTurnover := earlierDeletions >= minTurnover*max(rows, 1)
+	return hasTurnover || IsSignInTable(schema, name) || shortLivedName.MatchString(schema+"."+name)
 }
