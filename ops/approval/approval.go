@@ -20,8 +20,8 @@ func (id RequestID) String() string { return "#" + strconv.FormatInt(int64(id), 
 
 type State string
 
-// The states: pending → approved → running → succeeded, failed, cancelled or interrupted; pending → rejected, expired
-// or withdrawn; approved → invalidated.
+// The states: pending → approved → running → succeeded, failed, cancelled or interrupted; pending → rejected,
+// expired or withdrawn; approved → rejected, withdrawn or invalidated.
 const (
 	Pending     State = "pending"
 	Approved    State = "approved"
