@@ -73,8 +73,14 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 		change func(*postgres.LatentRisks)
 		want   string
 	}{
-		"read-only server": {func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") }, "the server is set to read-only"},
-		"published table":  {func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders }, "UPDATE and DELETE fail for orders"},
+		"read-only server": {
+			func(r *postgres.LatentRisks) { r.Logins.Value = readOnlyLogins("server") },
+			"the server is set to read-only",
+		},
+		"published table": {
+			func(r *postgres.LatentRisks) { r.Defects.Value.PublishedWithoutKey = orders },
+			"UPDATE and DELETE fail for orders",
+		},
 		"sequence is behind": {
 			func(r *postgres.LatentRisks) { r.NextIDs.Value = used }, "already exists in its table",
 		},

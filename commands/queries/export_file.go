@@ -40,45 +40,45 @@ func newExportFile() (*exportFile, error) {
 	return f, nil
 }
 
-func (f *exportFile) discard() {
-	_ = f.file.Close() //nolint:errcheck // nobody needs the content any more
+func (e *exportFile) discard() {
+	_ = e.file.Close() //nolint:errcheck // nobody needs the content any more
 }
 
-func (f *exportFile) WriteHeader(columns []query.Column) error {
-	return f.WriteRow(ops.Map(columns, func(c query.Column) []byte { return []byte(c.Name) }))
+func (e *exportFile) WriteHeader(columns []query.Column) error {
+	return e.WriteRow(ops.Map(columns, func(c query.Column) []byte { return []byte(c.Name) }))
 }
 
-func (f *exportFile) WriteRow(values [][]byte) error {
-	f.line = answer.AppendCSVLine(f.line[:0], values)
-	f.size += len(f.line)
-	if f.size+len(byteOrderMark) > query.MaxExportBytes {
+func (e *exportFile) WriteRow(values [][]byte) error {
+	e.line = answer.AppendCSVLine(e.line[:0], values)
+	e.size += len(e.line)
+	if e.size+len(byteOrderMark) > query.MaxExportBytes {
 		return query.ErrExportTooLarge
 	}
 
-	f.hasNonASCII = f.hasNonASCII || slices.ContainsFunc(f.line, func(b byte) bool { return b >= utf8.RuneSelf })
-	if _, err := f.buffer.Write(f.line); err != nil {
+	e.hasNonASCII = e.hasNonASCII || slices.ContainsFunc(e.line, func(b byte) bool { return b >= utf8.RuneSelf })
+	if _, err := e.buffer.Write(e.line); err != nil {
 		return temporaryFileError(err)
 	}
 	return nil
 }
 
 // finish writes the rest to the disk.
-func (f *exportFile) finish() error {
-	if err := f.buffer.Flush(); err != nil {
+func (e *exportFile) finish() error {
+	if err := e.buffer.Flush(); err != nil {
 		return temporaryFileError(err)
 	}
 	return nil
 }
 
 // openForPrograms returns the content after finish.
-func (f *exportFile) openForPrograms() (content io.Reader, size int) {
-	return io.NewSectionReader(f.file, 0, int64(f.size)), f.size
+func (e *exportFile) openForPrograms() (content io.Reader, size int) {
+	return io.NewSectionReader(e.file, 0, int64(e.size)), e.size
 }
 
 // openForSpreadsheets is openForPrograms with a byte order mark, if the content needs one.
-func (f *exportFile) openForSpreadsheets() (content io.Reader, size int) {
-	content, size = f.openForPrograms()
-	if !f.hasNonASCII {
+func (e *exportFile) openForSpreadsheets() (content io.Reader, size int) {
+	content, size = e.openForPrograms()
+	if !e.hasNonASCII {
 		return content, size
 	}
 	return io.MultiReader(strings.NewReader(byteOrderMark), content), size + len(byteOrderMark)

@@ -39,12 +39,12 @@ func parseQueryArgs(v command.Values) (queryArgs, []ops.Target, error) {
 	}, v.Databases(), nil
 }
 
-func (a queryArgs) toCall() ops.CommandCall {
-	call := command.QueryInfo.Call(a.sql, a.target.Database)
-	if a.copyName != "" {
-		call.Args[command.CopyArg] = a.copyName
+func (q queryArgs) toCall() ops.CommandCall {
+	call := command.QueryInfo.Call(q.sql, q.target.Database)
+	if q.copyName != "" {
+		call.Args[command.CopyArg] = q.copyName
 	}
-	if a.wantsFile {
+	if q.wantsFile {
 		call.Args[command.FormatArg] = command.CSVFormat
 	}
 	return call

@@ -15,14 +15,14 @@ type rowCollector struct {
 	err             error
 }
 
-func (c *rowCollector) WriteHeader(columns []Column) error {
-	c.header = ops.Map(columns, func(column Column) string { return column.Name })
+func (r *rowCollector) WriteHeader(columns []Column) error {
+	r.header = ops.Map(columns, func(column Column) string { return column.Name })
 	return nil
 }
 
-func (c *rowCollector) WriteRow(values [][]byte) error {
-	c.lastRow = ops.Map(values, func(value []byte) string { return string(value) })
-	return c.err
+func (r *rowCollector) WriteRow(values [][]byte) error {
+	r.lastRow = ops.Map(values, func(value []byte) string { return string(value) })
+	return r.err
 }
 
 func (s *shop) export(t *testing.T, sql string, writer RowWriter) (Result, error) {

@@ -105,7 +105,8 @@ func (m *massDeletion) runTransaction(run tablerows.TxFunc) {
 }
 
 func (m *massDeletion) expectRows(want int) {
-	if got := clustertest.QueryText(m.b, m.urlOf("live"), "SELECT count(*)::text FROM orders"); got != fmt.Sprint(want) {
+	got := clustertest.QueryText(m.b, m.urlOf("live"), "SELECT count(*)::text FROM orders")
+	if got != fmt.Sprint(want) {
 		m.b.Fatalf("got %s rows, want %d", got, want)
 	}
 }

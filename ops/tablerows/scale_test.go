@@ -202,7 +202,8 @@ func TestRestoreFromCopyTellsRowsOfPartitionsApart(t *testing.T) {
 		CREATE TABLE events_0 PARTITION OF events FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 		CREATE TABLE events_1 PARTITION OF events FOR VALUES WITH (MODULUS 2, REMAINDER 1);
 		INSERT INTO events SELECT n, 'old' FROM generate_series(1, 20) n`
-	live := newOwnedDatabase(t, schema, "DELETE FROM events WHERE id < 4", "UPDATE events SET note = 'new' WHERE id = 9")
+	live := newOwnedDatabase(t, schema,
+		"DELETE FROM events WHERE id < 4", "UPDATE events SET note = 'new' WHERE id = 9")
 	copied := newOwnedDatabase(t, schema)
 	damaged := live.readState()
 

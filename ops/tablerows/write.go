@@ -66,7 +66,8 @@ func (u UndoTable) writeRows(
 }
 
 func (u UndoTable) readLastRowNumber(ctx context.Context, c *catalog) (n int64, err error) {
-	const numberSQL = "SELECT coalesce(pg_catalog.pg_sequence_last_value(pg_catalog.pg_get_serial_sequence($1, 'n')), 0)"
+	const numberSQL = `SELECT coalesce(pg_catalog.pg_sequence_last_value(sequence), 0)
+		FROM pg_catalog.pg_get_serial_sequence($1, 'n') sequence`
 	err = c.conn.QueryRow(ctx, numberSQL, u.String()).Scan(&n)
 	return n, err
 }
@@ -244,7 +245,8 @@ func (s savedWrite) countAlteredRows(ctx context.Context) (altered int64, err er
 	for _, t := range s.tables {
 		const countSQL = `SELECT count(*) FROM (SELECT became, %s AS now FROM %s OFFSET 0) k
 			WHERE NOT coalesce(now @> became, now IS NULL AND became IS NULL)`
-		sql := fmt.Sprintf(countSQL, t.table.currentRowSQL(t.table.savedColumns()), s.plannedRowsSQL(t.table, allWrites))
+		currentSQL := t.table.currentRowSQL(t.table.savedColumns())
+		sql := fmt.Sprintf(countSQL, currentSQL, s.plannedRowsSQL(t.table, allWrites))
 
 		rows, err := lookUpValue[int64](ctx, s.catalog.conn, sql)
 		if err != nil {

@@ -33,26 +33,26 @@ type AddressVariable struct {
 }
 
 // Err returns nil if the variable could be read.
-func (v AddressVariable) Err() error {
-	if v.fault == nil {
+func (a AddressVariable) Err() error {
+	if a.fault == nil {
 		return nil
 	}
-	return &ops.Error{Message: v.Source() + " " + v.fault.Problem + ".", Hint: v.fault.Fix, Cause: ErrUnreadable}
+	return &ops.Error{Message: a.Source() + " " + a.fault.Problem + ".", Hint: a.fault.Fix, Cause: ErrUnreadable}
 }
 
 // Source returns the variable and its file.
-func (v AddressVariable) Source() string {
-	if v.File == "" {
-		return v.Name
+func (a AddressVariable) Source() string {
+	if a.File == "" {
+		return a.Name
 	}
-	return v.Name + " of " + ops.PrintableName(v.File)
+	return a.Name + " of " + ops.PrintableName(a.File)
 }
 
 // HasUsualName is false for a variable that only counts because its file has no usual one.
-func (v AddressVariable) HasUsualName() bool { return slices.Contains(addressVariables, v.Name) }
+func (a AddressVariable) HasUsualName() bool { return slices.Contains(addressVariables, a.Name) }
 
 // IsDirect reports whether the name says that the variable has the same database as others, but without the pooler.
-func (v AddressVariable) IsDirect() bool { return slices.Contains(directVariables, v.Name) }
+func (a AddressVariable) IsDirect() bool { return slices.Contains(directVariables, a.Name) }
 
 // ListAddressVariables returns the usual variables that are set, the best first. If none of them has an address, it
 // adds the other addresses in the file of WithEnvFile.

@@ -37,7 +37,8 @@ func (s *setupRun) findOrAskForDatabaseAddress(
 	s.foundAddress = chosen
 	fmt.Fprintf(s.process.Stderr, "Found the database's address, %s: %s.\n", source, describeAddress(address))
 	hasPulledFile := func(folder string) bool { return !isFileMissing(filepath.Join(folder, ".env.local")) }
-	if s.Environment == "" && s.findConfiguredDatabase(address).Name == "" && slices.ContainsFunc(project.ListLocalPackages(), hasPulledFile) {
+	needsEnvironment := s.Environment == "" && s.findConfiguredDatabase(address).Name == ""
+	if needsEnvironment && slices.ContainsFunc(project.ListLocalPackages(), hasPulledFile) {
 		s.prompt.printParagraph(
 			"Check the host: by default, `vercel env pull` writes the variables of development to .env.local.")
 	}

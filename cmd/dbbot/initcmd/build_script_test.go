@@ -13,7 +13,8 @@ func expectBuildMigrations(t *testing.T, files map[string]string, want string) {
 	t.Helper()
 	root := t.TempDir()
 	writeProjectFiles(t, root, files)
-	if got := strings.Join(ops.Map(findBuildMigrations(root, project.ListPackages(root)), buildMigration.String), "; "); got != want {
+	found := findBuildMigrations(root, project.ListPackages(root))
+	if got := strings.Join(ops.Map(found, buildMigration.String), "; "); got != want {
 		t.Errorf("%s:\ngot  %q\nwant %q", files, got, want)
 	}
 }

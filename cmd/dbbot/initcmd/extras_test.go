@@ -23,7 +23,8 @@ func TestInitOffersExtrasAndAsksForMigrationsOfSecondDatabase(t *testing.T) {
 		"store backups", "", summaryQuestion, "",
 		menuQuestion, "break glass, health, statistics, redis",
 		"health endpoint", "no", "health endpoint", "http://127.0.0.1:1/health",
-	), "init", in.dir, "--name", "shop", "--environment", "production", "--lead", "lee, mia", "--operator", "lee", "--channel", "orders")
+	), "init", in.dir, "--name", "shop", "--environment", "production",
+		"--lead", "lee, mia", "--operator", "lee", "--channel", "orders")
 	expectParts(t, output, "records nothing yet")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "break_glass: true", `health: ["http://127.0.0.1:1/health"]`, "redis: {url: ${REDIS_URL}}")
 

@@ -77,17 +77,17 @@ func (t Target) NewMark(reason Purpose, id backup.ID) Mark {
 	}
 }
 
-func (d Mark) IsOfRequest(t Target) bool {
-	return d.Request == t.Request && d.RequestedAt.Equal(t.RequestedAt)
+func (m Mark) IsOfRequest(t Target) bool {
+	return m.Request == t.Request && m.RequestedAt.Equal(t.RequestedAt)
 }
 
 // String returns the comment with the mark. For a restored database, the original comment comes before the mark.
-func (d Mark) String() string {
-	if comment := d.OriginalComment; d.Purpose == PurposeRestored && comment != "" {
-		d.OriginalComment = ""
-		return comment + "\n" + d.String()
+func (m Mark) String() string {
+	if comment := m.OriginalComment; m.Purpose == PurposeRestored && comment != "" {
+		m.OriginalComment = ""
+		return comment + "\n" + m.String()
 	}
-	text, _ := json.Marshal(d) // plain data cannot fail
+	text, _ := json.Marshal(m) // plain data cannot fail
 	return string(text)
 }
 

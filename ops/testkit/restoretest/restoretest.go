@@ -94,6 +94,7 @@ func dropTestDatabases(url string) (name string, err error) {
 }
 
 // These are short forms for the most frequent operations in tests.
+
 func RestoreInto(
 	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
 ) (restore.Report, error) {

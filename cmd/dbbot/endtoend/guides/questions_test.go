@@ -153,22 +153,22 @@ type smallBucket struct {
 	size int64
 }
 
-func (b *smallBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (s *smallBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
 	switch {
 	case r.Method == http.MethodPut:
-		b.key, b.size = strings.TrimPrefix(r.URL.Path, "/backups/"), r.ContentLength
+		s.key, s.size = strings.TrimPrefix(r.URL.Path, "/backups/"), r.ContentLength
 	case r.Method == http.MethodDelete:
-		b.key = ""
+		s.key = ""
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodHead:
 		w.WriteHeader(http.StatusNotFound)
-	case b.key == "":
+	case s.key == "":
 		fmt.Fprint(w, "<ListBucketResult/>")
 	default:
 		const format = "<ListBucketResult><Contents><Key>%s</Key><Size>%d</Size></Contents></ListBucketResult>"
-		fmt.Fprintf(w, format, b.key, b.size)
+		fmt.Fprintf(w, format, s.key, s.size)
 	}
 }

@@ -110,22 +110,22 @@ const (
 )
 
 // CheckSpace returns the shortage for a database of this size, and a sentence about it that begins with subject.
-func (s Room) CheckSpace(subject string, size int64) (shortage, string) {
+func (r Room) CheckSpace(subject string, size int64) (shortage, string) {
 	needed := size + size/5 // for temporary files, and for what the application writes meanwhile
 	beginning := subject + " needs about " + ops.Bytes(needed).String()
 	switch {
-	case s.FreeBytes != UnknownSpace && s.FreeBytes < needed:
-		return CertainShortage, beginning + ", and the server has " + ops.Bytes(s.FreeBytes).String() + " left."
-	case s.FreePlanBytes != UnknownSpace && s.FreePlanBytes < needed:
+	case r.FreeBytes != UnknownSpace && r.FreeBytes < needed:
+		return CertainShortage, beginning + ", and the server has " + ops.Bytes(r.FreeBytes).String() + " left."
+	case r.FreePlanBytes != UnknownSpace && r.FreePlanBytes < needed:
 		return ProbableShortage, beginning + ", which would exceed the 500 MB of Supabase's free plan. " +
 			"A free project then becomes read-only. On a paid plan, set provider, so that dbbot sees the disk."
-	case s.FreeBytes == UnknownSpace && s.IsLiveServer && size > MaxUnseenDiskBytes:
+	case r.FreeBytes == UnknownSpace && r.IsLiveServer && size > MaxUnseenDiskBytes:
 		return possibleShortage, beginning + ", and dbbot cannot see the free space of its server."
 	}
 	return NoShortage, ""
 }
 
-func (s Room) IsShortOf(size int64) bool {
-	found, _ := s.CheckSpace("", size)
+func (r Room) IsShortOf(size int64) bool {
+	found, _ := r.CheckSpace("", size)
 	return found >= ProbableShortage
 }

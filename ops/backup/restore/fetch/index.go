@@ -53,15 +53,15 @@ func NewIndex(entries []*archive.Entry) Index {
 }
 
 // FindDependencies omits objects without an entry, such as those of extensions.
-func (a Index) FindDependencies(e *archive.Entry) []*archive.Entry {
-	entries := ops.Map(e.Dependencies, func(id int) *archive.Entry { return a.byID[id] })
+func (i Index) FindDependencies(e *archive.Entry) []*archive.Entry {
+	entries := ops.Map(e.Dependencies, func(id int) *archive.Entry { return i.byID[id] })
 	return ops.Filter(entries, func(dependency *archive.Entry) bool { return dependency != nil })
 }
 
 // belongsToApplication needs the answers for the entries before e.
-func (a Index) belongsToApplication(e *archive.Entry) bool {
+func (i Index) belongsToApplication(e *archive.Entry) bool {
 	isOwnObject := func(d *archive.Entry) bool {
-		return a.IsApplication[d.ID] && !slices.Contains(SharedKinds, d.Kind) && !ownership.IsServiceSchema(d.Schema)
+		return i.IsApplication[d.ID] && !slices.Contains(SharedKinds, d.Kind) && !ownership.IsServiceSchema(d.Schema)
 	}
 	isServiceFunction := func(d *archive.Entry) bool {
 		return d.Kind == "FUNCTION" && ownership.IsServiceSchema(d.Schema) && ownership.IsProviderRole(d.Owner)
@@ -70,18 +70,18 @@ func (a Index) belongsToApplication(e *archive.Entry) bool {
 
 	switch e.Kind {
 	case "SCHEMA":
-		return a.Schemas[e.Name]
+		return i.Schemas[e.Name]
 	case "EXTENSION", "CAST":
 		return true
 	case "ACL", "COMMENT", "SECURITY LABEL", "EVENT TRIGGER", "SEQUENCE SET", archive.KindTableData:
-		return e.Name == "SCHEMA public" || slices.ContainsFunc(a.FindDependencies(e), isOwnObject)
+		return e.Name == "SCHEMA public" || slices.ContainsFunc(i.FindDependencies(e), isOwnObject)
 	case "DEFAULT ACL":
-		return !ownership.IsProviderRole(e.Owner) && (e.Schema == "" || a.Schemas[e.Schema])
+		return !ownership.IsProviderRole(e.Owner) && (e.Schema == "" || i.Schemas[e.Schema])
 	case "POLICY":
-		return isOnServiceTable || a.Schemas[e.Schema]
+		return isOnServiceTable || i.Schemas[e.Schema]
 	case "TRIGGER":
-		return isOnServiceTable && !slices.ContainsFunc(a.FindDependencies(e), isServiceFunction) || a.Schemas[e.Schema]
+		return isOnServiceTable && !slices.ContainsFunc(i.FindDependencies(e), isServiceFunction) || i.Schemas[e.Schema]
 	}
-	isInOwnSchema := a.Schemas[e.Schema] || e.Schema == "" && slices.Contains(SharedKinds, e.Kind)
+	isInOwnSchema := i.Schemas[e.Schema] || e.Schema == "" && slices.Contains(SharedKinds, e.Kind)
 	return e.Schema == "public" || isInOwnSchema && !ownership.IsProviderRole(e.Owner)
 }

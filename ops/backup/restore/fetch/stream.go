@@ -78,17 +78,17 @@ func OpenFile(
 	return in, nil
 }
 
-func (b *FileReader) addDecryptionLayer(keys []age.Identity) {
-	b.layerName = "decrypted"
-	decrypted, err := age.Decrypt(b.decoded, keys...)
+func (f *FileReader) addDecryptionLayer(keys []age.Identity) {
+	f.layerName = "decrypted"
+	decrypted, err := age.Decrypt(f.decoded, keys...)
 	if err == nil {
-		b.decoded = decrypted
+		f.decoded = decrypted
 		return
 	}
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		b.layerName = "decrypted with dbbot's age key"
+		f.layerName = "decrypted with dbbot's age key"
 	}
-	b.endErr = b.readRestAndVerify(err)
+	f.endErr = f.readRestAndVerify(err)
 }
 
 // storedReader is the lowest layer of a FileReader. It reads the stored bytes and updates the checksum.
@@ -105,43 +105,44 @@ func (s *storedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (b *FileReader) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.endErr != nil {
-		return 0, b.endErr
+func (f *FileReader) Read(p []byte) (int, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.endErr != nil {
+		return 0, f.endErr
 	}
-	n, err := b.decoded.Read(p)
-	b.decodedBytes += int64(n)
+	n, err := f.decoded.Read(p)
+	f.decodedBytes += int64(n)
 	if err != nil {
-		b.endErr = b.readRestAndVerify(err)
+		f.endErr = f.readRestAndVerify(err)
 	}
-	return n, b.endErr
+	return n, f.endErr
 }
 
-// readRestAndVerify returns the result of reading the file. decodeErr is the error of the last layer. readRestAndVerify first reads the
-// remaining stored bytes to complete the checksum.
-func (b *FileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
-	if b.storeErr == nil {
-		_, _ = io.Copy(io.Discard, (*storedReader)(b)) // storeErr has the error
+// readRestAndVerify returns the result of reading the file. decodeErr is the error of the last layer. It first
+// reads the remaining stored bytes to complete the checksum.
+func (f *FileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
+	if f.storeErr == nil {
+		_, _ = io.Copy(io.Discard, (*storedReader)(f)) // storeErr has the error
 	}
-	if b.storeErr != nil {
-		return b.storeErr
+	if f.storeErr != nil {
+		return f.storeErr
 	}
 	var problems []string
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	switch {
-	case b.storedBytes != b.file.Size:
-		addProblem("%s has %s instead of %d.", b.file.Name, ops.FormatCount(int(b.storedBytes), "byte"), b.file.Size)
-	case hex.EncodeToString(b.checksum.Sum(nil)) != b.file.SHA256:
-		addProblem("%s was changed: its SHA-256 is different.", b.file.Name)
+	case f.storedBytes != f.file.Size:
+		addProblem("%s has %s instead of %d.",
+			f.file.Name, ops.FormatCount(int(f.storedBytes), "byte"), f.file.Size)
+	case hex.EncodeToString(f.checksum.Sum(nil)) != f.file.SHA256:
+		addProblem("%s was changed: its SHA-256 is different.", f.file.Name)
 	}
 	if !errors.Is(decodeErr, io.EOF) {
-		addProblem("%s cannot be %s.", b.file.Name, b.layerName)
+		addProblem("%s cannot be %s.", f.file.Name, f.layerName)
 	} else {
-		isDecoded := b.layerName != "read" && b.file.UncompressedSize != 0
-		if isDecoded && b.decodedBytes != b.file.UncompressedSize {
-			addProblem("%s unpacks to %s instead of %d.", b.file.Name, ops.FormatCount(int(b.decodedBytes), "byte"), b.file.UncompressedSize)
+		isDecoded := f.layerName != "read" && f.file.UncompressedSize != 0
+		if isDecoded && f.decodedBytes != f.file.UncompressedSize {
+			addProblem("%s unpacks to %s instead of %d.", f.file.Name, ops.FormatCount(int(f.decodedBytes), "byte"), f.file.UncompressedSize)
 		}
 	}
 	if len(problems) > 0 {
@@ -150,24 +151,24 @@ func (b *FileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
 	return io.EOF
 }
 
-func (b *FileReader) writeAllTo(w io.Writer) error {
-	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{b}, make([]byte, 1<<20))
+func (f *FileReader) writeAllTo(w io.Writer) error {
+	_, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{f}, make([]byte, 1<<20))
 	return err
 }
 
 // ReadToEnd reads the rest of the file. It returns nil if the whole file is correct.
-func (b *FileReader) ReadToEnd() error {
-	_, err := io.Copy(io.Discard, b)
+func (f *FileReader) ReadToEnd() error {
+	_, err := io.Copy(io.Discard, f)
 	return err
 }
 
 // Close stops reading. A later Read returns io.ErrClosedPipe, unless the file had ended before.
-func (b *FileReader) Close() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	_ = b.stored.Close()
-	if b.endErr == nil {
-		b.endErr = io.ErrClosedPipe
+func (f *FileReader) Close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_ = f.stored.Close()
+	if f.endErr == nil {
+		f.endErr = io.ErrClosedPipe
 	}
 }
 

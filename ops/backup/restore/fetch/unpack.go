@@ -68,17 +68,17 @@ func (t tempFolder) unpackTar(in *FileReader) error {
 
 // explainUnpackError explains why an archive cannot be unpacked. The reason can be the disk, the stream, or the
 // contents of the tar.
-func (b *FileReader) explainUnpackError(err error) error {
+func (f *FileReader) explainUnpackError(err error) error {
 	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return explainFullDisk(err)
 	}
-	if finishErr := b.ReadToEnd(); finishErr != nil {
+	if finishErr := f.ReadToEnd(); finishErr != nil {
 		return finishErr
 	}
 	if d, ok := errors.AsType[*restore.DamageError](err); ok {
 		return d
 	}
-	return &restore.DamageError{Problems: []string{b.file.Name + " cannot be unpacked."}}
+	return &restore.DamageError{Problems: []string{f.file.Name + " cannot be unpacked."}}
 }
 
 func (t tempFolder) unpackFile(header *tar.Header, content io.Reader) error {

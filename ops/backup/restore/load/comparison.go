@@ -101,30 +101,30 @@ func (r *restoreRun) readInSnapshot(ctx context.Context, do func(pgx.Tx) error) 
 
 // addDifferences compares the inventories and adds all differences that the outcome does not contain yet. Missing rows
 // are worse than other differences, so they are listed separately.
-func (r *Outcome) addDifferences(want, got backup.Inventory) {
+func (o *Outcome) addDifferences(want, got backup.Inventory) {
 	rows := func(i backup.Inventory) backup.Inventory {
 		return backup.Inventory{Tables: i.Tables, Sequences: i.Sequences, LargeObjects: i.LargeObjects}
 	}
-	r.IncompleteTables = append(r.IncompleteTables, inventory.Compare(rows(want), rows(got), r.refusedTables...)...)
+	o.IncompleteTables = append(o.IncompleteTables, inventory.Compare(rows(want), rows(got), o.refusedTables...)...)
 	// The extension itself may have inserted the rows.
 	notRestored := slices.DeleteFunc(slices.Clone(want.ExtensionTables), func(w backup.Table) bool {
 		hasSameCount := func(g backup.Table) bool { return g.NameWithRowCount() == w.NameWithRowCount() }
 		return w.CountError == "" && slices.ContainsFunc(got.ExtensionTables, hasSameCount)
 	})
-	r.ExcludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
+	o.ExcludedRows = backup.Inventory{ExtensionTables: notRestored}.DescribeExcludedExtensionRows()
 	objects := func(i backup.Inventory) backup.Inventory {
 		return backup.Inventory{Extensions: i.Extensions, ObjectCounts: i.ObjectCounts, ObjectDigests: i.ObjectDigests}
 	}
 	// An inventory has no objects of extensions. Any other incomplete object explains the differences.
-	changesInventory := func(o backup.IncompleteObject) bool { return !o.IsExtension || !o.IsOutsideApplication }
-	if !slices.ContainsFunc(r.IncompleteObjects, changesInventory) {
-		if len(r.IncompleteObjects) > 0 {
+	changesInventory := func(i backup.IncompleteObject) bool { return !i.IsExtension || !i.IsOutsideApplication }
+	if !slices.ContainsFunc(o.IncompleteObjects, changesInventory) {
+		if len(o.IncompleteObjects) > 0 {
 			want.Extensions = nil
 		}
-		r.Differences = inventory.Compare(objects(want), objects(got))
+		o.Differences = inventory.Compare(objects(want), objects(got))
 	}
-	r.IncompleteObjects = append(r.IncompleteObjects, inventory.FindRecomputedObjects(want, got)...)
+	o.IncompleteObjects = append(o.IncompleteObjects, inventory.FindRecomputedObjects(want, got)...)
 	if uncompared := inventory.OmitUncomparedHashes(want, got).DescribeUncomparedValues(); uncompared != "" {
-		r.Notes = append(r.Notes, uncompared)
+		o.Notes = append(o.Notes, uncompared)
 	}
 }

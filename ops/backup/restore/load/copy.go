@@ -104,7 +104,7 @@ func newRun(
 	return m, nil
 }
 
-// ShouldOmit reports whether an entry is not restored.
+// shouldOmit reports whether an entry is not restored.
 func (r *restoreRun) shouldOmit(e *archive.Entry) bool {
 	isData := e.Kind == archive.KindTableData || e.Kind == archive.KindLargeObjects
 	return isData && r.selectedTables != nil && !r.selectedTables[e.ID] || r.omissions.ShouldOmit(e) ||
