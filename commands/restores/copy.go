@@ -114,7 +114,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 
 // existingCopyError offers the buttons of the copy's card for the rows that are missing now.
 func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing restore.RetainedDatabase) error {
-	compared := copyComparison{losses: t.listLosses(ctx, b.Database, existing.Name)}
+	compared := copyComparison{losses: t.findLosses(ctx, b.Database, existing.Name)}
 	sentences := append([]string{"The data of " + string(b.ID) + " is already in the database " + existing.Name + "."},
 		answer.FormatTexts(compared.describeTables())...)
 
@@ -124,10 +124,17 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 		return refusal
 	}
 
-	buttons := compared.listRestoreButtons(existing.Name, b.Database)
-	return command.WithSuggestions(refusal, ops.Map(buttons, func(button answer.Button) ops.Suggestion {
-		return ops.Suggestion{Name: button.Name, Call: button.Call}
-	}))
+	var suggestions []ops.Suggestion
+	if compared.losses.IsReset {
+		suggestions = append(suggestions, ops.Suggestion{
+			Name: command.RestoreDataButtonName, Call: command.RestoreOverInfo.Call(string(b.ID), b.Database),
+			Warning: command.DataLossWarning(b.Started),
+		})
+	}
+	for _, button := range compared.listRestoreButtons(existing.Name, b.Database) {
+		suggestions = append(suggestions, ops.Suggestion{Name: button.Name, Call: button.Call})
+	}
+	return command.WithSuggestions(refusal, suggestions)
 }
 
 func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {

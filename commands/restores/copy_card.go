@@ -3,6 +3,7 @@ package restores
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -27,7 +29,9 @@ const (
 // copyComparison says how the live database differs from a copy. It lacks what dbbot could not compare.
 type copyComparison struct {
 	rowCounts restore.DataLoss
-	losses    []tablerows.TableLoss // the most probable first
+	losses    tablerows.Losses // with only the tables that get a button
+
+	createDatabase []ops.Suggestion // if the live database no longer exists, and dbbot can restore it under its name
 }
 
 // compareWithCopy takes the tables whose rows a partial copy has, or nil.
@@ -36,58 +40,87 @@ func (t Tools) compareWithCopy(
 ) (compared copyComparison) {
 	progress("looking for missing rows", 0, 0)
 	if p.RestorePlan != nil {
-		compared.rowCounts = t.compareWithBackup(ctx, p, copiedTables)
+		compared = t.compareWithBackup(ctx, p, copiedTables)
 	}
 
-	compared.losses = t.listLosses(ctx, p.Alias, copyName)
+	compared.losses = t.findLosses(ctx, p.Alias, copyName)
 	return compared
 }
 
-// listLosses returns the tables that get a button, or none if dbbot could not compare the copy.
-func (t Tools) listLosses(ctx context.Context, database, copyName string) []tablerows.TableLoss {
+// findLosses returns none if dbbot could not compare the copy.
+func (t Tools) findLosses(ctx context.Context, database, copyName string) (none tablerows.Losses) {
 	if t.Losses == nil {
-		return nil
+		return none
 	}
 	ctx, cancel := context.WithTimeout(ctx, lossSearchTimeout)
 	defer cancel()
 
 	found, err := t.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {
-		return nil
+		return none
 	}
-	losses, err := t.Losses.ListLosses(ctx, database, copyName, found.ProviderHost)
+	var source backup.Backup
+	if found.BackupID != "" {
+		source, err = t.BackupReader.Get(ctx, database, found.BackupID)
+	}
 	if err != nil {
-		return nil
+		return none
 	}
-	return losses[:min(len(losses), maxTableButtons)]
+
+	losses, err := t.Losses.FindLosses(ctx, database, copyName, found.ProviderHost, source.LastFileNode)
+	if err != nil {
+		return none
+	}
+	losses.Tables = losses.Tables[:min(len(losses.Tables), maxTableButtons)]
+	losses.IsReset = losses.IsReset && !found.IsPartial // its other tables are empty
+	return losses
 }
 
-// compareWithBackup returns a zero DataLoss if the databases could not be compared. It omits the changes that a
-// partial copy cannot undo.
-func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan, copiedTables []string) restore.DataLoss {
+// compareWithBackup compares the numbers of rows. It omits the changes that a partial copy cannot undo.
+func (t Tools) compareWithBackup(ctx context.Context, p rewindPlan, copiedTables []string) (compared copyComparison) {
 	preview, err := t.Restores.PreviewRestore(ctx, p.Alias, p.RestorePlan.ID, service.Destination{ReplacesLive: true})
+	if err != nil {
+		compared.createDatabase = t.suggestMissingDatabase(ctx, p, err)
+	}
 	if err != nil || preview.Current.DataLoss == nil {
-		return restore.DataLoss{}
+		return compared
 	}
 
-	loss := *preview.Current.DataLoss
 	isCopied := func(table restore.TableChange) bool {
 		return copiedTables == nil || slices.Contains(copiedTables, table.Name)
 	}
-	loss.ChangedTables = ops.Filter(loss.ChangedTables, isCopied)
-	return loss
+	compared.rowCounts = *preview.Current.DataLoss
+	compared.rowCounts.ChangedTables = ops.Filter(compared.rowCounts.ChangedTables, isCopied)
+	return compared
+}
+
+// suggestMissingDatabase returns nil unless the reason of a refusal is that the live database was dropped.
+func (t Tools) suggestMissingDatabase(ctx context.Context, p rewindPlan, refusal error) []ops.Suggestion {
+	if _, isMissing := errors.AsType[*service.MissingDatabaseError](refusal); !isMissing {
+		return nil
+	}
+	b, err := t.BackupReader.Get(ctx, p.Alias, p.RestorePlan.ID)
+	if err != nil {
+		return nil
+	}
+
+	offer, isOffered := errors.AsType[*ops.Error](t.offerToCreateMissingDatabase(ctx, p.Alias, b, refusal))
+	if !isOffered {
+		return nil
+	}
+	return offer.Suggestions
 }
 
 // unquoteTableName returns a name with its schema, as backups have it.
 func unquoteTableName(quoted string) string { return strings.ReplaceAll(quoted, `"`, "") }
 
-func formatLostTable(loss tablerows.TableLoss) string {
-	return strings.TrimPrefix(unquoteTableName(loss.Table), "public.")
+func formatQuotedName(quoted string) string {
+	return strings.TrimPrefix(unquoteTableName(quoted), "public.")
 }
 
 // withoutRowCounts omits the numbers of rows if dbbot knows which rows are missing.
 func (c copyComparison) withoutRowCounts() copyComparison {
-	if len(c.losses) > 0 {
+	if len(c.losses.Tables) > 0 {
 		c.rowCounts.ChangedTables = nil
 	}
 	return c
@@ -95,7 +128,20 @@ func (c copyComparison) withoutRowCounts() copyComparison {
 
 // describeTables begins with the missing rows for which the card has buttons.
 func (c copyComparison) describeTables() []answer.Text {
-	lines := ops.Map(c.losses, describeTableLoss)
+	var lines []answer.Text
+	switch {
+	case len(c.createDatabase) > 0:
+		return []answer.Text{answer.PlainText("The live database no longer exists.")}
+	case c.losses.IsReset:
+		const text = "Most tables were dropped or created again, as after a reset. “%s” brings back everything."
+		lines = append(lines, answer.Textf(text, command.RestoreDataButtonName))
+	}
+
+	lines = append(lines, ops.Map(c.losses.Tables, describeTableLoss)...)
+	if columns := ops.Map(c.losses.DroppedColumns, formatQuotedName); len(columns) > 0 {
+		lines = append(lines, answer.Textf("Only the copy has the %s %v.",
+			ops.Plural(len(columns), "column", "columns"), answer.LiteralNames(columns)))
+	}
 	lines = append(lines, answer.PrintableLines(DescribeDataLoss(c.rowCounts))...)
 
 	if hidden := len(lines) - maxShownChangedTables; hidden > 0 {
@@ -107,7 +153,7 @@ func (c copyComparison) describeTables() []answer.Text {
 
 func describeTableLoss(loss tablerows.TableLoss) answer.Text {
 	text := answer.Textf("%s of %v %s missing", answer.FormatGroupedCount(loss.MissingRows, "row"),
-		answer.LiteralName(formatLostTable(loss)), ops.Plural(int(loss.MissingRows), "is", "are"))
+		answer.LiteralName(formatQuotedName(loss.Table)), ops.Plural(int(loss.MissingRows), "is", "are"))
 	if loss.RelatedRows > 0 {
 		text = answer.Textf("%v, with %s", text, answer.FormatGroupedCount(loss.RelatedRows, "related row"))
 	}
@@ -122,8 +168,8 @@ func describeTableLoss(loss tablerows.TableLoss) answer.Text {
 // what the application has deleted on purpose, such as used tokens and finished jobs.
 func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Button {
 	const question = "Restore missing rows?"
-	buttons := ops.Map(c.losses, func(loss tablerows.TableLoss) answer.Button {
-		name := answer.ShortName(formatLostTable(loss))
+	buttons := ops.Map(c.losses.Tables, func(loss tablerows.TableLoss) answer.Button {
+		name := answer.ShortName(formatQuotedName(loss.Table))
 		call := command.RestoreRowsInfo.Call(copyName, alias)
 		call.Args[command.TableArg] = unquoteTableName(loss.Table)
 
@@ -141,9 +187,37 @@ func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Butt
 		allTables.Name = "Restore all tables"
 	}
 
-	buttons = slices.Insert(buttons, min(len(buttons), 1), allTables)
-	buttons[0].Style = answer.Primary
-	return buttons
+	return slices.Insert(buttons, min(len(buttons), 1), allTables)
+}
+
+// listButtons begins with the button that most probably brings the data back.
+func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
+	var rowButtons, databaseButtons []answer.Button
+	if t.Losses != nil {
+		rowButtons = compared.listRestoreButtons(copyName, p.Alias)
+	}
+
+	warning := command.DataLossWarning(p.Point.At)
+	switch {
+	case len(compared.createDatabase) > 0:
+		create := compared.createDatabase[0]
+		rowButtons = nil
+		databaseButtons = []answer.Button{{Name: create.Name, Style: answer.Primary, Call: create.Call}}
+	case p.RestorePlan != nil:
+		over := command.RestoreOverInfo.Call(string(p.RestorePlan.ID), p.Alias)
+		databaseButtons = []answer.Button{command.RestoreDataButton(over, warning)}
+	case p.CanPutBack:
+		live := command.RewindLiveInfo.Call(cmp.Or(p.Point.Name, answer.FormatExactTime(p.Point.At)), p.Alias)
+		databaseButtons = []answer.Button{command.RestoreDataButton(live, warning)}
+	}
+
+	deleteCopy := []answer.Button{{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)}}
+	if compared.losses.IsReset || len(rowButtons) == 0 {
+		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
+	}
+
+	rowButtons[0].Style = answer.Primary
+	return slices.Concat(rowButtons, databaseButtons, deleteCopy)
 }
 
 // temporaryCopyView names the copy. It does not show the address, because that would open the copy to everybody in
@@ -168,23 +242,8 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 		ID: "copy", Title: "Copy",
 		Summary: answer.Text{answer.LiteralName(copyName), {Text: ", until "}, until},
 		Lines:   append(compared.describeTables(), answer.NonEmptyLines(access)...),
+		Buttons: t.listButtons(p, copyName, compared),
 	}
-	if t.Losses != nil {
-		section.Buttons = compared.listRestoreButtons(copyName, p.Alias)
-	}
-	var putBack ops.CommandCall
-	switch {
-	case p.RestorePlan != nil:
-		putBack = command.RestoreOverInfo.Call(string(p.RestorePlan.ID), p.Alias)
-	case p.CanPutBack:
-		putBack = command.RewindLiveInfo.Call(cmp.Or(p.Point.Name, answer.FormatExactTime(p.Point.At)), p.Alias)
-	}
-	if !putBack.IsZero() {
-		section.Buttons = append(section.Buttons,
-			command.RestoreDataButton(putBack, command.DataLossWarning(p.Point.At)))
-	}
-	deleteCopy := answer.Button{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)}
-	section.Buttons = append(section.Buttons, deleteCopy)
 	view.AddSection(section)
 
 	if view.Short == nil { // a copy at the provider has no report of a restore

@@ -68,10 +68,11 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 // fakeLosses has the names of the tables that lack rows, with spaces between them.
 type fakeLosses string
 
-func (f fakeLosses) ListLosses(context.Context, string, string, string) ([]tablerows.TableLoss, error) {
-	return ops.Map(strings.Fields(string(f)), func(table string) tablerows.TableLoss {
+func (f fakeLosses) FindLosses(context.Context, string, string, string, int64) (tablerows.Losses, error) {
+	tables := ops.Map(strings.Fields(string(f)), func(table string) tablerows.TableLoss {
 		return tablerows.TableLoss{Table: "public." + table, MissingRows: 396}
-	}), nil
+	})
+	return tablerows.Losses{Tables: tables}, nil
 }
 
 // The application may have deleted the rows of other tables itself.

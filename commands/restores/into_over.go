@@ -101,7 +101,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 		destination.DropAt = time.Now().Add(restorepoint.TemporaryCopyTTL)
 	}
 	preview, err := t.Restores.PreviewRestore(ctx, wanted.target.Database, b.ID, destination)
-	err = t.offerToCreateMissingDatabase(ctx, wanted.target, b, err)
+	err = t.offerToCreateMissingDatabase(ctx, wanted.target.Database, b, err)
 	if err == nil && preview.LacksSpace {
 		err = t.lackOfSpaceError(ctx, wanted, b, preview)
 	}
@@ -302,8 +302,10 @@ func restoredView(alias string, result restore.Report) answer.View {
 
 func (t Tools) runRestore(ctx context.Context, request approval.Request, plan RestorePlan, progress ops.Progress) (answer.View, error) {
 	destination := service.Destination{Name: plan.DatabaseName}
+	var otherBackups backups.OtherBackups
 	if plan.ReplacesLive { // the service finds the live database by its alias
 		destination = service.Destination{ReplacesLive: true, MaxRemovedUsers: plan.RemovedUsers}
+		otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, plan.ID)
 	}
 	result, err := t.Restores.Restore(ctx, plan.Alias, plan.ID, destination, service.OriginOf(request), command.WithRemainingTime(progress))
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
@@ -320,9 +322,7 @@ func (t Tools) runRestore(ctx context.Context, request approval.Request, plan Re
 	}
 
 	view := restoredView(plan.Alias, result)
-	if plan.ReplacesLive {
-		backups.AddNewerBackup(ctx, &view, t.BackupReader, plan.Alias, plan.ID)
-	}
+	otherBackups.AddToResult(ctx, &view)
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 

@@ -130,16 +130,33 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	section.Summary = answer.Text{{Text: "data from "}, answer.MomentSpan(at)}
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
-	if earlier, lostData := backup.FindBackupBeforeLoss(stored.Backups, b.ID); lostData != "" {
-		lostSince, _ := backups.ReadLostRows(ctx, t.BackupReader, b) // without them, only the earlier loss is known
-		lossAge := stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started)
-		if backup.IsEarlierLossMeant(lossAge, lostSince) {
-			offerEarlierBackupFirst(&section, earlier, lostData)
-		} else {
-			offerEarlierBackupSecond(&section, earlier, lostData, lostSince)
-		}
-	}
+	t.offerEarlierBackup(ctx, &section, stored, b)
 	return section
+}
+
+// offerEarlierBackup adds the last backup before a loss, if the backup of the section is from after it.
+func (t Tools) offerEarlierBackup(
+	ctx context.Context, section *answer.Section, stored backups.DatabaseBackups, later backup.Backup,
+) {
+	earlier, loss := backup.FindBackupBeforeLossOrDrop(stored.Backups, later.ID)
+	if loss == "" {
+		return
+	}
+
+	live := backups.CountLiveRows(ctx, t.BackupReader, stored.Target.Database)
+	lostSinceLater, laterErr := live.ListLostRows(ctx, later)
+	lostSinceEarlier, earlierErr := live.ListLostRows(ctx, earlier)
+
+	earlierLoss := backup.EarlierLoss{
+		Age:          stored.ReadAt.Sub(backup.FindSuccessor(stored.Backups, earlier.ID).Started),
+		HasNewerLoss: laterErr == nil && len(lostSinceLater) > 0,
+		IsRepaired:   earlierErr == nil && len(lostSinceEarlier) == 0,
+	}
+	if earlierLoss.IsProbablyMeant() {
+		offerEarlierBackupFirst(section, earlier, loss)
+	} else {
+		offerEarlierBackupSecond(section, earlier, loss, lostSinceLater)
+	}
 }
 
 // offerEarlierBackupFirst keeps the later data as a second choice, because people may have lost something else.
@@ -162,5 +179,5 @@ func offerEarlierBackupSecond(section *answer.Section, earlier backup.Backup, lo
 		answer.Textf("dbbot also keeps the backup from %v, because %s.", answer.MomentSpan(earlier.Started), loss))
 
 	look := command.RewindLookInfo.Call(string(earlier.ID), earlier.Database)
-	section.Buttons = append(section.Buttons, answer.Button{Name: "Restore older data to a copy", Call: look})
+	section.Buttons = append(section.Buttons, answer.Button{Name: backups.RestoreOlderDataButtonName, Call: look})
 }

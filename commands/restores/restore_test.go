@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/restores"
@@ -104,15 +105,21 @@ func TestFirstButtonRestoresTheBackupFromBeforeTheNewestLoss(t *testing.T) {
 	for name, tt := range map[string]struct {
 		lostRows    int64
 		days        time.Duration // since the last backup
+		isRepaired  bool
 		wantsLatest bool
 		wantText    string
 	}{
 		"only the earlier loss": {wantText: "This is the last backup before a loss"},
 		"a newer loss":          {lostRows: 300, wantsLatest: true, wantText: "Lost since then: 300 rows of orders."},
+		"the rows are back":     {isRepaired: true, wantsLatest: true, wantText: "dbbot also keeps the backup from"},
 		"after a week":          {days: 7, wantsLatest: true, wantText: "dbbot also keeps the backup from"},
 	} {
 		contents, kept := backupsAfterLoss()
 		contents.ReadAt = contents.ReadAt.Add(tt.days * 24 * time.Hour)
+		if !tt.isRepaired {
+			contents.Backups[2].Contents.Tables[0].Rows += 500
+		}
+
 		tools := BackupTools(contents)
 		tools.BackupReader = FakeBackupStore{Contents: contents, Live: listLiveTables(contents.Backups[0], tt.lostRows)}
 
@@ -129,6 +136,35 @@ func TestFirstButtonRestoresTheBackupFromBeforeTheNewestLoss(t *testing.T) {
 			if call := command.FormatCall(listButtons(short)[i].Call); !strings.Contains(call, string(id)) {
 				t.Errorf("%s: button %d = %q, want %s", name, i+1, call, id)
 			}
+		}
+	}
+}
+
+func TestResultOfRestoreNamesOtherBackupsWithMissingRows(t *testing.T) {
+	const latest, kept = 0, 2
+	for name, tt := range map[string]struct {
+		restored            int
+		lostFirst, lostThen int64 // compared with the latest backup, before and after the restore
+		want                string
+	}{
+		"the newer one has more":  {kept, 50, 20, "Still missing: 20 rows of orders. The newer backup"},
+		"older rows hide a loss":  {kept, 50, -450, "Possibly still missing: 50 rows of orders."},
+		"no sign of a newer loss": {kept, 0, -500, "is newer, but no table has more rows there."},
+		"the older one has more":  {latest, 50, 0, "Still missing from an earlier loss: 500 rows of orders."},
+		"nothing is missing":      {latest, 50, -500, ""},
+	} {
+		contents, _ := backupsAfterLoss()
+		contents.Backups[kept].Contents.Tables[0].Rows += 500
+		store := &FakeBackupStore{Contents: contents, Live: listLiveTables(contents.Backups[latest], tt.lostFirst)}
+
+		others := backups.FindOtherBackups(t.Context(), store, "orders", contents.Backups[tt.restored].ID)
+		store.Live = listLiveTables(contents.Backups[latest], tt.lostThen)
+		view := answer.View{Short: answer.NewShort(ops.OK, "Restored")}
+		others.AddToResult(t.Context(), &view)
+
+		text, hasButton := view.Short.FormatText(), len(listButtons(*view.Short)) > 0
+		if !strings.Contains(text, tt.want) || hasButton != (tt.want != "") {
+			t.Errorf("%s: got\n%s\nwith a button: %t, want %q", name, text, hasButton, tt.want)
 		}
 	}
 }

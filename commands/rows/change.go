@@ -48,7 +48,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	undoTable = undoTable.WithProgress(command.WithRemainingTime(progress))
 
 	var result tablerows.ChangeResult
-	var restoredBackup backup.ID // of a copy whose whole rows return
+	var otherBackups backups.OtherBackups
 	switch {
 	case plan.CopyName != "":
 		source, err := t.connectToTemporaryCopy(ctx, plan.Alias, plan.CopyName)
@@ -57,8 +57,8 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 		}
 		defer source.Close(context.WithoutCancel(ctx))
 		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
-		if len(plan.Columns) == 0 {
-			restoredBackup = source.backup.ID
+		if len(plan.Columns) == 0 && source.backup.ID != "" {
+			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
 		}
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
@@ -90,9 +90,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	}
 
 	view := plan.outcomeView(request, &result)
-	if restoredBackup != "" {
-		backups.AddNewerBackup(ctx, &view, t.BackupReader, plan.Alias, restoredBackup)
-	}
+	otherBackups.AddToResult(ctx, &view)
 	migrations.AddServerWarnings(&view, report.Warnings)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect
 		view.Short.Title = "Ran " + statement.Tag + ", with a warning"

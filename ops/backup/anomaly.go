@@ -34,7 +34,7 @@ func DescribeAnomalies(b Backup, before []Backup) (sentences []string) {
 		sentences = append(sentences, describeSizeAnomaly(b, before)...)
 		sentences = append(sentences, describeDurationAnomaly(b, before)...)
 	}
-	lost, shrunk := findLostTables(b, before)
+	lost, shrunk := findUnapprovedLosses(b, before)
 	if len(lost) > 0 {
 		sentences = append(sentences, "Missing tables: "+joinSorted(lost)+".")
 	}
@@ -61,7 +61,7 @@ func (b Backup) DescribeLossesSince(older Backup) string {
 // have. lost names them. It is empty if nothing is lost.
 func (b Backup) FindLastBackupBeforeLoss(others []Backup) (last Backup, lost string) {
 	before := b.lastVerifiedPredecessors(others)
-	lostTables, shrunkTables := findLostTables(b, before)
+	lostTables, shrunkTables := findUnapprovedLosses(b, before)
 	if len(lostTables)+len(shrunkTables) == 0 {
 		return last, ""
 	}
@@ -97,6 +97,34 @@ func describeDurationAnomaly(b Backup, before []Backup) []string {
 	}
 	ratio := float64(b.Duration()) / float64(max(usual, time.Second))
 	return []string{fmt.Sprintf("It took much longer than usual: %.1f times %s.", ratio, describeBaseline(before))}
+}
+
+// findUnapprovedLosses is findLostTables without the tables that dbbot's own migrations have dropped. before is newest
+// first.
+func findUnapprovedLosses(b Backup, before []Backup) (lost, shrunk []string) {
+	lost, shrunk = findLostTables(b, before)
+	if len(lost) == 0 {
+		return nil, shrunk
+	}
+
+	successor := b
+	for _, earlier := range before {
+		if earlier.precedesOwnMigration(successor) {
+			dropped, _ := findLostTables(successor, []Backup{earlier})
+			lost = ops.Filter(lost, func(name string) bool { return !slices.Contains(dropped, name) })
+		}
+		successor = earlier
+	}
+	return lost, shrunk
+}
+
+// precedesOwnMigration reports whether dbbot took the backup for a migration that loses data, and that had run at the
+// next backup. Such a backup stays for 35 days.
+func (b Backup) precedesOwnMigration(next Backup) bool {
+	if b.By != ByMigration || b.Migration == nil || next.Migration == nil {
+		return false
+	}
+	return next.Migration.Version != "" && next.Migration.Version != b.Migration.Version
 }
 
 // findLostTables returns the tables that most backups in before have and b lacks (lost) or has with far fewer rows

@@ -73,10 +73,37 @@ func FindBackupBeforeLoss(backups []Backup, chosen ID) (earlier Backup, loss str
 // they have had its alarm for days, and the deletion was probably intended.
 const recentLossTTL = 7 * 24 * time.Hour
 
-// IsEarlierLossMeant decides whether a backup from before a loss is offered before a later one. That needs a recent
-// loss, and no sign of a newer one. lostSince is what the live database lacks of the later backup.
-func IsEarlierLossMeant(lossAge time.Duration, lostSince []LostRows) bool {
-	return lossAge < recentLossTTL && len(lostSince) == 0
+// EarlierLoss is a loss between two backups. Its flags are false if dbbot could not read the live database.
+type EarlierLoss struct {
+	Age          time.Duration
+	HasNewerLoss bool // the live database lacks rows of the later backup
+	IsRepaired   bool // it lacks none of the earlier backup, except in tables such as sessions and jobs
+}
+
+// IsProbablyMeant decides whether the backup from before the loss is offered before the later one.
+func (e EarlierLoss) IsProbablyMeant() bool {
+	return e.Age < recentLossTTL && !e.HasNewerLoss && !e.IsRepaired
+}
+
+// FindBackupBeforeLossOrDrop is FindBackupBeforeLoss, but also finds the backup before a migration of dbbot that has
+// dropped tables. That is no loss which needs an alarm, but people may regret it.
+func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, loss string) {
+	if earlier, loss = FindBackupBeforeLoss(backups, chosen); loss != "" {
+		return earlier, loss
+	}
+
+	position := slices.IndexFunc(backups, func(b Backup) bool { return b.ID == chosen })
+	if position < 0 {
+		return Backup{}, ""
+	}
+
+	for _, b := range backups[position+1:] {
+		dropped, _ := findLostTables(backups[position], []Backup{b})
+		if b.By == ByMigration && !b.FailedVerification() && len(dropped) > 0 {
+			return b, ops.RedactedExcerpt(LossPrefix + joinSorted(dropped))
+		}
+	}
+	return Backup{}, ""
 }
 
 // FindSuccessor returns the backup that was taken next after another one. It is zero if there is none. backups are

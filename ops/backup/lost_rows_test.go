@@ -62,3 +62,38 @@ func TestDroppedTableIsALossOnlyIfSomeBackupHasItsRows(t *testing.T) {
 		}
 	}
 }
+
+func TestTableThatOwnMigrationDropsIsNoLossButStaysAChoice(t *testing.T) {
+	for name, tt := range map[string]struct {
+		by, laterVersion string
+		laterBackups     int
+		wantsLoss        bool
+	}{
+		"dbbot's migration":    {ByMigration, "8", 1, false},
+		"two nights later":     {ByMigration, "8", 2, false},
+		"another tool":         {"schedule", "8", 1, true},
+		"the migration failed": {ByMigration, "7", 1, true},
+		"the history is gone":  {ByMigration, "", 1, true},
+	} {
+		all := nightlyBackups(7)
+		for i := range all {
+			all[i].Migration = &MigrationState{Version: tt.laterVersion}
+			if i >= tt.laterBackups {
+				all[i].Migration.Version = "7"
+				all[i].Contents.Tables = append(all[i].Contents.Tables, Table{Schema: "public", Name: "old", Rows: 5})
+			}
+		}
+		all[tt.laterBackups].By = tt.by
+
+		_, lost := all[0].FindLastBackupBeforeLoss(all[1:])
+		anomalies := DescribeAnomalies(all[0], all[1:])
+		if (lost != "") != tt.wantsLoss || (len(anomalies) > 0) != tt.wantsLoss {
+			t.Errorf("%s: got the loss %q and %q, want them: %t", name, lost, anomalies, tt.wantsLoss)
+		}
+
+		earlier, _ := FindBackupBeforeLossOrDrop(all, all[0].ID)
+		if want := all[tt.laterBackups].ID; tt.by == ByMigration && earlier.ID != want {
+			t.Errorf("%s: got the choice %q, want %s", name, earlier.ID, want)
+		}
+	}
+}

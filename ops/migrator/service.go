@@ -108,16 +108,19 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 	return tablerows.CopyConnection{Conn: conn, History: history}, err
 }
 
-// ListLosses finds the tables that lack rows of a copy. ConnectToCopy explains the name and the host.
-func (s Service) ListLosses(ctx context.Context, database, copyName, copyHost string) ([]tablerows.TableLoss, error) {
+// FindLosses finds what the database lacks of a copy. ConnectToCopy explains the name and the host, and
+// tablerows.CopyConnection the last file node.
+func (s Service) FindLosses(
+	ctx context.Context, database, copyName, copyHost string, lastFileNode int64,
+) (losses tablerows.Losses, _ error) {
 	source, err := s.ConnectToCopy(ctx, database, copyName, copyHost)
 	if err != nil {
-		return nil, err
+		return losses, err
 	}
 	defer source.Close(context.WithoutCancel(ctx))
 
-	var losses []tablerows.TableLoss
-	_, err = s.RunReadOnly(ctx, database, tablerows.StoreResult(&losses, source.ListLosses()))
+	source.LastFileNode = lastFileNode
+	_, err = s.RunReadOnly(ctx, database, tablerows.StoreResult(&losses, source.FindLosses()))
 	return losses, err
 }
 

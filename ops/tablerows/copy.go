@@ -113,12 +113,12 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 	})
 }
 
-// findBypassedTables follows the triggers of the change that has lost the rows, and those of restoring them.
+// findBypassedTables follows the triggers of the change that has lost the rows: a deletion for those that return.
 func findBypassedTables(ctx context.Context, plan *writePlan) (TriggerEffect, error) {
 	events := plan.tableEvents()
 	for i, event := range events {
 		if event.kinds&inserts != 0 {
-			events[i].kinds |= deletes
+			events[i].kinds = event.kinds&^inserts | deletes
 		}
 	}
 
@@ -243,6 +243,7 @@ type tablePair struct {
 	cleared      addressSet // whose references to missing rows were cleared
 
 	clearedByColumn map[string]*addressSet
+	copiedRows      int64 // that dbbot has compared
 
 	changedColumns                     []string
 	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows

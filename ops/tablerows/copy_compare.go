@@ -115,6 +115,7 @@ func (c *comparison) compareRows(ctx context.Context, pair *tablePair, keys []st
 	var changedRows int
 	var firstChangedKeys []string
 	for err = copied.advance(); err == nil && copied.hasRow; err = copied.advance() {
+		pair.copiedRows++
 		now, err := live.seek(copied.row.key)
 		if err != nil {
 			return err

@@ -20,35 +20,81 @@ type TableLoss struct {
 	IsShortLived bool  // the application probably deletes its rows as a routine
 }
 
-// ListLosses returns a function that compares the keys of all tables. Unlike numbers of rows, keys also show a loss in
-// a table that has grown since. The loss that people most probably mean comes first.
-func (c CopyConnection) ListLosses() func(context.Context, *pgx.Conn) ([]TableLoss, error) {
-	return withComparisonTimeout(func(ctx context.Context, live *catalog) (losses []TableLoss, _ error) {
+// Losses says what the live database lacks of a copy.
+type Losses struct {
+	Tables         []TableLoss // the one that people most probably mean comes first
+	DroppedColumns []string    // with their tables
+	IsReset        bool        // most tables were dropped, or created again without their rows
+}
+
+// FindLosses returns a function that compares the keys of all tables. Unlike numbers of rows, keys also show a loss in
+// a table that has grown since.
+func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, error) {
+	return withComparisonTimeout(func(ctx context.Context, live *catalog) (losses Losses, _ error) {
 		defer connect.DiscardTransaction(ctx, c.Conn)
 		compared, err := c.compareAllKeys(ctx, live)
 		if err != nil {
-			return nil, err
+			return losses, err
 		}
 
 		for _, pair := range compared.pairs {
-			first, err := compared.selectRowsWithParents(ctx, pair)
-			if err != nil {
-				return nil, err
+			for _, column := range pair.DroppedColumns {
+				losses.DroppedColumns = append(losses.DroppedColumns, pair.Table+"."+column.Name)
 			}
-			if first.count == 0 {
-				continue
-			}
-
-			related, err := compared.countRelatedRows(ctx, missingRows{pair, first})
-			if err != nil {
-				return nil, err
-			}
-			losses = append(losses, TableLoss{pair.Table, int64(first.count), related, pair.isShortLived()})
 		}
 
-		slices.SortStableFunc(losses, compareLosses)
-		return losses, nil
+		losses.IsReset, err = compared.isReset(ctx)
+		if err != nil {
+			return losses, err
+		}
+		losses.Tables, err = compared.listTableLosses(ctx)
+		return losses, err
 	})
+}
+
+// isReset counts the tables that have rows in the copy. PostgreSQL takes the OIDs of new tables from the same counter
+// as the numbers of their files.
+func (c *comparison) isReset(ctx context.Context) (bool, error) {
+	lastFileNode, err := c.readLastFileNode(ctx)
+	if err != nil {
+		return false, err
+	}
+
+	var filledTables, emptiedTables int
+	for _, pair := range c.pairs {
+		copiedRows := max(pair.copiedRows, pair.copied.EstimatedRows)
+		if copiedRows <= 0 || c.isAuthTable(pair.copied) {
+			continue
+		}
+
+		filledTables++
+		lacksMostRows := 2*int64(pair.missing.count) > copiedRows
+		if pair.IsDropped || pair.live.OID > lastFileNode && lacksMostRows {
+			emptiedTables++
+		}
+	}
+	return 2*emptiedTables > filledTables, nil
+}
+
+func (c *comparison) listTableLosses(ctx context.Context) (losses []TableLoss, _ error) {
+	for _, pair := range c.pairs {
+		first, err := c.selectRowsWithParents(ctx, pair)
+		if err != nil {
+			return nil, err
+		}
+		if first.count == 0 {
+			continue
+		}
+
+		related, err := c.countRelatedRows(ctx, missingRows{pair, first})
+		if err != nil {
+			return nil, err
+		}
+		losses = append(losses, TableLoss{pair.Table, int64(first.count), related, pair.isShortLived()})
+	}
+
+	slices.SortStableFunc(losses, compareLosses)
+	return losses, nil
 }
 
 func compareLosses(a, b TableLoss) int {
@@ -62,9 +108,8 @@ func compareLosses(a, b TableLoss) int {
 }
 
 func (t *tablePair) isShortLived() bool {
-	missing := int64(t.missing.count)
-	copiedRows := max(t.copied.EstimatedRows, missing)
-	return ownership.IsShortLived(t.live.Schema, t.live.BareName, copiedRows, t.live.Deletions-missing)
+	earlierDeletions := t.live.Deletions - int64(t.missing.count)
+	return ownership.IsShortLived(t.live.Schema, t.live.BareName, t.copiedRows, earlierDeletions)
 }
 
 // compareAllKeys finds the missing rows of all tables, however many they are.

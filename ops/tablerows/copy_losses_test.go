@@ -24,7 +24,7 @@ const bookmarksSQL = `
 	INSERT INTO "PasswordResetToken" SELECT generate_series(1, 200);
 	INSERT INTO outbox SELECT generate_series(1, 20)`
 
-func TestListLossesBeginsWithTableInWhichLargestDeletionBegan(t *testing.T) {
+func TestFindLossesBeginsWithTableInWhichLargestDeletionBegan(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	from := tablerows.CopyConnection{Conn: newOwnedDatabase(t, bookmarksSQL).conn}
@@ -56,14 +56,66 @@ func TestListLossesBeginsWithTableInWhichLargestDeletionBegan(t *testing.T) {
 			})
 		}
 
-		var losses []tablerows.TableLoss
-		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.ListLosses())))
+		var losses tablerows.Losses
+		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses())))
 
-		got := ops.Map(losses, func(l tablerows.TableLoss) string {
+		got := ops.Map(losses.Tables, func(l tablerows.TableLoss) string {
 			return fmt.Sprintf("%s %d+%d", withoutPublic(l.Table), l.MissingRows, l.RelatedRows)
 		})
 		if strings.Join(got, ", ") != want {
 			t.Errorf("%s: got %q, want %s", loss, got, want)
+		}
+	}
+}
+
+func TestFindLossesTellsResetFromDeletion(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const schema = `CREATE TABLE users (id int PRIMARY KEY, phone text);
+		CREATE TABLE notes (id int PRIMARY KEY, owner int REFERENCES users ON DELETE CASCADE);`
+	const rows = "INSERT INTO users SELECT generate_series(1, 9); INSERT INTO notes SELECT id, id FROM users; ANALYZE"
+	const dropAll = "DROP TABLE notes, users;"
+	copied := newOwnedDatabase(t, schema, rows)
+
+	for loss, want := range map[string]string{
+		dropAll:          "true []",
+		dropAll + schema: "true []",
+		dropAll + schema + "INSERT INTO users VALUES (1)": "true []",
+		dropAll + schema + rows:                           "false []",
+		"TRUNCATE users CASCADE":                          "false []",
+		"DROP TABLE notes":                                "false []",
+		"ALTER TABLE users DROP phone":                    "false [public.users.phone]",
+	} {
+		live := newOwnedDatabase(t, schema, rows)
+		from := tablerows.CopyConnection{Conn: copied.conn}
+		const lastFileSQL = "SELECT max(relfilenode)::bigint FROM pg_class"
+		live.failOnError(lastFileSQL, live.conn.QueryRow(t.Context(), lastFileSQL).Scan(&from.LastFileNode))
+		live.exec(loss)
+
+		var losses tablerows.Losses
+		live.failOnError(loss, live.read(tablerows.StoreResult(&losses, from.FindLosses())))
+		if got := fmt.Sprint(losses.IsReset, losses.DroppedColumns); got != want {
+			t.Errorf("%s: got the reset and the dropped columns %s, want %s", loss, got, want)
+		}
+	}
+}
+
+func TestRestoreFromCopyNamesOnlyTriggersOfTheDeletion(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const schema = `CREATE TABLE users (id int PRIMARY KEY); INSERT INTO users VALUES (1);
+		CREATE TABLE log (id serial PRIMARY KEY);
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN INSERT INTO log DEFAULT VALUES; RETURN NULL; END'`
+	copied := newOwnedDatabase(t, schema)
+
+	for event, want := range map[string]string{"INSERT": "[]", "UPDATE": "[]", "DELETE": "[public.log]"} {
+		live := newOwnedDatabase(t, schema,
+			"CREATE TRIGGER note AFTER "+event+" ON users FOR EACH ROW EXECUTE FUNCTION note()", "DELETE FROM users")
+
+		preview, _ := live.restore(copied, tablerows.Selection{Table: "users"})
+		if got := fmt.Sprint(preview.Bypassed.Unsaved); got != want {
+			t.Errorf("with a trigger for %s, got %s, want %s", event, got, want)
 		}
 	}
 }

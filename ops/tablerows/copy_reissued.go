@@ -126,16 +126,16 @@ func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, colu
 	number := rowColumnSQL(column.Name)
 
 	// Rows may have numbers that no sequence has issued, and the sequence of a provider's copy is ahead of the original.
-	const copyStateSQL = `SELECT pg_catalog.%s(%s)::bigint, (SELECT pg_catalog.max(relfilenode)::bigint FROM pg_catalog.pg_class),
+	const copyStateSQL = `SELECT pg_catalog.%s(%s)::bigint,
 		(SELECT last_value FROM pg_catalog.pg_sequences WHERE pg_catalog.format('%%I.%%I', schemaname, sequencename) = $1) FROM %s t`
 	var lastInTable, lastInSequence *int64
-	var lastFileNode int64
 	found := c.copied.conn.QueryRow(ctx, fmt.Sprintf(copyStateSQL, extreme, number, pair.Table), column.Sequence)
-	if err := found.Scan(&lastInTable, &lastFileNode, &lastInSequence); err != nil || lastInTable == nil {
+	if err := found.Scan(&lastInTable, &lastInSequence); err != nil || lastInTable == nil {
 		return sample, err
 	}
-	if c.source.LastFileNode != 0 {
-		lastFileNode = c.source.LastFileNode
+	lastFileNode, err := c.readLastFileNode(ctx)
+	if err != nil {
+		return sample, err
 	}
 	sample.isNew = column.FileNode > lastFileNode
 	sample.isBehind = column.hasYetToIssue(lastInTable) && column.hasYetToIssue(lastInSequence)
@@ -163,6 +163,15 @@ func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, colu
 		return creationColumnName.MatchString(name) && strings.HasPrefix(pair.live.findColumn(name).Type, "timestamp") && !isKnownToDiffer
 	})
 	return sample, err
+}
+
+// readLastFileNode returns the highest `relfilenode` that the live database had at the time of the copy.
+func (c *comparison) readLastFileNode(ctx context.Context) (_ int64, err error) {
+	if c.source.LastFileNode == 0 {
+		const lastSQL = "SELECT pg_catalog.max(relfilenode)::bigint FROM pg_catalog.pg_class"
+		err = c.copied.conn.QueryRow(ctx, lastSQL).Scan(&c.source.LastFileNode)
+	}
+	return c.source.LastFileNode, err
 }
 
 func (n numberSample) hasReissuedNumbers() bool {

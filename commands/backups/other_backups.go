@@ -1,0 +1,183 @@
+package backups
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// lostRowsTimeout limits the comparison of a backup with the live database, because answers also work without it.
+const lostRowsTimeout = 20 * time.Second
+
+// maxNamedLostTables is how many tables with lost rows a sentence names.
+const maxNamedLostTables = 3
+
+// LiveComparison compares backups with the numbers of rows that the live database had at one moment.
+type LiveComparison struct {
+	reader BackupReader
+	live   []backup.LiveTable
+	err    error
+}
+
+// CountLiveRows reads the live database. If that fails, each comparison returns the error.
+func CountLiveRows(ctx context.Context, reader BackupReader, database string) LiveComparison {
+	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
+	defer cancel()
+
+	live, err := reader.ReadLiveTables(ctx, database)
+	return LiveComparison{reader: reader, live: live, err: err}
+}
+
+// ListLostRows returns the tables that have fewer rows than in a backup.
+func (l LiveComparison) ListLostRows(ctx context.Context, b backup.Backup) ([]backup.LostRows, error) {
+	if l.err != nil {
+		return nil, l.err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
+	defer cancel()
+
+	withContents, err := l.reader.Get(ctx, b.Database, b.ID)
+	if err != nil {
+		return nil, err
+	}
+	return withContents.ListLostRows(l.live), nil
+}
+
+// listLostRowsOfPresentTables omits dropped tables, because a migration may have dropped or renamed them on purpose.
+func (l LiveComparison) listLostRowsOfPresentTables(ctx context.Context, b backup.Backup) ([]backup.LostRows, error) {
+	lost, err := l.ListLostRows(ctx, b)
+	return ops.Filter(lost, func(table backup.LostRows) bool { return !table.IsDropped }), err
+}
+
+// DescribeLostRows returns "300 rows of orders and 2 rows of users".
+func DescribeLostRows(lost []backup.LostRows) answer.Text {
+	var parts []answer.Text
+	for _, table := range lost[:min(len(lost), maxNamedLostTables)] {
+		name := answer.LiteralName(strings.TrimPrefix(table.Table, "public."))
+		parts = append(parts, answer.Textf("%s of %v", answer.FormatGroupedCount(table.Rows, "row"), name))
+	}
+	if others := len(lost) - len(parts); others > 0 {
+		parts = append(parts, answer.PlainText("rows of "+ops.FormatCount(others, "other table")))
+	}
+
+	last := len(parts) - 1
+	if last == 0 {
+		return parts[0]
+	}
+	return answer.JoinTexts(" and ", answer.JoinTexts(", ", parts[:last]...), parts[last])
+}
+
+// The names of the buttons for the second of two backups.
+const (
+	RestoreLaterDataButtonName = "Restore later data to a copy"
+	RestoreOlderDataButtonName = "Restore older data to a copy"
+)
+
+// OtherBackups are those that may have rows that a restored backup lacks.
+type OtherBackups struct {
+	reader   BackupReader
+	database string
+
+	newer     backup.Backup     // the latest restorable one; zero if that is the restored one
+	older     backup.Backup     // the last one before an earlier loss; may be zero
+	lostFirst []backup.LostRows // what the database lacked of the newer one before the restore
+}
+
+// FindOtherBackups must run before the restore. If the store cannot be read, dbbot knows of no other backup.
+func FindOtherBackups(ctx context.Context, reader BackupReader, database string, restored backup.ID) OtherBackups {
+	storeCtx, cancel := context.WithTimeout(ctx, lostRowsTimeout)
+	defer cancel()
+	stored, err := reader.TryReadBackupStore(storeCtx, database)
+	if err != nil {
+		return OtherBackups{}
+	}
+
+	others := OtherBackups{reader: reader, database: database}
+	others.older, _ = backup.FindBackupBeforeLoss(stored.Backups, restored)
+
+	var hasNewer bool
+	if others.newer, hasNewer = backup.FindNewerRestorable(stored.Backups, restored); hasNewer {
+		// Afterwards, returned rows of the older backup could make up for the number of missing newer ones.
+		lost, err := CountLiveRows(ctx, reader, database).listLostRowsOfPresentTables(ctx, others.newer)
+		if err == nil {
+			others.lostFirst = lost
+		}
+	}
+	return others
+}
+
+// AddToResult says which of the other backups has rows that are still missing after the restore.
+func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
+	if o.newer.ID == "" && o.older.ID == "" {
+		return
+	}
+
+	now := CountLiveRows(ctx, o.reader, o.database)
+	if o.newer.ID != "" {
+		addBackupSection(view, o.describeNewerBackup(ctx, now))
+	}
+	if o.older.ID != "" {
+		addBackupSection(view, o.describeOlderBackup(ctx, now))
+	}
+}
+
+func (o OtherBackups) describeNewerBackup(ctx context.Context, now LiveComparison) *answer.Section {
+	lost, err := now.listLostRowsOfPresentTables(ctx, o.newer)
+	started := answer.MomentSpan(o.newer.Started)
+	section := &answer.Section{
+		ID: "newer_backup", Title: "Newer backup", Severity: ops.Warning,
+		Buttons: []answer.Button{newCopyButton(RestoreLaterDataButtonName, o.newer)},
+	}
+
+	switch {
+	case len(lost) > 0:
+		const text = "Still missing: %v. The newer backup from %v has more rows."
+		section.Summary = answer.Textf(text, DescribeLostRows(lost), started)
+	case len(o.lostFirst) > 0:
+		const text = "Possibly still missing: %v. The database has lost them since the newer backup from %v."
+		section.Summary = answer.Textf(text, DescribeLostRows(o.lostFirst), started)
+	case err != nil:
+		section.Severity = ops.NoSeverity
+		section.Summary = answer.Textf("The backup from %v is newer. dbbot could not count its rows.", started)
+	default:
+		const text = "The backup from %v is newer, but no table has more rows there. To compare the rows, restore it."
+		section.Severity = ops.NoSeverity
+		section.Summary = answer.Textf(text, started)
+	}
+	return section
+}
+
+// describeOlderBackup returns nil unless its tables have more rows.
+func (o OtherBackups) describeOlderBackup(ctx context.Context, now LiveComparison) *answer.Section {
+	lost, err := now.listLostRowsOfPresentTables(ctx, o.older)
+	if err != nil || len(lost) == 0 {
+		return nil
+	}
+
+	const text = "Still missing from an earlier loss: %v. The backup from %v has more rows."
+	return &answer.Section{
+		ID: "older_backup", Title: "Older backup", Severity: ops.Warning,
+		Summary: answer.Textf(text, DescribeLostRows(lost), answer.MomentSpan(o.older.Started)),
+		Buttons: []answer.Button{newCopyButton(RestoreOlderDataButtonName, o.older)},
+	}
+}
+
+func newCopyButton(name string, b backup.Backup) answer.Button {
+	return answer.Button{Name: name, Call: command.RewindLookInfo.Call(string(b.ID), b.Database)}
+}
+
+func addBackupSection(view *answer.View, section *answer.Section) {
+	if section == nil {
+		return
+	}
+	view.AddWithSeverity(section)
+
+	paragraph := answer.Paragraph(section.Severity, section.Summary)
+	paragraph.Buttons = section.Buttons
+	view.Short.AddWithSeverity(paragraph)
+}
