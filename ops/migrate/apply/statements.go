@@ -54,7 +54,12 @@ func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end 
 func (r *run) watchStatements(ctx context.Context, p PreparedStep, first, end int, awaitNext func() error) (lastStatement int, _ error) {
 	for n := first; n < end; n++ {
 		r.reportStatement(p, n)
-		reportActivity := func(activity string) { r.reportProgress(p, n, p.Script.Statements[n].Tag+": "+activity) }
+		reportActivity := func(activity string) {
+			reportsOwnPhases := p.RunInstead != nil
+			if !reportsOwnPhases || r.blocker != nil {
+				r.reportProgress(p, n, p.Script.Statements[n].Tag+": "+activity)
+			}
+		}
 		if err := r.runWatched(ctx, awaitNext, reportActivity); err != nil {
 			return n, err
 		}
