@@ -62,7 +62,7 @@ func (t *tick) newDriftTask(target ops.Target) Task {
 			Name: "drift", Database: name, Activity: "Comparing the schema of " + name,
 			Consequence: "Schema changes outside migrations go unnoticed on " + name,
 		},
-		Timeout: tickTimeout, After: []string{lossesTaskName},
+		Timeout: tickTimeout, After: []string{statusesTask.Name, lossesTaskName},
 		Run: func(ctx context.Context) error { return t.checkDriftIfDue(ctx, target) },
 	}
 }
