@@ -25,7 +25,9 @@ func backupsAfterLoss() (contents service.StoreContents, kept backup.ID) {
 	for days := range 4 {
 		contents.Backups = append(contents.Backups, BackupDaysAgo(days, VerificationDaysAgo(days)))
 	}
-	contents.Backups[2].KeepReason = &backup.KeepReason{By: ops.DbbotUser, Why: backup.LossPrefix + "public.orders (0, and 500 before)"}
+	contents.Backups[2].KeepReason = &backup.KeepReason{
+		By: ops.DbbotUser, Why: backup.LossPrefix + "public.orders (0, and 500 before)",
+	}
 	return contents, contents.Backups[2].ID
 }
 
@@ -69,7 +71,8 @@ func TestRestoreCardWarnsOnlyOfBackupFromAfterLoss(t *testing.T) {
 	} {
 		planned, err := ParseChange(t, tools, line).Plan(t.Context())
 		testkit.FailOnError(t, err)
-		if card := planned.View.Short.FormatText(); strings.Contains(card, "use its id: "+string(kept)) != wantsWarning {
+		card := planned.View.Short.FormatText()
+		if strings.Contains(card, "use its id: "+string(kept)) != wantsWarning {
 			t.Errorf("%s: got\n%s\nwant a warning that names %s: %t", line, card, kept, wantsWarning)
 		}
 	}

@@ -77,6 +77,7 @@ func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 	t.Helper()
 	state, last := c.connectToState(t), int64(0)
 	words := "backup now shop"
+	clustertest.Exec(t, shop.URL, "CREATE TABLE IF NOT EXISTS since (n int)")
 	if r.isRestore {
 		healthy := c.startInstance("")
 		last = c.requestChange(t, state, words, last)
@@ -86,7 +87,7 @@ func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 		healthy.Stop()
 		words = "restore latest over shop"
 	}
-	clustertest.Exec(t, shop.URL, "CREATE TABLE IF NOT EXISTS since (n int)", "INSERT INTO since VALUES (1)") // a restore loses this row
+	clustertest.Exec(t, shop.URL, "INSERT INTO since VALUES (1)") // a restore loses this row
 	before := countBackups(t, shop)
 	rows := worldtest.QueryText(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
 	crashing := c.startInstance(r.at)
@@ -94,8 +95,7 @@ func (c *crashEnvironment) crashDuringBackup(t *testing.T, r backupCrash, shop p
 	c.waitUntil("the instance is killed at "+r.at, func() bool { return !crashing.IsRunning() })
 	successor := c.startInstance("")
 	ended := c.waitForEnd(t, state, last)
-	now := worldtest.QueryText(t, clustertest.Connect(t, shop.URL),
-		"SELECT coalesce((SELECT count(*)::text FROM since), '0')")
+	now := worldtest.QueryText(t, clustertest.Connect(t, shop.URL), "SELECT count(*)::text FROM since")
 	switch {
 	case r.isRestore && (ended == "succeeded") != (now != rows), ended != "succeeded" && ended != "failed":
 		t.Errorf("killed at %s: restore %s with %s rows before and %s after, want a state that matches the rows",

@@ -142,7 +142,8 @@ func (f *FileReader) readRestAndVerify(decodeErr error) (eofIfValid error) {
 	} else {
 		isDecoded := f.layerName != "read" && f.file.UncompressedSize != 0
 		if isDecoded && f.decodedBytes != f.file.UncompressedSize {
-			addProblem("%s unpacks to %s instead of %d.", f.file.Name, ops.FormatCount(int(f.decodedBytes), "byte"), f.file.UncompressedSize)
+			addProblem("%s unpacks to %s instead of %d.",
+				f.file.Name, ops.FormatCount(int(f.decodedBytes), "byte"), f.file.UncompressedSize)
 		}
 	}
 	if len(problems) > 0 {
