@@ -61,7 +61,10 @@ var serverStates = map[string]serverState{
 	},
 	"a long transaction": {limits: func(t *postgres.Thresholds) { t.TransactionCritical = 1 }, openSession: []string{"BEGIN", "SELECT 1"}},
 	"a sequence behind its table": {
-		setup:   []string{"CREATE TABLE customers (id serial PRIMARY KEY)", "INSERT INTO customers VALUES (1)"},
+		setup: []string{
+			"CREATE TABLE customers (id serial PRIMARY KEY)", "INSERT INTO customers VALUES (1), (2)",
+			"INSERT INTO customers DEFAULT VALUES ON CONFLICT DO NOTHING", // an unused sequence is only a warning
+		},
 		cleanup: []string{"DROP TABLE customers"},
 	},
 	"a month without a partition": {

@@ -209,8 +209,9 @@ var problemRows = map[problem.Kind]problemRow{
 	problem.BackupUnusual: {
 		pattern:  "Missing tables",
 		settings: []string{withBackups},
-		cause:    inOrder(takeBackup, asOwner("DROP TABLE goods"), takeBackup),
-		repair:   inOrder(asOwner("CREATE TABLE goods (id bigint PRIMARY KEY, name text)"), takeBackup),
+		cause: inOrder(asOwner("CREATE TABLE notes AS SELECT 1 AS id"), takeBackup,
+			asOwner("DROP TABLE notes"), takeBackup),
+		repair: inOrder(asOwner("CREATE TABLE notes AS SELECT 1 AS id"), takeBackup),
 	},
 	problem.BackupSpaceLow: {
 		pattern:  "The disk of the backup store has",

@@ -102,7 +102,7 @@ func TestInitLetsOnlyNewQueryRoleBypassRowSecurity(t *testing.T) {
 	expectBypass := func(want, name string) {
 		t.Helper()
 		output := in.runInit(t, "\nyes\n", "name", name, "environment", "production", "lead", "lee, mia", "query", "leads")
-		expectParts(t, output, "to the role dbbot_query in shop.")
+		expectParts(t, output, "to the role dbbot_query in "+name+".")
 		const sql = "SELECT rolbypassrls::text FROM pg_roles WHERE rolname = 'dbbot_query'"
 		if got := clustertest.QueryText(t, server.SuperuserURL(), sql); got != want {
 			t.Errorf("after init for %s: BYPASSRLS = %s, want %s", name, got, want)
