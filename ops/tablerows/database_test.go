@@ -27,7 +27,13 @@ type ownedDatabase struct {
 
 func newOwnedDatabase(t *testing.T, statements ...string) *ownedDatabase {
 	t.Helper()
-	d := &ownedDatabase{t: t, adminURL: clustertest.NewDatabase(t), last: tablerows.UndoTable{RequestedAt: time.Now()}}
+	return newOwnedDatabaseAt(t, clustertest.NewDatabase(t), statements...)
+}
+
+// newOwnedDatabaseAt takes the superuser's URL of an empty database.
+func newOwnedDatabaseAt(t *testing.T, adminURL string, statements ...string) *ownedDatabase {
+	t.Helper()
+	d := &ownedDatabase{t: t, adminURL: adminURL, last: tablerows.UndoTable{RequestedAt: time.Now()}}
 	d.role, d.url = clustertest.NewRole(t, d.adminURL, "owner", "")
 	clustertest.Exec(t, d.adminURL, "ALTER SCHEMA public OWNER TO "+d.role, "CREATE SCHEMA dbbot_migrations AUTHORIZATION "+d.role)
 	d.conn = clustertest.Connect(t, d.url+"&default_query_exec_mode=exec")

@@ -63,38 +63,68 @@ var manyRowsSQL = fmt.Sprintf(`
 	INSERT INTO likes SELECT id, id %% 2 FROM users;
 	ANALYZE users, likes`, manyRows)
 
+func (o *ownedDatabase) restoreAndUndoInLinearTime(name string, copied *ownedDatabase) {
+	o.t.Helper()
+	whole, damaged := copied.readState(), o.readState()
+
+	o.changeInLinearTime(name+": restore", func(u tablerows.UndoTable) tablerows.TxFunc {
+		from := tablerows.CopyConnection{Conn: copied.conn}
+		return u.RestoreFromCopy(from, tablerows.Selection{}, 10*manyRows, &tablerows.ChangeResult{})
+	})
+	o.expectState(name+": after the restore", whole)
+
+	o.undoLastInLinearTime(name + ": undo")
+	o.expectState(name+": after the undo", damaged)
+
+	o.exec("ANALYZE users, likes")
+	o.undoLastInLinearTime(name + ": undo of the undo")
+	o.expectState(name+": after the undo of the undo", whole)
+}
+
+// holdTransactionOpen keeps the shared server from removing deleted rows from its indexes, until the test ends.
+func holdTransactionOpen(t *testing.T) {
+	t.Helper()
+	newOwnedDatabase(t).exec("BEGIN", "SELECT txid_current()")
+}
+
+// The test has its own server, because open transactions of other tests would change the number of reads.
 func TestRowsReturnInLinearTimeWhateverTheStatisticsSay(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
+	server := clustertest.Start(t, map[string]string{"autovacuum": "off"})
 	copied := newOwnedDatabase(t, manyRowsSQL)
 
 	for name, loss := range map[string][]string{
-		"emptied and analysed": {"DELETE FROM users", "ANALYZE users, likes"},
-		"emptied and vacuumed": {"DELETE FROM users", "VACUUM ANALYZE users, likes"},
-		"nearly emptied":       {"DELETE FROM users WHERE id > 2", "ANALYZE users, likes"},
-		"only the children":    {"DELETE FROM likes", "ANALYZE likes"},
+		"emptied_and_analysed": {"DELETE FROM users", "ANALYZE users, likes"},
+		"emptied_and_vacuumed": {"DELETE FROM users", "VACUUM ANALYZE users, likes"},
+		"nearly_emptied":       {"DELETE FROM users WHERE id > 2", "ANALYZE users, likes"},
+		"only_the_children":    {"DELETE FROM likes", "ANALYZE likes"},
 	} {
-		live := newOwnedDatabase(t, slices.Concat([]string{manyRowsSQL}, loss)...)
-		whole, damaged := copied.readState(), live.readState()
+		clustertest.Exec(t, server.URL("postgres"), "CREATE DATABASE "+name)
+		live := newOwnedDatabaseAt(t, server.URL(name), slices.Concat([]string{manyRowsSQL}, loss)...)
+		live.restoreAndUndoInLinearTime(name, copied)
+	}
+}
 
-		live.changeInLinearTime(name+": restore", func(u tablerows.UndoTable) tablerows.TxFunc {
-			from := tablerows.CopyConnection{Conn: copied.conn}
-			return u.RestoreFromCopy(from, tablerows.Selection{}, 10*manyRows, &tablerows.ChangeResult{})
-		})
-		live.expectState(name+": after the restore", whole)
+func TestRowsReturnInLinearTimeWhileOlderTransactionIsOpen(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	copied := newOwnedDatabase(t, manyRowsSQL)
+	holdTransactionOpen(t)
 
-		live.undoLastInLinearTime(name + ": undo")
-		live.expectState(name+": after the undo", damaged)
-
-		live.exec("ANALYZE users, likes")
-		live.undoLastInLinearTime(name + ": undo of the undo")
-		live.expectState(name+": after the undo of the undo", whole)
+	for name, lossSQL := range map[string]string{
+		"emptied":      "DELETE FROM users",
+		"20 rows left": "DELETE FROM users WHERE id > 20",
+	} {
+		live := newOwnedDatabase(t, manyRowsSQL, lossSQL, "ANALYZE users, likes")
+		live.restoreAndUndoInLinearTime(name, copied)
 	}
 }
 
 func TestRowFixTakesLinearTimeIfStatisticsSayThatTableIsEmpty(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
+	holdTransactionOpen(t)
 	fillSQL := fmt.Sprintf("INSERT INTO items SELECT n, n, n FROM generate_series(1, %d) n", manyRows)
 
 	for _, sql := range []string{
