@@ -75,7 +75,8 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 			}
 			folder := RunUntilKilled(t, s, task)
 			found, err := dbserver.CleanUpAndFindRestoreOutcome(t.Context(), NewTarget(url, task.Name))
-			if repairs := strings.Join(append(found.Repairs, workdir.RemoveOrphanedFoldersIn(folder)...), " "); err != nil || found.IsFinished != test.wantFinished || !strings.Contains(repairs, test.wantRepair) {
+			repairs := strings.Join(append(found.Repairs, workdir.RemoveOrphanedFoldersIn(folder)...), " ")
+			if err != nil || found.IsFinished != test.wantFinished || !strings.Contains(repairs, test.wantRepair) {
 				t.Fatalf("outcome = %+v, repairs %q, error %v; want finished: %t, and the repair %q",
 					found, repairs, err, test.wantFinished, test.wantRepair)
 			}
@@ -89,7 +90,8 @@ func TestCleanupRepairsRestoreKilledAtAnyStep(t *testing.T) {
 				t.Errorf("remaining databases = %s, want 0", n)
 			}
 			got, gotProperties := ReadInventory(t, url)
-			if differences := inventory.Compare(want, got); len(differences) > 0 || gotProperties.Owner != wantProperties.Owner {
+			differences := inventory.Compare(want, got)
+			if len(differences) > 0 || gotProperties.Owner != wantProperties.Owner {
 				t.Errorf("live database: differences = %q, owner = %s; want none, and %s",
 					differences, gotProperties.Owner, wantProperties.Owner)
 			}
