@@ -126,10 +126,7 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 
 	var suggestions []ops.Suggestion
 	if compared.losses.IsReset {
-		suggestions = append(suggestions, ops.Suggestion{
-			Name: command.RestoreDataButtonName, Call: command.RestoreOverInfo.Call(string(b.ID), b.Database),
-			Warning: command.DataLossWarning(b.Started),
-		})
+		suggestions = append(suggestions, command.SuggestReplacingData(b, b.Database))
 	}
 	for _, button := range compared.listRestoreButtons(existing.Name, b.Database) {
 		suggestions = append(suggestions, ops.Suggestion{Name: button.Name, Call: button.Call})

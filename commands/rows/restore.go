@@ -54,11 +54,7 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	var preview tablerows.CopyPreview
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
 	if errors.Is(err, tablerows.ErrReissuedKeys) && source.backup.ID != "" {
-		err = command.WithSuggestions(err, []ops.Suggestion{{
-			Name:    command.RestoreDataButtonName,
-			Call:    command.RestoreOverInfo.Call(string(source.backup.ID), plan.Alias),
-			Warning: command.DataLossWarning(source.backup.Started),
-		}})
+		err = command.WithSuggestions(err, []ops.Suggestion{command.SuggestReplacingData(source.backup, plan.Alias)})
 	}
 	if err != nil {
 		return planned, err

@@ -27,7 +27,7 @@ func (s *setupRun) lookupUnlessStored(name string) (string, bool) {
 	if name == sessionTokenVariable && s.isSaved(accessKeyVariable) {
 		return "", false // it belongs to the key of the environment
 	}
-	if !isFileMissing(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, strings.TrimSuffix(name, "_FILE")))) {
+	if !isFileMissing(s.pathOfSecret(strings.TrimSuffix(name, "_FILE"))) {
 		return "", false
 	}
 	return s.process.Env(name)
@@ -56,7 +56,7 @@ func (s *setupRun) readConfig() (err error) {
 
 // lookupSecret returns a variable from the folder of secrets, else from the environment.
 func (s *setupRun) lookupSecret(name string) (string, bool) {
-	if content, err := os.ReadFile(s.pathInConfigFolder(filepath.Join(config.CredentialsDir, name))); err == nil {
+	if content, err := os.ReadFile(s.pathOfSecret(name)); err == nil {
 		return string(content), true
 	}
 	return s.lookupUnlessStored(name)

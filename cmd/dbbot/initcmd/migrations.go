@@ -208,8 +208,9 @@ func (s *setupRun) searchRepository(ctx context.Context, address string) []migra
 		return nil
 	}
 
-	reportUnreadableJSON(s.process.Stderr, dir, project.ListPackages(dir))
-	s.buildMigrations = findBuildMigrations(dir, project.ListPackages(dir))
+	packages := project.ListPackages(dir)
+	reportUnreadableJSON(s.process.Stderr, dir, packages)
+	s.buildMigrations = findBuildMigrations(dir, packages)
 	folders, err := gitrepo.FindMigrationsInCopy(dir, address)
 	if len(folders) == 0 {
 		reason := ops.ErrorMessageWithHint(err, "The repository's default branch has no migrations.")

@@ -14,7 +14,7 @@ import (
 
 // FindMigrations returns the folders with migrations in the git checkout that contains the current folder.
 func FindMigrations() ([]migrate.Folder, error) {
-	if isInOwnSource(".") {
+	if isInOwnSource() {
 		return nil, nil
 	}
 	return gitrepo.FindMigrationsInCheckout(".")
@@ -23,7 +23,7 @@ func FindMigrations() ([]migrate.Folder, error) {
 // FindNearestMigrations returns the migrations below the current folder or, if there are none, below the nearest folder
 // of the checkout that has some. The files are those of this machine, so they need not be committed.
 func FindNearestMigrations() (folders []migrate.Folder, err error) {
-	if isInOwnSource(".") {
+	if isInOwnSource() {
 		return nil, nil
 	}
 
@@ -44,11 +44,10 @@ var modulePattern = lazyregexp.New(`(?m)^module +(\S+)`)
 
 const maxModuleFileBytes = 1 << 20
 
-// isInOwnSource reports whether a folder is in a copy of dbbot's source. People build dbbot there, and its migrations
-// are not those of their application.
-func isInOwnSource(dir string) bool {
-	folders := foldersUpToCheckoutRoot(dir)
-	text := config.ReadTextFile(filepath.Join(folders[len(folders)-1], "go.mod"), maxModuleFileBytes)
+// isInOwnSource reports whether the current folder is in a copy of dbbot's source. People build dbbot there, and its
+// migrations are not those of their application.
+func isInOwnSource() bool {
+	text := config.ReadTextFile(filepath.Join(findRoot(), "go.mod"), maxModuleFileBytes)
 	module := modulePattern.FindStringSubmatch(text)
 	return module != nil && strings.HasPrefix(reflect.TypeFor[Address]().PkgPath(), module[1]+"/cmd/")
 }
