@@ -68,6 +68,9 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	stems, isTypo := c.correctedStems(words)
 	mayBeQuery := mayHaveStatement(words) || len(words) == 2 && c.isName(words[1])
 	for _, p := range c.phraseTable {
+		if !p.hasOnlyStems(stems) {
+			continue
+		}
 		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayBeQuery {
 			continue // "which query is slow?"
 		}
@@ -98,11 +101,12 @@ func (p phrase) containsWords(other string) bool {
 	return !slices.ContainsFunc(strings.Fields(other), func(w string) bool { return !slices.Contains(strings.Fields(p.text), w) })
 }
 
-func (p phrase) matchWords(words []Word, stems []string, isTypo []bool) (r phraseMatch, ok bool) {
-	if slices.ContainsFunc(p.stems, func(stem string) bool { return stem != "" && !slices.Contains(stems, stem) }) {
-		return phraseMatch{}, false // most phrases end here, before any allocation
-	}
+// hasOnlyStems is much cheaper than matchWords, and rules out most phrases.
+func (p phrase) hasOnlyStems(stems []string) bool {
+	return !slices.ContainsFunc(p.stems, func(stem string) bool { return stem != "" && !slices.Contains(stems, stem) })
+}
 
+func (p phrase) matchWords(words []Word, stems []string, isTypo []bool) (r phraseMatch, ok bool) {
 	remaining := slices.Clone(p.stems)
 	r = phraseMatch{phrase: p, isExact: true, startIndex: len(words)}
 	names := strings.Fields(p.text)

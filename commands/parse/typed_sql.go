@@ -83,6 +83,9 @@ func (c CommandSet) readStatement(verb, text string) typedSQL {
 	if word != "" && sqltree.AcceptedPrefix(word) == word {
 		return splitter.split(text)
 	}
+	if len(strings.Fields(text)) < minCorrectedWords {
+		return typedSQL{}
+	}
 
 	for _, keyword := range answer.SimilarNames(word, sqltree.Keywords()) {
 		corrected := splitter.split(before + keyword + after)
