@@ -25,6 +25,7 @@ func BenchmarkThousandMigrations(b *testing.B) {
 	}
 	f := writeFolder(b, migrate.GolangMigrate, several)
 	server := clustertest.Start(b, nil)
+	databaseCount := 0
 	for name, run := range map[string]func(b *testing.B, url string){
 		"dbbot": func(b *testing.B, url string) {
 			if report, err := runMigrations(b, url, 1, f, planAllUp); err != nil || len(report.FinishedSteps) != thousand {
@@ -43,15 +44,16 @@ func BenchmarkThousandMigrations(b *testing.B) {
 			for _, name := range names {
 				args = append(args, "-f", name)
 			}
-			if out, err := exec.Command("/usr/lib/postgresql/15/bin/psql", args...).CombinedOutput(); err != nil {
+			if out, err := exec.Command("psql", args...).CombinedOutput(); err != nil {
 				b.Skipf("%v: %s", err, out)
 			}
 		},
 	} {
 		b.Run(name, func(b *testing.B) {
-			for n := range b.N {
+			for range b.N {
 				b.StopTimer()
-				url := createDatabase(b, server, fmt.Sprintf("%s_%d_%d", name, b.N, n))
+				databaseCount++
+				url := createDatabase(b, server, fmt.Sprintf("%s_%d", name, databaseCount))
 				b.StartTimer()
 				run(b, url)
 			}
