@@ -181,7 +181,7 @@ var RewindLookInfo = declare(CommandInfo{
 	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
 	Summary:    "restore earlier data to a temporary copy, for one day",
-	ButtonText: "Restore to a copy",
+	ButtonText: ViewPastDataButtonName,
 	Example:    "restore copy 2026-12-20T14:05Z orders",
 	Aliases:    []string{"look back", "show old data"},
 	Args: []Arg{

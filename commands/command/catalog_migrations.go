@@ -146,7 +146,7 @@ var RestoreRowsInfo = declare(CommandInfo{
 
 var RunInfo = declare(CommandInfo{
 	Path: "run", Chapter: "One statement", Risk: ops.RiskChange,
-	Summary: "run one statement, and keep the old rows for a week",
+	Summary: "run SQL, and keep the old rows for a week",
 	Example: "run DELETE FROM carts WHERE id = 17 orders -- ordered twice",
 	Args: []Arg{
 		{
