@@ -44,7 +44,7 @@ const InPlaceRestoreText = "dbbot replaces the application's schema, rows, privi
 	"It fills auth only if none of the backup's users exists, and storage only if it is empty."
 
 // InPlaceUndoText says what the undo of such a restore does.
-const InPlaceUndoText = "dbbot brings back what the restore has replaced, and blocks reads and writes meanwhile. It keeps the current data."
+const InPlaceUndoText = "dbbot brings it back, and blocks reads and writes meanwhile. It keeps the current data."
 
 // DescribeNewUsers says what happens to those who signed up at Supabase after the backup.
 func DescribeNewUsers(loss restore.DataLoss) string {

@@ -357,6 +357,7 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 		return view
 	}
 	undo, release := command.RestoreUndoInfo.Call(alias, result.RetainedName), command.RestoreReleaseInfo.Call(alias, result.RetainedName)
+	texts := chooseRetainedTexts(result.RetainedIsUndone)
 	section := answer.Section{
 		ID: "kept", Title: "Kept",
 		Summary: answer.Text{{Text: "the replaced database, as "}, answer.LiteralName(result.RetainedName)},
@@ -365,12 +366,13 @@ func addUndoRestoreSection(view answer.View, alias string, result restore.Report
 			{{Text: "To delete this database for good: "}, answer.LiteralSpan("/db " + command.FormatCall(release))},
 		},
 		Buttons: []answer.Button{
-			{Name: "Undo restore", ID: "Undo", Call: undo, Confirm: &answer.Confirm{
-				Title: "Undo the restore?", Text: answer.ShortName(result.RetainedName) + " becomes live again.", Yes: "Request", No: answer.GoBack,
+			{Name: texts.buttonName, ID: "Undo", Call: undo, Confirm: &answer.Confirm{
+				Title: texts.buttonQuestion, Yes: "Request", No: answer.GoBack,
+				Text: answer.ShortName(result.RetainedName) + " becomes live again.",
 			}},
 			{Name: "Delete old data", ID: "Delete", Call: release, Confirm: &answer.Confirm{
 				Title: "Delete it for good?", Yes: "Request", No: answer.GoBack,
-				Text: answer.ShortName(result.RetainedName) + " is deleted. After that, the restore cannot be undone.",
+				Text: answer.ShortName(result.RetainedName) + " is deleted. " + texts.afterDeletion,
 			}},
 		},
 	}

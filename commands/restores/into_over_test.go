@@ -73,7 +73,9 @@ func (f *fakeRestores) CheckLiveReplaceable(context.Context, string) error { ret
 
 func (f *fakeRestores) UndoRestore(_ context.Context, database, replaced string, _ service.Origin, _ ops.Progress) (restore.Report, error) {
 	f.calls = append(f.calls, "undo "+database+": "+replaced)
-	return restore.Report{Name: "shop", RetainedName: "shop_undone_20261123_100000"}, f.changeErr
+	report := restore.Report{Name: "shop", RetainedName: "shop_undone_20261123_100000"}
+	report.RetainedIsUndone = !f.replaced[0].IsUndone
+	return report, f.changeErr
 }
 
 func (f *fakeRestores) DropRetainedDatabase(_ context.Context, database, replaced string) error {

@@ -99,15 +99,16 @@ func unknownRetainedError(p RetainedDatabasePlan, location string, names []strin
 }
 
 func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database restore.RetainedDatabase) answer.View {
+	texts := chooseRetainedTexts(database.IsUndone)
 	view := answer.View{
 		Title: "Delete the previous database of " + answer.ShortName(p.Alias), Severity: ops.Warning,
-		Lead: answer.Text{answer.LiteralName(database.Name), {Text: " will be deleted. After that, the restore cannot be undone."}},
+		Lead: answer.Text{answer.LiteralName(database.Name), {Text: " will be deleted. " + texts.afterDeletion}},
 	}
 	if u.isUndo {
-		view.Title, view.Severity = "Undo the restore of "+answer.ShortName(p.Alias), ops.Critical
+		view.Title, view.Severity = texts.planTitle+answer.ShortName(p.Alias), ops.Critical
 		view.Lead = answer.Textf("%v will replace %v again. "+
-			"Changes since the restore will be kept in a separate database.",
-			answer.LiteralName(database.Name), answer.LiteralName(p.Database))
+			"Changes since %s will be kept in a separate database.",
+			answer.LiteralName(database.Name), answer.LiteralName(p.Database), texts.event)
 	}
 
 	origin := ""
@@ -120,7 +121,7 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 	view.Parts = []answer.Part{answer.SectionPart("Kept", summary).WithID("kept")}
 
 	view.Short = answer.NewShort(view.Severity, view.Title)
-	previous := answer.Textf("%v (%s) has the data from before the restore of %v.", name, size, answer.MomentSpan(database.Since))
+	previous := answer.Textf("%v (%s) has %s %v.", name, size, texts.dataSince, answer.MomentSpan(database.Since))
 	if u.isUndo {
 		view.Short.AddParagraph(ops.Critical, describeLostChanges(database.Since))
 		effect := "It becomes live again. dbbot keeps the current database."
@@ -129,7 +130,7 @@ func (u undoRestoreOrDeleteRetained) planView(p RetainedDatabasePlan, database r
 		}
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v %s", previous, effect))
 	} else {
-		view.Short.AddParagraph(ops.Warning, answer.Text{answer.StrongSpan("After this, nobody can undo the restore.")})
+		view.Short.AddParagraph(ops.Warning, answer.Text{answer.StrongSpan(texts.warning)})
 		view.Short.AddParagraph(ops.NoSeverity, answer.Textf("%v The live data does not change.", previous))
 	}
 	return view
@@ -146,7 +147,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 		return answer.View{
 			Title: "Deleted", Severity: ops.OK,
 			Lead: answer.Text{answer.LiteralName(plan.RetainedName), {Text: " was deleted."}},
-		}.WithShortTitle(u.doneTitle(plan)), nil
+		}.WithShortTitle(formatDeletedTitle(plan)), nil
 	}
 	result, err := u.tools.Restores.UndoRestore(ctx, plan.Alias, plan.RetainedName, service.OriginOf(request), progress)
 	if errors.Is(err, restore.ErrCommitUnconfirmed) {
@@ -155,11 +156,13 @@ func (u undoRestoreOrDeleteRetained) runChange(
 	if err != nil {
 		return answer.NothingChangedView(answer.Textf("%v is unchanged.", answer.LiteralName(plan.Database))), err
 	}
+
+	nowLive := chooseRetainedTexts(!result.RetainedIsUndone)
 	view := answer.View{
-		Title: "Restore undone", Severity: ops.OK,
-		Lead: answer.Text{answer.LiteralName(plan.Database), {Text: " now has the data from before the restore."}},
+		Title: nowLive.resultTitle, Severity: ops.OK,
+		Lead: answer.Textf("%v now has %s.", answer.LiteralName(plan.Database), nowLive.data),
 	}
-	view = view.WithShortTitle(u.doneTitle(plan))
+	view = view.WithShortTitle(nowLive.doneTitle + answer.ShortName(plan.Alias))
 	if result.IsInPlace && len(result.IncompleteObjects) > 0 {
 		view.Severity = ops.Warning
 		view.AddCode("SQL to repair it", formatRepairSQL(result))
@@ -168,10 +171,7 @@ func (u undoRestoreOrDeleteRetained) runChange(
 	return addUndoRestoreSection(view, plan.Alias, result), nil
 }
 
-func (u undoRestoreOrDeleteRetained) doneTitle(plan RetainedDatabasePlan) string {
-	if u.isUndo {
-		return "Undid the restore of " + answer.ShortName(plan.Alias)
-	}
+func formatDeletedTitle(plan RetainedDatabasePlan) string {
 	return "Deleted the previous data of " + answer.ShortName(plan.Alias)
 }
 
@@ -204,9 +204,15 @@ func (u undoRestoreOrDeleteRetained) checkIfStillRetained(ctx context.Context, p
 		state := answer.Textf("%v is still kept.", answer.LiteralName(p.RetainedName))
 		return command.ChangeNotDone, answer.NothingChangedView(state), nil
 	}
+
+	title := formatDeletedTitle(p)
+	if u.isUndo {
+		wasRedo := len(replaced) > 0 && !replaced[0].IsUndone // this run has retained the newest database
+		title = chooseRetainedTexts(wasRedo).doneTitle + answer.ShortName(p.Alias)
+	}
 	return command.ChangeDone, answer.View{
 		Title: "Done", Severity: ops.OK, Lead: answer.Text{answer.LiteralName(p.RetainedName), {Text: " is no longer kept."}},
-	}.WithShortTitle(u.doneTitle(p)), nil
+	}.WithShortTitle(title), nil
 }
 
 // planDeletionOfProviderCopy plans the release of a copy that a provider made before rewind live. It refuses if the provider would refuse.

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
@@ -254,10 +255,13 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 	if err != nil {
 		return err
 	}
-	consequence := retained.Name + " will replace " + database + ", which is closed and kept."
+
+	returningData := restores.DescribeRetainedData(retained.IsUndone)
+	effect := "It will replace " + database + ", which is closed and kept."
 	if retained.IsInPlace {
-		consequence = retained.Name + " has the earlier data of " + database + ". " + restores.InPlaceUndoText
+		effect = restores.InPlaceUndoText
 	}
+	consequence := retained.Name + " has " + returningData + ". " + effect
 	if err := p.Confirm(ctx, database, r.Confirm, consequence); err != nil {
 		return terminal.AdaptError(ctx, err)
 	}
@@ -270,7 +274,10 @@ func (r RestoreCommand) undoRestore(ctx context.Context, p *terminal.Process, da
 	if r.JSON {
 		return json.NewEncoder(p.Stdout).Encode(report)
 	}
-	fmt.Fprintf(p.Stdout, "%s now has the data from before the restore. The restored data is kept as %s.\n", report.Name, report.RetainedName)
+
+	keptData := answer.Capitalize(restores.DescribeRetainedData(report.RetainedIsUndone))
+	fmt.Fprintf(p.Stdout, "%s now has %s. %s is kept as %s.\n",
+		report.Name, returningData, keptData, report.RetainedName)
 	return printObjectsAndWriteRepairScript(p, report)
 }
 

@@ -151,6 +151,15 @@ func TestRestoreOverLiveDatabaseNeedsConfirmationAndCanBeUndone(t *testing.T) {
 	if n := d.countRows(); n != 10 {
 		t.Errorf("rows after the undo = %d, want 10", n)
 	}
+
+	_, errs = d.expectExit(1, "restore", "undo", d.live, "--confirm", "no")
+	d.expectContains(errs, "has the restored data. It will replace "+d.live)
+	out, _ = d.expectExit(0, "restore", "undo", d.live, "--confirm", d.live)
+	d.expectContains(out, "now has the restored data. The data from before the restore is kept as")
+	if n := d.countRows(); n != 500 {
+		t.Errorf("rows after the second undo = %d, want 500", n)
+	}
+
 	_, errs = d.expectExit(1, "restore", "release", d.live, "--confirm", "no")
 	_, name, _ := strings.Cut(errs, "--confirm ")
 	d.expectExit(0, "restore", "release", d.live, "--confirm", strings.TrimSuffix(strings.TrimSpace(name), "."))

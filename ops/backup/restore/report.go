@@ -77,6 +77,9 @@ type Report struct {
 	// CopiedTables has the only tables with rows in a partial copy.
 	CopiedTables []string `json:",omitempty"`
 
+	// RetainedIsUndone means that the database RetainedName has the restored data, as after an undo.
+	RetainedIsUndone bool `json:"-"`
+
 	ExcludedRows string `json:"-"` // the sentence in IncompleteTables about rows that no dump contains
 }
 

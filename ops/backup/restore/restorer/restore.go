@@ -82,6 +82,7 @@ func undoReplacement(
 	}
 	d := &dbserver.Scratch{Server: s, Name: retained.Name, Mark: retained.Mark}
 	d.Mark.IncompleteCount = 0
+	report.RetainedIsUndone = !retained.IsUndone
 	if retained.IsInPlace {
 		return inplace.Undo(ctx, d, guard, newName, report, progress)
 	}
