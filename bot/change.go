@@ -229,7 +229,7 @@ func (c *changeRequest) chooseCardChannel() (conversation approval.Conversation,
 	}
 	if conversation.Channel == "" {
 		return conversation, false, newOutcomeError(outcomeRefused, "dbbot found no channel in which others can approve this.",
-			"Request it in a channel that dbbot is in.")
+			"Request it in a channel that dbbot is in, or ask dbbot's operator to set slack.channel.")
 	}
 	return conversation, true, nil
 }

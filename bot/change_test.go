@@ -162,7 +162,8 @@ func TestCardIsPostedWhereTypedOrElseInDatabaseChannel(t *testing.T) {
 			"no channel works",
 			chat.Location{},
 			func(w *changeFixture) { w.ChannelOf = func(string) string { return "" } },
-			"only U0ANA: dbbot found no channel in which others can approve this. Request it in a channel that dbbot is in.",
+			"only U0ANA: dbbot found no channel in which others can approve this. " +
+				"Request it in a channel that dbbot is in, or ask dbbot's operator to set slack.channel.",
 			approval.Conversation{},
 		},
 	}

@@ -25,7 +25,7 @@ func (ic installationChecker) checkChangeAndAuditSettings(_ context.Context, rep
 		if hasSchedule {
 			report.addCritical(disabled.Message+" Scheduled backups do not run either.", disabled.Hint)
 		} else {
-			report.addNote(disabled.Message, disabled.Hint)
+			report.addNote(disabled.Message+" It raises no alarms either.", disabled.Hint)
 		}
 		return
 	}
