@@ -49,7 +49,7 @@ func (c *Conn) sendQueries(p *pgconn.Pipeline, queries []Query) {
 	beginPart := func(statements ...string) {
 		c.prepared.beginPipelinePart()
 		for _, sql := range statements {
-			p.SendQueryParams(addDbbotComment(sql), nil, nil, nil, nil)
+			p.SendQueryParams(connect.MarkOwnQuery(sql), nil, nil, nil, nil)
 		}
 	}
 	begin := []string{beginSQL}
@@ -75,18 +75,14 @@ func (c *Conn) sendQueries(p *pgconn.Pipeline, queries []Query) {
 		beginPart(rollbackToSavepointSQL)
 		last := len(statements) - 1 // only the last statement has arguments
 		for _, sql := range statements[:last] {
-			c.prepared.sendStatement(p, addDbbotComment(sql), nil)
+			c.prepared.sendStatement(p, connect.MarkOwnQuery(sql), nil)
 		}
-		c.prepared.sendStatement(p, addDbbotComment(statements[last]), args)
+		c.prepared.sendStatement(p, connect.MarkOwnQuery(statements[last]), args)
 		p.SendPipelineSync()
 	}
 	beginPart(rollbackToSavepointSQL, commitSQL) // nothing of the queries remains
 	p.SendPipelineSync()
 }
-
-// addDbbotComment marks a statement as dbbot's own, so that statements.sql can leave it out. The comment follows the first
-// word, because pg_stat_statements keeps it there.
-func addDbbotComment(sql string) string { return strings.Replace(sql, " ", " /* dbbot */ ", 1) }
 
 // receiveAnswers sends what is buffered and receives the parts in order. handle gets the answer or the error of each query. An
 // error of receiveAnswers itself means that the connection is lost or that the transaction did not begin.

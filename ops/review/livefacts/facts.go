@@ -12,7 +12,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -214,8 +213,7 @@ const countTimeout = 2 * time.Second
 func (r *Reader) CountRows(ctx context.Context, countQueries []string, conversions ...string) map[string]int64 {
 	queries := slices.Concat(countQueries, conversions)
 	outcomes := r.tryEach(ctx, countTimeout, queries, func(p *pgconn.Pipeline, sql string) {
-		markedSQL := strings.Replace(sql, " ", " /* dbbot */ ", 1) // so that nobody takes it for a statement of the application
-		connect.Queries(noRowSecuritySQL, markedSQL)(p)
+		connect.Queries(noRowSecuritySQL, connect.MarkOwnQuery(sql))(p)
 	})
 
 	counts := map[string]int64{}
