@@ -48,7 +48,7 @@ func (t *tablePair) openDigests(ctx context.Context, conn *pgx.Conn, of *table, 
 		return &digestReader{rows: byLookups.query(ctx, conn, sql, keys)}
 	}
 
-	rows, _ := conn.Query(ctx, buildQuery(of.Name))
+	rows, _ := conn.Query(ctx, connect.MarkOwnQuery(buildQuery(of.Name)))
 	return &digestReader{rows: rows}
 }
 

@@ -98,7 +98,7 @@ func (c *comparison) readPageKeys(ctx context.Context, conn *pgx.Conn, t *table,
 
 // estimateAllPages counts the selected rows. It completes the plan of the first page, in which no row may happen to differ.
 func (c *comparison) estimateAllPages(ctx context.Context, plan *writePlan) (*Estimate, error) {
-	const countSQL = "SELECT pg_catalog.count(*) FROM %s WHERE %s"
+	countSQL := connect.MarkOwnQuery("SELECT pg_catalog.count(*) FROM %s WHERE %s")
 	pair := c.pairs[0]
 	var liveRows, copiedRows int64
 	if err := c.live.conn.QueryRow(ctx, fmt.Sprintf(countSQL, pair.Table, pair.liveConditionSQL)).Scan(&liveRows); err != nil {

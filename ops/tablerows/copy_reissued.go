@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // After a reset, a sequence issues its numbers again, and an equal key no longer means the same row. Values alone cannot show that,
@@ -146,7 +147,7 @@ func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, colu
 	}
 	isIssuedSQL := fmt.Sprintf("%s %s %d AND %[1]s %[2]s %[4]d", number, notAfter, *column.LastNumber, *lastInTable)
 	var numbers []string
-	liveRows, _ := c.live.conn.Query(ctx, lastRowsSQL(pair.live, isIssuedSQL))
+	liveRows, _ := c.live.conn.Query(ctx, connect.MarkOwnQuery(lastRowsSQL(pair.live, isIssuedSQL)))
 	numbers, sample.live, err = collectRowValues(liveRows)
 	if err != nil {
 		return sample, err

@@ -51,7 +51,7 @@ func (j joinMethod) query(ctx context.Context, conn *pgx.Conn, sql string, args 
 	for _, setting := range j.buildSettings("off") {
 		batch.Queue(setting)
 	}
-	batch.Queue(sql, args...)
+	batch.Queue(connect.MarkOwnQuery(sql), args...)
 	for _, setting := range j.buildSettings("DEFAULT") {
 		batch.Queue(setting)
 	}

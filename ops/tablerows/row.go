@@ -58,7 +58,7 @@ const exactTextSQL = `SET LOCAL datestyle = 'ISO'; SET LOCAL intervalstyle = 'po
 
 // queryTexts returns the only column of a query.
 func queryTexts(ctx context.Context, conn *pgx.Conn, sql string, args ...any) ([]string, error) {
-	found, _ := conn.Query(ctx, sql, args...)
+	found, _ := conn.Query(ctx, connect.MarkOwnQuery(sql), args...)
 	return pgx.CollectRows(found, pgx.RowTo[string])
 }
 
@@ -91,7 +91,7 @@ func (t *table) readRows(ctx context.Context, conn *pgx.Conn, columns, keys []st
 }
 
 func (t *table) hasRows(ctx context.Context, conn *pgx.Conn) (hasRows bool, err error) {
-	err = conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM "+t.Name+")").Scan(&hasRows)
+	err = conn.QueryRow(ctx, connect.MarkOwnQuery("SELECT EXISTS (SELECT FROM "+t.Name+")")).Scan(&hasRows)
 	return hasRows, err
 }
 
