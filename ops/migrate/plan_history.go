@@ -104,8 +104,10 @@ func (s Status) PlanMarkAppliedOrRolledBack(name string, markAsApplied bool) (Mi
 	case !slices.ContainsFunc(rows, func(r HistoryRow) bool { return r.Finished == nil }):
 		return Migration{}, &ops.Error{
 			Message: displayName + " did not fail, so it cannot be marked as rolled back (P3012).",
-			Hint:    "If it has a down.sql, undo it with migrate down.",
+			Hint:    "If it has a down.sql, undo it with migrate down. If its file is gone, use migrate accept.",
 		}
+	case !slices.ContainsFunc(rows, HistoryRow.hasFailed) && slices.ContainsFunc(rows, HistoryRow.isApplied):
+		return Migration{}, &ops.Error{Message: displayName + " is applied, so it cannot be marked as rolled back."}
 	case !slices.ContainsFunc(rows, HistoryRow.hasFailed):
 		return Migration{}, &ops.Error{Message: displayName + " is already marked as rolled back."}
 	}

@@ -64,6 +64,10 @@ func TestPlanMarkAppliedOrRolledBackFollowsPrismaRules(t *testing.T) {
 		{prismaHistory(finishedRow("1_a")), "2_b", false, "no: 2_b never ran here, so it cannot be rolled back (P3011)."},
 		{prismaHistory(finishedRow("1_a")), "1_a", false, "no: 1_a did not fail, so it cannot be marked as rolled back (P3012)."},
 		{prismaHistory(rolledBackRow(failedRow("1_a"))), "1_a", false, "no: 1_a is already marked as rolled back."},
+		{
+			prismaHistory(rolledBackRow(failedRow("1_a")), finishedRow("1_a")), "1_a", false,
+			"no: 1_a is applied, so it cannot be marked as rolled back.",
+		},
 		{prismaHistory(failedRow("0_gone")), "0_gone", false, "0_gone"},
 		{prismaHistory(failedRow("0_gone")), "0_gone", true, "no: The folder has no migration 0_gone."},
 		{History{Prisma8: Prisma8History{IsUnreadable: true}}, "1_a", true, "no: dbbot cannot tell which migrations are pending"},
