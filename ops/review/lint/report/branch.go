@@ -131,8 +131,33 @@ func (b *BranchChanges) listFilesAddedByTarget(ctx context.Context, dir, base st
 	}
 }
 
+// isOvertaken reports whether a migration has a lower version than the newest one, which may be zero.
+func isOvertaken(tool migrate.Tool, m, newest migrate.Migration) bool {
+	if newest.Up == nil {
+		return false
+	}
+
+	version, _ := tool.ParseFileVersion(m.Up.Path)
+	newestVersion, _ := tool.ParseFileVersion(newest.Up.Path)
+	return version < newestVersion
+}
+
+// outOfOrderEffects has the tools that mind a new file with an older version. Drizzle's order is in its journal.
+var outOfOrderEffects = map[migrate.Tool]struct {
+	level lint.Level
+	why   string
+}{
+	migrate.GolangMigrate: {
+		lint.Severe, "golang-migrate never runs it where the newer one ran: give it a higher number.",
+	},
+	migrate.Supabase: {
+		lint.Warning, "supabase db push then fails without --include-all. Give the file a newer time. dbbot runs it.",
+	},
+}
+
 // targetConflictFindings finds new migrations that cannot run after the merge, because the target branch has added others since.
 func (b BranchChanges) targetConflictFindings(set migrate.MigrationSet) (findings []Finding) {
+	outOfOrder, needsOrder := outOfOrderEffects[set.Tool]
 	for _, m := range set.Migrations {
 		if m.Up == nil || b.Files[b.FolderPrefix+m.Up.Path].status != gitAdded {
 			continue
@@ -149,12 +174,9 @@ func (b BranchChanges) targetConflictFindings(set migrate.MigrationSet) (finding
 			case other == version:
 				f.Rule, f.What = "duplicate-version", ops.PrintableName(m.Name)+" has the version of "+otherName+"."
 				f.Why = "After the merge, no migration can run. Give it a higher number."
-			case other > version && set.Tool == migrate.GolangMigrate:
+			case other > version && needsOrder:
 				f.Rule, f.What = "out-of-order", ops.PrintableName(m.Name)+" is older than "+otherName+"."
-				f.Why = "golang-migrate never runs it where the newer one ran: give it a higher number."
-			case other > version && set.Tool == migrate.Supabase:
-				f.Rule, f.What = "out-of-order", ops.PrintableName(m.Name)+" is older than "+otherName+"."
-				f.Level, f.Why = lint.Warning, "supabase db push then fails without --include-all. Give the file a newer time. dbbot runs it."
+				f.Level, f.Why = outOfOrder.level, outOfOrder.why
 			default:
 				continue
 			}
@@ -214,7 +236,9 @@ func (b BranchChanges) FileChangeFindings(set migrate.MigrationSet) (findings []
 	}
 	findings = append(findings, b.drizzleSkipFindings(set)...)
 	findings = append(findings, b.conflictFindings(set)...)
-	newest := "" // of the migrations that the base has
+
+	outOfOrder, needsOrder := outOfOrderEffects[set.Tool]
+	var newest migrate.Migration // of those that the base has
 	for _, m := range slices.Backward(set.Migrations) {
 		if m.Up == nil || b.AllAreNew {
 			continue
@@ -222,11 +246,11 @@ func (b BranchChanges) FileChangeFindings(set migrate.MigrationSet) (findings []
 		file, name := b.FolderPrefix+m.Up.Path, ops.PrintableName(m.Name)
 		change := b.Files[file]
 		switch {
-		case change.status == 0 && newest == "":
-			newest = ops.PrintableName(m.Name)
-		case change.status == gitAdded && newest != "" && set.Tool == migrate.GolangMigrate:
-			add("out-of-order", lint.Severe, file, name+" is older than "+newest+".",
-				"golang-migrate never runs it where the newer one ran: give it a higher number.")
+		case change.status == 0 && newest.Name == "":
+			newest = m
+		case change.status == gitAdded && needsOrder && isOvertaken(set.Tool, m, newest):
+			what := name + " is older than " + ops.PrintableName(newest.Name) + "."
+			add("out-of-order", outOfOrder.level, file, what, outOfOrder.why)
 		case change.status == gitModified && !isRuleAllowed(m, "edited-migration"):
 			if f := describeEdit(set.Tool, change.oldSQL, string(m.Up.SQL)); f.What != "" {
 				add("edited-migration", f.Level, file, name+f.What, f.Why)

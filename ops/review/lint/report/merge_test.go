@@ -88,6 +88,8 @@ func TestMergeFindsTakenAndOvertakenNumber(t *testing.T) {
 		{migrate.GolangMigrate, edits{"3_b.up.sql": firstSQL}, edits{"2_a.up.sql": secondSQL}, "[2_a] [severe out-of-order]"},
 		{migrate.GolangMigrate, edits{"2_a.up.sql": firstSQL, "2_b.up.sql": firstSQL}, edits{"3_c.up.sql": secondSQL}, "[3_c] []"},
 		{migrate.Supabase, edits{"2_b.sql": firstSQL}, edits{"2_a.sql": secondSQL}, "[2_a] [severe folder]"},
+		{migrate.Supabase, edits{"3_b.sql": firstSQL}, edits{"2_a.sql": secondSQL}, "[2_a] [warning out-of-order]"},
+		{migrate.Supabase, edits{"2_b.sql": firstSQL}, edits{"3_a.sql": secondSQL}, "[3_a] []"},
 	} {
 		branchPair{ancestor: edits{}, base: tt.base, head: tt.head}.expectMerge(t, tt.tool, tt.want)
 	}
