@@ -24,7 +24,7 @@ func TestCardsAfterUndoSayThatRetainedDatabaseHasTheRestoredData(t *testing.T) {
 }
 
 func TestOrphanedUndoSaysWhichDataIsLive(t *testing.T) {
-	for want, isRedo := range map[string]bool{"Undid the restore of orders": false, "Redid the restore of orders": true} {
+	for want, isRedo := range map[string]bool{"Undid the restore": false, "Redid the restore": true} {
 		server, tools := restoreTools(NightlyBackups())
 		server.replaced[0].IsUndone = isRedo
 		change := ParseChange(t, tools, "restore undo orders")

@@ -18,7 +18,7 @@ func (ic installationChecker) checkQueryRole(ctx context.Context, report checkRe
 	if len(ic.EffectivePolicy().Rule(policy.QueryRows, d.Target()).Allow) == 0 {
 		report.addNote("the policy allows nobody to query", "Add query: {allow: [engineers]} to its entry for "+d.Environment+".")
 	} else if disabled := ic.ChangesDisabledError(); disabled != nil {
-		report.addWarning("queries are off, because dbbot keeps an audit log only if it can make changes", disabled.Hint)
+		report.addWarning("queries are off, because dbbot has an audit log only if it can make changes", disabled.Hint)
 	}
 
 	rights, err := query.NewService(ic.QueryDatabases()).ReadRoleRights(ctx, d.Name)
