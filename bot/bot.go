@@ -64,6 +64,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
 
@@ -99,6 +100,8 @@ type Options struct {
 	CommandsIn func(channel string) Commands
 	// HandleNewRequest is called after a request was stored; nil if nothing depends on that.
 	HandleNewRequest func(approval.Request)
+	// AcceptBackupChange stores an approver's answer to an alarm about backups.
+	AcceptBackupChange func(context.Context, service.IntendedChange) error
 	// FindPersonByEmail returns the zero id if nobody has the address. nil if dbbot looks nobody up by address.
 	FindPersonByEmail func(ctx context.Context, email string) (ops.PersonID, error)
 	// Now is the clock for the hours and days of the policy; nil means this machine's clock.

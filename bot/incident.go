@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -164,6 +165,8 @@ type incidentPress struct {
 	intended     problem.Problem // what the press has closed; usually zero
 	helpers      []string        // the groups that may respond, if this person may not
 	confirmation string          // what to tell the person if they do not see the incident's message
+
+	backupChange *service.IntendedChange // set if the press has closed an alarm about backups
 }
 
 func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Context), _ error) {
@@ -180,6 +183,9 @@ func (i *interaction) handleIncidentPress(in Click) (afterAck func(context.Conte
 	if err != nil {
 		return nil, err
 	}
+	if c.backupChange != nil {
+		return c.acceptBackupChange, nil
+	}
 	if err := c.acceptIntendedLoss(); err != nil {
 		return nil, err
 	}
@@ -192,7 +198,7 @@ func (i *incidentPress) updateIncident(state alarm.State, now time.Time) (update
 	if !isOpen {
 		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
 	}
-	if strings.EqualFold(i.press.Button, incidents.Intended) {
+	if incidents.IsIntendedButton(i.press.Button) {
 		return i.closeIntendedAlarm(state, incident, now)
 	}
 	if err := i.checkPermission(incident); err != nil {

@@ -1,14 +1,21 @@
 package bot
 
 import (
+	"context"
+	"strings"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/losses"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
@@ -16,12 +23,19 @@ import (
 func (i *incidentPress) closeIntendedAlarm(
 	state alarm.State, incident alarm.Incident, now time.Time,
 ) (update statedb.AlarmUpdate, _ error) {
-	intended, isOpen := incident.FindPossiblyIntended()
+	intended, isOpen := incidents.FindAnsweredAlarm(incident, i.press.Button)
 	if !isOpen {
 		return update, i.newRefusal("late", "It is resolved.", "See current alarms with /db watch.")
 	}
 	if err := i.checkMayAcceptLoss(incident, intended.Database); err != nil {
 		return update, err
+	}
+
+	if intended.NewestBackup != "" {
+		i.backupChange = i.newBackupChange(intended.Problem)
+		if err := i.people.checkRostersFetched(); err != nil {
+			return update, err
+		}
 	}
 
 	i.incident = incident
@@ -37,6 +51,9 @@ func (i *incidentPress) closeIntendedAlarm(
 	update.AuditEntry = i.auditEntry(audit.AlarmIntended)
 	update.AuditEntry.Database = intended.Database
 	update.AuditEntry.Detail = intended.Summary
+	if i.backupChange != nil && i.backupChange.IsRegular {
+		update.AuditEntry.Detail = "These tables shrink regularly. " + intended.Summary
+	}
 	return update, nil
 }
 
@@ -75,4 +92,40 @@ func (i *incidentPress) acceptIntendedLoss() error {
 	return losses.Records.Update(i.ctx, i.stateDB, i.intended.Database, func(record *losses.Record, _ time.Time) {
 		record.Accept(i.intended.Kind)
 	})
+}
+
+func (i *incidentPress) newBackupChange(p problem.Problem) *service.IntendedChange {
+	return &service.IntendedChange{
+		Database: p.Database, Newest: backup.ID(p.NewestBackup), By: i.who.User,
+		IsRegular:  strings.EqualFold(i.press.Button, incidents.ShrinksRegularly),
+		MayRelease: i.mayReleaseBackupAlone(p.Database),
+	}
+}
+
+// mayReleaseBackupAlone follows checkMayAcceptLoss. The answer counts as one approval of /db backup release.
+func (i *incidentPress) mayReleaseBackupAlone(database string) bool {
+	target, _ := i.bot.findTarget(database)
+	if required := i.bot.people.policy.Rule(ops.RiskDestroy, target).Approve; required != nil {
+		return required.Count <= 1
+	}
+	return i.people.checkPermission(i.who, ops.RiskDestroy, target).Allowed
+}
+
+// backupStoreTimeout is for the few small files that record an answer.
+const backupStoreTimeout = 30 * time.Second
+
+// acceptBackupChange runs after the ack, because a store can be slow. If it fails, the next check opens the alarm again.
+func (i *incidentPress) acceptBackupChange(ctx context.Context) {
+	storeCtx, cancel := context.WithTimeout(ctx, backupStoreTimeout)
+	defer cancel()
+
+	if err := i.bot.AcceptBackupChange(storeCtx, *i.backupChange); err != nil {
+		i.log.Error("the answer to an alarm about backups was not stored", "error", errorForLog(err))
+
+		view := errorView(err, i.reference)
+		view.Lead = answer.Textf("dbbot could not store your answer, so the alarm will return. %v", view.Lead)
+		i.sendView(i.bot.Responder.ReplyPrivately, view)
+		return
+	}
+	i.confirmPressOutsideMessage(ctx)
 }

@@ -1,6 +1,9 @@
 package bot
 
 import (
+	"context"
+	"errors"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -8,8 +11,11 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/losses"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/loss"
+	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/tasktest"
@@ -49,6 +55,48 @@ func TestOnlyApproversCanCloseALossAsIntended(t *testing.T) {
 		record, err := losses.Records.Read(t.Context(), n.state, "orders")
 		if err != nil || record.Value.Contents.IsWiped(false) != (step.openCount == 2) {
 			t.Errorf("%s: record = %+v, %v, want it to agree with the alarm", step.user, record, err)
+		}
+	}
+}
+
+func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T) {
+	for _, tt := range []struct {
+		button, reply string
+		approvals     int
+		storeErr      error
+		want          service.IntendedChange
+	}{
+		{incidents.IntendedThisTime, "no longer reports", 1, nil, service.IntendedChange{MayRelease: true}},
+		{incidents.ShrinksRegularly, "no longer reports", 2, nil, service.IntendedChange{IsRegular: true}},
+		{incidents.IntendedThisTime, "the alarm will return", 2, errors.New("full"), service.IntendedChange{}},
+	} {
+		var got service.IntendedChange
+		n := newChangeFixture(t, func(o *Options) {
+			rules := maps.Clone(changePolicy.Entries[0].Rules)
+			rules[ops.RiskDestroy] = policy.Rule{
+				Allow: []string{"leads"}, Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: tt.approvals},
+			}
+			o.Policy.Entries = []policy.Entry{{Environments: []string{"production"}, Rules: rules}}
+			o.Databases, o.AlertGroups = []ops.Target{orders}, func(string) []string { return nil }
+			o.AcceptBackupChange = func(_ context.Context, change service.IntendedChange) error {
+				got = change
+				return tt.storeErr
+			}
+		})
+
+		n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
+			Observations: []problem.Problem{{
+				Database: "orders", Kind: problem.BackupUnusual, Summary: "Newer backups lack public.events",
+				NewestBackup: "orders-2", LostTables: []string{"public.events"},
+			}},
+			IsWatched: func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
+		}, time.Now()).State
+		origin := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "18.1", IsEphemeral: true}
+		reply := n.pressButtonAt("U0LEE", tt.button, n.state.alarms.Open[0].ButtonToken, origin)
+
+		tt.want.Database, tt.want.Newest, tt.want.By = "orders", "orders-2", "U0LEE"
+		if got != tt.want || !strings.Contains(reply, tt.reply) {
+			t.Errorf("got %+v and %q, want %+v and %q", got, reply, tt.want, tt.reply)
 		}
 	}
 }

@@ -95,9 +95,8 @@ func TestBackupKeptForLostRowsOrWrongClockRaisesAlarm(t *testing.T) {
 	n.storedBackups = append(n.storedBackups, newVerifiedBackup(n.now.AddDate(0, 0, -9), func(b *backup.Backup) {
 		b.KeepReason = &backup.KeepReason{By: ops.DbbotUser, Why: "newer backups lack public.orders (0, and 1000 before)"}
 	}))
-	id := string(n.storedBackups[9].ID)
-	want := "Data of orders may be lost: newer backups lack public.orders (0, and 1000 before). dbbot keeps the last backup that has it. " +
-		"If the deletion was intended, type /db backup release " + id + "."
+	want := "Data of orders may be lost: warning / Newer backups lack public.orders (0, and 1000 before). " +
+		"dbbot keeps the backup from "
 	if messages := n.advanceAndTick(t, 0) + n.advanceAndTick(t, minute); !strings.Contains(messages, want) {
 		t.Errorf("messages = %s\nwant\n%s", messages, want)
 	}

@@ -2,49 +2,65 @@ package clock
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
+// observeUnusualBackups reports the open losses. Without one, it reports what is unusual about the newest backup.
 func (bc *backupCheck) observeUnusualBackups() {
-	bc.addProblemWithButton(problem.BackupUnusual, describeUnusualBackups(bc.Target.Database, bc.backups),
-		bc.suggestCopyOfLostData())
+	p := problem.BackupUnusual.AbsentFrom(bc.Target.Database)
+	if kept := ops.Filter(bc.backups, backup.Backup.IsKeptForLoss); len(kept) > 0 {
+		p = describeLosses(p, kept)
+	} else if len(bc.backups) > 0 {
+		p.Summary = describeAnomalies(p.Database, bc.backups)
+	}
+
+	if p.IsOpen() {
+		p.NewestBackup = string(bc.backups[0].ID)
+		p.Suggestion = bc.suggestCopyOfLostData()
+	}
+	p.Summary = answer.JoinNonEmpty(" ", p.Summary, backup.DescribeWrongClock(bc.backups))
+	bc.observations = append(bc.observations, p)
 }
 
-// describeUnusualBackups says what is unusual about the newest backup, and which older backups dbbot therefore keeps. It returns "" if all is
-// normal.
-func describeUnusualBackups(database string, stored []backup.Backup) string {
-	if len(stored) == 0 {
-		return ""
-	}
+// describeLosses takes the backups that are kept for a loss, newest first.
+func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	var sentences []string
-	newest := stored[0]
-	if anomalies := backup.DescribeAnomalies(newest, stored[1:]); len(anomalies) > 0 {
-		sentences = append(sentences, fmt.Sprintf("The latest backup of %s is unusual.", database))
-		sentences = append(sentences, anomalies...)
-		sentences = append(sentences, "Until backups are normal again, none is deleted automatically.")
-	}
-	for _, b := range stored {
-		if b.IsKeptForLoss() {
-			sentences = append(sentences, fmt.Sprintf("Data of %s may be lost: %s. dbbot keeps the last backup that has it. "+
-				"If the deletion was intended, type /db backup release %s.", database, ops.RedactedExcerpt(b.KeepReason.Why), b.ID))
+	for _, b := range kept {
+		const format = "%s. dbbot keeps the backup from %s, which has that data."
+		sentences = append(sentences, fmt.Sprintf(format, answer.Capitalize(b.DescribeLoss()), ops.Time(b.Started).Verbatim()))
+
+		for _, table := range b.ListOpenLosses() {
+			p.LostTables = append(p.LostTables, table.Name)
 		}
 	}
-	if summary := backup.DescribeWrongClock(stored); summary != "" {
-		sentences = append(sentences, summary)
+	slices.Sort(p.LostTables)
+
+	p.Topic, p.LostTables = problem.LostRowsTopic, slices.Compact(p.LostTables)
+	p.Summary = strings.Join(sentences, " ")
+	p.Fix = "Restore the rows. If the deletion was intended, an approver can close this alarm."
+	return p
+}
+
+// describeAnomalies returns "" if the newest backup is like those before it.
+func describeAnomalies(database string, stored []backup.Backup) string {
+	anomalies := backup.DescribeAnomalies(stored[0], stored[1:])
+	if len(anomalies) == 0 {
+		return ""
 	}
-	return strings.Join(sentences, " ")
+
+	const format = "The latest backup of %s is unusual. %s Until backups are normal again, none is deleted automatically."
+	return fmt.Sprintf(format, database, strings.Join(anomalies, " "))
 }
 
 // suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.
 func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
-	if len(bc.backups) == 0 {
-		return nil
-	}
 	offered, loss := backup.ChooseBackupToOffer(bc.backups)
 	if loss == "" {
 		return nil

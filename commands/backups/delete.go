@@ -14,7 +14,8 @@ import (
 // DeleteCommand deletes one backup, but never the newest verified one.
 func DeleteCommand(t Tools) command.Command {
 	return storedBackupChange{
-		tools: t, planVerb: "Delete", doneVerb: "Deleted", doneText: " is deleted.", checkAllowed: checkDeletable,
+		tools: t, planTitle: "Delete a backup of", doneTitle: "Deleted a backup of",
+		doneText: " is deleted.", checkAllowed: checkDeletable,
 		planView: func(k DatabaseBackups, b backup.Backup) answer.View {
 			return answer.View{
 				Title: "Delete " + answer.ShortName(string(b.ID)), Severity: ops.Warning,

@@ -12,12 +12,22 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// KeepCommand protects a backup from the retention rules.
+// KeepCommand protects a backup from the retention rules. With a table, it protects those from before the table shrinks.
 func KeepCommand(t Tools) command.Command {
+	return newStoredBackupCommand(t, command.BackupKeepInfo, func(watchedTable string) storedBackupChange {
+		if watchedTable != "" {
+			return newWatchTableChange(t, watchedTable)
+		}
+		return newKeepChange(t)
+	})
+}
+
+func newKeepChange(t Tools) storedBackupChange {
 	return storedBackupChange{
-		tools: t, planVerb: "Keep", doneVerb: "Kept", doneText: " is kept until someone releases it.",
+		tools: t, planTitle: "Keep a backup of", doneTitle: "Kept a backup of",
+		doneText: " is kept until someone releases it.",
 		checkAllowed: func(_ DatabaseBackups, b backup.Backup) error {
-			if b.KeepReason != nil {
+			if b.IsKeptWithoutLimit() {
 				return &ops.Error{
 					Message: string(b.ID) + " is kept already.",
 					Hint:    "/db backup release " + string(b.ID) + " applies the retention rules again.",
@@ -34,8 +44,8 @@ func KeepCommand(t Tools) command.Command {
 		apply: func(ctx context.Context, store BackupEditor, p StoredBackupPlan, r approval.Request) error {
 			return store.Keep(ctx, p.Alias, p.ID, backup.KeepReason{At: r.StartedAt.UTC(), By: r.Requester.User, Why: r.Reason})
 		},
-		isDone: func(b *backup.Backup) bool { return b != nil && b.KeepReason != nil },
-	}.newCommand(command.BackupKeepInfo)
+		isDone: func(b *backup.Backup) bool { return b != nil && b.IsKeptWithoutLimit() },
+	}
 }
 
 // storedBackupChange is the common part of the commands that keep, release and delete a backup.
@@ -48,7 +58,7 @@ type storedBackupChange struct {
 	isDone   func(*backup.Backup) bool
 	doneText string // follows the backup's id
 
-	planVerb, doneVerb string // begin the titles of the card
+	planTitle, doneTitle string // of the card; the name of the database follows
 }
 
 // StoredBackupPlan is what people approve: the exact bytes, and whether the backup is kept now.
@@ -58,16 +68,46 @@ type StoredBackupPlan struct {
 	ID         backup.ID `json:"id"`
 	ArchiveSum string    `json:"sum"` // SHA-256 of the archive
 	IsKept     bool      `json:"kept"`
+
+	WatchedTable string `json:"watch,omitempty"`
+}
+
+type storedBackupArgs struct {
+	WantedBackup
+	watchedTable string
 }
 
 func (s storedBackupChange) newCommand(about command.CommandInfo) command.Command {
-	return command.ChangeCommand(command.Change[WantedBackup, StoredBackupPlan]{
-		CommandInfo: about, Parse: s.tools.ParseBackup, Plan: s.plan, Run: s.run, InspectOrphaned: s.inspectOrphaned,
+	return newStoredBackupCommand(s.tools, about, func(string) storedBackupChange { return s })
+}
+
+func newStoredBackupCommand(
+	t Tools, about command.CommandInfo, chooseChange func(watchedTable string) storedBackupChange,
+) command.Command {
+	return command.ChangeCommand(command.Change[storedBackupArgs, StoredBackupPlan]{
+		CommandInfo: about,
+		Parse: func(v command.Values) (storedBackupArgs, ops.Target, error) {
+			wanted, target, err := t.ParseBackup(v)
+			return storedBackupArgs{wanted, v.Word(command.WatchedTableArg)}, target, err
+		},
+		Plan: func(ctx context.Context, args storedBackupArgs) (command.PlannedChange[StoredBackupPlan], error) {
+			return chooseChange(args.watchedTable).plan(ctx, args)
+		},
+		Run: func(ctx context.Context, r approval.Request, p StoredBackupPlan, _ ops.Progress) (answer.View, error) {
+			return chooseChange(p.WatchedTable).run(ctx, r, p)
+		},
+		InspectOrphaned: func(
+			ctx context.Context, _ approval.Request, p StoredBackupPlan,
+		) (command.ChangeOutcome, answer.View, error) {
+			return chooseChange(p.WatchedTable).inspectOrphaned(ctx, p)
+		},
 		DescribeDifference: func(was, is StoredBackupPlan) string { return DescribeOtherBackup(was.ID, is.ID) },
 	})
 }
 
-func (s storedBackupChange) plan(ctx context.Context, w WantedBackup) (command.PlannedChange[StoredBackupPlan], error) {
+func (s storedBackupChange) plan(
+	ctx context.Context, w storedBackupArgs,
+) (command.PlannedChange[StoredBackupPlan], error) {
 	k, b, err := s.tools.FindBackup(ctx, w.Target, w.ID)
 	if err == nil {
 		err = s.checkAllowed(k, b)
@@ -78,13 +118,13 @@ func (s storedBackupChange) plan(ctx context.Context, w WantedBackup) (command.P
 	view := s.planView(k, b)
 	view.Parts = append(view.Parts, k.SummaryParts(b)...)
 
-	view.Short = answer.NewShort(view.Severity, s.planVerb+" a backup of "+answer.ShortName(w.Target.Database))
+	view.Short = answer.NewShort(view.Severity, s.planTitle+" "+answer.ShortName(w.Target.Database))
 	view.Short.AddParagraph(view.Severity, view.Lead)
 	AddBackupEvidence(view.Short, b)
 	return command.PlannedChange[StoredBackupPlan]{
 		Plan: StoredBackupPlan{
 			Alias: w.Target.Database, Location: k.Rules.StoreLocation,
-			ID: b.ID, ArchiveSum: b.Archive.SHA256, IsKept: b.KeepReason != nil,
+			ID: b.ID, ArchiveSum: b.Archive.SHA256, IsKept: b.KeepReason != nil, WatchedTable: w.watchedTable,
 		},
 		View: view, DatabaseIdentity: backupIdentity(b),
 	}, nil
@@ -107,7 +147,7 @@ func (d DatabaseBackups) SummaryParts(b backup.Backup) []answer.Part {
 	}
 }
 
-func (s storedBackupChange) run(ctx context.Context, r approval.Request, p StoredBackupPlan, _ ops.Progress) (answer.View, error) {
+func (s storedBackupChange) run(ctx context.Context, r approval.Request, p StoredBackupPlan) (answer.View, error) {
 	if err := s.apply(ctx, s.tools.BackupEditor, p, r); err != nil {
 		return answer.View{}, err
 	}
@@ -116,11 +156,13 @@ func (s storedBackupChange) run(ctx context.Context, r approval.Request, p Store
 
 func (s storedBackupChange) doneView(p StoredBackupPlan) answer.View {
 	view := answer.View{Title: "Done", Severity: ops.OK, Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}
-	return view.WithShortTitle(s.doneVerb + " a backup of " + answer.ShortName(p.Alias))
+	return view.WithShortTitle(s.doneTitle + " " + answer.ShortName(p.Alias))
 }
 
 // inspectOrphaned only checks the backup's present state, because it does not matter who brought the backup into this state.
-func (s storedBackupChange) inspectOrphaned(ctx context.Context, _ approval.Request, p StoredBackupPlan) (command.ChangeOutcome, answer.View, error) {
+func (s storedBackupChange) inspectOrphaned(
+	ctx context.Context, p StoredBackupPlan,
+) (command.ChangeOutcome, answer.View, error) {
 	k, err := s.tools.ReadDatabaseBackups(ctx, ops.Target{Database: p.Alias})
 	var found *backup.Backup
 	if i := slices.IndexFunc(k.Backups, func(b backup.Backup) bool { return b.ID == p.ID }); i >= 0 {

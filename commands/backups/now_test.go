@@ -95,6 +95,11 @@ func (f *fakeBackupTaker) StopKeeping(_ context.Context, _ string, id backup.ID)
 	return f.changeErr
 }
 
+func (f *fakeBackupTaker) WatchTable(_ context.Context, _, table string) error {
+	f.calls = append(f.calls, "watch "+table)
+	return f.changeErr
+}
+
 func (f *fakeBackupTaker) Delete(_ context.Context, _ string, id backup.ID) error {
 	f.calls = append(f.calls, "delete "+string(id))
 	return f.changeErr

@@ -13,7 +13,7 @@ import (
 // StopKeepingBackupCommand applies the retention rules to a kept backup again. They may delete it.
 func StopKeepingBackupCommand(t Tools) command.Command {
 	return storedBackupChange{
-		tools: t, planVerb: "Stop keeping", doneVerb: "Stopped keeping",
+		tools: t, planTitle: "Stop keeping a backup of", doneTitle: "Stopped keeping a backup of",
 		doneText: " is released. The retention rules now decide how long it stays.",
 		checkAllowed: func(_ DatabaseBackups, b backup.Backup) error {
 			if b.KeepReason == nil {

@@ -170,10 +170,10 @@ func VerificationSeverity(b backup.Backup) ops.Severity {
 func describeRetention(b backup.Backup, decision backup.RetentionDecision) string {
 	switch {
 	case b.IsKeptForLoss():
-		return ops.RedactedExcerpt(b.KeepReason.Why)
-	case b.KeepReason != nil && b.KeepReason.Why != "":
+		return b.DescribeLoss()
+	case b.IsKeptWithoutLimit() && b.KeepReason.Why != "":
 		return "by someone, because “" + ops.Printable(b.KeepReason.Why, answer.MaxNameRunes) + "”"
-	case b.KeepReason != nil:
+	case b.IsKeptWithoutLimit():
 		return "by someone"
 	case decision.Stays:
 		return decision.Why

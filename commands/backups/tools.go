@@ -52,6 +52,8 @@ type BackupTaker interface {
 type BackupEditor interface {
 	Keep(ctx context.Context, database string, id backup.ID, reason backup.KeepReason) error
 	StopKeeping(ctx context.Context, database string, id backup.ID) error
+	// WatchTable takes back the answer that a table shrinks regularly.
+	WatchTable(ctx context.Context, database, table string) error
 	// Delete refuses to delete the newest verified backup of a database, kept backups, and backups that are in use.
 	Delete(ctx context.Context, database string, id backup.ID) error
 }

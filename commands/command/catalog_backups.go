@@ -51,11 +51,17 @@ var BackupDeleteInfo = declare(CommandInfo{
 	Args:       []Arg{backupIDArg, BackupDatabaseArg},
 })
 
+// WatchedTableArg takes back the answer that a table shrinks regularly.
+const WatchedTableArg = "watch"
+
 var BackupKeepInfo = declare(CommandInfo{
 	Path: "backup keep", Chapter: "Backups", Risk: ops.RiskOperate, Needs: NeedsBackups,
 	Summary: "keep a backup, whatever the retention rules say",
 	Example: "backup keep latest orders -- before the move to 16",
-	Args:    []Arg{backupIDArg, BackupDatabaseArg},
+	Args: []Arg{
+		backupIDArg, BackupDatabaseArg,
+		{Name: WatchedTableArg, Kind: NamedArg, Hint: "keep backups again if this table shrinks. Buttons set this"},
+	},
 })
 
 var BackupListInfo = declare(CommandInfo{

@@ -129,7 +129,7 @@ func (t Tools) Wire() commands.Tools {
 	w.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: querier, Endpoints: t.Endpoints,
 		Alarms: t.Alarms, Trends: t.Trends, Requests: t.Requests,
-		Releases: w.Releases, Rows: w.Rows,
+		Releases: w.Releases, Rows: w.Rows, BackupStores: t.BackupReader,
 	}
 	if reader, ok := t.Reader.(explainer); ok {
 		w.Incidents.Explain = reader.Explain

@@ -57,6 +57,9 @@ func (ag alarmGroup) texts() problem.Definition {
 	if ag[0].Topic == problem.LoginTopic && ag[0].Kind != problem.BackupNotStarted {
 		texts.Headline, texts.PluralHeadline, texts.Past = "dbbot cannot log in to %s", "", "dbbot could not log in"
 	}
+	if ag[0].Topic == problem.LostRowsTopic {
+		texts.Headline, texts.PluralHeadline, texts.Past = "Data of %s may be lost", "", "Data was missing"
+	}
 	return texts
 }
 

@@ -18,7 +18,6 @@ import (
 const (
 	Acknowledge    = "Acknowledge" // the person who presses takes care of the incident, so dbbot stops its reminders
 	Snooze         = "Snooze 1 h"
-	Intended       = "This was intended"
 	SnoozeDuration = time.Hour
 )
 
@@ -198,20 +197,6 @@ func acknowledgementButtons(i alarm.Incident) []answer.Button {
 		return []answer.Button{{Name: Acknowledge, Style: answer.Primary}, {Name: Snooze}}
 	}
 	return nil
-}
-
-// listIntendedButtons returns at most one button.
-func listIntendedButtons(i alarm.Incident) []answer.Button {
-	a, isFound := i.FindPossiblyIntended()
-	if !isFound {
-		return nil
-	}
-
-	return []answer.Button{{Name: Intended, Confirm: &answer.Confirm{
-		Title: "Was this intended?",
-		Text:  alarmGroup{a}.headline() + ". dbbot stops reporting that, and repairs nothing.",
-		Yes:   "Close alarm", No: answer.GoBack,
-	}}}
 }
 
 // incidentButtons begins with the fixes, the worst problem's first. Only the first button is green.

@@ -31,6 +31,8 @@ type Tools struct {
 	Problems    problems.Tools
 	Releases    releases.Tools
 	Rows        rows.Tools
+
+	BackupStores BackupStoreReader
 }
 
 // EndpointReader checks health endpoints, all in parallel. It returns when ctx ends, even if an

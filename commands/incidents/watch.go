@@ -27,7 +27,10 @@ func AlarmStatusCommand(t Tools) command.Command {
 		if len(targets) == 0 {
 			return command.NoDatabaseView("Watch"), nil
 		}
-		return t.watchView(state, err, asker, targets), nil
+
+		view := t.watchView(state, err, asker, targets)
+		t.addShrinkingTables(ctx, &view, asker, targets)
+		return view, nil
 	})
 }
 

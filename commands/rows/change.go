@@ -49,9 +49,11 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 
 	var result tablerows.ChangeResult
 	var otherBackups backups.OtherBackups
+	var source copySource
 	switch {
 	case plan.CopyName != "":
-		source, err := t.connectToTemporaryCopy(ctx, plan.Alias, plan.CopyName)
+		var err error
+		source, err = t.connectToTemporaryCopy(ctx, plan.Alias, plan.CopyName)
 		if err != nil {
 			return answer.View{}, err
 		}
@@ -88,6 +90,8 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 		// If this fails, the view only lacks the button that drops the index.
 		_, _ = t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.FindDropOfNewIndex(statement.Node, &plan.UndoSQL))
 	}
+
+	t.recordRestoredTables(ctx, plan, source, result.Inserted)
 
 	view := plan.outcomeView(request, &result)
 	otherBackups.AddToResult(ctx, &view)
@@ -130,6 +134,7 @@ type copySource struct {
 	tablerows.CopyConnection
 	backup        backup.Backup // zero for a copy at the provider, or if the backup was deleted since
 	partialCopyOf backup.ID     // empty if the copy has the rows of all tables
+	isAtProvider  bool
 }
 
 // connectToTemporaryCopy connects to a copy that /db restore has made, on the database's own server or at its provider.
@@ -147,6 +152,7 @@ func (t Tools) connectToTemporaryCopy(ctx context.Context, database, copyName st
 
 	source.CopyConnection, err = t.Statements.ConnectToCopy(ctx, database, copyName, found.ProviderHost)
 	source.LastFileNode = source.backup.LastFileNode
+	source.isAtProvider = found.BackupID == ""
 	if found.IsPartial {
 		source.partialCopyOf = found.BackupID
 	}

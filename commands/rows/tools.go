@@ -29,6 +29,7 @@ type Tools struct {
 	Migrations migrations.Tools
 
 	BackupReader backups.BackupReader
+	Losses       LossRecorder
 	FindCopy     func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
 }
 

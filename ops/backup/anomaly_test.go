@@ -79,7 +79,18 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 	for i := range all {
 		for day := range 14 {
 			at := all[i].Started.AddDate(0, 0, -day)
-			all[i].Contents.Tables = append(slices.Clone(all[i].Contents.Tables), Table{Schema: "public", Name: "events_" + at.Format("2006_01_02"), Rows: 1000})
+			partition := Table{Schema: "public", Name: "events_" + at.Format("2006_01_02"), Rows: 1000}
+			all[i].Contents.Tables = append(slices.Clone(all[i].Contents.Tables), partition)
+		}
+	}
+	if got := DescribeAnomalies(all[0], all[1:]); len(got) > 0 {
+		t.Errorf("with manifests of 0.10, anomalies = %q, want none", got)
+	}
+
+	for i := range all {
+		all[i].Contents.HasRoots = true
+		for j := range 14 {
+			all[i].Contents.Tables[j+1].PartitionOf = "public.events"
 		}
 	}
 	if got := DescribeAnomalies(all[0], all[1:]); len(got) > 0 {
@@ -91,7 +102,8 @@ func TestRotatingPartitionsAreNotReportedAsMissingTables(t *testing.T) {
 		}
 	}
 	all[0].Contents.Tables = all[0].Contents.Tables[:8]
-	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || !strings.HasPrefix(got[0], "Missing tables: public.events_") {
+	const want = "Far fewer rows than usual: public.events (7000, and 14000 before)."
+	if got := DescribeAnomalies(all[0], all[1:]); len(got) != 1 || got[0] != want {
 		t.Errorf("anomalies = %q, want missing partitions", got)
 	}
 }

@@ -25,6 +25,8 @@ type Backup struct {
 	LastVerification *Verification `json:"Verified"` // nil if the backup was never verified
 	KeepReason       *KeepReason   `json:"Kept"`     // nil if the retention rules decide how long the backup stays
 	Leases           []Lease       `json:"Held"`     // a backup with an active lease is not deleted
+
+	Expected ExpectedChanges `json:"-"` // the same for all listed backups of a database
 }
 
 // Verification is the result of one check whether a backup can be restored. The backup passed if Problems is empty.
@@ -108,8 +110,12 @@ func (b Backup) IsBeingVerified() bool {
 // KeepReason records who wants to keep a backup, whatever the retention rules say.
 type KeepReason struct {
 	At  time.Time
-	By  string // a person's id in Slack, "terminal" or ops.DbbotUser
+	By  string // a person's id in Slack, "terminal", "restore", or ops.DbbotUser until a loss ends
 	Why string
+
+	// Versions up to 0.10 ignore these fields.
+	Until      time.Time   `json:",omitzero"`  // zero: no limit
+	LostTables []LostTable `json:",omitempty"` // that newer backups lack
 }
 
 // Lease says that a restore, a verification or an open request needs a backup. It ends at Until even if its holder

@@ -32,13 +32,18 @@ func LatestRestorable(backups []Backup) (latest Backup, note string) {
 // kept and has data that newer ones lack. loss then names that data, as part of a sentence. backups are newest first, and not empty.
 func ChooseBackupToOffer(backups []Backup) (offered Backup, loss string) {
 	for i, b := range backups {
-		switch {
-		case b.KeepReason == nil || b.FailedVerification():
-		case b.IsKeptForLoss():
-			return b, ops.RedactedExcerpt(b.KeepReason.Why)
-		case i > 0 && backups[i-1].DescribeLossesSince(b) != "" && backups[0].DescribeLossesSince(b) != "":
-			// A person had already kept it, so dbbot has recorded no loss.
-			return b, ops.RedactedExcerpt(LossPrefix + backups[0].DescribeLossesSince(b))
+		if b.KeepReason == nil || b.FailedVerification() {
+			continue
+		}
+		if b.IsKeptForLoss() {
+			return b, b.DescribeLoss()
+		}
+		if i == 0 {
+			continue
+		}
+
+		if lost := b.listOtherLosses(backups[i-1], backups[0]); len(lost) > 0 {
+			return b, ops.RedactedExcerpt(LossPrefix + describeLostTables(lost))
 		}
 	}
 
@@ -46,12 +51,18 @@ func ChooseBackupToOffer(backups []Backup) (offered Backup, loss string) {
 	return offered, ""
 }
 
-// LossPrefix begins the description of a loss. The names of the tables follow.
-const LossPrefix = "newer backups lack "
+// listOtherLosses returns what the newest backup lacks of a kept one that has no open loss. Either dbbot has restored
+// the rows since the newest backup, or 0.10 has recorded no loss because a person kept the backup already.
+func (b Backup) listOtherLosses(successor, newest Backup) []LostTable {
+	if restored := b.KeepReason.LostTables; len(restored) > 0 {
+		return ops.Filter(restored, func(table LostTable) bool { return newest.Started.Before(table.RestoredAt) })
+	}
 
-// IsKeptForLoss reports whether dbbot keeps the backup because newer ones lack its data.
-func (b Backup) IsKeptForLoss() bool {
-	return b.KeepReason != nil && b.KeepReason.By == ops.DbbotUser
+	wasIntended := b.Started.Before(b.Expected.AcceptedAt)
+	if wasIntended || len(successor.ListLossesSince(b)) == 0 {
+		return nil
+	}
+	return ops.Filter(newest.ListLossesSince(b), func(table LostTable) bool { return !b.Expected.covers(table) })
 }
 
 // FindBackupBeforeLoss returns the backup that dbbot would offer in place of a chosen one, because the chosen one is from after a
@@ -98,9 +109,9 @@ func FindBackupBeforeLossOrDrop(backups []Backup, chosen ID) (earlier Backup, lo
 	}
 
 	for _, b := range backups[position+1:] {
-		dropped, _ := findLostTables(backups[position], []Backup{b})
+		dropped := ops.Filter(backups[position].ListLossesSince(b), func(t LostTable) bool { return t.IsDropped })
 		if b.By == ByMigration && !b.FailedVerification() && len(dropped) > 0 {
-			return b, ops.RedactedExcerpt(LossPrefix + joinSorted(dropped))
+			return b, ops.RedactedExcerpt(LossPrefix + describeLostTables(dropped))
 		}
 	}
 	return Backup{}, ""

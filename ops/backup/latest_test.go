@@ -88,7 +88,7 @@ func TestResetOfSmallDatabaseIsALossDespiteItsMigrationHistory(t *testing.T) {
 		for i, rows := range []int64{0, 12} {
 			all[i].Contents.Tables = []Table{{Schema: "public", Name: "customers", Rows: rows}, {Schema: "public", Name: history, Rows: 1}}
 		}
-		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != "public.customers (0, and 12 before)" {
+		if _, lost := findLoss(all); lost != "public.customers (0, and 12 before)" {
 			t.Errorf("with %s, lost = %q, want the customers", history, lost)
 		}
 	}
@@ -109,7 +109,7 @@ func TestResetIsALossDespiteTheHistoryThatTheManifestNames(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != want {
+		if _, lost := findLoss(all); lost != want {
 			t.Errorf("with %s, lost = %q, want %q", stored, lost, want)
 		}
 	}
@@ -134,7 +134,7 @@ func TestEmptySchemaPublicIsALossEvenIfOtherSchemasKeepRows(t *testing.T) {
 	} {
 		all := nightlyBackups(2)
 		all[0].Contents.Tables, all[1].Contents.Tables = tt.after, buildTables(12, 5, 3)
-		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != tt.want {
+		if _, lost := findLoss(all); lost != tt.want {
 			t.Errorf("%s: lost = %q, want %q", name, lost, tt.want)
 		}
 	}

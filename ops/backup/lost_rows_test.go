@@ -57,7 +57,7 @@ func TestDroppedTableIsALossOnlyIfSomeBackupHasItsRows(t *testing.T) {
 		}
 		all[0].Contents.Tables = nil
 
-		if _, lost := all[0].FindLastBackupBeforeLoss(all[1:]); lost != want {
+		if _, lost := findLoss(all); lost != want {
 			t.Errorf("with %d rows, lost = %q, want %q", lastRows, lost, want)
 		}
 	}
@@ -85,7 +85,7 @@ func TestTableThatOwnMigrationDropsIsNoLossButStaysAChoice(t *testing.T) {
 		}
 		all[tt.laterBackups].By = tt.by
 
-		_, lost := all[0].FindLastBackupBeforeLoss(all[1:])
+		_, lost := findLoss(all)
 		anomalies := DescribeAnomalies(all[0], all[1:])
 		if (lost != "") != tt.wantsLoss || (len(anomalies) > 0) != tt.wantsLoss {
 			t.Errorf("%s: got the loss %q and %q, want them: %t", name, lost, anomalies, tt.wantsLoss)

@@ -126,6 +126,7 @@ type Inventory struct {
 	ListingError  string `json:"Unlisted,omitempty"` // PostgreSQL's reason why only tables and large objects are known
 
 	ObjectAccess []ObjectAccess `json:",omitempty"` // nil in the manifests of older versions
+	HasRoots     bool           `json:",omitempty"` // Table.PartitionOf is known; false up to 0.10
 }
 
 // ObjectAccess says who may use an object of the application, or which policies another table has.
@@ -151,7 +152,8 @@ type Table struct {
 	CountError    string `json:"Uncounted,omitempty"` // PostgreSQL's reason why Rows is unknown
 	Bytes         int64  // pg_table_size on the source
 	Hash          string `json:"TextHash,omitempty"` // of all rows, independent of their order; empty if unknown
-	PartitionRoot string `json:"Root,omitempty"`     // for a partition: the partitioned table that people know, with its schema
+	PartitionRoot string `json:"Root,omitempty"`     // PartitionOf, but only if rows are distributed by a hash
+	PartitionOf   string `json:",omitempty"`         // the root of a partition, with its schema
 
 	DroppedColumns int `json:",omitempty"` // since the table was created
 }

@@ -85,7 +85,7 @@ func TestRetentionKeepsLastBackupAfterWrongClock(t *testing.T) {
 	}
 }
 
-// FindLastBackupBeforeLoss returns the last backup with the lost data, but only if data are missing.
+// FindLosses returns the last backup with the lost data, but only if data are missing.
 func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 	rows := func(n int64) func(*Backup) {
 		return func(b *Backup) { b.Contents.Tables = []Table{{Schema: "public", Name: "orders", Rows: n}} }
@@ -108,9 +108,9 @@ func TestLastBackupBeforeDataLossIsFound(t *testing.T) {
 			for i := range all[1:] {
 				tt.before(&all[i+1])
 			}
-			last, lost := all[0].FindLastBackupBeforeLoss(all[1:])
+			last, lost := findLoss(all)
 			if lost != tt.lost || lost != "" && last.ID != all[1].ID {
-				t.Errorf("FindLastBackupBeforeLoss = %s, %q; want %s, %q", last.ID, lost, all[1].ID, tt.lost)
+				t.Errorf("findLoss = %s, %q; want %s, %q", last.ID, lost, all[1].ID, tt.lost)
 			}
 		})
 	}

@@ -81,8 +81,10 @@ func (b Backup) FailedVerification() bool {
 // retentionExemptionReason returns why the backup stays whatever the rules say, or nothing if the rules apply.
 func retentionExemptionReason(b Backup, now time.Time) string {
 	switch {
-	case b.KeepReason != nil:
+	case b.IsKeptWithoutLimit():
 		return "someone keeps it"
+	case b.KeepReason != nil && !b.KeepReason.HasExpired(now):
+		return "until " + b.KeepReason.Until.UTC().Format(time.DateOnly) + ", because " + ops.RedactedExcerpt(b.KeepReason.Why)
 	case len(b.ActiveLeases(now)) > 0:
 		return "in use by " + ops.PrintableName(b.ActiveLeases(now)[0].By)
 	case b.By == ByMigration && now.Sub(b.Started) < migrationBackupTTL:

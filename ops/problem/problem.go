@@ -40,6 +40,10 @@ type Problem struct {
 
 	Task Task `json:",omitzero"` // for the kind TaskFailing
 
+	// These fields are for the kind BackupUnusual. They say what an approver's answer is about.
+	NewestBackup string   `json:",omitempty"` // empty if no answer helps
+	LostTables   []string `json:",omitempty"`
+
 	// These fields are for derived kinds, which are not stored.
 	Title string     `json:"-"` // replaces the kind's headline
 	Steps []ops.Text `json:"-"` // continue Fix, with names and statements
@@ -50,6 +54,8 @@ const (
 	LoginTopic = "login"
 	// NewSessionsTopic is about the application's login, which dbbot's migrations often share.
 	NewSessionsTopic = "new_sessions"
+	// LostRowsTopic means that a backup is kept because newer ones lack its data.
+	LostRowsTopic = "lost_rows"
 )
 
 // IsOpen reports whether the check has found something wrong.

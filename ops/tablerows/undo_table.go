@@ -43,6 +43,7 @@ type ChangeResult struct {
 	Rows           int64           // without those that triggers have changed
 	Tables         []ChangedTable  // the rows that the statement or dbbot has written itself, without foreign keys
 	RemovedRows    int64           // among them, those that an undo has deleted
+	Inserted       []InsertedRows  // among them, those that an undo or a restore has brought back
 	TriggerChanges []TriggerChange // of other rows
 	AlteredRows    int64           // restored rows that have other values than dbbot gave them
 	Skipped        []SkippedRows   // rows that dbbot could not restore
@@ -50,6 +51,11 @@ type ChangeResult struct {
 
 	Incomplete  []TableDifference // the tables whose restored rows lack the values of columns that may have been renamed
 	Unprotected []string          // the restored tables that have row security only in the copy
+}
+
+type InsertedRows struct {
+	Table string // with its schema, without quotes
+	Rows  int64
 }
 
 const undoColumnsSQL = `n bigint GENERATED ALWAYS AS IDENTITY, relation text NOT NULL, key jsonb NOT NULL,

@@ -26,6 +26,12 @@ func (u UndoTable) writeRows(
 		return err
 	}
 
+	for _, t := range plan.tables {
+		if rows := t.countRows(inserts); rows > 0 {
+			result.Inserted = append(result.Inserted, InsertedRows{t.table.Schema + "." + t.table.BareName, rows})
+		}
+	}
+
 	write := savedWrite{writePlan: plan, undoTable: u}
 	write.earlierRows, err = u.readLastRowNumber(ctx, c)
 	if err != nil {

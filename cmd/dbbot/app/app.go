@@ -95,6 +95,8 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 		Coordinator:       a.coordinator,
 		Log:               log,
 		Registry:          a.Metrics,
+
+		AcceptBackupChange: a.Backups.AcceptChange,
 	})
 	a.Scheduler = a.newScheduler(cfg, tools)
 	a.tokenUse = &slack.TokenUseMonitor{

@@ -207,11 +207,11 @@ var problemRows = map[problem.Kind]problemRow{
 		repair: takeBackup,
 	},
 	problem.BackupUnusual: {
-		pattern:  "Missing tables",
+		pattern:  "backups lack public.notes",
 		settings: []string{withBackups},
 		cause: inOrder(asOwner("CREATE TABLE notes AS SELECT 1 AS id"), takeBackup,
 			asOwner("DROP TABLE notes"), takeBackup),
-		repair: inOrder(asOwner("CREATE TABLE notes AS SELECT 1 AS id"), takeBackup),
+		repair: releaseKeptBackup,
 	},
 	problem.BackupSpaceLow: {
 		pattern:  "The disk of the backup store has",

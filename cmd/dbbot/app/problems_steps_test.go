@@ -113,6 +113,16 @@ func createLargeTables(w *world) {
 
 func takeBackup(w *world) { w.request("backup now shop") }
 
+func releaseKeptBackup(w *world) {
+	files, err := filepath.Glob(filepath.Join(w.shop.Store, "shop", "*", backup.KeepReasonFile))
+	if err != nil || len(files) != 1 {
+		w.t.Fatalf("kept backups = %q, %v, want one", files, err)
+	}
+
+	w.request("backup release " + filepath.Base(filepath.Dir(files[0])))
+	w.decide("approve")
+}
+
 func editManifest(edit func(*backup.Manifest)) problemStep {
 	return func(w *world) {
 		files, err := filepath.Glob(filepath.Join(w.shop.Store, "shop", "*", backup.ManifestFile))

@@ -75,7 +75,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	t.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: migrator.ForStatements(), Requests: optional.state,
 		BackupReader: a.Backups, FindCopy: t.Restores.FindTemporaryCopy, Migrations: t.Migrations,
-		Queries: queryService,
+		Queries: queryService, Losses: a.Backups,
 	}
 	t.Queries = queries.Tools{
 		Policy: t.Policy, Service: queryService, Audit: optional.state,
@@ -89,7 +89,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: t.Explainer.Explain,
 		Endpoints: endpoint.NewChecker(), StatusPages: optional.statusPages,
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
-		Releases: t.Releases, Rows: t.Rows,
+		Releases: t.Releases, Rows: t.Rows, BackupStores: a.Backups,
 		Problems: problems.Tools{
 			Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator,
 			TaskRecords: optional.state, Requests: optional.state,

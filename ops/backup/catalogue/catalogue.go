@@ -24,6 +24,8 @@ type Catalogue struct {
 
 	mu    sync.Mutex
 	cache map[string]cachedObject // by the object's name
+
+	expectedMu sync.Mutex // for updates of backup.ExpectedChangesFile
 }
 
 func New(s backup.Store) *Catalogue {
@@ -38,11 +40,11 @@ func (c *Catalogue) List(ctx context.Context, database string) (backups []backup
 	if database != "" {
 		prefix = database + "/"
 	}
-	folders, err := c.listFolders(ctx, prefix)
+	objects, err := c.store.List(ctx, prefix)
 	if err != nil {
 		return nil, nil, err
 	}
-	contents, err := c.readFolders(ctx, folders)
+	contents, err := c.readFolders(ctx, groupByBackup(objects))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,8 +55,13 @@ func (c *Catalogue) List(ctx context.Context, database string) (backups []backup
 		}
 	}
 	backup.SortNewestFirst(backups, c.now())
-	c.evictMissingObjects(prefix, folders)
-	return backups, faults, nil
+	c.evictMissingObjects(prefix, objects)
+
+	moreFaults, err := c.addExpectedChanges(ctx, backups, objects)
+	if err != nil {
+		return nil, nil, err
+	}
+	return backups, append(faults, moreFaults...), nil
 }
 
 // Get returns one backup with its Contents. If the backup exists but cannot be used, the error says why.
@@ -101,13 +108,16 @@ func (b backupFolder) lastModified() (latest time.Time) {
 	return latest
 }
 
-// listFolders groups the objects in the store by backup, in the order of their names. It ignores objects that belong to
-// no backup.
-func (c *Catalogue) listFolders(ctx context.Context, prefix string) (folders []backupFolder, err error) {
+func (c *Catalogue) listFolders(ctx context.Context, prefix string) ([]backupFolder, error) {
 	objects, err := c.store.List(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
+	return groupByBackup(objects), nil
+}
+
+// groupByBackup keeps the order of the names. It ignores objects that belong to no backup.
+func groupByBackup(objects []backup.Object) (folders []backupFolder) {
 	indexes := map[backup.ID]int{}
 	for _, o := range objects {
 		parts := strings.Split(o.Name, "/")
@@ -121,7 +131,7 @@ func (c *Catalogue) listFolders(ctx context.Context, prefix string) (folders []b
 		}
 		folders[indexes[id]].objects[parts[2]] = o
 	}
-	return folders, nil
+	return folders
 }
 
 // findFolder returns the folder of a backup that has a manifest. Otherwise its error has the cause backup.ErrMissing.

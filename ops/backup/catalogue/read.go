@@ -157,11 +157,18 @@ func readJSON[T any](ctx context.Context, c *Catalogue, folder backupFolder, fil
 	if !exists {
 		return nil, "", nil
 	}
+	return readObject[T](ctx, c, object, folder.omitContents && file == backup.ManifestFile)
+}
+
+// readObject is readJSON for any listed object. omitContents is only for manifests.
+func readObject[T any](
+	ctx context.Context, c *Catalogue, object backup.Object, omitContents bool,
+) (value *T, fault string, err error) {
 	c.mu.Lock()
 	cached, isCached := c.cache[object.Name]
 	c.mu.Unlock()
 	isCurrent := isCached && cached.object == object
-	if !isCurrent || cached.lacksContents && !folder.omitContents {
+	if !isCurrent || cached.lacksContents && !omitContents {
 		data, err := c.fetchSmallObject(ctx, object)
 		if errors.Is(err, backup.ErrMissing) { // deleted after the folder was listed
 			return nil, "", nil
@@ -169,11 +176,11 @@ func readJSON[T any](ctx context.Context, c *Catalogue, folder backupFolder, fil
 		if err != nil {
 			return nil, "", err
 		}
-		cached = cachedObject{object: object, lacksContents: folder.omitContents && file == backup.ManifestFile}
+		cached = cachedObject{object: object, lacksContents: omitContents}
 		cached.value, cached.err = decodeFile[T](data, cached.lacksContents)
 	}
 	manifest, isManifest := cached.value.(*backup.Manifest)
-	if isManifest && folder.omitContents && !cached.lacksContents {
+	if isManifest && omitContents && !cached.lacksContents {
 		short := *manifest
 		short.Contents = backup.Inventory{}
 		cached.value = &short
@@ -234,14 +241,11 @@ func decodeFile[T any](data []byte, omitContents bool) (any, error) {
 	return value, nil
 }
 
-// evictMissingObjects removes cached objects whose names begin with prefix and that are not in folders, since the store no
-// longer has them.
-func (c *Catalogue) evictMissingObjects(prefix string, folders []backupFolder) {
+// evictMissingObjects removes cached objects whose names begin with prefix and that the store no longer lists.
+func (c *Catalogue) evictMissingObjects(prefix string, listed []backup.Object) {
 	exists := map[string]bool{}
-	for _, folder := range folders {
-		for _, o := range folder.objects {
-			exists[o.Name] = true
-		}
+	for _, o := range listed {
+		exists[o.Name] = true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -251,11 +255,15 @@ func (c *Catalogue) evictMissingObjects(prefix string, folders []backupFolder) {
 }
 
 func (c *Catalogue) writeJSON(ctx context.Context, id backup.ID, file string, value any) error {
+	return c.putJSON(ctx, id.FilePath(file), value)
+}
+
+func (c *Catalogue) putJSON(ctx context.Context, path string, value any) error {
 	text, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		return err
 	}
-	_, err = c.store.Put(ctx, id.FilePath(file), strings.NewReader(string(text)+"\n"), int64(len(text))+1)
+	_, err = c.store.Put(ctx, path, strings.NewReader(string(text)+"\n"), int64(len(text))+1)
 	return err
 }
 

@@ -87,8 +87,12 @@ plain AS (SELECT kind, encode(sha256(convert_to(:plain_def, getdatabaseencoding(
 digest AS (SELECT kind, count(*) AS number, CASE kind WHEN 'policy' THEN '2:' ELSE '' END || encode(sha256(convert_to(string_agg(sum, '' ORDER BY sum COLLATE "C"), 'UTF8')), 'hex') AS sum
 	FROM plain GROUP BY kind)
 SELECT json_build_object(
+	'HasRoots', true,
 	'Tables', (SELECT coalesce(json_agg(json_build_object('Schema', s, 'Name', relname, 'OID', oid::int8, 'Bytes', coalesce(pg_table_size(oid), 0),
 			'DroppedColumns', (SELECT count(*) FROM pg_attribute WHERE attrelid = rel.oid AND attisdropped),
+			'PartitionOf', (SELECT format('%s.%s', nspname, r.relname)
+				FROM pg_class r JOIN pg_namespace n ON n.oid = r.relnamespace
+				WHERE r.oid = pg_partition_root(rel.oid)),
 			'Root', (SELECT format('%s.%s', nspname, r.relname) FROM pg_class r JOIN pg_namespace n ON n.oid = r.relnamespace WHERE r.oid = pg_partition_root(rel.oid)
 				AND EXISTS (SELECT FROM pg_partition_ancestors(rel.oid) a JOIN pg_partitioned_table p ON p.partrelid = a.relid WHERE partstrat = 'h')))
 		ORDER BY s COLLATE "C", relname COLLATE "C"), '[]') FROM rel WHERE relkind = 'r'),

@@ -87,6 +87,11 @@ func (s *Service) Restore(
 	target.MaxRemovedUsers = destination.MaxRemovedUsers
 	report, err := restorer.Restore(ctx, leased.Source, target, progress)
 	report.Notes = append(report.Notes, leased.notes...)
+
+	// With a name, the destination may be any database. If the store fails, the loss only stays open.
+	if err == nil && destination.Name == "" && !leased.Backup.FailedVerification() {
+		_ = s.RecordRestoredTables(ctx, database, func(kept backup.ID, _ backup.LostTable) bool { return kept == id })
+	}
 	return report, err
 }
 

@@ -165,10 +165,6 @@ func (s *Service) Keep(ctx context.Context, database string, id backup.ID, reaso
 	return s.withStore(ctx, database, func(o storeCatalogue) error { return o.Keep(ctx, id, reason) })
 }
 
-func (s *Service) StopKeeping(ctx context.Context, database string, id backup.ID) error {
-	return s.withStore(ctx, database, func(o storeCatalogue) error { return o.StopKeeping(ctx, id) })
-}
-
 // Delete deletes a backup. See catalogue.Catalogue.Delete for the backups that it refuses to delete.
 func (s *Service) Delete(ctx context.Context, database string, id backup.ID) error {
 	return s.withStore(ctx, database, func(o storeCatalogue) error { return o.Delete(ctx, id) })
@@ -219,12 +215,15 @@ func (s *Service) DescribeLowSpace(ctx context.Context, database string, backups
 func (s *Service) Prune(ctx context.Context, database string, needed []backup.ID) (deleted []backup.ID, spared []string, err error) {
 	d, o, err := s.openStore(ctx, database)
 	if err == nil {
-		err = s.keepLastBackupUntilLossEnds(ctx, database)
+		err = o.keepBackupsWithLostRows(ctx, database)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	backups, _, err := o.List(ctx, database)
+	if err == nil {
+		err = o.releaseExpiredBackups(ctx, backups, time.Now())
+	}
 	if err != nil {
 		return nil, nil, err
 	}

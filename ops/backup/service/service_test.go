@@ -107,41 +107,6 @@ func TestServiceRefusesUnknownDatabaseAndRestoreOverStateDatabase(t *testing.T) 
 	}
 }
 
-// After somebody has deleted data by mistake, the rules must not delete the last backup with these data until they are
-// back.
-func TestLastBackupWithLostRowsIsKeptUntilRowsReturn(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	d := newShopDatabase(t)
-	d.VerifyPolicy = "never"
-	s := New(nil, d)
-	defer s.Close()
-	take := func() backup.ID {
-		t.Helper()
-		id, err := takeVerifiedID(t.Context(), s, d.Name, Origin{By: "schedule"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, _, err := s.Prune(t.Context(), d.Name, nil); err != nil {
-			t.Fatal(err)
-		}
-		return id
-	}
-	full := take()
-	clustertest.Exec(t, d.LiveURL.Reveal(), "TRUNCATE orders")
-	for range 3 {
-		take()
-	}
-	if b, err := s.Get(t.Context(), d.Name, full); err != nil || b.KeepReason == nil || b.KeepReason.By != ops.DbbotUser || b.KeepReason.Why != "newer backups lack public.orders (0, and 20 before)" {
-		t.Fatalf("keep reason = %+v, %v; want dbbot's own, about the lost rows", b.KeepReason, err)
-	}
-	clustertest.Exec(t, d.LiveURL.Reveal(), "INSERT INTO orders SELECT generate_series(1, 20)")
-	take()
-	if _, err := s.Get(t.Context(), d.Name, full); !errors.Is(err, backup.ErrMissing) {
-		t.Errorf("Get after the rows are back = %v, want ErrMissing", err)
-	}
-}
-
 // A verification with a key proves once that its identity exists. Later backups that nobody decrypts inherit this
 // proof.
 func TestEncryptionKeyStaysProvenAfterItsVerifiedBackupIsDeleted(t *testing.T) {

@@ -56,42 +56,10 @@ func (s *Service) TakeBackup(ctx context.Context, database string, origin Origin
 	}
 	manifest, err := dump.TakeBackup(ctx, options, progress)
 	if err == nil {
-		_ = s.keepLastBackupUntilLossEnds(ctx, database) // an error is harmless: Prune repeats this step, and deletes nothing if it fails
+		// An error is harmless: Prune repeats this step, and deletes nothing if it fails.
+		_ = storeCatalogue{options.Store, options.Catalogue}.keepBackupsWithLostRows(ctx, database)
 	}
 	return manifest, err
-}
-
-// keepLastBackupUntilLossEnds protects the last backup with tables or rows that the newest backup suddenly lacks. It ends the
-// protection when the data are back. Somebody can also end it by hand.
-func (s *Service) keepLastBackupUntilLossEnds(ctx context.Context, database string) error {
-	_, o, err := s.openStore(ctx, database)
-	if err != nil {
-		return err
-	}
-	backups, _, err := o.List(ctx, database)
-	if err != nil || len(backups) == 0 {
-		return err
-	}
-	for _, b := range backups[1:] {
-		if !b.IsKeptForLoss() {
-			continue
-		}
-		b, err = o.Get(ctx, b.ID)
-		if err != nil {
-			return err
-		}
-		if backups[0].DescribeLossesSince(b) != "" {
-			continue
-		}
-		if err := o.StopKeeping(ctx, b.ID); err != nil {
-			return err
-		}
-	}
-	last, lost := backups[0].FindLastBackupBeforeLoss(backups[1:])
-	if lost == "" || last.KeepReason != nil {
-		return nil
-	}
-	return o.Keep(ctx, last.ID, backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lost})
 }
 
 // ErrOtherDatabase means that a backup is not from the database that people approved. It is kept, but not verified.

@@ -4,6 +4,7 @@ groups:
   leads: {users: [U0LEE, U0MIA]}
 policy:
   - environments: [production]
+    run: [rows]
     read: {allow: [engineers, leads]}
     operate: {allow: [engineers]}
     change: {allow: [engineers], approve: {by: [leads], count: 1, within: 30m}}

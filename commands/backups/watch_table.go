@@ -1,0 +1,51 @@
+package backups
+
+import (
+	"context"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
+)
+
+// newWatchTableChange takes back the answer that a table shrinks regularly. dbbot then keeps backups for it again.
+func newWatchTableChange(t Tools, table string) storedBackupChange {
+	name := FormatTableName(table)
+	return storedBackupChange{
+		tools: t, planTitle: "Watch " + name + " again in", doneTitle: "dbbot watches " + name + " again in",
+		doneText: " and later backups are compared for this table again.",
+		checkAllowed: func(d DatabaseBackups, _ backup.Backup) error {
+			if d.Newest().Expected.IsShrinking(table) {
+				return nil
+			}
+			return &ops.Error{
+				Message: "dbbot watches " + name + " already.",
+				Hint:    "/db watch lists the tables that may shrink.",
+			}
+		},
+		planView: func(DatabaseBackups, backup.Backup) answer.View {
+			return answer.View{
+				Title: "Watch a table again", Severity: ops.OK,
+				Lead: answer.PlainText("If " + name + " shrinks, dbbot will raise an alarm and keep the backup."),
+			}
+		},
+		apply: func(ctx context.Context, store BackupEditor, p StoredBackupPlan, _ approval.Request) error {
+			return store.WatchTable(ctx, p.Alias, table)
+		},
+		isDone: func(b *backup.Backup) bool { return b != nil && !b.Expected.IsShrinking(table) },
+	}
+}
+
+// NewWatchTableButton takes back the answer that a table shrinks regularly.
+func NewWatchTableButton(database, table string) answer.Button {
+	call := command.BackupKeepInfo.Call(command.Latest, database, table)
+	return answer.Button{Name: "Watch " + FormatTableName(table) + " again", Call: call}
+}
+
+// FormatTableName omits the schema public.
+func FormatTableName(table string) string {
+	return answer.ShortName(strings.TrimPrefix(table, "public."))
+}

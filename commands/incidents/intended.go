@@ -1,0 +1,72 @@
+package incidents
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/problem"
+)
+
+// The buttons with which an approver closes an alarm without a repair.
+const (
+	Intended         = "This was intended"
+	IntendedThisTime = "Intended this time"
+	ShrinksRegularly = "Shrinks regularly"
+)
+
+// IsIntendedButton reports whether a button of an incident closes one of its alarms.
+func IsIntendedButton(name string) bool {
+	isSame := func(button string) bool { return strings.EqualFold(button, name) }
+	return slices.ContainsFunc([]string{Intended, IntendedThisTime, ShrinksRegularly}, isSame)
+}
+
+// FindAnsweredAlarm returns the worst alarm that has a button with this name.
+func FindAnsweredAlarm(i alarm.Incident, button string) (_ alarm.Alarm, isFound bool) {
+	isPressed := func(b answer.Button) bool { return strings.EqualFold(b.Name, button) }
+	return ops.Find(i.ActiveAlarms(), func(a alarm.Alarm) bool { return slices.ContainsFunc(listAnswers(a), isPressed) })
+}
+
+// listIntendedButtons returns the answers to the worst alarm that has any.
+func listIntendedButtons(i alarm.Incident) []answer.Button {
+	for _, a := range i.ActiveAlarms() {
+		if buttons := listAnswers(a); len(buttons) > 0 {
+			return buttons
+		}
+	}
+	return nil
+}
+
+func listAnswers(a alarm.Alarm) []answer.Button {
+	newButton := func(name, question, text string) answer.Button {
+		confirm := &answer.Confirm{Title: question, Text: text, Yes: "Close alarm", No: answer.GoBack}
+		return answer.Button{Name: name, Confirm: confirm}
+	}
+	headline := alarmGroup{a}.headline()
+
+	if a.Kind.Definition().MayBeIntended {
+		return []answer.Button{
+			newButton(Intended, "Was this intended?", headline+". dbbot stops reporting that, and repairs nothing."),
+		}
+	}
+	if a.NewestBackup == "" {
+		return nil
+	}
+
+	effect := "dbbot takes this backup as the usual one."
+	if a.Topic == problem.LostRowsTopic {
+		effect = "dbbot restores nothing. The backup with the data stays for at least 35 days."
+	}
+	buttons := []answer.Button{newButton(IntendedThisTime, "Was this intended?", headline+". "+effect)}
+	if len(a.LostTables) == 0 {
+		return buttons
+	}
+
+	tables := answer.JoinFewNames(ops.Map(a.LostTables, backups.FormatTableName))
+	text := "dbbot will raise no alarm and keep no backup if " + tables + " of " + answer.ShortName(a.Database) +
+		ops.Plural(len(a.LostTables), " shrinks", " shrink") + " again. You can take that back in /db watch."
+	return append(buttons, newButton(ShrinksRegularly, "Does this happen regularly?", text))
+}

@@ -1,0 +1,51 @@
+package rows
+
+import (
+	"context"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+// LossRecorder ends the losses for which backups are kept.
+type LossRecorder interface {
+	// RecordRestoredTables calls isRestored for each lost table, with the backup that has its rows.
+	RecordRestoredTables(ctx context.Context, database string, isRestored func(backup.ID, backup.LostTable) bool) error
+}
+
+// recordRestoredTables follows an undo, or a restore from a copy. If it fails, the loss stays open with its alarm.
+func (t Tools) recordRestoredTables(
+	ctx context.Context, plan rowChangePlan, source copySource, inserted []tablerows.InsertedRows,
+) {
+	if len(inserted) == 0 || t.Databases[plan.Alias].Backups == nil {
+		return
+	}
+
+	_ = t.Losses.RecordRestoredTables(ctx, plan.Alias, func(kept backup.ID, lost backup.LostTable) bool {
+		returned, hasReturned := ops.Find(inserted, func(r tablerows.InsertedRows) bool { return r.Table == lost.Name })
+		areEnough := returned.Rows >= lost.RowsBefore-lost.Rows
+
+		switch {
+		case !hasReturned:
+			return false
+		case plan.CopyName == "":
+			return areEnough && plan.UndoTable.RequestedAt.Before(lost.FoundAt)
+		case source.isAtProvider: // dbbot does not know whether that copy is from before the loss
+			return areEnough && t.hasAllRowsOfCopy(ctx, plan.Alias, source, lost.Name)
+		}
+		return source.backup.ID == kept && t.hasAllRowsOfCopy(ctx, plan.Alias, source, lost.Name)
+	})
+}
+
+// hasAllRowsOfCopy compares the keys, because a restore may select or skip rows, and new rows hide that in a count.
+func (t Tools) hasAllRowsOfCopy(ctx context.Context, database string, source copySource, table string) bool {
+	var preview tablerows.CopyPreview
+	compare := source.PreviewRestore(tablerows.Selection{Table: table})
+	if _, err := t.Statements.RunReadOnly(ctx, database, tablerows.StoreResult(&preview, compare)); err != nil {
+		return false
+	}
+
+	difference, isCompared := ops.Find(preview.Differences, func(d tablerows.TableDifference) bool { return !d.IsRelated })
+	return isCompared && difference.SkipReason == "" && difference.MissingRows == 0
+}

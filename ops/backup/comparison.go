@@ -1,0 +1,164 @@
+package backup
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// maxComparedBackups is how many verified backups say what is usual.
+const maxComparedBackups = 7
+
+// comparison compares a backup with those before it.
+type comparison struct {
+	newest Backup
+	before []Backup    // newest first
+	counts []rowCounts // of before, without the tables that dbbot's own migrations have dropped
+	kept   []Backup    // all that are kept, also older ones
+}
+
+// compareWithPredecessors takes other backups of the same database in any order. It ignores those that are newer than
+// b or not verified.
+func (b Backup) compareWithPredecessors(others []Backup) comparison {
+	c := comparison{newest: b, before: b.listPredecessors(others)}
+	c.kept = ops.Filter(others, func(o Backup) bool { return o.KeepReason != nil })
+
+	dropped := map[string]bool{}
+	successor := b
+	for _, earlier := range c.before {
+		if earlier.precedesOwnMigration(successor) {
+			maps.Copy(dropped, earlier.findTablesMissingIn(successor))
+		}
+		c.counts = append(c.counts, earlier.countRows(b, dropped))
+		successor = earlier
+	}
+	return c
+}
+
+// listPredecessors returns the last verified backups before b, newest first. It omits those from before an intended
+// change, unless b would then escape all comparison.
+func (b Backup) listPredecessors(others []Backup) []Backup {
+	all := ops.Filter(others, func(o Backup) bool { return o.PassedVerification() && o.Started.Before(b.Started) })
+	slices.SortFunc(all, func(x, y Backup) int { return y.Started.Compare(x.Started) })
+	all = all[:min(len(all), maxComparedBackups)]
+
+	sinceChange := ops.Filter(all, func(o Backup) bool { return !o.Started.Before(b.Expected.AcceptedAt) })
+	if len(sinceChange) == 0 && b.Started.After(b.Expected.AcceptedAt) {
+		return all
+	}
+	return sinceChange
+}
+
+// precedesOwnMigration reports whether dbbot took the backup for a migration that loses data, and that had run at the
+// next backup. Such a backup stays for 35 days.
+func (b Backup) precedesOwnMigration(next Backup) bool {
+	if b.By != ByMigration || b.Migration == nil || next.Migration == nil {
+		return false
+	}
+	return next.Migration.Version != "" && next.Migration.Version != b.Migration.Version
+}
+
+// findTablesMissingIn names partitions themselves, and not their roots.
+func (b Backup) findTablesMissingIn(newer Backup) map[string]bool {
+	missing := map[string]bool{}
+	for _, t := range b.Contents.Tables {
+		missing[t.qualifiedName()] = true
+	}
+	for _, t := range newer.Contents.Tables {
+		delete(missing, t.qualifiedName())
+	}
+	return missing
+}
+
+// listLaterRestores returns the tables that dbbot has restored since a backup that lacks their rows.
+func (c comparison) listLaterRestores(b Backup) (restored []LostTable) {
+	for _, kept := range c.kept {
+		for _, table := range kept.KeepReason.LostTables {
+			if kept.Started.Before(b.Started) && b.Started.Before(table.RestoredAt) {
+				restored = append(restored, table)
+			}
+		}
+	}
+	return restored
+}
+
+// addRestoredRows makes a backup from between a loss and its restore count as complete. Otherwise the loss would
+// become usual, and dbbot would miss that it happens again.
+func (c comparison) addRestoredRows(b Backup, counts rowCounts) rowCounts {
+	counts = maps.Clone(counts)
+	for _, table := range c.listLaterRestores(b) {
+		count := counts[table.Name]
+		count.rows = max(count.rows, table.RowsBefore)
+		counts[table.Name] = count
+	}
+	return counts
+}
+
+// listLostTables omits the tables that shrink regularly, except after a reset.
+func (c comparison) listLostTables() []LostTable {
+	var earlier []rowCounts
+	for i, b := range c.before {
+		earlier = append(earlier, c.addRestoredRows(b, c.counts[i]))
+	}
+
+	now := c.addRestoredRows(c.newest, c.newest.countRows(c.newest, nil))
+	lost := ops.Filter(listLostTables(now, earlier), func(table LostTable) bool {
+		return now[table.Name].isReset || !c.newest.Expected.covers(table)
+	})
+	return c.omitPossiblePartitions(lost)
+}
+
+// omitPossiblePartitions is for a newest backup that names no roots. There, a dropped table may be a partition if
+// another name differs only in digits.
+func (c comparison) omitPossiblePartitions(lost []LostTable) []LostTable {
+	if c.newest.Contents.HasRoots {
+		return lost
+	}
+
+	patterns := map[string]bool{}
+	for _, t := range c.newest.Contents.Tables {
+		patterns[removeDigits(t.qualifiedName())] = true
+	}
+	return ops.Filter(lost, func(table LostTable) bool { return !table.IsDropped || !patterns[removeDigits(table.Name)] })
+}
+
+// listComparableSizes returns the predecessors whose size and duration say what is usual. It returns none if a known
+// change of rows explains any difference.
+func (c comparison) listComparableSizes() []Backup {
+	if len(c.listLaterRestores(c.newest)) > 0 {
+		return nil
+	}
+
+	now := c.newest.countRows(c.newest, nil)
+	isExpected := c.newest.Expected.covers
+
+	var comparable []Backup
+	for i, b := range c.before {
+		shrunk := listLostTables(now, []rowCounts{c.counts[i]})
+		grown := listLostTables(c.counts[i], []rowCounts{now})
+		if len(c.listLaterRestores(b)) == 0 && !slices.ContainsFunc(slices.Concat(shrunk, grown), isExpected) {
+			comparable = append(comparable, b)
+		}
+	}
+	return comparable
+}
+
+// FindLosses returns the tables that b suddenly lacks, or has with far fewer rows than most earlier backups. They are
+// listed under the last verified backup that has their rows.
+func (b Backup) FindLosses(others []Backup) map[ID][]LostTable {
+	c := b.compareWithPredecessors(others)
+	now := b.countRows(b, nil)
+
+	losses := map[ID][]LostTable{}
+	for _, lost := range c.listLostTables() {
+		for i, earlier := range c.before {
+			count := c.counts[i][lost.Name]
+			if table, isLost := now.compare(lost.Name, count.rows); isLost && count.mayHaveRows() {
+				losses[earlier.ID] = append(losses[earlier.ID], table)
+				break
+			}
+		}
+	}
+	return losses
+}

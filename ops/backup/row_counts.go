@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops/catalog/ownership"
+)
+
+// These limits define a table with far fewer rows. The minimum difference prevents warnings about small tables.
+const (
+	minRowRatio      = 0.7
+	minRowDifference = 100
+)
+
+// rowCounts has the tables of a backup by their names with schema. Partitions count under their root.
+type rowCounts map[string]rowCount
+
+type rowCount struct {
+	rows      int64
+	isUnknown bool
+	isReset   bool // no table of its schema or database has rows, except the migration history
+}
+
+func (r rowCount) mayHaveRows() bool { return r.rows > 0 || r.isUnknown }
+
+func (r rowCount) isMuchSmallerThan(earlier int64) bool {
+	isNotable := earlier-r.rows >= minRowDifference || r.isReset
+	return !r.isUnknown && isNotable && float64(r.rows) < minRowRatio*float64(earlier)
+}
+
+// compare returns the loss of a table that had some rows earlier.
+func (r rowCounts) compare(name string, earlier int64) (_ LostTable, isLost bool) {
+	now, exists := r[name]
+	lost := LostTable{Name: name, Rows: now.rows, RowsBefore: earlier, IsDropped: !exists}
+	return lost, !exists || now.isMuchSmallerThan(earlier)
+}
+
+func (t Table) qualifiedName() string { return t.Schema + "." + t.Name }
+
+// countRows sums the tables of b, without the omitted ones. Manifests of 0.10 and older name no roots, so their
+// partitions get those of the similar names in a newer backup.
+func (b Backup) countRows(newer Backup, omitted map[string]bool) rowCounts {
+	rootsByPattern := map[string]string{}
+	if !b.Contents.HasRoots {
+		for _, t := range newer.Contents.Tables {
+			if t.PartitionOf != "" {
+				rootsByPattern[removeDigits(t.qualifiedName())] = t.PartitionOf
+			}
+		}
+	}
+
+	tables := b.tablesAndLargeObjects()
+	schemasWithRows := map[string]bool{}
+	for _, t := range tables {
+		if t.Rows != 0 && !b.isMigrationHistory(t) {
+			schemasWithRows[t.Schema] = true
+		}
+	}
+
+	counts := rowCounts{}
+	for _, t := range tables {
+		if omitted[t.qualifiedName()] {
+			continue
+		}
+
+		name := cmp.Or(t.PartitionOf, rootsByPattern[removeDigits(t.qualifiedName())], t.qualifiedName())
+		count := counts[name]
+		count.rows += t.Rows
+		count.isUnknown = count.isUnknown || t.CountError != ""
+		// A reset may empty only the schema public. At Supabase, the users in auth stay.
+		count.isReset = len(schemasWithRows) == 0 || t.Schema == "public" && !schemasWithRows["public"]
+		counts[name] = count
+	}
+	return counts
+}
+
+// isMigrationHistory is true for the tables of the tools and of dbbot, which have rows again right after a reset.
+func (b Backup) isMigrationHistory(t Table) bool {
+	var configured ownership.HistoryTable
+	if b.Migration != nil {
+		configured = b.Migration.Table
+	}
+	return ownership.MayBeHistoryTable(t.Schema, t.Name, configured)
+}
+
+// tablesAndLargeObjects returns the tables of b. It adds pg_largeobject, whose rows are the large objects.
+func (b Backup) tablesAndLargeObjects() []Table {
+	largeObjects := Table{Schema: "pg_catalog", Name: "pg_largeobject", Rows: b.Contents.LargeObjects}
+	isOfOlderDbbot := func(t Table) bool { return ownership.IsOnlyInOlderBackups(t.Schema, t.Name) }
+	return append(slices.DeleteFunc(slices.Clone(b.Contents.Tables), isOfOlderDbbot), largeObjects)
+}
+
+// ListLossesSince returns the tables of an older backup that b lacks, or has with far fewer rows.
+func (b Backup) ListLossesSince(older Backup) []LostTable {
+	return listLostTables(b.countRows(b, nil), []rowCounts{older.countRows(b, nil)})
+}
+
+// listLostTables compares with the median of each table that more than half of the earlier backups have. Dropping a
+// table that has no rows in any of them loses nothing.
+func listLostTables(now rowCounts, earlier []rowCounts) (lost []LostTable) {
+	countsByName := map[string][]rowCount{}
+	for _, counts := range earlier {
+		for name, count := range counts {
+			countsByName[name] = append(countsByName[name], count)
+		}
+	}
+
+	for name, counts := range countsByName {
+		if 2*len(counts) <= len(earlier) || !slices.ContainsFunc(counts, rowCount.mayHaveRows) {
+			continue
+		}
+
+		usual := median(counts, func(count rowCount) int64 { return count.rows })
+		if table, isLost := now.compare(name, usual); isLost {
+			lost = append(lost, table)
+		}
+	}
+
+	slices.SortFunc(lost, func(x, y LostTable) int { return cmp.Compare(x.Name, y.Name) })
+	return lost
+}

@@ -1,0 +1,154 @@
+package service
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+// lossFixture is a database whose rules keep only the last backup.
+type lossFixture struct {
+	*Service
+	t        *testing.T
+	database Database
+}
+
+func newLossFixture(t *testing.T) lossFixture {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+
+	database := newShopDatabase(t)
+	database.VerifyPolicy = "never"
+	f := lossFixture{Service: New(nil, database), t: t, database: database}
+	t.Cleanup(func() { testkit.FailOnError(t, f.Close()) })
+	return f
+}
+
+func (f lossFixture) backUpAfter(statements ...string) backup.ID {
+	f.t.Helper()
+	for _, statement := range statements {
+		clustertest.Exec(f.t, f.database.LiveURL.Reveal(), statement)
+	}
+
+	id, err := takeVerifiedID(f.t.Context(), f.Service, f.database.Name, Origin{By: "schedule"})
+	testkit.FailOnError(f.t, err)
+	_, _, err = f.Prune(f.t.Context(), f.database.Name, nil)
+	testkit.FailOnError(f.t, err)
+	return id
+}
+
+// expectState takes "deleted", "not kept", "kept", "35 days", or the description of an open loss.
+func (f lossFixture) expectState(id backup.ID, want string) {
+	f.t.Helper()
+
+	b, err := f.Get(f.t.Context(), f.database.Name, id)
+	got := "35 days"
+	switch {
+	case errors.Is(err, backup.ErrMissing):
+		got = "deleted"
+	case err != nil:
+		f.t.Fatal(err)
+	case b.KeepReason == nil:
+		got = "not kept"
+	case b.IsKeptForLoss():
+		got = strings.TrimPrefix(b.DescribeLoss(), backup.LossPrefix)
+	case b.IsKeptWithoutLimit():
+		got = "kept"
+	case b.KeepReason.Until.Sub(b.KeepReason.At) != backup.EndedLossTTL:
+		got = "until " + b.KeepReason.Until.String()
+	}
+
+	if got != want {
+		f.t.Fatalf("the backup is in the state %q, want %q", got, want)
+	}
+}
+
+const lostOrders = "public.orders (0, and 20 before)"
+
+func TestNewRowsDoNotEndALossButARestoreDoes(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	f.backUpAfter("TRUNCATE orders")
+	f.backUpAfter("INSERT INTO orders SELECT generate_series(21, 60)")
+	f.expectState(full, lostOrders)
+
+	_, err := f.Restore(t.Context(), "orders", full, Destination{ReplacesLive: true}, Origin{Request: 7}, ignoreProgress)
+	testkit.FailOnError(t, err)
+	f.backUpAfter()
+	f.expectState(full, "35 days")
+
+	expired := backup.KeepReason{By: "restore", Until: time.Now().Add(-time.Minute)}
+	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, expired))
+	f.backUpAfter()
+	f.expectState(full, "deleted")
+}
+
+func TestReleasedBackupIsNotKeptForTheSameLossAgain(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	f.backUpAfter("TRUNCATE orders")
+
+	testkit.FailOnError(t, f.StopKeeping(t.Context(), "orders", full))
+	_, _, err := f.Prune(t.Context(), "orders", nil)
+	testkit.FailOnError(t, err)
+	f.expectState(full, "deleted")
+}
+
+func TestAnswerEndsOnlyTheLossesOfItsAlarm(t *testing.T) {
+	f := newLossFixture(t)
+	first := f.backUpAfter("CREATE TABLE notes AS SELECT 1 AS id", "CREATE TABLE tags AS SELECT 1 AS id")
+	second := f.backUpAfter("DROP TABLE notes")
+	f.backUpAfter("DROP TABLE tags")
+
+	testkit.FailOnError(t, f.AcceptChange(t.Context(), IntendedChange{Database: "orders", Newest: second, By: "U0LEE"}))
+	f.expectState(first, "kept")
+	f.expectState(second, "public.tags")
+}
+
+func TestPartitionedTableShrinksRegularlyUntilThatIsTakenBack(t *testing.T) {
+	const (
+		fill  = "INSERT INTO events SELECT generate_series(1, 900)"
+		purge = "DELETE FROM events WHERE id > 300"
+	)
+	f := newLossFixture(t)
+	full := f.backUpAfter(
+		"CREATE TABLE events (id int) PARTITION BY RANGE (id)",
+		"CREATE TABLE oldest PARTITION OF events FOR VALUES FROM (-99) TO (1)",
+		"CREATE TABLE others PARTITION OF events DEFAULT",
+		"INSERT INTO events SELECT generate_series(-99, 0)", fill)
+	second := f.backUpAfter("DROP TABLE oldest")
+	f.expectState(full, "deleted")
+
+	newest := f.backUpAfter(purge)
+	f.expectState(second, "public.events (300, and 900 before)")
+	answer := IntendedChange{Database: "orders", Newest: newest, By: "U0LEE", IsRegular: true, MayRelease: true}
+	testkit.FailOnError(t, f.AcceptChange(t.Context(), answer))
+	f.expectState(second, "35 days")
+
+	refilled := f.backUpAfter(fill)
+	f.backUpAfter(purge)
+	f.expectState(refilled, "deleted")
+
+	testkit.FailOnError(t, f.WatchTable(t.Context(), "orders", "public.events"))
+	refilled = f.backUpAfter(fill)
+	f.backUpAfter(purge)
+	f.expectState(refilled, "public.events (900, and 1500 before)")
+}
+
+func TestLossOfAnOlderVersionEndsWithARestoreOfItsTables(t *testing.T) {
+	f := newLossFixture(t)
+	full := f.backUpAfter()
+	f.backUpAfter("TRUNCATE orders")
+	older := backup.KeepReason{At: time.Now(), By: ops.DbbotUser, Why: backup.LossPrefix + lostOrders}
+	testkit.FailOnError(t, f.Keep(t.Context(), "orders", full, older))
+
+	isOrders := func(_ backup.ID, table backup.LostTable) bool { return table.Name == "public.orders" }
+	testkit.FailOnError(t, f.RecordRestoredTables(t.Context(), "orders", isOrders))
+	f.expectState(full, "35 days")
+}
