@@ -76,7 +76,7 @@ func (b *backupRun) dumpAndParseArchive(ctx context.Context, u *upload) (content
 // startReadingRows returns the writer for the rows of a table in the archive.
 func (b *backupRun) startReadingRows(e *archive.Entry) io.Writer {
 	progress := b.preflight.copyProgress.startTable(e.OID)
-	if !b.snapshot.dumpsCanonicalText {
+	if b.snapshot.formats.uncertainTables[e.OID] {
 		return progress
 	}
 	b.rowHashes[e.OID] = rowhash.NewSum(e.CopiedColumns())

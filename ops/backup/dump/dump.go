@@ -16,13 +16,12 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/rowhash"
 	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/pgtools"
-	"github.com/dbbot/dbbot/ops/postgres/connect"
 
 	"golang.org/x/sync/errgroup"
 )
 
 type Options struct {
-	URL              ops.Secret   // a direct connection, not through a pooler; its role must be able to read everything
+	URL              ops.Secret   // direct, or through a pooler in session mode; its role must read everything
 	OwnerURLs        []ops.Secret // replace URL if row security hides rows from its role; they may be empty, or lead elsewhere
 	Database         string       // as in dbbot.yml
 	Environment      string
@@ -182,9 +181,7 @@ func (b *backupRun) initManifest() {
 func (b *backupRun) dumpArchiveAndGlobals(ctx context.Context) (contents archive.Contents, _ error) {
 	b.manifest.DumpProgram = b.preflight.programs.Version
 	b.dumpStarted = time.Now()
-	if connect.AcceptsStartupSettings(b.preflight.lockSession) {
-		b.manifest.MonetaryLocale = monetaryLocale
-	}
+	b.manifest.MonetaryLocale = b.snapshot.formats.monetaryLocale
 
 	g, ctx := errgroup.WithContext(ctx)
 	dumpEnded := make(chan struct{})

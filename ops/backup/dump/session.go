@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
@@ -62,16 +63,17 @@ func keepaliveSettings(major int) map[string]string {
 
 // sessionSettings are the settings of all sessions of a backup from their start, so that no timeout of the role or
 // database ends them. All supported servers know these settings.
-var sessionSettings = map[string]string{
+var sessionSettings = addTextSettings(map[string]string{
 	"statement_timeout": "0", "lock_timeout": "60000",
 	"idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0",
 	"default_transaction_deferrable": "off", "row_security": "off",
-	"standard_conforming_strings": "on", "lc_monetary": monetaryLocale,
-	"timezone": "UTC", "bytea_output": "hex", "quote_all_identifiers": "off", // for the hashes of rows
-}
+	"standard_conforming_strings": "on",
+})
 
-// monetaryLocale is the locale for amounts of money. Every server has it.
-const monetaryLocale = "C"
+func addTextSettings(settings map[string]string) map[string]string {
+	maps.Copy(settings, textSettings)
+	return settings
+}
 
 // setSafePathSQL protects all sessions of a backup. Otherwise somebody who may create functions in a schema of the
 // search path could make dbbot, which can read everything, call them instead of PostgreSQL's own.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,18 +22,11 @@ import (
 
 // snapshot is the transaction that exported the snapshot for pg_dump.
 type snapshot struct {
-	conn   *pgx.Conn
-	tx     pgx.Tx
-	tables []tableVersion
-	// dumpsCanonicalText means that pg_dump prints values as the hashes need them. Otherwise the server must hash all tables.
-	dumpsCanonicalText bool
+	conn    *pgx.Conn
+	tx      pgx.Tx
+	tables  []tableVersion
+	formats textFormats
 }
-
-// canonicalTextSQL checks the settings with which a session starts, and so those of pg_dump. A pooler may refuse or ignore sessionSettings.
-// pg_dump sets the other formats itself. Money in the United States looks as it does in the locale C.
-const canonicalTextSQL = `SELECT bool_and(reset_val ~ pattern) FROM pg_settings JOIN (VALUES
-	('TimeZone', '^(Etc/)?(UTC|GMT)$'), ('bytea_output', '^hex$'), ('quote_all_identifiers', '^off$'), ('lc_monetary', '^(C|POSIX|en_US)([.]|$)')
-	) wanted (name, pattern) USING (name)`
 
 // exportSnapshot begins the transaction and exports its snapshot. It also reads the state of the migrations and the
 // properties of the database.
@@ -52,7 +47,7 @@ func (b *backupRun) exportSnapshot(ctx context.Context) (*snapshot, error) {
 		err = connect.ExecScript(ctx, conn, connect.DiscardPointSQL)
 	}
 	if err == nil {
-		err = s.tx.QueryRow(ctx, canonicalTextSQL).Scan(&s.dumpsCanonicalText)
+		s.formats, err = readTextFormats(ctx, s.tx)
 	}
 	if err == nil {
 		s.tables, err = readTableVersions(ctx, conn)
@@ -96,14 +91,11 @@ func (s *snapshot) readInventory(ctx context.Context) (backup.Inventory, error) 
 // hashed is not compared later.
 func (s *snapshot) hashOnServer(ctx context.Context, contents *backup.Inventory) error {
 	_, err := s.tx.Exec(ctx, "SET LOCAL max_parallel_workers_per_gather = 0") // leaves processors to the application
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case s.dumpsCanonicalText:
-		err = inventory.HashComputedRows(ctx, s.tx, contents)
-	default:
-		err = inventory.HashRows(ctx, s.tx, contents, nil, func(int64, int64) {})
 	}
+
+	err = inventory.HashComputedRows(ctx, s.tx, contents, slices.Collect(maps.Keys(s.formats.uncertainTables))...)
 	if ctx.Err() == nil && s.conn.IsClosed() {
 		return err
 	}

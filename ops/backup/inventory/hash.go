@@ -77,14 +77,45 @@ func HashRows(ctx context.Context, tx pgx.Tx, inventory, like *backup.Inventory,
 }
 
 // HashComputedRows is HashRows for only the values that a restore computes, and that no archive has: those of materialized views, and of
-// tables with generated columns.
-func HashComputedRows(ctx context.Context, tx pgx.Tx, inventory *backup.Inventory) error {
+// tables with generated columns. It also hashes the tables with otherOIDs.
+func HashComputedRows(ctx context.Context, tx pgx.Tx, inventory *backup.Inventory, otherOIDs ...uint32) error {
 	const isComputedSQL = "(relkind = 'm' OR EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 's' AND NOT attisdropped))"
-	relations, err := readRelations(ctx, tx, isComputedSQL)
+	relations, err := readRelations(ctx, tx, "("+isComputedSQL+" OR c.oid = ANY ($1::oid[]))", otherOIDs)
 	if err != nil {
 		return err
 	}
-	return relations.hashRows(ctx, tx, inventory, nil, func(int64, int64) {})
+
+	err = relations.hashRows(ctx, tx, inventory, nil, func(int64, int64) {})
+	for i := 0; err == nil && i < len(inventory.Tables); i++ {
+		if table := &inventory.Tables[i]; table.Hash == "" && slices.Contains(otherOIDs, table.OID) {
+			err = relations.hashByCopy(ctx, tx, table)
+		}
+	}
+	return err
+}
+
+// hashByCopy hashes the output of COPY, which runs no user functions. If PostgreSQL refuses, the table gets no hash.
+func (r relationsByName) hashByCopy(ctx context.Context, tx pgx.Tx, t *backup.Table) error {
+	relation, conn := r.findTable(*t), tx.Conn().PgConn()
+	var columns, sortKeys []string
+	for position, column := range relation.written.plain { // sorted by name already
+		columns = append(columns, strings.TrimPrefix(column, "t."))
+		sortKeys = append(sortKeys, fmt.Sprintf("%04d", position))
+	}
+
+	sql := fmt.Sprintf("COPY %s (%s) TO STDOUT (ENCODING '%s')",
+		relation.name, strings.Join(columns, ", "), conn.ParameterStatus("server_encoding"))
+	_, err := TryReading(ctx, tx, func() error {
+		sum := rowhash.NewSum(sortKeys)
+		if _, err := conn.CopyTo(ctx, sum, sql); err != nil {
+			return err
+		}
+
+		sum.End()
+		t.Hash = FormatCopyHash(sum)
+		return nil
+	})
+	return err
 }
 
 // HashTable hashes one table in the same way as the backup did. The hash is empty if that is impossible.

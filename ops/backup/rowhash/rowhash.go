@@ -97,6 +97,9 @@ func (s *Sum) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// End says that all rows were written. Rows from a server need it, because they have no end marker.
+func (s *Sum) End() { s.hasEnded = !s.isUnknown }
+
 func (s *Sum) addRow(row []byte) {
 	if string(row) == `\.` {
 		s.hasEnded, s.incomplete, s.fields, s.text = true, nil, nil, nil
