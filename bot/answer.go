@@ -190,6 +190,7 @@ const csvUploadTimeout = 15 * time.Second
 // uploadTablesAsCSV uploads the long tables of an answer as they were shown, with all rows. The files of a shared answer go into its
 // thread. A private answer has no thread, so its files go into the person's direct messages with dbbot.
 func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (chat.Post, error) {
+	i.exportsTables = true
 	if _, err := i.reauthoriseAnswer(response); err != nil {
 		return chat.Post{}, err
 	}
@@ -221,7 +222,12 @@ func (i *interaction) uploadTablesAsCSV(_ string, response storedAnswer) (chat.P
 	if err := i.bot.Messenger.AttachFiles(ctx, thread, files...); err != nil {
 		return chat.Post{}, fileUploadError(err)
 	}
-	return chat.Post{View: answer.View{Lead: reply}}, nil
+
+	view := answer.View{Lead: reply}
+	if note := answer.CountApostrophes(tables).Describe(); note != "" {
+		view.AddParagraph(ops.NoSeverity, answer.PlainText(note))
+	}
+	return chat.Post{View: view}, nil
 }
 
 // postToDirectMessages posts a view in the person's direct messages with dbbot, where it has a thread for files.
@@ -239,9 +245,8 @@ func appendMessageLink(text answer.Text, message chat.MessageLocation, label str
 }
 
 func fileUploadError(err error) error {
-	return &outcomeError{outcomeFailed, &ops.Error{
-		Message: "Slack did not accept the file.", Hint: "Press again. In a terminal, you can run dbbot ask --json with the same words.", Cause: err,
-	}}
+	const alternative = "In a terminal, you can run dbbot ask --json with the same words."
+	return &outcomeError{outcomeFailed, explainUploadError(err, alternative)}
 }
 
 const (

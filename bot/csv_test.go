@@ -49,7 +49,8 @@ func TestLongTableIsTruncatedAndAvailableAsCSV(t *testing.T) {
 	}
 	w.directory.externalChannels, w.messenger.err = nil, errors.New("not today")
 	expectEqual(t, "slack refuses", w.botFixture.pressAnswerButton("U0ANA", "csv", privateToken),
-		"only U0ANA: Slack did not accept the file. Press again. In a terminal, you can run dbbot ask --json with the same words.")
+		"only U0ANA: Slack did not accept the file. Press the button again. "+
+			"In a terminal, you can run dbbot ask --json with the same words.")
 }
 
 func TestCSVButtonIsRefusedWithoutLongTable(t *testing.T) {
@@ -57,5 +58,38 @@ func TestCSVButtonIsRefusedWithoutLongTable(t *testing.T) {
 	w.askQuestion("U0ANA", "status orders")
 	if got := w.botFixture.pressLastButton("U0ANA", "csv"); !strings.Contains(got, "from another version") {
 		t.Errorf("reply = %s, want that the button is from another version", got)
+	}
+}
+
+func TestCSVButtonAsksSlackAboutPersonAgain(t *testing.T) {
+	for want, change := range map[string]func(*fakeDirectory){
+		"guest":                       func(d *fakeDirectory) { d.persons["U0ANA"] = ops.MultiChannelGuest },
+		"Only engineers":              func(d *fakeDirectory) { d.rosters["S0ENGINEER"] = nil },
+		"could not read your account": func(d *fakeDirectory) { d.err = errSlackDown },
+	} {
+		w := newChangeFixture(t, func(o *Options) { o.Policy = readPolicy })
+		w.answer = answerWithLongTable
+		w.askQuestion("U0ANA", "status orders")
+		change(w.directory)
+
+		got := w.botFixture.pressLastButton("U0ANA", "csv")
+		if !strings.Contains(got, want) || len(w.messenger.posted) > 0 {
+			t.Errorf("reply = %s, files = %q; want %q and no file", got, w.messenger.posted, want)
+		}
+	}
+}
+
+func TestCSVButtonCountsApostrophesOfAllTables(t *testing.T) {
+	w := newChangeFixture(t)
+	w.answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
+		view, err := answerWithLongTable(ctx, asker, targets)
+		view.Parts[0].Table.Rows[20][0] = answer.PlainText("=1+1")
+		view.Parts = append(view.Parts, view.Parts[0])
+		return view, err
+	}
+	w.askQuestion("U0ANA", "status orders")
+
+	if got := w.botFixture.pressLastButton("U0ANA", "csv"); !strings.Contains(got, "2 values got an apostrophe") {
+		t.Errorf("reply = %s, want the number of changed values", got)
 	}
 }

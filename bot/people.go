@@ -55,14 +55,36 @@ func (p *peopleLookup) identifyAsker(ctx context.Context, id ops.PersonID) (_ co
 	}
 	team := p.team()
 	checkPermission := func(risk ops.Risk, target ops.Target) (bool, string) {
-		decision := p.policy.Decide(person, team, rosters, risk, target)
-		if !decision.Allowed {
-			return false, answer.JoinNonEmpty(" ", decision.Why, p.nameHelpers(ctx, decision.AllowedGroups, id.User))
-		}
-		return true, p.describeRequiredApprovals(ctx, decision.RequiredApprovals, id.User)
+		return p.explainDecision(ctx, p.policy.Decide(person, team, rosters, risk, target), id.User)
 	}
 	asker := command.Asker{Person: person, Groups: p.groupsOf(id.User, rosters), CheckPermission: checkPermission}
 	return asker, policy.AdmitPerson(person, team)
+}
+
+// identifyExporter is identifyAsker without the caches, because Slack keeps a file. If Slack does not answer, the
+// policy refuses. CheckPermission reads the user groups that it needs, and is not safe for concurrent use.
+func (p *peopleLookup) identifyExporter(ctx context.Context, id ops.PersonID) (command.Asker, policy.Decision) {
+	people := p.fetchPeople(ctx, id)
+	checkPermission := func(risk ops.Risk, target ops.Target) (bool, string) {
+		decision := people.checkPermission(id, risk, target)
+		if people.checkRostersFetched() != nil {
+			people.fetchNeededRosters(ctx)
+			clear(people.neededRosters)
+			decision = people.checkPermission(id, risk, target)
+		}
+		return p.explainDecision(ctx, decision, id.User)
+	}
+
+	person := people.persons[id]
+	return command.Asker{Person: person, CheckPermission: checkPermission}, policy.AdmitPerson(person, p.team())
+}
+
+// explainDecision returns the results of command.Asker.CheckPermission.
+func (p *peopleLookup) explainDecision(ctx context.Context, decision policy.Decision, user string) (bool, string) {
+	if !decision.Allowed {
+		return false, answer.JoinNonEmpty(" ", decision.Why, p.nameHelpers(ctx, decision.AllowedGroups, user))
+	}
+	return true, p.describeRequiredApprovals(ctx, decision.RequiredApprovals, user)
 }
 
 // describeRequiredApprovals says who must approve; "" if nobody else must.

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/parse"
+	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -103,7 +104,12 @@ type authorisedCall struct {
 // authoriseQuestion checks the policy for every database of a question. It returns parseErr only to people who may use dbbot: a
 // did-you-mean would tell others which commands and databases exist.
 func (i *interaction) authoriseQuestion(call command.BoundCall, parseErr error) (authorisedCall, error) {
-	asker, admission := i.bot.people.identifyAsker(i.ctx, i.who)
+	identify := i.bot.people.identifyAsker
+	if i.exportsTables || queries.IsExport(call.Call) {
+		identify = i.bot.people.identifyExporter
+	}
+
+	asker, admission := identify(i.ctx, i.who)
 	if !admission.Allowed {
 		return authorisedCall{}, newOutcomeError(outcomeRefused, admission.Why, "")
 	}

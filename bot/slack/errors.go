@@ -122,6 +122,9 @@ func explainErrorCode(method string, refused slackgo.SlackErrorResponse) error {
 	cause := fmt.Errorf("%s: %w", method, refused)
 	explanation, known := explanationsByCode[refused.Err]
 	if !known {
+		explanation, known = explainUploadRefusal(refused.Err)
+	}
+	if !known {
 		message := "Slack refused " + method + ": " + ops.PrintableName(refused.Err) + "."
 		return &slackError{code: refused.Err, userError: &ops.Error{Message: message, Cause: cause}}
 	}

@@ -6,26 +6,75 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 )
 
-// AppendCSVLine appends a line with the quotes of RFC 4180, in which no cell is a formula. As in PostgreSQL's own CSV,
-// nil is an empty cell, and an empty text has quotes. The package encoding/csv cannot tell them apart.
-func AppendCSVLine(line []byte, cells [][]byte) []byte {
+// CSVEncoder writes lines with the quotes of RFC 4180, in which no cell is a formula. As in PostgreSQL's own CSV, nil
+// is an empty cell, and an empty text has quotes. The package encoding/csv cannot tell them apart.
+type CSVEncoder struct {
+	IsExact     bool // every cell stays as it is, even a formula
+	Apostrophes ApostropheCount
+}
+
+// ApostropheCount counts the cells that got at least one apostrophe.
+type ApostropheCount struct {
+	ColumnNames, Values int
+}
+
+// Describe returns a sentence for the person who gets the file. It is empty if no cell has changed.
+func (a ApostropheCount) Describe() string {
+	var cells []string
+	if a.Values > 0 {
+		cells = append(cells, FormatGroupedCount(int64(a.Values), "value"))
+	}
+	if a.ColumnNames > 0 {
+		cells = append(cells, FormatGroupedCount(int64(a.ColumnNames), "column name"))
+	}
+	if len(cells) == 0 {
+		return ""
+	}
+
+	return strings.Join(cells, " and ") + " got an apostrophe ('), so that a spreadsheet runs no formula."
+}
+
+func (c *CSVEncoder) AppendHeader(line []byte, names []string) []byte {
+	cells := ops.Map(names, func(name string) []byte { return []byte(name) })
+	return c.appendLine(line, cells, &c.Apostrophes.ColumnNames)
+}
+
+func (c *CSVEncoder) AppendRow(line []byte, values [][]byte) []byte {
+	return c.appendLine(line, values, &c.Apostrophes.Values)
+}
+
+func (c *CSVEncoder) appendLine(line []byte, cells [][]byte, changedCells *int) []byte {
+	quotesNil := len(cells) == 1 && !c.IsExact // many programs skip an empty line
 	for i, cell := range cells {
 		if i > 0 {
 			line = append(line, ',')
 		}
-		if cell == nil && len(cells) > 1 { // programs skip an empty line, so a single cell needs quotes
+		if cell == nil && !quotesNil {
 			continue
 		}
-		line = appendCSVCell(line, escapeFormulas(cell))
+
+		text := cell
+		if !c.IsExact {
+			text = escapeFormulas(cell)
+		}
+		if len(text) != len(cell) {
+			*changedCells++
+		}
+		line = appendCSVCell(line, text)
 	}
 	return append(line, '\n')
 }
 
+// endOfCopy ends the data of PostgreSQL's COPY, unless it has quotes.
+const endOfCopy = `\.`
+
 func appendCSVCell(line, cell []byte) []byte {
-	if len(cell) > 0 && !bytes.ContainsAny(cell, `",`+cellBreaks) {
+	needsQuotes := len(cell) == 0 || bytes.ContainsAny(cell, `",`+cellBreaks) || string(cell) == endOfCopy
+	if !needsQuotes {
 		return append(line, cell...)
 	}
 

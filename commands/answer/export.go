@@ -42,29 +42,41 @@ func (t Table) TruncateRows(shownRows int, titleSuffix string) *Table {
 }
 
 type TableFile struct {
-	Name  string // for example "indexes-unused.csv"
-	Title string
-	CSV   []byte
+	Name        string // for example "indexes-unused.csv"
+	Title       string
+	CSV         []byte
+	Apostrophes ApostropheCount
 }
 
 // LongTableFiles returns the complete tables of which TruncateTables leaves out rows.
 func LongTableFiles(v View) (files []TableFile) {
 	for _, part := range v.Parts {
 		if t := part.Table; t != nil && len(t.Rows) > maxMessageRows {
-			title := strings.TrimSpace(v.Title + " " + t.Title)
-			files = append(files, TableFile{Name: FileNameFromTitle(title) + ".csv", Title: title, CSV: t.formatCSV()})
+			files = append(files, t.toFile(strings.TrimSpace(v.Title+" "+t.Title)))
 		}
 	}
 	return files
 }
 
-// formatCSV formats a table in UTF-8, with the exact values of all cells.
-func (t Table) formatCSV() []byte {
-	file := AppendCSVLine(nil, ops.Map(t.Columns, func(c Column) []byte { return toCSVCell(c.Name) }))
+// toFile formats a table in UTF-8, with the exact values of all cells.
+func (t Table) toFile(title string) TableFile {
+	var encoder CSVEncoder
+	content := encoder.AppendHeader(nil, ops.Map(t.Columns, func(c Column) string { return c.Name }))
 	for _, row := range t.formatCells(exactValues) {
-		file = AppendCSVLine(file, ops.Map(row, toCSVCell))
+		content = encoder.AppendRow(content, ops.Map(row, toCSVCell))
 	}
-	return file
+
+	name := FileNameFromTitle(title) + ".csv"
+	return TableFile{Name: name, Title: title, CSV: content, Apostrophes: encoder.Apostrophes}
+}
+
+// CountApostrophes adds up the changed cells of the files.
+func CountApostrophes(files []TableFile) (total ApostropheCount) {
+	for _, file := range files {
+		total.ColumnNames += file.Apostrophes.ColumnNames
+		total.Values += file.Apostrophes.Values
+	}
+	return total
 }
 
 // toCSVCell leaves empty cells without quotes, and writes a growth such as +5 as a plain number.

@@ -5,10 +5,12 @@ import "github.com/dbbot/dbbot/ops"
 // CopyArg names a restored copy of the database.
 const CopyArg = "copy"
 
-// FormatArg with the value CSVFormat asks for the rows of a query as a file.
+// FormatArg with the value CSVFormat asks for the rows of a query as a file. ExactCSVFormat does the same without
+// the protection against formulas, and only in a terminal.
 const (
-	FormatArg = "format"
-	CSVFormat = "csv"
+	FormatArg      = "format"
+	CSVFormat      = "csv"
+	ExactCSVFormat = "exact-csv"
 )
 
 var QueryInfo = declare(CommandInfo{

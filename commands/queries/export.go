@@ -11,7 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops/query"
 )
 
-const exportButtonName = "Send as CSV"
+const (
+	exportButtonName = "Send as CSV"
+	exactValuesHint  = "For exact values, run dbbot ask --csv --exact in a terminal."
+)
 
 // maxConcurrentExports limits the space of temporary files, which stay until Slack has received them.
 const maxConcurrentExports = 4
@@ -27,7 +30,16 @@ var (
 		Message: "Only a person can get rows as a file.",
 		Hint:    "Press " + exportButtonName + " below the rows in Slack, or run dbbot ask --csv.",
 	}
+	errExactNeedsTerminal = &ops.Error{
+		Message: "A file in Slack always has the protection against formulas.", Hint: exactValuesHint,
+	}
 )
+
+// IsExport reports whether a call asks for the rows of a query as a file.
+func IsExport(call ops.CommandCall) bool {
+	_, hasFormat := call.Args[command.FormatArg]
+	return call.Path == command.QueryInfo.Path && hasFormat
+}
 
 func (t Tools) checkExportPermission(asker command.Asker, target ops.Target) error {
 	if asker.SendFile == nil {
@@ -55,7 +67,7 @@ func (t Tools) offerExport(view *answer.View, asker command.Asker, args queryArg
 	err := t.checkExportPermission(asker, args.target)
 	switch {
 	case err == nil:
-		args.wantsFile = true
+		args.fileFormat = command.CSVFormat
 		view.Buttons = append(view.Buttons, answer.Button{Name: exportButtonName, Call: args.toCall()})
 	case result.HasMoreRows || result.HasCutValues:
 		view.Notes = append(view.Notes, answer.PlainText(ops.ErrorMessageWithHint(err, "")))
@@ -73,7 +85,7 @@ func (t Tools) exportRows(
 		return answer.View{}, errTooManyExports
 	}
 
-	file, err := newExportFile()
+	file, err := newExportFile(answer.CSVEncoder{IsExact: args.wantsExactValues()})
 	if err != nil {
 		return answer.View{}, err
 	}
@@ -95,7 +107,7 @@ func (t Tools) exportRows(
 		return answer.View{}, err
 	}
 
-	view := exportView(result, args)
+	view := exportView(result, args, describeApostrophes(file.encoder.Apostrophes, asker))
 	if err := asker.SendFile(ctx, describeFile(file, asker, view.Title, args.target)); err != nil {
 		return answer.View{}, err
 	}
@@ -105,10 +117,25 @@ func (t Tools) exportRows(
 	return view, nil
 }
 
-func exportView(result query.Result, args queryArgs) answer.View {
+func exportView(result query.Result, args queryArgs, apostropheNote string) answer.View {
 	count := answer.FormatGroupedCount(int64(result.ExportedRows), "row")
 	view := answer.NewShort(ops.NoSeverity, count+formatSource(result.Tables))
+	if apostropheNote != "" {
+		view.AddParagraph(ops.NoSeverity, answer.PlainText(apostropheNote)).ID = "apostrophes"
+	}
 	return completePrivateView(view, result, args.target, args.copyName)
+}
+
+// describeApostrophes returns nothing if the file has the exact values.
+func describeApostrophes(count answer.ApostropheCount, asker command.Asker) string {
+	description := count.Describe()
+	switch {
+	case description == "":
+		return ""
+	case asker.AtTerminal:
+		return description + " For exact values, add --exact."
+	}
+	return description + " " + exactValuesHint
 }
 
 func describeFile(file *exportFile, asker command.Asker, title string, target ops.Target) command.File {

@@ -21,18 +21,19 @@ const byteOrderMark = "\uFEFF"
 type exportFile struct {
 	file        *os.File
 	buffer      *bufio.Writer
+	encoder     answer.CSVEncoder
 	line        []byte
 	size        int
 	hasNonASCII bool
 }
 
-func newExportFile() (*exportFile, error) {
+func newExportFile(encoder answer.CSVEncoder) (*exportFile, error) {
 	file, err := os.CreateTemp("", "dbbot-export-")
 	if err != nil {
 		return nil, temporaryFileError(err)
 	}
 
-	f := &exportFile{file: file, buffer: bufio.NewWriterSize(file, 64<<10)}
+	f := &exportFile{file: file, buffer: bufio.NewWriterSize(file, 64<<10), encoder: encoder}
 	if err := os.Remove(file.Name()); err != nil {
 		f.discard()
 		return nil, temporaryFileError(err)
@@ -45,11 +46,16 @@ func (e *exportFile) discard() {
 }
 
 func (e *exportFile) WriteHeader(columns []query.Column) error {
-	return e.WriteRow(ops.Map(columns, func(c query.Column) []byte { return []byte(c.Name) }))
+	e.line = e.encoder.AppendHeader(e.line[:0], ops.Map(columns, func(c query.Column) string { return c.Name }))
+	return e.writeLine()
 }
 
 func (e *exportFile) WriteRow(values [][]byte) error {
-	e.line = answer.AppendCSVLine(e.line[:0], values)
+	e.line = e.encoder.AppendRow(e.line[:0], values)
+	return e.writeLine()
+}
+
+func (e *exportFile) writeLine() error {
 	e.size += len(e.line)
 	if e.size+len(byteOrderMark) > query.MaxExportBytes {
 		return query.ErrExportTooLarge

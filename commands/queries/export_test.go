@@ -117,6 +117,42 @@ func TestButtonSendsFileAfterItsAuditEntry(t *testing.T) {
 	}
 }
 
+func TestAnswerCountsApostrophesUnlessTerminalAsksForExactValues(t *testing.T) {
+	const note = "1 value and 1 column name got an apostrophe ('), so that a spreadsheet runs no formula. "
+	const protected, exact = "'=name,total\n'@Ana,-5\nBen,\n", "=name,total\n@Ana,-5\nBen,\n"
+	for _, tt := range []struct {
+		atTerminal                 bool
+		format, wantFile, wantNote string
+	}{
+		{false, command.CSVFormat, protected, note + "For exact values, run dbbot ask --csv --exact in a terminal."},
+		{true, command.CSVFormat, protected, note + "For exact values, add --exact."},
+		{true, command.ExactCSVFormat, exact, ""},
+	} {
+		e, call := newExportTest(), newExportCall()
+		e.asker.AtTerminal, call.Args[command.FormatArg] = tt.atTerminal, tt.format
+
+		view, err := e.answerCall(t, call)
+		if err != nil || !slices.Equal(e.files, []string{tt.wantFile}) {
+			t.Fatalf("files = %q, error = %v; want %q", e.files, err, tt.wantFile)
+		}
+
+		text := view.FormatText()
+		if !strings.Contains(text, tt.wantNote) || strings.Contains(text, "apostrophe") != (tt.wantNote != "") {
+			t.Errorf("want the note %q in:\n%s", tt.wantNote, text)
+		}
+	}
+}
+
+func TestSlackGetsNoExactValues(t *testing.T) {
+	e, call := newExportTest(), newExportCall()
+	call.Args[command.FormatArg] = command.ExactCSVFormat
+
+	_, err := e.answerCall(t, call)
+	if err == nil || !strings.Contains(err.Error(), "protection against formulas") || len(e.files) > 0 {
+		t.Errorf("error = %v, %d files; want a refusal and no file", err, len(e.files))
+	}
+}
+
 func TestOnlySlackGetsByteOrderMark(t *testing.T) {
 	for _, atTerminal := range []bool{false, true} {
 		e := newExportTest()

@@ -21,31 +21,35 @@ import (
 const auditTimeout = 3 * time.Second
 
 type queryArgs struct {
-	sql       string
-	target    ops.Target
-	copyName  string // empty for the live database
-	wantsFile bool
+	sql        string
+	target     ops.Target
+	copyName   string // empty for the live database
+	fileFormat string // empty for rows in a message
 }
 
 func parseQueryArgs(v command.Values) (queryArgs, []ops.Target, error) {
 	format := v.Word(command.FormatArg)
-	if format != "" && format != command.CSVFormat {
+	if format != "" && format != command.CSVFormat && format != command.ExactCSVFormat {
 		return queryArgs{}, nil, &ops.Error{Message: "The only format of a query is csv.", Hint: "Leave it out."}
 	}
 
 	return queryArgs{
 		sql: v.Word(command.StatementArg), target: v.Databases()[0], copyName: v.Word(command.CopyArg),
-		wantsFile: format == command.CSVFormat,
+		fileFormat: format,
 	}, v.Databases(), nil
 }
+
+func (q queryArgs) wantsFile() bool { return q.fileFormat != "" }
+
+func (q queryArgs) wantsExactValues() bool { return q.fileFormat == command.ExactCSVFormat }
 
 func (q queryArgs) toCall() ops.CommandCall {
 	call := command.QueryInfo.Call(q.sql, q.target.Database)
 	if q.copyName != "" {
 		call.Args[command.CopyArg] = q.copyName
 	}
-	if q.wantsFile {
-		call.Args[command.FormatArg] = command.CSVFormat
+	if q.wantsFile() {
+		call.Args[command.FormatArg] = q.fileFormat
 	}
 	return call
 }
@@ -78,7 +82,7 @@ func (t Tools) answerQuery(ctx context.Context, asker command.Asker, args queryA
 		return answer.View{}, err
 	}
 
-	if args.wantsFile {
+	if args.wantsFile() {
 		return t.exportRows(ctx, asker, args, statement)
 	}
 
@@ -146,7 +150,9 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 		refusal.Message = reason
 	case t.Audit == nil:
 		refusal.Hint = "They need the audit log. dbbot's operator can run dbbot check to see what is missing."
-	case args.wantsFile:
+	case args.wantsExactValues() && !asker.AtTerminal:
+		return errExactNeedsTerminal
+	case args.wantsFile():
 		return t.checkExportPermission(asker, target)
 	default:
 		return nil

@@ -16,13 +16,14 @@ type AskCommand struct {
 	Words []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
 	JSON  bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
 	CSV   bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
+	Exact bool     `name:"exact" help:"With --csv: add no apostrophe before formulas. Not for spreadsheets."`
 }
 
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
 // could not find out or did not understand the question.
 func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
-	if a.CSV && a.JSON {
-		terminal.PrintError(p.Stderr, errCSVWithJSON)
+	if err := a.checkCSVFlags(); err != nil {
+		terminal.PrintError(p.Stderr, err)
 		return terminal.ExitUnknown
 	}
 
@@ -33,7 +34,7 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	}
 	defer terminalApp.Close()
 	if a.CSV {
-		return terminalApp.printCSV(ctx, p, question)
+		return terminalApp.printCSV(ctx, p, question, a.chooseCSVFormat())
 	}
 
 	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), question)

@@ -16,13 +16,31 @@ var (
 		Message: "--csv is only for the rows of a query.",
 		Hint:    `For example: dbbot ask --csv query "SELECT id FROM users". For other answers, use --json.`,
 	}
-	errCSVWithJSON = &ops.Error{Message: "--csv and --json cannot be combined.", Hint: "Remove one of them."}
+	errCSVWithJSON   = &ops.Error{Message: "--csv and --json cannot be combined.", Hint: "Remove one of them."}
+	errExactNeedsCSV = &ops.Error{Message: "--exact is only for --csv.", Hint: "Add --csv, or remove --exact."}
 )
 
-// printCSV prints only the file on standard output, and only if the query has succeeded. The number of rows and the
-// hidden columns go to standard error.
-func (a *App) printCSV(ctx context.Context, p *terminal.Process, question string) error {
-	bind := func() (command.BoundCall, error) { return a.bindExport(question, p.Stdout) }
+func (a AskCommand) checkCSVFlags() error {
+	switch {
+	case a.CSV && a.JSON:
+		return errCSVWithJSON
+	case a.Exact && !a.CSV:
+		return errExactNeedsCSV
+	}
+	return nil
+}
+
+func (a AskCommand) chooseCSVFormat() string {
+	if a.Exact {
+		return command.ExactCSVFormat
+	}
+	return command.CSVFormat
+}
+
+// printCSV prints only the file on standard output, and only if the query has succeeded. The numbers of rows and of
+// changed values, and the hidden columns, go to standard error.
+func (a *App) printCSV(ctx context.Context, p *terminal.Process, question, format string) error {
+	bind := func() (command.BoundCall, error) { return a.bindExport(question, format, p.Stdout) }
 	view, err := a.Bot.AnswerTerminalCall(ctx, terminal.User(), bind)
 	if err != nil {
 		terminal.PrintError(p.Stderr, terminal.AdaptError(ctx, err))
@@ -34,7 +52,7 @@ func (a *App) printCSV(ctx context.Context, p *terminal.Process, question string
 }
 
 // bindExport returns the typed query as a call that writes its file to output.
-func (a *App) bindExport(question string, output io.Writer) (command.BoundCall, error) {
+func (a *App) bindExport(question, format string, output io.Writer) (command.BoundCall, error) {
 	typed, err := a.commands.ParseLine(question)
 	if err != nil {
 		return typed, err
@@ -43,7 +61,7 @@ func (a *App) bindExport(question string, output io.Writer) (command.BoundCall, 
 		return typed, errCSVNeedsQuery
 	}
 
-	typed.Call.Args[command.FormatArg] = command.CSVFormat
+	typed.Call.Args[command.FormatArg] = format
 	export, err := a.commands.Bind(typed.Call)
 	if err != nil {
 		return export, err
