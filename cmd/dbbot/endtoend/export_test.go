@@ -110,7 +110,7 @@ func TestExportCountsApostrophesOrShowsReasonOfSlack(t *testing.T) {
 	}
 	for _, tt := range []struct{ method, code, want string }{
 		{firstStep, "file_uploads_disabled", "… no file uploads (file_uploads_disabled)." + askAdministrators},
-		{firstStep, "storage_limit_reached", "… no space left for files (storage_limit_reached)." + askAdministrators},
+		{firstStep, "storage_limit_reached", "… no space left … (storage_limit_reached)." + askAdministrators},
 		{lastStep, "blocked_file_type", "… this type of file (blocked_file_type)." + askAdministrators},
 		{lastStep, "a_new_code", "Slack refused files.completeUploadExternal: a_new_code."},
 		{firstStep, "internal_error", "Slack refused …: internal_error. Press the button again."},
