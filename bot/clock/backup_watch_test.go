@@ -31,7 +31,7 @@ func newVerifiedBackup(at time.Time, edits ...func(*backup.Backup)) backup.Backu
 
 // dbbot posts once when the newest verified backup becomes too old, and once when there is a newer one.
 func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
-	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.MaxAge = 26 * time.Hour })
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.Rules.MaxAge = 26 * time.Hour })
 	n.storedBackups = []backup.Backup{newVerifiedBackup(n.now)}
 	if messages := n.advanceAndTick(t, 26*time.Hour); messages != "" {
 		t.Errorf("messages before the limit = %s, want none", messages)
@@ -56,7 +56,7 @@ func TestOldVerifiedBackupRaisesAlarmUntilNewerOneIsVerified(t *testing.T) {
 
 // If there never was a backup, the limit counts from the first check.
 func TestMissingBackupRaisesAlarmAfterMaxAgeFromFirstCheck(t *testing.T) {
-	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.MaxAge = time.Hour })
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.Rules.MaxAge = time.Hour })
 	n.advanceAndTick(t, 0)
 	if messages := n.advanceAndTick(t, time.Hour); messages != "" {
 		t.Errorf("messages before the limit = %s, want none", messages)
@@ -130,7 +130,7 @@ func TestNearlyFullBackupStoreRaisesAlarmUntilSpaceIsFree(t *testing.T) {
 
 // If a store cannot be read, nothing is known about the backups, and dbbot says so after a while.
 func TestUnreadableBackupStoreRaisesAlarmAfterTenMinutes(t *testing.T) {
-	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.MaxAge = time.Minute })
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.Rules.MaxAge = time.Minute })
 	n.advanceAndTick(t, 0)
 	n.advanceAndTick(t, 2*minute)
 	n.storeErr = &ops.Error{Message: "The bucket is gone."}
@@ -153,7 +153,7 @@ func TestUnreadableBackupStoreRaisesAlarmAfterTenMinutes(t *testing.T) {
 
 // If an alarm is turned off, it ends without notifying anybody.
 func TestDisabledAlarmEndsWithoutNotification(t *testing.T) {
-	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.MaxAge = minute })
+	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil; d.Rules.MaxAge = minute })
 	n.advanceAndTick(t, 0)
 	n.advanceAndTick(t, 2*minute)
 	if len(n.alarms.Open) != 1 {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -21,7 +21,7 @@ type BackupSettings struct {
 	Schedule       *backup.Schedule // when dbbot requests a backup; nil if only people do
 	DigestSchedule *backup.Schedule // when dbbot posts the weekly message; nil for never
 	OnlyFailures   bool             // do not post about successful backups
-	MaxAge         time.Duration    // maximum age of the newest verified backup; 0 for no limit
+	Rules          command.BackupRules
 	ReadStore      func(context.Context) (service.StoreContents, error)
 }
 
@@ -82,7 +82,8 @@ type backupCheck struct {
 	observations []problem.Problem
 	now          time.Time // by the state database's clock
 	isStoreRead  bool
-	backups      []backup.Backup // newest first
+	contents     service.StoreContents
+	backups      []backup.Backup // those of contents, newest first
 }
 
 // addObservation records the result of a check. An empty summary means that all is well. If a check was
@@ -117,7 +118,7 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 		return ownAlarmError{err}
 	}
 	bc.backups, bc.isStoreRead = contents.Backups, true
-	bc.clock.gauges.setBackups(bc.Target.Database, bc.backups)
+	bc.contents = contents
 	bc.addObservation(problem.BackupStoreUnreadable, "")
 	bc.observeUnusualBackups()
 	spaceProblem := contents.SpaceWarning
@@ -125,27 +126,49 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 		spaceProblem = fmt.Sprintf("The backup store of %s will soon be full. %s", bc.Target.Database, spaceProblem)
 	}
 	bc.addObservation(problem.BackupSpaceLow, spaceProblem)
-	return bc.observeVerifiedBackupAge(ctx)
+	return bc.observeHealth(ctx)
 }
 
-func (bc *backupCheck) observeVerifiedBackupAge(ctx context.Context) error {
-	if bc.MaxAge == 0 {
-		return nil
+// observeHealth passes the health of the backups to the metrics and the alarms.
+func (bc *backupCheck) observeHealth(ctx context.Context) (err error) {
+	expected, now := bc.Rules.Expectations(), bc.clock.Now()
+	if expected.MaxAge > 0 {
+		key := "age " + bc.Target.Database
+		expected.MaxAgeSince, now, err = bc.stateDB.RegisterSchedule(ctx, key, expected.MaxAge.String())
 	}
-	since, now, err := bc.stateDB.RegisterSchedule(ctx, "age "+bc.Target.Database, bc.MaxAge.String())
-	if err != nil {
-		return err
+
+	health := backup.JudgeHealth(bc.backups, expected, now)
+	bc.clock.gauges.setBackups(bc.Target.Database, health)
+	bc.observeKey(health)
+	if err == nil && expected.MaxAge > 0 {
+		bc.observeAge(health, now)
 	}
-	newest := slices.IndexFunc(bc.backups, backup.Backup.PassedVerification)
+	return err
+}
+
+func (bc *backupCheck) observeAge(health backup.Health, now time.Time) {
+	database := bc.Target.Database
 	summary := ""
 	switch {
-	case newest < 0 && now.Sub(since) > bc.MaxAge:
-		summary = fmt.Sprintf("There is no verified backup of %s.", bc.Target.Database)
-	case newest >= 0 && now.Sub(bc.backups[newest].Started) > bc.MaxAge:
-		summary = fmt.Sprintf("The latest verified backup of %s is %s old. The limit is %s.",
-			bc.Target.Database, ops.Duration(now.Sub(bc.backups[newest].Started)), ops.Duration(bc.MaxAge))
+	case !health.IsOverdue:
+	case health.Latest == nil:
+		summary = fmt.Sprintf("There is no verified backup of %s.", database)
+	default:
+		summary = fmt.Sprintf("The latest %s of %s is %s old. The limit is %s.", backups.NameLatest(health), database,
+			ops.Duration(now.Sub(health.Latest.Started)), ops.Duration(bc.Rules.MaxAge))
 	}
-	takeBackup := &ops.Suggestion{Name: "Take backup", Call: command.BackupNowInfo.DatabaseCall(bc.Target.Database)}
+
+	takeBackup := &ops.Suggestion{Name: "Take backup", Call: command.BackupNowInfo.DatabaseCall(database)}
 	bc.addProblemWithButton(problem.BackupTooOld, summary, takeBackup)
-	return nil
+}
+
+func (bc *backupCheck) observeKey(health backup.Health) {
+	observation := problem.BackupKeyLost.AbsentFrom(bc.Target.Database)
+	if health.IsKeyLost {
+		observation.Summary = backups.LostKeyText
+		observation.Consequence = "It still takes backups, but cannot verify or restore them."
+		observation.Fix = "Set DBBOT_AGE_IDENTITY to the key, and restart dbbot. " +
+			"If you keep the key offline on purpose, add backup_key to watch.off in dbbot.yml."
+	}
+	bc.observations = append(bc.observations, observation)
 }

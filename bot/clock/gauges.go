@@ -1,7 +1,6 @@
 package clock
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -47,14 +46,13 @@ func newGauges(c *Scheduler) *gauges {
 	return g
 }
 
-// setBackups takes the backups of a database, newest first.
-func (g *gauges) setBackups(database string, backups []backup.Backup) {
+func (g *gauges) setBackups(database string, health backup.Health) {
 	verifiedAt, takenAt := 0.0, 0.0
-	if len(backups) > 0 {
-		takenAt = float64(backups[0].Started.Unix())
+	if health.Newest != nil {
+		takenAt = float64(health.Newest.Started.Unix())
 	}
-	if i := slices.IndexFunc(backups, backup.Backup.PassedVerification); i >= 0 {
-		verifiedAt = float64(backups[i].Started.Unix())
+	if health.Verified != nil {
+		verifiedAt = float64(health.Verified.Started.Unix())
 	}
 	g.backupVerifiedAt.WithLabelValues(database).Set(verifiedAt)
 	g.backupTakenAt.WithLabelValues(database).Set(takenAt)

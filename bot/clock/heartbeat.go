@@ -64,7 +64,7 @@ func (h Heartbeat) waitUntilReady(ctx context.Context) error {
 // checkNoBackupIsOverdue reads only the stored alarms, so it wakes no database. It also fails without the state
 // database and without ticks, because no backup starts then.
 func (s *Scheduler) checkNoBackupIsOverdue(ctx context.Context) error {
-	expected := ops.Filter(s.Backups, func(b BackupSettings) bool { return b.Schedule != nil || b.MaxAge > 0 })
+	expected := ops.Filter(s.Backups, func(b BackupSettings) bool { return b.Schedule != nil || b.Rules.MaxAge > 0 })
 	if len(expected) == 0 {
 		return nil
 	}

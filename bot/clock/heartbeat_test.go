@@ -53,7 +53,7 @@ func TestHeartbeatIsSentEachMinuteWhileReadyAndNoBackupIsOverdue(t *testing.T) {
 			n.tickEachMinute(t, 2)
 		}},
 		"no recent backup": {0, func(t *testing.T, n *schedulerFixture) {
-			n.Backups[0].MaxAge = minute
+			n.Backups[0].Rules.MaxAge = minute
 			n.tickEachMinute(t, 3)
 		}},
 		"the store fails briefly": {3, func(t *testing.T, n *schedulerFixture) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -57,7 +58,9 @@ func (bc *backupCheck) postDueWeeklyMessage(ctx context.Context) error {
 }
 
 func (bc *backupCheck) readWeek(ctx context.Context, endsAt time.Time) (weekly.Week, error) {
-	week := weekly.Week{Target: bc.Target, EndsAt: endsAt, Backups: bc.backups}
+	stored := backups.DatabaseBackups{Target: bc.Target, Rules: bc.Rules, StoreContents: bc.contents}
+	stored.ReadAt = endsAt
+	week := weekly.Week{DatabaseBackups: stored, EndsAt: endsAt}
 	if bc.Schedule != nil {
 		week.NextBackupAt = bc.Schedule.Next(bc.now)
 	}

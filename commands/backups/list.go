@@ -117,15 +117,14 @@ func unreadableStoreSection(k DatabaseBackups, err error) *answer.Section {
 // backupHealthSection describes the newest backup of a database, and all problems of its backups.
 func (d DatabaseBackups) backupHealthSection() answer.Section {
 	section := answer.Section{ID: "database", Title: answer.ShortName(d.Target.Database)}
-	section.Summary, section.Severity = d.describeNewestVerifiedBackup(d.Rules.MaxAge)
-	newest := d.Newest()
-	if newest != nil && !newest.PassedVerification() {
-		if newest.FailedVerification() { // even if there is an older good backup
-			section.Severity = ops.Critical
-		}
+	health := d.JudgeHealth()
+	section.Summary, section.Severity = d.describeLatestAndAge(health), health.State.Severity()
+	section.Lines = answer.NonEmptyTexts(d.findKeyProblem(health).formatText())
+	newest := health.Newest
+	if newest != health.Latest {
 		section.Lines = append(section.Lines, answer.Textf("The last backup, %v, %s", LiteralBackupID(newest.ID), describeUnverified(*newest)))
 	}
-	if section.Severity > ops.OK {
+	if needsNewBackup(health) {
 		section.Buttons = []answer.Button{command.BackupNowInfo.Button(d.Target)}
 	}
 	section.Lines = append(section.Lines, answer.Textf("%s, %s in %s, %s.",
@@ -176,6 +175,7 @@ func ListBackups(s service.StoreContents, rules command.BackupRules) answer.View
 		k.ReadAt = s.ReadAt
 		k.Backups = ops.Filter(s.Backups, func(b backup.Backup) bool { return b.Database == database })
 		k.Rules.Recipients = k.Backups[0].Recipients
+		k.Rules.HasKey = true // listing needs no key, so a terminal without one has lost nothing
 		view.AddSection(k.backupHealthSection())
 		view.AddSection(*k.listSection(len(k.Backups)))
 	}
@@ -211,7 +211,7 @@ func (d DatabaseBackups) retentionDecisions() map[backup.ID]backup.RetentionDeci
 // DescribeOtherVerified names the newest verified backup except one that just turned out to be bad.
 func (d DatabaseBackups) DescribeOtherVerified(excluded backup.ID) string {
 	for _, b := range d.Backups {
-		if b.PassedVerification() && b.ID != excluded {
+		if b.IsVerified() && b.ID != excluded {
 			return fmt.Sprintf("The latest verified backup is %s, taken %s ago.", b.ID, answer.FormatElapsed(d.ReadAt, b.Started))
 		}
 	}

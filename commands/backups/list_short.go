@@ -7,13 +7,15 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 )
 
 // summarizeBackups answers when the latest verified backup was taken, and then names the problems.
 func (d DatabaseBackups) summarizeBackups() databaseSummary {
-	summary := d.summarizeLatestVerified()
+	health := d.JudgeHealth()
+	summary := d.summarizeLatest(health)
 	short := summary.short
-	d.addNewestBackupProblems(short)
+	d.addNewestBackupProblems(short, health)
 	d.addStoreProblems(short)
 
 	if len(d.Backups) > 0 {
@@ -26,13 +28,13 @@ func (d DatabaseBackups) summarizeBackups() databaseSummary {
 	return summary
 }
 
-func (d DatabaseBackups) summarizeLatestVerified() databaseSummary {
-	name, latest, newest := answer.ShortName(d.Target.Database), d.NewestVerified(), d.Newest()
+func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
+	name, latest := answer.ShortName(d.Target.Database), health.Latest
 	short := answer.NewShort(ops.OK, "")
 	summary := databaseSummary{target: d.Target, short: short, fact: answer.PlainText("No verified backup")}
 	backUp := []answer.Button{backUpNowButton(d.Target.Database)}
 
-	if latest == nil && newest != nil && newest.IsBeingVerified() {
+	if health.State == backup.VerifyingFirst {
 		short.Severity, short.Title = ops.NoSeverity, "dbbot is verifying the first backup of "+name
 		return summary
 	}
@@ -42,20 +44,17 @@ func (d DatabaseBackups) summarizeLatestVerified() databaseSummary {
 		return summary
 	}
 
-	kind, age := "verified backup", answer.FormatElapsed(d.ReadAt, latest.Started)
+	kind, age := NameLatest(health), answer.FormatElapsed(d.ReadAt, latest.Started)
 	short.Title = fmt.Sprintf("%s was backed up %s ago", name, age)
-	if !latest.IsVerified() {
-		kind, short.Title = "backup", "The backups of "+name+" are not verified"
-		short.AddProblem(ops.Warning, answer.PlainText(passedVerificationText[latest.LastVerification.Method]))
-	}
+	d.addKeyProblem(short, health)
 
 	summary.fact = answer.Textf("Latest %s: %v", kind, d.describeBackupTime(*latest))
 	short.Lead = answer.Textf("The latest %s is from %v: %s.", kind, answer.MomentSpan(latest.Started), describeSizeAndRows(latest.Manifest))
-	if latest.IsVerified() {
+	if health.IsLatestVerified() {
 		short.Lead = answer.Textf("%v %s", short.Lead, passedVerificationText[latest.LastVerification.Method])
 	}
 
-	if d.Rules.MaxAge > 0 && d.ReadAt.Sub(latest.Started) > d.Rules.MaxAge {
+	if health.IsOverdue {
 		short.Title = fmt.Sprintf("The latest %s of %s is %s old", kind, name, age)
 		short.AddProblem(ops.Warning, answer.Textf("The latest %s should be at most %s old.", kind, ops.Duration(d.Rules.MaxAge))).Buttons = backUp
 	}
@@ -65,16 +64,36 @@ func (d DatabaseBackups) summarizeLatestVerified() databaseSummary {
 	return summary
 }
 
-// addNewestBackupProblems describes the newest backup if it is not the latest verified one.
-func (d DatabaseBackups) addNewestBackupProblems(short *answer.View) {
-	newest := d.Newest()
-	if newest == nil || newest.PassedVerification() {
+func (d DatabaseBackups) addKeyProblem(short *answer.View, health backup.Health) {
+	key := d.findKeyProblem(health)
+	if key.summary == "" {
+		return
+	}
+
+	short.Title = "The backups of " + answer.ShortName(d.Target.Database) + " are not verified"
+	if health.IsKeyLost {
+		short.Title = "The key to the backups of " + answer.ShortName(d.Target.Database) + " is missing"
+	}
+
+	paragraph := short.AddProblem(ops.Warning, key.formatText())
+	if key.canVerify {
+		paragraph.Buttons = []answer.Button{verifyBackupButton(*health.Latest)}
+	}
+	if health.Verified != nil && !health.IsLatestVerified() {
+		short.AddParagraph(ops.NoSeverity, d.describeFallback(health.Latest.ID))
+	}
+}
+
+// addNewestBackupProblems describes the newest backup if it has not passed its verification.
+func (d DatabaseBackups) addNewestBackupProblems(short *answer.View, health backup.Health) {
+	newest := health.Newest
+	if newest == health.Latest {
 		return
 	}
 
 	subject := answer.Textf("The backup from %v", answer.MomentSpan(newest.Started))
 	switch {
-	case newest.FailedVerification():
+	case health.State == backup.NewestFailed:
 		short.Title = "The last backup of " + answer.ShortName(d.Target.Database) + " failed verification"
 		lines := append([]answer.Text{answer.Textf("%v is damaged or incomplete:", subject)},
 			answer.FirstSentences(newest.LastVerification.Problems, "problem")...)

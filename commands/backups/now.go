@@ -86,8 +86,8 @@ func (d DatabaseBackups) backupPlanView(preview dump.Preview) answer.View {
 		backup.VerifyByReading:   "read completely, but not restored (verify: " + d.Rules.VerifyPolicy + ")",
 		backup.VerifyByChecksum:  "checksum only, because dbbot has no key to decrypt it",
 	}[method]))
-	newest, severity := DescribeNewestVerified(d.NewestVerified(), d.Rules.MaxAge, d.ReadAt)
-	add("newest_verified", "Until now", severity, newest)
+	health := d.JudgeHealth()
+	add("newest_verified", "Until now", health.State.Severity(), d.describeLatestAndAge(health))
 	view.Notes = ops.Map(preview.Notes, answer.PlainText)
 
 	view = view.WithShortTitle(view.Title)

@@ -83,7 +83,7 @@ func (d DatabaseBackups) notTakenView(state string) answer.View {
 	view = view.WithShortTitle(answer.ShortName(d.Target.Database) + " was not backed up")
 	view.Short.Severity = ops.Critical
 
-	if newest := d.NewestVerified(); newest != nil && newest.IsVerified() {
+	if newest := d.JudgeHealth().Verified; newest != nil {
 		view.Short.Lead = answer.Textf("The latest verified backup is from %v.", d.describeBackupTime(*newest))
 	}
 	view.Short.Notes = answer.NonEmptyTexts(d.describeNextBackup())

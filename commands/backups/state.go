@@ -130,8 +130,6 @@ var verifyLevelText = map[backup.VerifyMethod]string{
 	backup.VerifyByRestoring: "verified by restoring it",
 }
 
-const missingKeyText = "dbbot has no key to decrypt it. Set DBBOT_AGE_IDENTITY to the key."
-
 // VerificationSummary is verificationText for terminals.
 func VerificationSummary(b backup.Backup) string { return verificationText(b).String() }
 
@@ -181,35 +179,6 @@ func describeRetention(b backup.Backup, decision backup.RetentionDecision) strin
 	return "only until the next good backup"
 }
 
-// describeNewestVerifiedBackup describes the newest verified backup. If the very first backup is still being verified, it says so instead of
-// warning.
-func (d DatabaseBackups) describeNewestVerifiedBackup(maxAge time.Duration) (answer.Text, ops.Severity) {
-	newest := d.Newest()
-	if d.NewestVerified() == nil && newest != nil && newest.IsBeingVerified() {
-		return answer.Text{{Text: "the first backup, "}, LiteralBackupID(newest.ID), {Text: ", is being verified"}}, ops.NoSeverity
-	}
-	return DescribeNewestVerified(d.NewestVerified(), maxAge, d.ReadAt)
-}
-
-// DescribeNewestVerified warns if the newest verified backup is older than maxAge. A maxAge of 0 means no limit.
-func DescribeNewestVerified(b *backup.Backup, maxAge time.Duration, now time.Time) (answer.Text, ops.Severity) {
-	if b == nil {
-		return answer.PlainText("there is no verified backup"), ops.Critical
-	}
-	text := answer.Text{
-		{Text: map[bool]string{true: "latest verified backup: ", false: "latest backup: "}[b.IsVerified()]},
-		LiteralBackupID(b.ID),
-		{Text: ", taken " + answer.FormatElapsed(now, b.Started) + " ago, " + verifyLevelText[b.LastVerification.Method]},
-	}
-	if maxAge > 0 && now.Sub(b.Started) > maxAge {
-		return append(text, answer.Span{Text: ", but the limit is " + ops.Duration(maxAge).String()}), ops.Warning
-	}
-	if !b.IsVerified() {
-		return append(text, answer.Span{Text: ". " + missingKeyText}), ops.Warning
-	}
-	return text, ops.OK
-}
-
 func describeEncryption(recipients []string) string {
 	if len(recipients) == 0 {
 		return "not encrypted"
@@ -243,52 +212,34 @@ func (t Tools) ReadBackupState(ctx context.Context, target ops.Target) (b Backup
 
 // ShortStatus is a few words for the database's line in an overview.
 func (b BackupState) ShortStatus() string {
-	switch newest := b.NewestVerified(); {
+	switch health := b.JudgeHealth(); {
 	case !b.Configured:
 		return "no backups configured"
 	case b.Fault != nil:
 		return "backups unknown"
-	case newest == nil:
+	case health.Latest == nil:
 		return "no verified backup"
 	default:
-		return "verified backup " + answer.FormatElapsed(b.ReadAt, newest.Started) + " ago"
+		return NameLatest(health) + " " + answer.FormatElapsed(b.ReadAt, health.Latest.Started) + " ago"
 	}
 }
 
+// Finding also covers a store that could not be read.
 func (b BackupState) Finding() ops.Finding {
-	f := ops.Finding{Topic: BackupsTopic, Severity: ops.OK}
-	if b.Fault != nil {
-		f.Severity, f.Summary, f.Fix = ops.Unknown, strings.TrimSuffix(b.Fault.Message, "."), b.Fault.HintText()
-		return f
+	if b.Fault == nil {
+		return b.DatabaseBackups.Finding()
 	}
-	summary, severity := b.describeNewestVerifiedBackup(b.Rules.MaxAge)
-	last, cluster := b.Newest(), b.ClusterBackup
-	switch {
-	case last != nil && last.FailedVerification():
-		faults := strings.TrimSuffix(SummarizeFaults(last.LastVerification.Problems), ".")
-		f.Severity, f.Summary = ops.Critical, "the last backup failed verification: "+faults
-		command.SetFixCall(&f, command.BackupShowInfo.Call(string(last.ID)))
-	case severity > ops.OK:
-		f.Severity, f.Summary = severity, summary.String()
-		command.SetFixCall(&f, command.BackupNowInfo.DatabaseCall(b.Target.Database))
-	case len(b.Faults) > 0:
-		f.Severity, f.Summary = ops.Warning, "in the store: "+strings.TrimSuffix(SummarizeFaults(b.Faults), ".")
-	case b.SpaceWarning != "":
-		f.Severity, f.Summary = ops.Warning, strings.TrimSuffix(b.SpaceWarning, ".")
-		f.Fix = ops.Words("Free space there, or keep fewer backups.")
-	case cluster != nil && cluster.Fault != "":
-		f.Severity, f.Summary = ops.Unknown, cluster.Name+" did not answer"
-	case cluster != nil && b.Rules.MaxAge > 0 && b.ReadAt.Sub(cluster.NewestBackupAt) > b.Rules.MaxAge:
-		f.Severity, f.Summary = ops.Warning, "the latest backup of "+cluster.Name+" is older than "+ops.Duration(b.Rules.MaxAge).String()
+	return ops.Finding{
+		Topic: BackupsTopic, Severity: ops.Unknown,
+		Summary: strings.TrimSuffix(b.Fault.Message, "."), Fix: b.Fault.HintText(),
 	}
-	return f
 }
 
 func (b BackupState) Facts() (f command.FindingFacts) {
 	if b.Fault != nil {
 		return f
 	}
-	f.OkSummary, _ = b.describeNewestVerifiedBackup(0)
+	f.OkSummary = b.describeLatest(b.JudgeHealth())
 	count, size := ops.FormatCount(len(b.Backups), "backup"), answer.FormatBytes(b.totalBytes())
 	f.ProblemLines = []answer.Text{answer.Textf("%s, %s in %s", count, size, b.Rules.StoreLocation)}
 	if b.ClusterBackup != nil {

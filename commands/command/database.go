@@ -53,6 +53,11 @@ type BackupRules struct {
 	MaxAge        time.Duration // status warns if the newest verified backup is older; 0 means no limit
 }
 
+// Expectations returns the rules by which backup.JudgeHealth judges.
+func (r BackupRules) Expectations() backup.Expectations {
+	return backup.Expectations{MaxAge: r.MaxAge, LacksKey: len(r.Recipients) > 0 && !r.HasKey}
+}
+
 // FindProviderFeature returns the provider as a T. ok is false if the database has no provider, or if the provider does not
 // implement T.
 func FindProviderFeature[T any](provider restorepoint.Service) (service T, ok bool) {

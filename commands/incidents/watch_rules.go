@@ -103,7 +103,7 @@ func describeRule(d command.Database, rule problem.Kind) (condition, inactiveRea
 	case problem.LimitNear, problem.LimitReached:
 		return describeLimitRule(d, rule)
 	case problem.BackupNotStarted, problem.BackupTooOld, problem.BackupUnusual, problem.BackupSpaceLow,
-		problem.BackupStoreUnreadable:
+		problem.BackupStoreUnreadable, problem.BackupKeyLost:
 		return describeBackupRule(d.Backups, rule)
 	default:
 		condition = definition.Rule
@@ -130,6 +130,11 @@ func describeBackupRule(rules *command.BackupRules, rule problem.Kind) (conditio
 		condition = "the latest verified backup is older than " + ops.Duration(rules.MaxAge).String()
 		if rules.MaxAge <= 0 {
 			inactiveReason = "neither a schedule nor a limit is configured"
+		}
+	case problem.BackupKeyLost:
+		condition = rule.Definition().Rule
+		if len(rules.Recipients) == 0 {
+			inactiveReason = "backups are not encrypted"
 		}
 	case problem.BackupUnusual:
 		condition = "the latest backup differs from those before it"

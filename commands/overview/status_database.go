@@ -229,12 +229,7 @@ func (d DatabaseStatus) findingFacts(f ops.Finding, described databases.Describe
 		}
 		return facts
 	case backups.BackupsTopic:
-		facts := d.backups.Facts()
-		_, newest := backups.DescribeNewestVerified(d.backups.NewestVerified(), d.backups.Rules.MaxAge, d.backups.ReadAt)
-		if newest != ops.OK && d.backups.Fault == nil && f.FixCall == nil {
-			facts.Buttons = []answer.Button{command.BackupNowInfo.Button(d.Target)}
-		}
-		return facts
+		return d.backups.Facts()
 	}
 	return d.FindingFacts(f, described)
 }

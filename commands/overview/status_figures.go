@@ -199,28 +199,28 @@ func (d DatabaseStatus) describeMigrations() string {
 }
 
 func (d DatabaseStatus) describeBackup() string {
-	switch newest := d.backups.NewestVerified(); {
+	switch health := d.backups.JudgeHealth(); {
 	case !d.backups.Configured:
 		return "not configured"
 	case d.backups.Fault != nil:
 		return "unknown"
-	case newest == nil:
+	case health.Latest == nil:
 		return "none verified"
-	case !newest.IsVerified():
+	case !health.IsLatestVerified():
 		return d.describeBackupAge() + " old, not verified"
 	}
 	return d.describeBackupAge() + " old, verified"
 }
 
 func (d DatabaseStatus) describeBackupInSentence() string {
-	if d.backups.Fault != nil || d.backups.NewestVerified() == nil {
+	if d.backups.Fault != nil || d.backups.JudgeHealth().Latest == nil {
 		return d.backups.ShortStatus()
 	}
 	return "backup " + d.describeBackup()
 }
 
 func (d DatabaseStatus) describeBackupAge() string {
-	switch newest := d.backups.NewestVerified(); {
+	switch newest := d.backups.JudgeHealth().Latest; {
 	case d.backups.Fault != nil:
 		return "unknown"
 	case newest == nil:

@@ -145,8 +145,11 @@ func (r *Reading) SetBackups(state backups.BackupState) {
 		r.CloseProblem(problem.BackupSpaceLow)
 	}
 
-	_, age := backups.DescribeNewestVerified(state.NewestVerified(), state.Rules.MaxAge, state.ReadAt)
-	if age == ops.OK || !state.Configured {
+	health := state.JudgeHealth()
+	if !health.IsOverdue {
 		r.CloseProblem(problem.BackupTooOld)
+	}
+	if !health.IsKeyLost {
+		r.CloseProblem(problem.BackupKeyLost)
 	}
 }

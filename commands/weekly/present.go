@@ -6,14 +6,12 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -54,7 +52,7 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 
 // readPresentState leaves the server to its alarms, because the load of one moment says nothing about a week.
 func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.Request) problems.Reading {
-	now := problems.Reading{Target: w.Target, Backups: w.Backups, Findings: []ops.Finding{w.judgeBackups()}}
+	now := problems.Reading{Target: w.Target, Backups: w.Backups, Findings: []ops.Finding{w.buildBackupFinding()}}
 	if !t.Migrations.Databases[w.Target.Database].HasMigrations() {
 		return now
 	}
@@ -70,16 +68,13 @@ func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.
 	return now
 }
 
-func (w Week) judgeBackups() ops.Finding {
-	f := ops.Finding{Topic: backups.BackupsTopic}
-	command.SetFixCall(&f, command.BackupListInfo.DatabaseCall(w.Target.Database))
-	switch {
-	case !slices.ContainsFunc(w.Backups, backup.Backup.PassedVerification):
-		f.Severity, f.Summary = ops.Critical, "there is no verified backup"
-	case w.Backups[0].FailedVerification():
-		f.Severity, f.Summary = ops.Critical, "the last backup failed verification"
-	case !w.Backups[0].Started.After(w.beginsAt()):
+// buildBackupFinding is the finding of the status. If no age limit is configured, it also mentions a week without a
+// backup.
+func (w Week) buildBackupFinding() ops.Finding {
+	f := w.Finding()
+	if f.Severity == ops.OK && w.Rules.MaxAge == 0 && len(w.listBackupsOfWeek()) == 0 {
 		f.Severity, f.Summary = ops.Warning, "no backup was taken last week"
+		command.SetFixCall(&f, command.BackupNowInfo.DatabaseCall(w.Target.Database))
 	}
 	return f
 }

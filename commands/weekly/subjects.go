@@ -26,12 +26,16 @@ func takesOrVerifiesBackup(r approval.Request) bool {
 	return r.Command == command.BackupNowInfo.Path || r.Command == command.BackupVerifyInfo.Path
 }
 
+func (w Week) listBackupsOfWeek() []backup.Backup {
+	return ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
+}
+
 func (w Week) describeBackups() subject {
-	taken := ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
+	taken := w.listBackupsOfWeek()
 	failed := ops.Filter(w.Failed, takesOrVerifiesBackup)
 	figure := "none"
 	if len(taken) > 0 {
-		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.PassedVerification)), len(taken))
+		figure = fmt.Sprintf("%d of %d verified", len(ops.Filter(taken, backup.Backup.IsVerified)), len(taken))
 	}
 	return newSubject("Backups", answer.JoinNonEmpty(", ", figure, answer.CountIfAny(len(failed), "failed")))
 }
@@ -122,7 +126,7 @@ func (w Week) describeLimits(report limits.Report) subject {
 
 // describeGrowingTable compares the first and the last backup of the week. It returns nil if no table has grown.
 func (w Week) describeGrowingTable() (text answer.Text) {
-	taken := ops.Filter(w.Backups, func(b backup.Backup) bool { return b.Started.After(w.beginsAt()) })
+	taken := w.listBackupsOfWeek()
 	if len(taken) < 2 {
 		return nil
 	}

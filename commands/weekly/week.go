@@ -4,19 +4,18 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
 // Week is what dbbot has stored about the last seven days of a database.
 type Week struct {
-	Target            ops.Target
+	backups.DatabaseBackups
 	EndsAt            time.Time
-	Backups           []backup.Backup    // all stored ones, the newest first
 	NextBackupAt      time.Time          // zero without a schedule
 	Succeeded, Failed []approval.Request // that ended in the week, the newest first
 	Alarms            alarm.State

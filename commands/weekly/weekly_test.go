@@ -52,9 +52,11 @@ func (growingSizes) ReadHistory(context.Context, string, time.Duration) (history
 
 func newWeekFixture() *weekFixture {
 	wf := &weekFixture{storageLimit: 3000 << 20, version: "4", Week: Week{
-		Target: ops.Target{Database: "orders", Environment: "production"}, EndsAt: monday,
+		EndsAt:    monday,
 		Succeeded: []approval.Request{{Command: "migrate up", EndedAt: daysAgo(3), Plan: []byte(`{"steps":[{},{},{}]}`)}},
 	}}
+	wf.Target = ops.Target{Database: "orders", Environment: "production"}
+	wf.ReadAt = monday
 	wf.Alarms.History.Ended = []alarm.PastAlarm{{Database: "orders", BeganAt: daysAgo(2), EndedAt: daysAgo(2).Add(4 * time.Minute)}}
 	for day := range 7 {
 		b := backup.Backup{LastVerification: &backup.Verification{}}
@@ -138,6 +140,18 @@ var weekCases = map[string]struct {
 	"new installation": {func(wf *weekFixture) {
 		wf.Backups, wf.StatementReadings, wf.Alarms.History = nil, wf.StatementReadings[11:], alarm.History{Since: daysAgo(2)}
 	}, []string{"no verified backup", "Backups none", "Alarms none (since December 19)", "Slower than before not compared"}},
+	"no backup and no limit": {func(wf *weekFixture) { wf.EndsAt = monday.AddDate(0, 0, 7) }, []string{
+		"1 thing to do", "No backup was taken last week", "Backups none",
+	}},
+	"monthly backups": {func(wf *weekFixture) {
+		wf.EndsAt = monday.AddDate(0, 0, 7)
+		wf.ReadAt = wf.EndsAt
+		wf.Rules.MaxAge = 35 * 24 * time.Hour
+	}, []string{"nothing to do", "Backups none"}},
+	"full store and offline key": {func(wf *weekFixture) {
+		wf.Backups[0].LastVerification.Method = backup.VerifyByChecksum
+		wf.SpaceWarning = "The disk has 2 MB left."
+	}, []string{"1 thing to do", "The disk has 2 MB left.", "Backups 6 of 7 verified"}},
 	"restarted server": {func(wf *weekFixture) { wf.StatementReadings[13].ServerStartedAt = daysAgo(1) }, []string{"not compared"}},
 	"slower statement": {func(wf *weekFixture) { wf.slower = answer.PlainText("1 statement is slower") }, []string{
 		"1 thing to do", "1 statement is slower", "Backups",

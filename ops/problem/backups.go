@@ -29,6 +29,22 @@ var BackupTooOld = declare(Definition{
 	Question:       "backup list",
 })
 
+// BackupKeyLost is never open for a key that dbbot has never had.
+var BackupKeyLost = declare(Definition{
+	Kind:           "backup_key",
+	Rank:           155,
+	Urgency:        CanWait,
+	IsAboutDbbot:   true,
+	Name:           "Backup key",
+	Headline:       "The key to the backups of %s is missing",
+	PluralHeadline: "The keys to the backups of %s are missing",
+	Past:           "The key to the backups was missing",
+	Rule:           "dbbot no longer has the key with which it verified encrypted backups",
+	Subjects:       []Subject{Backups},
+	ShownBy:        "backups",
+	Question:       "backup list",
+})
+
 var BackupUnusual = declare(Definition{
 	Kind:           "backup_odd",
 	Rank:           160,

@@ -206,6 +206,15 @@ var problemRows = map[problem.Kind]problemRow{
 		})),
 		repair: takeBackup,
 	},
+	problem.BackupKeyLost: {
+		pattern: "no longer has the key",
+		settings: []string{
+			`backup: {store: "file://${STORE}", verify: never, notify: failures, encrypt_to: ["${PUBLIC_KEY}"]}`,
+		},
+		prepare: createBackupKey,
+		cause:   inOrder(takeBackup, func(w *world) { delete(w.vars, "DBBOT_AGE_IDENTITY") }, restart),
+		repair:  inOrder(func(w *world) { w.vars["DBBOT_AGE_IDENTITY"] = w.vars["PRIVATE_KEY"] }, restart),
+	},
 	problem.BackupUnusual: {
 		pattern:  "backups lack public.notes",
 		settings: []string{withBackups},

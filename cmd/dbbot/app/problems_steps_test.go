@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -121,6 +123,15 @@ func releaseKeptBackup(w *world) {
 
 	w.request("backup release " + filepath.Base(filepath.Dir(files[0])))
 	w.decide("approve")
+}
+
+func createBackupKey(w *world) {
+	key, err := age.GenerateX25519Identity()
+	testkit.FailOnError(w.t, err)
+
+	w.vars["PUBLIC_KEY"] = key.Recipient().String()
+	w.vars["PRIVATE_KEY"] = key.String()
+	w.vars["DBBOT_AGE_IDENTITY"] = key.String()
 }
 
 func editManifest(edit func(*backup.Manifest)) problemStep {

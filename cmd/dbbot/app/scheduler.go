@@ -111,7 +111,7 @@ func backupSettings(
 			Schedule:       d.Backup.ParseScheduleInTimeZone(d.Backup.Schedule),
 			DigestSchedule: d.Backup.ParseScheduleInTimeZone(d.Backup.Digest),
 			OnlyFailures:   d.Backup.Notify == "failures",
-			MaxAge:         d.Backup.MaxAgeOfNewest(),
+			Rules:          *services.BackupRules(d),
 			ReadStore:      func(ctx context.Context) (service.StoreContents, error) { return readStore(ctx, d.Name) },
 		})
 	}

@@ -31,13 +31,13 @@ func TestBackupSettingsFollowEachDatabaseConfiguration(t *testing.T) {
 	}
 	orders, reporting := all[0], all[1]
 	if orders.Target != c.Databases[1].Target() || orders.Schedule.String() != "0 3 * * * Europe/Berlin" || orders.DigestSchedule.String() != "0 9 * * 1 Europe/Berlin" ||
-		!orders.OnlyFailures || orders.MaxAge != 26*time.Hour {
+		!orders.OnlyFailures || orders.Rules.MaxAge != 26*time.Hour {
 		t.Errorf("orders = %+v, want its target, schedules, notices and age limit", orders)
 	}
-	if reporting.Schedule != nil || reporting.DigestSchedule != nil || reporting.OnlyFailures || reporting.MaxAge != 0 {
+	if reporting.Schedule != nil || reporting.DigestSchedule != nil || reporting.OnlyFailures || reporting.Rules.MaxAge != 0 {
 		t.Errorf("reporting = %+v, want no schedules and no age limit", reporting)
 	}
-	if shop := all[2]; shop.MaxAge != 2*time.Hour {
+	if shop := all[2]; shop.Rules.MaxAge != 2*time.Hour {
 		t.Errorf("shop = %+v, want an age limit of 2h", shop)
 	}
 	found, err := orders.ReadStore(t.Context())

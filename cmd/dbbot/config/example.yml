@@ -166,5 +166,5 @@ watch:
   off: []                                # rules to turn off: all, unreachable, connections, blocked, idle_in_transaction, health,
                                          # replication, size, transaction_ids, migration, backup_late, backup_age, backup_odd,
                                          # backup_store, backup_room, load, failing, limit, limit_reached, release, task,
-                                         # wiped, drift, privilege
+                                         # wiped, drift, privilege, backup_key
   call: [engineers]                      # groups to mention in a new alarm. Default: none
