@@ -90,7 +90,7 @@ func (d DatabaseBackups) findKeyProblem(health backup.Health) keyProblem {
 
 	return keyProblem{
 		summary: notVerified + "dbbot has no key to decrypt it",
-		fix:     setKeyText + " If you keep it offline, test it with dbbot backup verify.",
+		fix:     setKeyText + " If you keep it offline, test it with the command dbbot verify.",
 	}
 }
 
