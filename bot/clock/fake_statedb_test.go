@@ -37,8 +37,9 @@ type fakeStateDB struct {
 	samples           []trend.Reading // the last samples
 	statementReadings map[string][]trend.StatementReading
 	auditEntries      []audit.Entry
-	createErr         error // error of the next CreateRequestUnlessSlotHandled
-	updateAlarmsErr   error // error of UpdateAlarms
+	createErr         error       // error of the next CreateRequestUnlessSlotHandled
+	updateAlarmsErr   error       // error of UpdateAlarms
+	isStalled         func() bool // may be nil
 }
 
 func (f *fakeStateDB) RegisterSchedule(ctx context.Context, key, expression string) (since, now time.Time, err error) {
@@ -118,6 +119,10 @@ func (f *fakeStateDB) ListAuditEntries(context.Context, audit.Filter) ([]audit.E
 
 func (f *fakeStateDB) CountPostponedMessages(context.Context) (int, error) {
 	return 0, nil
+}
+
+func (f *fakeStateDB) IsDeliveryStalled(context.Context, time.Duration) (bool, error) {
+	return f.isStalled != nil && f.isStalled(), nil
 }
 
 func (f *fakeStateDB) FindLastNoticeKey(_ context.Context, prefix string) (newest string, _ error) {

@@ -2,6 +2,7 @@ package clock
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,12 +12,23 @@ import (
 
 // Heartbeat tells an external monitor that dbbot works, so that somebody notices when it is gone.
 type Heartbeat struct {
-	Send    func(context.Context) error // nil without a monitor
-	IsReady func() bool
+	Send      func(context.Context) error // nil without a monitor
+	Readiness func() Readiness
+	// CheckToken asks Slack whether dbbot may post. Its error wraps ops.ErrUnavailable if waiting may help.
+	CheckToken func(context.Context) error
 }
 
 // heartbeatReadyTimeout keeps a start, or a new connection to Slack, from costing the call of a whole minute.
 const heartbeatReadyTimeout = 20 * time.Second
+
+// maxSlackOutage lets two more heartbeats pass after the last one at which Slack worked.
+const maxSlackOutage = 150 * time.Second
+
+// maxMessageDelay is the longest pause between two attempts to send a message, unless Slack asks for a longer one.
+const maxMessageDelay = time.Minute
+
+// stalledDeliveryReadTimeout leaves time to call the monitor.
+const stalledDeliveryReadTimeout = 5 * time.Second
 
 // heartbeatStoppers mean that a backup is overdue, or that dbbot has long been unable to tell.
 var heartbeatStoppers = []problem.Kind{problem.BackupNotStarted, problem.BackupTooOld, problem.BackupStoreUnreadable}
@@ -26,16 +38,23 @@ func (s *Scheduler) listHeartbeatTasks() []Task {
 	if s.Heartbeat.Send == nil {
 		return nil
 	}
+	sender := &heartbeatSender{Scheduler: s}
 	return []Task{{
 		Task: problem.Task{
 			Name: "heartbeat", Activity: "Sending the heartbeat", Consequence: "An outage of dbbot may go unnoticed",
 		},
-		Interval: time.Minute, Timeout: tickTimeout, IsLocal: true, Run: s.sendHeartbeat,
+		Interval: time.Minute, Timeout: tickTimeout, IsLocal: true, Run: sender.sendHeartbeat,
 	}}
 }
 
-func (s *Scheduler) sendHeartbeat(ctx context.Context) error {
-	err := s.Heartbeat.waitUntilReady(ctx)
+// heartbeatSender belongs to one timer, whose runs do not overlap.
+type heartbeatSender struct {
+	*Scheduler
+	couldPostAt time.Time
+}
+
+func (s *heartbeatSender) sendHeartbeat(ctx context.Context) error {
+	err := s.checkPostingDespiteShortOutage(ctx)
 	if err == nil {
 		err = s.checkNoBackupIsOverdue(ctx)
 	}
@@ -49,16 +68,67 @@ func (s *Scheduler) sendHeartbeat(ctx context.Context) error {
 	return errSkipped // the monitor reports it
 }
 
+func (s *heartbeatSender) checkPostingDespiteShortOutage(ctx context.Context) error {
+	startedAt := time.Now()
+	err := s.checkPosting(ctx)
+	if err == nil {
+		s.couldPostAt = startedAt
+	}
+
+	isShortOutage := errors.Is(err, ops.ErrUnavailable) && startedAt.Sub(s.couldPostAt) < maxSlackOutage
+	if isShortOutage {
+		return nil
+	}
+	return err
+}
+
+// checkPosting asks Slack each time, so that it notices a revoked token before an alarm needs it.
+func (s *Scheduler) checkPosting(ctx context.Context) error {
+	if err := s.Heartbeat.waitUntilReady(ctx); err != nil {
+		return err
+	}
+	if err := s.Heartbeat.CheckToken(ctx); err != nil {
+		return err
+	}
+
+	if s.isDeliveryStalled(ctx) {
+		return &ops.Error{
+			Message: "Slack accepts none of dbbot's messages.", Hint: undeliveredHint, Cause: ops.ErrUnavailable,
+		}
+	}
+	return nil
+}
+
 func (h Heartbeat) waitUntilReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatReadyTimeout)
 	defer cancel()
 
-	for !h.IsReady() {
-		if !ops.Sleep(ctx, readyPollInterval) {
-			return &ops.Error{Message: "dbbot is not ready.", Hint: "Details: dbbot ready"}
-		}
+	readiness := h.Readiness()
+	for !readiness.Ready && ops.Sleep(ctx, readyPollInterval) {
+		readiness = h.Readiness()
 	}
-	return nil
+	if readiness.Ready {
+		return nil
+	}
+
+	notReady := &ops.Error{Message: "dbbot is not ready.", Hint: "Details: dbbot ready"}
+	if lacksOnlySlack := !readiness.Slack.OK && readiness.Changes == nil; lacksOnlySlack {
+		notReady.Cause = ops.ErrUnavailable
+	}
+	return notReady
+}
+
+// isDeliveryStalled is false without the state database, which has the waiting messages.
+func (s *Scheduler) isDeliveryStalled(ctx context.Context) bool {
+	state, err := s.StateDB()
+	if err != nil {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, stalledDeliveryReadTimeout)
+	defer cancel()
+	isStalled, err := state.IsDeliveryStalled(ctx, maxMessageDelay)
+	return err == nil && isStalled
 }
 
 // checkNoBackupIsOverdue reads only the stored alarms, so it wakes no database. It also fails without the state

@@ -48,6 +48,8 @@ var (
 	}
 )
 
+const undeliveredHint = "If Slack works, invite dbbot to its channels: /invite @dbbot. dbbot's log has Slack's reason."
+
 // checkMessageDelivery fails while Slack does not accept messages. People then read afterwards that messages were late,
 // and the metrics show it meanwhile.
 func (t *tick) checkMessageDelivery(ctx context.Context) error {
@@ -57,6 +59,6 @@ func (t *tick) checkMessageDelivery(ctx context.Context) error {
 	}
 	return &ops.Error{
 		Message: "Slack has not accepted " + ops.FormatCount(count, "message") + ".",
-		Hint:    "If Slack works, invite dbbot to its channels: /invite @dbbot. dbbot's log has Slack's reason.",
+		Hint:    undeliveredHint,
 	}
 }

@@ -76,6 +76,7 @@ type StateDB interface {
 	RecordAuditEntry(ctx context.Context, entry audit.Entry) error
 	ListAuditEntries(ctx context.Context, f audit.Filter) ([]audit.Entry, error)
 	CountPostponedMessages(ctx context.Context) (int, error)
+	IsDeliveryStalled(ctx context.Context, minDelay time.Duration) (bool, error)
 	ReadOlderMarks(ctx context.Context, keys ...string) (map[string]time.Time, error)
 	AdvanceOlderMark(ctx context.Context, key string, to time.Time) error
 	UpdateOlderDigest(ctx context.Context, key, digest string) (since time.Time, err error)

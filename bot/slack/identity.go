@@ -87,6 +87,27 @@ func (c *Client) FetchIdentity(ctx context.Context) (Identity, error) {
 	return c.status.storeIdentityWithScopes(identity), nil
 }
 
+// CheckPostingRights asks Slack whether the bot token may still post, without posting. Its error wraps
+// ops.ErrUnavailable unless somebody must repair the token or the app.
+func (c *Client) CheckPostingRights(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
+	defer cancel()
+
+	identity, err := c.FetchIdentity(ctx)
+	scope := scopesByMethod["chat.postMessage"]
+	switch {
+	case isFatal(err):
+		return err
+	case err != nil:
+		return wrapAs(ops.ErrUnavailable, err)
+	case slices.Contains(identity.MissingScopes, scope):
+		return &ops.Error{
+			Message: "The token lacks the scope " + scope + ".", Hint: explanationsByCode["missing_scope"].hint,
+		}
+	}
+	return nil
+}
+
 // storeIdentityWithScopes adds the scopes, which Slack sent with the same response, and stores the result.
 func (c *clientStatus) storeIdentityWithScopes(identity Identity) Identity {
 	c.mu.Lock()

@@ -132,6 +132,16 @@ func (s *Store) PostponeMessage(ctx context.Context, m Message, reason string) e
 	return err
 }
 
+// IsDeliveryStalled reports whether a message has failed and waited for minDelay, and no other one has been sent since
+// it began to wait. For a message that was sent before, that is taken to be the time when it was last sent.
+func (s *Store) IsDeliveryStalled(ctx context.Context, minDelay time.Duration) (bool, error) {
+	return queryOne(ctx, s, pgx.RowTo[bool], `SELECT EXISTS (
+		SELECT FROM dbbot.messages m, greatest(m.created, m.sent_at) AS waits_since
+		WHERE m.sent < m.wanted AND NOT m.lost AND m.attempts > 0
+			AND waits_since <= clock_timestamp() - $1::interval
+			AND waits_since >= (SELECT coalesce(max(sent_at), '-infinity') FROM dbbot.messages))`, minDelay)
+}
+
 func printableReason(reason string) string { return ops.Printable(ops.Redact(reason), 400) }
 
 // RedirectMessage sends a message to another channel or person, as if it had never been sent before.

@@ -45,8 +45,9 @@ func (a *App) newHeartbeat() clock.Heartbeat {
 
 	checker := endpoint.NewChecker()
 	return clock.Heartbeat{
-		Send:    func(ctx context.Context) error { return checker.SendHeartbeat(ctx, a.config.HeartbeatURL) },
-		IsReady: func() bool { return a.Health.CurrentReadiness().Ready },
+		Send:       func(ctx context.Context) error { return checker.SendHeartbeat(ctx, a.config.HeartbeatURL) },
+		Readiness:  a.Health.CurrentReadiness,
+		CheckToken: a.Slack.CheckPostingRights,
 	}
 }
 
