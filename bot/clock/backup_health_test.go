@@ -1,0 +1,210 @@
+package clock
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/problem"
+	"github.com/dbbot/dbbot/ops/testkit"
+)
+
+// nights has the verification of each night's backup, the last night first. nil stands for no backup.
+type nights []*backup.Verification
+
+var (
+	restored     = &backup.Verification{Method: backup.VerifyByRestoring}
+	onlyRead     = &backup.Verification{Method: backup.VerifyByReading}
+	noRoom       = &backup.Verification{Method: backup.VerifyByReading, NotRestoredReason: "The disk is too small."}
+	onlyChecksum = &backup.Verification{Method: backup.VerifyByChecksum}
+	atTerminal   = &backup.Verification{Method: backup.VerifyByRestoring, By: "terminal"}
+	damaged      = &backup.Verification{Method: backup.VerifyByRestoring, Problems: []string{"It is cut."}}
+)
+
+const noNight = -1
+
+type backupHealthCase struct {
+	nights   nights
+	verify   string // the setting
+	lacksKey bool
+
+	// What the status, the list and the weekly message say.
+	severity ops.Severity
+	words    string
+
+	weeklyFigure  string
+	verifiedNight int // the index in nights of the backup that the metric shows
+	alarms        []problem.Kind
+	stopsBeat     bool
+}
+
+var backupHealthCases = map[string]backupHealthCase{
+	"verify: each": {
+		nights: nights{restored, restored}, verify: "each", severity: ops.OK, weeklyFigure: "2 of 2 verified",
+	},
+	"verify: weekly": {
+		nights: nights{onlyRead, onlyRead, onlyRead, restored}, verify: "weekly",
+		severity: ops.OK, weeklyFigure: "4 of 4 verified",
+	},
+	"verify: never": {
+		nights: nights{onlyRead, onlyRead}, verify: "never", severity: ops.OK, weeklyFigure: "2 of 2 verified",
+	},
+	"no room for a test restore": {
+		nights: nights{noRoom, noRoom, restored}, verify: "each", severity: ops.OK, weeklyFigure: "3 of 3 verified",
+	},
+	"offline key": {
+		nights: nights{onlyChecksum, onlyChecksum}, lacksKey: true,
+		severity: ops.Warning, words: "dbbot has no key", weeklyFigure: "0 of 2 verified", verifiedNight: noNight,
+	},
+	"offline key that somebody has tested": {
+		nights: nights{onlyChecksum, onlyChecksum, atTerminal}, lacksKey: true,
+		severity: ops.Warning, words: "dbbot has no key", weeklyFigure: "1 of 3 verified", verifiedNight: 2,
+	},
+	"offline key, and backups have stopped": {
+		nights: nights{nil, nil, onlyChecksum}, lacksKey: true,
+		severity: ops.Warning, words: "1 day 2 h", weeklyFigure: "0 of 1 verified", verifiedNight: noNight,
+		alarms: []problem.Kind{problem.BackupTooOld}, stopsBeat: true,
+	},
+	"key lost today": {
+		nights: nights{restored}, lacksKey: true,
+		severity: ops.Warning, words: "no longer has the key", weeklyFigure: "1 of 1 verified",
+		alarms: []problem.Kind{problem.BackupKeyLost},
+	},
+	"key lost two days ago": {
+		nights: nights{onlyChecksum, onlyChecksum, restored}, lacksKey: true,
+		severity: ops.Warning, words: "no longer has the key", weeklyFigure: "1 of 3 verified", verifiedNight: 2,
+		alarms: []problem.Kind{problem.BackupKeyLost},
+	},
+	"key is back": {
+		nights:   nights{onlyChecksum, onlyChecksum, restored},
+		severity: ops.Warning, words: "only its checksum", weeklyFigure: "1 of 3 verified", verifiedNight: 2,
+	},
+	"failed verification": {
+		nights:   nights{damaged, restored},
+		severity: ops.Critical, words: "failed verification", weeklyFigure: "1 of 2 verified", verifiedNight: 1,
+		alarms: []problem.Kind{problem.BackupTooOld}, stopsBeat: true,
+	},
+	"failed verification the night before": {
+		nights: nights{restored, damaged}, severity: ops.OK, weeklyFigure: "1 of 2 verified",
+	},
+	"too old": {
+		nights:   nights{nil, nil, restored},
+		severity: ops.Warning, words: "1 day 2 h", weeklyFigure: "1 of 1 verified", verifiedNight: 2,
+		alarms: []problem.Kind{problem.BackupTooOld}, stopsBeat: true,
+	},
+	"no backup": {
+		severity: ops.Critical, words: "no verified backup", weeklyFigure: "none", verifiedNight: noNight,
+		alarms: []problem.Kind{problem.BackupTooOld}, stopsBeat: true,
+	},
+}
+
+func TestStatusListAlarmWeeklyMessageMetricAndHeartbeatAgreeOnBackups(t *testing.T) {
+	for name, tt := range backupHealthCases {
+		t.Run(name, func(t *testing.T) {
+			tt.checkAnswers(t)
+			synctest.Test(t, tt.checkBackgroundWork)
+		})
+	}
+}
+
+func (tt backupHealthCase) buildRules() *command.BackupRules {
+	rules := commandtest.OrdersBackupRules()
+	rules.Schedule = ""
+	rules.HasKey = !tt.lacksKey
+	rules.VerifyPolicy = tt.verify
+	return rules
+}
+
+func (tt backupHealthCase) listBackups() (stored []backup.Backup) {
+	for daysAgo, verification := range tt.nights {
+		if verification != nil {
+			stored = append(stored, commandtest.BackupDaysAgo(daysAgo, verification))
+		}
+	}
+	return stored
+}
+
+func (tt backupHealthCase) checkAnswers(t *testing.T) {
+	contents := service.StoreContents{Backups: tt.listBackups(), ReadAt: commandtest.BackupsReadAt}
+	tools := commandtest.StatusTools(t)
+	tools.Targets = []ops.Target{commandtest.Orders}
+	tools.Reader = commandtest.FakeStatus{"orders": commandtest.HealthyStatus(commandtest.Orders)}
+	tools.Databases = map[string]command.Database{"orders": {Backups: tt.buildRules()}}
+	tools.BackupReader = commandtest.FakeBackupStore{Contents: contents}
+
+	for _, question := range []string{"status orders", "backup list orders"} {
+		view := commandtest.Ask(t, tools, commandtest.Ana, question)
+		text := view.FirstAnswer().FormatText()
+		if view.Severity != tt.severity || view.FirstAnswer().Severity != tt.severity {
+			t.Errorf("%s: want %s, got %s in the details of\n%s", question, tt.severity, view.Severity, text)
+		}
+		if !strings.Contains(text, tt.words) {
+			t.Errorf("%s: want %q in\n%s", question, tt.words, text)
+		}
+	}
+}
+
+func (tt backupHealthCase) checkBackgroundWork(t *testing.T) {
+	mondays, err := backup.ParseSchedule("0 9 * * 1", time.UTC)
+	testkit.FailOnError(t, err)
+	n := newSchedulerFixture(t, func(d *BackupSettings) {
+		d.Schedule = nil
+		d.DigestSchedule = &mondays
+		d.OnlyFailures = true
+		d.Rules = *tt.buildRules()
+	})
+	n.Heartbeat = newWorkingHeartbeat()
+
+	const runsSince = 48 * time.Hour
+	n.now = commandtest.BackupsReadAt.Add(-runsSince)
+	n.advanceAndTick(t, 0)
+	n.storedBackups = tt.listBackups()
+	messages := n.advanceAndTick(t, runsSince)
+
+	tt.checkWeeklyMessage(t, messages)
+
+	kinds := ops.Map(n.alarms.OpenAlarms("orders"), func(a alarm.Alarm) problem.Kind { return a.Kind })
+	if !slices.Equal(kinds, tt.alarms) {
+		t.Errorf("alarms = %v, want %v", kinds, tt.alarms)
+	}
+	if isPosted := strings.Contains(messages, "Detected"); isPosted != (len(tt.alarms) > 0) {
+		t.Errorf("want the alarms %v in the channel, got\n%s", tt.alarms, messages)
+	}
+
+	var wantMetric int64
+	if tt.verifiedNight != noNight {
+		wantMetric = commandtest.BackupDaysAgo(tt.verifiedNight, nil).Started.Unix()
+	}
+	if got := int64(testutil.ToFloat64(n.gauges.backupVerifiedAt.WithLabelValues("orders"))); got != wantMetric {
+		t.Errorf("metric = %d, want %d", got, wantMetric)
+	}
+
+	if count := n.countHeartbeats(t); (count == 0) != tt.stopsBeat {
+		t.Errorf("%d heartbeats, want them to stop: %t", count, tt.stopsBeat)
+	}
+}
+
+func (tt backupHealthCase) checkWeeklyMessage(t *testing.T, messages string) {
+	title := "1 thing to do: "
+	if tt.severity == ops.OK {
+		title = "nothing to do: "
+	}
+
+	_, weekly, _ := strings.Cut(messages, "Last week: ")
+	weekly, _, _ = strings.Cut(weekly, "C0ORDERS")
+	for _, want := range []string{title + tt.severity.String(), tt.words, "Backups " + tt.weeklyFigure} {
+		if !strings.Contains(weekly, want) {
+			t.Errorf("weekly message: want %q in\n%s", want, messages)
+		}
+	}
+}
