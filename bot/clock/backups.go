@@ -165,7 +165,7 @@ func (bc *backupCheck) observeAge(health backup.Health, now time.Time) {
 func (bc *backupCheck) observeKey(health backup.Health) {
 	observation := problem.BackupKeyLost.AbsentFrom(bc.Target.Database)
 	if health.IsKeyLost {
-		observation.Summary = backups.LostKeyText
+		observation.Summary = "The backups are encrypted, and dbbot no longer has the key"
 		observation.Consequence = "It still takes backups, but cannot verify or restore them."
 		observation.Fix = "Set DBBOT_AGE_IDENTITY to the key, and restart dbbot. " +
 			"If you keep the key offline on purpose, add backup_key to watch.off in dbbot.yml."

@@ -15,9 +15,6 @@ const (
 	missingKeyText = "dbbot has no key to decrypt it. " + setKeyText
 )
 
-// LostKeyText describes backup.KeyLost in answers and in the alarm.
-const LostKeyText = "dbbot no longer has the key to decrypt the backups"
-
 // JudgeHealth judges the backups at the time when the store was read.
 func (d DatabaseBackups) JudgeHealth() backup.Health {
 	return backup.JudgeHealth(d.Backups, d.Rules.Expectations(), d.ReadAt)
@@ -81,7 +78,7 @@ func (d DatabaseBackups) findKeyProblem(health backup.Health) keyProblem {
 	const notVerified = "the latest backup is not verified, because "
 	switch {
 	case health.IsKeyLost:
-		return keyProblem{summary: LostKeyText, fix: setKeyText}
+		return keyProblem{summary: "dbbot no longer has the key to decrypt the backups", fix: setKeyText}
 	case health.Latest == nil || health.IsLatestVerified():
 		return keyProblem{}
 	case d.CanDecrypt(health.Latest.Recipients):
