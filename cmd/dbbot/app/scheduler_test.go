@@ -34,7 +34,8 @@ func TestBackupSettingsFollowEachDatabaseConfiguration(t *testing.T) {
 		!orders.OnlyFailures || orders.Rules.MaxAge != 26*time.Hour {
 		t.Errorf("orders = %+v, want its target, schedules, notices and age limit", orders)
 	}
-	if reporting.Schedule != nil || reporting.DigestSchedule != nil || reporting.OnlyFailures || reporting.Rules.MaxAge != 0 {
+	if reporting.Schedule != nil || reporting.DigestSchedule != nil || reporting.OnlyFailures ||
+		reporting.Rules.MaxAge != 0 {
 		t.Errorf("reporting = %+v, want no schedules and no age limit", reporting)
 	}
 	if shop := all[2]; shop.Rules.MaxAge != 2*time.Hour {
