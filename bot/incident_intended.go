@@ -31,7 +31,7 @@ func (i *incidentPress) closeIntendedAlarm(
 		return update, err
 	}
 
-	if intended.NewestBackup != "" {
+	if intended.Kind == problem.BackupUnusual || intended.Kind == problem.BackupKeyLost {
 		i.backupChange = i.newBackupChange(intended.Problem)
 		if err := i.people.checkRostersFetched(); err != nil {
 			return update, err
@@ -97,8 +97,9 @@ func (i *incidentPress) acceptIntendedLoss() error {
 func (i *incidentPress) newBackupChange(p problem.Problem) *service.IntendedChange {
 	return &service.IntendedChange{
 		Database: p.Database, Newest: backup.ID(p.NewestBackup), By: i.who.User,
-		IsRegular:  strings.EqualFold(i.press.Button, incidents.ShrinksRegularly),
-		MayRelease: i.mayReleaseBackupAlone(p.Database),
+		IsKeyOffline: p.Kind == problem.BackupKeyLost,
+		IsRegular:    strings.EqualFold(i.press.Button, incidents.ShrinksRegularly),
+		MayRelease:   i.mayReleaseBackupAlone(p.Database),
 	}
 }
 

@@ -69,6 +69,7 @@ func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T)
 		{incidents.IntendedThisTime, "no longer reports", 1, nil, service.IntendedChange{MayRelease: true}},
 		{incidents.ShrinksRegularly, "no longer reports", 2, nil, service.IntendedChange{IsRegular: true}},
 		{incidents.IntendedThisTime, "the alarm will return", 2, errors.New("full"), service.IntendedChange{}},
+		{incidents.Intended, "no longer reports", 2, nil, service.IntendedChange{IsKeyOffline: true}},
 	} {
 		var got service.IntendedChange
 		n := newChangeFixture(t, func(o *Options) {
@@ -85,16 +86,22 @@ func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T)
 		})
 
 		n.state.alarms = alarm.State{}.Evaluate(alarm.CheckResult{
-			Observations: []problem.Problem{{
-				Database: "orders", Kind: problem.BackupUnusual, Summary: "Newer backups lack public.events",
-				NewestBackup: "orders-2", LostTables: []string{"public.events"},
-			}},
+			Observations: []problem.Problem{
+				{
+					Database: "orders", Kind: problem.BackupUnusual, Summary: "Newer backups lack public.events",
+					NewestBackup: "orders-2", LostTables: []string{"public.events"},
+				},
+				{Database: "orders", Kind: problem.BackupKeyLost, Summary: "dbbot no longer has the key"},
+			},
 			IsWatched: func(string, problem.Kind) bool { return true }, ChannelOf: n.ChannelOf, NewToken: NewAlarmToken,
 		}, time.Now()).State
 		origin := chat.Location{Team: testTeam, Channel: "C0ORDERS", MessageTimestamp: "18.1", IsEphemeral: true}
 		reply := n.pressButtonAt("U0LEE", tt.button, n.state.alarms.Open[0].ButtonToken, origin)
 
-		tt.want.Database, tt.want.Newest, tt.want.By = "orders", "orders-2", "U0LEE"
+		tt.want.Database, tt.want.By = "orders", "U0LEE"
+		if !tt.want.IsKeyOffline {
+			tt.want.Newest = "orders-2"
+		}
 		if got != tt.want || !strings.Contains(reply, tt.reply) {
 			t.Errorf("got %+v and %q, want %+v and %q", got, reply, tt.want, tt.reply)
 		}

@@ -168,7 +168,7 @@ func (bc *backupCheck) observeKey(health backup.Health) {
 		observation.Summary = "The backups are encrypted, and dbbot no longer has the key"
 		observation.Consequence = "It still takes backups, but cannot verify or restore them."
 		observation.Fix = "Set DBBOT_AGE_IDENTITY to the key, and restart dbbot. " +
-			"If you keep the key offline on purpose, add backup_key to watch.off in dbbot.yml."
+			"If you keep the key offline on purpose, an approver can close this alarm."
 	}
 	bc.observations = append(bc.observations, observation)
 }

@@ -20,6 +20,8 @@ type ExpectedChanges struct {
 	// usual.
 	AcceptedAt time.Time        `json:",omitzero"`
 	Shrinking  []ShrinkingTable `json:",omitempty"`
+	// KeyOfflineAt is when an approver said that dbbot lacks the private key on purpose.
+	KeyOfflineAt time.Time `json:",omitzero"`
 }
 
 // ShrinkingTable regularly loses rows, so that is no loss.

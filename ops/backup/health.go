@@ -108,9 +108,10 @@ func findNewest(backups []Backup, matches func(Backup) bool) *Backup {
 }
 
 // provesKeyWasConfigured ignores a later verification at a terminal, because that is how people test an offline key.
+// It also ignores verifications from before the key was taken offline on purpose.
 func (b Backup) provesKeyWasConfigured() bool {
 	const byTerminal = "terminal"
-	if !b.Archive.IsEncrypted || !b.IsVerified() {
+	if !b.Archive.IsEncrypted || !b.IsVerified() || b.LastVerification.At.Before(b.Expected.KeyOfflineAt) {
 		return false
 	}
 	return b.LastVerification.By != byTerminal || b.By == byTerminal

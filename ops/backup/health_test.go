@@ -14,6 +14,11 @@ func TestHealthOfFirstBackupsAndOfMissingKeys(t *testing.T) {
 		}}
 	}
 	verifying := []Backup{{Leases: []Lease{{By: VerifierPrefix + "#1"}}}}
+	takenOffline := func(verifiedAt time.Time) []Backup {
+		backups := opened("schedule", "schedule", true)
+		backups[0].LastVerification.At, backups[0].Expected.KeyOfflineAt = verifiedAt, now
+		return backups
+	}
 	withoutKey := Expectations{LacksKey: true}
 
 	for name, tt := range map[string]struct {
@@ -33,6 +38,8 @@ func TestHealthOfFirstBackupsAndOfMissingKeys(t *testing.T) {
 		"taken and opened by a script": {opened("terminal", "terminal", true), withoutKey, KeyLost, false},
 		"opened with an offline key":   {opened("schedule", "terminal", true), withoutKey, Healthy, false},
 		"from before encryption":       {opened("schedule", "schedule", false), withoutKey, Healthy, false},
+		"taken offline on purpose":     {takenOffline(now.Add(-time.Hour)), withoutKey, Healthy, false},
+		"used and lost after that":     {takenOffline(now.Add(time.Hour)), withoutKey, KeyLost, false},
 	} {
 		got := JudgeHealth(tt.backups, tt.expected, now)
 		if got.State != tt.state || got.IsOverdue != tt.isOverdue {

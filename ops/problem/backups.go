@@ -40,6 +40,8 @@ var BackupKeyLost = declare(Definition{
 	PluralHeadline: "The keys to the backups of %s are missing",
 	Past:           "The key to the backups was missing",
 	Rule:           "dbbot no longer has the key with which it verified encrypted backups",
+	MayBeIntended:  true,
+	HasOwnMessage:  true,
 	Subjects:       []Subject{Backups},
 	ShownBy:        "backups",
 	Question:       "backup list",

@@ -103,8 +103,9 @@ type IntendedChange struct {
 	Newest   backup.ID // at the time of the alarm; the answer says nothing about later losses
 	By       string    // a person's id in Slack
 
-	IsRegular  bool // the same tables will shrink again
-	MayRelease bool // the person alone may decide that the backups from before the loss expire
+	IsKeyOffline bool // the answer is about the private key, and not about a loss
+	IsRegular    bool // the same tables will shrink again
+	MayRelease   bool // the person alone may decide that the backups from before the loss expire
 }
 
 // AcceptChange ends the losses of an alarm. Their backups stay for 35 days, or until somebody releases them.
@@ -113,6 +114,11 @@ func (s *Service) AcceptChange(ctx context.Context, change IntendedChange) error
 	if err != nil {
 		return err
 	}
+	if change.IsKeyOffline {
+		markOffline := func(expected *backup.ExpectedChanges) { expected.KeyOfflineAt = time.Now().UTC() }
+		return o.UpdateExpectedChanges(ctx, change.Database, markOffline)
+	}
+
 	backups, err := o.listWithLostTables(ctx, change.Database)
 	if err != nil {
 		return err
