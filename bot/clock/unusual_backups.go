@@ -33,8 +33,8 @@ func (bc *backupCheck) observeUnusualBackups() {
 func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	var sentences []string
 	for _, b := range kept {
-		const format = "%s. dbbot keeps the backup from %s, which has that data."
-		sentences = append(sentences, fmt.Sprintf(format, answer.Capitalize(b.DescribeLoss()), ops.Time(b.Started).Verbatim()))
+		const format = "%s dbbot keeps the backup from %s, which has that data."
+		sentences = append(sentences, fmt.Sprintf(format, describeLostTables(b), ops.Time(b.Started).Verbatim()))
 
 		for _, table := range b.ListOpenLosses() {
 			p.LostTables = append(p.LostTables, table.Name)
@@ -46,6 +46,28 @@ func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	p.Summary = strings.Join(sentences, " ")
 	p.Fix = "Restore the rows. If the deletion was intended, an approver can close this alarm."
 	return p
+}
+
+const maxNamedLostTables = 3
+
+func describeLostTables(kept backup.Backup) string {
+	tables := kept.ListOpenLosses()
+	if len(tables) == 0 {
+		return answer.Capitalize(kept.DescribeLoss()) + "."
+	}
+
+	facts := ops.Map(tables[:min(len(tables), maxNamedLostTables)], func(table backup.LostTable) string {
+		name := ops.PrintableName(table.Name)
+		if table.IsDropped {
+			return name + " is gone"
+		}
+		before := answer.FormatGroupedCount(table.RowsBefore, "row")
+		return name + " went from " + before + " to " + answer.GroupThousands(table.Rows)
+	})
+	if others := len(tables) - len(facts); others > 0 {
+		facts = append(facts, "and "+ops.FormatCount(others, "more table")+" lost rows")
+	}
+	return "The table " + strings.Join(facts, ", ") + "."
 }
 
 // describeAnomalies returns "" if the newest backup is like those before it.

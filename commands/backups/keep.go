@@ -56,7 +56,8 @@ type storedBackupChange struct {
 	apply        func(context.Context, BackupEditor, StoredBackupPlan, approval.Request) error
 	// isDone returns true if the backup is already in the wanted state. It gets nil if the backup does not exist.
 	isDone   func(*backup.Backup) bool
-	doneText string // follows the backup's id
+	doneText string      // follows the backup's id
+	doneLead answer.Text // replaces the id and doneText; may be nil
 
 	planTitle, doneTitle string // of the card; the name of the database follows
 }
@@ -156,6 +157,9 @@ func (s storedBackupChange) run(ctx context.Context, r approval.Request, p Store
 
 func (s storedBackupChange) doneView(p StoredBackupPlan) answer.View {
 	view := answer.View{Title: "Done", Severity: ops.OK, Lead: answer.Text{LiteralBackupID(p.ID), {Text: s.doneText}}}
+	if s.doneLead != nil {
+		view.Lead = s.doneLead
+	}
 	return view.WithShortTitle(s.doneTitle + " " + answer.ShortName(p.Alias))
 }
 

@@ -14,9 +14,11 @@ import (
 // newWatchTableChange takes back the answer that a table shrinks regularly. dbbot then keeps backups for it again.
 func newWatchTableChange(t Tools, table string) storedBackupChange {
 	name := FormatTableName(table)
+	effect := answer.PlainText("If " + name + " shrinks, dbbot raises an alarm and keeps the backup from before.")
+
 	return storedBackupChange{
 		tools: t, planTitle: "Watch " + name + " again in", doneTitle: "dbbot watches " + name + " again in",
-		doneText: " and later backups are compared for this table again.",
+		doneLead: effect,
 		checkAllowed: func(d DatabaseBackups, _ backup.Backup) error {
 			if d.Newest().Expected.IsShrinking(table) {
 				return nil
@@ -27,10 +29,7 @@ func newWatchTableChange(t Tools, table string) storedBackupChange {
 			}
 		},
 		planView: func(DatabaseBackups, backup.Backup) answer.View {
-			return answer.View{
-				Title: "Watch a table again", Severity: ops.OK,
-				Lead: answer.PlainText("If " + name + " shrinks, dbbot will raise an alarm and keep the backup."),
-			}
+			return answer.View{Title: "Watch a table again", Severity: ops.OK, Lead: effect}
 		},
 		apply: func(ctx context.Context, store BackupEditor, p StoredBackupPlan, _ approval.Request) error {
 			return store.WatchTable(ctx, p.Alias, table)

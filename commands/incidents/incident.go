@@ -207,7 +207,7 @@ func incidentButtons(i alarm.Incident, groups []alarmGroup) (buttons []answer.Bu
 		}
 	}
 
-	buttons = slices.Concat(buttons, acknowledgementButtons(i), groups[0].questionButtons(), listIntendedButtons(i))
+	buttons = slices.Concat(buttons, acknowledgementButtons(i), listIntendedButtons(i), groups[0].questionButtons())
 	for n := 1; n < len(buttons); n++ {
 		buttons[n].Style = answer.Ordinary
 	}
