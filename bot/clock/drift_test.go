@@ -33,6 +33,8 @@ func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 	}
 
 	objects := []migrate.DriftedObject{{Name: "column public.orders.note"}}
+	harmless := []migrate.DriftedObject{{Name: "column public.orders.note", IsHarmless: true}}
+	policies := []migrate.DriftedObject{{Name: "policy public.orders.everyone"}}
 	unrecorded := migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}
 	for _, step := range []struct {
 		name, version string
@@ -41,8 +43,9 @@ func TestDriftIsCheckedWhenDueAndWakesNoDatabase(t *testing.T) {
 		isOpen        bool
 	}{
 		{"first check", "1", migrate.Drift{}, 1, 1, false},
-		{"added object", "1", migrate.Drift{Created: objects}, 5, 1, false},
-		{"dropped object", "1", migrate.Drift{Dropped: objects}, 5, 1, true},
+		{"added column", "1", migrate.Drift{Created: harmless}, 5, 1, false},
+		{"added policy", "1", migrate.Drift{Created: policies}, 5, 1, true},
+		{"dropped object", "1", migrate.Drift{Dropped: objects}, 2, 2, true},
 		{"changed object", "1", migrate.Drift{Changed: objects}, 2, 2, true},
 		{"repair", "1", migrate.Drift{}, 1, 1, false},
 		{"migration", "2", unrecorded, 2, 2, false},

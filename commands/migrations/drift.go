@@ -35,7 +35,7 @@ func (d DatabaseMigrations) driftSection() *answer.Section {
 	}
 
 	severity := ops.NoSeverity
-	if canBreakStatements(d.drift) {
+	if d.drift.IsProblem() {
 		severity = ops.Warning
 	}
 
@@ -97,20 +97,18 @@ func (t Tools) TrackDrift(ctx context.Context, target ops.Target) (migrate.Drift
 	return session.TrackDrift(ctx)
 }
 
-// DescribeDrift opens a problem for dropped and changed objects. Created ones may be their new names.
+// DescribeDrift also lists the harmless objects of a problem, which may be the new names of dropped ones.
 func DescribeDrift(target ops.Target, drift migrate.Drift) problem.Problem {
 	p := problem.SchemaChanged.AbsentFrom(target.Database)
-	if !canBreakStatements(drift) {
+	if !drift.IsProblem() {
 		return p
 	}
 
 	p.Summary = ops.Redact(answer.JoinTexts(". ", listDriftedObjects(drift)...).String())
-	p.Consequence = "Statements that expect the earlier schema can fail."
+	p.Consequence = "Roles may have other rights now, and statements may fail or act differently."
 	p.Fix = describeHowToEndDrift(target).String()
 	return p
 }
-
-func canBreakStatements(drift migrate.Drift) bool { return len(drift.Dropped)+len(drift.Changed) > 0 }
 
 // newAcceptDifferencesEdit accepts the differences between files and history, and the changes outside of migrations.
 func newAcceptDifferencesEdit(s DatabaseMigrations, w wantedHistoryEdit) (e historyEdit, err error) {

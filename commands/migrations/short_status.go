@@ -55,7 +55,7 @@ func (d DatabaseMigrations) formatStatusTitle() string {
 		return formatNeverRunTitle(d.Status.OutOfOrder, name)
 	case d.Set.UnreachableReason() != "":
 		return "It is not known whether migrations are pending on " + name
-	case canBreakStatements(d.drift):
+	case d.drift.IsProblem():
 		return "No migration is pending on " + name + ", but its schema was changed"
 	}
 	return "No migration is pending on " + name

@@ -19,6 +19,8 @@ type DriftedObject struct {
 	Name   string // for example "table public.orders"
 	Sum    string // of its present definition; empty if it was dropped
 	Detail string // for example "row security: on → off"; may be empty
+
+	IsHarmless bool // it was created, and changes neither who may do what, nor what a write does
 }
 
 // AcceptedObjectPrefix begins the name of an AcceptedDifference that is a DriftedObject.
@@ -27,6 +29,11 @@ const AcceptedObjectPrefix = "object: "
 func (d Drift) Objects() []DriftedObject { return slices.Concat(d.Dropped, d.Changed, d.Created) }
 
 func (d Drift) IsEmpty() bool { return len(d.Objects()) == 0 }
+
+// IsProblem is false if the drift is only worth a note.
+func (d Drift) IsProblem() bool {
+	return slices.ContainsFunc(d.Objects(), func(o DriftedObject) bool { return !o.IsHarmless })
+}
 
 func DescribeObjects(objects []DriftedObject) []string {
 	return ops.Map(objects, func(o DriftedObject) string {

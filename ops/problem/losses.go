@@ -37,7 +37,7 @@ var PrivilegeLost = declare(Definition{
 	Question:      "timeline",
 })
 
-// SchemaChanged is not about added objects, which break no statement of the application.
+// SchemaChanged is not about harmless additions, such as an index or a nullable column.
 var SchemaChanged = declare(Definition{
 	Kind:            "drift",
 	Rank:            182,
@@ -45,7 +45,7 @@ var SchemaChanged = declare(Definition{
 	Name:            "Schema",
 	Headline:        "The schema of %s was changed outside migrations",
 	Past:            "The schema was different",
-	Rule:            "an object is dropped or changed outside migrations",
+	Rule:            "an object is dropped or changed outside migrations, or an addition affects access or writes",
 	NeedsQueries:    true,
 	NeedsMigrations: true,
 	Subjects:        []Subject{Migrations},

@@ -70,7 +70,8 @@ func (c *Conn) TrackDrift(ctx context.Context) (migrate.Drift, error) {
 	}
 
 	isSettled := !compared.isUnfinished && compared.Position == history.Position()
-	isCurrent := compared.uncomparedReason == "" && maps.Equal(stored.Reported, compared.Reported)
+	isCurrent := compared.uncomparedReason == "" && maps.Equal(stored.Reported, compared.Reported) &&
+		!slices.ContainsFunc(compared.listKeys(), compared.isImpliedByOther)
 	if !isSettled || isCurrent {
 		return compared.drift(), nil
 	}
@@ -152,7 +153,8 @@ func (c *Conn) compareWithBaseline(ctx context.Context) (stored baseline, compar
 func (c *Conn) readDifferences(ctx context.Context, stored baseline, lockTimeout time.Duration) (comparison, error) {
 	var batch pgx.Batch
 	compared := comparison{baseline: stored}
-	compared.recorded, compared.present = snapshot.QueueDifferences(&batch, c.recordedSchemaSQL(stored), c.toolTable.sql())
+	recordedSQL := c.recordedSchemaSQL(stored) + " || " + c.recordedAccessSQL(stored)
+	compared.recorded, compared.present = snapshot.QueueDifferences(&batch, recordedSQL, c.toolTable.sql())
 
 	reader := c.Reader()
 	reader.Settings["lock_timeout"] = milliseconds(lockTimeout)
@@ -192,15 +194,51 @@ func (c *Conn) selectDrift(ctx context.Context, compared *comparison) error {
 		isDrift = func(string) bool { return true }
 	}
 
+	hasAccess := compared.AccessFormat == accessFormat
+	if !hasAccess && compared.uncomparedReason == "" {
+		compared.uncomparedReason = "It has not recorded privileges and roles yet."
+	}
+	canCompareAccess := compared.uncomparedReason == ""
+
 	drift := map[string]string{}
-	for _, key := range ops.Filter(compared.listKeys(), isDrift) {
-		drift[key] = compared.present[key].Sum
+	for _, key := range compared.listKeys() {
+		if compared.countsAsDrift(key, isDrift, canCompareAccess) {
+			drift[key] = compared.present[key].Sum
+		}
 	}
 	compared.Reported, compared.Position = drift, history.Position()
 	if compared.uncomparedReason != "" && len(drift) == 0 {
 		compared.Request, compared.At = 0, time.Now()
 	}
 	return nil
+}
+
+// countsAsDrift adds the rules for access to isDrift. A restore or an upgrade can change owners and privileges. If they
+// cannot be compared, they share the verdict of the created or dropped object to which they belong.
+func (c *comparison) countsAsDrift(key string, isDrift func(key string) bool, canCompareAccess bool) bool {
+	o := c.findObject(key)
+	switch {
+	case c.isImpliedByOther(key):
+		return false
+	case canCompareAccess || !o.IsAboutAccess():
+		return isDrift(key)
+	}
+
+	parent := cmp.Or(c.recorded.FindParentKey(o), c.present.FindParentKey(o))
+	return c.isAsReported(key) || c.isCreatedOrDropped(parent) && isDrift(parent)
+}
+
+// isImpliedByOther is true, for example, for the owner of a new table. The next baseline gets it without a report.
+func (c *comparison) isImpliedByOther(key string) bool {
+	return c.findObject(key).IsImplied && c.isCreatedOrDropped(key)
+}
+
+// findObject returns the present object, or the recorded one if it was dropped.
+func (c *comparison) findObject(key string) snapshot.Object {
+	if o, exists := c.present[key]; exists {
+		return o
+	}
+	return c.recorded[key]
 }
 
 // listKeys has the key of a changed object twice.
@@ -241,24 +279,41 @@ func (c *comparison) forgetReported(key string) {
 	}
 }
 
-// drift has the reported differences. Tables come first in each list.
+// drift has the reported differences.
 func (c *comparison) drift() migrate.Drift {
-	sortKey := func(o migrate.DriftedObject) string { return strings.Replace(o.Name, "table ", " ", 1) }
-	describe := func(objects []snapshot.Object) (list []migrate.DriftedObject) {
-		for _, o := range objects {
-			if sum, isReported := c.Reported[o.Key()]; isReported {
-				list = append(list, migrate.DriftedObject{Name: o.Key(), Sum: sum, Detail: o.DescribeChangeFrom(c.recorded[o.Key()])})
-			}
-		}
-		slices.SortFunc(list, func(a, b migrate.DriftedObject) int { return cmp.Compare(sortKey(a), sortKey(b)) })
-		return list
+	describeChange := func(o snapshot.Object) migrate.DriftedObject {
+		key := o.Key()
+		return migrate.DriftedObject{Name: key, Sum: c.Reported[key], Detail: o.DescribeChangeFrom(c.recorded[key])}
+	}
+	describeAddition := func(a snapshot.Addition) migrate.DriftedObject {
+		return migrate.DriftedObject{Name: a.Key(), Sum: a.Sum, Detail: a.Describe(), IsHarmless: a.IsHarmless}
 	}
 
-	created, dropped, changed := snapshot.Compare(c.recorded, c.present)
+	_, dropped, changed := snapshot.Compare(c.recorded, c.present)
 	return migrate.Drift{
 		Since: c.At, SinceRequest: c.Request, UncomparedReason: c.uncomparedReason,
-		Created: describe(created), Dropped: describe(dropped), Changed: describe(changed),
+		Created: c.listReported(ops.Map(snapshot.ListAdditions(c.recorded, c.present), describeAddition)),
+		Dropped: c.listReported(ops.Map(dropped, describeChange)),
+		Changed: c.listReported(ops.Map(changed, describeChange)),
 	}
+}
+
+// listReported puts harmless objects last, because messages show only the first few. Tables lead both groups.
+func (c *comparison) listReported(objects []migrate.DriftedObject) []migrate.DriftedObject {
+	reported := ops.Filter(objects, func(o migrate.DriftedObject) bool {
+		_, isReported := c.Reported[o.Name]
+		return isReported
+	})
+
+	sortKey := func(o migrate.DriftedObject) string {
+		key := o.Name
+		if strings.HasPrefix(key, "table ") {
+			key = " " + key
+		}
+		return fmt.Sprint(o.IsHarmless) + key
+	}
+	slices.SortFunc(reported, func(a, b migrate.DriftedObject) int { return cmp.Compare(sortKey(a), sortKey(b)) })
+	return reported
 }
 
 // noteDrift adds notes about the changes outside of migrations, which become a part of the next baseline. If something

@@ -21,8 +21,12 @@ import (
 // baseline describes the schema with which dbbot compares. Each migration history has one, in a row of dbbot's record with
 // the request 0. So a backup has the baseline of its own schema. The column objects has these fields, and the objects under
 // "schema". Older versions ignore the row, and empty it when they migrate.
+//
+// The objects about access are under "access", because versions up to 0.10 would report them as dropped. These versions
+// ignore that field, and remove it together with AccessFormat when they write the baseline.
 type baseline struct {
-	Format       int               `json:"format"` // 0 if there is no baseline
+	Format       int               `json:"format"`        // 0 if there is no baseline
+	AccessFormat int               `json:"access_format"` // 0 if the baseline has no objects about access
 	Request      int64             `json:"request"`
 	At           time.Time         `json:"at"`
 	Position     migrate.Position  `json:"position"`
@@ -37,6 +41,7 @@ type baseline struct {
 const (
 	olderBaselineFormat = 1 // one checksum for each whole table, in the row of the last step
 	baselineFormat      = 2
+	accessFormat        = 1
 	// baselineHistory is the history of the rows with baselines, so that nobody takes them for steps.
 	baselineHistory = `"dbbot_migrations"."baselines"`
 )
@@ -53,7 +58,8 @@ func (c *Conn) readBaseline(ctx context.Context, existing existingTables) (b bas
 	older := baseline{Format: olderBaselineFormat}
 	var batch pgx.Batch
 	if existing.olderHasAlias || c.recordTable == recordedStepsTable {
-		batch.Queue("SELECT coalesce(objects - 'schema', '{}'), xmin::text::bigint, mark::text <> xmin::text FROM " + c.baselineRowSQL()).
+		const columns = "coalesce(objects - 'schema' - 'access', '{}'), xmin::text::bigint, mark::text <> xmin::text"
+		batch.Queue("SELECT " + columns + " FROM " + c.baselineRowSQL()).
 			QueryRow(connect.ScanIfFound(&b, &b.revision, &b.isRestored))
 	}
 	batch.Queue("SELECT objects, request, finished, to_version, coalesce((objects ->> 'history')::int, 0) FROM " +
@@ -103,15 +109,18 @@ func (c *comparison) convertOlderSums(h migrate.History) {
 // if another session has changed the baseline since it was read.
 func (c *Conn) queueBaselineUpdate(batch *pgx.Batch, compared comparison) {
 	next := compared.baseline
-	next.Format, next.MajorVersion = baselineFormat, c.majorVersion()
+	next.Format, next.AccessFormat, next.MajorVersion = baselineFormat, accessFormat, c.majorVersion()
 	header, _ := json.Marshal(next) // never fails for these types
 
 	sql := "INSERT INTO " + c.recordTable.sql() + " AS stored (" + recordedStepColumns + `, history, mark, objects)
 		VALUES (0, 'epoch', hashtext($1), $1, '', false, '', '', 0, 0, false, 'epoch', 'epoch', $2, ` + transactionIDSQL + `,
-			$3::text::jsonb || jsonb_build_object('schema', jsonb_strip_nulls(` + c.recordedSchemaSQL(compared.baseline) + ` || $4::text::jsonb)))
+			$3::text::jsonb || jsonb_build_object(
+				'schema', jsonb_strip_nulls(` + c.recordedSchemaSQL(compared.baseline) + ` || $4::text::jsonb),
+				'access', jsonb_strip_nulls(` + c.recordedAccessSQL(compared.baseline) + ` || $6::text::jsonb)))
 		ON CONFLICT (request, asked, step) DO UPDATE SET mark = excluded.mark, objects = excluded.objects
 		WHERE stored.xmin::text::bigint = $5 RETURNING true`
-	batch.Queue(sql, c.toolTable.sql(), baselineHistory, string(header), compared.encodePatch(), compared.revision).
+	schemaPatch, accessPatch := compared.encodePatches()
+	batch.Queue(sql, c.toolTable.sql(), baselineHistory, string(header), schemaPatch, compared.revision, accessPatch).
 		QueryRow(connect.ScanInto(new(bool)))
 }
 
@@ -124,10 +133,22 @@ func (c *Conn) recordedSchemaSQL(b baseline) string {
 	return "(SELECT objects -> 'schema' FROM " + c.baselineRowSQL() + ")"
 }
 
-// encodePatch returns JSON with the objects that the baseline gets, and null for those that it loses.
-func (c *comparison) encodePatch() string {
-	patch := map[string]*snapshot.Object{}
+func (c *Conn) recordedAccessSQL(b baseline) string {
+	if b.AccessFormat != accessFormat {
+		return "'{}'::jsonb"
+	}
+	return "(SELECT objects -> 'access' FROM " + c.baselineRowSQL() + ")"
+}
+
+// encodePatches returns JSON with the objects that the baseline gets, and null for those that it loses.
+func (c *comparison) encodePatches() (schema, access string) {
+	schemaPatch, accessPatch := map[string]*snapshot.Object{}, map[string]*snapshot.Object{}
 	for _, key := range c.listKeys() {
+		patch := schemaPatch
+		if c.findObject(key).IsAboutAccess() {
+			patch = accessPatch
+		}
+
 		source := c.present
 		if _, isReported := c.Reported[key]; isReported {
 			source = c.recorded
@@ -139,7 +160,11 @@ func (c *comparison) encodePatch() string {
 		}
 	}
 
-	encoded, _ := json.Marshal(patch) // never fails for decoded JSON
+	return encodeObjects(schemaPatch), encodeObjects(accessPatch)
+}
+
+func encodeObjects[Object *snapshot.Object | snapshot.Object](objects map[string]Object) string {
+	encoded, _ := json.Marshal(objects) // never fails for decoded JSON
 	return string(encoded)
 }
 
@@ -169,7 +194,7 @@ func (r *run) recordBaseline(ctx context.Context) {
 }
 
 // schemaChangingTag matches the command tags of statements that can change the objects of a baseline.
-var schemaChangingTag = lazyregexp.New(`^(CREATE|ALTER|DROP|REINDEX|DO|CALL)\b`)
+var schemaChangingTag = lazyregexp.New(`^(CREATE|ALTER|DROP|REINDEX|DO|CALL|GRANT|REVOKE|REASSIGN)\b`)
 
 // trackSchemaChanges is for approved statements outside of migrations. Its result adds what they have created, changed
 // and dropped to the baselines. If it fails, that counts as drift.
@@ -196,9 +221,16 @@ func (r *run) trackSchemaChanges(ctx context.Context, steps []PreparedStep) (upd
 		maps.DeleteFunc(changes.recorded, isOther)
 		maps.DeleteFunc(changes.present, isOther)
 
+		// One object has the grants to all roles. If it differed before, the statement must not end that warning.
+		schemaPatch, accessPatch := changes.encodePatches()
 		_, _ = r.conn.Exec(ctx, "UPDATE "+recordedStepsTable.sql()+`
-			SET objects = jsonb_set(objects, '{schema}', jsonb_strip_nulls(objects -> 'schema' || $1::text::jsonb)),
+			SET objects = objects || jsonb_strip_nulls(jsonb_build_object(
+					'schema', objects -> 'schema' || $1::text::jsonb,
+					'access', objects -> 'access' || (
+						SELECT coalesce(jsonb_object_agg(key, value), '{}') FROM jsonb_each($2::text::jsonb)
+						WHERE objects #> ARRAY['access', key, 'sum']
+							IS NOT DISTINCT FROM $3::text::jsonb #> ARRAY[key, 'sum']))),
 				mark = CASE WHEN mark::text = xmin::text THEN `+transactionIDSQL+` ELSE mark END
-			WHERE request = 0`, changes.encodePatch())
+			WHERE request = 0`, schemaPatch, accessPatch, encodeObjects(changes.recorded))
 	}
 }

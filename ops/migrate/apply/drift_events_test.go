@@ -36,7 +36,7 @@ var schemaEvents = []struct{ sql, want string }{
 	{"CREATE POLICY files ON storage.objects USING (false)", "+policy storage.objects.files"},
 	{"ALTER POLICY own ON notes TO anon, authenticated", "policy public.notes.own (roles: authenticated → anon and authenticated)"},
 	{"ALTER VIEW authors SET (security_invoker)", "view public.authors (security_invoker: off → on)"},
-	{"REVOKE ALL ON notes FROM anon", ""},
+	{"REVOKE ALL ON notes FROM anon", "grants on table public.notes (anon: ALL → none)"},
 	{"CREATE OR REPLACE FUNCTION extensions.pgrst_ddl_watch() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'", ""},
 	{"VACUUM FULL notes, dbbot_migrations.steps", ""},
 	{"CREATE EXTENSION citext", ""},

@@ -62,15 +62,7 @@ func TestDriftIgnoresPartitionsProviderAndApprovedStatements(t *testing.T) {
 		"ALTER TABLE orders RENAME state TO phase",
 		"DROP TABLE visits",
 	} {
-		c := openConn(t, url, migrate.NoTool, int64(3+i))
-		steps := ParseSteps([]migrate.Step{{Migration: migrate.Migration{Name: "statement", Up: &migrate.File{SQL: []byte(sql)}}}})
-		if err := c.Lock(t.Context(), func(string) {}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.Run(t.Context(), steps, func(string, int64, int64) {}); err != nil {
-			t.Fatal(formatErrorChain(err))
-		}
-		c.Close()
+		runApprovedStatement(t, url, int64(3+i), sql)
 		expectDrift(sql, "[index public.by_hand]")
 	}
 }

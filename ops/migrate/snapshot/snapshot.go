@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	_ "embed"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,14 +19,26 @@ import (
 //go:embed schema.sql
 var schemaTemplateSQL string
 
-var schemaSQL = strings.NewReplacer(
+//go:embed access.sql
+var accessTemplateSQL string
+
+//go:embed effects.sql
+var effectsSQL string
+
+var (
+	schemaSQL = ownershipReplacer.Replace(schemaTemplateSQL)
+	accessSQL = ownershipReplacer.Replace(accessTemplateSQL)
+)
+
+var ownershipReplacer = strings.NewReplacer(
+	"{schemas}", ownership.SchemasSQL, "{managed roles}", ownership.ManagedRolesSQL,
 	"{relations}", ownership.RelationsSQL, "{functions}", ownership.FunctionsSQL, "{types}", ownership.TypesSQL,
 	"{provider roles}", ownership.ProviderRolesSQL, "{service functions}", ownership.ServiceFunctionsSQL,
 	"{untracked schemas}", ops.QuoteLiteral(ownership.LogSchema)+", "+ownership.Prisma8SchemaNamesSQL,
 	"{history schemas}", ownership.HistorySchemaNamesSQL,
 	"{default histories}", ownership.HistoriesSQL(ownership.HistoryTable{}),
 	"{older record}", ops.QuoteLiteral(ownership.OlderRecordTable),
-).Replace(schemaTemplateSQL)
+)
 
 // Schema has the objects of a database, by their kind and name: "column public.orders.note".
 type Schema map[string]Object
@@ -36,6 +49,10 @@ type Object struct {
 	Parent     string         `json:"parent,omitempty"` // the name of the table, view or type to which it belongs
 	Sum        string         `json:"sum"`
 	Properties map[string]any `json:"properties,omitempty"` // texts and booleans; only from QueueDifferences
+	IsImplied  bool           `json:"is_implied,omitempty"` // see access.sql
+
+	Effect      string `json:"-"` // see effects.sql; only for the present objects of QueueDifferences
+	LinkedTable string `json:"-"`
 }
 
 func (o Object) Key() string { return o.Kind + " " + o.Name }
@@ -43,13 +60,13 @@ func (o Object) Key() string { return o.Kind + " " + o.Name }
 // DescribeChangeFrom returns a text such as "row security: on → off". It is empty if no property has changed.
 func (o Object) DescribeChangeFrom(old Object) string {
 	var changes []string
-	for name, value := range old.Properties {
-		if value != o.Properties[name] {
-			changes = append(changes, name+": "+formatProperty(value)+" → "+formatProperty(o.Properties[name]))
+	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(old.Properties)), maps.Keys(o.Properties)) {
+		if before, after := old.Properties[name], o.Properties[name]; before != after {
+			changes = append(changes, formatProperty(name)+": "+formatProperty(before)+" → "+formatProperty(after))
 		}
 	}
 	slices.Sort(changes)
-	return strings.Join(changes, ", ")
+	return strings.Join(slices.Compact(changes), ", ")
 }
 
 func formatProperty(value any) string {
@@ -58,6 +75,8 @@ func formatProperty(value any) string {
 		return "on"
 	case false:
 		return "off"
+	case nil:
+		return "none"
 	}
 	return ops.PrintableName(fmt.Sprint(value))
 }
@@ -88,24 +107,37 @@ const prismaTablesSQL = `(SELECT ARRAY[` + ownership.Prisma8TableNamesSQL + `]
 	FROM columns WHERE parent = 'prisma.signatures' AND attname IN ('space', 'core_hash') HAVING count(*) = 2)`
 
 const differencesSQL = `, present AS MATERIALIZED (
-		SELECT kind, name, parent, properties, md5(concat(properties, definition)) AS sum FROM objects
-		WHERE is_tracked AND (SELECT coalesce(to_regclass($1)::text, $1)) NOT IN (name, parent))
-	SELECT value, to_json(present) FROM jsonb_each(%s) FULL JOIN present ON key = kind || ' ' || name
+		SELECT kind, name, parent, is_implied, properties, md5(concat(properties, definition)) AS sum
+		FROM (SELECT kind, name, parent, false AS is_implied, properties, definition FROM objects WHERE is_tracked
+			UNION ALL SELECT * FROM access_objects) tracked
+		WHERE (SELECT coalesce(to_regclass($1)::text, $1)) NOT IN (name, parent))
+	SELECT value, to_json(present), coalesce(effect, ''), coalesce(linked_table, '')
+	FROM jsonb_each(%s) FULL JOIN present ON key = kind || ' ' || name
+		LEFT JOIN effects ON object_key = kind || ' ' || name
 	WHERE value ->> 'sum' IS DISTINCT FROM sum
 		AND (ARRAY[name, parent, value ->> 'name', value ->> 'parent'] && ` + prismaTablesSQL + `) IS NOT TRUE`
+
+// difference is a row of differencesSQL.
+type difference struct {
+	Recorded, Present   *Object
+	Effect, LinkedTable string
+}
 
 // QueueDifferences reads the application's objects that differ from recordedSQL, an expression with a Schema as jsonb.
 // The server compares them, because providers charge for traffic. It needs the same search path as QueueRead.
 func QueueDifferences(batch *pgx.Batch, recordedSQL, ignoredTable string) (recorded, present Schema) {
 	recorded, present = Schema{}, Schema{}
 	batch.Queue(connect.TransactionSettingsSQL(constantFormats))
-	batch.Queue(schemaSQL+fmt.Sprintf(differencesSQL, recordedSQL), ignoredTable).Query(func(rows pgx.Rows) error {
-		pairs, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Recorded, Present *Object }])
+
+	sql := schemaSQL + accessSQL + effectsSQL + fmt.Sprintf(differencesSQL, recordedSQL)
+	batch.Queue(sql, ignoredTable).Query(func(rows pgx.Rows) error {
+		pairs, err := pgx.CollectRows(rows, pgx.RowToStructByPos[difference])
 		for _, pair := range pairs {
 			if pair.Recorded != nil {
 				recorded[pair.Recorded.Key()] = *pair.Recorded
 			}
 			if pair.Present != nil {
+				pair.Present.Effect, pair.Present.LinkedTable = pair.Effect, pair.LinkedTable
 				present[pair.Present.Key()] = *pair.Present
 			}
 		}
@@ -146,13 +178,21 @@ func (s Schema) listMissingFrom(other Schema) (missing []Object) {
 }
 
 // parentKinds are the kinds of objects to which other objects belong.
-var parentKinds = []string{"table", "view", "materialized view", "foreign table", "type", "domain"}
+var parentKinds = []string{
+	"table", "view", "materialized view", "foreign table", "type", "domain",
+	"sequence", "function", "procedure", "aggregate",
+}
 
-func (s Schema) hasParentOf(o Object) bool {
-	return slices.ContainsFunc(parentKinds, func(kind string) bool {
-		_, exists := s[kind+" "+o.Parent]
-		return exists
-	})
+func (s Schema) hasParentOf(o Object) bool { return s.FindParentKey(o) != "" }
+
+// FindParentKey returns the key of the object to which o belongs, or "" if the schema lacks it.
+func (s Schema) FindParentKey(o Object) string {
+	for _, kind := range parentKinds {
+		if parent, exists := s[kind+" "+o.Parent]; exists {
+			return parent.Key()
+		}
+	}
+	return ""
 }
 
 // CompareColumns returns, by name, true for each created column or enum value, and false for each dropped one.

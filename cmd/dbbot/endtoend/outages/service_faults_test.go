@@ -164,7 +164,7 @@ func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (
 
 // newGatedStateDatabase returns another address of the state database, with a role of its own.
 func newGatedStateDatabase(t *testing.T, w *worldtest.World) (databaseURL string, _ breaker) {
-	role, admin := "state_"+strings.ToLower(rand.Text()), w.Databases.Server.URL("postgres")
+	role, admin := "dbbot_state_"+strings.ToLower(rand.Text()), w.Databases.Server.URL("postgres")
 	setPassword := func(password string) {
 		clustertest.Exec(t, admin, "ALTER ROLE "+role+" PASSWORD '"+clustertest.SCRAMVerifier(password)+"'")
 	}

@@ -30,7 +30,8 @@ const forgetBaselineSQL = `DO $$ BEGIN
 func (c *Conversation) ExecInShop(sql string) {
 	c.T.Helper()
 	statements := []string{sql}
-	if verb, _, _ := strings.Cut(sql, " "); slices.Contains([]string{"CREATE", "ALTER", "DROP"}, verb) {
+	verb, _, _ := strings.Cut(sql, " ")
+	if slices.Contains([]string{"CREATE", "ALTER", "DROP", "GRANT", "REVOKE"}, verb) {
 		statements = []string{forgetBaselineSQL, sql, forgetBaselineSQL}
 	}
 	clustertest.Exec(c.T, c.World.Shop.URL, statements...)
