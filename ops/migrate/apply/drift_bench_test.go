@@ -11,7 +11,8 @@ import (
 
 const manyTablesSQL = `DO $$ BEGIN FOR n IN 1..%d LOOP
 	EXECUTE replace('CREATE TABLE t_n (id serial PRIMARY KEY, a text NOT NULL, b int DEFAULT 0, c date, d bool, e uuid, f int, g int);
-		CREATE INDEX ON t_n (a); CREATE POLICY own ON t_n USING (a = current_user)', '_n', n::text);
+		CREATE INDEX ON t_n (a); CREATE POLICY own ON t_n USING (a = current_user);
+		GRANT ALL ON t_n, t_n_id_seq TO PUBLIC, pg_monitor, pg_signal_backend', '_n', n::text);
 	COMMIT;
 END LOOP; END $$`
 
