@@ -1,4 +1,5 @@
 // Package snapshot reads the objects of a database with one query, and compares two such readings.
+// Begin with snapshot.go. The file additions.go decides which created objects are harmless.
 package snapshot
 
 import (
