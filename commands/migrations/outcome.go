@@ -88,6 +88,20 @@ func AddServerWarnings(outcome *answer.View, warnings []string) {
 	outcome.Short.AddWithSeverity(answer.Paragraph(ops.Warning, append([]answer.Text{heading}, lines...)...))
 }
 
+// AddDeadlocks warns of the deadlocks during a run. PostgreSQL does not say which sessions were involved.
+func AddDeadlocks(outcome *answer.View, count int) {
+	if count == 0 {
+		return
+	}
+
+	summary := answer.Textf("%s occurred during the run.", ops.FormatCount(count, "deadlock"))
+	advice := answer.PlainText("Transactions of the application may have failed. PostgreSQL's log has the statements.")
+	outcome.AddWithSeverity(&answer.Section{
+		ID: "deadlocks", Title: "Deadlocks", Severity: ops.Warning, Summary: summary, Lines: []answer.Text{advice},
+	})
+	outcome.Short.AddWithSeverity(answer.Paragraph(ops.Warning, summary, advice))
+}
+
 // describeReachedVersion says where a database is after a run that did not finish: "at 3" or "between 3 and 4".
 func describeReachedVersion(plan MigrationPlan, report apply.Report, name func(version string) answer.Span) answer.Text {
 	reached, finished := plan.From, len(report.FinishedSteps)

@@ -142,6 +142,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
 	view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
 	AddServerWarnings(&view, report.Warnings)
+	AddDeadlocks(&view, report.Deadlocks)
 	if err != nil {
 		view.AddSections(m.tools.migrationRepairSection(ctx, plan.Alias))
 	} else if !plan.Steps[0].Down {

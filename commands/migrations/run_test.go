@@ -168,3 +168,20 @@ func TestOrphanedMigrationTakesOutcomeFromAppliedSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestResultOfMigrationWarnsOfDeadlocks(t *testing.T) {
+	for _, runErr := range []error{nil, errors.New("failed")} {
+		for deadlocks, wantsWarning := range map[int]bool{0: false, 2: true} {
+			s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+			change, planned := s.ParseChange(t, "migrate up orders"), s.Plan(t, "migrate up orders")
+			s.Report, s.RunErr = apply.Report{FinishedSteps: []apply.FinishedStep{{}}, Deadlocks: deadlocks}, runErr
+
+			view, err := change.Run(t.Context(), approval.Request{ID: 7}, planned.Plan, IgnoreProgress)
+			for _, text := range []string{view.FormatText(), view.Short.FormatText()} {
+				if !errors.Is(err, runErr) || strings.Contains(text, "deadlocks occurred") != wantsWarning {
+					t.Errorf("got %v and\n%s\nwant a warning of deadlocks: %t", err, text, wantsWarning)
+				}
+			}
+		}
+	}
+}

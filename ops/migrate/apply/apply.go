@@ -1,6 +1,6 @@
 // Package apply runs migrations in a database. It keeps the migration history of golang-migrate, Prisma, Supabase and
 // Drizzle exactly as these tools do, and finds out afterwards what an interrupted run has really done. Read Conn.Run in
-// this file first, then transaction.go and nontransactional.go.
+// this file first, then transaction.go and nontransactional.go. retry.go and guard.go give way to the application.
 package apply
 
 import (
@@ -134,6 +134,7 @@ type Report struct {
 	Failure       *Failure // of the step after the finished ones; nil if none failed
 	Notes         []string // sentences for people
 	Warnings      []string // of the server about the finished steps, without row values
+	Deadlocks     int      // in the database during the run, between any sessions
 }
 
 // FinishedStep is a step whose changes are committed.
@@ -154,6 +155,11 @@ type run struct {
 	watcher         *pgx.Conn // a second session that watches long statements; nil until one takes long
 	blocker         *Blocker  // the last observed blocker of the current statement; nil if there was none
 	reportedBlocker *Blocker  // the last argument of Options.ReportBlocker
+
+	deadlockTimeout time.Duration    // the server's setting
+	guard           *guard           // nil if none runs
+	isUnguarded     bool             // a guard could not start
+	lockUpgrades    map[int][]string // of the current step; see findLockUpgrades
 }
 
 // Run applies the steps in order and stops at the first that fails. Call Lock before. Run returns an *ops.Error, which
@@ -162,14 +168,29 @@ type run struct {
 func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progress) (Report, error) {
 	r := &run{Conn: c, progress: progress}
 	defer r.closeWatcher()
+
+	deadlockTimeout, deadlocksAtStart, err := r.readDeadlocks(ctx)
+	if err != nil {
+		return r.report, r.ExplainReadError(err)
+	}
+	r.deadlockTimeout = deadlockTimeout
+
+	err = r.runSteps(ctx, steps)
+	r.reportDeadlocks(ctx, deadlocksAtStart)
+	return r.report, err
+}
+
+func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
+	defer r.stopGuard()
 	for _, s := range steps {
 		if s.Script.RefusalReason != "" {
-			return r.report, &ops.Error{Message: ops.PrintableName(s.Step.File().Path) + " cannot be run. " + s.Script.RefusalReason}
+			path := ops.PrintableName(s.Step.File().Path)
+			return &ops.Error{Message: path + " cannot be run. " + s.Script.RefusalReason}
 		}
 		r.totalStatements += int64(s.progressUnits())
 	}
 	if err := r.checkStartAndMoveRecordedSteps(ctx, steps); err != nil {
-		return r.report, err
+		return err
 	}
 	migrates := r.options.Tool != migrate.NoTool
 	if migrates {
@@ -181,11 +202,12 @@ func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progr
 	for i, s := range steps {
 		startedAt := time.Now()
 		if ctx.Err() != nil {
-			return r.report, r.addFinishedStepsToError(r.stoppedError(ctx, ""))
+			return r.addFinishedStepsToError(r.stoppedError(ctx, ""))
 		}
 		r.warnings = nil
+		r.lockUpgrades = findLockUpgrades(s.Script)
 		if err := r.runStep(ctx, i, s); err != nil {
-			return r.report, r.addFinishedStepsToError(err)
+			return r.addFinishedStepsToError(err)
 		}
 		r.reportWarnings(s)
 		r.doneStatements += int64(s.progressUnits())
@@ -196,14 +218,15 @@ func (c *Conn) Run(ctx context.Context, steps []PreparedStep, progress ops.Progr
 		isLast := i == len(steps)-1
 		if !isLast && lockReleasingCall.Match(s.Step.File().SQL) {
 			if err := r.takeLocksAgain(ctx, s); err != nil {
-				return r.report, r.addFinishedStepsToError(err)
+				return r.addFinishedStepsToError(err)
 			}
 		}
 	}
+	r.stopGuard()
 	if migrates {
 		r.analyseTablesAndRecordObjects(ctx, steps)
 	}
-	return r.report, nil
+	return nil
 }
 
 // progressUnits returns by how much the step advances the progress: the number of its statements, or 1 for a file that

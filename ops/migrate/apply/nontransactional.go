@@ -166,8 +166,9 @@ func (r *run) repeatSetting(ctx context.Context, s script.Statement) error {
 // same transaction. If the file ends the transaction itself, its own statement does that. Its BEGIN then finds an open
 // transaction, which causes only a warning.
 func (r *run) runAtomicGroup(ctx context.Context, stepIndex, firstStatement int, p PreparedStep) (f Failure, err error) {
-	err = r.retryWhileLocked(ctx, p, firstStatement, func() (isUndone bool, err error) {
-		return r.tryAtomicGroup(ctx, stepIndex, firstStatement, p, &f.Statement)
+	order := newLockOrder(p)
+	err = r.retryWhileLocked(ctx, p, firstStatement, order, func() (isUndone bool, err error) {
+		return r.tryAtomicGroup(ctx, stepIndex, firstStatement, p, order, &f.Statement)
 	})
 	hasSession := !r.conn.IsClosed() && r.conn.PgConn().TxStatus() == 'I'
 	f.NothingRemains = err == nil || hasSession
@@ -176,9 +177,15 @@ func (r *run) runAtomicGroup(ctx context.Context, stepIndex, firstStatement int,
 
 // tryAtomicGroup runs the group once, and sets runningStatement to the index of the running statement. isUndone is true if the
 // transaction was certainly rolled back.
-func (r *run) tryAtomicGroup(ctx context.Context, stepIndex, firstStatement int, p PreparedStep, runningStatement *int) (isUndone bool, err error) {
+func (r *run) tryAtomicGroup(
+	ctx context.Context, stepIndex, firstStatement int, p PreparedStep, order *lockOrder, runningStatement *int,
+) (isUndone bool, err error) {
 	end := p.Script.AtomicGroupEnd(firstStatement)
 	if err := r.exec(ctx, "BEGIN"); err != nil {
+		return true, err
+	}
+	if err := r.takeEarlyLocks(ctx, p, firstStatement, order); err != nil {
+		r.rollBack(ctx)
 		return true, err
 	}
 
@@ -187,6 +194,7 @@ func (r *run) tryAtomicGroup(ctx context.Context, stepIndex, firstStatement int,
 		endSQL, bodyEnd = last.Text, end-1
 	}
 	if *runningStatement, err = r.runStatements(ctx, p, firstStatement, bodyEnd); err != nil {
+		order.rememberFailedStatement(p, *runningStatement)
 		r.rollBack(ctx)
 		return true, err
 	}
@@ -198,7 +206,8 @@ func (r *run) tryAtomicGroup(ctx context.Context, stepIndex, firstStatement int,
 			return true, err
 		}
 	}
-	return false, r.exec(ctx, endSQL)
+	err = r.exec(ctx, endSQL)
+	return isServerError(err), err // a deferred constraint can wait for a lock
 }
 
 // runStatementWithoutTransaction runs a statement that cannot run in a transaction. It never repeats a CONCURRENTLY statement by
@@ -207,7 +216,7 @@ func (r *run) runStatementWithoutTransaction(ctx context.Context, stepIndex, sta
 	s := p.Script.Statements[statementIndex]
 	r.reportStatement(p, statementIndex)
 	lift, restore := r.liftTimeoutsSQL(statementIndex, p)
-	err := r.retryWhileLocked(ctx, p, statementIndex, func() (isUndone bool, err error) {
+	err := r.retryWhileLocked(ctx, p, statementIndex, nil, func() (isUndone bool, err error) {
 		if err := r.exec(ctx, lift); err != nil {
 			return true, err
 		}

@@ -18,7 +18,7 @@ const statementsPerRoundTrip = 100
 // because the application would wait behind their locks during each round trip.
 func (r *run) runStatements(ctx context.Context, p PreparedStep, first, end int) (failedStatement int, err error) {
 	if p.RunInstead != nil {
-		return r.watchStatements(ctx, p, first, end, func() error { return p.RunInstead(ctx, r.conn) })
+		return r.watchStatements(ctx, p, first, end, func(int) error { return p.RunInstead(ctx, r.conn) })
 	}
 
 	for ; first < end && err == nil; first += statementsPerRoundTrip {
@@ -30,28 +30,38 @@ func (r *run) runStatements(ctx context.Context, p PreparedStep, first, end int)
 // runInOneRoundTrip asks for each answer as soon as it exists. After an error, PostgreSQL skips the other statements.
 func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end int) (failedStatement int, err error) {
 	pipeline := r.conn.PgConn().StartPipeline(ctx)
-	for _, s := range p.Script.Statements[first:end] {
-		pipeline.SendQueryParams(s.Text, nil, nil, nil, nil)
+	for n := first; n < end; n++ {
+		for _, table := range r.lockUpgrades[n] {
+			pipeline.SendQueryParams(buildUpgradeSQL(table, r.shortLockWait(), lockTimeout), nil, nil, nil, nil)
+		}
+		pipeline.SendQueryParams(p.Script.Statements[n].Text, nil, nil, nil, nil)
 		pipeline.SendFlushRequest()
 	}
 	pipeline.SendPipelineSync()
 
-	failedStatement, err = r.watchStatements(ctx, p, first, end, func() error {
+	failedStatement, err = r.watchStatements(ctx, p, first, end, func(n int) error {
 		if err := pipeline.Flush(); err != nil { // only the first call has something to send
 			return err
 		}
 
-		result, err := pipeline.GetResults()
-		if rows, hasResult := result.(*pgconn.ResultReader); hasResult {
-			_, err = rows.Close()
+		for range len(r.lockUpgrades[n]) + 1 {
+			result, err := pipeline.GetResults()
+			if rows, hasResult := result.(*pgconn.ResultReader); hasResult {
+				_, err = rows.Close()
+			}
+			if err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	})
 	return failedStatement, cmp.Or(err, pipeline.Close())
 }
 
-// watchStatements calls awaitNext once for each statement, and reports its progress.
-func (r *run) watchStatements(ctx context.Context, p PreparedStep, first, end int, awaitNext func() error) (lastStatement int, _ error) {
+// watchStatements calls await once for each statement, and reports its progress.
+func (r *run) watchStatements(
+	ctx context.Context, p PreparedStep, first, end int, await func(statement int) error,
+) (lastStatement int, _ error) {
 	for n := first; n < end; n++ {
 		r.reportStatement(p, n)
 		reportActivity := func(activity string) {
@@ -60,7 +70,7 @@ func (r *run) watchStatements(ctx context.Context, p PreparedStep, first, end in
 				r.reportProgress(p, n, p.Script.Statements[n].Tag+": "+activity)
 			}
 		}
-		if err := r.runWatched(ctx, awaitNext, reportActivity); err != nil {
+		if err := r.runWatched(ctx, func() error { return await(n) }, reportActivity); err != nil {
 			return n, err
 		}
 		if p.Script.Mode == script.InTransaction { // other files have this point after each commit

@@ -27,8 +27,9 @@ const resetSettingsSQL = "SET SESSION AUTHORIZATION DEFAULT; RESET ROLE; RESET A
 func (r *run) runInTransaction(ctx context.Context, stepIndex int, p PreparedStep) error {
 	var f Failure
 	wasCommitSent := false
-	err := r.retryWhileLocked(ctx, p, 0, func() (isUndone bool, err error) {
-		f, wasCommitSent, err = r.tryTransaction(ctx, stepIndex, p)
+	order := newLockOrder(p)
+	err := r.retryWhileLocked(ctx, p, 0, order, func() (isUndone bool, err error) {
+		f, wasCommitSent, err = r.tryTransaction(ctx, stepIndex, p, order)
 		if err == nil || isCommitUncertain(r, wasCommitSent, err) {
 			return false, err
 		}
@@ -56,19 +57,26 @@ func isCommitUncertain(r *run, wasCommitSent bool, err error) bool {
 }
 
 // tryTransaction runs the transaction once. wasCommitSent is true if COMMIT may have reached the server.
-func (r *run) tryTransaction(ctx context.Context, stepIndex int, p PreparedStep) (f Failure, wasCommitSent bool, err error) {
+func (r *run) tryTransaction(
+	ctx context.Context, stepIndex int, p PreparedStep, order *lockOrder,
+) (f Failure, wasCommitSent bool, err error) {
 	err = r.runWatched(ctx, func() error { return r.beginAndRecordStart(ctx, stepIndex, p, r.tool().StartCheck, r.tool().Start) },
 		func(activity string) { r.reportProgress(p, 0, "migration history: "+activity) })
 	if err != nil {
 		return Failure{InRecord: true}, false, err
 	}
 	ops.MarkCrashPoint(ctx, "begun")
+	if err := r.takeEarlyLocks(ctx, p, 0, order); err != nil {
+		return Failure{Statement: order.failedStatement}, false, err
+	}
+
 	if p.Step.File().IsOfPrisma8 {
 		f.Statement, err = r.runOperations(ctx, p)
 	} else {
 		f.Statement, err = r.runStatements(ctx, p, 0, len(p.Script.Statements))
 	}
 	if err != nil {
+		order.rememberFailedStatement(p, f.Statement)
 		return f, false, err
 	}
 	wasCommitSent, err = r.recordAndCommit(ctx, stepIndex, p)
@@ -144,17 +152,23 @@ func (c *Conn) exec(ctx context.Context, sql string) error {
 // statements in one transaction, so nothing remains if the server answers with an error before any COMMIT.
 func (r *run) runFileAsWritten(ctx context.Context, _ int, p PreparedStep) (f Failure, err error) {
 	r.reportProgress(p, 0, "running the file as written")
-	err = r.retryWhileLocked(ctx, p, 0, func() (isUndone bool, err error) {
-		var tags []string
-		err = r.runWatched(ctx, func() (err error) {
-			tags, err = r.execWithTags(ctx, string(p.Step.File().SQL))
-			return err
-		}, func(activity string) { r.reportProgress(p, 0, activity) })
+	var order *lockOrder
+	if !waitsForSnapshots(p) {
+		order = &lockOrder{isFixed: containsKeyword(p, "begin", "start", "commit", "transaction")}
+	}
+
+	f.NothingRemains = true
+	err = r.retryWhileLocked(ctx, p, 0, order, func() (isUndone bool, err error) {
+		tags, err := r.sendFile(ctx, p, order)
 		if err == nil && r.conn.PgConn().TxStatus() != 'I' {
 			err = errTransactionLeftOpen
 		}
 		if err == nil {
 			return false, nil
+		}
+		if errors.Is(err, errEarlyLockRefused) {
+			r.rollBack(ctx)
+			return true, err
 		}
 		wasConnected := !r.conn.IsClosed()
 		r.rollBack(ctx)
@@ -166,6 +180,28 @@ func (r *run) runFileAsWritten(ctx context.Context, _ int, p PreparedStep) (f Fa
 		return isUndone, err
 	})
 	return f, err
+}
+
+// sendFile sends a file in one message. If it needs early locks, a transaction of dbbot surrounds it.
+func (r *run) sendFile(ctx context.Context, p PreparedStep, order *lockOrder) (tags []string, err error) {
+	hasEarlyLocks := order != nil && len(order.early) > 0
+	if hasEarlyLocks {
+		if err := r.exec(ctx, "BEGIN"); err != nil {
+			return nil, err
+		}
+		if err := r.takeEarlyLocks(ctx, p, 0, order); err != nil {
+			return nil, err
+		}
+	}
+
+	err = r.runWatched(ctx, func() (err error) {
+		tags, err = r.execWithTags(ctx, string(p.Step.File().SQL))
+		return err
+	}, func(activity string) { r.reportProgress(p, 0, activity) })
+	if err == nil && hasEarlyLocks {
+		err = r.exec(ctx, "COMMIT")
+	}
+	return tags, err
 }
 
 // errTransactionLeftOpen means that the file began a transaction and did not commit it. dbbot rolls it back.

@@ -142,7 +142,7 @@ var rules = []rule{
 	newTableRule("lock-held", Warning, checkWorkWhileLocked,
 		"The earlier lock is held until the transaction ends, so other sessions wait for that table."),
 	newFileRule("several-tables-locked", Note, checkManyTablesLocked,
-		"Code that locks them in another order can cause a deadlock. One of the two then fails."),
+		"Code that locks them in another order can cause a deadlock. dbbot gives way before that, and tries again."),
 	newStatementRule("own-timeout", Warning, checkTimeoutSetInFile,
 		"While that statement waits for its lock, new queries of the table wait behind it."),
 	newStatementRule("own-transaction", Note, checkTransactionInFile,

@@ -1,0 +1,71 @@
+-- Cancels the statement of a migration that waits for a lock while other sessions wait for the migration.
+-- It runs in the server, so that it reacts within milliseconds at any distance. It ends when dbbot cancels it.
+DO $$
+DECLARE
+  migration constant int := current_setting('dbbot.migration_pid');
+  wait_limit constant interval := current_setting('dbbot.wait_limit');
+  adds_up_waits constant boolean := current_setting('dbbot.adds_up_waits');
+  pause constant interval := '2 ms';
+  longest_pause constant interval := '20 ms';
+  looked_at timestamptz;
+  wait record;
+  last_transaction text;
+  last_wait_start timestamptz;
+  last_table_wait interval := '0';
+  earlier_table_waits interval := '0';
+BEGIN
+  PERFORM pg_cancel_backend(NULL); -- fails without the right to call the function
+  RAISE INFO 'ready';
+
+  LOOP
+    looked_at := clock_timestamp();
+
+    -- The wait event is always current, and reading it is cheaper than reading pg_locks.
+    IF (SELECT wait_event_type FROM pg_stat_get_activity(migration)) = 'Lock' THEN
+      WITH RECURSIVE locks AS MATERIALIZED (
+        SELECT *, (locktype, database, relation, page, tuple, virtualxid, transactionid, classid, objid)::text AS target
+        FROM pg_locks WHERE pid = migration OR NOT granted
+      ), blocked AS ( -- without sessions that only queue behind the migration: PostgreSQL lets those pass if necessary
+        SELECT pid FROM locks
+        WHERE NOT granted AND target IN (SELECT target FROM locks WHERE granted)
+          AND migration = ANY (pg_blocking_pids(pid))
+      ), blockers (pid) AS (
+        SELECT unnest(pg_blocking_pids(migration))
+        UNION SELECT unnest(pg_blocking_pids(pid)) FROM blockers
+      )
+      SELECT locktype, relation, mode, virtualtransaction, waitstart, clock_timestamp() - waitstart AS duration,
+        EXISTS (SELECT FROM blockers JOIN blocked USING (pid)) AS is_circular
+      INTO wait FROM locks WHERE pid = migration AND NOT granted AND EXISTS (SELECT FROM blocked);
+
+      IF wait.waitstart IS NOT NULL THEN
+        IF wait.virtualtransaction IS DISTINCT FROM last_transaction OR NOT adds_up_waits THEN
+          earlier_table_waits := '0';
+        ELSIF wait.waitstart <> last_wait_start THEN
+          earlier_table_waits := earlier_table_waits + last_table_wait;
+        END IF;
+        last_transaction := wait.virtualtransaction;
+        last_wait_start := wait.waitstart;
+        last_table_wait := CASE wait.locktype WHEN 'relation' THEN wait.duration ELSE '0' END;
+      END IF;
+
+      IF wait.is_circular OR earlier_table_waits + wait.duration >= wait_limit THEN
+        PERFORM pg_stat_clear_snapshot();
+        RAISE INFO 'conflict' USING DETAIL = json_build_object(
+          'IsCircular', wait.is_circular, 'IsOnRow', wait.locktype IN ('transactionid', 'tuple'),
+          'Relation', CASE wait.locktype WHEN 'relation' THEN wait.relation::bigint END, 'Mode', wait.mode,
+          'Blocker', (
+            SELECT to_json(session) FROM (
+              SELECT pid AS "PID", application_name AS "Application", usename AS "Role", host(client_addr) AS "Client",
+                xact_start AS "ConnectedAt", backend_start AS "SessionStart", query_start AS "QueryStart",
+                state AS "State"
+              FROM pg_stat_activity
+              WHERE NOT wait.is_circular AND pid IN (SELECT unnest(pg_blocking_pids(migration)))
+              ORDER BY xact_start NULLS LAST LIMIT 1) session));
+        PERFORM pg_cancel_backend(migration);
+      END IF;
+    END IF;
+
+    -- It pauses longer after a slow look, because reading pg_locks delays other sessions.
+    PERFORM pg_sleep(extract(epoch FROM least(pause + 3 * (clock_timestamp() - looked_at), longest_pause)));
+  END LOOP;
+END $$
