@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
@@ -145,6 +146,11 @@ func (s Service) RunSteps(
 		return apply.Report{}, err
 	}
 	defer c.Close()
+
+	steps = ops.Map(steps, func(s apply.PreparedStep) apply.PreparedStep {
+		s.LockUpgrades = locking.FindUpgrades(s.Script)
+		return s
+	})
 	return c.Run(ctx, steps, progress)
 }
 

@@ -119,6 +119,8 @@ type PreparedStep struct {
 	Script script.Script
 	// IndexesToRemove has the names of invalid indexes that earlier attempts left. They are dropped before a statement builds them again.
 	IndexesToRemove []string
+	// LockUpgrades has, by the index of a statement, the tables whose lock it strengthens. See lock_upgrade.go.
+	LockUpgrades map[int][]string
 	// RunInstead replaces the one statement of a step that is more than SQL. It runs in the transaction that records the request, and
 	// again at each attempt. It is nil for other steps.
 	RunInstead func(ctx context.Context, tx *pgx.Conn) error
@@ -156,10 +158,9 @@ type run struct {
 	blocker         *Blocker  // the last observed blocker of the current statement; nil if there was none
 	reportedBlocker *Blocker  // the last argument of Options.ReportBlocker
 
-	deadlockTimeout time.Duration    // the server's setting
-	guard           *guard           // nil if none runs
-	isUnguarded     bool             // a guard could not start
-	lockUpgrades    map[int][]string // of the current step; see findLockUpgrades
+	deadlockTimeout time.Duration // the server's setting
+	guard           *guard        // nil if none runs
+	isUnguarded     bool          // a guard could not start
 }
 
 // Run applies the steps in order and stops at the first that fails. Call Lock before. Run returns an *ops.Error, which
@@ -205,7 +206,6 @@ func (r *run) runSteps(ctx context.Context, steps []PreparedStep) error {
 			return r.addFinishedStepsToError(r.stoppedError(ctx, ""))
 		}
 		r.warnings = nil
-		r.lockUpgrades = findLockUpgrades(s.Script)
 		if err := r.runStep(ctx, i, s); err != nil {
 			return r.addFinishedStepsToError(err)
 		}

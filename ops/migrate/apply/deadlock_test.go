@@ -2,7 +2,6 @@ package apply
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -38,13 +37,14 @@ func TestMigrationGivesWayAndThenBeginsWithRefusedLock(t *testing.T) {
 	const gaveWay = "20260101000001_change took 2 attempts, because dbbot gave way to other sessions."
 	for sql, want := range map[string]string{
 		alterAThenB: gaveWay + " Locked first: b.",
-		"ALTER TABLE a ADD x int; DELETE FROM b WHERE id < 5;":                    gaveWay + " Locked first: rows of b.",
+		"ALTER TABLE a ADD x int; DELETE FROM b WHERE id < 5;": gaveWay + " Locked first: rows of b.",
+
 		"ALTER TABLE a ADD x int; DELETE FROM b WHERE id < 5 AND random() < 2;":   gaveWay,
 		"BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK a; LOCK b; COMMIT;":             gaveWay + " Locked first: b.",
 		"BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK a; UPDATE b SET n = 1; COMMIT;": gaveWay,
 
 		// The early query fails, since it needs the new column.
-		"ALTER TABLE a ADD x int; DELETE FROM b USING a WHERE x IS NULL;": strings.Replace(gaveWay, "2 att", "3 att", 1),
+		"ALTER TABLE a ADD x int; DELETE FROM b USING a WHERE x IS NULL;": strings.Replace(gaveWay, " 2 ", " 3 ", 1),
 	} {
 		adminURL, ownerURL := newLockedTables(t, "")
 		ended := holdUntilAwaited(t, adminURL, "SELECT FROM b FOR UPDATE", "SELECT FROM a")
@@ -114,7 +114,7 @@ func TestMigrationWithOneConnectionWaitsBriefly(t *testing.T) {
 }
 
 // PostgreSQL ends the migration at once, because the other session has read the table and waits to write it. The
-// block hides the stronger lock from findLockUpgrades.
+// block hides the stronger lock from the linter.
 func TestMigrationIsRetriedAfterDeadlockAndReportsIt(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -162,7 +162,8 @@ func TestReportCountsDeadlocksOfOtherSessionsDuringRun(t *testing.T) {
 
 	causeDeadlock("1")
 	ctx := onFirstCrashPoint(t.Context(), "begun", func() { causeDeadlock("2") })
-	report, err := runMigrationsWithContext(ctx, t, url, 1, writeOneFile(t, migrate.GolangMigrate, "TABLE c"), planAllUp)
+	folder := writeOneFile(t, migrate.GolangMigrate, "TABLE c")
+	report, err := runMigrationsWithContext(ctx, t, url, 1, folder, planAllUp)
 	if err != nil || report.Deadlocks != 1 {
 		t.Errorf("got %v and %d deadlocks, want one deadlock", err, report.Deadlocks)
 	}
@@ -192,13 +193,25 @@ func TestGuardAddsUpWaitsForTables(t *testing.T) {
 	testkit.FailOnError(t, cmp.Or(<-firstEnded, <-secondEnded))
 }
 
+func TestGuardEndsWithSessionOfMigration(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	c := openConn(t, clustertest.NewDatabase(t), migrate.GolangMigrate, 1)
+	g := startGuard(t.Context(), c.sessionOptions, guardRules{migrationPID: c.backendPID})
+	defer g.stop()
+
+	c.Close()
+	clustertest.WaitUntil(t, "the guard has ended", func() bool { return g.ended.Err() != nil })
+}
+
 func TestRowsAreLockedEarlyOnlyIfTheyAreTheSame(t *testing.T) {
 	const joined = "UPDATE b SET n = a.n FROM a WHERE a.id = b.id"
 	for sql, want := range map[string]string{
 		"LOCK a; UPDATE b SET n = f()":                  "SELECT NULL FROM b FOR NO KEY UPDATE OF b",
 		`LOCK a; DELETE FROM ONLY s."B" x WHERE id < 5`: `SELECT NULL FROM ONLY s."B" x WHERE id < 5 FOR UPDATE OF x`,
-		"UPDATE a SET n = 1;" + joined:                  "SELECT NULL FROM b, a WHERE a.id = b.id FOR NO KEY UPDATE OF b",
-		"SET lock_timeout = 1; DELETE FROM b":           "SELECT NULL FROM b FOR UPDATE OF b",
+
+		"UPDATE a SET n = 1;" + joined:        "SELECT NULL FROM b, a WHERE a.id = b.id FOR NO KEY UPDATE OF b",
+		"SET lock_timeout = 1; DELETE FROM b": "SELECT NULL FROM b FOR UPDATE OF b",
 
 		"UPDATE a SET id = 1;" + joined:                                "",
 		"DELETE FROM a;" + joined:                                      "",
@@ -213,24 +226,6 @@ func TestRowsAreLockedEarlyOnlyIfTheyAreTheSame(t *testing.T) {
 		statements := script.Parse([]byte(sql)).Statements
 		got := buildRowLock(statements[:1], statements[1]).sql
 		if !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%s: got %q, want %q", sql, got, want)
-		}
-	}
-}
-
-func TestLockUpgradeIsFoundOnlyFromBlockedWritesToBlockedReads(t *testing.T) {
-	for sql, want := range map[string][]string{
-		"CREATE INDEX ON a (n); ALTER TABLE a ADD x int; ALTER TABLE a ADD y int":      {"a"},
-		`ALTER TABLE a ADD FOREIGN KEY (n) REFERENCES s."B"; ALTER TABLE s."B" DROP n`: {`s."B"`},
-
-		"ALTER TABLE a ADD x int; CREATE INDEX ON a (n); ALTER TABLE a ADD y int": nil,
-		"CREATE INDEX ON a (n); ALTER TABLE b ADD x int":                          nil,
-		"CREATE INDEX ON a (n); ALTER TABLE a VALIDATE CONSTRAINT c":              nil,
-		"CREATE INDEX ON a (n); DROP POLICY IF EXISTS p ON a":                     nil,
-		"CREATE INDEX ON a (n); COMMIT; ALTER TABLE a ADD x int":                  nil,
-	} {
-		upgrades := findLockUpgrades(script.Parse([]byte(sql)))
-		if got := slices.Concat(slices.Collect(maps.Values(upgrades))...); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}
 	}

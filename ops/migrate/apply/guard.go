@@ -60,7 +60,7 @@ func startGuard(ctx context.Context, options connect.Options, rules guardRules) 
 		defer markEnded()
 		defer connect.Close(conn)
 		if _, err := conn.PgConn().Exec(runCtx, rules.settingsSQL()).ReadAll(); err == nil {
-			_ = conn.PgConn().Exec(runCtx, guardSQL).Close() // it only ends with an error
+			_ = conn.PgConn().Exec(runCtx, guardSQL).Close() // the cancellation is an error too
 		}
 	}()
 

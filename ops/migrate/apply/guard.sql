@@ -1,5 +1,6 @@
 -- Cancels the statement of a migration that waits for a lock while other sessions wait for the migration.
--- It runs in the server, so that it reacts within milliseconds at any distance. It ends when dbbot cancels it.
+-- It runs in the server, so that it reacts within milliseconds at any distance. It ends when dbbot cancels it,
+-- or when the session of the migration is gone.
 DO $$
 DECLARE
   migration constant int := current_setting('dbbot.migration_pid');
@@ -8,6 +9,7 @@ DECLARE
   pause constant interval := '2 ms';
   longest_pause constant interval := '20 ms';
   looked_at timestamptz;
+  refreshed_at timestamptz := clock_timestamp();
   wait record;
   last_transaction text;
   last_wait_start timestamptz;
@@ -19,6 +21,11 @@ BEGIN
 
   LOOP
     looked_at := clock_timestamp();
+    IF looked_at > refreshed_at + interval '1 s' THEN
+      PERFORM pg_stat_clear_snapshot();
+      EXIT WHEN NOT EXISTS (SELECT FROM pg_stat_get_activity(migration));
+      refreshed_at := looked_at;
+    END IF;
 
     -- The wait event is always current, and reading it is cheaper than reading pg_locks.
     IF (SELECT wait_event_type FROM pg_stat_get_activity(migration)) = 'Lock' THEN

@@ -5,10 +5,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint/locking"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
-	"github.com/dbbot/dbbot/ops/sql/script"
-	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Suppose that a transaction blocks the writes of a table, and then waits to block its reads too. If a session that has
@@ -40,39 +36,6 @@ BEGIN
       'IsCircular', true, 'Relation', target::pg_catalog.oid::bigint, 'Mode', 'AccessExclusiveLock');
   END IF;
 END`
-
-// unnamedSchema stands for the schema of a name that has none, which only the server can resolve.
-const unnamedSchema = "\x00"
-
-// findLockUpgrades returns, by the index of a statement, the quoted names of the tables whose lock it strengthens from
-// blocking writes to blocking reads.
-func findLockUpgrades(s script.Script) map[int][]string {
-	upgrades, modes := map[int][]string{}, map[string]string{}
-	facts := schema.Facts{SearchPath: []string{unnamedSchema}}
-	for n, statement := range s.Statements {
-		if s.Mode == script.OneByOne || statement.EndsTransaction() {
-			clear(modes)
-		}
-		if statement.Node.GetDropStmt().GetMissingOk() { // it may take no lock
-			continue
-		}
-
-		for _, lock := range locking.Predict(statement, facts) {
-			schemaName, name := schema.SplitKey(lock.Relation)
-			if schemaName == unnamedSchema {
-				schemaName = ""
-			}
-
-			held := locking.Lock{Mode: modes[name]}
-			blocksOnlyWrites := held.BlockedAccess() != "" && held.Mode != locking.AccessExclusive
-			if blocksOnlyWrites && lock.Mode == locking.AccessExclusive {
-				upgrades[n] = append(upgrades[n], sqltree.TableSQL(schemaName, name))
-			}
-			modes[name] = locking.StrongerMode(held.Mode, lock.Mode)
-		}
-	}
-	return upgrades
-}
 
 func buildUpgradeSQL(table string, wait, longTransaction time.Duration) string {
 	body := fmt.Sprintf(upgradeBody,

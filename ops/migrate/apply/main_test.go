@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -95,7 +96,12 @@ func planSteps(tb testing.TB, c *Conn, f migrate.Folder, want func(migrate.Statu
 	if err != nil {
 		tb.Fatal(formatErrorChain(err))
 	}
-	return ParseSteps(steps)
+
+	prepared := ParseSteps(steps)
+	for i := range prepared {
+		prepared[i].LockUpgrades = locking.FindUpgrades(prepared[i].Script)
+	}
+	return prepared
 }
 
 func planAllUp(v migrate.Status) ([]migrate.Step, error) { return v.PlanUp(0, "") }

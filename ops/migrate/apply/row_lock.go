@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	pg_query "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/review/lint/schema"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
@@ -77,12 +77,9 @@ func mayChangeResult(s script.Statement, query *pg_query.Node) bool {
 		return true
 	}
 
-	queried := schema.NamesInStatements(query)
-	isQueried := func(table schema.RelationName) bool {
-		hasSameName := func(other schema.RelationName) bool { return other.Name == table.Name }
-		return table.Name != "" && slices.ContainsFunc(queried, hasSameName)
-	}
-	if !slices.ContainsFunc(schema.NamesInStatements(s.Node), isQueried) {
+	queried := listTableNames(query)
+	isQueried := func(table string) bool { return slices.Contains(queried, table) }
+	if !slices.ContainsFunc(listTableNames(s.Node), isQueried) {
 		return false
 	}
 
@@ -97,4 +94,13 @@ func mayChangeResult(s script.Statement, query *pg_query.Node) bool {
 		sqltree.HasAlterCommand(s.Node, pg_query.AlterTableType_AT_DropColumn)
 	keepsRows := s.Node.GetIndexStmt() != nil || s.Node.GetAlterTableStmt() != nil && !changesValues
 	return !keepsRows
+}
+
+func listTableNames(statement *pg_query.Node) (names []string) {
+	sqltree.WalkMessages(statement.ProtoReflect(), func(m protoreflect.Message) {
+		if table, isTable := m.Interface().(*pg_query.RangeVar); isTable {
+			names = append(names, table.GetRelname())
+		}
+	})
+	return names
 }

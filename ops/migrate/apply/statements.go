@@ -31,7 +31,7 @@ func (r *run) runStatements(ctx context.Context, p PreparedStep, first, end int)
 func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end int) (failedStatement int, err error) {
 	pipeline := r.conn.PgConn().StartPipeline(ctx)
 	for n := first; n < end; n++ {
-		for _, table := range r.lockUpgrades[n] {
+		for _, table := range p.LockUpgrades[n] {
 			pipeline.SendQueryParams(buildUpgradeSQL(table, r.shortLockWait(), lockTimeout), nil, nil, nil, nil)
 		}
 		pipeline.SendQueryParams(p.Script.Statements[n].Text, nil, nil, nil, nil)
@@ -44,7 +44,7 @@ func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end 
 			return err
 		}
 
-		for range len(r.lockUpgrades[n]) + 1 {
+		for range len(p.LockUpgrades[n]) + 1 {
 			result, err := pipeline.GetResults()
 			if rows, hasResult := result.(*pgconn.ResultReader); hasResult {
 				_, err = rows.Close()

@@ -96,7 +96,9 @@ var trafficCases = map[string]struct {
 
 	"three tables": {sql: alterAThenB + "ALTER TABLE c ADD x int;", application: writeEach("c", "b", "a")},
 	"foreign key":  {sql: "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES b;", application: writeEach("b", "a")},
-	"partitions":   {sql: "ALTER TABLE a ADD x int; ALTER TABLE parts ADD x int;", application: writeEach("parts", "a")},
+	"partitions": {
+		sql: "ALTER TABLE a ADD x int; ALTER TABLE parts ADD x int;", application: writeEach("parts", "a"),
+	},
 	"partitions by name": {
 		sql: "ALTER TABLE parts ADD x int;", application: writeEach("part1", "part0"),
 	},
@@ -116,7 +118,8 @@ var trafficCases = map[string]struct {
 	},
 	"file that is not parsed": {sql: unparsableSQLMarker, application: writeEach("orders", "a")},
 	"work between the locks": {
-		sql: "ALTER TABLE a ADD x int; SELECT pg_sleep(0.7); ALTER TABLE b ADD x int;", application: writeEach("b", "a"),
+		sql:         "ALTER TABLE a ADD x int; SELECT pg_sleep(0.7); ALTER TABLE b ADD x int;",
+		application: writeEach("b", "a"),
 	},
 
 	"rows, then a table":     {sql: "UPDATE a SET n = 0; ALTER TABLE b ADD x int;", application: writeEach("b", "a")},
