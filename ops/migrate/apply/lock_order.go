@@ -33,11 +33,12 @@ type earlyLock struct {
 }
 
 func newLockOrder(p PreparedStep) *lockOrder {
-	setsMode := func(s script.Statement) bool {
-		beginsWithMode := sqltree.BeginsTransaction(s.Node) && len(s.Node.GetTransactionStmt().GetOptions()) > 0
-		return beginsWithMode || s.SetsTransactionMode()
-	}
-	return &lockOrder{setsIsolation: slices.ContainsFunc(p.Script.Statements, setsMode)}
+	return &lockOrder{setsIsolation: slices.ContainsFunc(p.Script.Statements, setsIsolation)}
+}
+
+func setsIsolation(s script.Statement) bool {
+	beginsWithMode := sqltree.BeginsTransaction(s.Node) && len(s.Node.GetTransactionStmt().GetOptions()) > 0
+	return beginsWithMode || s.SetsTransactionMode()
 }
 
 func (o *lockOrder) listNames() []string {

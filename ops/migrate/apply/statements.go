@@ -29,10 +29,11 @@ func (r *run) runStatements(ctx context.Context, p PreparedStep, first, end int)
 
 // runInOneRoundTrip asks for each answer as soon as it exists. After an error, PostgreSQL skips the other statements.
 func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end int) (failedStatement int, err error) {
+	precautions := r.planPrecautions(p, first, end)
 	pipeline := r.conn.PgConn().StartPipeline(ctx)
 	for n := first; n < end; n++ {
-		for _, table := range p.LockUpgrades[n] {
-			pipeline.SendQueryParams(buildUpgradeSQL(table, r.shortLockWait(), lockTimeout), nil, nil, nil, nil)
+		for _, sql := range precautions[n] {
+			pipeline.SendQueryParams(sql, nil, nil, nil, nil)
 		}
 		pipeline.SendQueryParams(p.Script.Statements[n].Text, nil, nil, nil, nil)
 		pipeline.SendFlushRequest()
@@ -44,7 +45,7 @@ func (r *run) runInOneRoundTrip(ctx context.Context, p PreparedStep, first, end 
 			return err
 		}
 
-		for range len(p.LockUpgrades[n]) + 1 {
+		for range len(precautions[n]) + 1 {
 			result, err := pipeline.GetResults()
 			if rows, hasResult := result.(*pgconn.ResultReader); hasResult {
 				_, err = rows.Close()

@@ -117,8 +117,8 @@ var trafficCases = map[string]struct {
 		application: writeEach("b", "a"),
 	},
 	"file that is not parsed": {sql: unparsableSQLMarker, application: writeEach("orders", "a")},
-	"work between the locks": {
-		sql:         "ALTER TABLE a ADD x int; SELECT pg_sleep(0.7); ALTER TABLE b ADD x int;",
+	"work as long as deadlock_timeout": {
+		sql:         "ALTER TABLE a ADD x int; SELECT pg_sleep(1); ALTER TABLE b ADD x int;",
 		application: writeEach("b", "a"),
 	},
 
