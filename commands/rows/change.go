@@ -96,6 +96,7 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	view := plan.outcomeView(request, &result)
 	otherBackups.AddToResult(ctx, &view)
 	migrations.AddServerWarnings(&view, report.Warnings)
+	migrations.AddDeadlocks(&view, report.Deadlocks)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect
 		view.Short.Title = "Ran " + statement.Tag + ", with a warning"
 	}
