@@ -53,7 +53,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -64,56 +63,11 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/statedb"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/singleflight"
 )
-
-// Commands finds commands; parse.CommandSet implements it.
-type Commands interface {
-	// ParseLine parses a line that somebody typed.
-	ParseLine(line string) (command.BoundCall, error)
-	// Bind finds the command of a call that is data already.
-	Bind(call ops.CommandCall) (command.BoundCall, error)
-}
-
-// Options configure a Bot. AnswerTerminalQuestion needs only Commands and Log.
-type Options struct {
-	Commands    Commands
-	Policy      policy.Policy
-	Team        func() string // id of the only workspace that dbbot serves; empty until Slack has named it
-	Responder   chat.Responder
-	Messenger   chat.Messenger
-	Directory   chat.Directory
-	Coordinator Coordinator
-	// StateDB returns the state database, which every Change needs. Its error is an *ops.Error that says what to configure or that the
-	// database does not answer. StateDB is nil at a terminal, which changes nothing.
-	StateDB func() (StateDB, error)
-	// ChannelOf returns the channel of a database, for messages that cannot be posted where the user asked. It returns "" for a private
-	// database without a channel of its own. For an empty name, it returns the default channel.
-	ChannelOf func(database string) string
-	// CommandsIn returns the commands for people in a channel, whose questions may have a default database. If it is
-	// nil, people get Commands.
-	CommandsIn func(channel string) Commands
-	// HandleNewRequest is called after a request was stored; nil if nothing depends on that.
-	HandleNewRequest func(approval.Request)
-	// AcceptBackupChange stores an approver's answer to an alarm about backups.
-	AcceptBackupChange func(context.Context, service.IntendedChange) error
-	// FindPersonByEmail returns the zero id if nobody has the address. nil if dbbot looks nobody up by address.
-	FindPersonByEmail func(ctx context.Context, email string) (ops.PersonID, error)
-	// Now is the clock for the hours and days of the policy; nil means this machine's clock.
-	Now       func() time.Time
-	Operator  string       // the member id of the person who runs dbbot, or ""
-	Databases []ops.Target // all databases of the configuration
-	// AlertGroups returns the policy's groups to mention if something is wrong with a database. For an empty name, it returns the groups
-	// for problems of dbbot itself.
-	AlertGroups func(database string) []string
-	Log         *slog.Logger
-	Registry    prometheus.Registerer
-}
 
 // Bot answers questions, turns Changes into requests, and runs approved requests.
 type Bot struct {
