@@ -115,7 +115,7 @@ func (i *incidentPress) mayReleaseBackupAlone(database string) bool {
 // backupStoreTimeout is for the few small files that record an answer.
 const backupStoreTimeout = 30 * time.Second
 
-// acceptBackupChange runs after the ack, because a store can be slow. If it fails, the next check opens the alarm again.
+// acceptBackupChange runs after the ack, because a store can be slow. If it fails, the alarm opens again.
 func (i *incidentPress) acceptBackupChange(ctx context.Context) {
 	storeCtx, cancel := context.WithTimeout(ctx, backupStoreTimeout)
 	defer cancel()

@@ -33,8 +33,8 @@ func (bc *backupCheck) observeUnusualBackups() {
 func describeLosses(p problem.Problem, kept []backup.Backup) problem.Problem {
 	var sentences []string
 	for _, b := range kept {
-		const format = "%s dbbot keeps the backup from %s, which has that data."
-		sentences = append(sentences, fmt.Sprintf(format, describeLostTables(b), ops.Time(b.Started).Verbatim()))
+		keeping := "dbbot keeps the backup from " + ops.Time(b.Started).Verbatim() + ", which has that data."
+		sentences = append(sentences, describeLostTables(b), keeping)
 
 		for _, table := range b.ListOpenLosses() {
 			p.LostTables = append(p.LostTables, table.Name)
@@ -77,8 +77,8 @@ func describeAnomalies(database string, stored []backup.Backup) string {
 		return ""
 	}
 
-	const format = "The latest backup of %s is unusual. %s Until backups are normal again, none is deleted automatically."
-	return fmt.Sprintf(format, database, strings.Join(anomalies, " "))
+	const pause = "Until backups are normal again, none is deleted automatically."
+	return fmt.Sprintf("The latest backup of %s is unusual. %s %s", database, strings.Join(anomalies, " "), pause)
 }
 
 // suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 )
 
-// KeepCommand protects a backup from the retention rules. With a table, it protects those from before the table shrinks.
+// KeepCommand protects a backup from the retention rules. With a table, it lets dbbot watch that table again.
 func KeepCommand(t Tools) command.Command {
 	return newStoredBackupCommand(t, command.BackupKeepInfo, func(watchedTable string) storedBackupChange {
 		if watchedTable != "" {

@@ -46,6 +46,7 @@ func (t Tools) hasAllRowsOfCopy(ctx context.Context, database string, source cop
 		return false
 	}
 
-	difference, isCompared := ops.Find(preview.Differences, func(d tablerows.TableDifference) bool { return !d.IsRelated })
+	isSelected := func(d tablerows.TableDifference) bool { return !d.IsRelated }
+	difference, isCompared := ops.Find(preview.Differences, isSelected)
 	return isCompared && difference.SkipReason == "" && difference.MissingRows == 0
 }

@@ -120,7 +120,7 @@ func (c comparison) omitPossiblePartitions(lost []LostTable) []LostTable {
 	for _, t := range c.newest.Contents.Tables {
 		patterns[removeDigits(t.qualifiedName())] = true
 	}
-	return ops.Filter(lost, func(table LostTable) bool { return !table.IsDropped || !patterns[removeDigits(table.Name)] })
+	return ops.Filter(lost, func(t LostTable) bool { return !t.IsDropped || !patterns[removeDigits(t.Name)] })
 }
 
 // listComparableSizes returns the predecessors whose size and duration say what is usual. It returns none if a known

@@ -84,7 +84,8 @@ func retentionExemptionReason(b Backup, now time.Time) string {
 	case b.IsKeptWithoutLimit():
 		return "someone keeps it"
 	case b.KeepReason != nil && !b.KeepReason.HasExpired(now):
-		return "until " + b.KeepReason.Until.UTC().Format(time.DateOnly) + ", because " + ops.RedactedExcerpt(b.KeepReason.Why)
+		day := b.KeepReason.Until.UTC().Format(time.DateOnly)
+		return "until " + day + ", because " + ops.RedactedExcerpt(b.KeepReason.Why)
 	case len(b.ActiveLeases(now)) > 0:
 		return "in use by " + ops.PrintableName(b.ActiveLeases(now)[0].By)
 	case b.By == ByMigration && now.Sub(b.Started) < migrationBackupTTL:
