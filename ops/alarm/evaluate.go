@@ -171,6 +171,7 @@ func (e *evaluator) updateAlarm(open *openAlarm, observation problem.Problem) {
 		if open.GoodSince != nil {
 			e.markIncidentChanged(open.incident.ID) // the message says that the problem has disappeared
 		}
+		e.notifyOfFurtherLoss(open, observation)
 		observation.Since = open.Since
 		open.Problem, open.LastSeenAt, open.GoodSince = observation, e.now, nil
 		return
