@@ -122,7 +122,6 @@ func releaseKeptBackup(w *world) {
 	}
 
 	w.request("backup release " + filepath.Base(filepath.Dir(files[0])))
-	w.decide("approve")
 }
 
 func createBackupKey(w *world) {

@@ -47,7 +47,7 @@ policy:
     read: {allow: [everyone]}
     operate: {allow: [engineers]}
     change: {allow: [engineers], approve: {by: [leads], count: 1}}
-    destroy: {allow: [engineers], approve: {by: [leads], count: 1}}
+    destroy: {allow: [engineers]}
 status: {restart_watch: 1s}
 state: {url: "${STATE_URL}"}
 http: {listen: "127.0.0.1:0", agents: "http://localhost/"}
