@@ -117,16 +117,16 @@ func TestStatusListAlarmWeeklyMessageMetricAndHeartbeatAgreeOnBackups(t *testing
 	}
 }
 
-func (tt backupHealthCase) buildRules() *command.BackupRules {
+func (bhc backupHealthCase) buildRules() *command.BackupRules {
 	rules := commandtest.OrdersBackupRules()
 	rules.Schedule = ""
-	rules.HasKey = !tt.lacksKey
-	rules.VerifyPolicy = tt.verify
+	rules.HasKey = !bhc.lacksKey
+	rules.VerifyPolicy = bhc.verify
 	return rules
 }
 
-func (tt backupHealthCase) listBackups() (stored []backup.Backup) {
-	for daysAgo, verification := range tt.nights {
+func (bhc backupHealthCase) listBackups() (stored []backup.Backup) {
+	for daysAgo, verification := range bhc.nights {
 		if verification != nil {
 			stored = append(stored, commandtest.BackupDaysAgo(daysAgo, verification))
 		}
@@ -134,75 +134,75 @@ func (tt backupHealthCase) listBackups() (stored []backup.Backup) {
 	return stored
 }
 
-func (tt backupHealthCase) checkAnswers(t *testing.T) {
-	contents := service.StoreContents{Backups: tt.listBackups(), ReadAt: commandtest.BackupsReadAt}
+func (bhc backupHealthCase) checkAnswers(t *testing.T) {
+	contents := service.StoreContents{Backups: bhc.listBackups(), ReadAt: commandtest.BackupsReadAt}
 	tools := commandtest.StatusTools(t)
 	tools.Targets = []ops.Target{commandtest.Orders}
 	tools.Reader = commandtest.FakeStatus{"orders": commandtest.HealthyStatus(commandtest.Orders)}
-	tools.Databases = map[string]command.Database{"orders": {Backups: tt.buildRules()}}
+	tools.Databases = map[string]command.Database{"orders": {Backups: bhc.buildRules()}}
 	tools.BackupReader = commandtest.FakeBackupStore{Contents: contents}
 
 	for _, question := range []string{"status orders", "backup list orders"} {
 		view := commandtest.Ask(t, tools, commandtest.Ana, question)
 		text := view.FirstAnswer().FormatText()
-		if view.Severity != tt.severity || view.FirstAnswer().Severity != tt.severity {
-			t.Errorf("%s: want %s, got %s in the details of\n%s", question, tt.severity, view.Severity, text)
+		if view.Severity != bhc.severity || view.FirstAnswer().Severity != bhc.severity {
+			t.Errorf("%s: want %s, got %s in the details of\n%s", question, bhc.severity, view.Severity, text)
 		}
-		if !strings.Contains(text, tt.words) {
-			t.Errorf("%s: want %q in\n%s", question, tt.words, text)
+		if !strings.Contains(text, bhc.words) {
+			t.Errorf("%s: want %q in\n%s", question, bhc.words, text)
 		}
 	}
 }
 
-func (tt backupHealthCase) checkBackgroundWork(t *testing.T) {
+func (bhc backupHealthCase) checkBackgroundWork(t *testing.T) {
 	mondays, err := backup.ParseSchedule("0 9 * * 1", time.UTC)
 	testkit.FailOnError(t, err)
 	n := newSchedulerFixture(t, func(d *BackupSettings) {
 		d.Schedule = nil
 		d.DigestSchedule = &mondays
 		d.OnlyFailures = true
-		d.Rules = *tt.buildRules()
+		d.Rules = *bhc.buildRules()
 	})
 	n.Heartbeat = newWorkingHeartbeat()
 
 	const runsSince = 48 * time.Hour
 	n.now = commandtest.BackupsReadAt.Add(-runsSince)
 	n.advanceAndTick(t, 0)
-	n.storedBackups = tt.listBackups()
+	n.storedBackups = bhc.listBackups()
 	messages := n.advanceAndTick(t, runsSince)
 
-	tt.checkWeeklyMessage(t, messages)
+	bhc.checkWeeklyMessage(t, messages)
 
 	kinds := ops.Map(n.alarms.OpenAlarms("orders"), func(a alarm.Alarm) problem.Kind { return a.Kind })
-	if !slices.Equal(kinds, tt.alarms) {
-		t.Errorf("alarms = %v, want %v", kinds, tt.alarms)
+	if !slices.Equal(kinds, bhc.alarms) {
+		t.Errorf("alarms = %v, want %v", kinds, bhc.alarms)
 	}
-	if isPosted := strings.Contains(messages, "Detected"); isPosted != (len(tt.alarms) > 0) {
-		t.Errorf("want the alarms %v in the channel, got\n%s", tt.alarms, messages)
+	if isPosted := strings.Contains(messages, "Detected"); isPosted != (len(bhc.alarms) > 0) {
+		t.Errorf("want the alarms %v in the channel, got\n%s", bhc.alarms, messages)
 	}
 
 	var wantMetric int64
-	if tt.verifiedNight != noNight {
-		wantMetric = commandtest.BackupDaysAgo(tt.verifiedNight, nil).Started.Unix()
+	if bhc.verifiedNight != noNight {
+		wantMetric = commandtest.BackupDaysAgo(bhc.verifiedNight, nil).Started.Unix()
 	}
 	if got := int64(testutil.ToFloat64(n.gauges.backupVerifiedAt.WithLabelValues("orders"))); got != wantMetric {
 		t.Errorf("metric = %d, want %d", got, wantMetric)
 	}
 
-	if count := n.countHeartbeats(t); (count == 0) != tt.stopsBeat {
-		t.Errorf("%d heartbeats, want them to stop: %t", count, tt.stopsBeat)
+	if count := n.countHeartbeats(t); (count == 0) != bhc.stopsBeat {
+		t.Errorf("%d heartbeats, want them to stop: %t", count, bhc.stopsBeat)
 	}
 }
 
-func (tt backupHealthCase) checkWeeklyMessage(t *testing.T, messages string) {
+func (bhc backupHealthCase) checkWeeklyMessage(t *testing.T, messages string) {
 	title := "1 thing to do: "
-	if tt.severity == ops.OK {
+	if bhc.severity == ops.OK {
 		title = "nothing to do: "
 	}
 
 	_, weekly, _ := strings.Cut(messages, "Last week: ")
 	weekly, _, _ = strings.Cut(weekly, "C0ORDERS")
-	for _, want := range []string{title + tt.severity.String(), tt.words, "Backups " + tt.weeklyFigure} {
+	for _, want := range []string{title + bhc.severity.String(), bhc.words, "Backups " + bhc.weeklyFigure} {
 		if !strings.Contains(weekly, want) {
 			t.Errorf("weekly message: want %q in\n%s", want, messages)
 		}

@@ -53,29 +53,29 @@ type heartbeatSender struct {
 	couldPostAt time.Time
 }
 
-func (s *heartbeatSender) sendHeartbeat(ctx context.Context) error {
-	err := s.checkPostingDespiteShortOutage(ctx)
+func (h *heartbeatSender) sendHeartbeat(ctx context.Context) error {
+	err := h.checkPostingDespiteShortOutage(ctx)
 	if err == nil {
-		err = s.checkNoBackupIsOverdue(ctx)
+		err = h.checkNoBackupIsOverdue(ctx)
 	}
 	if err == nil {
-		return s.Heartbeat.Send(ctx)
+		return h.Heartbeat.Send(ctx)
 	}
 
 	if !isStopping(ctx) {
-		s.Log.Warn("dbbot sends no heartbeat", "because", ops.ErrorMessageWithHint(err, "The alarms were not read."))
+		h.Log.Warn("dbbot sends no heartbeat", "because", ops.ErrorMessageWithHint(err, "The alarms were not read."))
 	}
 	return errSkipped // the monitor reports it
 }
 
-func (s *heartbeatSender) checkPostingDespiteShortOutage(ctx context.Context) error {
+func (h *heartbeatSender) checkPostingDespiteShortOutage(ctx context.Context) error {
 	startedAt := time.Now()
-	err := s.checkPosting(ctx)
+	err := h.checkPosting(ctx)
 	if err == nil {
-		s.couldPostAt = startedAt
+		h.couldPostAt = startedAt
 	}
 
-	isShortOutage := errors.Is(err, ops.ErrUnavailable) && startedAt.Sub(s.couldPostAt) < maxSlackOutage
+	isShortOutage := errors.Is(err, ops.ErrUnavailable) && startedAt.Sub(h.couldPostAt) < maxSlackOutage
 	if isShortOutage {
 		return nil
 	}

@@ -54,8 +54,8 @@ type BackupRules struct {
 }
 
 // Expectations returns the rules by which backup.JudgeHealth judges.
-func (r BackupRules) Expectations() backup.Expectations {
-	return backup.Expectations{MaxAge: r.MaxAge, LacksKey: len(r.Recipients) > 0 && !r.HasKey}
+func (b BackupRules) Expectations() backup.Expectations {
+	return backup.Expectations{MaxAge: b.MaxAge, LacksKey: len(b.Recipients) > 0 && !b.HasKey}
 }
 
 // FindProviderFeature returns the provider as a T. ok is false if the database has no provider, or if the provider does not

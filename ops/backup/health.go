@@ -88,8 +88,8 @@ func (h Health) findWorstState() HealthState {
 func (h Health) IsLatestVerified() bool { return h.Latest != nil && h.Latest.IsVerified() }
 
 // Severity is that of an answer about the backups.
-func (s HealthState) Severity() ops.Severity {
-	switch s {
+func (h HealthState) Severity() ops.Severity {
+	switch h {
 	case Healthy:
 		return ops.OK
 	case VerifyingFirst:

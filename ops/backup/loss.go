@@ -25,13 +25,13 @@ type LostTable struct {
 	RestoredAt time.Time `json:",omitzero"`
 }
 
-func (t LostTable) isRestored() bool { return !t.RestoredAt.IsZero() }
+func (l LostTable) isRestored() bool { return !l.RestoredAt.IsZero() }
 
-func (t LostTable) describe() string {
-	if t.IsDropped {
-		return t.Name
+func (l LostTable) describe() string {
+	if l.IsDropped {
+		return l.Name
 	}
-	return fmt.Sprintf("%s (%d, and %d before)", t.Name, t.Rows, t.RowsBefore)
+	return fmt.Sprintf("%s (%d, and %d before)", l.Name, l.Rows, l.RowsBefore)
 }
 
 func describeLostTables(tables []LostTable) string {

@@ -60,9 +60,9 @@ func startExportConversation(t *testing.T) exportConversation {
 	return exportConversation{worldtest.NewConversation(t, w), slack}
 }
 
-func (c exportConversation) showRows() {
-	c.ResetRateLimits()
-	c.PlaySteps("ana> /db query SELECT '+4915112345678' AS phone shop", "bot to ana: 1 row…")
+func (e exportConversation) showRows() {
+	e.ResetRateLimits()
+	e.PlaySteps("ana> /db query SELECT '+4915112345678' AS phone shop", "bot to ana: 1 row…")
 }
 
 func TestExportAsksSlackAboutPersonAgain(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 
 // keepBackupsWithLostRows protects the last backups with tables or rows that the newest backup suddenly lacks. Later
 // backups never end that, because their numbers cannot tell new rows from restored ones.
-func (o storeCatalogue) keepBackupsWithLostRows(ctx context.Context, database string) error {
-	backups, err := o.listWithLostTables(ctx, database)
+func (s storeCatalogue) keepBackupsWithLostRows(ctx context.Context, database string) error {
+	backups, err := s.listWithLostTables(ctx, database)
 	if err != nil || len(backups) == 0 {
 		return err
 	}
@@ -20,7 +20,7 @@ func (o storeCatalogue) keepBackupsWithLostRows(ctx context.Context, database st
 	losses := backups[0].FindLosses(backups[1:])
 	for _, b := range backups {
 		if reason, isChanged := b.AddLosses(losses[b.ID], time.Now()); isChanged {
-			if err := o.Keep(ctx, b.ID, reason); err != nil {
+			if err := s.Keep(ctx, b.ID, reason); err != nil {
 				return err
 			}
 		}
@@ -29,8 +29,8 @@ func (o storeCatalogue) keepBackupsWithLostRows(ctx context.Context, database st
 }
 
 // listWithLostTables lists the backups, after it has added the tables to each loss that 0.10 has recorded without them.
-func (o storeCatalogue) listWithLostTables(ctx context.Context, database string) ([]backup.Backup, error) {
-	backups, _, err := o.List(ctx, database)
+func (s storeCatalogue) listWithLostTables(ctx context.Context, database string) ([]backup.Backup, error) {
+	backups, _, err := s.List(ctx, database)
 	if err != nil {
 		return nil, err
 	}
@@ -40,17 +40,17 @@ func (o storeCatalogue) listWithLostTables(ctx context.Context, database string)
 			continue
 		}
 
-		withRows, err := o.Get(ctx, b.ID)
+		withRows, err := s.Get(ctx, b.ID)
 		if err != nil {
 			return nil, err
 		}
-		successor, err := o.Get(ctx, backups[i-1].ID)
+		successor, err := s.Get(ctx, backups[i-1].ID)
 		if err != nil {
 			return nil, err
 		}
 
 		if reason, isChanged := b.AddLosses(successor.ListLossesSince(withRows), b.KeepReason.At); isChanged {
-			if err := o.Keep(ctx, b.ID, reason); err != nil {
+			if err := s.Keep(ctx, b.ID, reason); err != nil {
 				return nil, err
 			}
 			backups[i].KeepReason = &reason
@@ -60,10 +60,10 @@ func (o storeCatalogue) listWithLostTables(ctx context.Context, database string)
 }
 
 // releaseExpiredBackups applies the retention rules again to the backups that were kept for a limited time.
-func (o storeCatalogue) releaseExpiredBackups(ctx context.Context, backups []backup.Backup, now time.Time) error {
+func (s storeCatalogue) releaseExpiredBackups(ctx context.Context, backups []backup.Backup, now time.Time) error {
 	for _, b := range backups {
 		if b.KeepReason != nil && b.KeepReason.HasExpired(now) {
-			if err := o.StopKeeping(ctx, b.ID); err != nil {
+			if err := s.StopKeeping(ctx, b.ID); err != nil {
 				return err
 			}
 		}

@@ -30,30 +30,30 @@ func newLossFixture(t *testing.T) lossFixture {
 	return f
 }
 
-func (f lossFixture) backUpAfter(statements ...string) backup.ID {
-	f.t.Helper()
+func (l lossFixture) backUpAfter(statements ...string) backup.ID {
+	l.t.Helper()
 	for _, statement := range statements {
-		clustertest.Exec(f.t, f.database.LiveURL.Reveal(), statement)
+		clustertest.Exec(l.t, l.database.LiveURL.Reveal(), statement)
 	}
 
-	id, err := takeVerifiedID(f.t.Context(), f.Service, f.database.Name, Origin{By: "schedule"})
-	testkit.FailOnError(f.t, err)
-	_, _, err = f.Prune(f.t.Context(), f.database.Name, nil)
-	testkit.FailOnError(f.t, err)
+	id, err := takeVerifiedID(l.t.Context(), l.Service, l.database.Name, Origin{By: "schedule"})
+	testkit.FailOnError(l.t, err)
+	_, _, err = l.Prune(l.t.Context(), l.database.Name, nil)
+	testkit.FailOnError(l.t, err)
 	return id
 }
 
 // expectState takes "deleted", "not kept", "kept", "35 days", or the description of an open loss.
-func (f lossFixture) expectState(id backup.ID, want string) {
-	f.t.Helper()
+func (l lossFixture) expectState(id backup.ID, want string) {
+	l.t.Helper()
 
-	b, err := f.Get(f.t.Context(), f.database.Name, id)
+	b, err := l.Get(l.t.Context(), l.database.Name, id)
 	got := "35 days"
 	switch {
 	case errors.Is(err, backup.ErrMissing):
 		got = "deleted"
 	case err != nil:
-		f.t.Fatal(err)
+		l.t.Fatal(err)
 	case b.KeepReason == nil:
 		got = "not kept"
 	case b.IsKeptForLoss():
@@ -65,7 +65,7 @@ func (f lossFixture) expectState(id backup.ID, want string) {
 	}
 
 	if got != want {
-		f.t.Fatalf("the backup is in the state %q, want %q", got, want)
+		l.t.Fatalf("the backup is in the state %q, want %q", got, want)
 	}
 }
 

@@ -41,24 +41,25 @@ func setsIsolation(s script.Statement) bool {
 	return beginsWithMode || s.SetsTransactionMode()
 }
 
-func (o *lockOrder) listNames() []string {
-	return slices.Compact(ops.Map(o.early, func(l earlyLock) string { return l.name }))
+func (order *lockOrder) listNames() []string {
+	return slices.Compact(ops.Map(order.early, func(l earlyLock) string { return l.name }))
 }
 
-func (o *lockOrder) moveToFront(lock earlyLock) {
+func (order *lockOrder) moveToFront(lock earlyLock) {
 	needsSnapshot := !strings.HasPrefix(lock.sql, "LOCK ")
-	if o.isFixed || lock.sql == "" || slices.Contains(o.unusable, lock) || needsSnapshot && o.setsIsolation {
+	isUnusable := lock.sql == "" || slices.Contains(order.unusable, lock) || needsSnapshot && order.setsIsolation
+	if order.isFixed || isUnusable {
 		return
 	}
 
-	others := slices.DeleteFunc(o.early, func(l earlyLock) bool { return l == lock })
-	o.early = slices.Insert(others, 0, lock)
+	others := slices.DeleteFunc(order.early, func(l earlyLock) bool { return l == lock })
+	order.early = slices.Insert(others, 0, lock)
 }
 
-func (o *lockOrder) rememberFailedStatement(p PreparedStep, failed int) {
-	o.failedStatement = failed
+func (order *lockOrder) rememberFailedStatement(p PreparedStep, failed int) {
+	order.failedStatement = failed
 	if p.RunInstead == nil && failed < len(p.Script.Statements) {
-		o.failedRows = buildRowLock(p.Script.Statements[:failed], p.Script.Statements[failed])
+		order.failedRows = buildRowLock(p.Script.Statements[:failed], p.Script.Statements[failed])
 	}
 }
 

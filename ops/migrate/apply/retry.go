@@ -136,14 +136,14 @@ func chooseRetryDelay(conflict lockConflict, retry int, attemptTook time.Duratio
 	return randomize(ops.Backoff(minRetryDelay, maxRetryDelay, retry))
 }
 
-func (c lockConflict) describe() string {
+func (conflict lockConflict) describe() string {
 	switch {
-	case c.IsCircular:
+	case conflict.IsCircular:
 		return "another session locks in the opposite order"
-	case c.Blocker == nil:
+	case conflict.Blocker == nil:
 		return "blocking session unknown"
 	}
-	return "waiting for " + describeTransaction(c.Blocker.LockHolder)
+	return "waiting for " + describeTransaction(conflict.Blocker.LockHolder)
 }
 
 // explainConflict returns the error of the last attempt. If dbbot has ended that attempt, it returns a lock timeout.
