@@ -74,9 +74,8 @@ func TestAnswerToABackupAlarmReleasesNoBackupThatNeedsTwoApprovals(t *testing.T)
 		var got service.IntendedChange
 		n := newChangeFixture(t, func(o *Options) {
 			rules := maps.Clone(changePolicy.Entries[0].Rules)
-			rules[ops.RiskDestroy] = policy.Rule{
-				Allow: []string{"leads"}, Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: tt.approvals},
-			}
+			required := &policy.RequiredApprovals{By: []string{"leads"}, Count: tt.approvals}
+			rules[ops.RiskDestroy] = policy.Rule{Allow: []string{"leads"}, Approve: required}
 			o.Policy.Entries = []policy.Entry{{Environments: []string{"production"}, Rules: rules}}
 			o.Databases, o.AlertGroups = []ops.Target{orders}, func(string) []string { return nil }
 			o.AcceptBackupChange = func(_ context.Context, change service.IntendedChange) error {

@@ -27,7 +27,8 @@ func IsIntendedButton(name string) bool {
 // FindAnsweredAlarm returns the worst alarm that has a button with this name.
 func FindAnsweredAlarm(i alarm.Incident, button string) (_ alarm.Alarm, isFound bool) {
 	isPressed := func(b answer.Button) bool { return strings.EqualFold(b.Name, button) }
-	return ops.Find(i.ActiveAlarms(), func(a alarm.Alarm) bool { return slices.ContainsFunc(listAnswers(a), isPressed) })
+	hasButton := func(a alarm.Alarm) bool { return slices.ContainsFunc(listAnswers(a), isPressed) }
+	return ops.Find(i.ActiveAlarms(), hasButton)
 }
 
 // listIntendedButtons returns the answers to the worst alarm that has any.

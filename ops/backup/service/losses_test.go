@@ -78,7 +78,8 @@ func TestNewRowsDoNotEndALossButARestoreDoes(t *testing.T) {
 	f.backUpAfter("INSERT INTO orders SELECT generate_series(21, 60)")
 	f.expectState(full, lostOrders)
 
-	_, err := f.Restore(t.Context(), "orders", full, Destination{ReplacesLive: true}, Origin{Request: 7}, ignoreProgress)
+	live := Destination{ReplacesLive: true}
+	_, err := f.Restore(t.Context(), "orders", full, live, Origin{Request: 7}, ignoreProgress)
 	testkit.FailOnError(t, err)
 	f.backUpAfter()
 	f.expectState(full, "35 days")
