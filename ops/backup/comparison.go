@@ -13,6 +13,7 @@ const maxComparedBackups = 7
 // comparison compares a backup with those before it.
 type comparison struct {
 	newest Backup
+	now    rowCounts   // of newest
 	before []Backup    // newest first
 	counts []rowCounts // of before, without the tables that dbbot's own migrations have dropped
 	kept   []Backup    // all that are kept, also older ones
@@ -21,7 +22,7 @@ type comparison struct {
 // compareWithPredecessors takes other backups of the same database in any order. It ignores those that are newer than
 // b or not verified.
 func (b Backup) compareWithPredecessors(others []Backup) comparison {
-	c := comparison{newest: b, before: b.listPredecessors(others)}
+	c := comparison{newest: b, now: b.countRows(b, nil), before: b.listPredecessors(others)}
 	c.kept = ops.Filter(others, func(o Backup) bool { return o.KeepReason != nil })
 
 	dropped := map[string]bool{}
@@ -102,7 +103,7 @@ func (c comparison) listLostTables() []LostTable {
 		earlier = append(earlier, c.addRestoredRows(b, c.counts[i]))
 	}
 
-	now := c.addRestoredRows(c.newest, c.newest.countRows(c.newest, nil))
+	now := c.addRestoredRows(c.newest, c.now)
 	lost := ops.Filter(listLostTables(now, earlier), func(table LostTable) bool {
 		return now[table.Name].isReset || !c.newest.Expected.covers(table)
 	})
@@ -130,31 +131,36 @@ func (c comparison) listComparableSizes() []Backup {
 		return nil
 	}
 
-	now := c.newest.countRows(c.newest, nil)
-	isExpected := c.newest.Expected.covers
-
-	var comparable []Backup
+	var usual []Backup
 	for i, b := range c.before {
-		shrunk := listLostTables(now, []rowCounts{c.counts[i]})
-		grown := listLostTables(c.counts[i], []rowCounts{now})
-		if len(c.listLaterRestores(b)) == 0 && !slices.ContainsFunc(slices.Concat(shrunk, grown), isExpected) {
-			comparable = append(comparable, b)
+		if len(c.listLaterRestores(b)) == 0 && !c.differsInShrinkingTable(c.counts[i]) {
+			usual = append(usual, b)
 		}
 	}
-	return comparable
+	return usual
+}
+
+// differsInShrinkingTable reports whether a table that shrinks regularly has far fewer or far more rows now.
+func (c comparison) differsInShrinkingTable(earlier rowCounts) bool {
+	if len(c.newest.Expected.Shrinking) == 0 {
+		return false
+	}
+
+	shrunk := listLostTables(c.now, []rowCounts{earlier})
+	grown := listLostTables(earlier, []rowCounts{c.now})
+	return slices.ContainsFunc(slices.Concat(shrunk, grown), c.newest.Expected.covers)
 }
 
 // FindLosses returns the tables that b suddenly lacks, or has with far fewer rows than most earlier backups. They are
 // listed under the last verified backup that has their rows.
 func (b Backup) FindLosses(others []Backup) map[ID][]LostTable {
 	c := b.compareWithPredecessors(others)
-	now := b.countRows(b, nil)
 
 	losses := map[ID][]LostTable{}
 	for _, lost := range c.listLostTables() {
 		for i, earlier := range c.before {
 			count := c.counts[i][lost.Name]
-			if table, isLost := now.compare(lost.Name, count.rows); isLost && count.mayHaveRows() {
+			if table, isLost := c.now.compare(lost.Name, count.rows); isLost && count.mayHaveRows() {
 				losses[earlier.ID] = append(losses[earlier.ID], table)
 				break
 			}
