@@ -83,7 +83,6 @@ type backupCheck struct {
 	now          time.Time // by the state database's clock
 	isStoreRead  bool
 	contents     service.StoreContents
-	backups      []backup.Backup // those of contents, newest first
 }
 
 // addObservation records the result of a check. An empty summary means that all is well. If a check was
@@ -117,8 +116,7 @@ func (bc *backupCheck) checkStoredBackupsAndSpace(ctx context.Context) error {
 		bc.addObservation(problem.BackupStoreUnreadable, summary)
 		return ownAlarmError{err}
 	}
-	bc.backups, bc.isStoreRead = contents.Backups, true
-	bc.contents = contents
+	bc.contents, bc.isStoreRead = contents, true
 	bc.addObservation(problem.BackupStoreUnreadable, "")
 	bc.observeUnusualBackups()
 	spaceProblem := contents.SpaceWarning
@@ -137,7 +135,7 @@ func (bc *backupCheck) observeHealth(ctx context.Context) (err error) {
 		expected.MaxAgeSince, now, err = bc.stateDB.RegisterSchedule(ctx, key, expected.MaxAge.String())
 	}
 
-	health := backup.JudgeHealth(bc.backups, expected, now)
+	health := backup.JudgeHealth(bc.contents.Backups, expected, now)
 	bc.clock.gauges.setBackups(bc.Target.Database, health)
 	bc.observeKey(health)
 	if err == nil && expected.MaxAge > 0 {

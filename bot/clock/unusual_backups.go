@@ -14,18 +14,19 @@ import (
 
 // observeUnusualBackups reports the open losses. Without one, it reports what is unusual about the newest backup.
 func (bc *backupCheck) observeUnusualBackups() {
+	stored := bc.contents.Backups
 	p := problem.BackupUnusual.AbsentFrom(bc.Target.Database)
-	if kept := ops.Filter(bc.backups, backup.Backup.IsKeptForLoss); len(kept) > 0 {
+	if kept := ops.Filter(stored, backup.Backup.IsKeptForLoss); len(kept) > 0 {
 		p = describeLosses(p, kept)
-	} else if len(bc.backups) > 0 {
-		p.Summary = describeAnomalies(p.Database, bc.backups)
+	} else if len(stored) > 0 {
+		p.Summary = describeAnomalies(p.Database, stored)
 	}
 
 	if p.IsOpen() {
-		p.NewestBackup = string(bc.backups[0].ID)
+		p.NewestBackup = string(stored[0].ID)
 		p.Suggestion = bc.suggestCopyOfLostData()
 	}
-	p.Summary = answer.JoinNonEmpty(" ", p.Summary, backup.DescribeWrongClock(bc.backups))
+	p.Summary = answer.JoinNonEmpty(" ", p.Summary, backup.DescribeWrongClock(stored))
 	bc.observations = append(bc.observations, p)
 }
 
@@ -83,7 +84,7 @@ func describeAnomalies(database string, stored []backup.Backup) string {
 
 // suggestCopyOfLostData returns nil unless dbbot keeps a backup because newer ones lack its data.
 func (bc *backupCheck) suggestCopyOfLostData() *ops.Suggestion {
-	offered, loss := backup.ChooseBackupToOffer(bc.backups)
+	offered, loss := backup.ChooseBackupToOffer(bc.contents.Backups)
 	if loss == "" {
 		return nil
 	}

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -46,5 +45,5 @@ func NewWatchTableButton(database, table string) answer.Button {
 
 // FormatTableName omits the schema public.
 func FormatTableName(table string) string {
-	return answer.ShortName(strings.TrimPrefix(table, "public."))
+	return answer.ShortName(answer.WithoutPublicSchema(table))
 }

@@ -6,6 +6,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -85,12 +86,7 @@ func (b Backup) IsVerified() bool {
 // FindNewestVerified returns the newest verified backup. If there is none, it returns the newest one with the right checksum, or nil.
 // backups are newest first.
 func FindNewestVerified(backups []Backup) *Backup {
-	for _, isGood := range []func(Backup) bool{Backup.IsVerified, Backup.PassedVerification} {
-		if i := slices.IndexFunc(backups, isGood); i >= 0 {
-			return &backups[i]
-		}
-	}
-	return nil
+	return cmp.Or(findNewest(backups, Backup.IsVerified), findNewest(backups, Backup.PassedVerification))
 }
 
 // FailedOnlyForMissingRows reports whether a trial restore found no other problem than tables without all their rows. Somebody who
