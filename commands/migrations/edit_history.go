@@ -229,7 +229,7 @@ func newMigrationNameAndSum(m migrate.Migration) migrationNameAndSum {
 }
 
 func (h historyEditChange) run(ctx context.Context, r approval.Request, p HistoryEditPlan, progress ops.Progress) (answer.View, error) {
-	files := h.tools.ReadMigrationFiles(ctx, h.tools.Databases[p.Alias].Migrations)
+	files := ReadMigrationFiles(ctx, h.tools.Databases[p.Alias].Migrations)
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}

@@ -49,7 +49,7 @@ func (t Tools) CheckMergedMigrations(
 	folder := t.Databases[target.Database].Migrations
 	var lastDeferRequest approval.RequestID
 	if t.Databases[target.Database].SuspendsWhenIdle {
-		files := t.ReadMigrationFiles(ctx, folder)
+		files := ReadMigrationFiles(ctx, folder)
 		if err := cmp.Or(files.Err, checkBranchIsRecent(files.Set)); err != nil {
 			return MergedMigrations{}, err
 		}

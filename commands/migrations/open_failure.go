@@ -27,7 +27,7 @@ func (t Tools) ReadMigrationStateWithoutWaking(ctx context.Context, target ops.T
 	if !database.SuspendsWhenIdle || !database.HasMigrations() {
 		return t.ReadMigrationState(ctx, target)
 	}
-	files := t.ReadMigrationFiles(ctx, database.Migrations)
+	files := ReadMigrationFiles(ctx, database.Migrations)
 	return NewMigrationState(files.Set, migrate.Status{}, &ops.Error{Message: "dbbot has not woken the database."})
 }
 

@@ -66,7 +66,7 @@ func (t Tools) ReadReleaseFacts(
 func (t Tools) ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) FolderReading {
 	folder := t.Databases[target.Database].Migrations
 	folder.Revision = commit
-	return t.ReadMigrationFiles(ctx, folder)
+	return ReadMigrationFiles(ctx, folder)
 }
 
 // readOlderFiles returns nil for a commit that is gone or lacks the folder, and an error if another attempt may help.

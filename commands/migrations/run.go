@@ -113,7 +113,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	ctx context.Context, request approval.Request, plan MigrationPlan, progress ops.Progress,
 ) (answer.View, error) {
 	progress("reading the files", 0, 0)
-	files := m.tools.ReadMigrationFiles(ctx, m.tools.Databases[plan.Alias].Migrations)
+	files := ReadMigrationFiles(ctx, m.tools.Databases[plan.Alias].Migrations)
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}

@@ -29,7 +29,7 @@ func TestSilentRepositoryEndsReadWithItsOwnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := &ops.Error{Message: "acme/shop did not answer in time."}
 		folder := migrate.Folder{Tool: migrate.Drizzle, Dir: "drizzle", Repository: &silentRepository{err: want}}
-		if got := (Tools{}).ReadMigrationFiles(t.Context(), folder); !errors.Is(got.Err, want) {
+		if got := ReadMigrationFiles(t.Context(), folder); !errors.Is(got.Err, want) {
 			t.Errorf("got %v, want %v", got.Err, want)
 		}
 	})
@@ -47,7 +47,9 @@ func TestLastKnownFolderArrivesBeforeDeadlineIfRepositoryHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		folder := migrate.Folder{Tool: migrate.GolangMigrate, Repository: &hangingRepository{}}
 		for timeout, read := range map[time.Duration]func(context.Context, migrate.Folder) FolderReading{
-			2 * time.Second: ReadFolderForStatus, 10 * time.Second: Tools{}.ReadMigrationFiles, 2 * time.Minute: Tools{}.ReadMigrationFiles,
+			2 * time.Second:  ReadFolderForStatus,
+			10 * time.Second: ReadMigrationFiles,
+			2 * time.Minute:  ReadMigrationFiles,
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			if got := read(ctx, folder); got.Err != nil || len(got.Set.Migrations) != 1 || got.Set.UnreachableReason() == "" {

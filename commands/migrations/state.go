@@ -83,7 +83,8 @@ func (t Tools) readDatabaseMigrationsAfterMerge(
 	return s, nil
 }
 
-func (t Tools) ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReading {
+// ReadMigrationFiles reads a folder within a time limit.
+func ReadMigrationFiles(ctx context.Context, folder migrate.Folder) FolderReading {
 	if folder.Repository == nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, folderTimeout)
@@ -126,7 +127,7 @@ func (t Tools) readMigrationFilesAfterMerge(ctx context.Context, wanted wantedSt
 	if wanted.revision != "" {
 		folder.IsAfterMerge, folder.Revision, folder.BaseBranch = true, wanted.revision, wanted.baseBranch
 	}
-	return t.ReadMigrationFiles(ctx, folder)
+	return ReadMigrationFiles(ctx, folder)
 }
 
 // MigrationsTopic is a topic like those of package postgres. It is here because it needs the folder, too.

@@ -40,7 +40,7 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 		s.readFilesAt = func(commit string) migrations.FolderReading {
 			inCommit := folder // several deployments are read in parallel
 			inCommit.Revision = commit
-			return t.Migrations.ReadMigrationFiles(ctx, inCommit)
+			return migrations.ReadMigrationFiles(ctx, inCommit)
 		}
 	}
 	files := map[string]migrate.Migration{}

@@ -29,7 +29,7 @@ type ModelNotice struct {
 // CheckMergedModels compares the branch with its last commit whose models lacked nothing, so that later commits do not
 // hide a missing migration.
 func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice ModelNotice, _ error) {
-	branch := t.Migrations.ReadMigrationFiles(ctx, t.Databases[target.Database].Migrations)
+	branch := migrations.ReadMigrationFiles(ctx, t.Databases[target.Database].Migrations)
 	if branch.Err != nil || branch.Set.UnreachableReason() != "" {
 		return notice, nil // the task that announces merges reports this
 	}

@@ -10,6 +10,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -37,7 +38,7 @@ func (t Tools) describeIndexInSchema(ctx context.Context, database, sql, undoSQL
 	defaultName := schema.GenerateObjectName(index.GetRelation().GetRelname(), ops.Map(keys, nameIndexKey), "idx")
 	index.Idxname = cmp.Or(index.GetIdxname(), defaultName)
 
-	if folder.Tool == migrate.Prisma && t.Migrations.ReadMigrationFiles(ctx, folder).Set.Tool == migrate.Prisma8 {
+	if folder.Tool == migrate.Prisma && migrations.ReadMigrationFiles(ctx, folder).Set.Tool == migrate.Prisma8 {
 		advice := answer.Textf("Add the index to Prisma's contract, with the name %v, and plan a migration.", answer.LiteralName(index.GetIdxname()))
 		return []answer.Part{{Section: &answer.Section{ID: "index_in_schema", Summary: advice}}}
 	}

@@ -252,7 +252,7 @@ var migrationFileNotes = map[migrate.Tool]string{
 // statementAsMigrationView shows a statement as a complete migration file, to be copied into the repository.
 func (t Tools) statementAsMigrationView(ctx context.Context, wanted wantedStatement) (answer.View, error) {
 	dir := t.Databases[wanted.target.Database].Migrations
-	files := t.Migrations.ReadMigrationFiles(ctx, dir)
+	files := migrations.ReadMigrationFiles(ctx, dir)
 	if files.Err != nil {
 		return answer.View{}, files.Err
 	}
