@@ -14,6 +14,9 @@ import (
 
 	"github.com/dbbot/dbbot/bot"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/problems"
+	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -87,7 +90,8 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 		}),
 		StateDB: func() (StateDB, error) { return n.fakeStateDB, nil }, Messenger: &fakeMessenger{}, Coordinator: newFakeCoordinator(), ChannelOf: channels,
 		Incidents: tools, Migrations: tools, Releases: tools, Copies: tools, UndoTables: tools, Losses: tools,
-		Now: func() time.Time { return n.now }, Log: log, Registry: n.registry,
+		Weekly: weekly.Tools{Limits: limits.Tools{}, Problems: problems.Tools{}},
+		Now:    func() time.Time { return n.now }, Log: log, Registry: n.registry,
 	})
 	return n
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -113,13 +114,14 @@ func (t Tools) Wire() commands.Tools {
 		Finder: finder, Restores: t.Restores, RequiredBackups: t.RequiredBackups, Losses: t.Losses,
 	}
 	w.Migrations = migrations.Tools{
+		Targets:   t.Targets,
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: querier, Requests: t.Requests,
 		Migrator: t.Migrator, Rehearsals: t.Rehearsals, RequiredBackups: t.RequiredBackups,
 		Backups: w.Backups,
 	}
 	w.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: t.Statements, Requests: t.Requests,
-		BackupReader: t.BackupReader, FindCopy: w.Restores.FindTemporaryCopy, Migrations: w.Migrations,
+		BackupReader: t.BackupReader, FindCopy: w.Restores.FindTemporaryCopy, RecoveryPoints: w.Migrations,
 	}
 	w.Releases = releases.Tools{
 		Databases: t.Databases, Apps: t.Apps, Requests: t.Requests, Audit: t.Audit,
@@ -129,18 +131,25 @@ func (t Tools) Wire() commands.Tools {
 	w.Incidents = incidents.Tools{
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: querier, Endpoints: t.Endpoints,
 		Alarms: t.Alarms, Trends: t.Trends, Requests: t.Requests,
-		Releases: w.Releases, Rows: w.Rows, BackupStores: t.BackupReader,
+		Releases: w.Releases, Backups: w.Backups, Migrations: w.Migrations, StatementButtons: w.Rows,
+		BackupStores: t.BackupReader,
 	}
 	if reader, ok := t.Reader.(explainer); ok {
 		w.Incidents.Explain = reader.Explain
 	}
 
+	if t.Statements == nil {
+		w.Incidents.StatementButtons = nil
+	}
+	w.Incidents.Problems = problems.Tools{Databases: t.Databases, Alarms: t.Records, Failures: t.Records, Migrator: t.Migrator}
+	w.Limits = limits.Tools{Databases: t.Databases, Backups: w.Backups}
 	w.Overview = overview.Tools{
-		Databases: t.Databases, Self: t.Self,
+		Limits:  w.Limits,
+		Targets: t.Targets, Databases: t.Databases, Version: t.Version, Self: t.Self,
+		Explain: w.Incidents.Explain, Endpoints: t.Endpoints,
 		Servers: w.Servers, Backups: w.Backups, Migrations: w.Migrations, Releases: w.Releases, Incidents: w.Incidents,
 	}
-	w.Overview.Problems = problems.Tools{Databases: t.Databases, Alarms: t.Records, Failures: t.Records, Migrator: t.Migrator}
-	w.Incidents.Problems = w.Overview.Problems
+	w.Overview.Problems = w.Incidents.Problems
 	if reader, ok := t.Reader.(statusReader); ok {
 		w.Overview.ReadStatus = reader.Status
 	}

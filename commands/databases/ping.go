@@ -20,7 +20,8 @@ func PingCommand(t Tools) command.Command {
 		Parse:       func(command.Values) (struct{}, []ops.Target, error) { return struct{}{}, t.Targets, nil },
 		Answer: func(ctx context.Context, _ command.Asker, _ struct{}, targets []ops.Target) (answer.View, error) {
 			view := answer.View{Title: "ping", Buttons: answer.RefreshAndShareButtons()}
-			results := RunProbes(ctx, append(t.BuildConnectionProbes(targets), t.BuildTaskProbes(targets)...))
+			probes := slices.Concat(t.buildConnectionProbes(targets), t.buildRedisProbes(), t.buildTaskProbes(targets))
+			results := runProbes(ctx, probes)
 			for _, section := range results {
 				view.AddWithSeverity(&section)
 			}
@@ -32,9 +33,14 @@ func PingCommand(t Tools) command.Command {
 	})
 }
 
+// ProbeSlackAndStateDatabase checks the connections that dbbot itself needs.
+func (t Tools) ProbeSlackAndStateDatabase(ctx context.Context) []answer.Section {
+	return runProbes(ctx, t.buildConnectionProbes(nil))
+}
+
 type probe func(ctx context.Context) answer.Section
 
-func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
+func (t Tools) buildConnectionProbes(targets []ops.Target) (probes []probe) {
 	if t.Chat != nil {
 		probes = append(probes, func(context.Context) answer.Section { return slackSocketsSection(t.Chat.State()) },
 			func(context.Context) answer.Section { return slackScopesSection(t.Chat.State()) })
@@ -44,6 +50,10 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 		const consequence = "no changes are possible until it answers"
 		probes = append(probes, pingProbe("state_database", "state database", t.StateDatabase, ops.Critical, consequence))
 	}
+	return probes
+}
+
+func (t Tools) buildRedisProbes() (probes []probe) {
 	switch {
 	case t.hasOwnRedis():
 		const consequence = "meanwhile, each process has its own limits and duplicate checks"
@@ -55,8 +65,8 @@ func (t Tools) BuildConnectionProbes(targets []ops.Target) (probes []probe) {
 	return probes
 }
 
-// RunProbes runs all probes in parallel and returns their sections in the same order.
-func RunProbes(ctx context.Context, probes []probe) []answer.Section {
+// runProbes runs all probes in parallel and returns their sections in the same order.
+func runProbes(ctx context.Context, probes []probe) []answer.Section {
 	return ops.MapParallel(probes, func(run probe) answer.Section { return run(ctx) })
 }
 

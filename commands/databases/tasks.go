@@ -14,8 +14,9 @@ type TaskReader interface {
 	ReadAlarmState(ctx context.Context) (alarm.State, error)
 }
 
-// BuildTaskProbes returns the probe for the background tasks of some databases and of dbbot itself, if dbbot records them.
-func (t Tools) BuildTaskProbes(targets []ops.Target) []probe {
+// buildTaskProbes returns the probe for the background tasks of some databases and of dbbot itself, if
+// dbbot records them.
+func (t Tools) buildTaskProbes(targets []ops.Target) []probe {
 	if t.Tasks == nil {
 		return nil
 	}

@@ -35,8 +35,8 @@ func TestTaskProbeWarnsOnlyAboutLastingFailuresOfTheAskedDatabases(t *testing.T)
 		"another database":  {"reporting", lasting, ops.NoSeverity, "none has run yet"},
 		"Redis has a probe": {"orders", redis, ops.NoSeverity, "none has run yet"},
 	} {
-		probes := Tools{Tasks: fakeTasks{tt.record}}.BuildTaskProbes([]ops.Target{{Database: tt.database}})
-		got := RunProbes(t.Context(), probes)[0]
+		probes := Tools{Tasks: fakeTasks{tt.record}}.buildTaskProbes([]ops.Target{{Database: tt.database}})
+		got := runProbes(t.Context(), probes)[0]
 		if got.Severity != tt.severity || !strings.HasPrefix(fmt.Sprint(got.Summary, " ", got.Lines), tt.want) {
 			t.Errorf("%s: got %s, %q, want %s, %q", name, got.Severity, got.Summary, tt.severity, tt.want)
 		}

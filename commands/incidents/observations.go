@@ -134,10 +134,10 @@ func (t Tools) addFix(observation *problem.Problem, target ops.Target, fix ops.T
 	}
 	observation.Fix, observation.FixSQL = strings.Join(advice, " "), strings.Join(statements, "\n")
 
-	if len(statements) != 1 || t.Rows.Statements == nil {
+	if len(statements) != 1 || t.StatementButtons == nil {
 		return
 	}
-	button, err := t.Rows.BuildStatementRequestButton(statements[0], command.UnrestrictedAsker, target)
+	button, err := t.StatementButtons.BuildStatementRequestButton(statements[0], command.UnrestrictedAsker, target)
 	if err != nil {
 		return
 	}

@@ -205,7 +205,7 @@ func (t Tools) addMissingIndex(view *answer.View, change DatabaseChange, index m
 	} else {
 		view.Lead = append(view.Lead, answer.Textf(" An index on %s is missing.", index.columns)...)
 	}
-	button, err := t.Rows.BuildStatementRequestButton(index.sql, command.UnrestrictedAsker, change.Target)
+	button, err := t.StatementButtons.BuildStatementRequestButton(index.sql, command.UnrestrictedAsker, change.Target)
 	if err != nil { // for example, the policy does not allow /db run
 		view.AddCode("", index.sql+";")
 		return

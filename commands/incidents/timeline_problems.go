@@ -13,17 +13,18 @@ import (
 )
 
 func (t Tools) readTimelineWithProblems(ctx context.Context, wanted WantedTimeline) (timeline timelineData) {
-	tools := t.Releases.Migrations
 	now := problems.Reading{
 		Target: wanted.Target, IsUp: true,
-		ReadMigrations: func() migrations.MigrationState { return tools.ReadMigrationState(ctx, wanted.Target) },
+		ReadMigrations: func() migrations.MigrationState {
+			return t.Migrations.ReadMigrationState(ctx, wanted.Target)
+		},
 	}
 
 	var open []problem.Problem
 	ops.RunParallel(
 		func() { timeline = t.readTimeline(ctx, wanted) },
 		func() {
-			now.Backups = tools.Backups.ReadBackupState(ctx, wanted.Target).Backups
+			now.Backups = t.Backups.ReadBackupState(ctx, wanted.Target).Backups
 			open = t.Problems.List(ctx, t.Problems.ReadRecords(ctx, wanted.Target), now)
 		})
 

@@ -5,16 +5,19 @@ import (
 	"context"
 	"maps"
 
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
-	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type Tools struct {
@@ -28,11 +31,40 @@ type Tools struct {
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
-	Problems    problems.Tools
-	Releases    releases.Tools
-	Rows        rows.Tools
 
-	BackupStores BackupStoreReader
+	BackupStores     BackupStoreReader
+	Backups          BackupStateReader
+	Migrations       MigrationStateReader
+	Problems         ProblemLister
+	Releases         ReleaseReader
+	StatementButtons StatementButtonBuilder
+}
+
+// BackupStateReader reads the backups of a database, and the rules for them.
+type BackupStateReader interface {
+	ReadBackupState(ctx context.Context, target ops.Target) backups.BackupState
+}
+
+// MigrationStateReader compares the migration history of a database with its files.
+type MigrationStateReader interface {
+	ReadMigrationState(ctx context.Context, target ops.Target) migrations.MigrationState
+}
+
+// ProblemLister lists the open problems of a database.
+type ProblemLister interface {
+	ReadRecords(ctx context.Context, targets ...ops.Target) problems.Records
+	List(ctx context.Context, records problems.Records, now problems.Reading) []problem.Problem
+}
+
+// ReleaseReader reads when an application was released, and when its schema changed.
+type ReleaseReader interface {
+	FetchDeploymentsMigrationsAndErrors(ctx context.Context, app command.App) (releases.AppReleases, error)
+	ReadSchemaHistory(ctx context.Context, target ops.Target) releases.SchemaHistory
+}
+
+// StatementButtonBuilder builds the button that requests a statement. Its error says why there is none.
+type StatementButtonBuilder interface {
+	BuildStatementRequestButton(sql string, asker command.Asker, target ops.Target) (answer.Button, error)
 }
 
 // EndpointReader checks health endpoints, all in parallel. It returns when ctx ends, even if an

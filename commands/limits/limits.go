@@ -20,7 +20,12 @@ import (
 type Tools struct {
 	Databases map[string]command.Database // by name
 	Trends    databases.TrendReader       // nil if nothing stores samples
-	Backups   backups.Tools
+	Backups   BackupStateReader
+}
+
+// BackupStateReader reads the backups of a database, and the rules for them.
+type BackupStateReader interface {
+	ReadBackupState(ctx context.Context, target ops.Target) backups.BackupState
 }
 
 // Report has the limits of one database. It is empty if its provider reports none.

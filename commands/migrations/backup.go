@@ -345,7 +345,7 @@ func (r recoveryPoint) addRecoverySection(view answer.View, alias string) answer
 func (t Tools) findRecoveryPoint(ctx context.Context, r approval.Request, alias string, p RecoveryPlan) (found recoveryPoint) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outcomeReadTimeout)
 	defer cancel()
-	if p.Backup == policy.BeforeMigration && t.Backups.BackupReader != nil {
+	if p.Backup == policy.BeforeMigration {
 		k, _ := t.Backups.ReadDatabaseBackups(ctx, ops.Target{Database: alias})
 		if b := k.FindByRequest(r); b != nil {
 			found.backupID = b.ID

@@ -25,7 +25,7 @@ type otherDatabase struct {
 // readOtherDatabases returns nothing unless the plan is for production.
 func (t Tools) readOtherDatabases(ctx context.Context, planned DatabaseMigrations) (others []otherDatabase) {
 	folder := t.Databases[planned.Target.Database].Migrations
-	for _, target := range t.Backups.Targets {
+	for _, target := range t.Targets {
 		if planned.Target.IsProduction() && !target.IsProduction() && isSameFolder(folder, t.Databases[target.Database].Migrations) {
 			others = append(others, otherDatabase{target: target})
 		}

@@ -21,6 +21,7 @@ import (
 )
 
 type Tools struct {
+	Targets         []ops.Target                // the configured databases
 	Databases       map[string]command.Database // by name
 	Apps            []command.App
 	Reader          postgres.JSONQuerier
@@ -32,7 +33,13 @@ type Tools struct {
 	Requests        requests.RequestReader // nil if changes are not configured
 	TaskRecords     task.Store             // nil like Requests
 	Alarms          command.AlarmReader    // nil like Requests
-	Backups         backups.Tools
+	Backups         RecoveryPointReader
+}
+
+// RecoveryPointReader reads the backups in dbbot's store, and what the provider can restore.
+type RecoveryPointReader interface {
+	ReadDatabaseBackups(ctx context.Context, target ops.Target) (backups.DatabaseBackups, error)
+	ReadProviderBackups(ctx context.Context, target ops.Target) *backups.ProviderBackups
 }
 
 // Migrator reads and changes the migration histories of the configured databases, and runs migrations. Its errors are *ops.Error.

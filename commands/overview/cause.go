@@ -132,7 +132,7 @@ func (t Tools) readErrorDatabase(ctx context.Context, asker command.Asker, paste
 		func() { status = t.ReadDatabaseStatus(ctx, asker, target) },
 		func() {
 			if statement := pasted.Names["statement"]; postgres.NormalizedSQL(statement).IsPlannable() {
-				plan = t.Incidents.Explain(ctx, target.Database, statement)
+				plan = t.Explain(ctx, target.Database, statement)
 			}
 		},
 		func() {

@@ -68,10 +68,10 @@ func addChecks(r command.Report, findings []ops.Finding) command.Report {
 
 // endpointFindings checks the health endpoints, and the HTTPS certificate of each.
 func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Finding {
-	if t.Incidents.Endpoints == nil {
+	if t.Endpoints == nil {
 		return nil
 	}
-	return endpoint.Findings(t.Incidents.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints))
+	return endpoint.Findings(t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints))
 }
 
 // backupChecklistFindings says whether a usable backup exists, and whether a schedule will take more.

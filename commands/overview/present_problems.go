@@ -71,7 +71,7 @@ func (t Tools) answerWithProblems(
 
 	checked := targets
 	if len(targets) == 0 && (asker.HasComplained || path != command.HelpInfo.Path && path != command.WhoamiInfo.Path) {
-		checked = ops.Filter(t.Servers.Targets, func(target ops.Target) bool { return asker.IsAllowed(ops.RiskRead, target) })
+		checked = ops.Filter(t.Targets, func(target ops.Target) bool { return asker.IsAllowed(ops.RiskRead, target) })
 	}
 	t = t.withRecords(ctx, checked)
 

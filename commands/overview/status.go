@@ -30,7 +30,7 @@ func StatusCommand(t Tools) command.Command {
 			return v.Word("database") != "", v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, asker command.Asker, namesDatabase bool, targets []ops.Target) (answer.View, error) {
-			return databases.AddProviderIncidents(ctx, t.Servers.StatusPages, func() (answer.View, error) {
+			return databases.AddProviderIncidents(ctx, t.StatusPages, func() (answer.View, error) {
 				if namesDatabase && len(targets) == 1 {
 					return t.databaseStatusView(ctx, asker, targets[0]), nil
 				}
@@ -129,7 +129,7 @@ func versionNotes(statuses []DatabaseStatus) []answer.Text {
 // reportDbbot shows dbbot's version and load, and problems of its state database, its connection to Slack and its
 // own background tasks. Redis has its own report.
 func (t Tools) reportDbbot(ctx context.Context) command.Report {
-	r := command.Report{ID: "dbbot", Title: "dbbot", Fact: "version " + t.Servers.Version}
+	r := command.Report{ID: "dbbot", Title: "dbbot", Fact: "version " + t.Version}
 	if t.Self != nil {
 		self := t.Self.ReadProcessState()
 		r.Fact += fmt.Sprintf(", up %s, %s answered, %d at this moment",
@@ -138,8 +138,7 @@ func (t Tools) reportDbbot(ctx context.Context) command.Report {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	r.Fact += fmt.Sprintf(", %s of memory", ops.Bytes(m.Sys))
-	t.Servers.RedisPinger, t.Servers.RedisReader = nil, nil // Redis has its own report
-	for _, s := range databases.RunProbes(ctx, t.Servers.BuildConnectionProbes(nil)) {
+	for _, s := range t.Servers.ProbeSlackAndStateDatabase(ctx) {
 		if s.Severity >= ops.Warning {
 			headline := command.Sentence(s.Title + ": " + s.Summary.String())
 			r.Problems = append(r.Problems, command.Item{Severity: s.Severity, Headline: headline, Advice: s.Lines})

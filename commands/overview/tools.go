@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
@@ -13,33 +14,83 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/problems"
-	"github.com/dbbot/dbbot/commands/releases"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+	"github.com/dbbot/dbbot/ops/problem"
 )
 
 type Tools struct {
+	Targets   []ops.Target                // the configured databases
 	Databases map[string]command.Database // by name
+	Version   string                      // of dbbot
 	Self      ProcessReporter             // nil at a terminal
 
 	ReadStatus     databases.ReadFunc[postgres.Status]
 	ReadReadiness  databases.ReadFunc[postgres.ReadinessReport]
 	ReadSizes      databases.ReadFunc[postgres.SizeReport]
 	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report
+	Explain        databases.ExplainFunc
+	Endpoints      incidents.EndpointReader
+	StatusPages    databases.StatusPageReader // of the providers; nil if no status page is configured
 
 	// DescribeLocalMigrations is for migrations that are not configured, but that dbbot has found in the current
 	// folder. They do not change the verdict. It may be nil, and returns "" if there are none.
 	DescribeLocalMigrations func(ctx context.Context) string
 
-	Servers    databases.Tools
-	Backups    backups.Tools
-	Migrations migrations.Tools
-	Releases   releases.Tools
-	Incidents  incidents.Tools
-	Limits     limits.Tools
-	Problems   problems.Tools
+	Servers    ServiceChecker
+	Backups    BackupReader
+	Migrations MigrationReader
+	Releases   ReleaseChecker
+	Incidents  IncidentFinder
+	Limits     LimitReader
+	Problems   ProblemLister
 
 	readRecords func() problems.Records // see withRecords
+}
+
+// ServiceChecker reads the services beside the databases: Redis, Slack and dbbot's state database.
+type ServiceChecker interface {
+	ReportRedis(ctx context.Context) command.Report
+	RedisChecklistFindings(ctx context.Context) []ops.Finding
+	ProbeSlackAndStateDatabase(ctx context.Context) []answer.Section
+	StatusCharts(ctx context.Context, asker command.Asker, target ops.Target) []answer.Part
+}
+
+// BackupReader reads the backups in dbbot's store, and what the provider can restore.
+type BackupReader interface {
+	ReadBackupState(ctx context.Context, target ops.Target) backups.BackupState
+	ReadProviderBackups(ctx context.Context, target ops.Target) *backups.ProviderBackups
+}
+
+// MigrationReader compares the migration history of a database with its files.
+type MigrationReader interface {
+	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
+	ReadMigrationState(ctx context.Context, target ops.Target) migrations.MigrationState
+	ReadMigrationStateWithoutWaking(ctx context.Context, target ops.Target) migrations.MigrationState
+	PendingAccessFindings(ctx context.Context, state migrations.DatabaseMigrations) []ops.Finding
+}
+
+// ReleaseChecker checks the live releases of a database's applications.
+type ReleaseChecker interface {
+	ReleaseFindings(ctx context.Context, target ops.Target) []ops.Finding
+}
+
+// IncidentFinder repeats the checks of the alarms.
+type IncidentFinder interface {
+	CheckEndpointsAndFindCause(ctx context.Context, target ops.Target) incidents.AppFailure
+	ObserveStatus(status postgres.Status) []problem.Problem
+}
+
+// LimitReader asks the provider of a database for its limits.
+type LimitReader interface {
+	ReadReport(ctx context.Context, target ops.Target) limits.Report
+}
+
+// ProblemLister lists the open problems of a database.
+type ProblemLister interface {
+	ReadRecords(ctx context.Context, targets ...ops.Target) problems.Records
+	List(ctx context.Context, records problems.Records, now problems.Reading) []problem.Problem
 }
 
 // ProcessReporter returns the state of this dbbot process, without I/O.

@@ -79,7 +79,7 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 func TestDropIsNotDeferredWhileModelsHaveItsObject(t *testing.T) {
 	const dropSpare = `ALTER TABLE "Cart" DROP spare;`
 	p := newPrismaProject(t)
-	deferral := migrations.DeferUntilReleaseCommand(p.tools.Migrations)
+	deferral := migrations.DeferUntilReleaseCommand(p.migrations)
 	call, err := deferral.Bind(command.Values{Targets: []ops.Target{Orders}})
 	testkit.FailOnError(t, err)
 

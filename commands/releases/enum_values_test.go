@@ -35,7 +35,7 @@ func TestAddedEnumValuesAreComparedWithSchemaAfterPendingMigrations(t *testing.T
 		set, err := p.tools.Databases["orders"].Migrations.Load()
 		testkit.FailOnError(t, err)
 
-		check, err := p.tools.Migrations.CheckModels(t.Context(), commandtest.Orders, set, base)
+		check, err := p.migrations.CheckModels(t.Context(), commandtest.Orders, set, base)
 		testkit.FailOnError(t, err)
 		if got := strings.Join(check.Missing, ", ") + check.UncheckedReason; got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)

@@ -60,6 +60,7 @@ func (g gitHubProject) commitAll() string {
 type gatedProject struct {
 	gitHubProject
 	tools          releases.Tools
+	migrations     migrations.Tools
 	records        *tasktest.MemoryStore
 	released, head string
 	checks         map[string]func() (isReleased bool, _ error) // by the name of the gate
@@ -82,10 +83,8 @@ func newGatedProject(t *testing.T, s situation) *gatedProject {
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: p.repository}},
 	}
-	p.tools = releases.Tools{
-		Databases: databases, Audit: FakeAudit{}, TaskRecords: p.records,
-		Migrations: migrations.Tools{Databases: databases, Migrator: migrator, Requests: taxRequest{state: s.request}},
-	}
+	p.migrations = migrations.Tools{Databases: databases, Migrator: migrator, Requests: taxRequest{state: s.request}}
+	p.tools = releases.Tools{Databases: databases, Audit: FakeAudit{}, TaskRecords: p.records, Migrations: p.migrations}
 
 	p.checks = map[string]func() (bool, error){}
 	p.addStatusGate()

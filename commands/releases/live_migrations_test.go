@@ -47,9 +47,10 @@ func TestSleepingDatabaseIsReadOncePerLiveBuildAndAfterRun(t *testing.T) {
 	r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
 	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
 
+	database := &sleepingDatabase{Migrator: r.FakeMigrator}
+	r.Tools.Migrator = database
 	tools := r.Tools.Wire().Releases
-	database := &sleepingDatabase{Migrator: tools.Migrations.Migrator}
-	tools.Migrations.Migrator, tools.Requests, tools.BuildChecks = database, database, &releases.BuildChecks{}
+	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
 	expect := func(when string, wantFindings, wantReads int) {
 		t.Helper()
 		for range 3 {

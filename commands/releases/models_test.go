@@ -35,10 +35,11 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 type prismaProject struct {
 	FakeAudit
 	gitHubProject
-	tools    releases.Tools
-	statuses *releases.CommitStatuses
-	record   audit.Entry
-	runCount int
+	tools      releases.Tools
+	migrations migrations.Tools
+	statuses   *releases.CommitStatuses
+	record     audit.Entry
+	runCount   int
 }
 
 // cartModel has the field old, which has never had a column.
@@ -64,10 +65,8 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
-	p.tools = releases.Tools{
-		Databases: databases, Audit: p,
-		Migrations: migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service},
-	}
+	p.migrations = migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service}
+	p.tools = releases.Tools{Databases: databases, Audit: p, Migrations: &p.migrations}
 	p.tools.TaskRecords = &tasktest.MemoryStore{}
 	p.restart()
 
@@ -96,7 +95,7 @@ func (p *prismaProject) commit(models, migration, sql string) string {
 }
 
 func (p *prismaProject) migrateUp() {
-	ctx, tools := p.t.Context(), p.tools.Migrations
+	ctx, tools := p.t.Context(), p.migrations
 	state, err := tools.ReadDatabaseMigrations(ctx, Orders)
 	testkit.FailOnError(p.t, err)
 	steps, err := state.Status.PlanUp(0, "")
@@ -206,7 +205,7 @@ func TestAddedModelsAreComparedWithSchemaAfterPendingMigrations(t *testing.T) {
 		set, err := p.tools.Databases["orders"].Migrations.Load()
 		testkit.FailOnError(t, err)
 
-		check, err := p.tools.Migrations.CheckModels(t.Context(), Orders, set, base)
+		check, err := p.migrations.CheckModels(t.Context(), Orders, set, base)
 		if got := strings.Join(check.Missing, ", ") + check.UncheckedReason; got != tt.want || err != nil {
 			t.Errorf("%s: got %q, %v, want %q", name, got, err, tt.want)
 		}
@@ -218,7 +217,8 @@ func TestCommentNamesOnlyWhatThePullRequestsOwnModelsLack(t *testing.T) {
 	start := p.runGit("rev-parse", "HEAD")
 	p.commit("model Cart {; id Int;}", "", "") // the pull requests still have the field old
 	commenter := migrations.Commenter{
-		Tools: p.tools.Migrations, GitHub: git.NewPullRequestClient(p.repository), Databases: []migrations.BranchDatabase{{Target: Orders}},
+		Tools: p.migrations, GitHub: git.NewPullRequestClient(p.repository),
+		Databases: []migrations.BranchDatabase{{Target: Orders}},
 	}
 
 	const addNote = `ALTER TABLE "Cart" ADD note int;`
@@ -256,8 +256,8 @@ func TestOnlyCallWithRiskChangeAcceptsMissingModels(t *testing.T) {
 	database := p.tools.Databases["orders"]
 	database.ReleaseGates = []string{release.StatusGate}
 	p.tools.Databases["orders"] = database
-	p.tools.Migrations.TaskRecords = p.tools.TaskRecords
-	accept := migrations.AcceptDifferencesCommand(p.tools.Migrations)
+	p.migrations.TaskRecords = p.tools.TaskRecords
+	accept := migrations.AcceptDifferencesCommand(p.migrations)
 
 	values := command.Values{Targets: []ops.Target{Orders}}
 	call, err := accept.Bind(values)

@@ -2,9 +2,14 @@
 package releases
 
 import (
+	"context"
+
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/task"
 )
 
@@ -14,7 +19,23 @@ type Tools struct {
 	Requests    requests.RequestReader // nil if changes are not configured, as Audit
 	Audit       requests.AuditReader
 	TaskRecords task.Store
-	Migrations  migrations.Tools
+	Migrations  MigrationReader
 
 	BuildChecks *BuildChecks // only needed for databases that suspend when idle, and for CheckMergedModels
+}
+
+// MigrationReader compares a database with the migrations and models of a commit.
+type MigrationReader interface {
+	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
+	ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) migrations.FolderReading
+	ListReleaseRequests(ctx context.Context, target ops.Target) ([]release.Request, error)
+	ReadReleaseFacts(
+		ctx context.Context, target ops.Target, candidate migrations.ReleaseCandidate,
+	) (release.Facts, migrations.ModelCheck, error)
+	ReadModelChange(
+		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
+	) (migrations.ModelCheck, error)
+	CheckModels(
+		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
+	) (migrations.ModelCheck, error)
 }

@@ -46,9 +46,10 @@ func TestWaitingBuildReadsSleepingDatabaseAgainOnlyAfterRunAndBeforeRelease(t *t
 	r.StartBuild(1)
 	r.FinishBuild(1)
 
+	database := &sleepingDatabase{Migrator: r.FakeMigrator}
+	r.Tools.Migrator = database
 	tools := r.Tools.Wire().Releases
-	database := &sleepingDatabase{Migrator: tools.Migrations.Migrator}
-	tools.Migrations.Migrator, tools.Requests, tools.BuildChecks = database, database, &releases.BuildChecks{}
+	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
 	check := func(beforeRelease error) (liveCommit int) {
 		_, _ = tools.ReleaseNewestMigratedBuild(t.Context(), r.App, func(vercel.Deployment) error { return beforeRelease })
 		return CommitNumber(r.Vercel.Live().SHA)

@@ -180,7 +180,7 @@ func (t Tools) planStatement(ctx context.Context, wanted wantedStatement) (plann
 		return planned, err
 	}
 
-	plan.Recovery, err = t.Migrations.PlanStatementRecovery(ctx, &review, wanted.Risk())
+	plan.Recovery, err = t.RecoveryPoints.PlanStatementRecovery(ctx, &review, wanted.Risk())
 	if err != nil {
 		return planned, err
 	}

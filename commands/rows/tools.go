@@ -4,6 +4,7 @@ package rows
 import (
 	"context"
 
+	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
@@ -21,16 +22,30 @@ import (
 const maxSQLRunes = 300 // of SQL inside a sentence
 
 type Tools struct {
-	Databases  map[string]command.Database // by name
-	Policy     policy.Policy
-	Statements StatementRunner
-	Requests   requests.RequestReader // nil if changes are not configured
-	Queries    *query.Service         // needed only for databases with a login for queries
-	Migrations migrations.Tools
+	Databases      map[string]command.Database // by name
+	Policy         policy.Policy
+	Statements     StatementRunner
+	Requests       requests.RequestReader // nil if changes are not configured
+	Queries        *query.Service         // needed only for databases with a login for queries
+	RecoveryPoints RecoveryPointTaker
 
 	BackupReader backups.BackupReader
 	Losses       LossRecorder
 	FindCopy     func(ctx context.Context, database, name string) (restores.TemporaryCopy, error)
+}
+
+// RecoveryPointTaker gives a statement the backup or restore point that a migration would get.
+type RecoveryPointTaker interface {
+	PlanStatementRecovery(
+		ctx context.Context, review *migrations.StatementReview, risk ops.Risk,
+	) (migrations.RecoveryPlan, error)
+	RunAfterRecoveryPoint(
+		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan,
+		progress ops.Progress, run func() (answer.View, error),
+	) (answer.View, error)
+	AddOrphanedRecoveryPoint(
+		ctx context.Context, request approval.Request, database string, plan migrations.RecoveryPlan, view answer.View,
+	) answer.View
 }
 
 // StatementRunner runs statements outside of migrations, with the same locks, retries and records. Its errors are *ops.Error, or

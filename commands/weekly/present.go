@@ -53,7 +53,7 @@ func (t Tools) readProblemsAndRequests(ctx context.Context, w Week, providerLimi
 // readPresentState leaves the server to its alarms, because the load of one moment says nothing about a week.
 func (t Tools) readPresentState(ctx context.Context, w Week, waiting []approval.Request) problems.Reading {
 	now := problems.Reading{Target: w.Target, Backups: w.Backups, Findings: []ops.Finding{w.buildBackupFinding()}}
-	if !t.Migrations.Databases[w.Target.Database].HasMigrations() {
+	if !t.Databases[w.Target.Database].HasMigrations() {
 		return now
 	}
 

@@ -5,34 +5,16 @@ package weekly
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
-	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/commands/problems"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
 	"github.com/dbbot/dbbot/ops/trend"
 )
-
-// Tools reads the optional parts of the message. If one of them fails, the message says so.
-type Tools struct {
-	Trends               databases.TrendReader // nil if nothing stores samples
-	Limits               limits.Tools
-	Problems             problems.Tools
-	Migrations           migrations.Tools
-	Requests             requests.RequestReader // nil without a state database
-	ReadCronJobs         func(ctx context.Context, database string) (cronjobs.Report, *ops.Error)
-	FindSlowerStatements func(
-		ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time,
-	) (view answer.View, found bool)
-}
 
 // BuildView returns the message. It wakes a database only for pg_cron, and to explain slower statements.
 func (t Tools) BuildView(ctx context.Context, w Week) answer.View {

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -84,14 +85,17 @@ func (wf *weekFixture) buildView(t *testing.T) answer.View {
 
 	wired := m.Tools.Wire()
 	tools := Tools{
-		Problems: wired.Overview.Problems, Migrations: wired.Migrations, Requests: &commandtest.FakeRequestStore{Requests: wf.waiting},
+		Databases: m.Tools.Databases,
+		Problems:  wired.Overview.Problems, Migrations: wired.Migrations, Requests: &commandtest.FakeRequestStore{Requests: wf.waiting},
 		Trends:       growingSizes{},
 		ReadCronJobs: func(context.Context, string) (cronjobs.Report, *ops.Error) { return wf.cron, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
 			return answer.View{Lead: wf.slower}, wf.slower != nil
 		},
 	}
-	tools.Limits.Trends, tools.Limits.Databases = growingSizes{}, map[string]command.Database{"orders": {Provider: wf}}
+	tools.Limits = limits.Tools{
+		Databases: map[string]command.Database{"orders": {Provider: wf}}, Trends: growingSizes{}, Backups: wired.Backups,
+	}
 	return tools.BuildView(t.Context(), wf.Week)
 }
 

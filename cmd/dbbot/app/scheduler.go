@@ -33,7 +33,8 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			Requests: tools.Requests.Requests, Records: a.State.DeferredStore(),
 		},
 		Weekly: weekly.Tools{
-			Trends: tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
+			Databases: tools.Databases,
+			Trends:    tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
 			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
 			Problems:     tools.Overview.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},

@@ -67,6 +67,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Losses: migrator.ForStatements(),
 	}
 	t.Migrations = migrations.Tools{
+		Targets:   t.Targets,
 		Databases: t.Databases, Apps: t.Apps, Policy: t.Policy, Reader: a.reader, Requests: optional.state,
 		Migrator: migrator, Rehearsals: migrator, Readings: optional.state, RequiredBackups: a.Backups,
 		Backups: t.Backups, TaskRecords: optional.state, Alarms: optional.state,
@@ -74,7 +75,7 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	queryService := query.NewService(cfg.QueryDatabases())
 	t.Rows = rows.Tools{
 		Databases: t.Databases, Policy: t.Policy, Statements: migrator.ForStatements(), Requests: optional.state,
-		BackupReader: a.Backups, FindCopy: t.Restores.FindTemporaryCopy, Migrations: t.Migrations,
+		BackupReader: a.Backups, FindCopy: t.Restores.FindTemporaryCopy, RecoveryPoints: t.Migrations,
 		Queries: queryService, Losses: a.Backups,
 	}
 	t.Queries = queries.Tools{
@@ -89,7 +90,8 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 		Targets: t.Targets, Databases: t.Databases, Apps: t.Apps, Reader: a.reader, Explain: t.Explainer.Explain,
 		Endpoints: endpoint.NewChecker(), StatusPages: optional.statusPages,
 		Alarms: optional.state, Trends: optional.state, Requests: optional.state,
-		Releases: t.Releases, Rows: t.Rows, BackupStores: a.Backups,
+		Releases: t.Releases, Backups: t.Backups, Migrations: t.Migrations, StatementButtons: t.Rows,
+		BackupStores: a.Backups,
 		Problems: problems.Tools{
 			Databases: t.Databases, Alarms: optional.state, Failures: optional.state, Migrator: migrator,
 			TaskRecords: optional.state, Requests: optional.state,
@@ -97,7 +99,8 @@ func (a *App) NewTools(cfg config.Config) commands.Tools {
 	}
 	t.Limits = limits.Tools{Databases: t.Databases, Trends: optional.state, Backups: t.Backups}
 	t.Overview = overview.Tools{
-		Databases: t.Databases, Self: optional.process,
+		Targets: t.Targets, Databases: t.Databases, Version: version.String(), Self: optional.process,
+		Explain: t.Explainer.Explain, Endpoints: t.Incidents.Endpoints, StatusPages: optional.statusPages,
 		ReadStatus: t.LoadMeter.ReadStatus, ReadReadiness: a.reader.Readiness, ReadSizes: a.reader.Sizes,
 		ReadErrorFacts: errorfacts.Reader{Server: a.reader}.Read,
 

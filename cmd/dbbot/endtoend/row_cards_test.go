@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
@@ -64,7 +65,8 @@ func newRowRunner(t *testing.T) *statementRunner {
 	}
 	tools.Rows = rows.Tools{
 		Databases: tools.Databases, Policy: tools.Policy, Requests: runner, Statements: localCopyRunner{migrator.ForStatements(), t, copyURL},
-		FindCopy: restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
+		FindCopy:       restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
+		RecoveryPoints: migrations.Tools{},
 	}
 	runner.commands = commands.All(tools)
 	return runner

@@ -24,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
@@ -81,7 +82,8 @@ func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	}
 	tools.Rows = rows.Tools{
 		Databases: tools.Databases, Policy: tools.Policy, Requests: s, Statements: migrator.ForStatements(),
-		FindCopy: restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
+		FindCopy:       restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
+		RecoveryPoints: migrations.Tools{},
 	}
 	return commands.All(tools)
 }

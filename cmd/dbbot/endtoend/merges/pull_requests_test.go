@@ -93,7 +93,7 @@ func (s *shopWithReviews) addDatabase(name, environment, branch string) (url str
 	config.Branch = branch
 	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: git.New(config)}
 	s.tools.Databases[name] = command.Database{Migrations: folder}
-	s.tools.Backups.Targets = append(s.tools.Backups.Targets, target)
+	s.tools.Targets = append(s.tools.Targets, target)
 	s.databases = append(s.databases, migrations.BranchDatabase{Target: target, Branch: branch})
 	return url
 }
@@ -140,7 +140,7 @@ func (s *shopWithReviews) expectComment(parts ...string) string {
 		s.t.Fatalf("got %+v, %v, want one comment", s.gitHub.Comments(), err)
 	}
 
-	tools := commands.Tools{Targets: s.tools.Backups.Targets, Databases: s.tools.Databases, Migrations: s.tools}
+	tools := commands.Tools{Targets: s.tools.Targets, Databases: s.tools.Databases, Migrations: s.tools}
 	call, err := commands.All(tools).ParseLine("migrate plan shop from #12")
 	testkit.FailOnError(s.t, err)
 	view, err := call.Answer(s.t.Context(), command.UnrestrictedAsker, call.Targets)
