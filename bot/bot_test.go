@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -176,7 +177,7 @@ func TestAnswerInDirectMessageHasNoShareButton(t *testing.T) {
 }
 
 func TestMentionInThreadIsAnsweredInThatThread(t *testing.T) {
-	w := newBotFixture(t, func(o *Options) { o.Commands = commandtest.AllCommands(commandtest.Tools{}) })
+	w := newBotFixture(t, func(o *Options) { o.Commands = commandtest.AllCommands(wiredtest.Tools{}) })
 	for key, words := range map[string]string{"1": "", "2": "help", "3": "<@U0DBBOT> help", "4": "please help me"} {
 		w.AnswerQuestionPrivately(t.Context(), Invocation{
 			IdempotencyKey: key,
@@ -284,7 +285,7 @@ dbbot_requests_total{command="whoami",outcome="answered"} 1
 
 // Whatever somebody types, they get exactly one answer, and the log does not contain their words.
 func TestAnyTypedTextGetsOneReplyAndIsNotLogged(t *testing.T) {
-	catalogue := commandtest.AllCommands(commandtest.Tools{Targets: []ops.Target{orders, reporting}})
+	catalogue := commandtest.AllCommands(wiredtest.Tools{Targets: []ops.Target{orders, reporting}})
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newBotFixture(t, func(o *Options) { o.Commands = catalogue })
 		user := rapid.SampledFrom([]string{"U0ANA", "U0LEE", "U0GUS", "U0EVE"}).Draw(rt, "user")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -16,7 +17,9 @@ import (
 // nil pointer, which the bot reports as an internal error.
 func TestEveryCommandIsRefusedWithoutPermission(t *testing.T) {
 	testkit.SkipIfShort(t)
-	catalogue := commandtest.AllCommands(commandtest.Tools{Targets: []ops.Target{orders, reporting}, Apps: []command.App{{Name: "web", Target: orders}}})
+	catalogue := commandtest.AllCommands(wiredtest.Tools{
+		Targets: []ops.Target{orders, reporting}, Apps: []command.App{{Name: "web", Target: orders}},
+	})
 	denyAll := newChangeFixture(t, func(o *Options) { o.Commands, o.Policy = catalogue, policy.Policy{} })
 	typeCommand := func(user, words string) string {
 		if action := (UserAction{Invocation: &Invocation{Text: words}}); denyAll.MustAcceptBeforeAck(action) {
@@ -47,7 +50,7 @@ func TestEveryCommandIsRefusedWithoutPermission(t *testing.T) {
 
 // This proves that the test above can fail: with permission, a command does reach its tools.
 func TestPermittedCommandReachesItsTools(t *testing.T) {
-	catalogue := commandtest.AllCommands(commandtest.Tools{Targets: []ops.Target{orders, reporting}})
+	catalogue := commandtest.AllCommands(wiredtest.Tools{Targets: []ops.Target{orders, reporting}})
 	w := newBotFixture(t, func(o *Options) { o.Commands = catalogue })
 	if got := w.askQuestion("U0ANA", "ping"); !strings.Contains(got, "went wrong") {
 		t.Errorf("reply to ping = %s, want the internal error that the empty tools cause", got)

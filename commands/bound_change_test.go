@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
@@ -15,7 +16,7 @@ import (
 // parseFakeChange returns the Change of migrate up, as the bot gets it.
 func parseFakeChange(t *testing.T, line string) *command.BoundChange {
 	t.Helper()
-	call, err := NewSmallSet(ShopTargets...).ParseLine(line)
+	call, err := commands.NewSmallSet(ShopTargets...).ParseLine(line)
 	if err != nil || call.Change == nil || call.Answer != nil {
 		t.Fatalf("%q: got %+v, %v, want a change", line, call, err)
 	}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/queries"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -24,9 +24,6 @@ import (
 	"github.com/dbbot/dbbot/ops/platform/neon"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/diagnose"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
-	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/query"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -176,7 +173,9 @@ func newTeamCommands(t *testing.T, targets []ops.Target, urls map[ops.Target]str
 	tools := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{
 		"0003_orders.up.sql": "CREATE TABLE orders (id bigint);", "0004_note.up.sql": "ALTER TABLE orders ADD COLUMN note text;",
 	}).Tools
-	tools.Targets, tools.Reader, tools.Apps = targets, reader, app.Tools.Apps
+	tools.Targets = targets
+	tools.Apps = app.Apps
+	tools.SetServer(reader)
 	tools.Apps[0].RequiredVariables = []string{"DATABASE_URL"}
 	tools = WithEndpoints(tools, FakeEndpoints{"orders": {HealthyEndpoint()}})
 	tools.Configure("orders", func(d *command.Database) {
@@ -193,11 +192,9 @@ func newTeamCommands(t *testing.T, targets []ops.Target, urls map[ops.Target]str
 		ReadAt: Noon, FirstPointAt: Noon, OldestSampleAt: Noon, PointWidth: time.Minute, Points: []trend.Point{point}, LatestPoint: &point,
 	}}
 
-	wired := tools.Wire()
-	wired.Reader, wired.Explainer, wired.Diagnoser = reader, explain.New(reader), diagnose.New(reader, log)
-	wired.Overview.ReadSizes, wired.Overview.ReadErrorFacts = reader.Sizes, errorfacts.Reader{Server: reader}.Read
-	wired.Requests.AgentTokens, wired.Requests.AgentURL = fakeAgentTokens{}, "https://dbbot.example.com/mcp"
-	wired.LoadMeter = load.NewMeter(reader, nil)
+	tools.AgentTokens = fakeAgentTokens{}
+	tools.AgentURL = "https://dbbot.example.com/mcp"
+	wired := tools.Subjects()
 
 	mayQuery := map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: Ana.Groups}}
 	wired.Queries = queries.Tools{

@@ -10,24 +10,25 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/queries"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 func TestHelpPagesMatchGoldenFiles(t *testing.T) {
-	ExpectGolden(t, "help.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help"))
-	ExpectGolden(t, "help_all.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help all"))
-	ExpectGolden(t, "help_migrate.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help migrate"))
-	ExpectGolden(t, "help_migrate_up.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help migrate up"))
-	ExpectGolden(t, "help_backup_show.golden", AskAsText(t, NewSmallSet(ShopTargets...), "help backup show"))
-	ExpectGolden(t, "help_no_database.golden", AskAsText(t, NewSmallSet(), "help status"))
+	ExpectGolden(t, "help.golden", AskAsText(t, commands.NewSmallSet(ShopTargets...), "help"))
+	ExpectGolden(t, "help_all.golden", AskAsText(t, commands.NewSmallSet(ShopTargets...), "help all"))
+	ExpectGolden(t, "help_migrate.golden", AskAsText(t, commands.NewSmallSet(ShopTargets...), "help migrate"))
+	ExpectGolden(t, "help_migrate_up.golden", AskAsText(t, commands.NewSmallSet(ShopTargets...), "help migrate up"))
+	ExpectGolden(t, "help_backup_show.golden", AskAsText(t, commands.NewSmallSet(ShopTargets...), "help backup show"))
+	ExpectGolden(t, "help_no_database.golden", AskAsText(t, commands.NewSmallSet(), "help status"))
 }
 
 // Every command on the first page of the help must work exactly as it is written.
 func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 	tools := fullyConfiguredTools()
 	all := AllCommands(tools)
-	wired := tools.Wire()
+	wired := tools.Subjects()
 	wired.Queries.Service = queryLoginEverywhere{}
 	view := commands.HelpStartView(wired, Ana)
 	ExpectGolden(t, "help_first_page.golden", view.FormatText()+"\n")
@@ -61,7 +62,8 @@ func TestCommandsOnFirstHelpPageParseAsWritten(t *testing.T) {
 	}
 	operator := Ana
 	operator.AtTerminal = true
-	if text := commands.HelpStartView(tools.Wire(), operator).FormatText(); strings.Contains(text, "/db") || !strings.Contains(text, "dbbot ask status") {
+	text := commands.HelpStartView(tools.Subjects(), operator).FormatText()
+	if strings.Contains(text, "/db") || !strings.Contains(text, "dbbot ask status") {
 		t.Errorf("help at a terminal =\n%s\nwant dbbot ask instead of /db", text)
 	}
 }

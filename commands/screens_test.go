@@ -9,8 +9,10 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 )
 
 // screen is a message that bot/blockkit draws in a browser, to check that it fits a phone.
@@ -22,9 +24,16 @@ type screen struct {
 func TestKeyMessagesMatchGoldenScreens(t *testing.T) {
 	healthy := StatusTools(t)
 	healthy.Targets, healthy.Databases, healthy.BackupReader = ShopTargets, DatabasesWithBackups("orders"), FakeBackupStore{Contents: NightlyBackups()}
-	healthy.Reader, healthy.Requests = FakeStatus{"orders": HealthyStatus(Orders), "reporting": HealthyStatus(Reporting)}, SingleRequestStore{}
+	healthy.SetStatus(FakeStatus{"orders": HealthyStatus(Orders), "reporting": HealthyStatus(Reporting)})
+	healthy.Requests = SingleRequestStore{}
 	incident := healthy
-	incident.Reader = FakeStatus{"orders": BlockedStatus(Orders), "reporting": HealthyStatus(Reporting)}
+	incident.SetStatus(FakeStatus{"orders": BlockedStatus(Orders), "reporting": HealthyStatus(Reporting)})
+
+	slow := StatusTools(t)
+	slow.ReadSlowStatements = SampleSlowStatements().SlowStatements
+	slow.Explain = (&FakeExplainer{}).Explain
+	locked := StatusTools(t)
+	locked.SetStatus(SampleLocks())
 
 	var screens []screen
 	for _, question := range []struct {
@@ -39,8 +48,8 @@ func TestKeyMessagesMatchGoldenScreens(t *testing.T) {
 		{"down", StatusTools(t), "status archive"},
 		{"healthy", healthy, "backup list"},
 		{"healthy", CheckTools(t), "check reporting"},
-		{"incident", SlowTools(t), "slow orders"},
-		{"incident", LockTools(t), "locks orders"},
+		{"incident", slow, "slow orders"},
+		{"incident", locked, "locks orders"},
 	} {
 		first := Ask(t, question.tools, Lee, question.line).FirstAnswer()
 		first.Buttons = append(slices.Clone(first.Buttons), answer.Button{Name: answer.Details})
@@ -56,7 +65,11 @@ func TestKeyMessagesMatchGoldenScreens(t *testing.T) {
 
 // newCardScreens returns the cards of a migration that waits for approval, that runs, and that has failed.
 func newCardScreens(t *testing.T) (screens []screen) {
-	planned := NewRehearsedFixture(t, SampleRehearsal()).Plan(t, "migrate up 1 orders")
+	m := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
+	m.Tools.Rehearsals = FakeRehearser{}
+	m.Trace = SampleRehearsal()
+
+	planned := m.Plan(t, "migrate up 1 orders")
 	pending := PendingRequest(func(r *approval.Request) {
 		r.Command, r.EncodedCall, r.Risk = "migrate up", "migrate up 1 orders", ops.RiskChange
 		r.PlanView, r.Reason = MarshalView(planned.View), "gift notes before Friday"

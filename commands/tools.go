@@ -1,43 +1,3 @@
-// Package commands has everything that people can ask for. Begin with all.go, which lists the commands. Each subject has its own
-// package:
-//
-//	answer      what an answer consists of
-//	command     what a command consists of, and the declarations of all commands
-//	parse       from a typed line to a command and its arguments
-//	databases   servers, sessions, sizes, trends
-//	requests    requests and the audit record
-//	backups     backups
-//	restores    restores, and copies of earlier data
-//	migrations  migrations and their history
-//	rows        single statements, their undo, and restores of rows
-//	queries     rows of the application
-//	releases    deployments of applications
-//	incidents   alarms, timeline, logs
-//	limits      the limits of providers
-//	problems    the present problems of a database
-//	weekly      the weekly message
-//	overview    the status of everything
-//
-// To add a question, copy /db extensions:
-//
-//  1. ops/postgres/sql/extensions.sql is one read-only SELECT that returns JSON. ops/postgres/versions.go has the columns
-//     that depend on the version.
-//  2. commands/command/catalog_databases.go declares the command. Build its buttons from this declaration.
-//  3. commands/databases/extensions.go turns the JSON into findings with checks.CheckReading. A command.Report makes the
-//     short answer and the details from them, with one verdict. all.go lists the command.
-//  4. Add its ids to commands/answer/testdata/ids.golden, and write its test.
-//
-// Then read what these commands change:
-//
-//	go test ./commands/... ./bot/blockkit -update
-//	go test ./cmd/dbbot -run Tables -update
-//
-// ops/postgres only reads, and ops/postgres/checks judges. A check that several commands need goes into the file of its
-// subject there, and its topic into ops/postgres/checks/topics.go. For the status, list its query in buildStatusQueries
-// and its check in StatusFindings.
-//
-// A new service is a field of the subject's Tools, which cmd/dbbot/app/tools.go fills. A background task belongs in
-// bot/clock/task_list.go, so that its failures are reported.
 package commands
 
 import (
@@ -48,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
@@ -55,28 +16,15 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
-	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/backends"
-	"github.com/dbbot/dbbot/ops/postgres/diagnose"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
-	"github.com/dbbot/dbbot/ops/postgres/load"
 )
 
-// Tools has everything that commands need from outside. cmd/dbbot/app fills it in one place. Commands get only the tools
-// of their subject.
+// Tools has the configuration, and the tools of each subject. Commands get only the tools of their subject.
 type Tools struct {
-	Targets   []ops.Target                // the configured databases, in the order of the configuration file
-	Databases map[string]command.Database // by name
-	Apps      []command.App               // empty if no platform is configured
+	Targets   []ops.Target
+	Databases map[string]command.Database
+	Apps      []command.App
 	Policy    policy.Policy
-	Operator  string // the member id of the person whom people ask for help; may be empty
-
-	// List gives each command about a database the methods that it needs.
-	Reader    *postgres.Reader
-	Explainer *explain.Explainer
-	LoadMeter *load.Meter
-	Diagnoser *diagnose.Diagnoser
-	Signaller *backends.Signaller
+	Operator  string
 
 	Servers    databases.Tools
 	Requests   requests.Tools
@@ -86,7 +34,195 @@ type Tools struct {
 	Rows       rows.Tools
 	Queries    queries.Tools
 	Releases   releases.Tools
+	Problems   problems.Tools
 	Incidents  incidents.Tools
 	Limits     limits.Tools
 	Overview   overview.Tools
+}
+
+// NewTools gives each subject its services, and the subjects on which it builds. The program and the tests across
+// subjects both use it.
+func NewTools(s Services) Tools {
+	t := Tools{Targets: s.Targets, Databases: s.Databases, Apps: s.Apps, Policy: s.Policy, Operator: s.Operator}
+
+	t.Servers = newServerTools(s)
+	t.Requests = newRequestTools(s)
+	t.Backups = newBackupTools(s)
+	t.Problems = newProblemTools(s)
+
+	t.Restores = newRestoreTools(s, t)
+	t.Migrations = newMigrationTools(s, t)
+	t.Limits = limits.Tools{Databases: s.Databases, Trends: s.Trends, Backups: t.Backups}
+
+	t.Rows = newRowTools(s, t)
+	t.Queries = newQueryTools(s, t)
+	t.Releases = newReleaseTools(s, t)
+
+	t.Incidents = newIncidentTools(s, t)
+	t.Overview = newOverviewTools(s, t)
+	return t
+}
+
+func newServerTools(s Services) databases.Tools {
+	return databases.Tools{
+		Targets:       s.Targets,
+		Databases:     s.Databases,
+		Version:       s.Version,
+		Readers:       s.Readers,
+		Sessions:      s.Sessions,
+		StatusPages:   s.StatusPages,
+		RedisPinger:   s.RedisPinger,
+		RedisReader:   s.RedisReader,
+		Chat:          s.Chat,
+		Trends:        s.Trends,
+		StateDatabase: s.StateDatabase,
+		Tasks:         s.Tasks,
+	}
+}
+
+func newRequestTools(s Services) requests.Tools {
+	return requests.Tools{
+		Targets:     s.Targets,
+		Policy:      s.Policy,
+		Requests:    s.Requests,
+		Audit:       s.Audit,
+		AgentTokens: s.AgentTokens,
+		AgentURL:    s.AgentURL,
+	}
+}
+
+func newBackupTools(s Services) backups.Tools {
+	return backups.Tools{
+		Finder: backups.Finder{
+			Targets:      s.Targets,
+			Databases:    s.Databases,
+			Apps:         s.Apps,
+			Requests:     s.Requests,
+			BackupReader: s.BackupReader,
+		},
+		BackupTaker:  s.BackupTaker,
+		BackupEditor: s.BackupEditor,
+	}
+}
+
+func newProblemTools(s Services) problems.Tools {
+	return problems.Tools{
+		Databases:   s.Databases,
+		Alarms:      s.Alarms,
+		Failures:    s.Failures,
+		Migrator:    s.Migrator,
+		TaskRecords: s.TaskRecords,
+		Requests:    s.Requests,
+	}
+}
+
+func newRestoreTools(s Services, t Tools) restores.Tools {
+	return restores.Tools{
+		Finder:          t.Backups.Finder,
+		Restores:        s.Restores,
+		RequiredBackups: s.RequiredBackups,
+		Alarms:          s.Alarms,
+		Losses:          s.Losses,
+	}
+}
+
+func newMigrationTools(s Services, t Tools) migrations.Tools {
+	return migrations.Tools{
+		Targets:         s.Targets,
+		Databases:       s.Databases,
+		Apps:            s.Apps,
+		Policy:          s.Policy,
+		Reader:          s.Querier,
+		Requests:        s.Requests,
+		Migrator:        s.Migrator,
+		Rehearsals:      s.Rehearsals,
+		Readings:        s.Readings,
+		RequiredBackups: s.RequiredBackups,
+		TaskRecords:     s.TaskRecords,
+		Alarms:          s.Alarms,
+		Backups:         t.Backups,
+	}
+}
+
+func newRowTools(s Services, t Tools) rows.Tools {
+	return rows.Tools{
+		Databases:      s.Databases,
+		Policy:         s.Policy,
+		Statements:     s.Statements,
+		Requests:       s.Requests,
+		BackupReader:   s.BackupReader,
+		Queries:        s.QueryChecks,
+		Losses:         s.LossRecorder,
+		FindCopy:       t.Restores.FindTemporaryCopy,
+		RecoveryPoints: t.Migrations,
+	}
+}
+
+func newQueryTools(s Services, t Tools) queries.Tools {
+	return queries.Tools{
+		Policy:   s.Policy,
+		Service:  s.Queries,
+		Audit:    s.AuditRecorder,
+		FindCopy: t.Restores.FindTemporaryCopy,
+	}
+}
+
+func newReleaseTools(s Services, t Tools) releases.Tools {
+	return releases.Tools{
+		Databases:   s.Databases,
+		Apps:        s.Apps,
+		Requests:    s.Requests,
+		Audit:       s.Audit,
+		TaskRecords: s.ReleaseRecords,
+		BuildChecks: &releases.BuildChecks{},
+		Migrations:  t.Migrations,
+	}
+}
+
+func newIncidentTools(s Services, t Tools) incidents.Tools {
+	return incidents.Tools{
+		Targets:      s.Targets,
+		Databases:    s.Databases,
+		Apps:         s.Apps,
+		Reader:       s.Querier,
+		Explain:      s.Explain,
+		Endpoints:    s.Endpoints,
+		StatusPages:  s.StatusPages,
+		Alarms:       s.Alarms,
+		Trends:       s.Trends,
+		Requests:     s.Requests,
+		BackupStores: s.BackupReader,
+
+		Backups:          t.Backups,
+		Migrations:       t.Migrations,
+		Problems:         t.Problems,
+		Releases:         t.Releases,
+		StatementButtons: t.Rows,
+	}
+}
+
+func newOverviewTools(s Services, t Tools) overview.Tools {
+	return overview.Tools{
+		Targets:        s.Targets,
+		Databases:      s.Databases,
+		Version:        s.Version,
+		Self:           s.Self,
+		ReadStatus:     s.ReadStatus,
+		ReadReadiness:  s.ReadReadiness,
+		ReadSizes:      s.ReadSizes,
+		ReadErrorFacts: s.ReadErrorFacts,
+		Explain:        s.Explain,
+		Endpoints:      s.Endpoints,
+		StatusPages:    s.StatusPages,
+
+		DescribeLocalMigrations: s.DescribeLocalMigrations,
+
+		Servers:    t.Servers,
+		Backups:    t.Backups,
+		Migrations: t.Migrations,
+		Releases:   t.Releases,
+		Incidents:  t.Incidents,
+		Limits:     t.Limits,
+		Problems:   t.Problems,
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/query"
@@ -16,13 +17,13 @@ func TestWhoamiMatchesGoldenFile(t *testing.T) {
 }
 
 func TestWhoamiShowsQueryRuleWhereQueriesAreOn(t *testing.T) {
-	tools := Tools{Targets: ShopTargets}.Wire()
+	tools := Tools{Targets: ShopTargets}.Subjects()
 	tools.Queries.Service = query.NewService([]query.Database{{Name: "orders", URL: "postgres://reader@localhost/orders"}})
 	tools.Policy.Entries = []policy.Entry{{
 		Environments: []string{policy.AnyEnvironment}, Rules: map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: []string{"engineers"}}},
 	}}
 
-	got := AskAsText(t, commands.NewSet(tools, commands.List(tools)), "whoami")
+	got := AskAsText(t, commands.All(tools), "whoami")
 	for _, want := range []string{"You can read rows with /db query.", "query: yes", "query: no. Queries are off"} {
 		if strings.Count(got, want) != 1 {
 			t.Errorf("want %q for one of the two databases in:\n%s", want, got)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -136,9 +137,9 @@ func (bhc backupHealthCase) listBackups() (stored []backup.Backup) {
 
 func (bhc backupHealthCase) checkAnswers(t *testing.T) {
 	contents := service.StoreContents{Backups: bhc.listBackups(), ReadAt: commandtest.BackupsReadAt}
-	tools := commandtest.StatusTools(t)
+	tools := wiredtest.StatusTools(t)
 	tools.Targets = []ops.Target{commandtest.Orders}
-	tools.Reader = commandtest.FakeStatus{"orders": commandtest.HealthyStatus(commandtest.Orders)}
+	tools.SetStatus(commandtest.FakeStatus{"orders": commandtest.HealthyStatus(commandtest.Orders)})
 	tools.Databases = map[string]command.Database{"orders": {Backups: bhc.buildRules()}}
 	tools.BackupReader = commandtest.FakeBackupStore{Contents: contents}
 

@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
 	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/problem"
-
-	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
 // newVerifiedBackup returns a verified backup of the given time.
@@ -199,7 +200,9 @@ func TestWeeklyBackupDigestIsPostedOnceOnSchedule(t *testing.T) {
 	n.storedBackups[2].LastVerification = nil
 	failed, _ := n.ListRequests(t.Context(), approval.Filter{})
 	records := commandtest.FakeRecords{Failures: failed}
-	n.Weekly.Problems = commandtest.Tools{Records: records, Databases: commandtest.DatabasesWithBackups("orders")}.Wire().Overview.Problems
+	n.Weekly.Problems = problems.Tools{
+		Databases: commandtest.DatabasesWithBackups("orders"), Alarms: records, Failures: records,
+	}
 	messages := n.advanceAndTick(t, 7*time.Hour) // nine o'clock on a Monday
 	for _, want := range []string{
 		"C0ORDERS: Last week: 1 thing to do", "The last backup of orders failed. Request #1", "Backups 6 of 7 verified, 1 failed",

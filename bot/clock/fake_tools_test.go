@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/restores"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -65,7 +66,7 @@ func newToolFuncs() *toolFuncs {
 type fakeTools struct{ funcs *toolFuncs }
 
 func (fakeTools) ObserveStatus(s postgres.Status) []problem.Problem {
-	return incidents.Tools{}.ObserveStatus(s)
+	return incidents.Tools{StatementButtons: rows.Tools{}}.ObserveStatus(s)
 }
 
 func (f fakeTools) FindProblemsSinceChange(ctx context.Context, r approval.Request, alarms alarm.State) (incidents.FollowUp, bool) {

@@ -8,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -24,12 +24,12 @@ func (noRequests) ListRequests(context.Context, approval.Filter) ([]approval.Req
 func TestChannelLearnsOfMissingMigrationWithinMinuteIfVercelIgnoresCheck(t *testing.T) {
 	r, end := commandtest.NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps, r.Branch = []command.App{r.App}, commandtest.FakeBranch{1, 2}
-	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+	r.Apps, r.Branch = []command.App{r.App}, commandtest.FakeBranch{1, 2}
+	commandtest.Configure(r.Databases, "orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
 
 	n := newSchedulerFixture(t, func(d *BackupSettings) { d.Schedule = nil })
-	tools := r.Tools.Wire().Releases
-	tools.Requests, tools.BuildChecks = noRequests{}, &releases.BuildChecks{}
+	tools := wiredtest.NewProjectTools(r.Project).Subjects().Releases
+	tools.Requests = noRequests{}
 	n.Databases[0].OnlyOnRequest = true
 	n.MergedMigrations = MergedMigrations{Databases: []ops.Target{commandtest.Orders}}
 	n.merges = mergeFuncs{

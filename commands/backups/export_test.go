@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 )
@@ -16,4 +17,8 @@ func (t Tools) FindDatabaseOfBackup(id string) (ops.Target, error) {
 
 func (t Tools) BackupRequester(ctx context.Context, m backup.Manifest) answer.Text {
 	return t.backupRequester(ctx, m)
+}
+
+func (t Tools) CommandSet() parse.CommandSet {
+	return parse.NewCommandSet(t.Targets, t.Apps, Commands(t))
 }

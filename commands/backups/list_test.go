@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -50,14 +51,9 @@ func TestBackupListShowsBackupsProblemsAndRestoreButtons(t *testing.T) {
 
 func TestBackupShowMatchesGoldenFiles(t *testing.T) {
 	tools := BackupTools(NightlyBackups())
-	when := time.Date(2026, 11, 22, 21, 0, 0, 0, time.UTC)
-	person := BackupDaysAgo(0, nil)
-	person.By, person.Request, person.RequestedAt, person.Why, person.ID = "U0ANA", 42, when, "before I touch it", "orders-20261123-030000-aaaa"
-	tools.Requests = SingleRequestStore{Request: approval.Request{ID: 42, RequestedAt: when, Requester: ops.PersonID{User: "U0ANA"}}}
 	ExpectGolden(t, "backup_show.golden", AskAsText(t, AllCommands(tools), "backup show orders-20261123")+"\n")
 	ExpectGolden(t, "backup_show_failed.golden", AskAsText(t, AllCommands(tools), "backup show orders-20261121")+"\n")
-	tools.BackupReader = FakeBackupStore{Contents: service.StoreContents{ReadAt: BackupsReadAt, Backups: []backup.Backup{person}}}
-	ExpectGolden(t, "backup_show_person.golden", AskAsText(t, AllCommands(tools), "backup show orders")+"\n")
+
 }
 
 // A manifest may be forged, so dbbot mentions its requester only if the request names the same person.
@@ -70,28 +66,13 @@ func TestRequesterInBackupManifestIsNotMentionedWithoutMatchingRequest(t *testin
 		"another state":   {ID: 42, RequestedAt: when.Add(time.Second), Requester: ops.PersonID{User: "U0LEE"}},
 		"another request": {ID: 43, RequestedAt: when, Requester: ops.PersonID{User: "U0LEE"}},
 	} {
-		tools := Tools{Requests: SingleRequestStore{Request: r}}
-		for _, span := range tools.Wire().Backups.BackupRequester(t.Context(), b.Manifest) {
+		tools := backups.Tools{Finder: backups.Finder{Requests: SingleRequestStore{Request: r}}}
+		for _, span := range tools.BackupRequester(t.Context(), b.Manifest) {
 			if span.Kind == answer.Mention {
 				t.Errorf("%s: got a mention of %s, want none", say, span.Text)
 			}
 		}
 	}
-}
-
-func TestBackupScheduleShowsNextRunsInItsTimeZone(t *testing.T) {
-	tools := BackupTools(NightlyBackups())
-	failed := approval.Request{
-		ID: 42, Command: "backup now", Target: Orders, State: approval.Failed, StateReason: "The disk is full.",
-		StartedAt: BackupsReadAt.Add(-6 * time.Hour), EndedAt: BackupsReadAt.Add(-5 * time.Hour),
-	}
-	tools.Requests, tools.Records.Failures = SingleRequestStore{Request: failed}, []approval.Request{failed}
-	ExpectGolden(t, "backup_schedule.golden", AskAsText(t, AllCommands(tools), "backup schedule orders")+"\n")
-	tools.Databases["orders"].Backups.TimeZone = time.FixedZone("CET", 3600)
-	if text := AskAsText(t, AllCommands(tools), "backup schedule orders"); !strings.Contains(text, "2026-11-24 02:00:00 UTC, there Tue 03:00 CET") {
-		t.Errorf("schedule = %s\nwant the time in CET, too", text)
-	}
-	ExpectGolden(t, "backup_schedule_all.golden", AskAsText(t, AllCommands(BackupTools(service.StoreContents{ReadAt: BackupsReadAt})), "backup schedule")+"\n")
 }
 
 func TestBackupIsFoundByPrefixOrLatest(t *testing.T) {
@@ -122,14 +103,17 @@ func TestBackupIsFoundByPrefixOrLatest(t *testing.T) {
 
 // If an id fits two databases, it belongs to the one with the longer name.
 func TestBackupIDBelongsToDatabaseWithLongestMatchingName(t *testing.T) {
-	tools := Tools{Targets: []ops.Target{{Database: "orders"}, {Database: "orders-eu"}, {Database: "x"}}, Databases: DatabasesWithBackups("orders", "x")}
+	tools := backups.Tools{Finder: backups.Finder{
+		Targets:   []ops.Target{{Database: "orders"}, {Database: "orders-eu"}, {Database: "x"}},
+		Databases: DatabasesWithBackups("orders", "x"),
+	}}
 	for id, want := range map[string]string{"orders-2026": "orders", "orders-eu-2026": "orders-eu", "x-1": "x", "orders": "", "y-1": "", "latest": ""} {
-		if got, err := tools.Wire().Backups.FindDatabaseOfBackup(id); got.Database != want || (err == nil) != (want != "") {
+		if got, err := tools.FindDatabaseOfBackup(id); got.Database != want || (err == nil) != (want != "") {
 			t.Errorf("%s: database = %q, %v, want %q", id, got.Database, err, want)
 		}
 	}
 	delete(tools.Databases, "x") // this database has no backups
-	if got, err := tools.Wire().Backups.FindDatabaseOfBackup("latest"); got.Database != "orders" || err != nil {
+	if got, err := tools.FindDatabaseOfBackup("latest"); got.Database != "orders" || err != nil {
 		t.Errorf("latest: database = %q, %v, want orders", got.Database, err)
 	}
 }

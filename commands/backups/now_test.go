@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
@@ -105,12 +106,16 @@ func (f *fakeBackupTaker) Delete(_ context.Context, _ string, id backup.ID) erro
 	return f.changeErr
 }
 
-func backupTakerTools(s service.StoreContents) (*fakeBackupTaker, Tools) {
+func backupTakerTools(s service.StoreContents) (*fakeBackupTaker, backups.Tools) {
 	f := &fakeBackupTaker{
 		store:   &FakeBackupStore{Contents: s},
 		preview: dump.Preview{Server: backup.Server{SystemID: "7291", DatabaseName: "shop", Version: "15.18"}, DumpProgram: "pg_dump (PostgreSQL) 15.18", TableCount: 12, TableBytes: 1500 << 20},
 	}
-	return f, Tools{Targets: ShopTargets, Databases: DatabasesWithBackups("orders"), BackupReader: f.store, BackupTaker: f, BackupEditor: f}
+	tools := BackupTools(s)
+	tools.BackupReader = f.store
+	tools.BackupTaker = f
+	tools.BackupEditor = f
+	return f, tools
 }
 
 func TestBackupNowPlanShowsSettingsOrRefuses(t *testing.T) {

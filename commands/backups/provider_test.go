@@ -16,8 +16,8 @@ func TestBackupListIncludesProviderBackups(t *testing.T) {
 	neon := NewFakeNeon()
 	neon.History.EarliestMoment = neon.History.EarliestMoment.Add(-time.Hour)
 	tools := BackupTools(NightlyBackups())
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
-	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "reporting", func(d *command.Database) { d.Provider = neon })
 	for _, database := range []string{"orders", "reporting"} {
 		view := Ask(t, tools, Ana, "backup list "+database)
 		text := view.FormatText()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/backups"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests/requesttest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -37,7 +38,7 @@ func TestFailedBackupAnnouncesExactlyTheRetriesThatFollow(t *testing.T) {
 		view, _ := change.Run(t.Context(), r, planned.Plan, func(string, int64, int64) {})
 		r.State, r.EndedAt = approval.Failed, BackupsReadAt
 		r.Result = &view.Result
-		ExpectResult(t, view, ops.RequestResult{IsRetried: tt.wantDelay > 0})
+		requesttest.ExpectResult(t, view, ops.RequestResult{IsRetried: tt.wantDelay > 0})
 
 		attempt, due := backups.FindRetry(r)
 		text := view.Short.FormatText()

@@ -9,6 +9,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
 func TestScheduleNamesRetryAsNextBackup(t *testing.T) {
@@ -34,4 +35,9 @@ func TestScheduleNamesRetryAsNextBackup(t *testing.T) {
 			t.Errorf("%s: got\n%s\nwant %q", name, got, tt.want)
 		}
 	}
+}
+
+func TestScheduleOfAllDatabasesMatchesGoldenFile(t *testing.T) {
+	tools := BackupTools(service.StoreContents{ReadAt: BackupsReadAt})
+	ExpectGolden(t, "backup_schedule_all.golden", AskAsText(t, AllCommands(tools), "backup schedule")+"\n")
 }

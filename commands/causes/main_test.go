@@ -6,13 +6,11 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/overview"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/explain"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
@@ -65,14 +63,16 @@ func newTeam(t *testing.T, server *privateserver.Cluster) team {
 	return team{urls[0], urls[1], reader}
 }
 
+func (te team) newTools(targets ...ops.Target) Tools {
+	tools := Tools{Targets: targets}
+	tools.SetServer(te.reader)
+	return tools
+}
+
 // paste returns the answer to a pasted text. It fails if the answer is green, or if it or its stored call has a value.
 func (te team) paste(t *testing.T, text string, targets ...ops.Target) answer.View {
 	t.Helper()
-	tools := Tools{Targets: targets, Reader: te.reader}
-	wired := tools.Wire().Overview
-	wired.ReadErrorFacts, wired.ReadSizes = errorfacts.Reader{Server: te.reader}.Read, te.reader.Sizes
-	wired.Incidents.Explain = explain.New(te.reader).Explain
-	tools.Use(overview.ErrorCauseCommand(wired))
+	tools := te.newTools(targets...)
 
 	call, err := AllCommands(tools).ParseLine(text)
 	if err != nil || call.Path != command.CauseInfo.Path {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -18,9 +17,7 @@ import (
 func TestNoAnswerOffersToEndTheLeaderOrItsStandbys(t *testing.T) {
 	testkit.SkipIfShort(t)
 	te := newTeam(t, pgtest.TakeServer(t))
-	tools := commandtest.Tools{Targets: []ops.Target{commandtest.Orders}, Reader: te.reader}
-	tools.Use(databases.LocksCommand(te.reader.Locks))
-	tools.Use(databases.ActivityCommand(te.reader.Activity))
+	tools := te.newTools(commandtest.Orders)
 
 	const lockSQL = "SELECT pg_advisory_lock(42)"
 	leader := clustertest.Connect(t, te.productionURL)

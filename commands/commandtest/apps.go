@@ -90,9 +90,9 @@ func newDeployment(id, subject string, hours int) vercel.Deployment {
 	}
 }
 
-// NewAppFixture is an application with four releases. Its database lost a column between the first two.
-func NewAppFixture(t *testing.T) (*MigrationFixture, *FakeDeployments) {
-	s := NewMigrationFixture(t, migrate.Prisma, map[string]string{
+// NewAppProject is an application with four releases. Its database lost a column between the first two.
+func NewAppProject(t *testing.T) (*Project, *FakeDeployments) {
+	s := NewProject(t, migrate.Prisma, map[string]string{
 		"20261130_first/migration.sql":     "CREATE TABLE orders (id bigint, note text);",
 		"20261201_drop_note/migration.sql": "ALTER TABLE orders DROP COLUMN note;",
 		"20261202_gifts/migration.sql":     "ALTER TABLE orders ADD COLUMN gift text;",
@@ -115,7 +115,7 @@ func NewAppFixture(t *testing.T) (*MigrationFixture, *FakeDeployments) {
 		},
 		Builds: []vercel.Deployment{next, broken, live, newDeployment("bb", "Gifts", 4), newDeployment("aa", "First shop", 0)},
 	}
-	s.Tools.Apps = []command.App{{Name: "web", Target: Orders, Deployments: f}}
+	s.Apps = []command.App{{Name: "web", Target: Orders, Deployments: f}}
 	return s, f
 }
 

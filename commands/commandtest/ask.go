@@ -20,9 +20,9 @@ func AskAsText(t *testing.T, c parse.CommandSet, line string) string {
 }
 
 // Ask returns the view of an answer.
-func Ask(t *testing.T, tools Tools, who command.Asker, line string) answer.View {
+func Ask(t *testing.T, subject Subject, who command.Asker, line string) answer.View {
 	t.Helper()
-	return answerLine(t, AllCommands(tools), who, line)
+	return answerLine(t, subject.CommandSet(), who, line)
 }
 
 func answerLine(t *testing.T, c parse.CommandSet, who command.Asker, line string) answer.View {

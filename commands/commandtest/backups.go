@@ -110,10 +110,6 @@ func DatabasesWithBackups(names ...string) map[string]command.Database {
 	return databases
 }
 
-func BackupTools(s service.StoreContents) Tools {
-	return Tools{Targets: ShopTargets, Databases: DatabasesWithBackups("orders"), BackupReader: FakeBackupStore{Contents: s}}
-}
-
 // FakeRequiredBackups has one backup or none, or returns an error.
 type FakeRequiredBackups struct {
 	Newest     *backup.Backup

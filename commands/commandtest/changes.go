@@ -1,6 +1,7 @@
 package commandtest
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,9 +12,9 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 )
 
-func ParseChange(t *testing.T, tools Tools, line string) ParsedChange {
+func ParseChange(t *testing.T, subject Subject, line string) ParsedChange {
 	t.Helper()
-	call, err := AllCommands(tools).ParseLine(line)
+	call, err := subject.CommandSet().ParseLine(line)
 	if err != nil || call.Change == nil {
 		t.Fatalf("%q: got %v, want a change", line, err)
 	}
@@ -32,16 +33,16 @@ func IgnoreProgress(string, int64, int64) {}
 func FormatBoundCall(call command.BoundCall) string { return call.UsePath(call.FormatCall(call.Call)) }
 
 // PlanAsText returns the plan as text and as data, or the error with its hint.
-func PlanAsText(t *testing.T, tools Tools, line string) string {
+func PlanAsText(t *testing.T, subject Subject, line string) string {
 	t.Helper()
-	planned, err := ParseChange(t, tools, line).Plan(t.Context())
+	planned, err := ParseChange(t, subject, line).Plan(t.Context())
 	if marked, ok := errors.AsType[*ops.Error](err); ok {
 		return "refused: " + marked.Message + " " + marked.Hint
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := ParseChange(t, tools, line).Plan(t.Context())
+	again, err := ParseChange(t, subject, line).Plan(t.Context())
 	if err != nil || string(again.Plan) != string(planned.Plan) {
 		t.Errorf("%s: second plan = %s, %v, want %s", line, again.Plan, err, planned.Plan)
 	}
@@ -49,9 +50,9 @@ func PlanAsText(t *testing.T, tools Tools, line string) string {
 }
 
 // RunAsText plans and runs a change. It returns the phases and the result.
-func RunAsText(t *testing.T, tools Tools, line string) (output string, fault error) {
+func RunAsText(t *testing.T, subject Subject, line string) (output string, fault error) {
 	t.Helper()
-	change := ParseChange(t, tools, line)
+	change := ParseChange(t, subject, line)
 	planned, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -68,4 +69,14 @@ func RunAsText(t *testing.T, tools Tools, line string) (output string, fault err
 		output += "\nerror: " + marked.Message + " " + marked.Hint + "\n"
 	}
 	return output, fault
+}
+
+// PlanChange returns the plan of a change that dbbot must not refuse.
+func PlanChange(t *testing.T, subject Subject, line string) command.PlannedChange[json.RawMessage] {
+	t.Helper()
+	planned, err := ParseChange(t, subject, line).Plan(t.Context())
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return planned
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -14,12 +13,8 @@ func (f FakeReadiness) Readiness(_ context.Context, database string) postgres.Re
 	return f[database]
 }
 
-type noEndpoints struct{}
-
-func (noEndpoints) CheckAll(context.Context, []string) []endpoint.CheckResult { return nil }
-
-// badReadiness has problems of all kinds, and one value that could not be read.
-func badReadiness(target ops.Target) postgres.ReadinessReport {
+// BadReadiness has problems of all kinds, and one value that could not be read.
+func BadReadiness(target ops.Target) postgres.ReadinessReport {
 	r := GoodReadiness(target)
 	r.Server.Value.Version, r.Encryption = "15.18 (Debian 15.18-0+deb12u1)", postgres.MaybeEncrypted
 	r.Archiver.Value.On, r.Settings.Value.Checksums = false, false

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -25,19 +24,6 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
-
-func (m *MigrationFixture) WithPolicy(rule policy.Rule, backups *FakeRequiredBackups) *MigrationFixture {
-	rule.Allow = []string{policy.Everyone}
-	m.Tools.Policy = policy.Policy{
-		Entries: []policy.Entry{
-			{Environments: []string{policy.AnyEnvironment}, Rules: map[ops.Risk]policy.Rule{ops.RiskChange: rule}},
-		},
-	}
-	if backups != nil {
-		m.Tools.RequiredBackups = backups
-	}
-	return m
-}
 
 // FakeMigrator is a database with a migration history and facts. It remembers what ran there.
 type FakeMigrator struct {
@@ -158,11 +144,12 @@ func (f fakeHistoryWriter) BaselineMigrations(_ context.Context, all []migrate.M
 	return nil
 }
 
-// MigrationFixture is a folder with six migrations and a database at version 3.
-type MigrationFixture struct {
+// Project has a folder of migrations, and the database orders at version 3.
+type Project struct {
 	*FakeMigrator
-	Dir   string
-	Tools Tools
+	Dir       string
+	Databases map[string]command.Database
+	Apps      []command.App
 }
 
 var MigrationFiles = map[string]string{
@@ -175,9 +162,9 @@ var MigrationFiles = map[string]string{
 	"0006_forget.up.sql": "ALTER TABLE orders DROP COLUMN total;\n", "0007-typo.up.sql": "SELECT 1;",
 }
 
-func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]string) *MigrationFixture {
+func NewProject(t testing.TB, tool migrate.Tool, files map[string]string) *Project {
 	t.Helper()
-	s := &MigrationFixture{
+	s := &Project{
 		Dir: t.TempDir(),
 		FakeMigrator: &FakeMigrator{
 			Server: apply.Server{System: "7291", Database: "shop", Schema: "public", Role: "owner", Version: 150018},
@@ -193,38 +180,23 @@ func NewMigrationFixture(t testing.TB, tool migrate.Tool, files map[string]strin
 			Columns: []schema.Column{{Name: "id", Type: "bigint"}, {Name: "total", Type: "numeric"}},
 		},
 	}}
-	s.Tools = Tools{
-		Targets: ShopTargets, Migrator: s.FakeMigrator,
-		Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.Dir}}},
-	}
+	s.Databases = map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: tool, Dir: s.Dir}}}
 	return s
 }
 
-func (m *MigrationFixture) WriteFile(t testing.TB, path, sql string) {
+func (p *Project) WriteFile(t testing.TB, path, sql string) {
 	t.Helper()
-	full := filepath.Join(m.Dir, path)
+	full := filepath.Join(p.Dir, path)
 	testkit.FailOnError(t, os.MkdirAll(filepath.Dir(full), 0o700))
 	testkit.FailOnError(t, os.WriteFile(full, []byte(sql), 0o600))
 }
 
-func (m *MigrationFixture) ParseChange(t *testing.T, line string) *command.BoundChange {
-	t.Helper()
-	return ParseChange(t, m.Tools, line).BoundChange
-}
+// FakeClockQuerier answers the query for the database's current time.
+type FakeClockQuerier struct{}
 
-func (m *MigrationFixture) Plan(t *testing.T, line string) command.PlannedChange[json.RawMessage] {
-	t.Helper()
-	planned, err := m.ParseChange(t, line).Plan(t.Context())
-	if err != nil {
-		t.Fatalf("%s: %v", line, err)
-	}
-	return planned
-}
-
-// fakeClockQuerier answers the query for the database's current time.
-type fakeClockQuerier struct{}
-
-func (fakeClockQuerier) QueryJSON(context.Context, string, string) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
+func (FakeClockQuerier) QueryJSON(
+	context.Context, string, string,
+) (postgres.ReportHeader, postgres.Reading[json.RawMessage]) {
 	return postgres.ReportHeader{}, postgres.Reading[json.RawMessage]{
 		Value: json.RawMessage(`{"now":"2026-12-20T14:00:00.123456+00:00"}`),
 	}
@@ -232,13 +204,21 @@ func (fakeClockQuerier) QueryJSON(context.Context, string, string) (postgres.Rep
 
 var RestorePointRule = policy.Rule{RestorePoint: policy.BeforeMigration}
 
-// WithProvider is a scene whose database belongs to a provider, and whose policy requires a restore point.
-func (m *MigrationFixture) WithProvider(f *FakeProvider, requiredBackups *FakeRequiredBackups) *MigrationFixture {
-	m.WithPolicy(RestorePointRule, requiredBackups)
-	m.Tools.Reader = fakeClockQuerier{}
-	m.Tools.Configure("orders", func(d *command.Database) { d.Provider = f })
-	return m
+// NewChangePolicy lets everyone make changes under this rule.
+func NewChangePolicy(rule policy.Rule) policy.Policy {
+	rule.Allow = []string{policy.Everyone}
+	rules := map[ops.Risk]policy.Rule{ops.RiskChange: rule}
+	return policy.Policy{Entries: []policy.Entry{{Environments: []string{policy.AnyEnvironment}, Rules: rules}}}
 }
 
-// StubStatementRunner is a StatementRunner that only says that statements can run.
-type StubStatementRunner struct{ rows.StatementRunner }
+// NewSampleFolder has four migrations, and a file with a typo in its name.
+func NewSampleFolder(t *testing.T) migrate.Folder {
+	t.Helper()
+	dir := t.TempDir()
+	for _, file := range []string{
+		"1_customers.up.sql", "2_orders.up.sql", "3_add_total.up.sql", "4_index_customer.up.sql", "5-typo.up.sql",
+	} {
+		testkit.FailOnError(t, os.WriteFile(filepath.Join(dir, file), []byte("SELECT 1;"), 0o600))
+	}
+	return migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}
+}

@@ -2,7 +2,6 @@ package commandtest
 
 import (
 	"context"
-	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -59,11 +58,4 @@ func SampleRehearsal() rehearse.Trace {
 			},
 		},
 	}
-}
-
-func NewRehearsedFixture(t testing.TB, trace rehearse.Trace) *MigrationFixture {
-	t.Helper()
-	s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
-	s.Tools.Rehearsals, s.Trace = FakeRehearser{}, trace
-	return s
 }

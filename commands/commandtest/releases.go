@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
@@ -60,7 +59,7 @@ func (f *FakeBranch) ReadFolderOrLastKnown(_, at string, _ time.Duration) (fs.FS
 
 // ReleaseFixture is an application whose builds wait for their migrations. Its methods simulate everything that can happen to it.
 type ReleaseFixture struct {
-	*MigrationFixture
+	*Project
 	Branch         FakeBranch
 	Vercel         *emulator.Vercel
 	App            command.App
@@ -69,7 +68,7 @@ type ReleaseFixture struct {
 	LastLiveCommit int // the commit that was live at the last check
 
 	Released []audit.Entry // what dbbot has recorded
-	records  tasktest.MemoryStore
+	Records  tasktest.MemoryStore
 }
 
 func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
@@ -81,7 +80,7 @@ func NewReleaseFixture(t testing.TB) (*ReleaseFixture, func()) {
 func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture, func()) {
 	t.Helper()
 	r := &ReleaseFixture{
-		MigrationFixture: NewMigrationFixture(t, migrate.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
+		Project: NewProject(t, migrate.GolangMigrate, nil), Branch: FakeBranch{1}, ready: map[int]bool{},
 		Vercel: &emulator.Vercel{Token: "token", Project: "web", Domain: "shop.example.com"},
 	}
 	server := httptest.NewServer(r.Vercel)
@@ -90,7 +89,7 @@ func NewReleaseFixtureWith(t testing.TB, project vercel.Config) (*ReleaseFixture
 		Name: "web", Target: Orders, ReleaseAfterMigrations: true,
 		Deployments: vercel.New(project),
 	}
-	r.Tools.Configure("orders", func(d *command.Database) {
+	Configure(r.Databases, "orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &r.Branch}
 	})
 	r.MigrateTo(1)
@@ -121,16 +120,6 @@ func (r *ReleaseFixture) StartBuild(commit int) {
 func (r *ReleaseFixture) FinishBuild(build int) {
 	r.ready[build] = true
 	r.Vercel.FinishBuild(fmt.Sprintf("dpl_%d", build), Noon.Add(time.Hour))
-}
-
-func (r *ReleaseFixture) ReleaseNewest(note func(vercel.Deployment) error) (releases.ReleaseOutcome, error) {
-	tools := r.Tools.Wire().Releases
-	tools.Audit = FakeAudit{}
-	tools.TaskRecords = &r.records
-	return tools.ReleaseNewestMigratedBuild(context.Background(), r.App, func(d vercel.Deployment) error {
-		r.Released = append(r.Released, audit.Entry{Event: audit.DeploymentReleased, Database: "orders", Detail: "web, " + d.ID})
-		return note(d)
-	})
 }
 
 func ConfirmRelease() error { return nil }

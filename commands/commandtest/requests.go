@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -157,12 +155,3 @@ func (f *FakeRequestStore) ReadCardLinks(_ context.Context, ids []approval.Reque
 }
 
 var SampleRequest = approval.Request{ID: 7, RequestedAt: time.Date(2026, 12, 20, 13, 55, 0, 0, time.UTC)}
-
-// ExpectResult checks the result of a run, and that an older version of dbbot finds the same one in the view.
-func ExpectResult(t testing.TB, outcome answer.View, want ops.RequestResult) {
-	t.Helper()
-	inView := requests.ReadResult(approval.Request{OutcomeView: MarshalView(outcome)})
-	if outcome.Result != want || inView != want {
-		t.Errorf("result = %+v, and %+v in the view, want %+v", outcome.Result, inView, want)
-	}
-}

@@ -50,4 +50,7 @@ const (
 
 var Archive = ops.Target{Database: "archive", Environment: "production"}
 
+// ThreeTargets are the databases of the samples with three databases.
+var ThreeTargets = []ops.Target{Reporting, Archive, Orders}
+
 var Noon = time.Date(2026, 11, 22, 12, 30, 5, 0, time.FixedZone("CET", 3600))

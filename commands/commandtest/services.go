@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/redis"
@@ -14,18 +12,9 @@ import (
 
 type FakeEndpoints map[string][]endpoint.CheckResult
 
-// CheckAll gets the name of a database instead of addresses; WithEndpoints configures that.
+// CheckAll gets the name of a database instead of addresses.
 func (f FakeEndpoints) CheckAll(_ context.Context, addresses []string) []endpoint.CheckResult {
 	return f[strings.Join(addresses, "")]
-}
-
-// WithEndpoints gives tools the endpoints of each database.
-func WithEndpoints(tools Tools, results FakeEndpoints) Tools {
-	tools.Endpoints = results
-	for database := range results {
-		tools.Configure(database, func(d *command.Database) { d.Endpoints = []string{database} })
-	}
-	return tools
 }
 
 type FakeRedisReport redis.Report
@@ -35,8 +24,8 @@ func (f FakeRedisReport) ReadReport(context.Context) redis.Report {
 	return redis.Report(f)
 }
 
-// healthyRedis is a Redis without any problem.
-var healthyRedis = FakeRedisReport{
+// HealthyRedis is a Redis without any problem.
+var HealthyRedis = FakeRedisReport{
 	ReadAt: Noon, Took: time.Millisecond, NodeCount: 1,
 	Findings: []ops.Finding{{Topic: redis.ServerTopic, Severity: ops.OK, Summary: "Redis 7.0.15, primary, up 2 days"}},
 }
@@ -61,12 +50,3 @@ func HealthyEndpoint() endpoint.CheckResult {
 type FakePinger struct{ Err error }
 
 func (f FakePinger) Ping(context.Context) error { return f.Err }
-
-type FakeChat databases.ChatState
-
-func (f FakeChat) State() databases.ChatState { return databases.ChatState(f) }
-
-var ConnectedChat = FakeChat{
-	OpenSockets: 2, WantedSockets: 2, Connections: 2, Since: Noon, GrantedScopes: []string{"chat:write", "commands"},
-	NeededScopes: []string{"chat:write", "commands"},
-}

@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 )
@@ -73,10 +71,14 @@ type FakePlan struct {
 	Count    int
 }
 
-// NewSmallSet returns a few commands that stay the same when real commands change.
-func NewSmallSet(databases ...ops.Target) parse.CommandSet {
-	return commands.NewSet(commands.Tools{Targets: databases}, []command.Command{
-		EchoCommand("status", DatabasesArg), EchoCommand("locks", DatabaseArg), EchoCommand("slow", DatabaseArg, RowsArg),
-		EchoCommand("backup show", IDArg), EchoCommand("migrate status", DatabaseArg), command.ChangeCommand(FakeChange),
-	})
+// ListSampleCommands returns a few commands that stay the same when real commands change.
+func ListSampleCommands() []command.Command {
+	return []command.Command{
+		EchoCommand("status", DatabasesArg),
+		EchoCommand("locks", DatabaseArg),
+		EchoCommand("slow", DatabaseArg, RowsArg),
+		EchoCommand("backup show", IDArg),
+		EchoCommand("migrate status", DatabaseArg),
+		command.ChangeCommand(FakeChange),
+	}
 }

@@ -94,3 +94,10 @@ func SlowSearchReport(target ops.Target) postgres.SlowStatementReport {
 	s.Stats.Value = postgres.StatementStats{SinceReset: 4 * Days, TracksIOTime: true, MaxStatements: 5000}
 	return s
 }
+
+// SampleSlowStatements has a database with a slow search, one without statements, and one that is down.
+func SampleSlowStatements() FakeSlow {
+	quiet := postgres.SlowStatementReport{ReportHeader: postgres.ReportHeader{Target: Reporting, At: Noon}}
+	down := postgres.ReportHeader{Target: Archive, At: Noon, Down: DownStatus(Archive).Down}
+	return FakeSlow{"orders": SlowSearchReport(Orders), "reporting": quiet, "archive": {ReportHeader: down}}
+}

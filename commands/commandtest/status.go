@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -45,12 +44,6 @@ func BlockedStatus(target ops.Target) postgres.Status {
 type FakeStatus map[string]postgres.Status
 
 func (f FakeStatus) Status(_ context.Context, database string) postgres.Status { return f[database] }
-
-type fakeProcess struct{}
-
-func (fakeProcess) ReadProcessState() overview.ProcessState {
-	return overview.ProcessState{StartedAt: time.Now().Add(-25 * time.Hour), ActiveCommands: 1, AnsweredCommands: 4711}
-}
 
 // HealthyStatus is a database without any problem.
 func HealthyStatus(target ops.Target) postgres.Status {
@@ -144,4 +137,23 @@ func DownStatus(target ops.Target) postgres.Status {
 			Cause: errors.New("secret"),
 		},
 	}}
+}
+
+// SampleStatuses has three databases: one without problems, one with problems, and one that is down.
+func SampleStatuses() FakeStatus {
+	return FakeStatus{
+		"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": DownStatus(Archive),
+	}
+}
+
+// SampleLocks has a database with blocked sessions, one with a forgotten advisory lock, and one that is down.
+func SampleLocks() FakeStatus {
+	left := HealthyStatus(Reporting)
+	left.Locks.Value.IdleAdvisoryHolders = []postgres.Session{
+		{
+			PID: 31, User: "shop", Application: "prisma", State: "idle", StateAge: 9 * Minutes,
+			Query: "SELECT pg_advisory_lock(?)",
+		},
+	}
+	return FakeStatus{"orders": BlockedStatus(Orders), "reporting": left, "archive": DownStatus(Archive)}
 }

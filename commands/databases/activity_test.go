@@ -70,10 +70,10 @@ func busyActivity(target ops.Target) postgres.ActivityReport {
 }
 
 func activityTools(t *testing.T) Tools {
-	tools := StatusTools(t)
-	tools.Use(databases.ActivityCommand(fakeReports{activity: map[string]postgres.ActivityReport{
+	tools := Tools{Targets: ThreeTargets}
+	tools.ReadActivity = fakeReports{activity: map[string]postgres.ActivityReport{
 		"orders": busyActivity(Orders), "reporting": activityOf(HealthyStatus(Reporting)), "archive": activityOf(DownStatus(Archive)),
-	}}.Activity))
+	}}.Activity
 	return tools
 }
 
@@ -96,9 +96,9 @@ func TestActivityOffersOnlyPermittedButtonsToEndSessions(t *testing.T) {
 	for i := range a.Sessions.Value.Longest {
 		a.Sessions.Value.Longest[i].WaitEventType = ""
 	}
-	tools.Use(databases.ActivityCommand(fakeReports{activity: map[string]postgres.ActivityReport{
+	tools.ReadActivity = fakeReports{activity: map[string]postgres.ActivityReport{
 		"orders": a, "reporting": activityOf(HealthyStatus(Reporting)), "archive": activityOf(DownStatus(Archive)),
-	}}.Activity))
+	}}.Activity
 	longest := "Cancel query 4243: cancel 4243 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:01:00.123456Z"
 	if got := ListButtons(Ask(t, tools, Ana, "activity orders")); !slices.Equal(got, []string{"Show locks: locks orders", longest}) {
 		t.Errorf("Ana's buttons = %q, want locks and %q", got, longest)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -28,10 +27,10 @@ func crowdedConnections() postgres.ConnectionReport {
 }
 
 func connectionTools(t *testing.T, orders postgres.ConnectionReport) Tools {
-	tools := StatusTools(t)
-	tools.Use(databases.ConnectionsCommand(fakeReports{connections: map[string]postgres.ConnectionReport{
+	tools := Tools{Targets: ThreeTargets}
+	tools.ReadConnections = fakeReports{connections: map[string]postgres.ConnectionReport{
 		"orders": orders, "reporting": connectionsOf(HealthyStatus(Reporting)), "archive": connectionsOf(DownStatus(Archive)),
-	}}.Connections))
+	}}.Connections
 	return tools
 }
 

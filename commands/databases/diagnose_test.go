@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
 )
@@ -30,7 +31,9 @@ func (f fakeDiagnoser) DiagnoseAddressNetwork(_ context.Context, _ ops.PersonID,
 
 func (f fakeDiagnoser) tools(pages databases.StatusPageReader) Tools {
 	tools := Tools{Targets: ShopTargets}
-	tools.Use(databases.DiagnoseCommand(f.Diagnose, f.DiagnoseAddressNetwork, pages, tools.Targets))
+	tools.Diagnose = f.Diagnose
+	tools.DiagnoseAddress = f.DiagnoseAddressNetwork
+	tools.StatusPages = pages
 	return tools
 }
 
@@ -58,7 +61,8 @@ func TestDiagnoseAnswersMatchGoldenFiles(t *testing.T) {
 }
 
 func TestDiagnoseOfTypedAddressNeedsPermissionAndHidesPassword(t *testing.T) {
-	all := AllCommands(fakeDiagnoser{}.tools(nil))
+	list := append(databases.Commands(fakeDiagnoser{}.tools(nil)), EchoCommand("status", DatabasesArg))
+	all := parse.NewCommandSet(ShopTargets, nil, list)
 	may := func(allowed bool) command.Asker {
 		return command.Asker{CheckPermission: func(risk ops.Risk, _ ops.Target) (bool, string) { return allowed && risk == ops.RiskOperate, "" }}
 	}

@@ -65,8 +65,7 @@ func slowBackend() backends.Backend {
 
 func sessionTools(sessions *fakeSessions) Tools {
 	tools := Tools{Targets: ShopTargets}
-	tools.Use(databases.CancelQueryCommand(sessions))
-	tools.Use(databases.TerminateSessionCommand(sessions))
+	tools.Sessions = sessions
 	return tools
 }
 

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
 )
 
 func explainTools(explainer *FakeExplainer) Tools {
 	tools := Tools{Targets: ShopTargets}
-	tools.Use(databases.ExplainCommand(explainer.Explain))
+	tools.Explain = explainer.Explain
 	return tools
 }
 
@@ -57,5 +57,15 @@ func TestExplainReportsDeniedUnknownAndAmbiguousStatements(t *testing.T) {
 	want := []string{"Explain 5709047001459458049: explain 5709047001459458049 orders", "Explain 5709047001459458050: explain 5709047001459458050 orders"}
 	if got := ListButtons(several); !slices.Equal(got, want) {
 		t.Errorf("ambiguous id: buttons = %q, want %q", got, want)
+	}
+}
+
+func TestExplainRemovesTheQuotesAroundAStatement(t *testing.T) {
+	bound, err := AllCommands(Tools{Targets: ShopTargets}).ParseLine(
+		`explain "INSERT INTO users SELECT * FROM carts" orders`)
+
+	const want = "explain INSERT INTO users SELECT * FROM carts orders"
+	if got := command.FormatCall(bound.Call); err != nil || got != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }

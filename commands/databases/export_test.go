@@ -2,6 +2,7 @@ package databases
 
 import (
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -26,3 +27,5 @@ var (
 func (d DescribedPIDs) LongestRunningFacts(a postgres.Activity) command.FindingFacts {
 	return d.longestRunningFacts(a)
 }
+
+func (t Tools) CommandSet() parse.CommandSet { return parse.NewCommandSet(t.Targets, nil, Commands(t)) }

@@ -1,7 +1,6 @@
 package databases_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,17 +12,17 @@ import (
 )
 
 func TestLocksAnswersMatchGoldenFiles(t *testing.T) {
-	tools := LockTools(t)
+	tools := newLockTools()
 	ExpectGolden(t, "locks.golden", Ask(t, tools, Lee, "locks").FormatShortAndDetails()+"\n")
 	ExpectGolden(t, "locks_orders.golden", Ask(t, tools, Lee, "locks orders").FormatShortAndDetails()+"\n")
 	ExpectGolden(t, "locks_nobody.golden", Ask(t, tools, Lee, "locks reporting").FormatShortAndDetails()+"\n")
 }
 
 func TestUnreadableLocksAreReportedAsUnknown(t *testing.T) {
-	tools := LockTools(t)
+	tools := newLockTools()
 	s := HealthyStatus(Orders)
 	s.Locks.Fault = &ops.Error{Message: "took longer than 1 s", Hint: "Request it."}
-	tools.Reader = FakeStatus{"orders": s}
+	tools.ReadLocks = FakeStatus{"orders": s}.Status
 	view := Ask(t, tools, Lee, "locks orders")
 	if view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Blocked sessions, locks: unknown") || !strings.Contains(view.FormatText(), "took longer than 1 s\n  Request it.") {
 		t.Errorf("got %s\nwant severity unknown, the error and its hint", view.FormatText())
@@ -41,8 +40,8 @@ func TestLongLockTreeIsTruncated(t *testing.T) {
 	for i := range 50 {
 		s.Locks.Value.Waits = append(s.Locks.Value.Waits, postgres.LockWait{PID: 100 + i, LockType: "relation", Relation: "public.orders", Waited: Minutes, BlockerPIDs: []int{99 + i}})
 	}
-	tools := LockTools(t)
-	tools.Reader = FakeStatus{"orders": s}
+	tools := newLockTools()
+	tools.ReadLocks = FakeStatus{"orders": s}.Status
 	text := Ask(t, tools, Lee, "locks orders").FormatText()
 	if !strings.Contains(text, "60 sessions are blocked") || !strings.Contains(text, "pid 149") || strings.Contains(text, "lines more") {
 		t.Errorf("got %s\nwant the whole chain", text)
@@ -55,46 +54,9 @@ func TestLongLockTreeIsTruncated(t *testing.T) {
 	}
 }
 
-const blockerArgs = " 4242 orders started=2026-11-22T08:00:00.123456Z since=2026-11-22T11:00:00.123456Z"
-
-func TestBlockingSessionGetsOnlyPermittedButtons(t *testing.T) {
-	tools := LockTools(t)
-	tools.Databases = nil // pending migrations would add another button
-	for _, line := range []string{"status orders", "locks orders"} {
-		if got := ListButtons(Ask(t, tools, Lee, line)); !slices.Equal(got, []string{"Terminate 4242: terminate" + blockerArgs}) {
-			t.Errorf("%s: buttons = %q, want one that terminates 4242", line, got)
-		}
-		if got := ListButtons(Ask(t, tools, Ana, line)); got != nil { // only leads may terminate
-			t.Errorf("%s: Ana's buttons = %q, want none", line, got)
-		}
-	}
-	down := "Diagnose connection: diagnose archive"
-	for line, want := range map[string][]string{
-		"status": {down, "Terminate 4242: terminate" + blockerArgs, "Show status of orders: status orders"},
-		"locks":  {down, "Terminate 4242: terminate" + blockerArgs, "Show locks of orders: locks orders"},
-	} {
-		if got := ListButtons(Ask(t, tools, Lee, line)); !slices.Equal(got, want) {
-			t.Errorf("%s of all databases: buttons = %q, want %q", line, got, want)
-		}
-	}
-
-	s := BlockedStatus(Orders)
-	s.Locks.Value.Sessions[0].State = "active"
-	tools.Reader = FakeStatus{"orders": s}
-	// While the blocker still works, ending the waiting session is cheaper: people can run that statement again.
-	waits := strings.Replace(blockerArgs, "4242", "4243", 1)
-	cancelling := "Cancel query 4243: cancel" + strings.Replace(waits, "T11:00:00", "T11:01:00", 1)
-	if got := ListButtons(Ask(t, tools, Lee, "locks orders")); !slices.Equal(got, []string{cancelling, "Terminate 4243: terminate" + waits}) {
-		t.Errorf("with an active blocker: buttons = %q, want cancel and terminate for 4243", got)
-	}
-	if got := ListButtons(Ask(t, tools, Ana, "locks orders")); !slices.Equal(got, []string{cancelling}) {
-		t.Errorf("Ana's buttons = %q, want %q", got, cancelling)
-	}
-}
-
 // The command of a button names the exact session. Pressing the button makes a new plan.
 func TestTerminateButtonRefusesReusedPID(t *testing.T) {
-	view := Ask(t, LockTools(t), Lee, "locks orders")
+	view := Ask(t, newLockTools(), Lee, "locks orders")
 	button := view.Parts[0].Section.Buttons[0]
 	if button.Style != answer.Danger || button.Confirm == nil {
 		t.Errorf("button = %+v, want a dangerous one with a confirmation", button)

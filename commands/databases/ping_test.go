@@ -36,11 +36,15 @@ func (f fakePostgres) Ping(ctx context.Context, database string) (postgres.PingR
 
 func TestPingShowsHealthyAndFailingServices(t *testing.T) {
 	down := &ops.Error{Message: "The server refused the connection.", Hint: "Is it running?", Cause: errors.New("secret")}
-	full := Tools{Targets: ShopTargets, Version: "1.2.3", Reader: fakePostgres{}, Chat: ConnectedChat, StateDatabase: FakePinger{}, RedisPinger: FakePinger{}}
+	full := newPingTools(fakePostgres{}.Ping)
+	full.Version = "1.2.3"
+	full.Chat = ConnectedChat
+	full.StateDatabase = FakePinger{}
+	full.RedisPinger = FakePinger{}
 	ExpectGolden(t, "ping.golden", WithoutMachineDetails(AskAsText(t, AllCommands(full), "ping")))
 
 	broken := full
-	broken.Reader = fakePostgres{"orders": down, "reporting": context.DeadlineExceeded}
+	broken.PingDatabase = fakePostgres{"orders": down, "reporting": context.DeadlineExceeded}.Ping
 	broken.StateDatabase, broken.RedisPinger = hangingPinger{}, FakePinger{Err: errors.New("dial redis://:pw@host")}
 	broken.Chat = FakeChat{
 		OpenSockets: 1, WantedSockets: 2, Connections: 3, ForeignConnections: 1, Since: Noon, Fault: "Slack closed a socket: link_disabled.",
@@ -82,7 +86,7 @@ func TestPingSeverityRisesWithMissingScopesAndMissingOrForeignSockets(t *testing
 }
 
 func TestPingShowsOnlyReadableDatabases(t *testing.T) {
-	call, err := AllCommands(Tools{Targets: ShopTargets, Reader: fakePostgres{}}).ParseLine("ping")
+	call, err := AllCommands(newPingTools(fakePostgres{}.Ping)).ParseLine("ping")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +104,7 @@ func (d distantPostgres) Ping(context.Context, string) (postgres.PingResult, err
 
 func TestPingAdvisesANearerRegionOnceAndStaysOK(t *testing.T) {
 	for roundTrip, wantCount := range map[time.Duration]int{30 * time.Millisecond: 0, 31 * time.Millisecond: 1, time.Second: 1} {
-		view := Ask(t, Tools{Targets: ShopTargets, Reader: distantPostgres(roundTrip)}, Ana, "ping").FirstAnswer()
+		view := Ask(t, newPingTools(distantPostgres(roundTrip).Ping), Ana, "ping").FirstAnswer()
 		text := view.FormatText()
 		hasRoundTrip := strings.Contains(text, "round trip "+ops.FormatMilliseconds(roundTrip))
 		if view.Severity != ops.OK || !hasRoundTrip || strings.Count(text, postgres.DistanceAdvice) != wantCount {

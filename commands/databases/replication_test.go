@@ -30,10 +30,10 @@ func replicationTools(t *testing.T) Tools {
 		SlotCount: 1, Slots: []postgres.Slot{{Name: "warehouse", Kind: "logical", WALStatus: "reserved", KeptWAL: 16 << 20}},
 		Receiver: &postgres.WALReceiver{Streaming: true, Sender: "10.0.0.6", Conflicts: map[string]int{"snapshot": 4, "buffer_pin": 1, "lock": 0}},
 	}
-	tools := StatusTools(t)
-	tools.Use(databases.ReplicationCommand(fakeReports{replication: map[string]postgres.ReplicationReport{
+	tools := Tools{Targets: ThreeTargets}
+	tools.ReadReplication = fakeReports{replication: map[string]postgres.ReplicationReport{
 		"orders": trouble, "reporting": copied, "archive": {ReportHeader: DownStatus(Archive).ReportHeader},
-	}}.Replication))
+	}}.Replication
 	return tools
 }
 

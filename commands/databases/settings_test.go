@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -34,8 +33,10 @@ func TestSettingsAnswersMatchGoldenFiles(t *testing.T) {
 	s.Files.Fault = ops.NewError(ops.Words("no permission to read"), ops.SQL(`GRANT SELECT ON pg_file_settings TO "dbbot";`), nil)
 	other := s
 	other.ReportHeader = HealthyStatus(Reporting).ReportHeader
-	tools := StatusTools(t)
-	tools.Use(databases.SettingsCommand(fakeReports{settings: map[string]postgres.SettingsReport{"orders": s, "reporting": other, "archive": {ReportHeader: DownStatus(Archive).ReportHeader}}}.Settings))
+	tools := Tools{Targets: ThreeTargets}
+	tools.ReadSettings = fakeReports{settings: map[string]postgres.SettingsReport{
+		"orders": s, "reporting": other, "archive": {ReportHeader: DownStatus(Archive).ReportHeader},
+	}}.Settings
 	all := regexp.MustCompile(`Read .*`).ReplaceAllString(Ask(t, tools, Lee, "settings").FormatShortAndDetails(), "Read.")
 	ExpectGolden(t, "settings.golden", all+"\n")
 	ExpectGolden(t, "settings_orders.golden", Ask(t, tools, Lee, "settings orders").FormatShortAndDetails()+"\n")

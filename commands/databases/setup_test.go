@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -57,7 +56,7 @@ func TestSetupAnswersMatchGoldenFiles(t *testing.T) {
 		},
 		"setup_down.golden": {ReportHeader: postgres.ReportHeader{At: Noon, Down: &ops.Error{Message: "orders does not let watch\"er in.", Hint: "Check the password in url."}}},
 	} {
-		tools.Use(databases.SetupCommand(found.CheckSetup, tools.Databases))
+		tools.CheckSetup = found.CheckSetup
 		ExpectGolden(t, file, WithoutReadTime(AskAsText(t, AllCommands(tools), "setup orders")))
 	}
 }
@@ -68,7 +67,7 @@ func TestSetupOmitsFileGrantsOnManagedService(t *testing.T) {
 	for host, offers := range map[postgres.Provider]bool{"": true, "Azure": false} {
 		found.Server.Value.Provider = host
 		tools := Tools{Targets: []ops.Target{Orders}}
-		tools.Use(databases.SetupCommand(found.CheckSetup, tools.Databases))
+		tools.CheckSetup = found.CheckSetup
 		if text := AskAsText(t, AllCommands(tools), "setup orders"); strings.Contains(text, "pg_file_settings") != offers {
 			t.Errorf("on %q: got %s\nwant a grant on pg_file_settings: %v", host, text, offers)
 		}

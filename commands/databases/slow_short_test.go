@@ -8,7 +8,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
@@ -17,7 +16,7 @@ import (
 // askSlow asks about orders, which has these statistics and this load, and about the other databases of SlowTools.
 func askSlow(t *testing.T, line string, stats postgres.SlowStatementReport, load postgres.Load) answer.View {
 	t.Helper()
-	tools := SlowTools(t)
+	tools := newSlowTools()
 	tools.Targets = []ops.Target{Reporting, Orders}
 	statements := FakeSlow{"orders": stats, "reporting": {ReportHeader: postgres.ReportHeader{Target: Reporting, At: Noon}}}
 	readActivity := func(_ context.Context, database string) (activity postgres.ActivityReport) {
@@ -32,7 +31,9 @@ func askSlow(t *testing.T, line string, stats postgres.SlowStatementReport, load
 	if stats.Recent == nil {
 		explainer.Report.Plan = nil
 	}
-	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, readActivity, explainer.Explain, tools.Targets))
+	tools.ReadSlowStatements = statements.SlowStatements
+	tools.ReadActivityWithLoad = readActivity
+	tools.Explain = explainer.Explain
 	return Ask(t, tools, Ana, line).FirstAnswer()
 }
 

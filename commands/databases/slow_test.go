@@ -9,13 +9,12 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 func TestSlowCommandListsStatementsWithExplainButtons(t *testing.T) {
-	tools := SlowTools(t)
+	tools := newSlowTools()
 	ExpectGolden(t, "slow.golden", Ask(t, tools, Ana, "slow").FormatText()+"\n")
 	view := Ask(t, tools, Ana, "slow orders")
 	ExpectGolden(t, "slow_orders.golden", view.FormatText()+"\n")
@@ -27,15 +26,17 @@ func TestSlowCommandListsStatementsWithExplainButtons(t *testing.T) {
 
 // The answer says what dbbot could not read, and how to change that.
 func TestSlowCommandExplainsUnreadableStatistics(t *testing.T) {
-	tools := SlowTools(t)
+	tools := newSlowTools()
 	s := SlowSearchReport(Orders)
 	s.Recent, s.Server.Value.User = nil, "dbbot"
 	s.Stats.Value = postgres.StatementStats{SinceReset: Days, EvictionCount: 12, MaxStatements: 5000, HiddenTime: 30, TotalTime: 100}
 	s.TextFault = &ops.Error{Message: "took longer than 1 s"}
-	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
+	tools.ReadSlowStatements = FakeSlow{"orders": s}.SlowStatements
+	tools.Explain = (&FakeExplainer{}).Explain
 	ExpectGolden(t, "slow_unseen.golden", Ask(t, tools, Ana, "slow orders").FormatText()+"\n")
 	s.Stats.Fault = ops.NewError(ops.Words("pg_stat_statements is not installed in this database"), ops.SQL("CREATE EXTENSION pg_stat_statements;"), nil)
-	tools.Use(databases.SlowStatementsCommand(FakeSlow{"orders": s}.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
+	tools.ReadSlowStatements = FakeSlow{"orders": s}.SlowStatements
+	tools.Explain = (&FakeExplainer{}).Explain
 	if view := Ask(t, tools, Ana, "slow orders"); view.Severity != ops.Unknown || !strings.Contains(view.FormatText(), "Statements: unknown, pg_stat_statements is not installed in this database\n  CREATE EXTENSION pg_stat_statements;") {
 		t.Errorf("got %s\nwant severity unknown and CREATE EXTENSION", view.FormatText())
 	}
@@ -47,12 +48,13 @@ func TestSlowCommandParsesSortOrder(t *testing.T) {
 	} {
 		asked := &orderRecorder{}
 		tools := Tools{Targets: ShopTargets}
-		tools.Use(databases.SlowStatementsCommand(asked.SlowStatements, nil, (&FakeExplainer{}).Explain, tools.Targets))
+		tools.ReadSlowStatements = asked.SlowStatements
+		tools.Explain = (&FakeExplainer{}).Explain
 		if Ask(t, tools, Ana, line); asked.by != want {
 			t.Errorf("%s: order = %q, want %q", line, asked.by, want)
 		}
 	}
-	_, err := AllCommands(SlowTools(t)).ParseLine("slow ordesr")
+	_, err := AllCommands(newSlowTools()).ParseLine("slow ordesr")
 	if output, ok := errors.AsType[*ops.Error](err); !ok || output.Message != "“ordesr” is not a database and not a sort order." || !strings.Contains(output.Hint, "total, mean and calls") {
 		t.Errorf("error = %v, want one that lists the sort orders", err)
 	}
@@ -73,10 +75,12 @@ func (o *orderRecorder) SlowStatements(_ context.Context, _ string, by postgres.
 
 // Problems of running statements come before the statistics, which only count statements that have ended.
 func TestSlowCommandShowsBlockedSessionsBeforeStatistics(t *testing.T) {
-	tools := SlowTools(t)
+	tools := newSlowTools()
 	statements := FakeSlow{"orders": SlowSearchReport(Orders)}
 	reports := fakeReports{activity: map[string]postgres.ActivityReport{"orders": activityOf(BlockedStatus(Orders))}}
-	tools.Use(databases.SlowStatementsCommand(statements.SlowStatements, reports.Activity, (&FakeExplainer{}).Explain, tools.Targets))
+	tools.ReadSlowStatements = statements.SlowStatements
+	tools.ReadActivityWithLoad = reports.Activity
+	tools.Explain = (&FakeExplainer{}).Explain
 	view := Ask(t, tools, Lee, "slow orders")
 	if text := view.FormatText(); view.Severity != ops.Critical || !strings.HasPrefix(view.Lead.String(), "An idle transaction blocks 2 sessions") || !strings.Contains(text, "Terminate pid 4242") {
 		t.Errorf("got %s\nwant the blocked sessions first, as critical", text)

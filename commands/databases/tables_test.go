@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -137,11 +136,13 @@ func itemsTable() postgres.TableLookup {
 }
 
 func schemaTools(t *testing.T) Tools {
-	tools := StatusTools(t)
+	tools := Tools{Targets: ThreeTargets}
 	schema := fakeSchema{t}
-	tools.Use(databases.SizesCommand(schema.Sizes, schema.DatabaseSizes))
-	tools.Use(databases.IndexesCommand(schema.FindIndexProblems))
-	tools.Use(databases.TablesCommand(schema.TableList, schema.Table))
+	tools.ReadSizes = schema.Sizes
+	tools.ReadDatabaseSizes = schema.DatabaseSizes
+	tools.ReadIndexes = schema.FindIndexProblems
+	tools.ReadTableList = schema.TableList
+	tools.ReadTable = schema.Table
 	return tools
 }
 
@@ -191,7 +192,7 @@ func TestTableWithNameOfItsDatabaseCanBeShown(t *testing.T) {
 }
 
 func TestPagesOfTableListContainEachTableAndViewOnce(t *testing.T) {
-	tools, schema := StatusTools(t), fakeSchema{t}
+	tools, schema := Tools{Targets: ThreeTargets}, fakeSchema{t}
 	list := postgres.TableListReport{ReportHeader: schema.header("orders")}
 	var want []string
 	for n := range 1250 {
@@ -203,7 +204,8 @@ func TestPagesOfTableListContainEachTableAndViewOnce(t *testing.T) {
 		}
 	}
 	list.Tables.Value.Count = 1150
-	tools.Use(databases.TablesCommand(func(context.Context, string) postgres.TableListReport { return list }, schema.Table))
+	tools.ReadTableList = func(context.Context, string) postgres.TableListReport { return list }
+	tools.ReadTable = schema.Table
 
 	var got []string
 	for line := "tables orders page=1"; line != ""; {

@@ -9,17 +9,18 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
-// Tools are what ping, diagnose, the report about Redis and the charts work with.
-// The other commands take the functions that they need.
+// Tools has what the commands of this package need.
 type Tools struct {
-	Targets       []ops.Target // the configured databases
-	Version       string       // of dbbot
-	PingDatabase  func(ctx context.Context, database string) (postgres.PingResult, error)
+	Readers
+
+	Targets       []ops.Target                // the configured databases
+	Version       string                      // of dbbot
+	Databases     map[string]command.Database // by name
+	Sessions      SessionEnder
 	StatusPages   StatusPageReader // of the providers; nil if no status page is configured
 	RedisPinger   Pinger           // nil if no Redis is configured for dbbot itself
 	RedisReader   RedisReader      // reads dbbot's or the application's Redis; nil if there is none

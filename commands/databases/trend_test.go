@@ -89,13 +89,13 @@ func TestTrendSummarizesAndChartsRequestedPeriod(t *testing.T) {
 // A status has charts if there are samples. If the samples cannot be read, only the charts are missing.
 func TestStatusHasChartsOnlyIfSamplesExist(t *testing.T) {
 	tools := Tools{Trends: &FakeTrends{History: dayOfSamples()}}
-	parts := tools.Wire().Servers.StatusCharts(t.Context(), command.Asker{}, ops.Target{Database: "orders"})
+	parts := tools.StatusCharts(t.Context(), command.Asker{}, ops.Target{Database: "orders"})
 	if len(parts) != 2 || !parts[0].Chart.TextOnly || parts[1].Chart.Title != "Transactions" {
 		t.Errorf("got %d parts, want 2 charts", len(parts))
 	}
 	for _, d := range []*FakeTrends{{Err: errors.New("away")}, {}} {
 		tools.Trends = d
-		if parts := tools.Wire().Servers.StatusCharts(t.Context(), command.Asker{}, ops.Target{Database: "orders"}); parts != nil {
+		if parts := tools.StatusCharts(t.Context(), command.Asker{}, ops.Target{Database: "orders"}); parts != nil {
 			t.Errorf("with error %v and no samples: got charts, want none", d.Err)
 		}
 	}

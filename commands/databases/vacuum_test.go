@@ -7,7 +7,6 @@ import (
 	"time"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -40,8 +39,10 @@ func TestVacuumShowsDeadRowsAndOffersToEndBlocker(t *testing.T) {
 	tidy.Autovacuum.Value = postgres.Autovacuum{On: true, MaxWorkers: 3}
 	tidy.Bloat.Value.UnreadableTables = []string{"public.orders"}
 
-	tools := StatusTools(t)
-	tools.Use(databases.VacuumCommand(fakeReports{vacuum: map[string]postgres.VacuumReport{"orders": piled, "reporting": tidy, "archive": {ReportHeader: DownStatus(Archive).ReportHeader}}}.VacuumState))
+	tools := Tools{Targets: ThreeTargets}
+	tools.ReadVacuumState = fakeReports{vacuum: map[string]postgres.VacuumReport{
+		"orders": piled, "reporting": tidy, "archive": {ReportHeader: DownStatus(Archive).ReportHeader},
+	}}.VacuumState
 	ExpectGolden(t, "vacuum.golden", Ask(t, tools, Lee, "vacuum").FormatShortAndDetails()+"\n")
 	ExpectGolden(t, "vacuum_orders.golden", Ask(t, tools, Lee, "vacuum orders").FormatShortAndDetails()+"\n")
 	ends := func(b string) bool { return strings.HasPrefix(b, "Terminate 4242: terminate 4242 orders started=") }

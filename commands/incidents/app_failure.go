@@ -26,10 +26,6 @@ func (a AppFailure) IsFailing() bool { return a.timeline != nil }
 // CheckEndpointsAndFindCause checks the endpoints of a database's application. If one fails, CheckEndpointsAndFindCause also reads the recent events, which
 // may show the cause.
 func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target) (failure AppFailure) {
-	if t.Endpoints == nil {
-		return failure
-	}
-
 	failure.EndpointAnswers = t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints)
 	isFailing := func(a endpoint.CheckResult) bool { return a.Health.Severity == ops.Critical }
 	if !slices.ContainsFunc(failure.EndpointAnswers, isFailing) {

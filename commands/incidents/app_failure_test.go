@@ -37,13 +37,13 @@ func TestTimelineBlamesReleaseOrMigrationForNewErrors(t *testing.T) {
 		{"a new error after a rollback", []sentry.Issue{at(gone, 370), at(other, 485)}, back, "release ccccccc “Checkout: new total” does not fit|-release bbbbbbb", ""},
 		{"an error of the release before", []sentry.Issue{at(gone, 370), at(other, 250)}, vercel.LastChange{}, "release ccccccc", "Promote ddddddd"},
 	} {
-		s, f := NewAppFixture(t)
+		s, f := newAppFixture(t)
 		if f.Production.LastChange = c.last; c.last.To != "" {
 			f.Production.LiveDeployment, f.Production.DeploysAutomatically = c.last.To, false
 		}
 		s.Tools.Apps[0].Issues = &FakeIssues{Issues: c.issues, Usual: 1}
 		p := incidents.TimelineData{WantedTimeline: incidents.WantedTimeline{App: s.Tools.Apps[0], Target: Orders}, Now: Noon.Add(10 * time.Hour), Since: Noon.Add(-time.Hour), UsualIssueCount: 1, NewIssues: c.issues}
-		p.Releases, _ = s.Tools.Wire().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App)
+		p.Releases, _ = s.Tools.Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App)
 		view := p.View(Ana)
 		text, pressed := view.FormatText(), ""
 		for _, b := range ListButtons(view) {
@@ -59,7 +59,7 @@ func TestTimelineBlamesReleaseOrMigrationForNewErrors(t *testing.T) {
 		if pressed != c.button {
 			t.Errorf("%s: the button is %q, want %q", c.name, pressed, c.button)
 		}
-		list := Ask(t, s.Tools, Ana, "deploy list web").FormatText()
+		list := Ask(t, releaseCommands{s.Releases}, Ana, "deploy list web").FormatText()
 		if errs := strings.Contains(list, "Customers see errors. Likely cause: "); errs != (c.button != "") || errs && strings.Contains(list, "OK, live") {
 			t.Errorf("%s: deploy list =\n%s\nwant a likely cause only together with a button", c.name, list)
 		}

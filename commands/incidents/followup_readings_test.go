@@ -59,12 +59,12 @@ func TestFollowUpWarnsRequesterOfMoreRollbacks(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s, _ := NewAppFixture(t)
+			s, _ := newAppFixture(t)
 			s.Tools.Apps = nil
 			s.Tools.Trends = &rollbackTrends{transactions: tt.transactions, rollbacks: tt.rollbacks}
 			alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute)}
 
-			got, _ := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), request, alarms)
+			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, alarms)
 
 			card := got.CardSection
 			if tt.want == "" {
@@ -113,7 +113,7 @@ func TestFollowUpWithoutEarlierSamplesComparesWithServerTotals(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s, _ := NewAppFixture(t)
+			s, _ := newAppFixture(t)
 			s.Tools.Apps = nil
 			s.Tools.Trends = &fixedTrends{history: trend.History{
 				PointWidth: time.Minute,
@@ -125,7 +125,7 @@ func TestFollowUpWithoutEarlierSamplesComparesWithServerTotals(t *testing.T) {
 			}}
 			alarms := alarm.State{ReadAt: Noon.Add(10 * time.Minute)}
 
-			got, _ := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), request, alarms)
+			got, _ := s.Tools.FindProblemsSinceChange(t.Context(), request, alarms)
 
 			if got.CardSection.Severity != tt.want {
 				t.Errorf("card = %+v, want %v", got.CardSection, tt.want)

@@ -72,10 +72,12 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s, _ := NewAppFixture(t)
+			s, _ := newAppFixture(t)
 			s.Tools.Apps[0].Issues, s.Tools.Trends = &tt.issues, &FakeTrends{History: tt.history}
 			r := approval.Request{ID: 12, Command: "migrate up", EncodedCall: "migrate up orders", State: approval.Succeeded, Target: Orders, Requester: Ana.Person.ID, StartedAt: Noon, EndedAt: Noon}
-			f, ok := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}}})
+			f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, alarm.State{
+				ReadAt: Noon.Add(tt.after), Open: []alarm.Incident{{Alarms: tt.alarms}},
+			})
 			line := answer.View{Parts: []answer.Part{{Section: &f.CardSection}}}.FormatText()
 			if !incidents.NeedsFollowUp(r) || !ok || !strings.Contains(line, tt.want) {
 				t.Errorf("card = %s\nwant %s", line, tt.want)
@@ -90,10 +92,10 @@ func TestFollowUpReportsErrorsAndAlarmsSinceChange(t *testing.T) {
 // A deployment only affects its own application. Without any reading, there is no result.
 func TestFollowUpCheckSkipsOtherAppsAndReadOnlyCommands(t *testing.T) {
 	t.Parallel()
-	s, _ := NewAppFixture(t)
+	s, _ := newAppFixture(t)
 	r := approval.Request{Command: "deploy rollback", State: approval.Succeeded, Target: Orders, EndedAt: Noon, Plan: []byte(`{"app":"admin"}`)}
 	s.Tools.Apps[0].Issues = &FakeIssues{}
-	if f, ok := s.Tools.Wire().Incidents.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon}); ok {
+	if f, ok := s.Tools.FindProblemsSinceChange(t.Context(), r, alarm.State{ReadAt: Noon}); ok {
 		t.Errorf("follow-up = %+v, want none for another application", f)
 	}
 	r.Command = "migrate status"

@@ -16,7 +16,7 @@ import (
 
 func TestAppLogGroupsErrorsAndShowsFailedBuild(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
+	s, f := newAppFixture(t)
 	for range 180 {
 		f.LogLines = append(f.LogLines, logsource.Line{Severity: "ERROR", Message: "Error: column orders.note does not exist, request 4711", RequestPath: "/api/checkout"})
 	}
@@ -39,7 +39,7 @@ func TestAppLogGroupsErrorsAndShowsFailedBuild(t *testing.T) {
 
 func TestDatabaseLogGroupsLinesAndHidesValues(t *testing.T) {
 	t.Parallel()
-	s, _ := NewAppFixture(t)
+	s, _ := newAppFixture(t)
 	line := func(minutes int, severity, message string) postgres.ServerLogLine {
 		return postgres.ServerLogLine{At: Noon.Add(-time.Duration(minutes) * time.Minute), Severity: severity, Message: message}
 	}
@@ -81,10 +81,10 @@ func (f fakeProviderLog) FetchLog(context.Context, time.Time) ([]logsource.Line,
 // If the server's files cannot be read, dbbot reads the provider's log, even while the database does not answer.
 func TestDatabaseLogFallsBackToProviderLog(t *testing.T) {
 	t.Parallel()
-	s, _ := NewAppFixture(t)
+	s, _ := newAppFixture(t)
 	s.Tools.Reader = FakeServerLog{Host: "Supabase", Fault: &ops.Error{Message: "not there"}}
 	keeps := func(k fakeProviderLog) string {
-		s.Tools.Configure("orders", func(d *command.Database) { d.Provider = k })
+		Configure(s.Databases, "orders", func(d *command.Database) { d.Provider = k })
 		return Ask(t, s.Tools, Ana, "logs orders").FormatText()
 	}
 	missing := logsource.Line{Severity: "ERROR", Message: "column \"note\" does not exist"}

@@ -134,7 +134,7 @@ func (t Tools) addFix(observation *problem.Problem, target ops.Target, fix ops.T
 	}
 	observation.Fix, observation.FixSQL = strings.Join(advice, " "), strings.Join(statements, "\n")
 
-	if len(statements) != 1 || t.StatementButtons == nil {
+	if len(statements) != 1 {
 		return
 	}
 	button, err := t.StatementButtons.BuildStatementRequestButton(statements[0], command.UnrestrictedAsker, target)

@@ -26,7 +26,7 @@ func (ar *alarmRecorder) check(status postgres.Status, minutes int) {
 	for range minutes {
 		ar.now = ar.now.Add(time.Minute)
 		evaluation := ar.state.Evaluate(alarm.CheckResult{
-			Observations: incidents.Tools{}.ObserveStatus(status),
+			Observations: bareTools.ObserveStatus(status),
 			IsWatched:    func(string, problem.Kind) bool { return true },
 			ChannelOf:    func(string) string { return "C0OPS" }, NewToken: func() string { return "token" },
 			TaskResults: ar.tasks,
@@ -93,7 +93,7 @@ func TestOnlyFindingsThatStopCustomersRaiseGeneralAlarm(t *testing.T) {
 	} {
 		status := HealthyStatus(Orders)
 		test.change(&status.LatentRisks)
-		observations := incidents.Tools{}.ObserveStatus(status)
+		observations := bareTools.ObserveStatus(status)
 
 		i := slices.IndexFunc(observations, func(o problem.Problem) bool { return o.Kind == problem.StatementsFailing })
 		if got := observations[i].Summary; !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
@@ -163,7 +163,7 @@ func TestEndedAlarmCountsTheTimeBeforeItsDetection(t *testing.T) {
 	var state alarm.State
 	for _, now := range []time.Time{Noon, Noon.Add(time.Minute)} {
 		state = state.Evaluate(alarm.CheckResult{
-			Observations: incidents.Tools{}.ObserveStatus(status),
+			Observations: bareTools.ObserveStatus(status),
 			IsWatched:    func(_ string, c problem.Kind) bool { return c == problem.IdleInTransaction },
 			ChannelOf:    func(string) string { return "C0" }, NewToken: func() string { return "" },
 		}, now).State

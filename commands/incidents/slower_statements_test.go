@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/postgres/explain"
@@ -75,12 +76,17 @@ func TestStatementSlowerAfterChangeIsReportedWithIndexFix(t *testing.T) {
 		before, _ := statementReading(t, Noon.Add(-5*time.Minute), 1000, 4000, 12_000, tt.indexes...)
 		after, _ := statementReading(t, Noon.Add(time.Minute), 1100, 4400, 13_200)
 		_, latest := statementReading(t, Noon.Add(30*time.Minute), 1200, 4400+31_000, 2e6)
-		tools := Tools{Targets: ShopTargets, Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}, Reader: struct {
-			FakeJSONQuerier
-			*FakeExplainer
-		}{FakeJSONQuerier{"orders": latest}, &FakeExplainer{Report: e}}}
+		rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: tt.run}}}
+		tools := Tools{
+			Targets: ShopTargets, Reader: FakeJSONQuerier{"orders": latest},
+			Explain:          (&FakeExplainer{Report: e}).Explain,
+			StatementButtons: rows.Tools{Policy: rules},
+		}
 		tt.request.Target, tt.request.StartedAt, tt.request.EndedAt = Orders, Noon.Add(-time.Second), Noon
-		view, found := tools.Wire().Incidents.FindSlowerStatements(t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after}, Noon.Add(30*time.Minute))
+		view, found := tools.FindSlowerStatements(
+			t.Context(), incidents.RequestedChange(tt.request), []trend.StatementReading{before, after},
+			Noon.Add(30*time.Minute),
+		)
 		text := strings.ReplaceAll(strings.TrimSpace(view.FormatText()), "\n\n", "\n")
 		if found != (tt.want != "") || strings.Join(strings.Fields(text), " ") != strings.Join(strings.Fields(tt.want), " ") {
 			t.Errorf("%s:\n got %s\nwant %s", name, text, tt.want)
@@ -99,7 +105,9 @@ func TestErasedStatisticsAreReportedAsNotChecked(t *testing.T) {
 	tools := Tools{Targets: ShopTargets, Reader: FakeJSONQuerier{"orders": latest}}
 
 	change := incidents.DatabaseChange{Target: Orders, StartedAt: Noon, EndedAt: Noon}
-	view, found := tools.Wire().Incidents.FindSlowerStatements(t.Context(), change, []trend.StatementReading{after}, Noon.Add(30*time.Minute))
+	view, found := tools.FindSlowerStatements(
+		t.Context(), change, []trend.StatementReading{after}, Noon.Add(30*time.Minute),
+	)
 	if found || !strings.Contains(view.Lead.String(), "erased the statistics") {
 		t.Errorf("got %q, found = %t, want that the statistics were erased", view.Lead, found)
 	}

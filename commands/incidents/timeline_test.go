@@ -20,13 +20,13 @@ import (
 // The timeline shows changes and errors together, grouped by the deployment that was live.
 func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
+	s, f := newAppFixture(t)
 	hours := func(n int) time.Time { return Noon.Add(time.Duration(n) * time.Hour) }
 	f.Variables.All = []vercel.Variable{{Name: "STRIPE_KEY", Environments: vercel.Environments(), ChangedAt: hours(3)}}
 	p := incidents.TimelineData{WantedTimeline: incidents.WantedTimeline{App: s.Tools.Apps[0], Target: Orders, Hours: 10}, Now: hours(9), Since: hours(-1), UsualIssueCount: 1, Variables: f.Variables}
 	p.App.Issues = &FakeIssues{}
 	var err error
-	if p.Releases, err = s.Tools.Wire().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App); err != nil {
+	if p.Releases, err = s.Tools.Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), p.App); err != nil {
 		t.Fatal(err)
 	}
 	p.NewIssues = []sentry.Issue{
@@ -65,7 +65,7 @@ func TestTimelineOfChangesAndErrorsMatchesGoldenFile(t *testing.T) {
 
 func TestTimelineReportsUnreadableSources(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
+	s, f := newAppFixture(t)
 	s.Tools.Reader = FakeServerLog{Fault: &ops.Error{Message: "not there"}}
 	away := &ops.Error{Message: "Vercel could not be reached."}
 	f.ReadErr, s.Tools.Apps[0].Issues = away, &FakeIssues{Err: &ops.Error{Message: "Sentry could not be reached."}}

@@ -90,7 +90,7 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 		}), "migration: migration 20240103000000_c is unfinished, and no other migrations run until this is fixed"},
 	} {
 		var got []string
-		for _, s := range (incidents.Tools{}).ObserveStatus(test.status) {
+		for _, s := range bareTools.ObserveStatus(test.status) {
 			if s.Summary != "" {
 				got = append(got, string(s.Kind)+": "+s.Summary)
 			}
@@ -99,16 +99,20 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 			t.Errorf("%s: problems = %q, want %q", name, got, test.want)
 		}
 	}
-	if got := (incidents.Tools{}).ObserveStatus(status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} })); len(got) != 7 {
+	got := bareTools.ObserveStatus(
+		status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} }),
+	)
+	if len(got) != 7 {
 		t.Errorf("with an unread value: observations = %+v, want 7", got)
 	}
 	hidden := status(func(s *postgres.Status) {
 		s.Activity.Value.Hidden, s.Connections.Value.Hidden, s.Replication.Value.Hidden = 3, 3, 1
 	})
-	if got := (incidents.Tools{}).ObserveStatus(hidden); len(got) != 8 {
+	if got := bareTools.ObserveStatus(hidden); len(got) != 8 {
 		t.Errorf("with hidden sessions: observations = %+v, want 8", got)
 	}
-	if got := (incidents.Tools{}).ObserveStatus(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}}); got != nil {
+	got = bareTools.ObserveStatus(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}})
+	if got != nil {
 		t.Errorf("database is down: observations = %+v, want none", got)
 	}
 }
@@ -124,7 +128,7 @@ func TestFailingHealthEndpointBecomesAlarmProblem(t *testing.T) {
 	}{{http.StatusOK, true, false}, {http.StatusServiceUnavailable, true, true}, {http.StatusUnauthorized, false, false}} {
 		status = test.status
 		answers := FakeEndpoints{"orders": endpoint.NewChecker().CheckAll(t.Context(), []string{server.URL})}
-		s, seen := WithEndpoints(Tools{}, answers).Wire().Incidents.ObserveAppEndpoints(t.Context(), Orders)
+		s, seen := WithEndpoints(Tools{}, answers).ObserveAppEndpoints(t.Context(), Orders)
 		const want = "customers cannot use the application: its health endpoint answers 503 in"
 		if seen != test.seen || s.IsOpen() != test.wrong || test.wrong && !strings.HasPrefix(s.Summary, want) {
 			t.Errorf("status %d: got %+v, %v, want observed %v, problem %v", test.status, s, seen, test.seen, test.wrong)
@@ -145,7 +149,7 @@ func TestAlarmSaysThatCustomersCannotUseFeaturesButNotServices(t *testing.T) {
 			return endpoint.Component{Name: name, Severity: ops.Critical}
 		})
 
-		tools := WithEndpoints(Tools{}, FakeEndpoints{"orders": {failing}}).Wire().Incidents
+		tools := WithEndpoints(Tools{}, FakeEndpoints{"orders": {failing}})
 		if got, _ := tools.ObserveAppEndpoints(t.Context(), Orders); !strings.HasPrefix(got.Summary, want) {
 			t.Errorf("%s: problem = %q, want %q", components, got.Summary, want)
 		}

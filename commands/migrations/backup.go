@@ -30,9 +30,6 @@ func (t Tools) readBackupRequirement(ctx context.Context, target ops.Target, ris
 	ops.RunParallel(
 		func() { b.restorePoint = t.previewRestorePointOrRequireBackup(ctx, target, &b.rule) },
 		func() {
-			if t.RequiredBackups == nil {
-				return
-			}
 			b.newestVerified, b.hasStore, b.storeError = t.RequiredBackups.NewestVerified(ctx, target.Database)
 		})
 	return b

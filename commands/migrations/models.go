@@ -107,7 +107,7 @@ func (t Tools) rehearsePendingColumns(
 		return nil, notRehearsed
 	case len(status.Pending) == 0:
 		return nil, ""
-	case t.Rehearsals == nil || !t.Rehearsals.CanRehearse(target.Database):
+	case !t.Rehearsals.CanRehearse(target.Database):
 		return nil, "Before they have run, this needs rehearse: true in dbbot.yml."
 	}
 

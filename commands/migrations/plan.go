@@ -104,7 +104,7 @@ func (t Tools) previewAndRehearseMigration(
 	a.drift, a.driftErr = session.ReadDrift(ctx)
 
 	request := review.Request{
-		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals != nil && t.Rehearsals.CanRehearse(a.Target.Database),
+		Steps: a.steps, Database: session, CanRehearse: t.Rehearsals.CanRehearse(a.Target.Database),
 		IsReaderOnly: wanted.skipsRehearsal, DistrustReason: t.findDistrustReason(ctx, a.DatabaseMigrations, wanted),
 		WaitingSteps: a.waitingSteps,
 	}

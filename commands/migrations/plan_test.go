@@ -61,7 +61,7 @@ func TestMigrateArgumentsAreParsedOrRefused(t *testing.T) {
 		{"migrate upp orders", "refused: “migrate upp orders” may mean several things."},
 	}
 	for _, tt := range tests {
-		call, err := AllCommands(Tools{Targets: ShopTargets}).ParseLine(tt.line)
+		call, err := AllCommands(migrations.Tools{Targets: ShopTargets}).ParseLine(tt.line)
 		switch {
 		case err != nil:
 			if got := "refused: " + err.Error(); got != tt.words {
@@ -70,7 +70,7 @@ func TestMigrateArgumentsAreParsedOrRefused(t *testing.T) {
 		case FormatBoundCall(call) != tt.words || call.Targets[0] != Orders:
 			t.Errorf("%q: got %q about %v, want %q about orders", tt.line, FormatBoundCall(call), call.Targets, tt.words)
 		default:
-			again, err := AllCommands(Tools{Targets: ShopTargets}).ParseLine(FormatBoundCall(call))
+			again, err := AllCommands(migrations.Tools{Targets: ShopTargets}).ParseLine(FormatBoundCall(call))
 			if err != nil || FormatBoundCall(again) != tt.words || again.Path != call.Path {
 				t.Errorf("%q: parsing it again gives another call or %v, want the same call", FormatBoundCall(call), err)
 			}

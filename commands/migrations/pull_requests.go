@@ -99,7 +99,9 @@ func (c *Commenter) UpdateComments(ctx context.Context) error {
 // hashMergedMigrations ignores commits that change no migration. It fails only if it can read no branch, so that a deleted
 // branch of staging stops no comment.
 func (c *Commenter) hashMergedMigrations(ctx context.Context) (string, error) {
-	readings := ops.MapParallel(c.Databases, func(d BranchDatabase) FolderReading { return ReadMigrationFiles(ctx, c.folderOf(d)) })
+	readings := ops.MapParallel(c.Databases, func(d BranchDatabase) FolderReading {
+		return ReadMigrationFiles(ctx, c.folderOf(d))
+	})
 	if !slices.ContainsFunc(readings, func(r FolderReading) bool { return r.Err == nil }) {
 		return "", readings[0].Err
 	}

@@ -75,7 +75,10 @@ func newCommentFixture(t *testing.T) *commentFixture {
 func (c *commentFixture) restart() {
 	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: c.commits}
 	c.commenter = &migrations.Commenter{
-		Tools:     migrations.Tools{Migrator: c.database, Databases: map[string]command.Database{"orders": {Migrations: folder}}},
+		Tools: migrations.Tools{
+			Databases: map[string]command.Database{"orders": {Migrations: folder}}, Migrator: c.database,
+			Rehearsals: FakeRehearser{IsDisabled: true}, RequiredBackups: &FakeRequiredBackups{HasNoStore: true},
+		},
 		GitHub:    git.NewPullRequestClient(git.New(git.Config{URL: c.api + "/acme/shop.git", Token: "token", GitHubAPI: c.api})),
 		Databases: []migrations.BranchDatabase{{Target: ops.Target{Database: "orders", Environment: "production"}}},
 	}

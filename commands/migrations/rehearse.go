@@ -78,7 +78,7 @@ func (m migrationPreview) suggestBaseline() string {
 
 // dropOrphanedDatabasesAndReport adds the scratch databases that ended processes left behind.
 func (t Tools) dropOrphanedDatabasesAndReport(ctx context.Context, target ops.Target, view answer.View) answer.View {
-	if t.Rehearsals == nil || !t.Rehearsals.CanRehearse(target.Database) {
+	if !t.Rehearsals.CanRehearse(target.Database) {
 		return view
 	}
 	orphaned, err := t.Rehearsals.FindAndDropOrphaned(ctx, target.Database)

@@ -22,7 +22,7 @@ import (
 func (t Tools) CanRehearseOnRows(r approval.Request) bool {
 	steps, err := readRequestedStatement(r)
 	runsSQL := command.EffectOf(r) == command.RunsMigrations || err == nil && steps != nil
-	return runsSQL && t.Rehearsals != nil && t.Rehearsals.CanRehearseOnRows(r.Target.Database)
+	return runsSQL && t.Rehearsals.CanRehearseOnRows(r.Target.Database)
 }
 
 // RehearseOnRows tries the change of a request on a copy of the rows, which can take minutes. It returns the result for the request's card.

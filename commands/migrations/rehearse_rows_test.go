@@ -52,7 +52,7 @@ func TestRehearsalOnRowsResultsMatchGoldenFile(t *testing.T) {
 		change(&trace)
 		s := NewMigrationFixture(t, migrate.GolangMigrate, MigrationFiles)
 		s.Tools.Rehearsals = FakeRehearser{OnRows: trace, IsDisabled: true}
-		tools, r := s.Tools.Wire().Migrations, migrateUpRequest(t, s)
+		tools, r := s.Tools, migrateUpRequest(t, s)
 		if !tools.CanRehearseOnRows(r) {
 			t.Error("CanRehearseOnRows = false, want true")
 		}
@@ -77,7 +77,7 @@ func TestRehearsalOnOldRowsOffersNewBackup(t *testing.T) {
 		r := migrateUpRequest(t, s)
 		r.RequestedAt = requestedAt
 
-		section, _ := s.Tools.Wire().Migrations.RehearseOnRows(t.Context(), r)
+		section, _ := s.Tools.RehearseOnRows(t.Context(), r)
 		if got := len(section.Buttons) == 1; got != tt.want {
 			t.Errorf("rows of age %s, failure %v: offers a backup = %v, want %v", tt.age, tt.failure, got, tt.want)
 		}
@@ -95,7 +95,7 @@ func TestRehearsalOnRowsReportsQueriesThatOnlyFailOnRows(t *testing.T) {
 		report := compare.Report{AccessFailures: []compare.AccessFailure{failure}}
 		s.Tools.Rehearsals = FakeRehearser{OnRows: rehearse.Trace{HasRows: true, Comparison: &report}, IsDisabled: true}
 
-		section, _ := s.Tools.Wire().Migrations.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
+		section, _ := s.Tools.RehearseOnRows(t.Context(), migrateUpRequest(t, s))
 		if section.Severity != want {
 			t.Errorf("needs rows = %v: got %+v, want %s", needsRows, section, want)
 		}

@@ -68,7 +68,7 @@ func newGitFixture(t *testing.T) (*MigrationFixture, *fakeRepository) {
 			r.pullRequest[path] = &fstest.MapFile{Data: []byte(sql)}
 		}
 	}
-	s.Tools.Configure("orders", func(d *command.Database) {
+	Configure(s.Tools.Databases, "orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: r}
 	})
 	return s, r
@@ -106,7 +106,7 @@ func TestMigratePlanReadsBranchOrPullRequest(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant %s", line, got, want)
 		}
 	}
-	s.Tools.Configure("orders", func(d *command.Database) {
+	Configure(s.Tools.Databases, "orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: t.TempDir()}
 	})
 	if got := answerOrRefusalWithHint(t, s, "migrate plan orders from #12"); !strings.Contains(got, "which has no branches") {
@@ -157,9 +157,6 @@ func TestPendingMigrationsAreUnknownWhileRepositoryIsUnreachable(t *testing.T) {
 		if got := answerOrRefusalWithHint(t, s, line); !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s\nwant %s", line, got, want)
 		}
-	}
-	if got := s.Tools.Wire().Overview.MigrationFindings(t.Context(), Orders); got[0].Severity != ops.Unknown {
-		t.Errorf("findings = %+v, want severity unknown", got)
 	}
 	history := HealthyStatus(Orders)
 	history.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "3"}}}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests/requesttest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -119,7 +120,7 @@ func TestFailedMigrateUpReportsStatementAndError(t *testing.T) {
 	if !errors.Is(err, ops.ErrOutcomeUnclear) || err.Error() != "0005_index.up.sql, line 1: could not." {
 		t.Errorf("error = %v, want the step's ErrOutcomeUnclear", err)
 	}
-	ExpectResult(t, view, ops.RequestResult{FinishedSteps: 1})
+	requesttest.ExpectResult(t, view, ops.RequestResult{FinishedSteps: 1})
 	ExpectGolden(t, "migrate_up_failed.golden", view.FormatText()+"\n")
 
 	s.Report = apply.Report{Failure: &apply.Failure{Name: "0004_note", Code: "55P03", Message: "Session 4242 of ana has the lock.", Hint: "Try again later.", NothingRemains: true}}

@@ -60,7 +60,7 @@ func TestMismatchOfMigrationHistoryAndFolderSetsFindingSeverity(t *testing.T) {
 	}
 	denied := HealthyStatus(Orders)
 	denied.MigrationHistory.Fault = &ops.Error{Message: "no permission to read the migration table", Hint: "GRANT SELECT …"}
-	files, err := StatusTools(t).Databases["orders"].Migrations.Load()
+	files, err := NewSampleFolder(t).Load()
 	if err != nil {
 		t.Fatal(err)
 	}

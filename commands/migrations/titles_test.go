@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 )

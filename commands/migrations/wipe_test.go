@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/problem"
@@ -30,10 +29,7 @@ func TestCardWarnsOfWipedDatabaseAndKeepsItsPlan(t *testing.T) {
 
 		wipe := problem.Problem{Database: test.wipedDatabase, Kind: problem.DataWiped, Summary: "Gone", Since: Noon}
 		open := []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}
-		tools := m.Tools.Wire().Migrations
-		tools.Alarms = FakeRecords{Alarms: alarm.State{Open: open}, Err: test.stateErr}
-		m.Tools.Use(migrations.UpCommand(tools))
-		m.Tools.Use(migrations.GotoCommand(tools))
+		m.Tools.Alarms = FakeRecords{Alarms: alarm.State{Open: open}, Err: test.stateErr}
 		planned := m.Plan(t, test.line)
 
 		card := planned.View.FirstAnswer()

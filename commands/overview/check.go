@@ -68,9 +68,6 @@ func addChecks(r command.Report, findings []ops.Finding) command.Report {
 
 // endpointFindings checks the health endpoints, and the HTTPS certificate of each.
 func (t Tools) endpointFindings(ctx context.Context, target ops.Target) []ops.Finding {
-	if t.Endpoints == nil {
-		return nil
-	}
 	return endpoint.Findings(t.Endpoints.CheckAll(ctx, t.Databases[target.Database].Endpoints))
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/redis"
@@ -84,7 +85,9 @@ func TestCheckReportsMissingBackupsAndSchedules(t *testing.T) {
 func TestCheckCountsSharedRedisAsSeparateItem(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Targets, tools.Databases = []ops.Target{Reporting, Orders}, DatabasesWithBackups("orders", "reporting")
-	tools.Reader = FakeReadiness{"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting)}
+	tools.ReadReadiness = FakeReadiness{
+		"orders": GoodReadiness(Orders), "reporting": GoodReadiness(Reporting),
+	}.Readiness
 	for severity, want := range map[ops.Severity]string{ops.OK: "All checks passed: OK", ops.Critical: "None is required on Redis: critical"} {
 		tools.RedisReader = FakeRedisReport{Findings: []ops.Finding{{Topic: redis.PasswordTopic, Severity: severity, Summary: "none is required"}}}
 		if text := AskAsText(t, AllCommands(tools), "check"); !strings.Contains(text, want) || !strings.Contains(text, "\nRedis: "+severity.String()) {
@@ -127,7 +130,7 @@ func TestCheckWarnsOfPendingAndUnknownMigrationsAndFailsUnrunnableOnes(t *testin
 		"warning: the database has 3, which the folder lacks":    {"4_a.up.sql": "SELECT 4;"},
 	} {
 		s := NewMigrationFixture(t, migrate.GolangMigrate, files)
-		found := s.Tools.Wire().Overview.MigrationFindings(t.Context(), Orders)
+		found := s.Tools.Subjects().Overview.MigrationFindings(t.Context(), Orders)
 		if got := found[0].Severity.String() + ": " + found[0].Summary; len(found) != 1 || got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -137,10 +140,10 @@ func TestCheckWarnsOfPendingAndUnknownMigrationsAndFailsUnrunnableOnes(t *testin
 func TestChecklistOfSeveralDatabasesHasEachItemOnce(t *testing.T) {
 	tools := CheckTools(t)
 	tools.Targets, tools.Databases = []ops.Target{Orders, Reporting}, nil
-	neglected := tools.Reader.(FakeReadiness)["orders"]
+	neglected := BadReadiness(Orders)
 	other := neglected
 	other.Target = Reporting
-	tools.Reader = FakeReadiness{"orders": neglected, "reporting": other}
+	tools.ReadReadiness = FakeReadiness{"orders": neglected, "reporting": other}.Readiness
 
 	first := Ask(t, tools, Ana, "check").FirstAnswer()
 	text := first.FormatText()

@@ -13,9 +13,6 @@ import (
 )
 
 func (t Tools) readStatuses(ctx context.Context, targets []ops.Target) []postgres.Status {
-	if t.ReadStatus == nil {
-		return nil
-	}
 	return ops.MapParallel(targets, func(target ops.Target) postgres.Status { return t.ReadStatus(ctx, target.Database) })
 }
 

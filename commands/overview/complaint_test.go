@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 func TestComplaintsAreNeverGreenButQuestionsAre(t *testing.T) {
-	tools := Tools{Targets: []ops.Target{Orders}, Reader: FakeStatus{Orders.Database: HealthyStatus(Orders)}}
+	tools := NewStatusTools(FakeStatus{Orders.Database: HealthyStatus(Orders)}, Orders)
 	for _, line := range []string{
 		"new users cannot sign up", "checkout is broken", "the site is down", "down", "nothing works", "customers get errors",
 		"why is orders down?", "the app hangs", "sales dropped to zero", `{ message: "The upstream server is timing out" }`,
@@ -34,7 +35,7 @@ func TestComplaintNamesAHighShareOfRollbacksUnlessTheStatusHasAProblem(t *testin
 	for want, status := range map[string]postgres.Status{
 		"67% of the transactions on orders are rolled back": failing, "orders is down": DownStatus(Orders),
 	} {
-		tools := Tools{Targets: []ops.Target{Orders}, Reader: FakeStatus{Orders.Database: status}}
+		tools := NewStatusTools(FakeStatus{Orders.Database: status}, Orders)
 		if got := Ask(t, tools, Ana, "new users cannot sign up").FirstAnswer().Title; got != want {
 			t.Errorf("title = %q, want %q", got, want)
 		}
@@ -42,7 +43,7 @@ func TestComplaintNamesAHighShareOfRollbacksUnlessTheStatusHasAProblem(t *testin
 }
 
 func TestStoredCallOfComplaintIsNeverGreen(t *testing.T) {
-	all := AllCommands(Tools{Targets: []ops.Target{Orders}, Reader: FakeStatus{Orders.Database: HealthyStatus(Orders)}})
+	all := AllCommands(NewStatusTools(FakeStatus{Orders.Database: HealthyStatus(Orders)}, Orders))
 	for line, want := range map[string]ops.Severity{"checkout is broken": ops.Unknown, "502 Bad Gateway": ops.Unknown, "status": ops.OK} {
 		call, err := all.ParseLine(line)
 		for range 2 { // as Refresh does

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/endpoint"
@@ -32,7 +33,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 	of := func(name string, change func(*postgres.Status)) {
 		s := HealthyStatus(Orders)
 		change(&s)
-		all[name] = Tools{Reader: FakeStatus{"orders": s}}
+		all[name] = NewStatusTools(FakeStatus{"orders": s})
 	}
 	// This state needs a second server. A test in ops/postgres reads the same from a real replica.
 	for name, answer := range map[string]string{
@@ -131,7 +132,10 @@ func addMigrationStates(t *testing.T, all map[string]Tools) {
 		if name == "one failed" {
 			s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: "1", Dirty: true}}}
 		}
-		all["migrations: "+name] = Tools{Reader: FakeStatus{"orders": s}, Databases: map[string]command.Database{"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}}}}
+		folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: dir}
+		tools := NewStatusTools(FakeStatus{"orders": s})
+		tools.Databases = map[string]command.Database{"orders": {Migrations: folder}}
+		all["migrations: "+name] = tools
 	}
 }
 
@@ -149,8 +153,8 @@ func addReleaseStates(t *testing.T, all map[string]Tools) {
 		if _, err := r.App.Deployments.ReleaseDeployment(t.Context(), build.ID, nil, ConfirmRelease); err != nil {
 			t.Fatal(err)
 		}
-		r.Tools.Apps, r.Tools.Reader = []command.App{r.App}, nil
-		all[name] = r.Tools
+		r.Apps = []command.App{r.App}
+		all[name] = NewProjectTools(r.Project)
 	}
 	_, f := NewAppFixture(t)
 	all["a variable is missing"] = Tools{Apps: []command.App{{Name: "web", Target: Orders, RequiredVariables: []string{"STRIPE_KEY"}, Deployments: f}}}

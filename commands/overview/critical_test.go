@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -211,9 +212,12 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer r.Close()
+			tools := Tools{Targets: []ops.Target{Orders}}
+			tools.ReadStatus = r.Status
+
 			var view answer.View
 			for deadline := time.Now().Add(time.Minute); view.Severity != ops.Critical && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-				view = Ask(t, Tools{Targets: []ops.Target{Orders}, Reader: r}, Ana, "status orders")
+				view = Ask(t, tools, Ana, "status orders")
 			}
 			observed(t, view)
 			_ = held.Close(t.Context())
@@ -222,8 +226,8 @@ func TestStatusBeginsWithEveryKindOfCriticalFinding(t *testing.T) {
 	for name, tools := range simulatedStates(t) {
 		t.Run(name, func(t *testing.T) {
 			tools.Targets = []ops.Target{Orders}
-			if tools.Reader == nil {
-				tools.Reader = FakeStatus{"orders": HealthyStatus(Orders)}
+			if tools.ReadStatus == nil {
+				tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders)})
 			}
 			observed(t, Ask(t, tools, Ana, "status orders"))
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -40,7 +41,8 @@ func newTwoPendingMigrations(t *testing.T) *MigrationFixture {
 	})
 	status := HealthyStatus(Orders)
 	status.MigrationHistory.Value = m.History // shares its rows
-	m.Tools.Targets, m.Tools.Reader = []ops.Target{Orders}, FakeStatus{"orders": status}
+	m.Tools.Targets = []ops.Target{Orders}
+	m.Tools.SetStatus(FakeStatus{"orders": status})
 	return m
 }
 
@@ -48,7 +50,8 @@ func newHealthyBackups() Tools {
 	store := NightlyBackups()
 	store.Backups, store.Faults = append(store.Backups[:0], BackupDaysAgo(0, VerificationDaysAgo(0))), nil
 	tools := BackupTools(store)
-	tools.Targets, tools.Reader = []ops.Target{Orders}, FakeStatus{"orders": HealthyStatus(Orders)}
+	tools.Targets = []ops.Target{Orders}
+	tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders)})
 	tools.Requests = &FakeRequestStore{}
 	return tools
 }
@@ -67,9 +70,9 @@ func TestFailedMigrationIsAProblemUntilItsFileRunsChangesOrGoes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newTwoPendingMigrations(t)
-			m.Tools.Records.Failures = []approval.Request{{
+			m.Tools.SetRecords(FakeRecords{Failures: []approval.Request{{
 				ID: 7, Command: "migrate up", Target: Orders, State: approval.Failed, Plan: m.Plan(t, "migrate up orders").Plan,
-			}}
+			}}})
 			test.change(m)
 			expectMentions(t, m.Tools, "Request #7", test.count, "status", "status orders", "migrate status", "why did the migration fail")
 		})
@@ -79,9 +82,9 @@ func TestFailedMigrationIsAProblemUntilItsFileRunsChangesOrGoes(t *testing.T) {
 func TestFailedBackupIsAProblemUntilALaterOneExists(t *testing.T) {
 	for age, count := range map[time.Duration]int{time.Minute: 1, 20 * time.Hour: 0} {
 		tools := newHealthyBackups()
-		tools.Records.Failures = []approval.Request{{
+		tools.SetRecords(FakeRecords{Failures: []approval.Request{{
 			ID: 7, Command: "backup now", Target: Orders, State: approval.Failed, EndedAt: BackupsReadAt.Add(-age),
-		}}
+		}}})
 		expectMentions(t, tools, "Request #7", count, "status", "backup list", "backup schedule", "backup show latest")
 	}
 }
@@ -93,7 +96,7 @@ func TestOpenAlarmIsAProblemUnlessANewReadingCoversIt(t *testing.T) {
 	} {
 		tools := newHealthyBackups()
 		open := []alarm.Alarm{{Problem: problem.Problem{Database: "orders", Kind: condition, Summary: "It is bad"}}}
-		tools.Records.Alarms.Open = []alarm.Incident{{Alarms: open}}
+		tools.SetRecords(FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: open}}}})
 		expectMentions(t, tools, "It is bad", count, "status", "backup list", "backup schedule")
 
 		open[0].GoodSince = new(Noon)
@@ -106,14 +109,14 @@ func TestRefusedLoginIsAProblemAtOnceAndOtherTaskFailuresWhenTheyRepeat(t *testi
 	task := alarm.TaskRecord{
 		Task: problem.Task{Database: "orders", Consequence: "No cards"}, FailureCount: 1, LastError: "Refused.",
 	}
-	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
+	m.Tools.SetRecords(FakeRecords{Alarms: alarm.State{Tasks: []alarm.TaskRecord{task, task}}})
 	expectMentions(t, m.Tools, "Refused.", 0, "status")
 
 	m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28P01")}
 	expectMentions(t, m.Tools, "Refused.", 1, "status")
 
 	task.FailureCount = 2
-	m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{task, task}
+	m.Tools.SetRecords(FakeRecords{Alarms: alarm.State{Tasks: []alarm.TaskRecord{task, task}}})
 	expectMentions(t, m.Tools, "Refused.", 1, "status")
 
 	m.HistoryErr = nil
@@ -126,12 +129,12 @@ func TestLockedOwnerIsOneProblemOfTheStatus(t *testing.T) {
 	} {
 		m := newTwoPendingMigrations(t)
 		m.HistoryErr = &ops.Error{Message: "Refused.", Cause: pgtest.NewServerError("28000")}
-		m.Tools.Records.Alarms.Tasks = []alarm.TaskRecord{{
+		m.Tools.SetRecords(FakeRecords{Alarms: alarm.State{Tasks: []alarm.TaskRecord{{
 			Task: problem.Task{Database: "orders"}, FailureCount: 2, LastError: "Refused.",
-		}}
+		}}}})
 		status := HealthyStatus(Orders)
 		status.LatentRisks.Logins.Value.Roles = []postgres.Login{role}
-		m.Tools.Reader = FakeStatus{"orders": status}
+		m.Tools.SetStatus(FakeStatus{"orders": status})
 
 		expectMentions(t, m.Tools, text, 1, "status orders")
 		expectMentions(t, m.Tools, "Refused.", 0, "status orders")
@@ -141,7 +144,7 @@ func TestLockedOwnerIsOneProblemOfTheStatus(t *testing.T) {
 func TestStatusAnswersWithoutRecordsButIsNotGreen(t *testing.T) {
 	tools := newHealthyBackups()
 	for want, err := range map[ops.Severity]error{ops.OK: nil, ops.Unknown: context.DeadlineExceeded} {
-		tools.Records.Err = err
+		tools.SetRecords(FakeRecords{Err: err})
 		view := Ask(t, tools, Ana, "status")
 		if text := view.FirstAnswer().FormatText(); view.Verdict() != want || !strings.Contains(text, "application was not checked") {
 			t.Errorf("got %s\nwant %s, and a note about the application", text, want)
@@ -151,7 +154,7 @@ func TestStatusAnswersWithoutRecordsButIsNotGreen(t *testing.T) {
 
 func TestGuessedQuestionBeginsWithPresentProblemsAlsoAfterRefresh(t *testing.T) {
 	tools := newTwoPendingMigrations(t).Tools
-	tools.Reader = FakeStatus{"orders": IncidentStatus(Orders)}
+	tools.SetStatus(FakeStatus{"orders": IncidentStatus(Orders)})
 	all, title := AllCommands(tools), Ask(t, tools, Ana, "status").FirstAnswer().Title
 
 	for line, isGuessed := range map[string]bool{
@@ -186,11 +189,11 @@ func TestGuessedQuestionNamesEachProblemOnce(t *testing.T) {
 		"down":                      {DownStatus(Orders), DownStatus(Orders), "has no free connections"},
 	} {
 		tools := newHealthyBackups()
-		tools.Reader = FakeStatus{"orders": test.ofQuestion}
+		tools.SetStatus(FakeStatus{"orders": test.ofQuestion})
 		question := Ask(t, tools, Ana, "locks orders")
 
-		tools.Reader = FakeStatus{"orders": test.ofStatus}
-		status := tools.Wire().Overview.ReadDatabaseStatus(t.Context(), Ana, Orders).BuildReport()
+		tools.SetStatus(FakeStatus{"orders": test.ofStatus})
+		status := tools.Subjects().Overview.ReadDatabaseStatus(t.Context(), Ana, Orders).BuildReport()
 		view := command.ReportQuestion{Path: command.LocksInfo.Path}.PutProblemsFirst(question, []command.Report{status}, nil)
 		if text := view.FirstAnswer().FormatText(); strings.Count(text, test.text) != 1 {
 			t.Errorf("%s: got\n%s\nwant %q once", name, text, test.text)
@@ -207,7 +210,7 @@ func TestGuessedQuestionWakesNoDatabase(t *testing.T) {
 	database.SuspendsWhenIdle = true
 	tools.Databases["orders"] = database
 
-	wired := tools.Wire()
+	wired := tools.Subjects()
 	wired.Overview.ReadStatus = func(context.Context, string) postgres.Status {
 		t.Error("the question has read the database")
 		return HealthyStatus(Orders)
@@ -218,7 +221,7 @@ func TestGuessedQuestionWakesNoDatabase(t *testing.T) {
 func TestOnlyProblemsOfSleepingDatabaseComeFromRecords(t *testing.T) {
 	tools := newHealthyBackups()
 	tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
-	tools.Reader = FakeStatus{"orders": DownStatus(Orders)} // a reading would show this
+	tools.SetStatus(FakeStatus{"orders": DownStatus(Orders)}) // a reading would show this
 	asker := Ana
 	asker.WantsOnlyProblems = true
 
@@ -228,7 +231,9 @@ func TestOnlyProblemsOfSleepingDatabaseComeFromRecords(t *testing.T) {
 
 	for _, kind := range []problem.Kind{problem.SchemaChanged, problem.DataWiped, problem.BackupNotStarted} {
 		open := problem.Problem{Database: "orders", Kind: kind, Summary: "It is bad"}
-		tools.Records.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}
+		tools.SetRecords(FakeRecords{
+			Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}},
+		})
 
 		view := Ask(t, tools, asker, "status")
 		if text := view.FormatText(); strings.Count(text, "It is bad") != 1 || view.Verdict() != kind.Severity() {
@@ -263,7 +268,9 @@ func TestAbbreviationIsNoGuessAndOnlySentencesAreRefusedGuesses(t *testing.T) {
 func TestUnmigratedReleaseIsAProblemOnlyUntilTheMigrationsHaveRun(t *testing.T) {
 	m := newTwoPendingMigrations(t)
 	open := problem.Problem{Database: "orders", Kind: problem.ReleaseUnmigrated, Summary: "It is live"}
-	m.Tools.Records.Alarms.Open = []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}
+	m.Tools.SetRecords(FakeRecords{
+		Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}},
+	})
 	expectMentions(t, m.Tools, "It is live", 1, "status", "migrate status")
 
 	m.History.Rows[0].Version = "5"

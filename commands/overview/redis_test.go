@@ -1,22 +1,14 @@
 package overview_test
 
 import (
-	"context"
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/redis"
 )
-
-// pingedStatus has databases that also answer a ping.
-type pingedStatus struct{ FakeStatus }
-
-func (pingedStatus) Ping(context.Context, string) (postgres.PingResult, error) {
-	return postgres.PingResult{}, nil
-}
 
 func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {
 	down := &ops.Error{Message: "Redis does not answer."}
@@ -37,16 +29,16 @@ func TestCommandsAgreeOnSeverityOfFailingRedis(t *testing.T) {
 		"the application's is full": {nil, critical(redis.MemoryTopic), reports, ops.Critical},
 		"dbbot's own is open":       {FakePinger{}, critical(redis.ExposureTopic), reports, ops.Critical},
 	} {
-		tools := Tools{
-			Targets: []ops.Target{Orders}, Reader: pingedStatus{FakeStatus{"orders": HealthyStatus(Orders)}},
-			RedisPinger: tt.ownRedis, RedisReader: tt.report,
-		}
+		tools := Tools{Targets: []ops.Target{Orders}, RedisPinger: tt.ownRedis, RedisReader: tt.report}
+		tools.Readers = newReaders(HealthyStatus(Orders))
+
 		for _, line := range tt.lines {
 			if view := Ask(t, tools, Ana, line); view.Severity != tt.want || view.FirstAnswer().Verdict() != tt.want {
 				t.Errorf("%s: %s = %s\nwant %s", name, line, view.FormatShortAndDetails(), tt.want)
 			}
 		}
-		if got := tools.Wire().Servers.RedisChecklistFindings(t.Context()); len(got) != 1 || got[0].Severity != tt.want {
+		got := tools.Subjects().Servers.RedisChecklistFindings(t.Context())
+		if len(got) != 1 || got[0].Severity != tt.want {
 			t.Errorf("%s: checklist = %+v, want one finding that is %s", name, got, tt.want)
 		}
 	}

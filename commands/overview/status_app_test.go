@@ -6,6 +6,7 @@ import (
 	"time"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
@@ -15,10 +16,8 @@ import (
 func TestStatusBeginsWithFailingAppAndRollbackButton(t *testing.T) {
 	t.Parallel()
 	s, _ := NewAppFixture(t)
-	s.Tools.Reader = struct {
-		FakeStatus
-		FakeServerLog
-	}{FakeStatus: FakeStatus{"orders": HealthyStatus(Orders), "reporting": HealthyStatus(Reporting)}}
+	s.Tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders), "reporting": HealthyStatus(Reporting)})
+	s.Tools.Querier = FakeServerLog{}
 	s.Tools.Targets = ShopTargets
 	s.Tools.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{{Title: "no column `orders.note`", Level: "error", FirstSeenAt: Noon.Add(370 * time.Minute), EventCount: 2, UserCount: 2}}}
 	s.Tools = WithEndpoints(s.Tools, FakeEndpoints{"orders": {{

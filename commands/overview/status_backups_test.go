@@ -7,14 +7,19 @@ import (
 	"time"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
 )
 
 // Backups appear in a database's full status and in its line, and they affect the severity.
 func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = ShopTargets[:1], FakeStatus{"orders": HealthyStatus(Orders)}, DatabasesWithBackups("orders")
+	tools.Targets = ShopTargets[:1]
+	tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders)})
+	tools.Databases = DatabasesWithBackups("orders")
 	for what, tt := range map[string]struct {
 		modify   func(*FakeBackupStore)
 		severity string
@@ -82,8 +87,42 @@ func TestBackupProblemsRaiseStatusSeverity(t *testing.T) {
 			t.Errorf("%s: overview = %s\nwant %q", what, screen, tt.line)
 		}
 	}
-	tools.Reader, tools.BackupReader = FakeStatus{"orders": DownStatus(Orders)}, BackupTools(NightlyBackups()).BackupReader
+	tools.SetStatus(FakeStatus{"orders": DownStatus(Orders)})
+	tools.BackupReader = BackupTools(NightlyBackups()).BackupReader
 	if text := AskAsText(t, AllCommands(tools), "status orders"); !strings.Contains(text, "Backups: OK, latest verified backup:") {
 		t.Errorf("status of a database that is down = %s\nwant its backups", text)
 	}
+}
+
+func TestBackupScheduleShowsNextRunsInItsTimeZone(t *testing.T) {
+	tools := BackupTools(NightlyBackups())
+	failed := approval.Request{
+		ID: 42, Command: "backup now", Target: Orders, State: approval.Failed, StateReason: "The disk is full.",
+		StartedAt: BackupsReadAt.Add(-6 * time.Hour), EndedAt: BackupsReadAt.Add(-5 * time.Hour),
+	}
+	tools.Requests = SingleRequestStore{Request: failed}
+	tools.SetRecords(FakeRecords{Failures: []approval.Request{failed}})
+	ExpectGolden(t, "backup_schedule.golden", AskAsText(t, AllCommands(tools), "backup schedule orders")+"\n")
+	tools.Databases["orders"].Backups.TimeZone = time.FixedZone("CET", 3600)
+	text := AskAsText(t, AllCommands(tools), "backup schedule orders")
+	if !strings.Contains(text, "2026-11-24 02:00:00 UTC, there Tue 03:00 CET") {
+		t.Errorf("schedule = %s\nwant the time in CET, too", text)
+	}
+}
+
+func TestOnlyBackupIsShownAfterTheProblemThatNoneIsVerified(t *testing.T) {
+	request := approval.Request{
+		ID: 42, RequestedAt: time.Date(2026, 11, 22, 21, 0, 0, 0, time.UTC), Requester: ops.PersonID{User: "U0ANA"},
+	}
+	taken := BackupDaysAgo(0, nil)
+	taken.ID = "orders-20261123-030000-aaaa"
+	taken.By = "U0ANA"
+	taken.Why = "before I touch it"
+	taken.Request = 42
+	taken.RequestedAt = request.RequestedAt
+
+	tools := BackupTools(service.StoreContents{ReadAt: BackupsReadAt, Backups: []backup.Backup{taken}})
+	tools.Requests = SingleRequestStore{Request: request}
+
+	ExpectGolden(t, "backup_show_person.golden", AskAsText(t, AllCommands(tools), "backup show orders")+"\n")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -23,7 +24,7 @@ func TestStatusMentionsSlackConnectionOnlyIfFaulty(t *testing.T) {
 		"all sockets open": {databases.ChatState{OpenSockets: 2, WantedSockets: 2}, ops.OK, 0},
 		"one socket off":   {databases.ChatState{OpenSockets: 1, WantedSockets: 2, Fault: "Slack closed a socket."}, ops.Warning, 2},
 	} {
-		section := Tools{Chat: FakeChat(test.chat)}.Wire().Overview.ReportDbbot(t.Context()).OverviewSection("")
+		section := Tools{Chat: FakeChat(test.chat)}.Subjects().Overview.ReportDbbot(t.Context()).OverviewSection("")
 		if section.Severity != test.severity || len(section.Lines) != test.lines {
 			t.Errorf("%s: got %s, want %s with %d lines", name, section.FormatLines(), test.severity, test.lines)
 		}
@@ -32,7 +33,7 @@ func TestStatusMentionsSlackConnectionOnlyIfFaulty(t *testing.T) {
 
 // If dbbot's state database is down, the answer is still about the databases.
 func TestStatusSuggestsPerDatabaseStatusWhileStateDatabaseIsDown(t *testing.T) {
-	tools := Tools{Targets: []ops.Target{Orders}, Version: "1", Reader: readerWithStatus(HealthyStatus(Orders))}
+	tools := Tools{Targets: []ops.Target{Orders}, Version: "1", Readers: newReaders(HealthyStatus(Orders))}
 	tools.StateDatabase = FakePinger{Err: &ops.Error{Message: "It is broken."}}
 	view := Ask(t, tools, Ana, "status")
 	text := view.FormatText()
@@ -41,18 +42,15 @@ func TestStatusSuggestsPerDatabaseStatusWhileStateDatabaseIsDown(t *testing.T) {
 	}
 }
 
-// fakeDatabase is a database that answers a status, a checklist and a ping.
-type fakeDatabase struct {
-	FakeStatus
-	FakeReadiness
-}
-
-func (fakeDatabase) Ping(context.Context, string) (postgres.PingResult, error) {
-	return postgres.PingResult{}, nil
-}
-
-func readerWithStatus(s postgres.Status) fakeDatabase {
-	return fakeDatabase{FakeStatus{"orders": s}, FakeReadiness{"orders": GoodReadiness(Orders)}}
+// newReaders reads a database with this status, which answers pings and passes the checklist.
+func newReaders(s postgres.Status) databases.Readers {
+	statuses := FakeStatus{"orders": s}
+	return databases.Readers{
+		ReadStatus:    statuses.Status,
+		ReadLocks:     statuses.Status,
+		ReadReadiness: FakeReadiness{"orders": GoodReadiness(Orders)}.Readiness,
+		PingDatabase:  func(context.Context, string) (postgres.PingResult, error) { return postgres.PingResult{}, nil },
+	}
 }
 
 // The status shows everything that any other question calls critical, except weak secrets. The test asks each question about each possible problem.
@@ -62,8 +60,8 @@ func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
 	sick := HealthyEndpoint()
 	sick.Health = bad
 	for what, modify := range map[string]func(*Tools){
-		"a database":     func(b *Tools) { b.Reader = readerWithStatus(IncidentStatus(Orders)) },
-		"its connection": func(b *Tools) { b.Reader = readerWithStatus(DownStatus(Orders)) },
+		"a database":     func(b *Tools) { b.Readers = newReaders(IncidentStatus(Orders)) },
+		"its connection": func(b *Tools) { b.Readers = newReaders(DownStatus(Orders)) },
 		"Redis":          func(b *Tools) { b.RedisReader = FakeRedisReport{Findings: []ops.Finding{bad}} },
 		"an endpoint":    func(b *Tools) { *b = WithEndpoints(*b, FakeEndpoints{"orders": {sick}}) },
 		"the backups": func(b *Tools) {
@@ -72,7 +70,8 @@ func TestStatusIsCriticalIfAnyOtherCommandReportsCriticalProblem(t *testing.T) {
 		"dbbot's tables":  func(b *Tools) { b.StateDatabase = FakePinger{Err: &ops.Error{Message: "It is broken."}} },
 		"the way to chat": func(b *Tools) { b.Chat = FakeChat{WantedSockets: 2, Fault: "It is broken."} },
 	} {
-		tools := Tools{Targets: []ops.Target{Orders}, Version: "1", Chat: ConnectedChat, Endpoints: FakeEndpoints{}, Reader: readerWithStatus(HealthyStatus(Orders))}
+		tools := Tools{Targets: []ops.Target{Orders}, Version: "1", Chat: ConnectedChat}
+		tools.Readers = newReaders(HealthyStatus(Orders))
 		modify(&tools)
 		all, worse := AllCommands(tools), 0
 		for _, about := range all.Commands() {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 )
 
 func TestSlowSiteLeadsToStatementAndIndex(t *testing.T) {
 	for _, targets := range [][]ops.Target{{Orders}, {Reporting, Orders}} {
-		tools := Tools{Targets: targets, Reader: FakeStatus{"orders": OverloadedStatus(Orders), "reporting": HealthyStatus(Reporting)}}
+		statuses := FakeStatus{"orders": OverloadedStatus(Orders), "reporting": HealthyStatus(Reporting)}
+		tools := NewStatusTools(statuses, targets...)
 		view := Ask(t, tools, Ana, "the site is slow").FirstAnswer()
 
 		text := view.FormatText()

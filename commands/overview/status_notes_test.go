@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -19,7 +20,7 @@ func TestHarmlessWorkAndSmallSlotAreNotesOfAGreenStatus(t *testing.T) {
 
 	staging := ops.Target{Database: "staging", Environment: "staging"}
 	reader := FakeStatus{Orders.Database: status, staging.Database: HealthyStatus(staging)}
-	tools := Tools{Targets: []ops.Target{Orders, staging}, Reader: reader}
+	tools := NewStatusTools(reader, Orders, staging)
 
 	for _, line := range []string{"status", "status orders"} {
 		got := Ask(t, tools, Ana, line).FirstAnswer()

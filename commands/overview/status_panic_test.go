@@ -6,8 +6,10 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/overview"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -21,15 +23,19 @@ func (panickingReader) Status(context.Context, string) postgres.Status { panic("
 // A panic below a status reaches the bot, which handles it. A panic in another goroutine would end the process.
 func TestPanicWhileReadingStatusReachesCaller(t *testing.T) {
 	fell := func() (migrate.MigrationSet, error) { panic("a plate fell") }
+	falling := Tools{Readers: databases.Readers{ReadStatus: panickingReader{}.Status}}.Subjects().Overview
+	fallingProcess := Tools{RedisPinger: FakePinger{}, Self: panickingProcess{}}
+	fallingProcess.SetStatus(FakeStatus{})
+
 	for name, call := range map[string]func(){
 		"in one database": func() {
-			Tools{Reader: panickingReader{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+			falling.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
 		"in one of several databases": func() {
-			Tools{Reader: panickingReader{}}.Wire().Overview.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
+			falling.StatusOverview(t.Context(), Ana, []ops.Target{Orders, Archive})
 		},
 		"in dbbot's own state": func() {
-			Tools{Reader: FakeStatus{}, RedisPinger: FakePinger{}, Self: panickingProcess{}}.Wire().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
+			fallingProcess.Subjects().Overview.DatabaseStatusView(t.Context(), Ana, Orders)
 		},
 		"in a migrations folder": func() { migrations.ReadFolder(t.Context(), migrate.Folder{Dir: "/falls"}, fell) },
 	} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -23,7 +24,7 @@ func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
 		}
 		status[target.Database], tools.Targets = s, append(tools.Targets, target)
 	}
-	tools.Reader = status
+	tools.SetStatus(status)
 	view := Ask(t, tools, Ana, "status")
 	text := view.FormatText()
 	if strings.Count(text, "started 10 s ago") != 1 || !strings.Contains(text, "Server of shop00, shop01, shop02, and 57 more: warning") {
@@ -38,7 +39,9 @@ func TestProblemOfSharedServerIsShownOnce(t *testing.T) {
 func TestDatabaseNotReadInTimeIsUnknownNotDown(t *testing.T) {
 	late := postgres.Status{ReportHeader: postgres.ReportHeader{Target: Orders, Down: &ops.Error{Message: "orders was not read in time.", Cause: postgres.ErrNotQueried}}}
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders, Reporting}, FakeStatus{"orders": late, "reporting": HealthyStatus(Reporting)}, nil
+	tools.Targets = []ops.Target{Orders, Reporting}
+	tools.SetStatus(FakeStatus{"orders": late, "reporting": HealthyStatus(Reporting)})
+	tools.Databases = nil
 	for _, question := range []string{"status", "status orders", "locks"} {
 		if view := Ask(t, tools, Ana, question); view.Severity != ops.Unknown || strings.Contains(view.FormatText(), "down") {
 			t.Errorf("%s: got %s\nwant unknown, not down", question, view.FormatText())

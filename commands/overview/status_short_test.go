@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
@@ -24,7 +25,7 @@ func newShopTools(count int, change func(i int, s *postgres.Status)) Tools {
 		s.Target, s.ServerAddress = target, "db:5432"
 		statuses[target.Database], tools.Targets = s, append(tools.Targets, target)
 	}
-	tools.Reader = statuses
+	tools.SetStatus(statuses)
 	return tools
 }
 
@@ -131,7 +132,7 @@ func TestShortStatusEndsWithOneLineAboutFailingRedis(t *testing.T) {
 }
 
 func TestWeakSecretColoursChecklistButNotStatus(t *testing.T) {
-	tools := Tools{Targets: []ops.Target{Orders}, Reader: readerWithStatus(HealthyStatus(Orders))}
+	tools := Tools{Targets: []ops.Target{Orders}, Readers: newReaders(HealthyStatus(Orders))}
 	tools.Configure("orders", func(d *command.Database) {
 		d.SecretFindings = []ops.Finding{{Topic: ops.Topic{ID: "secret", Title: "JWT_SECRET"}, Severity: ops.Critical, Summary: "a known default"}}
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
@@ -56,8 +57,8 @@ func TestStatusOfManyDatabasesPutsHealthyOnesInTable(t *testing.T) {
 		}
 		tools.Targets = append(tools.Targets, target)
 	}
-	tools.Reader = status
-	view := tools.Wire().Overview.StatusOverview(t.Context(), Ana, tools.Targets)
+	tools.SetStatus(status)
+	view := tools.Subjects().Overview.StatusOverview(t.Context(), Ana, tools.Targets)
 	if n := len(view.Parts); n != 11 || view.Parts[9].Section.Title != "shop187, production" || view.Severity != ops.Critical {
 		t.Fatalf("got %d parts, want 10 critical sections and a table: %s", n, view.FormatText())
 	}
@@ -67,7 +68,9 @@ func TestStatusOfManyDatabasesPutsHealthyOnesInTable(t *testing.T) {
 	for name := range status {
 		status[name] = IncidentStatus(ops.Target{Database: name})
 	}
-	if view := tools.Wire().Overview.StatusOverview(t.Context(), Ana, tools.Targets); len(view.Parts) != command.MaxOverviewSections+1 || len(view.Parts[command.MaxOverviewSections].Table.Rows) != 200-command.MaxOverviewSections {
+	view = tools.Subjects().Overview.StatusOverview(t.Context(), Ana, tools.Targets)
+	if len(view.Parts) != command.MaxOverviewSections+1 ||
+		len(view.Parts[command.MaxOverviewSections].Table.Rows) != 200-command.MaxOverviewSections {
 		t.Errorf("all databases critical: got %d parts, want the maximum and a table of the rest", len(view.Parts))
 	}
 }
@@ -92,7 +95,9 @@ func TestUnreadableLocksMakeStatusUnknown(t *testing.T) {
 	s.Server.Value.Provider = "Amazon RDS"
 	s.Locks = postgres.Reading[postgres.Locks]{Fault: ops.NewError(ops.Words("no permission to read"), ops.SQL(`GRANT pg_monitor TO "dbbot";`), nil)}
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders}, FakeStatus{"orders": s}, nil
+	tools.Targets = []ops.Target{Orders}
+	tools.SetStatus(FakeStatus{"orders": s})
+	tools.Databases = nil
 	ExpectGolden(t, "status_unseen.golden", WithoutVolatileValues(AskAsText(t, AllCommands(tools), "status orders")))
 	if text := AskAsText(t, AllCommands(tools), "status"); !strings.Contains(text, "orders, production: unknown") || !strings.Contains(text, "\n  Not checked: blocked sessions, locks") {
 		t.Errorf("got %s\nwant the locks of orders as unknown", text)
@@ -104,7 +109,7 @@ func TestStatusDescribesEachSessionOnce(t *testing.T) {
 	s := IncidentStatus(Orders)
 	s.Locks.Value.Waits[0].Waited, s.Locks.Value.Waits[1].Waited = 0, 0 // waiting for a moment is good
 	tools := StatusTools(t)
-	tools.Reader = FakeStatus{"orders": s}
+	tools.SetStatus(FakeStatus{"orders": s})
 	text := AskAsText(t, AllCommands(tools), "status orders")
 	if got := strings.Count(text, "UPDATE orders SET total"); got != 1 {
 		t.Errorf("statement appears %d times, want once in %s", got, text)
@@ -133,9 +138,14 @@ func TestStatusEscapesAndTruncatesHostileNames(t *testing.T) {
 	s.MigrationHistory.Value = migrate.History{Rows: []migrate.HistoryRow{{Version: long, Dirty: true}}}
 	s.Server.Value.Version, s.Server.Value.Provider = long, postgres.Provider(long)
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader = []ops.Target{s.Target}, FakeStatus{long: s}
+	tools.Targets = []ops.Target{s.Target}
+	tools.SetStatus(FakeStatus{long: s})
 	tools.Databases = map[string]command.Database{long: tools.Databases["orders"]}
-	for _, view := range []answer.View{tools.Wire().Overview.DatabaseStatusView(t.Context(), Ana, s.Target), tools.Wire().Overview.StatusOverview(t.Context(), Ana, tools.Targets)} {
+	subject := tools.Subjects().Overview
+	for _, view := range []answer.View{
+		subject.DatabaseStatusView(t.Context(), Ana, s.Target),
+		subject.StatusOverview(t.Context(), Ana, tools.Targets),
+	} {
 		for line := range strings.Lines(view.FormatText()) {
 			if strings.Contains(line, "\u202e") || len(line) > 1500 {
 				t.Errorf("got a line of %d bytes, want at most 1500 and no direction override: %.300q", len(line), line)
@@ -169,7 +179,9 @@ func TestBothLevelsOfOverviewHaveTheSameProblemsAndFigures(t *testing.T) {
 // the next step: the plan of the pending migrations, or a backup if there is no good one.
 func TestStatusOffersButtonsForNextStep(t *testing.T) {
 	tools := StatusTools(t)
-	tools.Reader = FakeStatus{"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": HealthyStatus(Archive)}
+	tools.SetStatus(FakeStatus{
+		"orders": IncidentStatus(Orders), "reporting": HealthyStatus(Reporting), "archive": HealthyStatus(Archive),
+	})
 	if got := ListButtons(Ask(t, tools, Lee, "status orders")); !slices.Contains(got, "Show migration plan: migrate plan orders") {
 		t.Errorf("buttons with pending migrations = %q, want migrate plan orders", got)
 	}
@@ -183,7 +195,9 @@ func TestStatusListsRestartAfterOtherWarnings(t *testing.T) {
 	s.Server.Value.Uptime = 3 * Minutes
 	s.Locks.Value = postgres.Locks{WaitingSessions: 1, Waits: []postgres.LockWait{{PID: 2, LockType: "advisory", Waited: 10 * Seconds, BlockerPIDs: []int{1}}}}
 	tools := StatusTools(t)
-	tools.Targets, tools.Reader, tools.Databases = []ops.Target{Orders}, FakeStatus{"orders": s}, nil
+	tools.Targets = []ops.Target{Orders}
+	tools.SetStatus(FakeStatus{"orders": s})
+	tools.Databases = nil
 	text := AskAsText(t, AllCommands(tools), "status orders")
 	blocked, server := strings.Index(text, "Blocked sessions: warning"), strings.Index(text, "Server: warning")
 	if blocked < 0 || server < blocked || strings.Contains(text, "Locks:") { // who waits is told once

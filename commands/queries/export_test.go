@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
@@ -68,10 +67,10 @@ func (e *exportTest) newCommands() parse.CommandSet {
 	rules := map[ops.Risk]policy.Rule{
 		policy.QueryRows: {Allow: []string{"engineers"}}, policy.ExportRows: {Allow: e.exportingGroup},
 	}
-	return commands.All(commands.Tools{Targets: []ops.Target{Orders}, Queries: queries.Tools{
+	return newCommandSet([]ops.Target{Orders}, queries.Tools{
 		Service: e.fakeService, Audit: e.fakeService,
 		Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Rules: rules}}},
-	}})
+	})
 }
 
 func (e *exportTest) answerCall(t *testing.T, call ops.CommandCall) (answer.View, error) {

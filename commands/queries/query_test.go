@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/queries"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/audit"
@@ -51,12 +51,16 @@ func (f *fakeService) RecordAuditEntry(_ context.Context, entry audit.Entry) err
 
 func newCommands(service *fakeService, allowedGroups ...string) parse.CommandSet {
 	rules := map[ops.Risk]policy.Rule{policy.QueryRows: {Allow: allowedGroups}}
-	tools := commands.Tools{Targets: []ops.Target{Orders, Reporting}}
-	tools.Queries = queries.Tools{
+	tools := queries.Tools{
 		Service: service, Audit: service,
 		Policy: policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Rules: rules}}},
 	}
-	return commands.All(tools)
+	return newCommandSet(ShopTargets, tools)
+}
+
+// newCommandSet also has /db run, which hands a SELECT over to /db query.
+func newCommandSet(targets []ops.Target, tools queries.Tools) parse.CommandSet {
+	return parse.NewCommandSet(targets, nil, append(queries.Commands(tools), rows.RunStatementCommand(rows.Tools{})))
 }
 
 func askAs(t *testing.T, set parse.CommandSet, asker command.Asker, line string) (answer.View, error) {

@@ -25,11 +25,11 @@ func TestMissingColumnErrorIsTracedToItsMigration(t *testing.T) {
 		"column c.orders does not exist":                                             "",
 		"error: relation \"carts\" does not exist; ALTER TABLE orders ADD gift text": "",
 	} {
-		s, _ := NewAppFixture(t)
+		s, _ := NewAppProject(t)
 		s.History.Rows = s.History.Rows[:2]
 		issue := sentry.Issue{Title: output, Level: "error", FirstSeenAt: Noon.Add(370 * time.Minute), EventCount: 2}
-		s.Tools.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{issue}}
-		r, err := s.Tools.Wire().Releases.FetchDeploymentsMigrationsAndErrors(t.Context(), s.Tools.Apps[0])
+		s.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{issue}}
+		r, err := newTools(s).FetchDeploymentsMigrationsAndErrors(t.Context(), s.Apps[0])
 		found := r.FindCauses(releases.ToCustomerErrors(r.Issues))[0]
 		if why := found.DescribeCause().String(); err != nil || found.IsCertain() != (want != "") || !strings.Contains(why, want) {
 			t.Errorf("%s: cause = %s, %v, want %q", output, why, err, want)

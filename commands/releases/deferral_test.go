@@ -29,13 +29,13 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 		t.Cleanup(end)
 		r.MigrateTo(2)
 		if isAtVercel {
-			r.Tools.Apps = []command.App{r.App}
+			r.Apps = []command.App{r.App}
 		}
-		r.Tools.Configure("orders", func(d *command.Database) {
+		Configure(r.Databases, "orders", func(d *command.Database) {
 			d.Migrations.Repository = &columnDroppingBranch{FakeBranch{1, 3}}
 			d.SuspendsWhenIdle, d.WritesCommitStatuses = true, !isAtVercel
 		})
-		tools := r.Tools.Wire().Migrations
+		tools := newMigrationTools(r.Project)
 		tools.TaskRecords = &tasktest.MemoryStore{}
 
 		var last migrations.MergeSummary
@@ -52,7 +52,7 @@ func TestSleepingDatabaseIsReadOnceForDeferralAndOnceForItsRelease(t *testing.T)
 			return first
 		}
 
-		drop, planned := checkTwice().Due[0], r.Plan(t, "migrate up orders")
+		drop, planned := checkTwice().Due[0], PlanChange(t, migrationCommands{r.Project}, "migrate up orders")
 		if text := planned.View.FormatText(); !strings.Contains(text, "run it after the release") {
 			t.Errorf("want the offer to defer in:\n%s", text)
 		}

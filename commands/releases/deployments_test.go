@@ -25,11 +25,13 @@ func TestPromotePlanListsKnownErrorsOfRelease(t *testing.T) {
 		"P2022: The column `orders.note` does not exist": "Database: critical, release ccccccc “Checkout: new total” does not fit the database",
 		"Error: no total": "Errors of this release: warning, “Error: no total”\n  First error 2026-11-22 17:40:05 UTC. 40 times, 12 people affected",
 	} {
-		s, f := NewAppFixture(t)
+		s, f := NewAppProject(t)
 		f.Production.LastChange = vercel.LastChange{Kind: vercel.Rollback, From: "dpl_cc", To: "dpl_bb", At: Noon.Add(8 * time.Hour), Status: "succeeded"}
 		f.Production.LiveDeployment, f.Production.DeploysAutomatically = "dpl_bb", false
-		s.Tools.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{{Title: title, Level: "error", FirstSeenAt: first, EventCount: 40, UserCount: 12}}}
-		planned := s.Plan(t, "deploy promote to ccccccc web")
+		s.Apps[0].Issues = &FakeIssues{Issues: []sentry.Issue{
+			{Title: title, Level: "error", FirstSeenAt: first, EventCount: 40, UserCount: 12},
+		}}
+		planned := PlanChange(t, newTools(s), "deploy promote to ccccccc web")
 		if text := planned.View.FormatText(); !strings.Contains(text, want) || planned.View.Severity == ops.OK {
 			t.Errorf("plan =\n%s\nwant %q and a severity other than OK", text, want)
 		}
@@ -38,18 +40,24 @@ func TestPromotePlanListsKnownErrorsOfRelease(t *testing.T) {
 
 func TestDeployListShowsDeploymentsDespiteUnreachableSources(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
+	s, f := NewAppProject(t)
 	f.Production.DeploysAutomatically, f.Production.LastChange = false, vercel.LastChange{Kind: vercel.Rollback, From: "dpl_dd", To: "dpl_cc", At: Noon.Add(9 * time.Hour), Status: "succeeded"}
-	view := Ask(t, s.Tools, Ana, "deploy list")
+	view := Ask(t, newTools(s), Ana, "deploy list")
 	view.Notes = nil // contain the time of the reading
 	ExpectGolden(t, "deploy_list.golden", view.FormatShortAndDetails()+"\n\n"+strings.Join(ListButtons(view), "\n")+"\n")
 
 	s.HistoryErr = &ops.Error{Message: "orders does not answer."}
-	if view := Ask(t, s.Tools, Ana, "deploys of web"); !strings.Contains(view.FormatText(), "fits the database: orders does not answer.") || len(view.Parts) != 5 {
+	view = Ask(t, newTools(s), Ana, "deploys of web")
+	if !strings.Contains(view.FormatText(), "fits the database: orders does not answer.") || len(view.Parts) != 5 {
 		t.Errorf("without the database: got %s\nwant its error and 5 parts", view.FormatText())
 	}
-	s.Tools.Apps = append(s.Tools.Apps, command.App{Name: "admin", Target: Reporting, Deployments: &FakeDeployments{ReadErr: &ops.Error{Message: "Vercel could not be reached."}}})
-	if view := Ask(t, s.Tools, Ana, "deploy list"); !strings.Contains(view.FormatText(), "admin, staging: unknown, Vercel could not be reached.") || !strings.Contains(view.FormatText(), "web, production: warning") {
+	s.Apps = append(s.Apps, command.App{
+		Name: "admin", Target: Reporting,
+		Deployments: &FakeDeployments{ReadErr: &ops.Error{Message: "Vercel could not be reached."}},
+	})
+	view = Ask(t, newTools(s), Ana, "deploy list")
+	if !strings.Contains(view.FormatText(), "admin, staging: unknown, Vercel could not be reached.") ||
+		!strings.Contains(view.FormatText(), "web, production: warning") {
 		t.Errorf("with one unreachable application: got %s\nwant admin unknown and web with a warning", view.FormatText())
 	}
 }
@@ -65,9 +73,9 @@ func TestDeployListExplainsWhyReadyBuildIsNotLive(t *testing.T) {
 			f.Production.DeploysAutomatically, f.Production.LastChange = false, vercel.LastChange{Kind: vercel.Rollback, From: "dpl_dd", To: "dpl_cc", At: Noon.Add(9 * time.Hour), Status: "succeeded"}
 		},
 	} {
-		s, f := NewAppFixture(t)
+		s, f := NewAppProject(t)
 		stage(f)
-		if text := Ask(t, s.Tools, Ana, "deploy list web").FormatText(); strings.Count(text, wantText) != 1 {
+		if text := Ask(t, newTools(s), Ana, "deploy list web").FormatText(); strings.Count(text, wantText) != 1 {
 			t.Errorf("want %q exactly once, got:\n%s", wantText, text)
 		}
 	}
@@ -75,28 +83,35 @@ func TestDeployListExplainsWhyReadyBuildIsNotLive(t *testing.T) {
 
 func TestRollbackPlanWarnsOfColumnsDroppedSinceBuild(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
-	plan := s.Plan(t, "deploy rollback web to https://web-aa.vercel.app/ -- the checkout fails")
+	s, f := NewAppProject(t)
+	plan := PlanChange(t, newTools(s), "deploy rollback web to https://web-aa.vercel.app/ -- the checkout fails")
 	ExpectGolden(t, "deploy_rollback_plan.golden", plan.View.FormatText()+"\n\n"+string(plan.Plan)+"\n")
 	if !plan.Severe || plan.DatabaseIdentity != (approval.DatabaseIdentity{System: "vercel", Database: "prj_1"}) {
 		t.Errorf("severe = %v on %+v, want a severe plan on prj_1", plan.Severe, plan.DatabaseIdentity)
 	}
-	if safe := s.Plan(t, "deploy rollback"); safe.Severe || !strings.Contains(safe.View.FormatText(), "dropped nothing that the build may use: 20261202_gifts") || !strings.Contains(string(safe.Plan), "dpl_bb") {
+	safe := PlanChange(t, newTools(s), "deploy rollback")
+	if safe.Severe ||
+		!strings.Contains(safe.View.FormatText(), "dropped nothing that the build may use: 20261202_gifts") ||
+		!strings.Contains(string(safe.Plan), "dpl_bb") {
 		t.Errorf("rollback to the previous release: got %s\nwant a safe plan for dpl_bb", safe.View.FormatText())
 	}
 	s.HistoryErr = &ops.Error{Message: "orders does not answer."}
-	if blind := s.Plan(t, "deploy rollback"); !strings.Contains(blind.View.FormatText(), "Database: unknown, could not check which migrations have run since: orders does not answer.") {
+	blind := PlanChange(t, newTools(s), "deploy rollback")
+	if !strings.Contains(
+		blind.View.FormatText(),
+		"Database: unknown, could not check which migrations have run since: orders does not answer.",
+	) {
 		t.Errorf("without the database: got %s\nwant an unknown finding", blind.View.FormatText())
 	}
 	f.ReadErr = &ops.Error{Message: "Vercel did not answer in time.", Cause: ops.ErrUnavailable}
-	if _, err := s.ParseChange(t, "deploy rollback").Plan(t.Context()); !errors.Is(err, ops.ErrUnavailable) {
+	if _, err := ParseChange(t, newTools(s), "deploy rollback").Plan(t.Context()); !errors.Is(err, ops.ErrUnavailable) {
 		t.Errorf("without Vercel: error = %v, want ErrUnavailable", err)
 	}
 }
 
 func TestRollbackAndPromoteRefuseUnsuitableDeployments(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
+	s, f := NewAppProject(t)
 	for line, want := range map[string]string{
 		"deploy rollback to cccccc": "ccccccc “Checkout: new total” is already live.",
 		"deploy rollback to EEEEE":  "The build of eeeeeee “Typo” failed",
@@ -105,7 +120,7 @@ func TestRollbackAndPromoteRefuseUnsuitableDeployments(t *testing.T) {
 		"deploy rollback to aa":     "web has no production deployment “aa”.", // too short to identify a commit
 		"deploy rollback shop":      "There is no application called “shop”.",
 	} {
-		call, err := AllCommands(s.Tools).ParseLine(line)
+		call, err := AllCommands(newTools(s)).ParseLine(line)
 		if err == nil {
 			_, err = call.Change.Plan(t.Context())
 		}
@@ -114,15 +129,16 @@ func TestRollbackAndPromoteRefuseUnsuitableDeployments(t *testing.T) {
 		}
 	}
 	f.Production.LiveDeployment = "dpl_dd"
-	if _, err := s.ParseChange(t, "deploy promote").Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "No newer deployment of web is ready") {
+	_, err := ParseChange(t, newTools(s), "deploy promote").Plan(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "No newer deployment of web is ready") {
 		t.Errorf("promote: error = %v, want that no newer deployment is ready", err)
 	}
 }
 
 func TestRollbackSwitchesDeploymentUnlessMigrationRanSincePlan(t *testing.T) {
 	t.Parallel()
-	s, f := NewAppFixture(t)
-	change := s.ParseChange(t, "deploy rollback -- the checkout fails")
+	s, f := NewAppProject(t)
+	change := ParseChange(t, newTools(s), "deploy rollback -- the checkout fails")
 	plan, err := change.Plan(t.Context())
 	if err != nil {
 		t.Fatal(err)

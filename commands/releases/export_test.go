@@ -2,6 +2,8 @@ package releases
 
 import (
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
@@ -9,4 +11,8 @@ import (
 
 func (s SchemaHistory) CompatibilitySection(d vercel.Deployment) answer.Section {
 	return s.compatibilitySection(d)
+}
+
+func (t Tools) CommandSet() parse.CommandSet {
+	return parse.NewCommandSet(commandtest.ShopTargets, t.Apps, Commands(t))
 }

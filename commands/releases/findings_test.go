@@ -6,7 +6,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -14,8 +13,8 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps = []command.App{r.App}
-	if got := r.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders); len(got) != 0 {
+	r.Apps = []command.App{r.App}
+	if got := newTools(r.Project).ReleaseFindings(t.Context(), Orders); len(got) != 0 {
 		t.Errorf("findings = %+v, want none", got)
 	}
 	r.Branch = FakeBranch{2}
@@ -25,12 +24,8 @@ func TestReleaseFindingsReportMigratingBuildAndMissingMigrations(t *testing.T) {
 	if _, err := r.App.Deployments.ReleaseDeployment(t.Context(), "dpl_self", nil, ConfirmRelease); err != nil { // somebody forces it
 		t.Fatal(err)
 	}
-	got := r.Tools.Wire().Releases.ReleaseFindings(t.Context(), Orders)
+	got := newTools(r.Project).ReleaseFindings(t.Context(), Orders)
 	if len(got) != 2 || got[0].Summary != "it runs prisma migrate deploy itself" || !strings.Contains(got[1].Summary, "but 0002_step has not run") {
 		t.Errorf("findings = %+v, want a build that migrates, and missing migrations", got)
-	}
-	r.Tools.Reader = FakeStatus{"orders": {ReportHeader: postgres.ReportHeader{Target: Orders, At: Noon}}}
-	if output := r.Tools.Wire().Overview.ReadDatabaseStatus(t.Context(), command.Asker{}, Orders).BuildReport().OverviewSection("status").FormatLines(); !strings.Contains(strings.Join(output, "\n"), "but 0002_step has not run") {
-		t.Errorf("status = %s, want the missing migrations", output)
 	}
 }

@@ -68,7 +68,7 @@ type gatedProject struct {
 
 func newGatedProject(t *testing.T, s situation) *gatedProject {
 	p := &gatedProject{gitHubProject: newGitHubProject(t), records: &tasktest.MemoryStore{}}
-	folder := MigrationFixture{Dir: filepath.Join(p.dir, "db")}
+	folder := Project{Dir: filepath.Join(p.dir, "db")}
 	folder.WriteFile(t, "10_carts.up.sql", "CREATE TABLE carts ();")
 	folder.WriteFile(t, "20_tags.up.sql", "CREATE TABLE tags ();")
 	folder.WriteFile(t, "seed.sql", "SELECT 1;")
@@ -83,7 +83,10 @@ func newGatedProject(t *testing.T, s situation) *gatedProject {
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: p.repository}},
 	}
-	p.migrations = migrations.Tools{Databases: databases, Migrator: migrator, Requests: taxRequest{state: s.request}}
+	p.migrations = migrations.Tools{
+		Databases: databases, Migrator: migrator, Requests: taxRequest{state: s.request},
+		Rehearsals: FakeRehearser{IsDisabled: true},
+	}
 	p.tools = releases.Tools{Databases: databases, Audit: FakeAudit{}, TaskRecords: p.records, Migrations: p.migrations}
 
 	p.checks = map[string]func() (bool, error){}

@@ -97,7 +97,7 @@ func (t Tools) FindAuthorEmail(ctx context.Context, target ops.Target, commit st
 
 // listHeldBuilds returns the last decisions about an application's builds, or none if they cannot be read.
 func (t Tools) listHeldBuilds(ctx context.Context, app command.App) []release.WaitingCommit {
-	if !app.ReleaseAfterMigrations || t.TaskRecords == nil {
+	if !app.ReleaseAfterMigrations {
 		return nil
 	}
 

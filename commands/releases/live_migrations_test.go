@@ -24,7 +24,7 @@ func TestLiveReleaseLacksOnlyItsOwnMigrations(t *testing.T) {
 		"a later one has failed":   {row: migrate.HistoryRow{Version: "3", Dirty: true}},
 	} {
 		r, end := NewReleaseFixture(t)
-		r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
+		r.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
 		r.Vercel.IgnoreChecks()
 		r.StartBuild(1)
 		r.FinishBuild(1)
@@ -33,7 +33,8 @@ func TestLiveReleaseLacksOnlyItsOwnMigrations(t *testing.T) {
 			r.History.Running = &migrate.RunningMigration{}
 		}
 
-		if got, err := r.Tools.Wire().Releases.FindUnmigratedReleases(t.Context(), Orders); err != nil || len(got) != tt.want {
+		got, err := newTools(r.Project).FindUnmigratedReleases(t.Context(), Orders)
+		if err != nil || len(got) != tt.want {
 			t.Errorf("%s: got %+v, %v, want %d findings", name, got, err, tt.want)
 		}
 		end()
@@ -44,12 +45,15 @@ func TestSleepingDatabaseIsReadOncePerLiveBuildAndAfterRun(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
-	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+	r.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 2}
+	Configure(r.Databases, "orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
 
 	database := &sleepingDatabase{Migrator: r.FakeMigrator}
-	r.Tools.Migrator = database
-	tools := r.Tools.Wire().Releases
+	migrationTools := newMigrationTools(r.Project)
+	migrationTools.Migrator = database
+
+	tools := newTools(r.Project)
+	tools.Migrations = migrationTools
 	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
 	expect := func(when string, wantFindings, wantReads int) {
 		t.Helper()
@@ -76,13 +80,14 @@ func TestRollingReleaseWithoutItsMigrationsIsFound(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 3}
+	r.Apps, r.Branch = []command.App{r.App}, FakeBranch{1, 3}
 	r.StartBuild(1)
 	r.FinishBuild(1)
 	r.Vercel.StartRollingRelease("dpl_1")
 
 	const want = "0000000 “Step” is live for some visitors, but 0002_step, 0003_step have not run"
-	if got, err := r.Tools.Wire().Releases.FindUnmigratedReleases(t.Context(), Orders); err != nil || len(got) != 1 || got[0].Summary != want {
+	got, err := newTools(r.Project).FindUnmigratedReleases(t.Context(), Orders)
+	if err != nil || len(got) != 1 || got[0].Summary != want {
 		t.Errorf("got %+v, %v, want %q", got, err, want)
 	}
 }

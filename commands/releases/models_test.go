@@ -65,7 +65,10 @@ func newPrismaProject(t *testing.T) *prismaProject {
 	databases := map[string]command.Database{
 		"orders": {Migrations: migrate.Folder{Tool: migrate.Prisma, Dir: "prisma/migrations", Repository: p.repository}},
 	}
-	p.migrations = migrations.Tools{Databases: databases, Migrator: service, Rehearsals: service}
+	p.migrations = migrations.Tools{
+		Databases: databases, Migrator: service, Rehearsals: service,
+		RequiredBackups: &FakeRequiredBackups{HasNoStore: true},
+	}
 	p.tools = releases.Tools{Databases: databases, Audit: p, Migrations: &p.migrations}
 	p.tools.TaskRecords = &tasktest.MemoryStore{}
 	p.restart()
@@ -86,7 +89,7 @@ func (p *prismaProject) restart() {
 
 // commit takes models with semicolons for line breaks. Without SQL, it adds no migration.
 func (p *prismaProject) commit(models, migration, sql string) string {
-	folder := MigrationFixture{Dir: filepath.Join(p.dir, "prisma")}
+	folder := Project{Dir: filepath.Join(p.dir, "prisma")}
 	folder.WriteFile(p.t, "schema.prisma", strings.ReplaceAll(`datasource db {; provider = "postgresql";};`+models, ";", "\n"))
 	if sql != "" {
 		folder.WriteFile(p.t, "migrations/"+migration+"/migration.sql", sql)

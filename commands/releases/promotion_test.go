@@ -15,7 +15,7 @@ import (
 
 // finishBuilds builds each commit of the branch after the first.
 func finishBuilds(r *ReleaseFixture, branch FakeBranch) {
-	r.Tools.Apps, r.Branch = []command.App{r.App}, branch
+	r.Apps, r.Branch = []command.App{r.App}, branch
 	for commit := 1; commit < len(branch); commit++ {
 		r.StartBuild(commit)
 		r.FinishBuild(commit)
@@ -24,7 +24,8 @@ func finishBuilds(r *ReleaseFixture, branch FakeBranch) {
 
 func expectRefusal(t *testing.T, r *ReleaseFixture, line, want string) {
 	t.Helper()
-	if _, err := r.ParseChange(t, line).Plan(t.Context()); !strings.Contains(ops.ErrorMessageWithHint(err, ""), want) {
+	_, err := ParseChange(t, newTools(r.Project), line).Plan(t.Context())
+	if !strings.Contains(ops.ErrorMessageWithHint(err, ""), want) {
 		t.Errorf("%s: got %v, want %q", line, err, want)
 	}
 }
@@ -40,7 +41,7 @@ func TestNothingIsPromotedBehindRollingRelease(t *testing.T) {
 	postsBefore := r.Vercel.CountRequests(http.MethodPost)
 
 	expectRefusal(t, r, "deploy promote web", "A rolling release of 0000000 “Step” is active. Finish or abort it")
-	got, err := r.ReleaseNewest(allowRelease)
+	got, err := releaseNewest(r, allowRelease)
 	if err != nil || !strings.Contains(got.BlockedReason, "after the active rolling release") || got.CanPromoteBlocked {
 		t.Errorf("got %+v, %v, want the build blocked, without an offer to promote it", got, err)
 	}
@@ -49,7 +50,7 @@ func TestNothingIsPromotedBehindRollingRelease(t *testing.T) {
 	}
 
 	r.Vercel.FinishRollingRelease()
-	if got, err := r.ReleaseNewest(allowRelease); err != nil || got.Live.ID != "dpl_2" {
+	if got, err := releaseNewest(r, allowRelease); err != nil || got.Live.ID != "dpl_2" {
 		t.Errorf("after the rolling release: got %+v, %v, want dpl_2 live", got, err)
 	}
 }
@@ -60,7 +61,7 @@ func TestBuildThatWaitedBeforeRollbackIsReportedAndNeedsPerson(t *testing.T) {
 	r, end := NewReleaseFixtureWith(t, vercel.Config{IsStaged: true})
 	defer end()
 	finishBuilds(r, FakeBranch{1, 1, 1, 2})
-	if got, err := r.ReleaseNewest(allowRelease); err != nil || got.Live.ID != "dpl_2" {
+	if got, err := releaseNewest(r, allowRelease); err != nil || got.Live.ID != "dpl_2" {
 		t.Fatalf("got %+v, %v, want dpl_2 live", got, err)
 	}
 
@@ -81,7 +82,7 @@ func TestBuildThatWaitedBeforeRollbackIsReportedAndNeedsPerson(t *testing.T) {
 	}
 
 	r.MigrateTo(2)
-	if got, err := r.ReleaseNewest(allowRelease); err != nil || got.Live.ID != "dpl_0" {
+	if got, err := releaseNewest(r, allowRelease); err != nil || got.Live.ID != "dpl_0" {
 		t.Errorf("after the migration: got %+v, %v, want dpl_0 live", got, err)
 	}
 }
@@ -95,7 +96,8 @@ func TestPromotionWarnsOnlyAboutChecksOfOthers(t *testing.T) {
 		}
 		finishBuilds(r, FakeBranch{1, 1})
 
-		if plan := r.Plan(t, "deploy promote web").View.FormatText(); strings.Contains(plan, "not all of Vercel's checks") != hasOtherCheck {
+		plan := PlanChange(t, newTools(r.Project), "deploy promote web").View.FormatText()
+		if strings.Contains(plan, "not all of Vercel's checks") != hasOtherCheck {
 			t.Errorf("got %s, want a warning about checks = %t", plan, hasOtherCheck)
 		}
 		end()

@@ -26,7 +26,7 @@ func TestReleaseFailsWithGitHubsReasonIfItRefusesTheStatus(t *testing.T) {
 	r.StartBuild(1)
 	r.FinishBuild(1)
 
-	got, err := r.ReleaseNewest(allowRelease)
+	got, err := releaseNewest(r, allowRelease)
 	if got.Released.ID != "" || ops.ErrorMessageWithHint(err, "") != "GitHub refused. Allow it." {
 		t.Errorf("got %+v, %v, want no release, and GitHub's reason", got, err)
 	}
@@ -50,7 +50,7 @@ func TestBuildIsReportedAsBlockedIfVercelKeepsIgnoringItsStatus(t *testing.T) {
 		r.StartBuild(1)
 		r.FinishBuild(1)
 
-		got, err := r.ReleaseNewest(allowRelease)
+		got, err := releaseNewest(r, allowRelease)
 		if err != nil || strings.Contains(got.BlockedReason, "has not reacted") != want {
 			t.Errorf("after %s: got %+v, %v, want blocked = %t", age, got, err, want)
 		}

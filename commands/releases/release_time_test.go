@@ -35,7 +35,7 @@ func TestHeldBuildKeepsTheTimeOfItsReleaseAfterRollback(t *testing.T) {
 				r.Vercel.ForcePromote("dpl_1")
 				testkit.FailOnError(t, fetch().RecordLastChange(t.Context()))
 			}
-			_, err := r.ReleaseNewest(allowRelease)
+			_, err := releaseNewest(r, allowRelease)
 			testkit.FailOnError(t, err)
 
 			released := fetch()

@@ -43,15 +43,17 @@ func TestBuildNeverGoesLiveBeforeItsMigrations(t *testing.T) {
 			},
 			"a build is ready": func(rt *rapid.T) { r.FinishBuild(rapid.IntRange(0, r.Builds-1).Draw(rt, "build")) },
 			"migrations run":   func(rt *rapid.T) { r.MigrateTo(rapid.IntRange(r.Version(), r.Branch[len(r.Branch)-1]).Draw(rt, "to")) },
-			"dbbot looks":      func(*rapid.T) { _, _ = r.ReleaseNewest(allowRelease) },
-			"dbbot is killed":  func(*rapid.T) { _, _ = r.ReleaseNewest(func(vercel.Deployment) error { return errors.New("killed") }) },
+			"dbbot looks":      func(*rapid.T) { _, _ = releaseNewest(r, allowRelease) },
+			"dbbot is killed": func(*rapid.T) {
+				_, _ = releaseNewest(r, func(vercel.Deployment) error { return errors.New("killed") })
+			},
 			"an answer is lost": func(*rapid.T) {
 				r.Vercel.InjectFaults(emulator.InjectedFault{Method: "PATCH", LosesAnswer: true})
-				_, _ = r.ReleaseNewest(allowRelease)
+				_, _ = releaseNewest(r, allowRelease)
 			},
 		}
 		actions["another dbbot is faster"] = func(rt *rapid.T) {
-			_, _ = r.ReleaseNewest(func(vercel.Deployment) error {
+			_, _ = releaseNewest(r, func(vercel.Deployment) error {
 				for _, first := range []string{"a build is ready", "migrations run", "dbbot looks"} {
 					actions[first](rt)
 				}
@@ -70,9 +72,9 @@ func TestBuildNeverGoesLiveBeforeItsMigrations(t *testing.T) {
 			r.FinishBuild(build)
 		}
 		r.MigrateTo(r.Branch[len(r.Branch)-1])
-		found, err := r.ReleaseNewest(allowRelease)
+		found, err := releaseNewest(r, allowRelease)
 		for n := 0; err != nil && n < 100; n++ { // answers that were to be lost
-			found, err = r.ReleaseNewest(allowRelease)
+			found, err = releaseNewest(r, allowRelease)
 		}
 		if r.Vercel.Live().SHA != CommitSHA(len(r.Branch)-1) && found.Blocked.ID == "" {
 			rt.Fatalf("got %+v, %v, want the newest build live or reported as blocked", found, err)
@@ -103,7 +105,7 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 		b := build(r)
 		b.ID, b.Created, b.ReadyAt = "dpl_waits", Noon.Add(time.Minute), time.Now().Add(-time.Hour)
 		r.Vercel.Deploy(b)
-		found, err := r.ReleaseNewest(allowRelease)
+		found, err := releaseNewest(r, allowRelease)
 		if err != nil || found.Blocked.ID != "dpl_waits" || !strings.Contains(releases.BlockedReleaseView(r.App, found).FormatText(), want) {
 			t.Errorf("want a blocked build with %q, got %+v, %v", want, found, err)
 		}
@@ -126,13 +128,14 @@ func TestBuildIsNotReportedAsBlockedWhileBranchIsUnreachable(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Configure("orders", func(d *command.Database) {
+	Configure(r.Databases, "orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: unreachableBranch{&r.Branch}}
 	})
 	r.Branch = FakeBranch{1, 2, 1}
 	r.StartBuild(1)
 	r.FinishBuild(1)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || len(found.WaitingIDs) != 1 || found.Blocked.ID != "" {
+	found, err := releaseNewest(r, allowRelease)
+	if err != nil || len(found.WaitingIDs) != 1 || found.Blocked.ID != "" {
 		t.Errorf("got %+v, %v, want one waiting build that is not blocked", found, err)
 	}
 }
@@ -145,16 +148,19 @@ func TestBuildGoesLiveAfterItsMigrationsRun(t *testing.T) {
 	r.Branch = FakeBranch{1, 2, 2}
 	r.StartBuild(1)
 	r.FinishBuild(1)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || len(found.WaitingIDs) != 1 || r.Vercel.Live().ID != "dpl_0" {
+	found, err := releaseNewest(r, allowRelease)
+	if err != nil || len(found.WaitingIDs) != 1 || r.Vercel.Live().ID != "dpl_0" {
 		t.Fatalf("before the migration: got %+v, %v, and %s is live, want dpl_0", found, err, r.Vercel.Live().ID)
 	}
-	r.Tools.Apps = []command.App{r.App}
-	if _, err := r.ParseChange(t, "deploy promote web").Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "needs migrations that have not run") {
+	r.Apps = []command.App{r.App}
+	_, err = ParseChange(t, newTools(r.Project), "deploy promote web").Plan(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "needs migrations that have not run") {
 		t.Errorf("promote: error = %v, want that migrations have not run", err)
 	}
 	r.Vercel.TimeOutChecks() // nobody has approved it for long
 	r.MigrateTo(2)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_1" || r.Vercel.Live().ID != "dpl_1" {
+	found, err = releaseNewest(r, allowRelease)
+	if err != nil || found.Live.ID != "dpl_1" || r.Vercel.Live().ID != "dpl_1" {
 		t.Fatalf("after the migration: got %+v, %v, and %s is live, want dpl_1", found, err, r.Vercel.Live().ID)
 	}
 	if output := releases.MigratedReleaseView(r.App, vercel.Deployment{ID: "dpl_1", Commit: vercel.Commit{SHA: CommitSHA(1), Subject: "Gifts"}}).FormatText(); !strings.Contains(output, "is live. Its migrations ran first.") {
@@ -162,7 +168,7 @@ func TestBuildGoesLiveAfterItsMigrationsRun(t *testing.T) {
 	}
 	r.StartBuild(2)
 	r.FinishBuild(2)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_2" {
+	if found, err := releaseNewest(r, allowRelease); err != nil || found.Live.ID != "dpl_2" {
 		t.Errorf("without a new migration: got %+v, %v, want dpl_2 live", found, err)
 	}
 }
@@ -177,13 +183,14 @@ func TestBuildWaitingForVercelCheckIsNotLiveAndIsRecordedOnce(t *testing.T) {
 	r.StartBuild(1)
 	r.FinishBuild(1)
 	for range 3 {
-		found, err := r.ReleaseNewest(allowRelease)
+		found, err := releaseNewest(r, allowRelease)
 		if err != nil || found.Live.ID != "dpl_0" || found.Released.ID != "dpl_1" || !strings.Contains(found.BlockedReason, "Vercel still waits for e2e") {
 			t.Errorf("got %+v, %v, want dpl_1 released and waiting for e2e", found, err)
 		}
 	}
 	r.Vercel.CompleteCheck("dpl_1", "e2e", "succeeded")
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_1" || found.Blocked.ID != "" || len(r.Released) != 1 {
+	found, err := releaseNewest(r, allowRelease)
+	if err != nil || found.Live.ID != "dpl_1" || found.Blocked.ID != "" || len(r.Released) != 1 {
 		t.Errorf("got %+v, %v and %d audit entries, want dpl_1 live and 1 entry", found, err, len(r.Released))
 	}
 }
@@ -205,11 +212,13 @@ func TestManuallyPromotedBuildIsReplacedOnlyByLaterBuilds(t *testing.T) {
 		}
 	}
 	r.MigrateTo(2)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Blocked.ID != "dpl_2" || !strings.Contains(found.BlockedReason, "Someone put 0000000 live") || len(r.Released) > 0 {
+	found, err := releaseNewest(r, allowRelease)
+	if err != nil || found.Blocked.ID != "dpl_2" ||
+		!strings.Contains(found.BlockedReason, "Someone put 0000000 live") || len(r.Released) > 0 {
 		t.Errorf("got %+v, %v, want dpl_2 blocked by the promotion", found, err)
 	}
 	r.Vercel.Deploy(emulator.Build{ID: "dpl_later", SHA: CommitSHA(3), Created: time.Now().Add(time.Minute), ReadyAt: time.Now().Add(time.Minute)})
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_later" {
+	if found, err := releaseNewest(r, allowRelease); err != nil || found.Live.ID != "dpl_later" {
 		t.Errorf("later build: got %+v, %v, want it live", found, err)
 	}
 }
@@ -235,11 +244,11 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps = []command.App{r.App}
-	r.Tools.Configure("orders", func(d *command.Database) {
+	r.Apps = []command.App{r.App}
+	Configure(r.Databases, "orders", func(d *command.Database) {
 		d.Migrations = migrate.Folder{Tool: migrate.GolangMigrate, Dir: "db", Repository: &columnDroppingBranch{FakeBranch{1, 3}}}
 	})
-	asked, err := json.Marshal(r.Plan(t, "migrate up orders").View)
+	asked, err := json.Marshal(PlanChange(t, migrationCommands{r.Project}, "migrate up orders").View)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +257,7 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	if choices := requests.CardView(card, requests.CardFacts{}).FormatText(); !strings.Contains(choices, "web may use orders.total: run it after the release") || requests.FindButtonCall(card, press).Path != "migrate defer" {
 		t.Errorf("card offers %s, want migrate defer", choices)
 	}
-	planned := r.Plan(t, "migrate defer orders")
+	planned := PlanChange(t, migrationCommands{r.Project}, "migrate defer orders")
 	var plan migrations.HistoryEditPlan
 	if err := json.Unmarshal(planned.Plan, &plan); err != nil || len(plan.Migrations) != 1 || plan.Migrations[0].Name != "0003_step" {
 		t.Fatalf("plan = %+v, %v, want it to defer 0003_step", plan, err)
@@ -256,33 +265,36 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	r.History.Accepted = []migrate.AcceptedDifference{migrate.AcceptedDifference(plan.Migrations[0])}
 	r.StartBuild(1)
 	r.FinishBuild(1)
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || len(found.WaitingIDs) != 1 {
+	if found, err := releaseNewest(r, allowRelease); err != nil || len(found.WaitingIDs) != 1 {
 		t.Errorf("with another pending migration: got %+v, %v, want one waiting build", found, err)
 	}
-	if only := r.Plan(t, "migrate up orders"); !strings.Contains(only.View.Title, "Up from 1 to 2") {
+	only := PlanChange(t, migrationCommands{r.Project}, "migrate up orders")
+	if !strings.Contains(only.View.Title, "Up from 1 to 2") {
 		t.Errorf("title = %s, want Up from 1 to 2", only.View.Title)
 	}
 	r.MigrateTo(2)
-	if _, err := r.ParseChange(t, "migrate up orders").Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "0003_step runs after the next release of web") {
+	_, err = ParseChange(t, migrationCommands{r.Project}, "migrate up orders").Plan(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "0003_step runs after the next release of web") {
 		t.Errorf("before the release: error = %v, want that 0003_step runs afterwards", err)
 	}
-	r.Plan(t, "migrate up to 3 orders")
-	m, err := r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
+	PlanChange(t, migrationCommands{r.Project}, "migrate up to 3 orders")
+	m, err := newMigrationTools(r.Project).CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
 	if err != nil || m.WaitReason == "" || m.ReleaseIsLive {
 		t.Errorf("before the release: got %+v, %v, want a reason to wait", m, err)
 	}
-	if found, err := r.ReleaseNewest(allowRelease); err != nil || found.Live.ID != "dpl_1" {
+	if found, err := releaseNewest(r, allowRelease); err != nil || found.Live.ID != "dpl_1" {
 		t.Errorf("got %+v, %v, want dpl_1 live without the deferred migration", found, err)
 	}
-	m, err = r.Tools.Wire().Migrations.CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
+	m, err = newMigrationTools(r.Project).CheckMergedMigrations(t.Context(), Orders, migrations.MergeSummary{})
 	if err != nil || m.WaitReason != "" || !m.ReleaseIsLive {
 		t.Errorf("after the release: got %+v, %v, want no reason to wait", m, err)
 	}
-	if now := r.Plan(t, "migrate up orders"); strings.Contains(now.View.FormatText(), "Live code") {
+	now := PlanChange(t, migrationCommands{r.Project}, "migrate up orders")
+	if strings.Contains(now.View.FormatText(), "Live code") {
 		t.Errorf("after the release: plan = %s, want no warning about live code", now.View.FormatText())
 	}
 	r.MigrateTo(3) // its time is unknown, so the commits show which builds lack it
-	ran := r.Tools.Wire().Releases.ReadSchemaHistory(t.Context(), Orders)
+	ran := newTools(r.Project).ReadSchemaHistory(t.Context(), Orders)
 	for build, want := range []string{"ran on orders since this build and dropped something that the build may use", "no migration ran on orders since"} {
 		d := vercel.Deployment{CreatedAt: Noon, Commit: vercel.Commit{SHA: CommitSHA(build)}}
 		if output := (answer.View{Parts: []answer.Part{{Section: new(ran.CompatibilitySection(d))}}}).FormatText(); !strings.Contains(output, want) {
@@ -295,13 +307,13 @@ func TestDeployWaitTurnsWaitingForMigrationsOnAndOff(t *testing.T) {
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Apps = []command.App{r.App}
+	r.Apps = []command.App{r.App}
 	for _, tt := range []struct{ line, before, after string }{
 		{"deploy wait web", "Builds of web are already set to wait for their migrations.", ""},
 		{"deploy wait off web", "", "Builds of web go live without waiting"},
 		{"deploy wait web", "", "Builds of web wait for their migrations"},
 	} {
-		change := r.ParseChange(t, tt.line)
+		change := ParseChange(t, newTools(r.Project), tt.line)
 		planned, err := change.Plan(t.Context())
 		if tt.before != "" {
 			if !strings.HasPrefix(ops.ErrorMessageWithHint(err, ""), tt.before+" "+releases.HoldNotProvenText) {

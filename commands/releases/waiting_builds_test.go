@@ -41,14 +41,17 @@ func TestWaitingBuildReadsSleepingDatabaseAgainOnlyAfterRunAndBeforeRelease(t *t
 	t.Parallel()
 	r, end := NewReleaseFixture(t)
 	defer end()
-	r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
+	Configure(r.Databases, "orders", func(d *command.Database) { d.SuspendsWhenIdle = true })
 	r.Branch = FakeBranch{1, 2}
 	r.StartBuild(1)
 	r.FinishBuild(1)
 
 	database := &sleepingDatabase{Migrator: r.FakeMigrator}
-	r.Tools.Migrator = database
-	tools := r.Tools.Wire().Releases
+	migrationTools := newMigrationTools(r.Project)
+	migrationTools.Migrator = database
+
+	tools := newTools(r.Project)
+	tools.Migrations = migrationTools
 	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
 	check := func(beforeRelease error) (liveCommit int) {
 		_, _ = tools.ReleaseNewestMigratedBuild(t.Context(), r.App, func(vercel.Deployment) error { return beforeRelease })
@@ -100,10 +103,12 @@ func TestShortOutageNeitherBlocksNorDelaysBuildThatHasWaitedForLong(t *testing.T
 		r, end := NewReleaseFixture(t)
 		defer end()
 		repository := &failingRepository{&r.Branch, tt.branchErr, tt.commitErr}
-		r.Tools.Configure("orders", func(d *command.Database) { d.SuspendsWhenIdle, d.Migrations.Repository = true, repository })
+		Configure(r.Databases, "orders", func(d *command.Database) {
+			d.SuspendsWhenIdle, d.Migrations.Repository = true, repository
+		})
 		r.Branch, r.HistoryErr = FakeBranch{1, 2}, tt.historyErr
 		r.Vercel.Deploy(emulator.Build{ID: "dpl_1", SHA: CommitSHA(1), Created: Noon.Add(time.Minute), ReadyAt: time.Now().Add(-time.Hour)})
-		tools := r.Tools.Wire().Releases
+		tools := newTools(r.Project)
 		tools.Requests, tools.BuildChecks = &sleepingDatabase{}, &releases.BuildChecks{}
 
 		got, err := tools.ReleaseNewestMigratedBuild(t.Context(), r.App, allowRelease)

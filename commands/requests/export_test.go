@@ -1,5 +1,9 @@
 package requests
 
+import (
+	"github.com/dbbot/dbbot/commands/parse"
+)
+
 // The tests in package requests_test use these private names.
 
 const (
@@ -8,3 +12,5 @@ const (
 )
 
 var EntrySection = entrySection
+
+func (t Tools) CommandSet() parse.CommandSet { return parse.NewCommandSet(t.Targets, nil, Commands(t)) }

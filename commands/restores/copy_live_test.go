@@ -22,7 +22,7 @@ import (
 func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	neon := NewFakeNeon()
 	restores, tools := restoreTools(NightlyBackups())
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	change := ParseChange(t, tools, "rewind look nightly orders")
 	planned, err := change.Plan(t.Context())
 	if err != nil || !strings.Contains(planned.View.FormatText(), "The live data does not change. dbbot deletes the copy after a day.") {
@@ -36,11 +36,11 @@ func TestRewindLookCreatesTemporaryCopy(t *testing.T) {
 	if outcome, _, err := change.InspectOrphaned(t.Context(), SampleRequest, planned.Plan); outcome != command.ChangeDone || err != nil {
 		t.Errorf("after a crash: outcome = %s, %v, want done", outcome, err)
 	}
-	over, err := tools.Wire().Restores.ListExpiredCopies(t.Context(), "orders", time.Now())
+	over, err := tools.ListExpiredCopies(t.Context(), "orders", time.Now())
 	if err != nil || len(over) != 0 {
 		t.Errorf("expired copies = %+v, %v, want none yet", over, err)
 	}
-	over, err = tools.Wire().Restores.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
+	over, err = tools.ListExpiredCopies(t.Context(), "orders", time.Now().Add(25*time.Hour))
 	if err != nil || len(over) != 1 || over[0].Delete(t.Context()) != nil || neon.History.HasCopy(called) {
 		t.Errorf("expired copies after a day = %+v, %v, want one that can be deleted", over, err)
 	}
@@ -111,7 +111,7 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 	_, tools := restoreTools(NightlyBackups())
 	requiredBackups := &FakeRequiredBackups{}
 	tools.RequiredBackups = requiredBackups
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	at := neon.History.EarliestMoment.Add(time.Hour).UTC().Truncate(time.Minute)
 	words := "rewind live " + at.Format("2006-01-02T15:04Z") + " orders"
 	change := ParseChange(t, tools, words)
@@ -140,7 +140,7 @@ func TestRewindLiveRestoresInPlaceAndRetainsCurrentDataForUndo(t *testing.T) {
 func TestRewindRefusesUnavailablePointsInTime(t *testing.T) {
 	_, tools := restoreTools(NightlyBackups())
 	neon := NewFakeNeon()
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	for line, want := range map[string]string{
 		"rewind live 2020-01-01T00:00Z orders":    "Neon has no data from 2020-01-01 00:00 UTC.",
 		"rewind live 2999-01-01T00:00Z orders":    "That time is in the future.",
@@ -165,7 +165,7 @@ func TestBackupBeforeShowsBackupOrProviderDataFromBeforeGivenTime(t *testing.T) 
 	_, tools := restoreTools(NightlyBackups())
 	lost := func(at string) string {
 		wanted := restores.WantedPoint{Target: Orders, TypedPoint: at}
-		section := tools.Wire().Restores.StateBeforeLossSection(t.Context(), wanted)
+		section := tools.StateBeforeLossSection(t.Context(), wanted)
 		return answer.View{Parts: []answer.Part{{Section: &section}}}.FormatText()
 	}
 	if text := lost("2026-11-22T12:00Z"); !strings.Contains(text, "data from 2026-11-22 03:00") {
@@ -176,7 +176,7 @@ func TestBackupBeforeShowsBackupOrProviderDataFromBeforeGivenTime(t *testing.T) 
 	}
 	neon := NewFakeNeon()
 	neon.History.EarliestMoment = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
 	if text := lost("2026-11-14T01:00Z"); !strings.Contains(text, "data from 2026-11-14 00:45") {
 		t.Errorf("with a provider: got %s\nwant its data from 00:45", text)
 	}
@@ -187,8 +187,8 @@ func TestRestoreReleaseDeletesStateRetainedAtProvider(t *testing.T) {
 	t.Parallel()
 	neon := NewFakeNeon()
 	_, tools := restoreTools(NightlyBackups())
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
-	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "reporting", func(d *command.Database) { d.Provider = neon })
 	const kept, stays = "dbbot-kept-7-20261220-135500", "dbbot-kept-3-20261201-100000"
 	neon.History.Copies = []restorepoint.Copy{
 		{Name: restorepoint.TemporaryCopyName(9, SampleRequest.RequestedAt), CreatedAt: SampleRequest.RequestedAt}, {Name: kept, CreatedAt: SampleRequest.RequestedAt}, {Name: stays, NoDeleteReason: "2 branches stand on it."},

@@ -88,7 +88,7 @@ func (f *fakeRestores) CleanUpAndFindRestoreOutcome(context.Context, string, ser
 }
 
 // restoreTools adds a server for restores to the tools that read backups.
-func restoreTools(s service.StoreContents) (*fakeRestores, Tools) {
+func restoreTools(s service.StoreContents) (*fakeRestores, restores.Tools) {
 	tools := BackupTools(s)
 	r := &fakeRestores{
 		preview: restore.Preview{
@@ -127,8 +127,8 @@ func TestRestoreToTimeSuggestsExactRewindAtProvider(t *testing.T) {
 	_, tools := restoreTools(NightlyBackups())
 	at := BackupsReadAt.Add(-time.Hour)
 	neon := &FakeProvider{History: restorepoint.History{Service: "Neon", EarliestMoment: at.Add(-time.Hour), LatestMoment: BackupsReadAt}}
-	tools.Configure("orders", func(d *command.Database) { d.Provider = neon })
-	tools.Configure("reporting", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "orders", func(d *command.Database) { d.Provider = neon })
+	Configure(tools.Databases, "reporting", func(d *command.Database) { d.Provider = neon })
 	for line, want := range map[string]string{"restore %s over reporting": "restore live %s reporting", "restore %s into then reporting": "restore copy %s reporting"} {
 		_, err := ParseChange(t, tools, fmt.Sprintf(line, at.Format(command.PointTimeFormat))).Plan(t.Context())
 		refused, _ := errors.AsType[*ops.Error](err)

@@ -31,7 +31,7 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		t.Errorf("got %q, %v, want rewind look with a fixed time", FormatBoundCall(call), err)
 	}
 	for word, want := range map[string]string{"2026-11-22T12:00Z": "orders-20261122-030000-7f3a", "2020-01-01T00:00Z": "orders-20261114-030000-7f3a", "2026-12-19T14:05Z": "orders-20261123-030000-7f3a"} {
-		_, b, err := tools.Wire().Restores.FindBackupBeforeOrOldest(t.Context(), Orders, word)
+		_, b, err := tools.FindBackupBeforeOrOldest(t.Context(), Orders, word)
 		if err != nil || string(b.ID) != want {
 			t.Errorf("%s: backup = %s, %v, want %s", word, b.ID, err, want)
 		}
@@ -44,7 +44,7 @@ func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 		"live": {LiveDeployment: "bad"}, "rolled back": {LiveDeployment: "good", LastChange: vercel.LastChange{Kind: vercel.Rollback, From: "bad", To: "good"}},
 	} {
 		tools.Apps = []command.App{{Name: "web", Target: Orders, Deployments: &FakeDeployments{Production: now, Builds: []vercel.Deployment{bad, good}}}}
-		_, b, err := tools.Wire().Restores.FindBackupBeforeOrOldest(t.Context(), Orders, command.LastReleaseWord)
+		_, b, err := tools.FindBackupBeforeOrOldest(t.Context(), Orders, command.LastReleaseWord)
 		if err != nil || string(b.ID) != "orders-20261122-030000-7f3a" {
 			t.Errorf("before the release, %s: backup = %s, %v, want that of November 22", name, b.ID, err)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -43,7 +42,7 @@ func listButtons(view answer.View) (buttons []answer.Button) {
 func TestFirstButtonAfterLossRestoresTheBackupFromBeforeIt(t *testing.T) {
 	contents, kept := backupsAfterLoss()
 	for _, line := range []string{"restore orders", "restore 2h orders", "backup list orders"} {
-		short := Ask(t, BackupTools(contents), Ana, line).FirstAnswer()
+		short := Ask(t, withBackupCommands{BackupTools(contents)}, Ana, line).FirstAnswer()
 		text, first := short.FormatText(), command.FormatCall(listButtons(short)[0].Call)
 		if !strings.Contains(text, "public.orders (0, and 500 before)") || !strings.Contains(first, string(kept)) {
 			t.Errorf("%s: got\n%s\nwith the first button %q, want the loss and %s", line, text, first, kept)
@@ -87,9 +86,7 @@ func TestRestoreOfWipedDatabaseBeginsAtTheLastGoodTime(t *testing.T) {
 	}
 
 	tools := BackupTools(contents)
-	wired := tools.Wire().Restores
-	wired.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
-	tools.Use(restores.StateBeforeLossCommand(wired))
+	tools.Alarms = FakeRecords{Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: wipe}}}}}}
 
 	buttons := listButtons(Ask(t, tools, Ana, "restore orders").FirstAnswer())
 	if first := command.FormatCall(buttons[0].Call); !strings.Contains(first, string(good)) {

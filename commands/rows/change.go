@@ -36,9 +36,10 @@ func MayHaveUndoTable(r approval.Request) bool {
 func (t Tools) createRecoveryPointAndRun(
 	ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress,
 ) (answer.View, error) {
-	return t.RecoveryPoints.RunAfterRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, progress, func() (answer.View, error) {
+	run := func() (answer.View, error) {
 		return t.runStatementOrRestoreRows(ctx, request, plan, progress)
-	})
+	}
+	return t.RecoveryPoints.RunAfterRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, progress, run)
 }
 
 func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.Request, plan rowChangePlan, progress ops.Progress) (answer.View, error) {
@@ -122,7 +123,8 @@ func (t Tools) endAndInspectOrphanedRowChange(ctx context.Context, request appro
 	case err != nil:
 		return command.ChangeUnclear, answer.View{}, err
 	case run.Outcome == apply.AllStepsDone:
-		view := t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, plan.outcomeView(request, nil))
+		view := plan.outcomeView(request, nil)
+		view = t.RecoveryPoints.AddOrphanedRecoveryPoint(ctx, request, plan.Alias, plan.Recovery, view)
 		return command.ChangeDone, view, nil
 	case run.Outcome == apply.NoStepDone:
 		return command.ChangeNotDone, answer.View{Title: "Nothing changed", Lead: answer.PlainText("The database has no record of this run.")}, nil

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -26,16 +28,28 @@ func (schemaStatementRunner) ConnectToCopy(context.Context, string, string, stri
 	return none, ops.ErrUnavailable
 }
 
-// newSchemaFixture has a database without a migration tool, on which /db run can change the schema.
-func newSchemaFixture(t *testing.T, rule policy.Rule, backups *FakeRequiredBackups) *MigrationFixture {
-	s := NewMigrationFixture(t, "", nil).WithProvider(NewFakeNeon(), backups)
-	s.Tools.Configure("orders", func(d *command.Database) { d.Migrations = migrate.Folder{} })
-	s.Tools.Statements = schemaStatementRunner{s.FakeMigrator}
+// schemaFixture has a database without a migration tool, on which /db run can change the schema.
+type schemaFixture struct {
+	*Project
+	tools rows.Tools
+}
 
-	rule.Allow = []string{policy.Everyone}
-	s.Tools.Policy.Entries[0].Run = policy.StatementKinds{"schema"}
-	s.Tools.Policy.Entries[0].Rules = map[ops.Risk]policy.Rule{ops.RiskChange: rule, ops.RiskDestroy: rule}
-	return s
+func newSchemaFixture(t *testing.T, rule policy.Rule, required *FakeRequiredBackups) schemaFixture {
+	project := NewProject(t, "", nil)
+	databases := map[string]command.Database{"orders": {Provider: NewFakeNeon()}}
+
+	rules := NewChangePolicy(rule)
+	rules.Entries[0].Run = policy.StatementKinds{"schema"}
+	rules.Entries[0].Rules[ops.RiskDestroy] = rules.Entries[0].Rules[ops.RiskChange]
+
+	recoveryPoints := migrations.Tools{
+		Databases: databases, Policy: rules, Reader: FakeClockQuerier{}, RequiredBackups: required,
+		Backups: backups.Tools{Finder: backups.Finder{Databases: databases}},
+	}
+	return schemaFixture{project, rows.Tools{
+		Databases: databases, Policy: rules, Statements: schemaStatementRunner{project.FakeMigrator},
+		RecoveryPoints: recoveryPoints,
+	}}
 }
 
 func TestStatementThatLosesDataHasBackupOrRestorePoint(t *testing.T) {
@@ -57,7 +71,7 @@ func TestStatementThatLosesDataHasBackupOrRestorePoint(t *testing.T) {
 		s, line := newSchemaFixture(t, tt.rule, backups), "run `"+tt.sql+"` orders"
 		wantPoint := tt.wantCard != ""
 
-		planned := s.Plan(t, line)
+		planned := PlanChange(t, s.tools, line)
 		if strings.Contains(string(planned.Plan), `"recovery"`) != wantPoint {
 			t.Errorf("%s: plan = %s, want a recovery point: %t", name, planned.Plan, wantPoint)
 		}
@@ -67,7 +81,9 @@ func TestStatementThatLosesDataHasBackupOrRestorePoint(t *testing.T) {
 			}
 		}
 
-		view, err := s.ParseChange(t, line).Run(t.Context(), approval.Request{ID: 7}, planned.Plan, IgnoreProgress)
+		view, err := ParseChange(t, s.tools, line).Run(
+			t.Context(), approval.Request{ID: 7}, planned.Plan, IgnoreProgress,
+		)
 		if err != nil || len(s.RanSteps) != 1 || (backups.TakenCount == 1) != (tt.wantCard == backupCard) {
 			t.Fatalf("%s: got %v, %d steps and %d backups", name, err, len(s.RanSteps), backups.TakenCount)
 		}
@@ -81,7 +97,8 @@ func TestStatementDoesNotRunIfItsBackupFails(t *testing.T) {
 	const line = "run `DROP TABLE orders` orders"
 	s := newSchemaFixture(t, policy.Rule{}, &FakeRequiredBackups{TakeErr: &ops.Error{Message: "The disk is full."}})
 
-	_, err := s.ParseChange(t, line).Run(t.Context(), approval.Request{ID: 7}, s.Plan(t, line).Plan, IgnoreProgress)
+	planned := PlanChange(t, s.tools, line)
+	_, err := ParseChange(t, s.tools, line).Run(t.Context(), approval.Request{ID: 7}, planned.Plan, IgnoreProgress)
 
 	const want = "Nothing was run, because the required backup failed. The disk is full."
 	if err == nil || err.Error() != want || s.RanSteps != nil {

@@ -6,11 +6,12 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 )
 
 func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
-	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
+	c := AllCommands(rows.Tools{Statements: stubStatementRunner{}})
 	for typed, want := range map[string]string{
 		"changed users":                                  "changed users",
 		"changed users columns=name,email":               `changed users "columns=name,email"`,
@@ -46,7 +47,7 @@ func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
 
 // Version 42a60625 stored the exact number of rows for columns of a large table too.
 func TestApprovalOfExactRowCountCoversPlanWithUpperLimit(t *testing.T) {
-	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
+	c := AllCommands(rows.Tools{Statements: stubStatementRunner{}})
 	bound, err := c.ParseLine("restore rows orders_1 orders users columns=phone")
 	if err != nil {
 		t.Fatal(err)

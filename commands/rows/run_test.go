@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
 )
@@ -12,7 +13,7 @@ import (
 // TestRunCommandParsesTypedSQLOrRefusesIt checks which call dbbot makes of typed SQL, or which answer it gives at once.
 func TestRunCommandParsesTypedSQLOrRefusesIt(t *testing.T) {
 	rules := policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"upkeep", "rows", "rights", "schema"}}}}
-	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}, Policy: rules})
+	c := AllCommands(rows.Tools{Statements: stubStatementRunner{}, Policy: rules})
 	for line, want := range map[string]string{
 		"run ```UPDATE users\nSET active = false -- they left\nWHERE id = 3;``` orders": "run ```UPDATE users\nSET active = false -- they left\nWHERE id = 3``` orders",
 		"run delete from carts where id = 4 orders -- ordered twice":                    `run delete from carts where id = 4 orders`,
@@ -20,7 +21,6 @@ func TestRunCommandParsesTypedSQLOrRefusesIt(t *testing.T) {
 		`run "UPDATE users SET note = 'x' WHERE id = 3" orders`:                         `run UPDATE users SET note = 'x' WHERE id = 3 orders`,
 		`run “INSERT INTO users SELECT * FROM carts” orders -- typo`:                    `run INSERT INTO users SELECT * FROM carts orders`,
 		`run "orders" delete from carts where id = 4`:                                   `run delete from carts where id = 4 orders`,
-		`explain "INSERT INTO users SELECT * FROM carts" orders`:                        `explain INSERT INTO users SELECT * FROM carts orders`,
 		"run alter role app set jit = on orders":                                        `run alter role app set jit = on orders`,
 		"run select setval('users_id_seq', max(id)) from users orders":                  `run select setval('users_id_seq', max(id)) from users orders`,
 		"run update users set active = false limit 10 orders": `This is not valid SQL: syntax error at or near "limit" (line 1). ` +

@@ -5,11 +5,12 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 )
 
 func TestStatementSeriesArgumentsAreParsedOrRefused(t *testing.T) {
-	c := AllCommands(Tools{Targets: ShopTargets, Statements: StubStatementRunner{}})
+	c := AllCommands(rows.Tools{Statements: stubStatementRunner{}})
 	for line, want := range map[string]string{
 		"series 200 30m carts,users orders -- remove duplicates": "series 200 30m carts users orders",
 		"series carts 200 30 orders":                             "series 200 30m carts orders",

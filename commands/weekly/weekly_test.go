@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
@@ -73,7 +74,8 @@ func newWeekFixture() *weekFixture {
 }
 
 func (wf *weekFixture) buildView(t *testing.T) answer.View {
-	m := commandtest.NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;"})
+	files := map[string]string{"3_a.up.sql": "SELECT 3;", "4_b.up.sql": "SELECT 4;"}
+	m := wiredtest.NewMigrationFixture(t, migrate.GolangMigrate, files)
 	for i := range wf.Failed {
 		wf.Failed[i].Plan = m.Plan(t, "migrate up orders").Plan
 	}
@@ -81,12 +83,13 @@ func (wf *weekFixture) buildView(t *testing.T) answer.View {
 	database := m.Tools.Databases["orders"]
 	database.Backups = commandtest.OrdersBackupRules()
 	m.Tools.Databases["orders"] = database
-	m.Tools.Records = commandtest.FakeRecords{Alarms: wf.Alarms, Failures: wf.Failed}
+	m.Tools.SetRecords(commandtest.FakeRecords{Alarms: wf.Alarms, Failures: wf.Failed})
 
-	wired := m.Tools.Wire()
+	wired := m.Tools.Subjects()
 	tools := Tools{
 		Databases: m.Tools.Databases,
-		Problems:  wired.Overview.Problems, Migrations: wired.Migrations, Requests: &commandtest.FakeRequestStore{Requests: wf.waiting},
+		Problems:  wired.Problems, Migrations: wired.Migrations,
+		Requests:     &commandtest.FakeRequestStore{Requests: wf.waiting},
 		Trends:       growingSizes{},
 		ReadCronJobs: func(context.Context, string) (cronjobs.Report, *ops.Error) { return wf.cron, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
@@ -94,7 +97,8 @@ func (wf *weekFixture) buildView(t *testing.T) answer.View {
 		},
 	}
 	tools.Limits = limits.Tools{
-		Databases: map[string]command.Database{"orders": {Provider: wf}}, Trends: growingSizes{}, Backups: wired.Backups,
+		Databases: map[string]command.Database{"orders": {Provider: wf}}, Trends: growingSizes{},
+		Backups: wired.Backups,
 	}
 	return tools.BuildView(t.Context(), wf.Week)
 }

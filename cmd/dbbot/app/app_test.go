@@ -36,7 +36,7 @@ func listEmptyTools(tools any) (names []string) {
 	v := reflect.ValueOf(tools)
 	for i := range v.NumField() {
 		switch field := v.Type().Field(i); {
-		case field.Type.Name() == "Tools":
+		case slices.Contains([]string{"Tools", "Finder", "Readers"}, field.Type.Name()):
 			names = append(names, listEmptyTools(v.Field(i).Interface())...)
 		case field.IsExported() && v.Field(i).IsZero():
 			names = append(names, field.Name)

@@ -29,14 +29,15 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 		Incidents: tools.Incidents, Migrations: tools.Migrations, Releases: tools.Releases, Copies: tools.Restores,
 		UndoTables: services.NewMigrations(cfg, nil, nil, nil).ForStatements(),
 		Losses: losses.Tools{
-			Databases: tools.Databases, Server: tools.Reader,
+			Databases: tools.Databases, Server: a.reader,
 			Requests: tools.Requests.Requests, Records: a.State.DeferredStore(),
 		},
 		Weekly: weekly.Tools{
 			Databases: tools.Databases,
-			Trends:    tools.Incidents.Trends, Limits: tools.Limits, FindSlowerStatements: tools.Incidents.FindSlowerStatements,
-			ReadCronJobs: cronjobs.Reader{Server: tools.Reader}.Read,
-			Problems:     tools.Overview.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
+			Trends:    tools.Incidents.Trends, Limits: tools.Limits,
+			FindSlowerStatements: tools.Incidents.FindSlowerStatements,
+			ReadCronJobs:         cronjobs.Reader{Server: a.reader}.Read,
+			Problems:             tools.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},
 		MoreTasks: a.listTasks(tools), Heartbeat: a.newHeartbeat(),
 		StateDB:   func() (clock.StateDB, error) { return a.State.CurrentStore() },
@@ -70,7 +71,7 @@ func newWatchedDatabase(target ops.Target, tools commands.Tools) clock.Database 
 	d := clock.Database{
 		Name: name, Watches: func(rule problem.Kind) bool { return incidents.HasRule(settings, rule) },
 		OnlyOnRequest: !incidents.QueriesDatabase(settings), Activity: incidents.FindActivityReader(settings),
-		ReadStatus: func(ctx context.Context) postgres.Status { return tools.LoadMeter.ReadStatusForAlarms(ctx, name) },
+		ReadStatus: func(ctx context.Context) postgres.Status { return tools.Servers.ReadStatusForAlarms(ctx, name) },
 		ObserveApp: func(ctx context.Context) (problem.Problem, bool) {
 			return tools.Incidents.ObserveAppEndpoints(ctx, target)
 		},

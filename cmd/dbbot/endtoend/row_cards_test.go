@@ -10,13 +10,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/commands/rows"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -59,16 +56,12 @@ func newRowRunner(t *testing.T) *statementRunner {
 
 	d := config.Database{Name: "shop", Environment: "staging", URL: ops.Secret(runner.url)}
 	migrator := services.NewMigrations(config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {})
-	tools := commands.Tools{
+	tools := wiredtest.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: policy.StatementKinds{"rows", "upkeep"}}}},
 		Targets: []ops.Target{d.Target()}, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
+		Requests: runner, Statements: localCopyRunner{migrator.ForStatements(), t, copyURL},
 	}
-	tools.Rows = rows.Tools{
-		Databases: tools.Databases, Policy: tools.Policy, Requests: runner, Statements: localCopyRunner{migrator.ForStatements(), t, copyURL},
-		FindCopy:       restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
-		RecoveryPoints: migrations.Tools{},
-	}
-	runner.commands = commands.All(tools)
+	runner.commands = tools.CommandSet()
 	return runner
 }
 

@@ -20,14 +20,10 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/parse"
-	"github.com/dbbot/dbbot/commands/restores"
-	"github.com/dbbot/dbbot/commands/rows"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
@@ -76,16 +72,12 @@ func (s *statementRunner) commandsFor(url string) parse.CommandSet {
 	migrator := services.NewMigrations(
 		config.Config{Databases: []config.Database{d}}, nil, nil, func(approval.Request, answer.View) {},
 	)
-	tools := commands.Tools{
+	tools := wiredtest.Tools{
 		Policy:  policy.Policy{Entries: []policy.Entry{{Environments: []string{"*"}, Run: kinds}}},
 		Targets: []ops.Target{d.Target()}, Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}}},
+		Requests: s, Statements: migrator.ForStatements(),
 	}
-	tools.Rows = rows.Tools{
-		Databases: tools.Databases, Policy: tools.Policy, Requests: s, Statements: migrator.ForStatements(),
-		FindCopy:       restores.Tools{Finder: backups.Finder{Databases: tools.Databases}}.FindTemporaryCopy,
-		RecoveryPoints: migrations.Tools{},
-	}
-	return commands.All(tools)
+	return tools.CommandSet()
 }
 
 // planLine plans a typed command, and returns a function that runs the plan.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -82,7 +82,7 @@ func judgeCorpus(t *testing.T, server hosted.Server, path string) {
 	}
 }
 
-func newRehearsingFixture(t *testing.T, server hosted.Server) *commandtest.MigrationFixture {
+func newRehearsingFixture(t *testing.T, server hosted.Server) *wiredtest.MigrationFixture {
 	t.Helper()
 	rehearser := rehearse.New(slog.New(slog.NewTextHandler(t.Output(), nil)))
 	t.Cleanup(rehearser.Close)
@@ -91,7 +91,7 @@ func newRehearsingFixture(t *testing.T, server hosted.Server) *commandtest.Migra
 		Migrations: &config.Migrations{Tool: migrate.GolangMigrate, Table: "public.schema_migrations", Rehearse: config.RehearseRows},
 	}}}, rehearser, nil, func(approval.Request, answer.View) {})
 
-	fixture := commandtest.NewMigrationFixture(t, migrate.GolangMigrate, nil)
+	fixture := wiredtest.NewMigrationFixture(t, migrate.GolangMigrate, nil)
 	fixture.Tools.Migrator, fixture.Tools.Rehearsals = migrations, migrations
 	return fixture
 }

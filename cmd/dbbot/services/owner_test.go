@@ -8,7 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/commands/answer"
-	"github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -98,7 +98,7 @@ func newShopOfLogin(t *testing.T, url string, tool migrate.Tool) distantShop {
 		Migrations: &config.Migrations{Tool: tool, Rehearse: config.RehearseRows},
 	}}}, rehearser, nil, func(approval.Request, answer.View) {})
 
-	fixture := commandtest.NewMigrationFixture(t, tool, nil)
+	fixture := wiredtest.NewMigrationFixture(t, tool, nil)
 	fixture.Tools.Migrator, fixture.Tools.Rehearsals = service, service
 	return distantShop{MigrationFixture: fixture}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -22,7 +23,7 @@ import (
 
 // distantShop is a Prisma project whose database has TLS, passwords and an owner who is no superuser.
 type distantShop struct {
-	*commandtest.MigrationFixture
+	*wiredtest.MigrationFixture
 	directURL string
 	network   *clustertest.Network
 }

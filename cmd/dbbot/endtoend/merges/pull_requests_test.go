@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/markdown"
 	"github.com/dbbot/dbbot/ops/migrate"
@@ -36,7 +36,7 @@ type shopWithReviews struct {
 	dir       string
 	gitHub    *emulator.GitHub
 	config    git.Config
-	tools     migrations.Tools
+	tools     wiredtest.Tools
 	services  map[string]migrator.Database
 	databases []migrations.BranchDatabase
 }
@@ -66,7 +66,7 @@ func newReviewedShop(t *testing.T) *shopWithReviews {
 	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
 	t.Cleanup(rehearser.Close)
 	service := migrator.New(s.services, rehearser, nil)
-	s.tools = migrations.Tools{Migrator: service, Rehearsals: service, Databases: map[string]command.Database{}}
+	s.tools = wiredtest.Tools{Migrator: service, Rehearsals: service, Databases: map[string]command.Database{}}
 	clustertest.Exec(t, s.addDatabase("shop", "production", "main"), twinsSQL)
 	return s
 }
@@ -135,13 +135,15 @@ func (s *shopWithReviews) pushPullRequest(base, start string, edits fileEdits) {
 // expectComment wants each part once, and the same headline in Slack.
 func (s *shopWithReviews) expectComment(parts ...string) string {
 	s.t.Helper()
-	commenter := migrations.Commenter{Tools: s.tools, GitHub: git.NewPullRequestClient(git.New(s.config)), Databases: s.databases}
+	commenter := migrations.Commenter{
+		Tools:  s.tools.Subjects().Migrations,
+		GitHub: git.NewPullRequestClient(git.New(s.config)), Databases: s.databases,
+	}
 	if err := commenter.UpdateComments(s.t.Context()); err != nil || len(s.gitHub.Comments()) != 1 {
 		s.t.Fatalf("got %+v, %v, want one comment", s.gitHub.Comments(), err)
 	}
 
-	tools := commands.Tools{Targets: s.tools.Targets, Databases: s.tools.Databases, Migrations: s.tools}
-	call, err := commands.All(tools).ParseLine("migrate plan shop from #12")
+	call, err := s.tools.CommandSet().ParseLine("migrate plan shop from #12")
 	testkit.FailOnError(s.t, err)
 	view, err := call.Answer(s.t.Context(), command.UnrestrictedAsker, call.Targets)
 	testkit.FailOnError(s.t, err)

@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands/incidents"
+	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/history"
@@ -17,9 +20,10 @@ import (
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
-
-	"github.com/jackc/pgx/v5"
 )
+
+// incidentTools have no policy, so they offer no statement.
+var incidentTools = incidents.Tools{StatementButtons: rows.Tools{}}
 
 // Each alarm rule finds its problem on a real server, and finds nothing before.
 func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
@@ -42,7 +46,7 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 	findProblems := func() map[problem.Kind]string {
 		found := map[problem.Kind]string{}
 		status := reader.Status(t.Context(), "orders")
-		observations := (incidents.Tools{}).ObserveStatus(status)
+		observations := incidentTools.ObserveStatus(status)
 		if len(observations) != 9 {
 			t.Fatalf("got %d observations, want 9: %+v; %v", len(observations), observations, status.Down)
 		}
@@ -108,7 +112,7 @@ func TestAlarmBeginsAndEndsWithoutMonitoringRights(t *testing.T) {
 	t.Cleanup(reader.Close)
 	clustertest.Connect(t, url) // the role cannot see what this session does
 	seen := func(what problem.Kind) (observations []string) {
-		for _, s := range (incidents.Tools{}).ObserveStatus(reader.Status(t.Context(), "orders")) {
+		for _, s := range incidentTools.ObserveStatus(reader.Status(t.Context(), "orders")) {
 			if s.Kind == what {
 				observations = append(observations, s.Summary)
 			}

@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 )
 
 func TestParserOfPostgreSQLTellsStatementsFromSentences(t *testing.T) {

@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 )

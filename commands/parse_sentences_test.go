@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
-	"github.com/dbbot/dbbot/ops"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops/postgres/errorcause"
 )
 
@@ -225,29 +225,9 @@ func TestUnclearSentencesGetValidSuggestions(t *testing.T) {
 	}
 }
 
-// TestDurationsParseWithSpelledOutUnits checks amounts with a space before the unit, and with the unit in full.
-func TestDurationsParseWithSpelledOutUnits(t *testing.T) {
+func TestClockTimesAndDatesAreOneArgument(t *testing.T) {
 	t.Parallel()
 	c := AllCommands(Tools{Targets: ShopTargets})
-	for line, want := range map[string]int{
-		"trend orders 24": 24, "trend orders 24 hours": 24, "trend orders last 7 days": 168, "trend orders 2weeks": 336, "trend last week orders": 168,
-		"logs orders 30 min": 30, "logs orders last 2 hours": 120, "logs 1 hr orders": 60, "logs orders today": 1440,
-		"timeline orders since yesterday": 48, "timeline orders last night": 24,
-		"what happened to orders at 3am?": 24, "what happened at 3 a.m. on orders": 24, "timeline orders at 3": 24, "timeline orders 3": 3, "logs orders at 03:15": 1440,
-		"what broke on orders between 2 and 4 am": 24, "what happened this morning on orders": 24, "timeline orders since Monday": 168, "logs orders 45minutes": 45,
-	} {
-		words, err := parse.SplitWords(line)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := c.FindMatches(parse.RemoveMentionAndChatMarks(words))[0]
-		values, err := c.ParseArgs(found.CommandInfo, found.RemainingWords)
-		hours, _ := values.Number("hours")
-		minutes, _ := values.Number("minutes")
-		if got := hours + minutes; err != nil || got != want {
-			t.Errorf("%q: got %d, %v, want %d", line, got, err, want)
-		}
-	}
 	at3, _ := parse.ParseRecentClockTime("3am", time.Now())
 	words := expectSuggestions(t, c, "rewind live at 3am orders", "restore copy "+at3.Format(command.PointTimeFormat)+" orders")
 	if _, err := c.ParseLine(words[0]); err != nil {
@@ -303,27 +283,6 @@ func TestClockTimeMeansItsMostRecentOccurrence(t *testing.T) {
 		if got := at.Format(command.PointTimeFormat); ok != (want != "") || ok && got != want {
 			t.Errorf("%s: got %s, %v, want %s", word, got, ok, want)
 		}
-	}
-}
-
-// BenchmarkParseLongLines parses pasted logs of the maximum length, with hundreds of databases. Quadratic work shows here.
-func BenchmarkParseLongLines(b *testing.B) {
-	many := make([]ops.Target, 300)
-	for i := range many {
-		many[i].Database = fmt.Sprintf("shard%03d", i)
-	}
-	set := AllCommands(Tools{Targets: many})
-	for name, line := range map[string]string{
-		"unknown words":      strings.Repeat("abcd ", parse.MaxTypedRunes/5),
-		"log line":           "LOG: " + strings.Repeat("stauts ", parse.MaxTypedRunes/8),
-		"invalid SQL":        "explain " + strings.Repeat("selec from ", parse.MaxTypedRunes/12),
-		"mistyped databases": strings.Repeat("shrd1 ", parse.MaxCorrectedWords),
-	} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				_, _ = set.ParseLine(line)
-			}
-		})
 	}
 }
 

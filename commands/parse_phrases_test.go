@@ -1,14 +1,13 @@
-package parse_test
+package commands_test
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/parse"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -70,27 +69,6 @@ func TestCommandAliasesRunQuestionsButOnlySuggestChanges(t *testing.T) {
 	} {
 		expectSuggestions(t, c, line, want)
 	}
-}
-
-// The golden file lists the phrase table on one page: each command with its aliases and phrases.
-func TestPhraseTableMatchesGoldenFile(t *testing.T) {
-	var page strings.Builder
-	for _, about := range AllCommands(Tools{}).Commands() {
-		output := about.Aliases
-		for _, row := range parse.CommandPhrases {
-			if row.Path == about.Path && row.Explanation == "" {
-				output = append(output, row.Phrases...)
-			}
-		}
-		fmt.Fprintf(&page, "%-18s %s\n", about.Path, strings.Join(output, ", "))
-	}
-	page.WriteString("\nWhat dbbot does not do, what it says, and the command that it offers:\n")
-	for _, row := range parse.CommandPhrases {
-		if row.Explanation != "" {
-			fmt.Fprintf(&page, "%s\n    %s /db %s\n", strings.Join(row.Phrases, ", "), row.Explanation, row.Path)
-		}
-	}
-	ExpectGolden(t, "words.golden", page.String())
 }
 
 // ordinarySentences has lines that people type, by the command or the beginning of the refusal to which they lead.

@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/answer"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/parse"
@@ -37,7 +38,7 @@ func TestTextAfterDashesBecomesReason(t *testing.T) {
 		{"<@U0BOT> migrate up orders — why", "migrate up orders", "why"},
 	}
 	for _, tt := range tests {
-		call, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
+		call, err := commands.NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		switch {
 		case tt.words == "":
 			if call.Change != nil {
@@ -68,7 +69,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 		{"migrate up 'orders -- why", "The quotation mark at character 12 is not closed.", "Close or remove it."},
 	}
 	for _, tt := range tests {
-		_, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
+		_, err := commands.NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok || marked.Message != tt.message || marked.Hint != tt.hint {
 			t.Errorf("%q:\n got %v\nwant %q %q", tt.line, marked, tt.message, tt.hint)
@@ -78,7 +79,7 @@ func TestMisplacedOrTooLongReasonIsRefused(t *testing.T) {
 
 func TestReasonOfMaximumLengthIsAccepted(t *testing.T) {
 	want := strings.Repeat("é", parse.MaxReasonRunes)
-	call, err := NewSmallSet(ShopTargets...).ParseLine("migrate up orders -- " + want)
+	call, err := commands.NewSmallSet(ShopTargets...).ParseLine("migrate up orders -- " + want)
 	if err != nil || call.Call.Reason != want {
 		t.Errorf("got %+v, %v, want the whole reason", call, err)
 	}
@@ -92,7 +93,7 @@ func TestDoubleDashesInReadOnlyCommandsAreIgnored(t *testing.T) {
 		"-- slow orders -- 5": "slow: [{orders production}] map[database:orders rows:5]",
 		"help -- migrate up":  "help: /db migrate up <database> [rows] [-- reason]",
 	} {
-		if got := describeParsed(NewSmallSet(ShopTargets...).ParseLine(line)); got != want {
+		if got := describeParsed(commands.NewSmallSet(ShopTargets...).ParseLine(line)); got != want {
 			t.Errorf("%q:\n got %s\nwant %s", line, got, want)
 		}
 	}
@@ -108,7 +109,7 @@ func TestFormattedChangeParsesToSameCall(t *testing.T) {
 	for _, name := range names {
 		targets = append(targets, ops.Target{Database: name})
 	}
-	c := NewSmallSet(targets...)
+	c := commands.NewSmallSet(targets...)
 	rapid.Check(t, func(t *rapid.T) {
 		args := ops.Args{"database": rapid.SampledFrom(names).Draw(t, "database")}
 		if rapid.Bool().Draw(t, "counted") {

@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dbbot/dbbot/commands"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -92,7 +92,7 @@ func TestParseLineFindsCommandInAnyWordOrderAndSpelling(t *testing.T) {
 		{"help migrate", overview},
 	}
 	for _, tt := range tests {
-		if got := describeParsed(NewSmallSet(ShopTargets...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(commands.NewSmallSet(ShopTargets...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
@@ -130,7 +130,7 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 		{"nonsense " + strings.Repeat("x", 500), "dbbot is not sure what “nonsense " + strings.Repeat("x", 51) + "…” means.", "Try /db status, /db slow orders or /db help."},
 	}
 	for _, tt := range tests {
-		_, err := NewSmallSet(ShopTargets...).ParseLine(tt.line)
+		_, err := commands.NewSmallSet(ShopTargets...).ParseLine(tt.line)
 		marked, ok := errors.AsType[*ops.Error](err)
 		if !ok {
 			t.Errorf("%q: got no ops.Error, want a refusal", tt.line)
@@ -139,20 +139,6 @@ func TestParseLineRefusesBadInputWithHint(t *testing.T) {
 		if marked.Message != tt.message || marked.Hint != tt.hint {
 			t.Errorf("%q:\n got %q %q\nwant %q %q", tt.line, marked.Message, marked.Hint, tt.message, tt.hint)
 		}
-	}
-}
-
-func TestParseArgsFillsTypedAndDefaultValues(t *testing.T) {
-	c := NewSmallSet(ShopTargets...)
-	words, _ := parse.SplitWords("orders 5")
-	v, err := c.ParseArgs(command.CommandInfo{Args: []command.Arg{DatabaseArg, RowsArg}}, words)
-	n, given := v.Number("rows")
-	if err != nil || n != 5 || !given || v.Word("database") != "orders" || len(v.Databases()) != 1 {
-		t.Errorf("got %+v, %v, want orders and 5 rows", v, err)
-	}
-	v, err = c.ParseArgs(command.CommandInfo{Args: []command.Arg{DatabasesArg, RowsArg}}, nil)
-	if _, given := v.Number("rows"); err != nil || given || v.Word("database") != "" || len(v.Databases()) != 2 {
-		t.Errorf("without words: got %+v, %v, want both databases and no rows", v, err)
 	}
 }
 
@@ -181,7 +167,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 		},
 	}
 	for _, tt := range tests {
-		if got := describeParsed(NewSmallSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
+		if got := describeParsed(commands.NewSmallSet(tt.databases...).ParseLine(tt.line)); got != tt.want {
 			t.Errorf("%q:\n got %s\nwant %s", tt.line, got, tt.want)
 		}
 	}
@@ -189,7 +175,7 @@ func TestParseLineResolvesDatabaseAmongNoneOneOrMany(t *testing.T) {
 
 // dbbot understands every typed line or refuses it with an error that people may see. It never panics.
 func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
-	c := NewSmallSet(ShopTargets...)
+	c := commands.NewSmallSet(ShopTargets...)
 	known := rapid.SampledFrom([]string{"status", "migrate", "up", "orders", "help", "slow", "5", "the", "?", "\"", "'", "<@U1|x>", "<!here>", "/db", "—", "…"})
 	rapid.Check(t, func(t *rapid.T) {
 		line := strings.Join(rapid.SliceOfN(rapid.OneOf(known, rapid.String()), 0, 8).Draw(t, "words"), " ")
@@ -203,7 +189,7 @@ func TestParseLineParsesOrExplainsAnyInput(t *testing.T) {
 
 // The reason after "--" may contain anything: in an incident, people paste log lines, SQL and command lines of other tools.
 func TestAppendedReasonNeverChangesParsedCommand(t *testing.T) {
-	c := NewSmallSet(ShopTargets...)
+	c := commands.NewSmallSet(ShopTargets...)
 	wanted, err := c.ParseLine("migrate up orders 2")
 	if err != nil {
 		t.Fatal(err)

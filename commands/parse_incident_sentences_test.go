@@ -1,4 +1,4 @@
-package parse_test
+package commands_test
 
 import (
 	"testing"

@@ -1,10 +1,11 @@
-package parse_test
+package commands_test
 
 import (
 	"strings"
 	"testing"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 )
 

@@ -1,0 +1,75 @@
+package databases
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/diagnose"
+	"github.com/dbbot/dbbot/ops/postgres/explain"
+	"github.com/dbbot/dbbot/ops/postgres/load"
+)
+
+// Readers read the team's databases. They are functions, so that a test sets only those that it needs.
+type Readers struct {
+	Querier      postgres.JSONQuerier
+	PingDatabase func(ctx context.Context, database string) (postgres.PingResult, error)
+
+	ReadStatus           ReadFunc[postgres.Status]
+	ReadStatusForAlarms  ReadFunc[postgres.Status] // never from the cache
+	ReadReadiness        ReadFunc[postgres.ReadinessReport]
+	ReadActivity         ReadFunc[postgres.ActivityReport]
+	ReadActivityWithLoad ReadFunc[postgres.ActivityReport]
+	ReadConnections      ReadFunc[postgres.ConnectionReport]
+	ReadLocks            ReadFunc[postgres.Status]
+	ReadReplication      ReadFunc[postgres.ReplicationReport]
+	ReadSettings         ReadFunc[postgres.SettingsReport]
+	ReadVacuumState      ReadFunc[postgres.VacuumReport]
+
+	ReadSizes         ReadFunc[postgres.SizeReport]
+	ReadDatabaseSizes func(ctx context.Context, databases []string) []postgres.DatabaseSizeReport
+	ReadIndexes       ReadFunc[postgres.IndexReport]
+	ReadTableList     ReadFunc[postgres.TableListReport]
+	ReadTable         func(ctx context.Context, database, table string) postgres.TableReport
+
+	ReadSlowStatements ReadSlowFunc
+	Explain            ExplainFunc
+
+	CheckSetup      func(ctx context.Context, database string, duties []postgres.Duty) postgres.SetupReport
+	Diagnose        ReadFunc[diagnose.Diagnosis]
+	DiagnoseAddress DiagnoseAddressFunc
+}
+
+// NewReaders returns the readers of real servers.
+func NewReaders(reader *postgres.Reader, meter *load.Meter, log *slog.Logger) Readers {
+	diagnoser := diagnose.New(reader, log)
+
+	return Readers{
+		Querier:      reader,
+		PingDatabase: reader.MeasureDistance,
+
+		ReadStatus:           meter.ReadStatus,
+		ReadStatusForAlarms:  meter.ReadStatusForAlarms,
+		ReadReadiness:        reader.Readiness,
+		ReadActivity:         reader.Activity,
+		ReadActivityWithLoad: meter.ReadActivity,
+		ReadConnections:      reader.Connections,
+		ReadLocks:            reader.Locks,
+		ReadReplication:      reader.Replication,
+		ReadSettings:         reader.Settings,
+		ReadVacuumState:      reader.VacuumState,
+
+		ReadSizes:         reader.Sizes,
+		ReadDatabaseSizes: reader.DatabaseSizes,
+		ReadIndexes:       reader.FindIndexProblems,
+		ReadTableList:     reader.TableList,
+		ReadTable:         reader.Table,
+
+		ReadSlowStatements: reader.SlowStatements,
+		Explain:            explain.New(reader).Explain,
+
+		CheckSetup:      reader.CheckSetup,
+		Diagnose:        diagnoser.Diagnose,
+		DiagnoseAddress: diagnoser.DiagnoseAddressNetwork,
+	}
+}

@@ -1,0 +1,13 @@
+package incidents
+
+import "github.com/dbbot/dbbot/commands/command"
+
+// Commands returns the commands of this subject. Add a new one here.
+func Commands(t Tools) []command.Command {
+	return []command.Command{
+		HealthCommand(t),
+		LogsCommand(t),
+		TimelineCommand(t),
+		AlarmStatusCommand(t),
+	}
+}

@@ -1,0 +1,12 @@
+package overview
+
+import "github.com/dbbot/dbbot/commands/command"
+
+// Commands returns the commands of this subject. Add a new one here.
+func Commands(t Tools) []command.Command {
+	return []command.Command{
+		CheckCommand(t),
+		ErrorCauseCommand(t),
+		StatusCommand(t),
+	}
+}

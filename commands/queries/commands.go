@@ -1,0 +1,11 @@
+package queries
+
+import "github.com/dbbot/dbbot/commands/command"
+
+// Commands returns the commands of this subject. Add a new one here.
+func Commands(t Tools) []command.Command {
+	return []command.Command{
+		QueryCommand(t),
+		GrantColumnsCommand(t),
+	}
+}

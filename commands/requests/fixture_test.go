@@ -1,0 +1,7 @@
+package requests_test
+
+import (
+	"github.com/dbbot/dbbot/commands/requests"
+)
+
+type Tools = requests.Tools
