@@ -60,18 +60,16 @@ func (c CommandSet) endsWithProblem(words []Word) bool {
 	return len(matches) > 0 && slices.Contains(currentStateQuestions, matches[0].Path)
 }
 
-// removeStatementName removes "alter table" from "alter table hangs", which is not about the command tables.
-func (c CommandSet) removeStatementName(words []Word) []Word {
+// beginsWithStatementName reports whether the first two words only name the statement that has a problem: "alter table
+// hangs" is not about the command tables.
+func (c CommandSet) beginsWithStatementName(words []Word) bool {
 	if len(words) < 3 || !c.isCommandWord(words[1]) {
-		return words
+		return false
 	}
 
 	name := words[0].Text + " " + words[1].Text
 	isUnfinishedSQL := sqltree.AcceptedPrefix(name) == name && IsInvalidSQL(name)
-	if isUnfinishedSQL && c.endsWithProblem(words) {
-		return words[2:]
-	}
-	return words
+	return isUnfinishedSQL && c.endsWithProblem(words)
 }
 
 // slowStatementPattern matches a complaint about a statement: "this query is slow: SELECT …" or "why is SELECT … so slow?"

@@ -54,8 +54,8 @@ var (
 
 // reportsTrouble reports whether a line says that something does not work, in a person's words or in those of an error that
 // dbbot does not know. A command, its other names ("slow queries") and a question ("is the site down?") report nothing.
-func (c CommandSet) reportsTrouble(words []Word) bool {
-	texts, matches := plainTexts(words), c.findMatches(words)
+func (c CommandSet) reportsTrouble(words []Word, matches []phraseMatch) bool {
+	texts := plainTexts(words)
 	isCommand := slices.ContainsFunc(matches, func(m phraseMatch) bool {
 		return c.isTypedCommand(m) && (m.isPath || m.Path != command.StatusInfo.Path && !strings.Contains(m.text, "time"))
 	})
@@ -87,9 +87,9 @@ func plainTexts(words []Word) []string {
 	})
 }
 
-func hasFailureWord(texts []string) bool {
-	return containsAny(texts, slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"}))
-}
+var allFailureWords = slices.Concat(failureWords, troubleWords, impossibleWords, []string{"isnt", "why"})
+
+func hasFailureWord(texts []string) bool { return containsAny(texts, allFailureWords) }
 
 func containsAny(texts, list []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return slices.Contains(list, text) })

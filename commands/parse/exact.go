@@ -66,7 +66,8 @@ func (c CommandSet) bindExactLine(line, database string) (command.BoundCall, err
 	}
 	words, err := c.parseWords(head)
 	words = append(words, quotedWords(database)...)
-	if bound, isError, err := c.bindPastedError(strings.TrimSpace(line+" "+database), words); isError {
+	matches := c.findMatches(words)
+	if bound, isError, err := c.bindPastedError(strings.TrimSpace(line+" "+database), matches); isError {
 		return bound, err
 	}
 	if err != nil {
@@ -74,7 +75,7 @@ func (c CommandSet) bindExactLine(line, database string) (command.BoundCall, err
 	}
 
 	var refusal error
-	for _, m := range c.findMatches(words) {
+	for _, m := range matches {
 		isAlias := !m.IsChange && m.typoCount == 0 && (slices.Contains(m.Aliases, m.text) || m.text == m.Spelling)
 		if m.startIndex > 0 || !m.isExact && !isAlias {
 			continue

@@ -12,13 +12,13 @@ import (
 )
 
 // isSentence reports whether the words are more than the path or an alias of a command with its arguments.
-func (c CommandSet) isSentence(words []Word) bool {
+func (c CommandSet) isSentence(words []Word, matches []phraseMatch) bool {
 	isCommand := func(m phraseMatch) bool {
 		_, left := c.assignWords(m.CommandInfo, m.RemainingWords)
 		hasOtherWords := slices.ContainsFunc(left, func(w Word) bool { return !c.isName(w) })
 		return (m.isPath || m.text == m.Spelling || slices.Contains(m.Aliases, m.text)) && !hasOtherWords
 	}
-	return len(words) > 1 && !slices.ContainsFunc(c.findMatches(words), isCommand)
+	return len(words) > 1 && !slices.ContainsFunc(matches, isCommand)
 }
 
 // markGuess tells a question how dbbot has chosen it. The call keeps the marks, so that they still count after Refresh.
@@ -45,14 +45,14 @@ type RefusedGuess struct {
 func (r RefusedGuess) Unwrap() error { return r.error }
 
 // markRefusedGuess leaves the refusal of a typed command as it is, and that of a sentence that asks for a change.
-func (c CommandSet) markRefusedGuess(words []Word, refusal error) error {
-	matches := preferQuestions(words, c.findMatches(words))
+func (c CommandSet) markRefusedGuess(words []Word, allMatches []phraseMatch, refusal error) error {
+	matches := preferQuestions(words, allMatches)
 	beginsWithGroup := len(matches) > 0 && strings.HasPrefix(matches[0].Path, strings.ToLower(words[0].Text)+" ") // migrate upp
-	isTyped := beginsWithGroup || len(matches) > 0 && c.beginsWithCommand(words, matches[0].Path)
+	isTyped := beginsWithGroup || len(matches) > 0 && c.beginsWithCommand(words, allMatches, matches[0].Path)
 	asksQuestion := len(matches) > 0 && !matches[0].IsChange && matches[0].explanation == "" && !isTyped
-	complains := hasFailureWord(plainTexts(words)) && c.reportsTrouble(words)
+	complains := hasFailureWord(plainTexts(words)) && c.reportsTrouble(words, allMatches)
 	switch {
-	case !c.isSentence(words):
+	case !c.isSentence(words, allMatches):
 	case complains:
 		return RefusedGuess{refusal, ops.Warning}
 	case asksQuestion && !errors.Is(refusal, ErrUnclearSentence):

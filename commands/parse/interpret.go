@@ -14,24 +14,38 @@ import (
 
 // interpretWords finds the command that the words mean. It reports a wrong argument only if the person typed the command.
 func (c CommandSet) interpretWords(words []Word) (command.BoundCall, error) {
-	words = c.expandAbbreviation(words)
+	return c.interpretMatches(words, c.findMatches(words))
+}
+
+// interpretMatches is interpretWords for a caller that has the matches of the words. All steps share them, so no step
+// may change them.
+func (c CommandSet) interpretMatches(words []Word, matches []phraseMatch) (command.BoundCall, error) {
+	if len(matches) == 0 {
+		if expanded, isExpanded := c.expandAbbreviation(words); isExpanded {
+			words, matches = expanded, c.findMatches(expanded)
+		}
+	}
+
 	c = c.adaptDefaultDatabase(words)
-	bound, err := c.chooseCommand(words)
-	if refusal, isWrongArg := errors.AsType[unexpectedWord](err); isWrongArg && !c.beginsWithCommand(words, refusal.path) {
+	bound, err := c.chooseCommand(words, matches)
+	refusal, isWrongArg := errors.AsType[unexpectedWord](err)
+	if isWrongArg && !c.beginsWithCommand(words, matches, refusal.path) {
 		err = c.unclearWordsError(words)
 	}
 	if err != nil {
-		return command.BoundCall{}, c.markRefusedGuess(words, err)
+		return command.BoundCall{}, c.markRefusedGuess(words, matches, err)
 	}
-	return markGuess(bound, ops.CommandCall{IsComplaint: c.reportsTrouble(words), IsGuessed: c.isSentence(words)}), nil
+
+	marks := ops.CommandCall{IsComplaint: c.reportsTrouble(words, matches), IsGuessed: c.isSentence(words, matches)}
+	return markGuess(bound, marks), nil
 }
 
 // beginsWithCommand reports whether the words are a command with arguments, and not a sentence. Only names and small talk
 // may stand before the path. A change may have any words after it, because they are often its reason.
-func (c CommandSet) beginsWithCommand(words []Word, path string) bool {
+func (c CommandSet) beginsWithCommand(words []Word, matches []phraseMatch, path string) bool {
 	isOtherWord := func(w Word) bool { return !isSmallTalk(w) && !c.isName(w) }
 
-	return slices.ContainsFunc(c.findMatches(words), func(m phraseMatch) bool {
+	return slices.ContainsFunc(matches, func(m phraseMatch) bool {
 		if m.Path != path || !m.isPath || m.typoCount > 0 || slices.ContainsFunc(words[:m.startIndex], isOtherWord) {
 			return false
 		}
@@ -41,12 +55,11 @@ func (c CommandSet) beginsWithCommand(words []Word, path string) bool {
 
 // chooseCommand first looks for commands that the words name exactly. If none of them accepts the other words as arguments, it
 // chooses the most likely meaning.
-func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
-	matches := c.findMatches(words)
-	if bound, isProblem, err := c.interpretProblem(words, matches); isProblem {
+func (c CommandSet) chooseCommand(words []Word, allMatches []phraseMatch) (command.BoundCall, error) {
+	if bound, isProblem, err := c.interpretProblem(words, allMatches); isProblem {
 		return bound, err
 	}
-	matches = slices.DeleteFunc(matches, func(m phraseMatch) bool {
+	matches := slices.DeleteFunc(slices.Clone(allMatches), func(m phraseMatch) bool {
 		if m.Path == command.HelpInfo.Path {
 			return isCallForHelp(m.RemainingWords) || m.isPath && describesProblem(m.RemainingWords)
 		}
@@ -84,7 +97,7 @@ func (c CommandSet) chooseCommand(words []Word) (command.BoundCall, error) {
 	if wantsRefusedChange || refused.Path == best.Path && c.onlyLacksArgs(refused, refusal) {
 		return command.BoundCall{}, refusal
 	}
-	if c.isOnlyMatchingWord(words, matches) {
+	if c.isOnlyMatchingWord(words, matches, allMatches) {
 		return command.BoundCall{}, c.unclearWordsError(words)
 	}
 	if best.explanation != "" {

@@ -42,7 +42,7 @@ func (c CommandSet) parseSentence(line string) (command.BoundCall, error) {
 		words, err := c.parseWords(head)
 		matches := c.findMatches(words)
 		if err == nil && len(matches) > 0 && matches[0].IsChange {
-			bound, err := c.interpretWords(words)
+			bound, err := c.interpretMatches(words, matches)
 			if err != nil || bound.Change == nil {
 				return bound, err
 			}
@@ -50,13 +50,19 @@ func (c CommandSet) parseSentence(line string) (command.BoundCall, error) {
 		}
 	}
 	words, err := c.parseWords(line)
-	if bound, isError, err := c.bindPastedError(line, words); isError {
+	matches := c.findMatches(words)
+	if bound, isError, err := c.bindPastedError(line, matches); isError {
 		return bound, err
 	}
 	if err != nil {
 		return command.BoundCall{}, err
 	}
-	bound, err := c.interpretWords(c.removeStatementName(words))
+
+	if c.beginsWithStatementName(words) {
+		words = words[2:]
+		matches = c.findMatches(words)
+	}
+	bound, err := c.interpretMatches(words, matches)
 	if hasReason && bound.Change != nil {
 		return command.BoundCall{}, &ops.Error{
 			Message: "After two dashes, dbbot expects a reason, not a command.",
@@ -138,7 +144,9 @@ func NewCommandSet(databases []ops.Target, apps []command.App, commands []comman
 	c := CommandSet{commands: slices.Clone(commands), databases: databases, databasesByName: newDatabaseIndex(databases), apps: apps}
 	slices.SortFunc(c.commands, func(a, b command.Command) int { return strings.Compare(a.Path, b.Path) })
 	names := map[string]bool{}
-	for _, command := range c.commands {
+	c.indexesByPath = map[string]int{}
+	for i, command := range c.commands {
+		c.indexesByPath[command.Path] = i
 		if fault := command.DeclarationFault(); fault != "" {
 			panic(fmt.Sprintf("command %q: %s", command.Path, fault))
 		}

@@ -12,12 +12,17 @@ import (
 
 // bindPastedError recognizes an error of PostgreSQL or its drivers. Its cause is explained, because an answer about the current
 // state could be OK although the error has happened. A question before the error does not change that: "explain ERROR: deadlock detected".
-func (c CommandSet) bindPastedError(line string, words []Word) (bound command.BoundCall, isError bool, err error) {
-	pasted, isError := errorcause.Find(line)
-	matches := c.findMatches(words)
+func (c CommandSet) bindPastedError(
+	line string, matches []phraseMatch,
+) (bound command.BoundCall, isError bool, err error) {
 	leading := findLeadingCommand(matches)
+	if c.indexOf(command.CauseInfo.Path) < 0 || c.takesErrorAsArgument(leading) {
+		return command.BoundCall{}, false, nil
+	}
+
+	pasted, isError := errorcause.Find(line) // slow: it tries the pattern of every known error
 	asksForCause := leading.Path == command.CauseInfo.Path && c.countFreeWords(leading) > 1
-	if !isError && !asksForCause || c.indexOf(command.CauseInfo.Path) < 0 || c.takesErrorAsArgument(leading) {
+	if !isError && !asksForCause {
 		return command.BoundCall{}, false, nil
 	}
 	if pasted.Kind == nil && !asksForCause && len(matches) > 0 && isBetterExplainedBy(matches[0].Path, line) {

@@ -13,6 +13,7 @@ import (
 // buildPhraseTable collects the paths and aliases of all commands, and what else people say for them.
 func (c *CommandSet) buildPhraseTable() {
 	c.phraseStems, c.phraseWords = map[string]bool{}, map[string]bool{}
+	c.phrasesByFirstStem = map[string][]int{}
 	for i, command := range c.commands {
 		c.addPhrase(phrase{text: command.Path, isPath: true, commandIndex: i})
 		for _, alias := range command.Aliases {
@@ -36,6 +37,7 @@ func (c *CommandSet) addPhrase(p phrase) {
 		c.phraseStems[stem] = c.phraseStems[stem] || hasMeaning
 	}
 	if p.commandIndex >= 0 {
+		c.phrasesByFirstStem[p.stems[0]] = append(c.phrasesByFirstStem[p.stems[0]], len(c.phraseTable))
 		c.phraseTable = append(c.phraseTable, p)
 	}
 }
@@ -67,10 +69,8 @@ type phraseMatch struct {
 func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	stems, isTypo := c.correctedStems(words)
 	mayBeQuery := mayHaveStatement(words) || len(words) == 2 && c.isName(words[1])
-	for _, p := range c.phraseTable {
-		if !p.hasOnlyStems(stems) {
-			continue
-		}
+	for _, index := range c.findPhrases(stems) {
+		p := c.phraseTable[index]
 		if c.commands[p.commandIndex].Path == command.QueryInfo.Path && !mayBeQuery {
 			continue // "which query is slow?"
 		}
@@ -90,6 +90,20 @@ func (c CommandSet) findMatches(words []Word) (matches []phraseMatch) {
 	return matches
 }
 
+// findPhrases returns the indexes of the phrases that have only these stems, in the order of the phrase table.
+func (c CommandSet) findPhrases(stems []string) (indexes []int) {
+	for _, stem := range slices.Compact(slices.Sorted(slices.Values(stems))) {
+		for _, index := range c.phrasesByFirstStem[stem] {
+			if c.phraseTable[index].hasOnlyStems(stems) {
+				indexes = append(indexes, index)
+			}
+		}
+	}
+
+	slices.Sort(indexes)
+	return indexes
+}
+
 // mayHaveStatement reports whether the words can be a command with a statement, such as the id of one in quotes, or the command
 // alone.
 func mayHaveStatement(words []Word) bool {
@@ -106,6 +120,11 @@ func (p phrase) hasOnlyStems(stems []string) bool {
 	return !slices.ContainsFunc(p.stems, func(stem string) bool { return stem != "" && !slices.Contains(stems, stem) })
 }
 
+// commonWords add little to the score of a phrase that is no path.
+var commonWords = slices.Concat(
+	command.SmallTalkWords, command.ChatterWords, command.ComplaintSubjects, command.WordsBeforeTime,
+)
+
 func (p phrase) matchWords(words []Word, stems []string, isTypo []bool) (r phraseMatch, ok bool) {
 	remaining := slices.Clone(p.stems)
 	r = phraseMatch{phrase: p, isExact: true, startIndex: len(words)}
@@ -120,7 +139,6 @@ func (p phrase) matchWords(words []Word, stems []string, isTypo []bool) (r phras
 		r.startIndex = min(r.startIndex, i)
 		r.isExact = r.isExact && isSameWord(w.Text, names[index])
 		r.score++
-		commonWords := slices.Concat(command.SmallTalkWords, command.ChatterWords, command.ComplaintSubjects, command.WordsBeforeTime)
 		if p.isPath || !slices.Contains(commonWords, names[index]) {
 			r.score += len(stems[i])
 		}

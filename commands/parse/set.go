@@ -11,6 +11,7 @@ import (
 // CommandSet holds all commands, sorted by path, and what is needed to parse them.
 type CommandSet struct {
 	commands        []command.Command
+	indexesByPath   map[string]int // in commands
 	databases       []ops.Target
 	databasesByName databaseIndex
 	apps            []command.App
@@ -19,11 +20,16 @@ type CommandSet struct {
 	phraseTable []phrase        // the phrases that lead to each command
 	phraseStems map[string]bool // the stems of all words in phraseTable; true if a stem has a meaning of its own
 	phraseWords map[string]bool // the same words as they are written; true if a word is part of a path
+
+	phrasesByFirstStem map[string][]int // indexes in phraseTable
 }
 
 // indexOf returns the index of a command, or -1.
 func (c CommandSet) indexOf(path string) int {
-	return slices.IndexFunc(c.commands, func(command command.Command) bool { return command.Path == path })
+	if i, isKnown := c.indexesByPath[path]; isKnown {
+		return i
+	}
+	return -1
 }
 
 func (c CommandSet) Commands() []command.CommandInfo {

@@ -6,17 +6,18 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 )
 
-// expandAbbreviation replaces the first word by the path that it stands for, if only databases follow.
-func (c CommandSet) expandAbbreviation(words []Word) []Word {
+// expandAbbreviation replaces the first word by the path that it stands for, if only databases follow. It is for words
+// that match no phrase.
+func (c CommandSet) expandAbbreviation(words []Word) (_ []Word, isExpanded bool) {
 	if len(words) == 0 || len(words) > 1 && !c.namesOnlyDatabases(words[1:]) {
-		return words
+		return nil, false
 	}
 
 	path := c.findShortenedPath(words[0])
-	if path == "" || c.namesOnlyDatabases(words) || len(c.findMatches(words)) > 0 {
-		return words
+	if path == "" || c.namesOnlyDatabases(words) {
+		return nil, false
 	}
-	return append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...)
+	return append(splitQuotedTexts([]Word{{Text: path, Quoted: true}}), words[1:]...), true
 }
 
 // findShortenedPath returns the path of the question that a word begins ("con") or misspells ("wach"). The word may also join the words of a path

@@ -80,7 +80,7 @@ func (c CommandSet) readStatement(verb, text string) typedSQL {
 	}
 	splitter := statementSplitter{CommandSet: c, verb: verb}
 	before, word, after := cutFirstSQLWord(text)
-	if word != "" && sqltree.AcceptedPrefix(word) == word {
+	if canBeginStatement(word) {
 		return splitter.split(text)
 	}
 	if len(strings.Fields(text)) < minCorrectedWords {
@@ -99,6 +99,11 @@ func (c CommandSet) readStatement(verb, text string) typedSQL {
 		}
 	}
 	return typedSQL{}
+}
+
+// canBeginStatement asks PostgreSQL's parser only about keywords, because no statement begins with a name.
+func canBeginStatement(word string) bool {
+	return slices.Contains(sqltree.Keywords(), strings.ToLower(word)) && sqltree.AcceptedPrefix(word) == word
 }
 
 var lettersPattern = lazyregexp.New(`^\w*`)

@@ -10,9 +10,13 @@ import (
 
 // isOnlyMatchingWord reports whether a single word leads to the best match, while the other words of the sentence are
 // about something else: "stop pinging me". A typed command and the command line of another tool are no such sentences.
-func (c CommandSet) isOnlyMatchingWord(words []Word, matches []phraseMatch) bool {
+// matches are those of allMatches that chooseCommand still considers.
+func (c CommandSet) isOnlyMatchingWord(words []Word, matches, allMatches []phraseMatch) bool {
 	best := matches[0]
-	if len(best.stems) > 1 || c.beginsWithCommand(words, best.Path) || slices.ContainsFunc(words, isTechnicalWord) {
+	if len(best.stems) > 1 || slices.ContainsFunc(words, isTechnicalWord) {
+		return false
+	}
+	if c.beginsWithCommand(words, allMatches, best.Path) {
 		return false
 	}
 
@@ -28,12 +32,14 @@ func (c CommandSet) isOnlyMatchingWord(words []Word, matches []phraseMatch) bool
 	case best.IsChange:
 		return !slices.ContainsFunc(others, func(w Word) bool { return c.isWordOfChapter(w, best.Chapter) })
 	}
-	return !c.mayDescribeIncident(words, others) && (len(others) > 1 || lacksEnding(words[best.startIndex], best.text))
+
+	isOutweighed := len(others) > 1 || lacksEnding(words[best.startIndex], best.text)
+	return isOutweighed && !c.mayDescribeIncident(words, others, allMatches)
 }
 
 // mayDescribeIncident reports whether a question is worth its answer although only one word matches. People describe an
 // incident with words of their own, and a wrong answer does no harm. others are the meaningful words beside the match.
-func (c CommandSet) mayDescribeIncident(words, others []Word) bool {
+func (c CommandSet) mayDescribeIncident(words, others []Word, matches []phraseMatch) bool {
 	namesSubjectOrState := func(w Word) bool {
 		text := strings.ToLower(w.Text)
 		isParticiple := strings.HasSuffix(text, "ing") || strings.HasSuffix(text, "ed") // "alerts firing everywhere"
@@ -41,7 +47,7 @@ func (c CommandSet) mayDescribeIncident(words, others []Word) bool {
 	}
 
 	knowsHalfOfOthers := 2*len(ops.Filter(others, c.isKnownWord)) >= len(others)
-	return knowsHalfOfOthers || slices.ContainsFunc(words, namesSubjectOrState) || c.reportsTrouble(words)
+	return knowsHalfOfOthers || slices.ContainsFunc(words, namesSubjectOrState) || c.reportsTrouble(words, matches)
 }
 
 // lacksEnding reports whether a word is only the stem of a phrase, as "connect" is of "connected". A plural is no
