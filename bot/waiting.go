@@ -36,7 +36,9 @@ func (i *interaction) showProgress(partial *command.PartialAnswer, waitingText a
 
 	ctx, cancel := context.WithCancel(i.ctx)
 	var sender sync.WaitGroup
-	sender.Go(func() {
+	sender.Add(1)
+	timer := time.AfterFunc(max(time.Until(i.receivedAt.Add(waitingDelay)), minWaitingDelay), func() {
+		defer sender.Done()
 		_ = CatchPanic(i.log, func() error { // the answer does not depend on these messages
 			i.sendWaitingMessages(ctx, partial, waitingText)
 			return nil
@@ -44,13 +46,15 @@ func (i *interaction) showProgress(partial *command.PartialAnswer, waitingText a
 	})
 	return func() {
 		cancel()
-		sender.Wait()
+		if !timer.Stop() {
+			sender.Wait()
+		}
 	}
 }
 
 // sendWaitingMessages sends at most two, because Slack cannot replace every message.
 func (i *interaction) sendWaitingMessages(ctx context.Context, partial *command.PartialAnswer, waitingText answer.Text) {
-	if !ops.Sleep(ctx, max(time.Until(i.receivedAt.Add(waitingDelay)), minWaitingDelay)) {
+	if ctx.Err() != nil {
 		return
 	}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
@@ -12,6 +13,7 @@ import (
 )
 
 func helpCommand(t Tools, listInfos func() []command.CommandInfo) command.Command {
+	listInfos = sync.OnceValue(listInfos) // all answers share the list, and none changes it
 	return command.QuestionCommand(command.Question[string]{
 		CommandInfo: command.HelpInfo,
 		Parse:       func(v command.Values) (string, []ops.Target, error) { return v.Word("command"), nil, nil },

@@ -76,14 +76,13 @@ func (v View) NotificationLines() (headline string, sentence Text) {
 
 	headline = cmp.Or(v.NotificationTitle, headline)
 
-	candidates := []Text{v.Notification, v.Lead}
-	for _, part := range v.Parts {
-		if s := part.Section; s != nil {
-			candidates = append(candidates, JoinTexts(": ", Textf("%s", s.Title), s.Summary))
-		}
+	if texts := NonEmptyTexts(v.Notification, v.Lead); len(texts) > 0 {
+		return headline, texts[0]
 	}
-	if candidates = NonEmptyTexts(candidates...); len(candidates) > 0 {
-		sentence = candidates[0]
+	for _, part := range v.Parts {
+		if s := part.Section; s != nil && len(sentence) == 0 {
+			sentence = JoinTexts(": ", Textf("%s", s.Title), s.Summary)
+		}
 	}
 	return headline, sentence
 }
