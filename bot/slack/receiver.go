@@ -27,6 +27,7 @@ type receiver struct {
 	handler    Handler
 	self       ownIdentity
 	workers    *workerPool
+	waiters    *workerPool     // for actions that wait for a slot of workers, before their ack
 	acceptors  *workerPool     // for Handler.AcceptBeforeAck
 	notifiers  *workerPool     // for short messages while the other pools are full
 	handlerCtx context.Context // parent context of all handlers
@@ -35,6 +36,7 @@ type receiver struct {
 }
 
 const (
+	waiterCount   = 64               // a larger burst is refused at once
 	acceptorCount = 32               // each runs one short transaction; more would only wait for the state database
 	acceptorQueue = 64               // an action that waits longer than acceptTimeout is refused
 	notifierCount = 2                // enough to tell people that dbbot is busy
@@ -56,6 +58,7 @@ func newReceiver(ctx context.Context, c *Client, h Handler, self ownIdentity) *r
 	return &receiver{
 		client: c, handler: h, self: self, handlerCtx: ctx,
 		workers:   newWorkerPool(c.config.Workers, c.config.QueueLength, reportTo(c.metrics.queueDepth), reportPanic),
+		waiters:   newWorkerPool(waiterCount, 0, func(int) {}, reportPanic),
 		acceptors: newWorkerPool(acceptorCount, acceptorQueue, reportTo(c.metrics.acceptQueueDepth), reportPanic),
 		notifiers: newWorkerPool(notifierCount, notifierQueue, func(int) {}, reportPanic),
 	}
@@ -103,14 +106,23 @@ func (r *receiver) handleEnvelope(s *socket, e envelope, receivedAt time.Time) {
 		}
 		return
 	}
-	if action.Submission != nil || r.handler.MustAcceptBeforeAck(action) {
-		r.queueForAcceptAndAck(pendingAcceptance{receiver: r, socket: s, envelope: e, action: action, receivedAt: receivedAt})
+
+	refuse := func() { r.refuseAction(s, e, action, receivedAt) }
+	if action.Submission == nil && !r.handler.MustAcceptBeforeAck(action) {
+		r.reserveWorker(func() { r.ackAndSubmit(s, e, action, receivedAt) }, refuse)
 		return
 	}
-	if !r.workers.tryReserveSlot() {
-		r.refuseAction(s, e, action, receivedAt)
+
+	pending := pendingAcceptance{receiver: r, socket: s, envelope: e, action: action, receivedAt: receivedAt}
+	if action.Invocation != nil {
+		r.reserveWorker(func() { r.queueForAcceptAndAck(pending) }, refuse)
 		return
 	}
+	r.queueForAcceptAndAck(pending)
+}
+
+// ackAndSubmit acks an action for which the caller has reserved a worker, and passes it to that worker.
+func (r *receiver) ackAndSubmit(s *socket, e envelope, action bot.UserAction, receivedAt time.Time) {
 	// Submit even if sendAck panics: otherwise the reserved slot would stay taken forever.
 	defer r.workers.submit(func() {
 		r.runHandler(action, func(ctx context.Context) { dispatchAction(ctx, r.handler, action) })
@@ -205,15 +217,16 @@ func (c *Client) recordPanic(where string, panicValue any) (reference string) {
 // drain waits until the current work is done, and returns how many jobs were left when ctx ended. It waits for the acceptors first, because
 // they still add jobs to the workers.
 func (r *receiver) drain(ctx context.Context) (left int) {
+	r.waiters.refuseNewJobs()
 	r.acceptors.refuseNewJobs()
 	r.workers.refuseNewJobs()
-	left = r.acceptors.drain(ctx) + r.workers.drain(ctx)
+	left = r.waiters.drain(ctx) + r.acceptors.drain(ctx) + r.workers.drain(ctx)
 	r.notifiers.refuseNewJobs()
 	return left + r.notifiers.drain(ctx)
 }
 
 func (r *receiver) waitForWorkers(ctx context.Context) {
-	for _, p := range []*workerPool{r.acceptors, r.workers, r.notifiers} {
+	for _, p := range []*workerPool{r.waiters, r.acceptors, r.workers, r.notifiers} {
 		p.wait(ctx)
 	}
 }
@@ -237,15 +250,11 @@ const (
 	acceptFailedText   = "dbbot had an internal error. It is not known whether this was accepted. Check the request before you try again."
 )
 
-// queueForAcceptAndAck passes an action to the acceptors. A typed Change also reserves a worker, because its plan reads from the database after
-// the ack, like a question. After a click or a form, only a call or two to Slack are left. queueForAcceptAndAck makes them at once, because Slack
-// opens a form only within three seconds after the click.
+// queueForAcceptAndAck passes an action to the acceptors. For a typed Change, the caller has reserved a worker, because
+// its plan reads from the database after the ack, like a question. After a click or a form, only a call or two to Slack
+// are left. queueForAcceptAndAck makes them at once, because Slack opens a form only within three seconds of the click.
 func (r *receiver) queueForAcceptAndAck(p pendingAcceptance) {
 	isTyped := p.action.Invocation != nil
-	if isTyped && !r.workers.tryReserveSlot() {
-		r.refuseAction(p.socket, p.envelope, p.action, p.receivedAt)
-		return
-	}
 	if !r.acceptors.tryReserveSlot() {
 		if isTyped {
 			r.workers.releaseSlot()

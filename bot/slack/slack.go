@@ -148,6 +148,7 @@ type limits struct {
 	maxReconnectDelay  time.Duration // longest delay after any other failure
 	closeTimeout       time.Duration // dbbot closes a socket itself if Slack announced to close it and does not
 	ackTimeout         time.Duration // for writing one ack
+	slotTimeout        time.Duration // for a free slot of the workers, from the time when they last accepted an action
 	acceptTimeout      time.Duration // from the arrival of an action until Handler.AcceptBeforeAck must return
 	latestAckTimeout   time.Duration // from the arrival until the ack is sent even if Handler.AcceptBeforeAck has not returned
 	drainTimeout       time.Duration // for finishing work while the program stops
@@ -166,6 +167,7 @@ var defaultLimits = limits{
 	maxReconnectDelay: 10 * time.Second,                // dbbot must be ready within thirty seconds after Slack is back
 	closeTimeout:      30 * time.Second,                // three times as long as Slack needs
 	ackTimeout:        2500 * time.Millisecond,         // Slack gives up after three seconds
+	slotTimeout:       500 * time.Millisecond,          // leaves most of acceptTimeout
 	acceptTimeout:     2300 * time.Millisecond,         // the rest of these three seconds is for the ack and the network
 	latestAckTimeout:  2600 * time.Millisecond,         // for a handler that ignores its context
 	drainTimeout:      10 * time.Second,                // an orchestrator kills after thirty seconds

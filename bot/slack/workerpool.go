@@ -3,6 +3,7 @@ package slack
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // workerPool runs a limited number of jobs at the same time, with a queue of limited length. The caller reserves a slot before the ack and
@@ -10,33 +11,71 @@ import (
 type workerPool struct {
 	slots        chan struct{}        // holds one element for each job that waits or runs
 	runningSlots chan struct{}        // holds one element for each job that runs
+	closed       chan struct{}        // closed when no slot may be reserved any more
 	drained      chan struct{}        // closed when no waiting job may start any more
 	reportTaken  func(taken int)      // for the metric of the queue's length
 	reportPanic  func(panicValue any) // for the log
 
-	mu       sync.Mutex
-	isClosed bool
-	jobs     sync.WaitGroup
+	mu             sync.Mutex
+	lastReservedAt time.Time
+	jobs           sync.WaitGroup
 }
 
 func newWorkerPool(workers, queueLength int, reportTaken func(taken int), reportPanic func(panicValue any)) *workerPool {
 	return &workerPool{
-		slots: make(chan struct{}, workers+queueLength), runningSlots: make(chan struct{}, workers), drained: make(chan struct{}),
+		slots: make(chan struct{}, workers+queueLength), runningSlots: make(chan struct{}, workers),
+		closed: make(chan struct{}), drained: make(chan struct{}),
 		reportTaken: reportTaken, reportPanic: reportPanic,
 	}
 }
 
 // tryReserveSlot reserves a slot. It returns false if there is none or the pool is closed. After true, the caller must call submit or release.
 func (w *workerPool) tryReserveSlot() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.isClosed || len(w.slots) == cap(w.slots) {
+	if isChannelClosed(w.closed) {
 		return false
 	}
-	w.slots <- struct{}{}
+
+	select {
+	case w.slots <- struct{}{}:
+		return w.confirmSlot()
+	default:
+		return false
+	}
+}
+
+// reserveSlotBefore is tryReserveSlot, but waits for a slot until the deadline. Callers get slots in the order of their
+// arrival.
+func (w *workerPool) reserveSlotBefore(deadline time.Time) bool {
+	select {
+	case w.slots <- struct{}{}:
+		return w.confirmSlot()
+	case <-w.closed:
+		return false
+	case <-time.After(time.Until(deadline)):
+		return w.tryReserveSlot()
+	}
+}
+
+// confirmSlot counts a slot that the caller has just taken. If the pool is closed, it frees the slot and returns false.
+func (w *workerPool) confirmSlot() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if isChannelClosed(w.closed) {
+		<-w.slots
+		return false
+	}
+
+	w.lastReservedAt = time.Now()
 	w.jobs.Add(1)
 	w.reportTaken(len(w.slots))
 	return true
+}
+
+// lastReservation returns when the pool last accepted a job.
+func (w *workerPool) lastReservation() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lastReservedAt
 }
 
 // submit runs a job in a reserved slot, as soon as a worker is free. It does not block.
@@ -68,7 +107,9 @@ func (w *workerPool) releaseSlot() {
 func (w *workerPool) refuseNewJobs() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.isClosed = true
+	if !isChannelClosed(w.closed) {
+		close(w.closed)
+	}
 }
 
 // drain waits until all jobs have ended. If ctx ends first, it returns how many are left, and those that have not started never will.
