@@ -25,7 +25,8 @@ import (
 // BenchmarkSlashCommandsComparedWithBolt sends the same slash commands over the same local workspace to `dbbot serve` and to a minimal app that
 // uses @slack/bolt. dbbot does all its steps (identity, policy, help text, Block Kit); Bolt acks and answers with a fixed
 // text. The command is the help of one command, whose length does not depend on the number of commands. One operation is one
-// command: sent, acked and answered through its response URL.
+// command, from sending it to its ack. The answers go to the response URLs meanwhile. The metric "busy" counts the
+// commands that were refused.
 func BenchmarkSlashCommandsComparedWithBolt(b *testing.B) {
 	program := filepath.Join(b.TempDir(), "dbbot")
 	if out, err := exec.Command("go", "build", "-o", program, "..").CombinedOutput(); err != nil {
