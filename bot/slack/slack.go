@@ -167,7 +167,7 @@ var defaultLimits = limits{
 	maxReconnectDelay: 10 * time.Second,                // dbbot must be ready within thirty seconds after Slack is back
 	closeTimeout:      30 * time.Second,                // three times as long as Slack needs
 	ackTimeout:        2500 * time.Millisecond,         // Slack gives up after three seconds
-	slotTimeout:       500 * time.Millisecond,          // leaves most of acceptTimeout
+	slotTimeout:       time.Second,                     // leaves more than half of acceptTimeout
 	acceptTimeout:     2300 * time.Millisecond,         // the rest of these three seconds is for the ack and the network
 	latestAckTimeout:  2600 * time.Millisecond,         // for a handler that ignores its context
 	drainTimeout:      10 * time.Second,                // an orchestrator kills after thirty seconds
