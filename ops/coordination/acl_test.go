@@ -30,7 +30,7 @@ func TestRequiredRedisACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 	url := createACLUser(t, s, RequiredACL)
 	first, second := openCoordinator(t, url+"/1"), openCoordinator(t, url+"/1")
 	checkAllFeatures(t, first, second)
-	if info, err := first.client.Info(t.Context()).Result(); err != nil || !strings.Contains(info, "noeviction") { // `/db redis` uses INFO
+	if info, err := clientOf(first).Info(t.Context()).Result(); err != nil || !strings.Contains(info, "noeviction") { // `/db redis` uses INFO
 		t.Errorf("INFO = %s, %v; want it to include noeviction", info, err)
 	}
 	for _, forbidden := range [][]any{
@@ -45,7 +45,7 @@ func TestRequiredRedisACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 		{"EVAL", "return redis.call('GET', 'sessions:1')", 0},
 	} {
 		var reply redis.Error
-		err := first.client.Do(t.Context(), forbidden...).Err()
+		err := clientOf(first).Do(t.Context(), forbidden...).Err()
 		isDenied := errors.As(err, &reply) && (strings.Contains(err.Error(), "NOPERM") || strings.Contains(err.Error(), "can't access"))
 		if !isDenied {
 			t.Errorf("%v: %v, want a permission error", forbidden, err)
@@ -86,7 +86,7 @@ func failsAnywhere(t *testing.T, c *Coordinator) bool {
 	key := ops.NewReference()
 	checks := []func() error{
 		func() error { return c.Ping(ctx) },
-		func() error { return c.client.Info(ctx).Err() },
+		func() error { return clientOf(c).Info(ctx).Err() },
 	}
 	for _, use := range []func(){
 		func() { c.TryClaimKey(ctx, key) },

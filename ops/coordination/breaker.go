@@ -57,7 +57,7 @@ func (b *breaker) abandonTrial() {
 
 // callRedis calls use with the timeout, unless Redis has failed recently. It reports whether Redis answered.
 func (c *Coordinator) callRedis(ctx context.Context, use func(context.Context) error) bool {
-	if c.client == nil || !c.breaker.tryStartCall(time.Now()) {
+	if c.shared == nil || !c.breaker.tryStartCall(time.Now()) {
 		return false
 	}
 	bounded, cancel := context.WithTimeout(ctx, c.timeout)

@@ -8,7 +8,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	access "github.com/dbbot/dbbot/ops/redis"
 
-	"github.com/go-redis/redis_rate/v10"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -33,11 +31,21 @@ const (
 	maxCommandsPerMinute = 30
 )
 
+// sharedStore has the data of all instances. It hides the type of the Redis client, because Go compiles the client's
+// methods again in each package that can reach that type, also through a private field.
+type sharedStore interface {
+	claimKey(ctx context.Context, key string) (isFirstClaim bool, _ error)
+	takeCommandAllowance(ctx context.Context, key string) (wait time.Duration, _ error)
+	storeValue(ctx context.Context, key string, value []byte) error
+	loadValue(ctx context.Context, key string) (value []byte, found bool, _ error)
+	ping(ctx context.Context) error
+	close() error
+}
+
 // Coordinator is safe for concurrent use.
 type Coordinator struct {
-	client  redis.UniversalClient // nil if no Redis is configured
-	timeout time.Duration         // of one use of Redis
-	limiter *redis_rate.Limiter
+	shared  sharedStore   // nil if no Redis is configured
+	timeout time.Duration // of one use of Redis
 	breaker breaker
 	log     *slog.Logger
 
@@ -61,18 +69,16 @@ func Open(url ops.Secret, timeout time.Duration, log *slog.Logger) (*Coordinator
 func newCoordinator(options *redis.UniversalOptions, timeout time.Duration, log *slog.Logger) *Coordinator {
 	c := &Coordinator{timeout: timeout, log: log, local: newLocalState()}
 	if options != nil {
-		redis.SetLogger(access.ClientLogger{Logger: log})
-		c.client = redis.NewUniversalClient(access.LimitOptions(options, timeout, maxConnections))
-		c.limiter = redis_rate.NewLimiter(c.client)
+		c.shared = newRedisStore(options, timeout, log)
 	}
 	return c
 }
 
 func (c *Coordinator) Close() error {
-	if c.client == nil {
+	if c.shared == nil {
 		return nil
 	}
-	return c.client.Close()
+	return c.shared.close()
 }
 
 // TryClaimKey returns true for the first call with this key within deliveryTTL. While Redis is available, that applies to all instances
@@ -85,7 +91,7 @@ func (c *Coordinator) TryClaimKey(ctx context.Context, key string) (isFirstClaim
 		return false
 	}
 	c.callRedis(ctx, func(ctx context.Context) (err error) {
-		wasSet, err := c.client.SetNX(ctx, redisKey("first", key), 1, deliveryTTL).Result()
+		wasSet, err := c.shared.claimKey(ctx, redisKey("first", key))
 		if err == nil {
 			isFirst = wasSet
 		}
@@ -97,13 +103,8 @@ func (c *Coordinator) TryClaimKey(ctx context.Context, key string) (isFirstClaim
 // TakeCommandAllowance counts one command of a person. It returns 0 if the command is allowed, or how long the person has to wait.
 func (c *Coordinator) TakeCommandAllowance(ctx context.Context, id ops.PersonID) (wait time.Duration) {
 	person := id.Team + "/" + id.User
-	hasAnswered := c.callRedis(ctx, func(ctx context.Context) error {
-		// The limiter adds "rate:" in front of the key, and makes the key expire.
-		limit := redis_rate.Limit{Rate: maxCommandsPerMinute, Burst: maxCommandBurst, Period: time.Minute}
-		result, err := c.limiter.Allow(ctx, redisKey("allow", person), limit)
-		if err == nil && result.Allowed == 0 {
-			wait = result.RetryAfter
-		}
+	hasAnswered := c.callRedis(ctx, func(ctx context.Context) (err error) {
+		wait, err = c.shared.takeCommandAllowance(ctx, redisKey("allow", person))
 		return err
 	})
 	if hasAnswered {
@@ -125,18 +126,17 @@ func (c *Coordinator) StoreValue(ctx context.Context, token string, value []byte
 	c.local.storeValue(token, value, time.Now())
 	c.mu.Unlock()
 	c.callRedis(ctx, func(ctx context.Context) error {
-		return c.client.Set(ctx, redisKey("kept", token), encryptValue(token, value), valueTTL).Err()
+		return c.shared.storeValue(ctx, redisKey("kept", token), encryptValue(token, value))
 	})
 }
 
 // LoadValue returns the value that StoreValue stored. It prefers the value in Redis to this process's own.
 func (c *Coordinator) LoadValue(ctx context.Context, token string) (value []byte, found bool) {
 	c.callRedis(ctx, func(ctx context.Context) error {
-		sealed, err := c.client.Get(ctx, redisKey("kept", token)).Bytes()
-		if errors.Is(err, redis.Nil) {
-			return nil // the key does not exist, which is not a failure
+		sealed, isStored, err := c.shared.loadValue(ctx, redisKey("kept", token))
+		if isStored {
+			value, found = decryptValue(token, sealed)
 		}
-		value, found = decryptValue(token, sealed)
 		return err
 	})
 	if found {

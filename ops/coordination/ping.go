@@ -10,7 +10,7 @@ import (
 
 // Ping checks whether Redis answers, also if the breaker is open. The error is an *ops.Error.
 func (c *Coordinator) Ping(ctx context.Context) error {
-	if c.client == nil {
+	if c.shared == nil {
 		return &ops.Error{
 			Message: "No Redis is configured, so this process uses its own memory.",
 			Hint:    "Set redis.url to share limits between instances.",
@@ -18,7 +18,7 @@ func (c *Coordinator) Ping(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	if err := c.client.Ping(ctx).Err(); err != nil {
+	if err := c.shared.ping(ctx); err != nil {
 		return c.explainError(err)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 func TestRedisPingExplainsEachFailureWithHint(t *testing.T) {
 	guarded := startServer(t, 0, "--requirepass", "right").url
 	limited := strings.Replace(guarded, "redis://", "redis://:right@", 1)
-	if _, err := openCoordinator(t, limited).client.Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
+	if _, err := clientOf(openCoordinator(t, limited)).Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
 		t.Fatal(err)
 	}
 	tests := []struct{ name, url, wantText string }{

@@ -12,7 +12,7 @@ import (
 func TestValuesAreEncryptedInRedis(t *testing.T) {
 	first := openCoordinator(t, startMiniredis(t))
 	first.StoreValue(t.Context(), "token", []byte("SELECT * FROM orders"))
-	dump, err := first.client.Get(t.Context(), redisKey("kept", "token")).Result()
+	dump, err := clientOf(first).Get(t.Context(), redisKey("kept", "token")).Result()
 	if err != nil || strings.Contains(dump, "orders") || strings.Contains(dump, "SELECT") {
 		t.Errorf("Redis holds %q, %v; want ciphertext", dump, err)
 	}
@@ -24,12 +24,12 @@ func TestCoordinatorIgnoresForgedValuesInRedis(t *testing.T) {
 	first, second := openCoordinator(t, url), openCoordinator(t, url)
 	ctx := context.Background()
 	first.StoreValue(ctx, "mine", []byte("status orders"))
-	sealed, err := first.client.Get(ctx, redisKey("kept", "mine")).Result()
+	sealed, err := clientOf(first).Get(ctx, redisKey("kept", "mine")).Result()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, forged := range []string{"status payroll", "", sealed, sealed[:len(sealed)-1]} {
-		if err := first.client.Set(ctx, redisKey("kept", "theirs"), forged, valueTTL).Err(); err != nil {
+		if err := clientOf(first).Set(ctx, redisKey("kept", "theirs"), forged, valueTTL).Err(); err != nil {
 			t.Fatal(err)
 		}
 		if value, found := second.LoadValue(ctx, "theirs"); found {

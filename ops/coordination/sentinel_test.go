@@ -21,7 +21,7 @@ func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
 	waitFor(t, "the Sentinel names the master", func() bool { return first.Ping(t.Context()) == nil && second.Ping(t.Context()) == nil })
 	checkAllFeatures(t, first, second)
 	waitFor(t, "the Sentinel knows the replica", func() bool {
-		replicas, err := openCoordinator(t, sentinel.url).client.Do(t.Context(), "SENTINEL", "REPLICAS", "shop").Slice()
+		replicas, err := clientOf(openCoordinator(t, sentinel.url)).Do(t.Context(), "SENTINEL", "REPLICAS", "shop").Slice()
 		return err == nil && len(replicas) == 1
 	})
 
@@ -30,10 +30,10 @@ func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
 		t.Error("without a master a key was claimed never or repeatedly, want once")
 	}
 	waitFor(t, "the replica is the master", func() bool {
-		info, err := first.client.Info(t.Context()).Result()
+		info, err := clientOf(first).Info(t.Context()).Result()
 		return err == nil && strings.Contains(info, "role:master")
 	})
-	if info, err := openCoordinator(t, replica.url).client.Info(t.Context()).Result(); err != nil ||
+	if info, err := clientOf(openCoordinator(t, replica.url)).Info(t.Context()).Result(); err != nil ||
 		!strings.Contains(info, "role:master") {
 		t.Errorf("INFO of the replica = %s, %v; want role:master", info, err)
 	}

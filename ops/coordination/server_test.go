@@ -92,3 +92,6 @@ func waitFor(t *testing.T, condition string, isTrue func() bool) {
 		}
 	}
 }
+
+// clientOf returns the client through which a coordinator uses Redis.
+func clientOf(c *Coordinator) redis.UniversalClient { return c.shared.(redisStore).client }

@@ -31,7 +31,7 @@ func startCluster(t *testing.T, arguments ...string) (nodes []*redisServer) {
 	for _, s := range nodes {
 		c := openCoordinator(t, s.url)
 		waitFor(t, "the cluster has come together", func() bool {
-			info, err := c.client.Do(t.Context(), "CLUSTER", "INFO").Text()
+			info, err := clientOf(c).Do(t.Context(), "CLUSTER", "INFO").Text()
 			return err == nil && strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_known_nodes:3")
 		})
 	}
@@ -40,7 +40,7 @@ func startCluster(t *testing.T, arguments ...string) (nodes []*redisServer) {
 
 func runCommand(t *testing.T, c *Coordinator, arguments ...any) {
 	t.Helper()
-	if err := c.client.Do(t.Context(), arguments...).Err(); err != nil {
+	if err := clientOf(c).Do(t.Context(), arguments...).Err(); err != nil {
 		t.Fatalf("command %v: %v", arguments, err)
 	}
 }

@@ -5,13 +5,11 @@ package redis
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -29,12 +27,20 @@ const (
 	maxSlowLogEntries = 128
 )
 
+// connection hides the type of the Redis client, because Go compiles the client's methods again in each package that
+// can reach that type, also through a private field or method.
+type connection interface {
+	ping(ctx context.Context) error
+	readNodes(ctx context.Context) ([]*node, error)
+	close()
+}
+
 // Reader reads the state of the configured Redis. It is safe for concurrent use, and keeps its connection open.
 type Reader struct {
 	address         Address
 	user            string // an ACL user; "default" if the URL has none
-	client          redis.UniversalClient
-	anonymousClient redis.UniversalClient // connects without user and password; nil if the URL has no password
+	client          connection
+	anonymousClient connection // connects without user and password; nil if the URL has no password
 }
 
 type Report struct {
@@ -54,25 +60,20 @@ func NewReader(url ops.Secret, log *slog.Logger) (*Reader, error) {
 		return nil, err
 	}
 	redis.SetLogger(ClientLogger{log})
-	newClient := func(o *redis.UniversalOptions) redis.UniversalClient {
-		LimitOptions(o, readTimeout, maxConnections)
-		o.OnConnect = nil // these short connections need no name
-		return redis.NewUniversalClient(o)
-	}
 	options, _ := ParseOptions(url) // ParseAddress has accepted the URL
-	r := &Reader{address: address, user: cmp.Or(options.Username, "default"), client: newClient(options)}
+	r := &Reader{address: address, user: cmp.Or(options.Username, "default"), client: newConnection(options)}
 	if address.HasPassword {
 		anonymousOptions, _ := ParseOptions(url)
 		anonymousOptions.Username, anonymousOptions.Password = "", ""
-		r.anonymousClient = newClient(anonymousOptions)
+		r.anonymousClient = newConnection(anonymousOptions)
 	}
 	return r, nil
 }
 
 func (r *Reader) Close() {
-	_ = r.client.Close() // nothing is lost if closing fails
+	r.client.close()
 	if r.anonymousClient != nil {
-		_ = r.anonymousClient.Close()
+		r.anonymousClient.close()
 	}
 }
 
@@ -87,7 +88,7 @@ func (r *Reader) ReadReport(ctx context.Context) Report {
 	var err error
 	ops.RunParallel(
 		func() { access = r.tryAnonymousAccess(ctx) },
-		func() { nodes, err = r.readNodes(ctx) },
+		func() { nodes, err = r.client.readNodes(ctx) },
 	)
 	report.Took = time.Since(report.ReadAt)
 	if err != nil {
@@ -97,6 +98,8 @@ func (r *Reader) ReadReport(ctx context.Context) Report {
 	report.NodeCount = len(nodes)
 	var findingsByNode, withAdviceByNode [][]ops.Finding
 	for _, n := range nodes {
+		n.address = r.address
+		n.user = r.user
 		n.anonymousAccess = access
 		findings := n.findings()
 		withAdviceByNode = append(withAdviceByNode, findings)
@@ -121,7 +124,7 @@ func (r *Reader) tryAnonymousAccess(ctx context.Context) anonymousAccess {
 	if r.anonymousClient == nil {
 		return accessAllowed // the URL has no password, and its client connects
 	}
-	err := r.anonymousClient.Ping(ctx).Err()
+	err := r.anonymousClient.ping(ctx)
 	switch {
 	case err == nil:
 		return accessAllowed
@@ -129,33 +132,6 @@ func (r *Reader) tryAnonymousAccess(ctx context.Context) anonymousAccess {
 		return accessDenied
 	}
 	return accessUnknown
-}
-
-// errNoSlots has the words of Redis' own error. It is for a cluster in which no node has any keys assigned, for example
-// because the nodes have lost their files.
-var errNoSlots = errors.New("CLUSTERDOWN no node has any slots")
-
-// readNodes reads all nodes. It fails if one of them cannot be read at all.
-func (r *Reader) readNodes(ctx context.Context) (nodes []*node, err error) {
-	var mu sync.Mutex
-	readNode := func(ctx context.Context, client *redis.Client) error {
-		n := &node{address: r.address, user: r.user, hostPort: client.Options().Addr}
-		err := n.read(ctx, client)
-		mu.Lock()
-		defer mu.Unlock()
-		nodes = append(nodes, n)
-		return err
-	}
-	switch client := r.client.(type) {
-	case *redis.ClusterClient:
-		err = client.ForEachMaster(ctx, readNode)
-		if err == nil && len(nodes) == 0 {
-			err = errNoSlots
-		}
-	case *redis.Client:
-		err = readNode(ctx, client)
-	}
-	return nodes, err
 }
 
 type node struct {
@@ -173,45 +149,6 @@ type node struct {
 	slowLogError error
 
 	adviceTopics []ops.Topic // whose finding is only about a setting
-}
-
-// configNames are the settings to read. Each needs a command of its own, because CONFIG GET accepts only one name before Redis
-// 7. None of them is a secret.
-var configNames = []string{"bind", "protected-mode", "save"}
-
-// read opens the connection, measures the latency with a second command, and then reads everything in one round trip.
-func (n *node) read(ctx context.Context, client *redis.Client) error {
-	if err := client.Ping(ctx).Err(); err != nil && !canAnswerMore(err) {
-		return err
-	}
-	start := time.Now()
-	_ = client.Ping(ctx).Err() // an error reply has the same latency
-	n.latency = time.Since(start)
-
-	pipeline := client.Pipeline()
-	info, slowLog := pipeline.Info(ctx), pipeline.SlowLogGet(ctx, maxSlowLogEntries)
-	var settings []*redis.MapStringStringCmd
-	for _, name := range configNames {
-		settings = append(settings, pipeline.ConfigGet(ctx, name))
-	}
-	if _, err := pipeline.Exec(ctx); err != nil && !isReply(err) {
-		return err
-	}
-	n.info, n.infoError = parseInfo(info.Val()), info.Err()
-	n.slowEntries, n.slowLogError = slowLog.Val(), slowLog.Err()
-	n.config = map[string]string{}
-	for _, setting := range settings {
-		n.configError = cmp.Or(n.configError, setting.Err())
-		maps.Copy(n.config, setting.Val())
-	}
-	return nil
-}
-
-// canAnswerMore reports whether Redis answers other commands after it has answered PING with an error. It does so while it loads its
-// file, or if it cannot write the file, but not if the login failed.
-func canAnswerMore(err error) bool {
-	isLoginError := slices.ContainsFunc([]string{"NOAUTH", "WRONGPASS", "DENIED"}, func(code string) bool { return strings.HasPrefix(err.Error(), code) })
-	return isReply(err) && !isLoginError
 }
 
 // isPermissionError reports whether the ACL of dbbot's user forbids a command.

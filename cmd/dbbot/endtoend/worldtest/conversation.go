@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/redis/go-redis/v9"
 )
 
 type Conversation struct {
@@ -153,20 +152,14 @@ func (c *Conversation) PlayFile(file string) {
 
 // ResetRateLimits forgets how many commands people have sent, because a script types faster than dbbot allows a person.
 func (c *Conversation) ResetRateLimits() {
-	c.T.Helper()
-	if c.World.redis == "" { // without an address, the client would connect to a Redis that is not the test's
+	if c.World.redis == nil {
 		return
 	}
 
-	client := redis.NewClient(&redis.Options{Addr: strings.TrimPrefix(c.World.redis, "redis://")})
-	defer func() { _ = client.Close() }()
-
-	keys, err := client.Keys(c.T.Context(), "rate:*").Result()
-	if err == nil && len(keys) > 0 {
-		err = client.Del(c.T.Context(), keys...).Err()
-	}
-	if err != nil {
-		c.T.Fatalf("%s\n%v", c.Line, err)
+	for _, key := range c.World.redis.Keys() {
+		if strings.HasPrefix(key, "rate:") {
+			c.World.redis.Del(key)
+		}
 	}
 }
 

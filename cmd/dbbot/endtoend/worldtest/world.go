@@ -34,9 +34,9 @@ type World struct {
 	Log          *programtest.LockedBuffer
 	Bot          string // the bot's user id
 	Databases    programtest.Databases
-	State        string // this world's own state database
-	redis        string
-	health       string // the health endpoint of the application that uses orders
+	State        string               // this world's own state database
+	redis        *miniredis.Miniredis // nil if the world has not started one
+	health       string               // the health endpoint of the application that uses orders
 	Config       workspace.Config
 	File         string           // dbbot's configuration file
 	Shop         programtest.Shop // for conversations about migrations
@@ -95,7 +95,7 @@ func NewEmptyWorld(
 		EmulatedServices: around,
 		health:           shop.URL + "/health",
 		Base:             site.URL, Bot: cfg.Apps[0].BotUser, Log: &programtest.LockedBuffer{}, Config: cfg,
-		Databases: databases, State: databases.CreateStateDatabase(t), redis: "redis://" + miniredis.RunT(t).Addr(),
+		Databases: databases, State: databases.CreateStateDatabase(t), redis: miniredis.RunT(t),
 	}, space
 }
 
@@ -106,8 +106,8 @@ func (w *World) LookupEnv(name string) (string, bool) {
 		"SLACK_APP_TOKEN": w.Config.Apps[0].AppToken,
 		"ORDERS_URL":      w.Databases.ReaderURL("orders"), "REPORTING_URL": w.Databases.ReaderURL("reporting"),
 		"ORDERS_OWNER_URL": w.Databases.OwnerURL("orders"), "REPORTING_OWNER_URL": w.Databases.OwnerURL("reporting"),
-		"DBBOT_STATE_URL": w.State + programtest.PrismaParameters, "REDIS_URL": w.redis, "SHOP_HEALTH": w.health,
-		"DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4),
+		"DBBOT_STATE_URL": w.State + programtest.PrismaParameters, "SHOP_HEALTH": w.health,
+		"REDIS_URL": w.redisURL(), "DBBOT_AUDIT_KEY": strings.Repeat("only for tests. ", 4),
 	}[name]
 	if of := cmp.Or(w.Shop.Variable(name), w.EmulatedServices.Env[name]); of != "" {
 		value, ok = of, true
@@ -117,6 +117,13 @@ func (w *World) LookupEnv(name string) (string, bool) {
 			"sslmode=disable", "sslmode=require").Replace(value)
 	}
 	return value, ok
+}
+
+func (w *World) redisURL() string {
+	if w.redis == nil {
+		return ""
+	}
+	return "redis://" + w.redis.Addr()
 }
 
 // UseManagedProxy makes dbbot connect to all databases through a proxy, like at a managed service.
