@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // listLockSessions returns the server processes that hold a worker's lock.
@@ -79,7 +80,7 @@ func TestLosingStateDatabaseCancelsRunBeforeTakeover(t *testing.T) {
 	for name, startOutage := range outages {
 		t.Run(name, func(t *testing.T) {
 			h := newEnvironment(t)
-			proxy := clustertest.NewProxy(t, h.url)
+			proxy := proxytest.Start(t, h.url)
 			runs := make(chan bool, 1)
 			var isCancelled atomic.Bool
 			cause := make(chan error, 1)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 func withGracePeriod(d time.Duration) func(*Options) { return func(o *Options) { o.GracePeriod = d } }
@@ -144,7 +144,7 @@ func TestWorkerShutdownCompletesWithoutStateDatabase(t *testing.T) {
 	for name, startOutage := range outages {
 		t.Run(name, func(t *testing.T) {
 			h := newEnvironment(t)
-			proxy := clustertest.NewProxy(t, h.url)
+			proxy := proxytest.Start(t, h.url)
 			runs := make(chan bool, 1)
 			d := &fakeHandler{}
 			d.run = func(ctx context.Context, r approval.Request, p func(string, int64, int64)) RunResult {

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // BenchmarkStatus alternates between three ways to read a status, so that all meet the server in the same state: the whole
@@ -33,7 +34,7 @@ func BenchmarkStatus(b *testing.B) {
 // BenchmarkStatusWithLatency does the same over a network with a round trip of 20 ms.
 func BenchmarkStatusWithLatency(b *testing.B) {
 	databaseURL := createBusyShop(b)
-	p := clustertest.NewProxy(b, pgtest.TakeServer(b).URL("postgres"))
+	p := proxytest.Start(b, pgtest.TakeServer(b).URL("postgres"))
 	p.AddLatency(20 * time.Millisecond)
 	r := newTestReader(b, withHistory(migrate.GolangMigrate, Database{URL: ops.Secret(p.URLThrough(databaseURL))}))
 	readStatus(b, r)

@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // On an open connection, every report takes one round trip. Only the report on slow statements needs another one, for the
@@ -49,7 +50,7 @@ const silenceToxic = `{"name": "silence", "type": "timeout", "stream": "downstre
 func TestStatusShowsSilentServerAsDownUntilItAnswersAgain(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
-	p := clustertest.NewProxy(t, c.URL("postgres"))
+	p := proxytest.Start(t, c.URL("postgres"))
 	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c))), AnswerTimeout: shortAnswerTimeout})
 	readStatus(t, r)
 	p.AddToxic(silenceToxic)
@@ -84,7 +85,7 @@ func TestStatusKeepsPartialResultsIfServerStopsAnswering(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
 	databaseURL := pgtest.CreateShop(t, c)
-	p := clustertest.NewProxy(t, c.URL("postgres"))
+	p := proxytest.Start(t, c.URL("postgres"))
 	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(databaseURL)), AnswerTimeout: shortAnswerTimeout})
 	injectPreludes(r, map[string]string{"tables": "SELECT pg_sleep(0.9)"})
 	first := readStatus(t, r)
@@ -224,7 +225,7 @@ func TestOversizedMessageClosesConnectionButKeepsEarlierSections(t *testing.T) {
 // Closing the reader cancels its reads. That is no error, so it is not logged.
 func TestClosingReaderLogsNoError(t *testing.T) {
 	c := pgtest.TakeServer(t)
-	p := clustertest.NewProxy(t, c.URL("postgres"))
+	p := proxytest.Start(t, c.URL("postgres"))
 	r := newTestReader(t, Database{URL: ops.Secret(p.URLThrough(pgtest.CreateShop(t, c)))})
 	var log strings.Builder
 	r.databases["orders"].conns.Log = slog.New(slog.NewTextHandler(&log, nil))

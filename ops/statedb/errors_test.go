@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // Ways in which a connection fails: the data of one side is swallowed until the toxic is removed, and then the
@@ -23,10 +24,10 @@ const (
 )
 
 // openProxiedStore returns a store behind a proxy, and one with a direct connection to the same database.
-func openProxiedStore(tb testing.TB) (s *Store, proxy clustertest.Proxy, direct *Store) {
+func openProxiedStore(tb testing.TB) (s *Store, proxy proxytest.Proxy, direct *Store) {
 	tb.Helper()
 	databaseURL := newStateDatabase(tb)
-	proxy = clustertest.NewProxy(tb, databaseURL)
+	proxy = proxytest.Start(tb, databaseURL)
 	return openStore(tb, proxy.URL), proxy, openStore(tb, databaseURL)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 func openAndReadSettings(t *testing.T, o Options) (got string, err error) {
@@ -81,7 +82,7 @@ func TestDedicatedSessionAcceptsProxiesAndRefusesTransactionPoolers(t *testing.T
 func TestPoolerDetectionIsSeparateForEachHostName(t *testing.T) {
 	t.Parallel()
 	directURL := clustertest.NewDatabase(t)
-	proxy := clustertest.NewProxy(t, directURL)
+	proxy := proxytest.Start(t, directURL)
 	if _, err := openAndReadSettings(t, Options{URL: ops.Secret(proxy.URL), DedicatedSession: true}); err != nil {
 		t.Fatal(err)
 	}

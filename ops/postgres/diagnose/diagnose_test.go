@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // formatDiagnosis formats a diagnosis in one line: the result of each step, then the cause.
@@ -119,7 +120,7 @@ func TestDiagnoseDetectsPooler(t *testing.T) {
 func TestDiagnoseNamesTheStepThatHangs(t *testing.T) {
 	testkit.SkipIfShort(t)
 	c := pgtest.TakeServer(t)
-	p := clustertest.NewProxy(t, c.URL("postgres"))
+	p := proxytest.Start(t, c.URL("postgres"))
 	p.AddToxic(`{"type": "timeout", "stream": "downstream", "attributes": {"timeout": 0}}`)
 	r := newTestDiagnoser(t, postgres.Database{URL: ops.Secret(p.URLThrough(c.URL("postgres")))})
 	if got := formatDiagnosis(r.Diagnose(t.Context(), "orders")); got != "Address OK, DNS OK, TCP OK, TLS critical: orders does not answer." {

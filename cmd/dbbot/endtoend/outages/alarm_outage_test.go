@@ -16,12 +16,13 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // fleet consists of several instances that only ping their databases when the test says so. All databases are on one server.
 type fleet struct {
 	*worldtest.Conversation
-	server, state clustertest.Proxy
+	server, state proxytest.Proxy
 	config        string
 	prepare       func(*app.App) // called before an instance starts; may be nil
 	clockOffset   atomic.Int64   // how far the test's clock is ahead
@@ -36,7 +37,7 @@ func newFleet(t *testing.T, databases programtest.Databases) *fleet {
 	w, _ := worldtest.NewEmptyWorld(t, databases)
 	h := &fleet{
 		Conversation: worldtest.NewConversation(t, w),
-		server:       clustertest.NewProxy(t, databases.ReaderURL("orders")), state: clustertest.NewProxy(t, w.State),
+		server:       proxytest.Start(t, databases.ReaderURL("orders")), state: proxytest.Start(t, w.State),
 	}
 	text, err := os.ReadFile("../testdata/watch.yml")
 	if err != nil {
@@ -148,7 +149,7 @@ func TestOutageIsPostedOnceWhileStateDatabaseIsDown(t *testing.T) {
 		"🔴 dbbot's own database … Until it recovers, approvals, changes and backups do not work. …")
 	h.ClickButton("ana", "Diagnose connection", false) // this needs nothing that is down
 	h.expectAnaReceives(worldtest.LanePrivate, "", "🔴 …db01…")
-	for _, way := range []clustertest.Proxy{h.server, h.state} {
+	for _, way := range []proxytest.Proxy{h.server, h.state} {
 		if err := way.Start(); err != nil {
 			t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // databasesPerServer is the number of databases in TestSixtyDatabasesOnOneServerAreAllUpAtStart. The server has PostgreSQL's default number of
@@ -65,7 +66,7 @@ func TestSuspendedDatabaseGetsNoConnectionUntilQuestion(t *testing.T) {
 	var pingCount, wakeCount atomic.Int64
 	h := &fleet{
 		Conversation: worldtest.NewConversation(t, w),
-		server:       clustertest.Proxy{URL: databases.ReaderURL(name)}, state: clustertest.Proxy{URL: w.State},
+		server:       proxytest.Proxy{URL: databases.ReaderURL(name)}, state: proxytest.Proxy{URL: w.State},
 		config: configtest.WriteFile(t, strings.Replace(string(text), "  - name: orders", "  - {name: "+name+", environment: production, url: \"${SERVER_URL}\", sleeps: true, channel: C0ORDERS}\n  - name: orders", 1)),
 	}
 	h.prepare = func(a *app.App) {

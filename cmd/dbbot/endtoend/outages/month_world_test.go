@@ -15,6 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 	"github.com/dbbot/dbbot/ops/testkit/hosted"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -28,7 +29,7 @@ type month struct {
 	stateConn *pgx.Conn
 	space     *workspace.Server
 	server    hosted.Server
-	network   clustertest.Proxy // between dbbot and the server
+	network   proxytest.Proxy // between dbbot and the server
 	tool      monthTool
 	instances []*worldtest.Instance   // the oldest first
 	clock     *worldtest.Conversation // only to backdate alarms
@@ -61,7 +62,7 @@ func startMonth(t *testing.T, setup monthSetup) *month {
 		space: space, server: server, tool: setup.tool, gate: setup.gate, store: t.TempDir(),
 		requestEnds: map[string]string{},
 		monthStep:   monthStep{after: initialModel}, clock: &worldtest.Conversation{T: t, World: w},
-		network: clustertest.NewProxy(t, worldtest.AdministratorURL(server)),
+		network: proxytest.Start(t, worldtest.AdministratorURL(server)),
 		app:     clustertest.Connect(t, server.Cluster.URLWithLogin(server.Owner, hosted.Password, server.Database)),
 	}
 	m.createProject()

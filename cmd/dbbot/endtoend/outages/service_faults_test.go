@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 	"github.com/dbbot/dbbot/ops/testkit/storetest"
 
 	"github.com/alicebob/miniredis/v2"
@@ -133,7 +134,7 @@ func (g *gatedStores) addStore() (storeURL string, _ breaker) {
 
 // startGatedProxy is for a server without HTTP. While it is unavailable, it refuses connections.
 func startGatedProxy(t *testing.T, serverURL string, setPassword func(string)) (proxyURL string, _ breaker) {
-	proxy := clustertest.NewProxy(t, serverURL)
+	proxy := proxytest.Start(t, serverURL)
 	start := func() { // a child process that is just starting may still hold the port
 		clustertest.WaitUntil(t, "the proxy listens again", func() bool { return proxy.Start() == nil })
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+	"github.com/dbbot/dbbot/ops/testkit/proxytest"
 )
 
 // Two instances see the second program, and post one message.
@@ -20,7 +21,7 @@ func TestForeignUseOfSlackTokenIsPostedOnceByTwoInstances(t *testing.T) {
 	w, space := worldtest.NewEmptyWorld(t, databases)
 	h := &fleet{
 		Conversation: worldtest.NewConversation(t, w),
-		server:       clustertest.Proxy{URL: databases.ReaderURL("orders")}, state: clustertest.Proxy{URL: w.State},
+		server:       proxytest.Proxy{URL: databases.ReaderURL("orders")}, state: proxytest.Proxy{URL: w.State},
 		config: "../testdata/watch.yml",
 	}
 	h.Channel = "C0DBOPS"

@@ -1,8 +1,11 @@
-package clustertest
+// Package proxytest disturbs the connections to a server with toxiproxy. It is not part of package clustertest, so that
+// only the tests that use toxiproxy link it.
+package proxytest
 
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -12,22 +15,25 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
 // Proxy is a proxy in front of a server that can close, delay or damage connections.
 type Proxy struct {
 	*toxiproxy.Proxy
-	URL string // the database for which NewProxy was called
+	URL string // the database for which Start was called
 	tb  testing.TB
 }
 
-// NewProxy starts a proxy in front of a database's server until the end of the test.
-func NewProxy(tb testing.TB, databaseURL string) Proxy {
+// Start runs a proxy in front of a database's server until the end of the test.
+func Start(tb testing.TB, databaseURL string) Proxy {
 	tb.Helper()
-	u := parseURL(tb, databaseURL)
+	u, err := url.Parse(databaseURL)
+	testkit.FailOnError(tb, err)
+
 	api := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(prometheus.NewRegistry()), zerolog.Nop())
 	// A proxy can restart, and an outgoing connection could then take a port that the system has chosen.
-	p := toxiproxy.NewProxy(api, "postgres", fmt.Sprint("127.0.0.1:", FreePort(tb)), u.Host)
+	p := toxiproxy.NewProxy(api, "postgres", fmt.Sprint("127.0.0.1:", clustertest.FreePort(tb)), u.Host)
 	testkit.FailOnError(tb, p.Start())
 	tb.Cleanup(p.Stop)
 	proxy := Proxy{Proxy: p, tb: tb}
@@ -37,7 +43,8 @@ func NewProxy(tb testing.TB, databaseURL string) Proxy {
 
 func (p Proxy) URLThrough(databaseURL string) string {
 	p.tb.Helper()
-	u := parseURL(p.tb, databaseURL)
+	u, err := url.Parse(databaseURL)
+	testkit.FailOnError(p.tb, err)
 	u.Host = p.Listen
 	return u.String()
 }
