@@ -73,6 +73,9 @@ type DatabaseProperties struct {
 	RoleSettings    map[string][]string `json:",omitempty"` // ALTER ROLE … IN DATABASE … SET, by role
 }
 
+// DirectoryFormat is the File.Format of an archive with several files, which is stored as a tar.
+const DirectoryFormat = "directory"
+
 // File is one object of a backup in its store.
 type File struct {
 	Name             string // within the backup's folder: "archive.dump.zst.age"

@@ -20,7 +20,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/pgtools"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -120,7 +119,7 @@ func StoreArchive(tb testing.TB, s *restore.Source, raw []byte, format BackupFor
 		IsEncrypted: format.IsEncrypted,
 	}
 	if format.IsDirectory {
-		f.Name, f.Format = "archive.tar", fetch.DirectoryFormat
+		f.Name, f.Format = "archive.tar", backup.DirectoryFormat
 	}
 	if format.HasZstd {
 		f.Name += ".zst"

@@ -1,5 +1,6 @@
-// Package restoretest has what the tests of restores share: servers, backups in memory, and processes that are killed.
-// Tests import it with a dot. Read restoretest.go first.
+// Package restoretest has what the tests of restores share: servers, and backups in memory. It imports no package
+// below ops/backup/restore, so that their own tests can use it. Tests import it with a dot.
+// Read restoretest.go first.
 package restoretest
 
 import (
@@ -21,7 +22,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit"
@@ -29,10 +29,6 @@ import (
 )
 
 func RunTests(m *testing.M) {
-	if task := os.Getenv(childTaskVariable); task != "" {
-		runChildTask(task)
-		return
-	}
 	code := clustertest.Run(m)
 	for len(idleServers) > 0 {
 		if err := (<-idleServers).StopAndRemoveIfTemporary(); err != nil {
@@ -91,26 +87,6 @@ func dropTestDatabases(url string) (name string, err error) {
 		}
 	}
 	return "", err
-}
-
-// These are short forms for the most frequent operations in tests.
-
-func RestoreInto(
-	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
-) (restore.Report, error) {
-	return restorer.Restore(ctx, s, t, progress)
-}
-
-func RestoreOver(
-	ctx context.Context, s restore.Source, t restore.Target, progress ops.Progress,
-) (restore.Report, error) {
-	t.ReplacesLive = true
-	return restorer.Restore(ctx, s, t, progress)
-}
-
-func PreviewRestoreOver(ctx context.Context, s restore.Source, t restore.Target) (restore.Preview, error) {
-	t.ReplacesLive = true
-	return restorer.PreviewRestore(ctx, s, t)
 }
 
 func Must(tb testing.TB, err error) {

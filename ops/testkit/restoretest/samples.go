@@ -38,3 +38,20 @@ const ShopSQL = `CREATE TABLE customers (id int PRIMARY KEY, name text NOT NULL)
 		FROM generate_series(1, 5000) n;
 	CREATE INDEX by_total ON orders (total); CREATE VIEW large AS SELECT * FROM orders WHERE total > 100;
 	SELECT lo_from_bytea(7, 'large')`
+
+// IndexKindsSQL creates indexes of many kinds. Only covering, plain and search may stay empty in a verification.
+const IndexKindsSQL = `CREATE TABLE t (id int PRIMARY KEY, name text, body jsonb); INSERT INTO t VALUES (1, 'a', '{}');
+	CREATE INDEX plain ON t (name DESC, id); COMMENT ON INDEX plain IS 'for lists';
+	CREATE INDEX search ON t USING gin (body jsonb_path_ops);
+	CREATE INDEX covering ON t (name) INCLUDE (id) WITH (fillfactor = 70);
+	CREATE UNIQUE INDEX once ON t (name);
+	CREATE INDEX computed ON t (lower(name));
+	CREATE INDEX partial ON t (id) WHERE id > 0;
+	CREATE INDEX sorted ON t (id); CLUSTER t USING sorted;
+	CREATE TABLE parted (id int) PARTITION BY RANGE (id);
+	CREATE TABLE part PARTITION OF parted DEFAULT;
+	CREATE INDEX ON parted (id);
+	CREATE EXTENSION pg_trgm; CREATE INDEX trigrams ON t USING gin (name gin_trgm_ops);
+	CREATE EXTENSION bloom; CREATE INDEX other_method ON t USING bloom (id);
+	CREATE EXTENSION citext; CREATE TABLE mails (address citext);
+	CREATE INDEX default_class ON mails (address)`

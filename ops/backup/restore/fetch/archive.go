@@ -11,6 +11,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 )
@@ -41,13 +42,13 @@ func StartArchive(ctx context.Context, s restore.Source, progress ops.Progress) 
 		}
 	}()
 	size := max(f.UncompressedSize, f.Size)
-	if f.Format == DirectoryFormat { // the converted archive needs the same space again
+	if f.Format == backup.DirectoryFormat { // the converted archive needs the same space again
 		size *= 2
 	}
 	a.tempFolder.Folder, err = workdir.Create(size + s.ExtraTempBytes)
-	isStream := errors.Is(err, workdir.ErrNoRoom) || s.IsReadOnce && f.Format != DirectoryFormat
+	isStream := errors.Is(err, workdir.ErrNoRoom) || s.IsReadOnce && f.Format != backup.DirectoryFormat
 	switch {
-	case isStream && f.Format == DirectoryFormat:
+	case isStream && f.Format == backup.DirectoryFormat:
 		return a, &ops.Error{
 			Message: fmt.Sprintf("No disk on dbbot's machine has %d MB free for the unpacked archive. "+
 				"This archive cannot be restored as a stream.", size>>20),
@@ -76,7 +77,7 @@ func StartArchive(ctx context.Context, s restore.Source, progress ops.Progress) 
 			return a, explainFullDisk(err)
 		}
 		convert := source.writeAllTo
-		if f.Format == DirectoryFormat {
+		if f.Format == backup.DirectoryFormat {
 			convert = func(w io.Writer) error { return a.tempFolder.writeAsCustom(source, w) }
 		}
 		go a.localFile.writeFrom(ctx, source, convert)
@@ -174,6 +175,3 @@ func (a *Archive) OpenCurrentData(e *archive.Entry) io.Reader {
 	}
 	return &growingFileReader{growingFile: a.localFile, offset: a.dataOffsets[e.ID]}
 }
-
-// DirectoryFormat is the File.Format of an archive with several files, which is stored as a tar.
-const DirectoryFormat = "directory"

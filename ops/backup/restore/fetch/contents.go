@@ -117,7 +117,7 @@ func (a *Archive) HasRows(ctx context.Context, e *archive.Entry) (bool, error) {
 
 // ReadArchiveContents also reads an archive in the directory format, which is stored as a tar.
 func ReadArchiveContents(in *FileReader) (contents archive.Contents, err error) {
-	if in.file.Format != DirectoryFormat {
+	if in.file.Format != backup.DirectoryFormat {
 		return archive.ReadContents(in, nil)
 	}
 

@@ -1,4 +1,4 @@
-package fetch_test
+package fetch
 
 import (
 	"archive/tar"
@@ -8,7 +8,6 @@ import (
 
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
 	"github.com/dbbot/dbbot/ops/testkit"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
@@ -55,11 +54,11 @@ func TestUnpackingBackupRejectsLinksAndPathsOutsideFolder(t *testing.T) {
 			Store: MemoryStore{}, Backup: backup.Backup{Manifest: backup.Manifest{ID: "orders-20261123-030000-7f3a"}},
 		}
 		StoreArchive(t, &s, buildTar(t, tt.header), BackupFormat{IsDirectory: true})
-		in, err := fetch.OpenFile(t.Context(), s, s.Backup.Archive, true, func(int64) {})
+		in, err := OpenFile(t.Context(), s, s.Backup.Archive, true, func(int64) {})
 		testkit.FailOnError(t, err)
 		at, err := workdir.Create(0)
 		testkit.FailOnError(t, err)
-		found, err := restore.SplitDamage(fetch.UnpackTar(at, in))
+		found, err := restore.SplitDamage(tempFolder{at}.unpackTar(in))
 		if err != nil || (len(found) == 0) != tt.wantAccepted {
 			t.Errorf("%s: problems = %q, %v; want it accepted: %t", tt.header.Name, found, err, tt.wantAccepted)
 		}

@@ -1,10 +1,13 @@
-package load_test
+package load
 
 import (
+	"context"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
-	"github.com/dbbot/dbbot/ops/backup/restore/load"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
 )
@@ -20,11 +23,25 @@ func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
 	a, err := fetch.StartArchive(t.Context(), s, IgnoreProgress)
 	Must(t, err)
 	defer a.Close()
-	incomplete, err := load.RetryRowsOfAllTables(t.Context(), a, clustertest.Connect(t, url))
+	incomplete, err := retryRowsOfAllTables(t.Context(), a, clustertest.Connect(t, url))
 	Must(t, err)
 	const rowsSQL = `SELECT string_agg(concat_ws(' ', id, name, double), ', ' ORDER BY id) FROM "unit s"`
 	if got := QueryText(t, url, rowsSQL); got != "1 mile 2, 2 yard 4, 3 foot 6" || len(incomplete) > 0 {
 		t.Errorf("rows = %s, incomplete tables = %q; want the backup's two rows, the third row, and no incomplete table",
 			got, incomplete)
 	}
+}
+
+// retryRowsOfAllTables treats all tables of an archive as if PostgreSQL had refused their rows.
+func retryRowsOfAllTables(ctx context.Context, a *fetch.Archive, conn *pgx.Conn) (incompleteTables []string, _ error) {
+	run := &restoreRun{archive: a, mainSession: conn, progress: func(string, int64, int64) {}}
+	for _, e := range a.Entries {
+		if e.Kind != archive.KindTableData {
+			continue
+		}
+		if _, err := run.retryRowsDroppingObstacles(ctx, e); err != nil {
+			return nil, err
+		}
+	}
+	return run.outcome.IncompleteTables, nil
 }

@@ -1,4 +1,4 @@
-package preflight_test
+package preflight
 
 import (
 	"reflect"
@@ -9,9 +9,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/backup/restore/restorer"
-	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
 )
@@ -42,7 +39,7 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 		}
 	}
 	var lost restore.DataLoss
-	preflight.CompareTablesWithBackup(&lost, backup.Inventory{
+	compareTablesWithBackup(&lost, backup.Inventory{
 		Tables: []backup.Table{{Schema: "public", Name: "old", Rows: 9000}, {Schema: "public", Name: "never", Rows: 7}},
 	}, backup.Inventory{Tables: tables[:3]}, 0)
 	want := []restore.TableChange{
@@ -73,34 +70,6 @@ func TestRestoreDataLossReportCountsSmallTablesAndEstimatesLargeOnes(t *testing.
 	}))
 }
 
-// If the server has few free connections, a restore uses fewer sessions, at least one. If not even one fits, it
-// refuses.
-func TestRestoreUsesFewerSessionsOrRefusesIfConnectionsAreScarce(t *testing.T) {
-	testkit.SkipIfShort(t)
-	t.Parallel()
-	c := clustertest.Start(t, map[string]string{"max_connections": "12", "superuser_reserved_connections": "2"})
-	clustertest.Exec(t, c.URL("postgres"), "CREATE DATABASE crowded")
-	url := URLForDatabase(t, c.URL("postgres"), "crowded")
-	clustertest.Exec(t, url, ShopSQL)
-	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
-	target := NewTarget(url, "new")
-	target.Sessions = 4
-	var taken []*pgx.Conn
-	for range 6 {
-		taken = append(taken, clustertest.Connect(t, url))
-	}
-	if r, err := RestoreInto(t.Context(), s, target, IgnoreProgress); err != nil || r.Name != "new" {
-		t.Errorf("restore with few free connections = %+v, %v; want success", r, err)
-	}
-	for range 2 {
-		taken = append(taken, clustertest.Connect(t, url))
-	}
-	target.Name = "newer"
-	if preview, err := restorer.PreviewRestore(t.Context(), s, target); err != nil || len(preview.Faults) != 1 {
-		t.Errorf("with %d connections: preview = %+v, %v; want 1 fault", len(taken), preview, err)
-	}
-}
-
 func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
 	t.Parallel()
 	saved := backup.Inventory{Tables: []backup.Table{
@@ -115,7 +84,7 @@ func TestRestoreDataLossReportOmitsRecordOfDbbot(t *testing.T) {
 	}}
 
 	var lost restore.DataLoss
-	preflight.CompareTablesWithBackup(&lost, saved, live, len(live.Tables))
+	compareTablesWithBackup(&lost, saved, live, len(live.Tables))
 	want := []restore.TableChange{{Name: "public.steps", BackupRows: 1, LiveRows: 3}}
 	if !reflect.DeepEqual(lost.ChangedTables, want) || len(lost.MissingTables)+len(lost.DroppedTables) > 0 {
 		t.Errorf("data loss = %+v, want only %+v", lost, want)

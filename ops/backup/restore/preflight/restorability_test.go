@@ -1,4 +1,4 @@
-package preflight_test
+package preflight
 
 import (
 	"strings"
@@ -8,7 +8,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/inventory"
 	"github.com/dbbot/dbbot/ops/backup/restore"
-	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
@@ -31,7 +30,7 @@ func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
 		contents, err := inventory.Read(t.Context(), tx)
 		Must(t, err)
 		_ = conn.Close(t.Context())
-		found, err := preflight.CheckRestorability(t.Context(),
+		found, err := CheckRestorability(t.Context(),
 			backup.Manifest{DatabaseProperties: properties, Contents: contents}, restore.Target{URL: ops.Secret(url)})
 		Must(t, err)
 		var all strings.Builder

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
@@ -57,7 +58,7 @@ const olderUserSQL = `SELECT EXISTS (SELECT FROM auth.users u WHERE (to_jsonb(u)
 // hasUserOfBackup reads the archive only up to its users, which are among its first tables.
 func hasUserOfBackup(ctx context.Context, live *pgx.Conn, source restore.Source) (bool, error) {
 	// This format must be fetched completely, so an account that is older than the backup counts as one of its users.
-	if source.Backup.Archive.Format == fetch.DirectoryFormat {
+	if source.Backup.Archive.Format == backup.DirectoryFormat {
 		var hasOlderUser bool
 		err := live.QueryRow(ctx, olderUserSQL, source.Backup.Started).Scan(&hasOlderUser)
 		if err != nil || hasOlderUser {

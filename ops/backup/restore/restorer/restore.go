@@ -1,4 +1,6 @@
 // Package restorer previews, runs and undoes restores, and restores roles. Read restore.go first.
+//
+// Its tests run whole restores and verifications, so they also cover the packages beside it.
 package restorer
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/inplace"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
 	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
-	"github.com/dbbot/dbbot/ops/backup/restore/swap"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 )
@@ -90,7 +91,7 @@ func undoReplacement(
 	if retained.IsUndone {
 		oldLivePurpose = restore.PurposeReplaced
 	}
-	report.RetainedName, err = swap.WithLive(ctx, d, guard, newName, oldLivePurpose, report, progress)
+	report.RetainedName, err = swapWithLive(ctx, d, guard, newName, oldLivePurpose, report, progress)
 	if errors.Is(err, dbserver.ErrLiveClosed) {
 		return err // the mark must stay, so that others find the closed database
 	}
@@ -134,7 +135,7 @@ func Restore(
 	case server.RestoresInPlace():
 		err = inplace.Restore(ctx, server, s, plan, &r, progress)
 	case t.ReplacesLive:
-		err = swap.ReplaceLive(ctx, server, s, plan, &r, progress)
+		err = replaceLive(ctx, server, s, plan, &r, progress)
 	default:
 		r.CopiedTables = plan.CopiedTables
 		finish := func(d *dbserver.Scratch) error {

@@ -1,9 +1,0 @@
-package inplace_test
-
-import (
-	"testing"
-
-	"github.com/dbbot/dbbot/ops/testkit/restoretest"
-)
-
-func TestMain(m *testing.M) { restoretest.RunTests(m) }

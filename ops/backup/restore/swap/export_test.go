@@ -1,4 +1,0 @@
-package swap
-
-// The tests in package swap_test use this private name.
-var CheckMayReplace = checkMayReplace
