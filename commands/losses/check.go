@@ -14,8 +14,8 @@ import (
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/grants"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -107,21 +107,21 @@ func (t Tools) compareContents(
 
 // compareRoles returns the earlier roles if an error prevents the decision.
 func (t Tools) compareRoles(
-	ctx context.Context, status postgres.Status, earlier []grants.Role, at time.Time,
-) ([]grants.Role, error) {
+	ctx context.Context, status postgres.Status, earlier []checks.KnownRole, at time.Time,
+) ([]checks.KnownRole, error) {
 	database := status.Target.Database
 	logins := status.LatentRisks.Logins
 	if logins.Fault != nil {
 		return earlier, nil
 	}
 
-	for _, role := range ops.Filter(earlier, func(role grants.Role) bool { return role.IsAccepted }) {
+	for _, role := range ops.Filter(earlier, func(role checks.KnownRole) bool { return role.IsAccepted }) {
 		t.Server.ForgetLostPrivileges(database, role.Name)
 	}
 
-	var next []grants.Role
-	for _, role := range grants.CompareRoles(earlier, logins.Value, at) {
-		old, _ := ops.Find(earlier, func(old grants.Role) bool { return old.Name == role.Name })
+	var next []checks.KnownRole
+	for _, role := range checks.CompareRoles(earlier, logins.Value, at) {
+		old, _ := ops.Find(earlier, func(old checks.KnownRole) bool { return old.Name == role.Name })
 		if role.HasLoss() && !old.HasLoss() {
 			approved, err := t.readApproved(ctx, database, role.GoodAt)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/loss"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/grants"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -69,9 +69,9 @@ func describeLostRows(tables []loss.Table) string {
 }
 
 // describeRoles is about the first role with a loss.
-func describeRoles(database string, roles []grants.Role) problem.Problem {
+func describeRoles(database string, roles []checks.KnownRole) problem.Problem {
 	p := problem.PrivilegeLost.AbsentFrom(database)
-	role, hasLoss := ops.Find(roles, grants.Role.HasLoss)
+	role, hasLoss := ops.Find(roles, checks.KnownRole.HasLoss)
 	if !hasLoss {
 		return p
 	}

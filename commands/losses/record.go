@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dbbot/dbbot/ops/loss"
-	"github.com/dbbot/dbbot/ops/postgres/grants"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -14,9 +14,9 @@ var Records = task.Kind[Record]{Name: "losses", Version: 1}
 
 // Record is what the next check compares with.
 type Record struct {
-	Source   string        `json:"source"` // changes when the configuration names another database or migration tool
-	Contents loss.Contents `json:"contents"`
-	Roles    []grants.Role `json:"roles,omitempty"`
+	Source   string             `json:"source"` // changes when the configuration names another database or migration tool
+	Contents loss.Contents      `json:"contents"`
+	Roles    []checks.KnownRole `json:"roles,omitempty"`
 }
 
 // Accept makes the next check take the present state as the good one.

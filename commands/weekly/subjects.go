@@ -14,7 +14,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -146,7 +146,7 @@ func (w Week) describeGrowingTable() (text answer.Text) {
 	return text
 }
 
-func describeCronJobs(report cronjobs.Report, fault *ops.Error) subject {
+func describeCronJobs(report postgres.CronReport, fault *ops.Error) subject {
 	const name = "Failed pg_cron jobs"
 	switch {
 	case fault != nil:

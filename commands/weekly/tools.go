@@ -13,7 +13,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -26,7 +26,7 @@ type Tools struct {
 	Problems             ProblemLister
 	Migrations           MigrationStateReader
 	Requests             requests.RequestReader // nil without a state database
-	ReadCronJobs         func(ctx context.Context, database string) (cronjobs.Report, *ops.Error)
+	ReadCronJobs         func(ctx context.Context, database string) (postgres.CronReport, *ops.Error)
 	FindSlowerStatements func(
 		ctx context.Context, change incidents.DatabaseChange, history []trend.StatementReading, now time.Time,
 	) (view answer.View, found bool)

@@ -12,7 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/trend"
 )
 
@@ -61,7 +61,7 @@ func (t Tools) compareStatements(ctx context.Context, w Week) subject {
 
 // readCronJobs learns from the newest backup whether the database has pg_cron, so that it wakes no database without need.
 func (t Tools) readCronJobs(ctx context.Context, w Week) subject {
-	isCron := func(e backup.Extension) bool { return e.Name == cronjobs.Extension }
+	isCron := func(e backup.Extension) bool { return e.Name == postgres.CronExtension }
 	if len(w.Backups) == 0 || !slices.ContainsFunc(w.Backups[0].Contents.Extensions, isCron) {
 		return subject{}
 	}

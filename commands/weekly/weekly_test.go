@@ -19,7 +19,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/quota"
 	"github.com/dbbot/dbbot/ops/platform/restorepoint"
-	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/trend"
 )
@@ -33,7 +33,7 @@ type weekFixture struct {
 	restorepoint.Service
 	Week
 	storageLimit int64
-	cron         cronjobs.Report
+	cron         postgres.CronReport
 	slower       answer.Text
 	waiting      []approval.Request
 	version      string // of the database; its folder ends with version 4
@@ -91,7 +91,7 @@ func (wf *weekFixture) buildView(t *testing.T) answer.View {
 		Problems:  wired.Problems, Migrations: wired.Migrations,
 		Requests:     &commandtest.FakeRequestStore{Requests: wf.waiting},
 		Trends:       growingSizes{},
-		ReadCronJobs: func(context.Context, string) (cronjobs.Report, *ops.Error) { return wf.cron, nil },
+		ReadCronJobs: func(context.Context, string) (postgres.CronReport, *ops.Error) { return wf.cron, nil },
 		FindSlowerStatements: func(context.Context, incidents.DatabaseChange, []trend.StatementReading, time.Time) (answer.View, bool) {
 			return answer.View{Lead: wf.slower}, wf.slower != nil
 		},
@@ -110,7 +110,7 @@ func (wf *weekFixture) fail(command string, days int) {
 	})
 }
 
-func (wf *weekFixture) installCron(report cronjobs.Report) {
+func (wf *weekFixture) installCron(report postgres.CronReport) {
 	wf.Backups[0].Contents.Extensions, wf.cron = []backup.Extension{{Name: "pg_cron"}}, report
 }
 
@@ -165,11 +165,11 @@ var weekCases = map[string]struct {
 		"1 thing to do", "1 statement is slower", "Backups",
 	}},
 	"failing job": {func(wf *weekFixture) {
-		wf.installCron(cronjobs.Report{VisibleJobs: 3, Failed: []cronjobs.FailedJob{
+		wf.installCron(postgres.CronReport{VisibleJobs: 3, Failed: []postgres.FailedCronJob{
 			{Name: "tidy", RunCount: 7, FailureCount: 2, StillFails: true}, {Name: "sum", RunCount: 7, FailureCount: 1},
 		}})
 	}, []string{"1 thing to do", "tidy", "failed in 2 of 7 runs", "Failed pg_cron jobs 2 of 3"}},
-	"hidden jobs": {func(wf *weekFixture) { wf.installCron(cronjobs.Report{}) }, []string{"Failed pg_cron jobs not checked"}},
+	"hidden jobs": {func(wf *weekFixture) { wf.installCron(postgres.CronReport{}) }, []string{"Failed pg_cron jobs not checked"}},
 }
 
 func TestWeeklyMessageBeginsWithTasksAndEndsWithFigures(t *testing.T) {

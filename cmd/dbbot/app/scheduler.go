@@ -15,7 +15,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres"
-	"github.com/dbbot/dbbot/ops/postgres/cronjobs"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/statedb"
 )
@@ -36,7 +35,7 @@ func (a *App) newScheduler(cfg config.Config, tools commands.Tools) *clock.Sched
 			Databases: tools.Databases,
 			Trends:    tools.Incidents.Trends, Limits: tools.Limits,
 			FindSlowerStatements: tools.Incidents.FindSlowerStatements,
-			ReadCronJobs:         cronjobs.Reader{Server: a.reader}.Read,
+			ReadCronJobs:         a.reader.ReadCronJobs,
 			Problems:             tools.Problems, Migrations: tools.Migrations, Requests: tools.Requests.Requests,
 		},
 		MoreTasks: a.listTasks(tools), Heartbeat: a.newHeartbeat(),

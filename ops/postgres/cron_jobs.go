@@ -1,25 +1,24 @@
-// Package cronjobs reads which jobs of the extension pg_cron have failed. Start with cronjobs.go.
-package cronjobs
+package postgres
 
 import (
 	"context"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 )
 
-// Extension is the name of the extension in a database.
-const Extension = "pg_cron"
+// CronExtension is the name of the extension pg_cron in a database.
+const CronExtension = "pg_cron"
 
-// Report is about the last seven days.
-type Report struct {
-	VisibleJobs int         `json:"jobs"`   // pg_cron shows each role only its own jobs
-	Failed      []FailedJob `json:"failed"` // those with the most failures first
+// CronReport is about the last seven days.
+type CronReport struct {
+	VisibleJobs int             `json:"jobs"`   // pg_cron shows each role only its own jobs
+	Failed      []FailedCronJob `json:"failed"` // those with the most failures first
 }
 
-// FailedJob is an active job that has failed at least once. It has no error message, which could contain values of rows.
-type FailedJob struct {
+// FailedCronJob is an active job that has failed at least once. It has no error message, which could contain
+// values of rows.
+type FailedCronJob struct {
 	Name         string `json:"name"`
 	RunCount     int    `json:"runs"`
 	FailureCount int    `json:"failures"`
@@ -39,19 +38,18 @@ job AS (
 SELECT json_build_object('jobs', (SELECT count(*) FROM cron.job), 'failed', (
   SELECT coalesce(json_agg(f), '[]') FROM (SELECT * FROM job WHERE failures > 0 ORDER BY failures DESC, name LIMIT 100) f))`
 
-type Reader struct{ Server *postgres.Reader }
-
-// Read uses the owner's role if there is one, because the jobs usually belong to it.
-func (r Reader) Read(ctx context.Context, database string) (Report, *ops.Error) {
+// ReadCronJobs reads which jobs of the extension pg_cron have failed. It uses the owner's role if there is one, because
+// the jobs usually belong to it.
+func (r *Reader) ReadCronJobs(ctx context.Context, database string) (CronReport, *ops.Error) {
 	role := ask.AsReader
-	if _, conns, fault := r.Server.FindDatabase(database); fault == nil && conns.Owner != nil {
+	if _, conns, fault := r.FindDatabase(database); fault == nil && conns.Owner != nil {
 		role = ask.AsOwner
 	}
 
-	var reading postgres.Reading[Report]
-	query := postgres.GeneratedQuery("cron_jobs", &reading, func(int) []string { return []string{failedJobsSQL} })
-	if header := r.Server.RunQueriesAs(ctx, database, role, query); header.Down != nil {
-		return Report{}, header.Down
+	var reading Reading[CronReport]
+	query := GeneratedQuery("cron_jobs", &reading, func(int) []string { return []string{failedJobsSQL} })
+	if header := r.RunQueriesAs(ctx, database, role, query); header.Down != nil {
+		return CronReport{}, header.Down
 	}
 	return reading.Value, reading.Fault
 }

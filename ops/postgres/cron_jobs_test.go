@@ -1,4 +1,4 @@
-package cronjobs
+package postgres
 
 import (
 	"log/slog"
@@ -6,24 +6,21 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 	"github.com/dbbot/dbbot/ops/testkit/pgtest"
 )
 
-func TestMain(m *testing.M) { pgtest.Main(m) }
-
 // Ordinary tables replace those of the extension.
-func TestReadCountsFailuresOfActiveJobsInLastWeek(t *testing.T) {
+func TestReadCronJobsCountsFailuresOfActiveJobsInLastWeek(t *testing.T) {
 	pgtest.ForEachVersion(t, func(t *testing.T, c *privateserver.Cluster) { checkFailedJobs(t, pgtest.CreateShop(t, c)) })
 }
 
 func checkFailedJobs(t *testing.T, url string) {
-	database := postgres.Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
-	server := pgtest.Must(postgres.NewReader([]postgres.Database{database}, slog.New(slog.DiscardHandler)))
+	database := Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
+	server := pgtest.Must(NewReader([]Database{database}, slog.New(slog.DiscardHandler)))
 	t.Cleanup(server.Close)
-	if _, fault := (Reader{server}).Read(t.Context(), "shop"); fault == nil {
+	if _, fault := server.ReadCronJobs(t.Context(), "shop"); fault == nil {
 		t.Error("without the tables: got no fault, want one")
 	}
 
@@ -35,8 +32,8 @@ func checkFailedJobs(t *testing.T, url string) {
 		INSERT INTO cron.job_run_details (jobid, status) VALUES (1, 'succeeded'), (1, 'failed'), (1, 'failed'), (1, 'running'),
 			(2, 'failed'), (2, 'succeeded'), (3, 'failed'), (4, 'succeeded')`)
 
-	report, fault := Reader{server}.Read(t.Context(), "shop")
-	want := []FailedJob{{"broken", 3, 2, true}, {"number 2", 2, 1, false}}
+	report, fault := server.ReadCronJobs(t.Context(), "shop")
+	want := []FailedCronJob{{"broken", 3, 2, true}, {"number 2", 2, 1, false}}
 	if fault != nil || report.VisibleJobs != 4 || !slices.Equal(report.Failed, want) {
 		t.Errorf("got %+v, %v, want 4 jobs and %+v", report, fault, want)
 	}

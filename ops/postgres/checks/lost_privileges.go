@@ -1,5 +1,4 @@
-// Package grants decides which privileges the roles of an application have lost since an earlier check. It does no I/O.
-package grants
+package checks
 
 import (
 	"slices"
@@ -9,8 +8,8 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// Role is a role of the application at the last check at which it had all its privileges.
-type Role struct {
+// KnownRole is a role of the application at the last check at which it had all its privileges.
+type KnownRole struct {
 	Name           string                    `json:"name"`
 	GoodAt         time.Time                 `json:"good_at"`
 	NewestTableOID int64                     `json:"newest_table"`
@@ -21,14 +20,15 @@ type Role struct {
 	IsAccepted    bool                      `json:"is_accepted,omitempty"`     // the loss was intended
 }
 
-func (r Role) HasLoss() bool { return len(r.Lost) > 0 || r.HasLostWrites }
+func (kr KnownRole) HasLoss() bool { return len(kr.Lost) > 0 || kr.HasLostWrites }
 
-// CompareRoles returns the roles for the next check. A loss stays until the privilege is back, the table or the role is
-// dropped, or the role may no longer log in.
-func CompareRoles(earlier []Role, now postgres.Logins, at time.Time) (next []Role) {
+// CompareRoles decides which privileges the roles of an application have lost since an earlier check, and returns the
+// roles for the next check. A loss stays until the privilege is back, the table or the role is dropped,
+// or the role may no longer log in.
+func CompareRoles(earlier []KnownRole, now postgres.Logins, at time.Time) (next []KnownRole) {
 	for i, login := range slices.Concat(now.Roles, now.OtherRoles) {
 		isInUse := i < len(now.Roles)
-		role, isKnown := ops.Find(earlier, func(role Role) bool { return role.Name == login.Name })
+		role, isKnown := ops.Find(earlier, func(role KnownRole) bool { return role.Name == login.Name })
 		isKnown = isKnown && !role.IsAccepted
 		if isKnown {
 			role = role.compareWith(login, isInUse)
@@ -40,7 +40,7 @@ func CompareRoles(earlier []Role, now postgres.Logins, at time.Time) (next []Rol
 		case isKnown && role.HasLoss(), isKnown && login.LacksWrites:
 			next = append(next, role)
 		case isKnown, isInUse && !login.LacksWrites:
-			next = append(next, Role{
+			next = append(next, KnownRole{
 				Name: login.Name, GoodAt: at, NewestTableOID: login.NewestTableOID, Denied: login.DeniedPrivileges,
 			})
 		}
@@ -49,13 +49,14 @@ func CompareRoles(earlier []Role, now postgres.Logins, at time.Time) (next []Rol
 	return next
 }
 
-func (r Role) compareWith(login postgres.Login, isInUse bool) Role {
+func (kr KnownRole) compareWith(login postgres.Login, isInUse bool) KnownRole {
 	// The status reports such a role as an outage, but only while it knows that the application uses it.
-	r.HasLostWrites = login.LacksWrites && !isInUse && !login.MayBeRetired
+	kr.HasLostWrites = login.LacksWrites && !isInUse && !login.MayBeRetired
 
 	if !login.LacksWrites { // otherwise the server has listed no privileges
-		r.Lost = login.ListLostPrivileges(postgres.Login{NewestTableOID: r.NewestTableOID, DeniedPrivileges: r.Denied})
+		earlier := postgres.Login{NewestTableOID: kr.NewestTableOID, DeniedPrivileges: kr.Denied}
+		kr.Lost = login.ListLostPrivileges(earlier)
 	}
 
-	return r
+	return kr
 }

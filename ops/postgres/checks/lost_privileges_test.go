@@ -1,4 +1,4 @@
-package grants
+package checks
 
 import (
 	"slices"
@@ -43,12 +43,12 @@ func TestPrivilegeIsLostUntilItIsRepaired(t *testing.T) {
 		"new table":             {[]postgres.Logins{good, used(newLogin(11))}, false},
 		"not the application's": {[]postgres.Logins{unused(newLogin()), unused(newLogin(7))}, false},
 	} {
-		var roles []Role
+		var roles []KnownRole
 		for day, logins := range test.checks {
 			roles = CompareRoles(roles, logins, time.Time{}.AddDate(0, 0, day))
 		}
 
-		if slices.ContainsFunc(roles, Role.HasLoss) != test.isLost {
+		if slices.ContainsFunc(roles, KnownRole.HasLoss) != test.isLost {
 			t.Errorf("%s: roles = %+v, want a loss: %t", name, roles, test.isLost)
 		}
 	}
