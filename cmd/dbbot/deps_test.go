@@ -235,6 +235,10 @@ func checkExternalImport(from, path string) string {
 		return "only bot/slack and bot/blockkit know slack-go"
 	case strings.HasPrefix(path, "github.com/jackc/") && layerOf(from) != "ops" && layerOf(from) != "cmd":
 		return "only ops knows the database driver"
+	case strings.Contains(path, "/go-redis/") && from != "ops/redis" && from != "ops/coordination":
+		return "only ops/redis and ops/coordination know the Redis client, which is slow to compile"
+	case strings.Contains(path, "/toxiproxy/") && from == "ops/testkit/clustertest":
+		return "most test programs link clustertest, so toxiproxy stays in proxytest"
 	}
 	return ""
 }

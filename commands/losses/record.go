@@ -14,7 +14,8 @@ var Records = task.Kind[Record]{Name: "losses", Version: 1}
 
 // Record is what the next check compares with.
 type Record struct {
-	Source   string             `json:"source"` // changes when the configuration names another database or migration tool
+	// Source changes when the configuration names another database or migration tool.
+	Source   string             `json:"source"`
 	Contents loss.Contents      `json:"contents"`
 	Roles    []checks.KnownRole `json:"roles,omitempty"`
 }

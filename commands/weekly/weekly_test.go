@@ -169,7 +169,9 @@ var weekCases = map[string]struct {
 			{Name: "tidy", RunCount: 7, FailureCount: 2, StillFails: true}, {Name: "sum", RunCount: 7, FailureCount: 1},
 		}})
 	}, []string{"1 thing to do", "tidy", "failed in 2 of 7 runs", "Failed pg_cron jobs 2 of 3"}},
-	"hidden jobs": {func(wf *weekFixture) { wf.installCron(postgres.CronReport{}) }, []string{"Failed pg_cron jobs not checked"}},
+	"hidden jobs": {
+		func(wf *weekFixture) { wf.installCron(postgres.CronReport{}) }, []string{"Failed pg_cron jobs not checked"},
+	},
 }
 
 func TestWeeklyMessageBeginsWithTasksAndEndsWithFigures(t *testing.T) {

@@ -30,7 +30,8 @@ func TestRequiredRedisACLAllowsAllFeaturesAndNothingElse(t *testing.T) {
 	url := createACLUser(t, s, RequiredACL)
 	first, second := openCoordinator(t, url+"/1"), openCoordinator(t, url+"/1")
 	checkAllFeatures(t, first, second)
-	if info, err := clientOf(first).Info(t.Context()).Result(); err != nil || !strings.Contains(info, "noeviction") { // `/db redis` uses INFO
+	info, err := clientOf(first).Info(t.Context()).Result() // `/db redis` uses INFO
+	if err != nil || !strings.Contains(info, "noeviction") {
 		t.Errorf("INFO = %s, %v; want it to include noeviction", info, err)
 	}
 	for _, forbidden := range [][]any{

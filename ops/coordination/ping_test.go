@@ -14,7 +14,8 @@ import (
 func TestRedisPingExplainsEachFailureWithHint(t *testing.T) {
 	guarded := startServer(t, 0, "--requirepass", "right").url
 	limited := strings.Replace(guarded, "redis://", "redis://:right@", 1)
-	if _, err := clientOf(openCoordinator(t, limited)).Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
+	admin := clientOf(openCoordinator(t, limited))
+	if _, err := admin.Do(t.Context(), "ACL", "SETUSER", "few", "on", ">few", "~*", "+get").Result(); err != nil {
 		t.Fatal(err)
 	}
 	tests := []struct{ name, url, wantText string }{

@@ -24,32 +24,32 @@ func newRedisStore(options *redis.UniversalOptions, timeout time.Duration, log *
 	return redisStore{client: client, limiter: redis_rate.NewLimiter(client)}
 }
 
-func (s redisStore) claimKey(ctx context.Context, key string) (isFirstClaim bool, _ error) {
-	return s.client.SetNX(ctx, key, 1, deliveryTTL).Result()
+func (rs redisStore) claimKey(ctx context.Context, key string) (isFirstClaim bool, _ error) {
+	return rs.client.SetNX(ctx, key, 1, deliveryTTL).Result()
 }
 
-func (s redisStore) takeCommandAllowance(ctx context.Context, key string) (wait time.Duration, _ error) {
+func (rs redisStore) takeCommandAllowance(ctx context.Context, key string) (wait time.Duration, _ error) {
 	// The limiter adds "rate:" in front of the key, and makes the key expire.
 	limit := redis_rate.Limit{Rate: maxCommandsPerMinute, Burst: maxCommandBurst, Period: time.Minute}
-	result, err := s.limiter.Allow(ctx, key, limit)
+	result, err := rs.limiter.Allow(ctx, key, limit)
 	if err != nil || result.Allowed != 0 {
 		return 0, err
 	}
 	return result.RetryAfter, nil
 }
 
-func (s redisStore) storeValue(ctx context.Context, key string, value []byte) error {
-	return s.client.Set(ctx, key, value, valueTTL).Err()
+func (rs redisStore) storeValue(ctx context.Context, key string, value []byte) error {
+	return rs.client.Set(ctx, key, value, valueTTL).Err()
 }
 
-func (s redisStore) loadValue(ctx context.Context, key string) (value []byte, found bool, _ error) {
-	value, err := s.client.Get(ctx, key).Bytes()
+func (rs redisStore) loadValue(ctx context.Context, key string) (value []byte, found bool, _ error) {
+	value, err := rs.client.Get(ctx, key).Bytes()
 	if errors.Is(err, redis.Nil) {
 		return nil, false, nil
 	}
 	return value, err == nil, err
 }
 
-func (s redisStore) ping(ctx context.Context) error { return s.client.Ping(ctx).Err() }
+func (rs redisStore) ping(ctx context.Context) error { return rs.client.Ping(ctx).Err() }
 
-func (s redisStore) close() error { return s.client.Close() }
+func (rs redisStore) close() error { return rs.client.Close() }

@@ -21,7 +21,8 @@ func TestCoordinatorFollowsSentinelFailover(t *testing.T) {
 	waitFor(t, "the Sentinel names the master", func() bool { return first.Ping(t.Context()) == nil && second.Ping(t.Context()) == nil })
 	checkAllFeatures(t, first, second)
 	waitFor(t, "the Sentinel knows the replica", func() bool {
-		replicas, err := clientOf(openCoordinator(t, sentinel.url)).Do(t.Context(), "SENTINEL", "REPLICAS", "shop").Slice()
+		client := clientOf(openCoordinator(t, sentinel.url))
+		replicas, err := client.Do(t.Context(), "SENTINEL", "REPLICAS", "shop").Slice()
 		return err == nil && len(replicas) == 1
 	})
 

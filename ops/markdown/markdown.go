@@ -1,4 +1,6 @@
 // Package markdown writes text for GitHub's comments and job summaries, so that it cannot act as markup.
+//
+// Its tests are in ops/review/lint/report.
 package markdown
 
 import (

@@ -1,5 +1,7 @@
 // Package migrator runs migrations and other changes on the configured databases, for Slack and for terminals.
 // Read service.go first.
+//
+// Its tests are in cmd/dbbot/services.
 package migrator
 
 import (

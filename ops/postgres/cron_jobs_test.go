@@ -17,7 +17,9 @@ func TestReadCronJobsCountsFailuresOfActiveJobsInLastWeek(t *testing.T) {
 }
 
 func checkFailedJobs(t *testing.T, url string) {
-	database := Database{Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout}
+	database := Database{
+		Target: ops.Target{Database: "shop"}, URL: ops.Secret(url), AnswerTimeout: pgtest.AnswerTimeout,
+	}
 	server := pgtest.Must(NewReader([]Database{database}, slog.New(slog.DiscardHandler)))
 	t.Cleanup(server.Close)
 	if _, fault := server.ReadCronJobs(t.Context(), "shop"); fault == nil {

@@ -1,5 +1,7 @@
 // Package problem says what is wrong with a database now. Checks open and close a Problem, package alarm stores it, and
 // alarms and answers only present it. The package is pure. Begin with problem.go. kind.go says how to add a kind.
+//
+// Its tests are in ops/alarm.
 package problem
 
 import (

@@ -60,7 +60,8 @@ func (c clientConnection) readNodes(ctx context.Context) (nodes []*node, err err
 // before Redis 7. None of them is a secret.
 var configNames = []string{"bind", "protected-mode", "save"}
 
-// readNode opens the connection, measures the latency with a second command, and then reads everything in one round trip.
+// readNode opens the connection, measures the latency with a second command, and then reads everything in one
+// round trip.
 func readNode(ctx context.Context, client *redis.Client, n *node) error {
 	if err := client.Ping(ctx).Err(); err != nil && !canAnswerMore(err) {
 		return err

@@ -11,6 +11,8 @@
 //
 // We do not use a library that also calls the methods of the chosen command. Such libraries find methods by name, so that
 // the linker keeps every method of the whole program, which was a quarter of the program's size.
+//
+// Its tests are in cmd/dbbot.
 package cli
 
 import (

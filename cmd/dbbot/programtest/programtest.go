@@ -1,5 +1,7 @@
 // Package programtest runs sub-commands for tests, in this process or in another one, and provides sample databases and a
 // local Slack. Read programtest.go first.
+//
+// Its tests are in cmd/dbbot.
 package programtest
 
 import (

@@ -1,5 +1,7 @@
 // Package project finds the database's address and the migrations of the application in whose folder dbbot runs. Both
 // `dbbot init` and questions without a configuration use it. Read address.go first.
+//
+// Its tests are in cmd/dbbot.
 package project
 
 import (

@@ -1,5 +1,7 @@
 // Package terminal has what all sub-commands share: the process with its environment and output, exit codes, common flags,
 // the log and the progress line. Read program.go first.
+//
+// Its tests are in cmd/dbbot.
 package terminal
 
 import (

@@ -1,6 +1,8 @@
 // Package pgbackrest reads the list of a cluster's backups from pgBackRest. dbbot takes no such backups, but shows how
 // old they are beside its own. The package runs `pgbackrest info` on this machine as dbbot's user.
 // Read pgbackrest.go first.
+//
+// Its tests are in ops/backup/service.
 package pgbackrest
 
 import (
@@ -76,11 +78,8 @@ const (
 // ReadInfo reads the information about one stanza. An error is an *ops.Error. A problem of the stanza itself is in
 // Info.Fault.
 func ReadInfo(ctx context.Context, stanza string) (Info, error) {
-	return readInfo(ctx, "pgbackrest", stanza)
-}
-
-func readInfo(ctx context.Context, program, stanza string) (Info, error) {
-	output, err := runPgBackRest(ctx, program, "info", "--output=json", "--log-level-console=off", "--log-level-stderr=error", "--stanza="+stanza)
+	output, err := runPgBackRest(ctx,
+		"info", "--output=json", "--log-level-console=off", "--log-level-stderr=error", "--stanza="+stanza)
 	if err != nil {
 		return Info{}, err
 	}
@@ -88,11 +87,11 @@ func readInfo(ctx context.Context, program, stanza string) (Info, error) {
 }
 
 // runPgBackRest returns the program's output. The program has its own process group, which runPgBackRest kills when ctx ends.
-func runPgBackRest(ctx context.Context, program string, args ...string) ([]byte, error) {
+func runPgBackRest(ctx context.Context, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := exec.CommandContext(ctx, "pgbackrest", args...)
 	cmd.Stdout = &truncatingWriter{&out, maxOutput}
 	cmd.Stderr = &truncatingWriter{&errs, maxErrors}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

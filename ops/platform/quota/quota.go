@@ -1,5 +1,7 @@
 // Package quota describes the limits at which a provider stops a database, and forecasts when they are reached. It does
 // no I/O. Start with quota.go.
+//
+// Its tests are in ops/platform.
 package quota
 
 import (

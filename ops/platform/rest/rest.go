@@ -1,6 +1,8 @@
 // Package rest calls the web APIs of the services around a database. It repeats only requests that read. It never follows a redirect,
 // because that would send the token to another server. It limits every wait and the size of every answer. Start with
 // Service in rest.go.
+//
+// Its tests are in ops/platform.
 package rest
 
 import (

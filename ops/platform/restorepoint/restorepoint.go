@@ -1,6 +1,8 @@
 // Package restorepoint is the contract for services that can restore a database to an earlier time. It covers what can be restored, a
 // restore point before a change, a copy of earlier data, and a restore in place. Each provider has its own package
 // next to this one. Start with Service in restorepoint.go.
+//
+// Its tests are in ops/platform.
 package restorepoint
 
 import (

@@ -1,4 +1,6 @@
 // Package sentry reads the new errors of an application. Start with sentry.go.
+//
+// Its tests are in ops/platform.
 package sentry
 
 import (

@@ -3,6 +3,8 @@
 // rehearsed, also `supabase_functions.http_request`, which only calls pg_net.
 //
 // The package only builds SQL. Read standin.go first, then rewrite.go and procedures.sql.
+//
+// Its tests are in ops/review.
 package standin
 
 import (

@@ -1,5 +1,7 @@
 // Package summary says in a few words what SQL statements change, for the title of a request. It uses only the syntax
 // tree, so that no comment of the author becomes a title. Read summary.go first.
+//
+// Its tests are in ops/review.
 package summary
 
 import (

@@ -1,5 +1,7 @@
 // Package sqltree reads the syntax trees of PostgreSQL's parser, and writes them as SQL. It knows no database.
 // Read sqltree.go first.
+//
+// Its tests are in ops/sql/script.
 package sqltree
 
 import (

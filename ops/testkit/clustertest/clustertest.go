@@ -1,4 +1,6 @@
 // Package clustertest provides real PostgreSQL servers for tests. Start with Run and NewDatabase in clustertest.go.
+//
+// Its tests are in ops/testkit/hosted.
 package clustertest
 
 import (

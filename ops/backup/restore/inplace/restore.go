@@ -1,5 +1,7 @@
 // Package inplace replaces the application inside a live database that cannot be renamed, as at Supabase.
 // Read restore.go first, then run.go.
+//
+// Its tests are in ops/backup/restore/restorer.
 package inplace
 
 import (

@@ -12,14 +12,17 @@ import (
 	. "github.com/dbbot/dbbot/ops/testkit/restoretest"
 )
 
-// Some extensions insert rows into their own tables when they are created. A backup has those rows, too, and its values win.
+// Some extensions insert rows into their own tables when they are created. A backup has those rows, too, and its
+// values win.
 func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
-	clustertest.Exec(t, url, `CREATE TABLE "unit s" (id int PRIMARY KEY, name text, double int GENERATED ALWAYS AS (id * 2) STORED, no int GENERATED ALWAYS AS IDENTITY);
+	clustertest.Exec(t, url, `CREATE TABLE "unit s" (id int PRIMARY KEY, name text,
+			double int GENERATED ALWAYS AS (id * 2) STORED, no int GENERATED ALWAYS AS IDENTITY);
 		INSERT INTO "unit s" VALUES (1, 'mile'), (2, 'yard')`)
 	s := TakeBackup(t, url, BackupFormat{HasZstd: true})
-	clustertest.Exec(t, url, `UPDATE "unit s" SET name = 'metre'; DELETE FROM "unit s" WHERE id = 2; INSERT INTO "unit s" VALUES (3, 'foot')`)
+	clustertest.Exec(t, url, `UPDATE "unit s" SET name = 'metre'; DELETE FROM "unit s" WHERE id = 2;
+		INSERT INTO "unit s" VALUES (3, 'foot')`)
 	a, err := fetch.StartArchive(t.Context(), s, IgnoreProgress)
 	Must(t, err)
 	defer a.Close()
@@ -27,7 +30,7 @@ func TestBackupRowsOverwriteRowsInsertedByExtension(t *testing.T) {
 	Must(t, err)
 	const rowsSQL = `SELECT string_agg(concat_ws(' ', id, name, double), ', ' ORDER BY id) FROM "unit s"`
 	if got := QueryText(t, url, rowsSQL); got != "1 mile 2, 2 yard 4, 3 foot 6" || len(incomplete) > 0 {
-		t.Errorf("rows = %s, incomplete tables = %q; want the backup's two rows, the third row, and no incomplete table",
+		t.Errorf("rows = %s, incomplete tables = %q; want the backup's two rows, the third row, and none incomplete",
 			got, incomplete)
 	}
 }

@@ -21,9 +21,15 @@ const largeTableBytes = 256<<20 + 1
 func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 	t.Parallel()
 	url := NewExclusiveDatabase(t)
-	clustertest.Exec(t, url, "CREATE TABLE old AS SELECT generate_series(1, 10000) a", "CREATE TABLE grown AS SELECT generate_series(1, 10000) a", "CREATE TABLE never AS SELECT generate_series(1, 10000) a",
-		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()", "INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
-	tables := []backup.Table{{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"}, {Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"}}
+	clustertest.Exec(t, url, "CREATE TABLE old AS SELECT generate_series(1, 10000) a",
+		"CREATE TABLE grown AS SELECT generate_series(1, 10000) a",
+		"CREATE TABLE never AS SELECT generate_series(1, 10000) a",
+		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()",
+		"INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
+	tables := []backup.Table{
+		{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"},
+		{Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"},
+	}
 	for i := range tables {
 		tables[i].Bytes = largeTableBytes
 	}
@@ -46,7 +52,8 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 		{Name: "public.old", BackupRows: 9000, LiveRows: lost.ChangedTables[0].LiveRows, IsEstimate: true},
 		{Name: "public.never", BackupRows: 7, LiveRows: inventory.UnknownRows, IsEstimate: true},
 	}
-	if !reflect.DeepEqual(lost.ChangedTables, want) || !reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
+	if !reflect.DeepEqual(lost.ChangedTables, want) ||
+		!reflect.DeepEqual(lost.MissingTables, []string{"public.grown"}) {
 		t.Errorf("data loss = %+v, want the changes %+v and public.grown missing", lost, want)
 	}
 }

@@ -1,5 +1,7 @@
 // Package verify checks a backup by its checksums, by reading it, or by restoring it into a scratch database.
 // Read Backup in read.go first, then restoring.go.
+//
+// Its tests are in ops/backup/restore/restorer.
 package verify
 
 import (

@@ -1,6 +1,8 @@
 // Package breaking finds the changes of migrations that can break older code: dropped and renamed objects, and new
 // requirements for rows. It reports the net effect, so an object that is dropped and created again is no change.
 // Read tracker.go first.
+//
+// Its tests are in ops/review/lint.
 package breaking
 
 import (

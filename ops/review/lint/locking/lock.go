@@ -1,5 +1,7 @@
 // Package locking predicts which locks a statement takes, and whether it rewrites or reads all rows. Read lock.go first,
 // then predict.go.
+//
+// Its tests are in ops/review/lint.
 package locking
 
 import "slices"

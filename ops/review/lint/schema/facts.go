@@ -1,6 +1,8 @@
 // Package schema simulates migrations. Facts describes a database that exists, and comes from package catalog. State
 // changes the facts as the statements of migrations would change the database. Keys such as "public.orders" identify
 // relations, see names.go. The package opens no connection. Read facts.go and state.go first.
+//
+// Its tests are in ops/review/lint.
 package schema
 
 import (

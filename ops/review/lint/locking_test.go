@@ -1,10 +1,11 @@
-package locking
+package lint
 
 import (
 	"maps"
 	"slices"
 	"testing"
 
+	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
@@ -19,7 +20,7 @@ func TestLockUpgradeIsFoundOnlyFromBlockedWritesToBlockedReads(t *testing.T) {
 		"CREATE INDEX ON a (n); DROP POLICY IF EXISTS p ON a":                     nil,
 		"CREATE INDEX ON a (n); COMMIT; ALTER TABLE a ADD x int":                  nil,
 	} {
-		upgrades := FindUpgrades(script.Parse([]byte(sql)))
+		upgrades := locking.FindUpgrades(script.Parse([]byte(sql)))
 		if got := slices.Concat(slices.Collect(maps.Values(upgrades))...); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", sql, got, want)
 		}

@@ -1,9 +1,11 @@
-package breaking
+package lint
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
 func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
@@ -44,11 +46,11 @@ func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			var steps []AppliedFile
+			var steps []breaking.AppliedFile
 			for i, sql := range tt.sql {
-				steps = append(steps, AppliedFile{Name: fmt.Sprint(i + 1), SQL: []byte(sql)})
+				steps = append(steps, breaking.AppliedFile{Name: fmt.Sprint(i + 1), SQL: []byte(sql)})
 			}
-			all, unread := FindChanges(steps)
+			all, unread := breaking.FindChanges(steps)
 			var descriptions []string
 			for _, b := range all {
 				one := b.Migration + " " + string(b.Kind) + " " + b.Object
@@ -69,7 +71,9 @@ func TestFindChangesListsNetEffectOfMigrations(t *testing.T) {
 
 func TestChangeDescriptionNamesObjectAndMigration(t *testing.T) {
 	t.Parallel()
-	all, _ := FindChanges([]AppliedFile{{Name: "20261201_drop_note", SQL: []byte("ALTER TABLE orders DROP COLUMN note")}})
+	all, _ := breaking.FindChanges([]breaking.AppliedFile{
+		{Name: "20261201_drop_note", SQL: []byte("ALTER TABLE orders DROP COLUMN note")},
+	})
 	if len(all) != 1 || all[0].String() != "This code may use orders.note, which 20261201_drop_note dropped." || !all[0].BreaksOlderCode() {
 		t.Errorf("got %v, want one change that breaks older code, as a sentence", all)
 	}
@@ -77,7 +81,8 @@ func TestChangeDescriptionNamesObjectAndMigration(t *testing.T) {
 
 func TestChangeMatchesOnlyErrorsAboutItsObject(t *testing.T) {
 	t.Parallel()
-	all, _ := FindChanges([]AppliedFile{{Name: "1", SQL: []byte("ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int")}})
+	const sql = "ALTER TABLE orders DROP COLUMN note; DROP TABLE carts; ALTER TABLE orders ALTER total TYPE int"
+	all, _ := breaking.FindChanges([]breaking.AppliedFile{{Name: "1", SQL: []byte(sql)}})
 	for text, want := range map[string]string{
 		"The column `orders.note` does not exist in the current database.":                    "orders.note",
 		`column "note" of relation "orders" does not exist`:                                   "orders.note",

@@ -1,4 +1,4 @@
-package standin
+package review
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/standin"
 	"github.com/dbbot/dbbot/ops/sql/script"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -57,12 +58,12 @@ func TestStandInsBehaveLikeExtensionsForOrdinaryRole(t *testing.T) {
 	clustertest.Exec(t, superuserURL, "GRANT CREATE ON DATABASE "+database+" TO "+owner)
 
 	conn := clustertest.Connect(t, url)
-	sessionSQL := BuildSessionSQL([]Extension{{Name: "http", IsRelocatable: true}})
+	sessionSQL := standin.BuildSessionSQL([]standin.Extension{{Name: "http", IsRelocatable: true}})
 	err := connect.ExecScript(t.Context(), conn, "CREATE SCHEMA home; SET search_path = home", sessionSQL)
 	testkit.FailOnError(t, err)
 
 	for _, c := range conversation {
-		err := connect.ExecScript(t.Context(), conn, Rewrite(script.Parse([]byte(c.sql)).Statements[0]))
+		err := connect.ExecScript(t.Context(), conn, standin.Rewrite(script.Parse([]byte(c.sql)).Statements[0]))
 		if c.wantError == "" && err != nil || !strings.Contains(fmt.Sprint(err), c.wantError) {
 			t.Errorf("%s: got %v, want the error %q", c.sql, err, c.wantError)
 		}

@@ -1,6 +1,10 @@
-package programtest
+package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+)
 
 func TestBlocksTextHasEveryShownLineInOrderWithoutButtons(t *testing.T) {
 	blocks := `[
@@ -15,7 +19,7 @@ func TestBlocksTextHasEveryShownLineInOrderWithoutButtons(t *testing.T) {
 	]`
 
 	want := "One\ntwo @U1 at 1970-01-01 00:00:07 UTC\na | b\n@U2 <3 then"
-	if got := BlocksText([]byte(blocks)); got != want {
+	if got := programtest.BlocksText([]byte(blocks)); got != want {
 		t.Errorf("text = %q, want %q", got, want)
 	}
 }

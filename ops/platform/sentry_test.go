@@ -1,4 +1,4 @@
-package sentry
+package platform_test
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -21,7 +22,7 @@ func TestSentryIssueTitleContainsActualPrismaError(t *testing.T) {
 	}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	project := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
+	project := sentry.New(sentry.Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
 	issues, _, err := project.ListNewIssues(t.Context(), 24*time.Hour)
 	for _, i := range issues {
 		if i.Title != "PrismaClientKnownRequestError: "+wrong {
@@ -45,7 +46,7 @@ func TestListingNewSentryIssuesReturnsProductionIssuesAndPreviousCount(t *testin
 		emulator.Issue{ID: "WEB-3", Title: "P2022 password=hunter2\nat checkout", Culprit: "POST /api/checkout", Level: "error", FirstSeenAt: hoursAgo(1), EventCount: 41, UserCount: 12})
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	p := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
+	p := sentry.New(sentry.Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
 	issues, previousCount, err := p.ListNewIssues(t.Context(), 24*time.Hour)
 	if err != nil || previousCount != 1 || len(issues) != 2 || issues[1].ID != "WEB-5" {
 		t.Fatalf("issues = %+v, previous = %d, %v, want 2 issues and 1 previous", issues, previousCount, err)
@@ -57,11 +58,11 @@ func TestListingNewSentryIssuesReturnsProductionIssuesAndPreviousCount(t *testin
 	if strings.Contains(i.Title, "hunter2") || strings.Contains(i.Title, "\n") {
 		t.Errorf("issue = %+v, want a title of one line without the password", i)
 	}
-	for want, c := range map[string]Config{
+	for want, c := range map[string]sentry.Config{
 		"does not accept the token": {URL: server.URL, Token: "another", Organization: "acme", Project: "web"},
 		"Project(s) do not exist":   {URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "admin"},
 	} {
-		_, _, err := New(c).ListNewIssues(t.Context(), time.Hour)
+		_, _, err := sentry.New(c).ListNewIssues(t.Context(), time.Hour)
 		if refusal, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(refusal.MessageWithHint(), want) {
 			t.Errorf("error = %v, want %q", err, want)
 		}
@@ -74,11 +75,12 @@ func TestMissingSentryEnvironmentMeansNoIssues(t *testing.T) {
 	s := &emulator.Sentry{Token: "only-for-tests", Organization: "acme", Project: "web"}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	p := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
+	p := sentry.New(sentry.Config{URL: server.URL, Token: "only-for-tests", Organization: "acme", Project: "web"})
 	if issues, previousCount, err := p.ListNewIssues(t.Context(), time.Hour); err != nil || len(issues) > 0 || previousCount != 0 {
 		t.Errorf("issues = %+v, previous = %d, %v, want none", issues, previousCount, err)
 	}
-	if _, _, err := New(Config{URL: server.URL, Token: "only-for-tests", Organization: "other", Project: "web"}).ListNewIssues(t.Context(), time.Hour); err == nil {
+	other := sentry.New(sentry.Config{URL: server.URL, Token: "only-for-tests", Organization: "other", Project: "web"})
+	if _, _, err := other.ListNewIssues(t.Context(), time.Hour); err == nil {
 		t.Error("an unknown organization was read, want an error")
 	}
 	s.AddIssues(emulator.Issue{ID: "WEB-1", Environment: "vercel-production", FirstSeenAt: time.Now()})

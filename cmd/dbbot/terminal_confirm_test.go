@@ -1,4 +1,4 @@
-package terminal
+package main
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
 )
 
 // Ctrl-C ends the program while it waits for the name of a live database.
@@ -19,7 +21,8 @@ func TestTerminalConfirmationStopsWaitingWhenCancelled(t *testing.T) {
 	t.Cleanup(func() { os.Stdin = stdin; _ = write.Close() })
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
-	if err := (&Process{Stderr: io.Discard}).Confirm(ctx, "orders", "", "orders is closed."); !errors.Is(err, context.Canceled) {
+	process := &terminal.Process{Stderr: io.Discard}
+	if err := process.Confirm(ctx, "orders", "", "orders is closed."); !errors.Is(err, context.Canceled) {
 		t.Errorf("Confirm = %v, want context.Canceled", err)
 	}
 }

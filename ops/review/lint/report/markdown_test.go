@@ -1,10 +1,11 @@
-package markdown
+package report
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/markdown"
 )
 
 func TestEscapeTurnsMarkupIntoCode(t *testing.T) {
@@ -15,20 +16,20 @@ func TestEscapeTurnsMarkupIntoCode(t *testing.T) {
 		"a`@b ``":                                          "`` a`@b `` ``` `` ```",
 		"one\n\n# _two_ &lt;":                              "one `#` `_two_` `&lt;`",
 	} {
-		if got := Escape(text); got != want {
+		if got := markdown.Escape(text); got != want {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
 }
 
 func TestSQLCannotEndItsBlock(t *testing.T) {
-	if got, want := SQLBlock("-- a\n````\n@ana"), "`````sql\n-- a\n````\n@ana\n`````"; got != want {
+	if got, want := markdown.SQLBlock("-- a\n````\n@ana"), "`````sql\n-- a\n````\n@ana\n`````"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestJoinBlocksLeavesOutWholeBlocks(t *testing.T) {
-	if got := JoinBlocks([]string{"one", "`a long block`"}, 10); !strings.HasPrefix(got, "one\n\nThe rest") {
+	if got := markdown.JoinBlocks([]string{"one", "`a long block`"}, 10); !strings.HasPrefix(got, "one\n\nThe rest") {
 		t.Errorf("got %q, want the first block and a remark", got)
 	}
 }
@@ -40,7 +41,7 @@ func TestLineKeepsEachLiteralInOnePieceOfCode(t *testing.T) {
 		"key (`a`, `b`).":               {{Text: "key ("}, code("a"), {Text: ", "}, code("b"), {Text: ")."}},
 		"`@ana` `a` `` `@ben `` `@eve`": {{Text: "@ana"}, code("a"), code("`@ben"), code(""), {Text: "@eve"}},
 	} {
-		if got := Line(line); got != want {
+		if got := markdown.Line(line); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

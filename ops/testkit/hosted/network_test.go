@@ -1,19 +1,17 @@
-package clustertest
+package hosted
 
 import (
-	"os"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-func TestMain(m *testing.M) { os.Exit(Run(m)) }
-
 func TestNetworkCountsOneRoundTripForEachStatementOrBatch(t *testing.T) {
-	network := NewNetwork(t, NewDatabase(t), 5*time.Millisecond)
+	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 5*time.Millisecond)
 	conn, err := pgx.Connect(t.Context(), network.URL)
 	testkit.FailOnError(t, err)
 	defer conn.Close(t.Context())
@@ -30,15 +28,15 @@ func TestNetworkCountsOneRoundTripForEachStatementOrBatch(t *testing.T) {
 }
 
 func TestSuspensionEndsSessionsAndTheNextLoginWakesTheServer(t *testing.T) {
-	network := NewNetwork(t, NewDatabase(t), 0)
+	network := clustertest.NewNetwork(t, clustertest.NewDatabase(t), 0)
 	conn, err := pgx.Connect(t.Context(), network.URL)
 	testkit.FailOnError(t, err)
 	defer conn.Close(t.Context())
 
 	network.Suspend(50 * time.Millisecond)
 
-	WaitUntil(t, "the session has ended", func() bool { return conn.Ping(t.Context()) != nil })
-	if got := QueryText(t, network.URL, "SELECT 'awake'"); got != "awake" {
+	clustertest.WaitUntil(t, "the session has ended", func() bool { return conn.Ping(t.Context()) != nil })
+	if got := clustertest.QueryText(t, network.URL, "SELECT 'awake'"); got != "awake" {
 		t.Errorf("answer = %q, want awake", got)
 	}
 }

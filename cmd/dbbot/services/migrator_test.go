@@ -1,4 +1,4 @@
-package migrator
+package services
 
 import (
 	"os"
@@ -11,11 +11,10 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
-
-func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
 // If the migration queued for its stronger lock, PostgreSQL would refuse the reader's write at once.
 func TestReaderCanWriteWhileMigrationNeedsStrongerLock(t *testing.T) {
@@ -29,8 +28,8 @@ func TestReaderCanWriteWhileMigrationNeedsStrongerLock(t *testing.T) {
 	files, err := folder.Load()
 	testkit.FailOnError(t, err)
 
-	databases := map[string]Database{"shop": {URL: ops.Secret(url), Tool: folder.Tool}}
-	service := New(databases, nil, func(approval.Request, *apply.Blocker) {})
+	databases := map[string]migrator.Database{"shop": {URL: ops.Secret(url), Tool: folder.Tool}}
+	service := migrator.New(databases, nil, func(approval.Request, *apply.Blocker) {})
 	server, history, err := service.ReadHistory(t.Context(), "shop")
 	testkit.FailOnError(t, err)
 	steps, err := files.CompareWith(history).PlanUp(0, "")

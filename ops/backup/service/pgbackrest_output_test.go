@@ -1,4 +1,4 @@
-package pgbackrest
+package service
 
 import (
 	"context"
@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/pgbackrest"
 )
 
 // readCapturedOutput returns output that pgBackRest 2.45 printed for a small cluster.
 func readCapturedOutput(t *testing.T, name string) []byte {
 	t.Helper()
-	output, err := os.ReadFile(filepath.Join("testdata", name+".json"))
+	output, err := os.ReadFile(filepath.Join("testdata", "pgbackrest", name+".json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,23 +26,30 @@ func readCapturedOutput(t *testing.T, name string) []byte {
 }
 
 func TestPgBackRestParserReadsBackupsAndWALArchive(t *testing.T) {
-	i, err := Parse(readCapturedOutput(t, "whole"), "shop")
+	i, err := pgbackrest.Parse(readCapturedOutput(t, "whole"), "shop")
 	if err != nil || i.Fault != "" || i.Running || len(i.Backups) != 3 {
 		t.Fatalf("Parse = %+v, %v; want 3 backups, no fault and none running", i, err)
 	}
-	want := Backup{Label: "20261123-041701F", Kind: Full, Finished: time.Unix(1795407424, 0).UTC(), StoredBytes: 3043479}
-	if got := i.Newest(Full); *got != want {
+	want := pgbackrest.Backup{
+		Label: "20261123-041701F", Kind: pgbackrest.Full, Finished: time.Unix(1795407424, 0).UTC(),
+		StoredBytes: 3043479,
+	}
+	if got := i.Newest(pgbackrest.Full); *got != want {
 		t.Errorf("newest full backup = %+v, want %+v", got, want)
 	}
-	for kind, label := range map[Kind]string{Differential: "20261123-041701F_20261123-041705D", Incremental: "20261123-041701F_20261123-041708I"} {
+	for kind, label := range map[pgbackrest.Kind]string{
+		pgbackrest.Differential: "20261123-041701F_20261123-041705D",
+		pgbackrest.Incremental:  "20261123-041701F_20261123-041708I",
+	} {
 		if got := i.Newest(kind); got.Label != label || got.Kind != kind {
 			t.Errorf("newest %s backup = %+v, want %s", kind, got, label)
 		}
 	}
-	if got := i.Newest(); got.Kind != Incremental {
+	if got := i.Newest(); got.Kind != pgbackrest.Incremental {
 		t.Errorf("newest backup = %+v, want the incremental one", got)
 	}
-	if len(i.Archive) != 1 || i.Archive[0] != (WALArchive{ID: "15-1", Min: "000000010000000000000001", Max: "000000010000000000000006"}) {
+	wantArchive := pgbackrest.WALArchive{ID: "15-1", Min: "000000010000000000000001", Max: "000000010000000000000006"}
+	if len(i.Archive) != 1 || i.Archive[0] != wantArchive {
 		t.Errorf("WAL archives = %+v, want 15-1 with segments 1 to 6", i.Archive)
 	}
 }
@@ -51,22 +59,25 @@ func TestPgBackRestParserReportsStanzaFaultsAndInvalidOutput(t *testing.T) {
 		"none": "missing stanza path", "empty": "no valid backups",
 		"denied": "[PathOpenError] unable to list file info for path '/var/lib/pgbackrest/backup': [13] Permission denied",
 	} {
-		i, err := Parse(readCapturedOutput(t, name), "shop")
+		i, err := pgbackrest.Parse(readCapturedOutput(t, name), "shop")
 		if err != nil || i.Fault != want || len(i.Backups) != 0 || i.Newest() != nil {
 			t.Errorf("%s: Parse = %+v, %v; want no backups and the fault %q", name, i, err, want)
 		}
 	}
-	if i, err := Parse(readCapturedOutput(t, "empty"), "shop"); err != nil || len(i.Archive) != 1 || i.Archive[0].Max != "" {
+	i, err := pgbackrest.Parse(readCapturedOutput(t, "empty"), "shop")
+	if err != nil || len(i.Archive) != 1 || i.Archive[0].Max != "" {
 		t.Errorf("Parse = %+v, %v; want one empty WAL archive", i, err)
 	}
 	// Later versions report a stanza that they cannot read like this.
-	if i, err := Parse([]byte(`[{"name":"[invalid]","status":{"code":99,"message":"other","lock":{"backup":{"held":true}}}}]`), "shop"); err != nil || i.Fault != "other" || !i.Running {
+	const lockedOutput = `[{"name":"[invalid]","status":{"code":99,"message":"other","lock":{"backup":{"held":true}}}}]`
+	if i, err := pgbackrest.Parse([]byte(lockedOutput), "shop"); err != nil || i.Fault != "other" || !i.Running {
 		t.Errorf("Parse = %+v, %v; want the fault \"other\" and a running backup", i, err)
 	}
 	for output, want := range map[string]string{
 		"": "cannot read the output", "{}": "cannot read the output", "[]": "no stanza shop", `[{"name":"other","status":{"code":0}}]`: "no stanza shop", "[1]": "cannot read the output",
 	} {
-		if _, err := Parse([]byte(output), "shop"); !isUserError(err) || !strings.Contains(err.Error(), want) {
+		_, err := pgbackrest.Parse([]byte(output), "shop")
+		if !isUserError(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("Parse(%q) = %v, want an ops.Error with %q", output, err, want)
 		}
 	}
@@ -77,18 +88,18 @@ func isUserError(err error) bool {
 	return ok
 }
 
-// writeFakeProgram writes a script that replaces pgBackRest.
-func writeFakeProgram(t *testing.T, script string) string {
+// installFakePgBackRest puts a script that replaces pgBackRest first on the search path.
+func installFakePgBackRest(t *testing.T, script string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "pgbackrest")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return path
+	t.Setenv("PATH", filepath.Dir(path)+":"+os.Getenv("PATH"))
 }
 
 func TestReadInfoRunsPgBackRestAndExplainsItsFailures(t *testing.T) {
-	path, err := filepath.Abs(filepath.Join("testdata", "whole.json"))
+	path, err := filepath.Abs(filepath.Join("testdata", "pgbackrest", "whole.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,16 +111,20 @@ func TestReadInfoRunsPgBackRestAndExplainsItsFailures(t *testing.T) {
 		"floods":    {"head -c 40000000 /dev/zero", "dbbot cannot read the output of pgBackRest."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			i, err := readInfo(t.Context(), writeFakeProgram(t, tt.script), "shop")
+			installFakePgBackRest(t, tt.script)
+			i, err := pgbackrest.ReadInfo(t.Context(), "shop")
 			switch {
 			case tt.want == "" && (err != nil || len(i.Backups) != 3):
-				t.Errorf("readInfo = %+v, %v; want 3 backups", i, err)
+				t.Errorf("ReadInfo = %+v, %v; want 3 backups", i, err)
 			case tt.want != "" && (!isUserError(err) || fmt.Sprint(err) != tt.want):
 				t.Errorf("error = %v, want %s", err, tt.want)
 			}
 		})
 	}
-	if _, err := readInfo(t.Context(), "no-such-pgbackrest", "shop"); !isUserError(err) || err.Error() != "pgBackRest is not installed here." {
+
+	t.Setenv("PATH", t.TempDir())
+	_, err = pgbackrest.ReadInfo(t.Context(), "shop")
+	if !isUserError(err) || err.Error() != "pgBackRest is not installed here." {
 		t.Errorf("error = %v, want that pgBackRest is not installed", err)
 	}
 }
@@ -125,7 +140,9 @@ func TestHangingPgBackRestIsKilledWhenContextEnds(t *testing.T) {
 		_, _ = os.ReadFile(fifo) // waits until the program has written into it
 		cancel()
 	}()
-	if _, err := readInfo(ctx, writeFakeProgram(t, "sleep 1000 & echo started > '"+fifo+"'; wait"), "shop"); !isUserError(err) || err.Error() != "pgBackRest did not answer in time." {
+	installFakePgBackRest(t, "sleep 1000 & echo started > '"+fifo+"'; wait")
+	_, err := pgbackrest.ReadInfo(ctx, "shop")
+	if !isUserError(err) || err.Error() != "pgBackRest did not answer in time." {
 		t.Errorf("error = %v, want that pgBackRest did not answer in time", err)
 	}
 }

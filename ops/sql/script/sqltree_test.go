@@ -1,9 +1,11 @@
-package sqltree
+package script
 
 import (
 	"testing"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 func TestQuotedIdentifierIsAValidColumnName(t *testing.T) {
@@ -11,7 +13,7 @@ func TestQuotedIdentifierIsAValidColumnName(t *testing.T) {
 		"email": "email", "name": "name", "time": "time", "user": `"user"`, "createdAt": `"createdAt"`,
 		"authorization": `"authorization"`, "left": `"left"`, "binary": `"binary"`, "like": `"like"`,
 	} {
-		got := QuoteIdentifier(name)
+		got := sqltree.QuoteIdentifier(name)
 		if _, err := pg.Parse("GRANT SELECT (" + got + ") ON orders TO reader"); err != nil || got != want {
 			t.Errorf("%s: got %s, %v, want %s", name, got, err, want)
 		}

@@ -1,4 +1,4 @@
-package project
+package main
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/config/configtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/project"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/testkit"
 )
@@ -36,13 +37,13 @@ func enterCheckout(t *testing.T, dir string, content files) {
 	t.Chdir(dir)
 }
 
-type addressSearch func(env config.Environment, migrationsDir string) ([]Address, error)
+type addressSearch func(env config.Environment, migrationsDir string) ([]project.Address, error)
 
 func listSources(t *testing.T, search addressSearch, env config.Environment) string {
 	t.Helper()
 	addresses, err := search(env, "services/shop/db/migrations")
 	testkit.FailOnError(t, err)
-	return strings.Join(ops.Map(addresses, func(a Address) string { return a.Source }), ", ")
+	return strings.Join(ops.Map(addresses, func(a project.Address) string { return a.Source }), ", ")
 }
 
 func TestBothSearchesFindTheDirectAddressUnderAnyName(t *testing.T) {
@@ -59,7 +60,7 @@ func TestBothSearchesFindTheDirectAddressUnderAnyName(t *testing.T) {
 	} {
 		enterCheckout(t, ".", files{".env": lines})
 
-		for _, search := range []addressSearch{FindAddresses, ListAllAddresses} {
+		for _, search := range []addressSearch{project.FindAddresses, project.ListAllAddresses} {
 			if got := listSources(t, search, configtest.NewEnvironment(nil)); got != want+" of .env" {
 				t.Errorf("%q: source = %q, want %s", lines, got, want)
 			}
@@ -116,8 +117,8 @@ func TestSearchesOfFoldersAndFiles(t *testing.T) {
 		enterCheckout(t, tt.dir, tt.files)
 		env := configtest.NewEnvironment(nil)
 
-		likely := strings.ReplaceAll(listSources(t, FindAddresses, env), "DATABASE_URL of ", "")
-		all := strings.ReplaceAll(listSources(t, ListAllAddresses, env), "DATABASE_URL of ", "")
+		likely := strings.ReplaceAll(listSources(t, project.FindAddresses, env), "DATABASE_URL of ", "")
+		all := strings.ReplaceAll(listSources(t, project.ListAllAddresses, env), "DATABASE_URL of ", "")
 		if likely != tt.wantLikely || all != tt.wantAll {
 			t.Errorf("%s: likely = %q and all = %q, want %q and %q", tt.name, likely, all, tt.wantLikely, tt.wantAll)
 		}
@@ -133,7 +134,7 @@ func TestEnvironmentAndNamedFileComeBeforeTheProjectsFiles(t *testing.T) {
 		"DATABASE_URL":          configtest.NewEnvironment(map[string]string{"DATABASE_URL": pooled}),
 		"PG_URL of deploy/shop": withFile,
 	} {
-		for _, search := range []addressSearch{FindAddresses, ListAllAddresses} {
+		for _, search := range []addressSearch{project.FindAddresses, project.ListAllAddresses} {
 			if got := listSources(t, search, env); got != want {
 				t.Errorf("source = %q, want %q", got, want)
 			}
@@ -155,7 +156,7 @@ func TestNearestMigrationsAreFoundFromAnyFolder(t *testing.T) {
 	} {
 		enterCheckout(t, dir, content)
 
-		folders, err := FindNearestMigrations()
+		folders, err := project.FindNearestMigrations()
 		testkit.FailOnError(t, err)
 
 		var dirs []string

@@ -1,10 +1,12 @@
-package rest
+package platform_test
 
 import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/ops/platform/rest"
 )
 
 func TestForbiddenWithHeaderOfRateLimitDoesNotBlameToken(t *testing.T) {
@@ -17,7 +19,7 @@ func TestForbiddenWithHeaderOfRateLimitDoesNotBlameToken(t *testing.T) {
 			w.Header().Set(tt.header, tt.value)
 			w.WriteHeader(http.StatusForbidden)
 		}))
-		service := Service{Name: "GitHub", BaseURL: server.URL}
+		service := rest.Service{Name: "GitHub", BaseURL: server.URL}
 
 		err := service.SendChange(t.Context(), http.MethodPost, "/statuses/1", nil, nil)
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -33,10 +35,10 @@ func TestRedirectOfChangeIsExplainedAndNotFollowed(t *testing.T) {
 		routes := http.NewServeMux()
 		routes.Handle("/old", http.RedirectHandler("/new", status))
 		server := httptest.NewServer(routes)
-		service := Service{Name: "GitHub", BaseURL: server.URL}
+		service := rest.Service{Name: "GitHub", BaseURL: server.URL}
 
 		err := service.SendChange(t.Context(), http.MethodPost, "/old", nil, nil)
-		if RefusalStatus(err) != status || !strings.Contains(err.Error(), "has moved") {
+		if rest.RefusalStatus(err) != status || !strings.Contains(err.Error(), "has moved") {
 			t.Errorf("%d: error = %v, want that it has moved", status, err)
 		}
 		server.Close()

@@ -1,10 +1,12 @@
-package cli
+package main
 
 import (
 	"errors"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 )
 
 type fileFlag struct {
@@ -30,7 +32,7 @@ type sayCommand struct {
 	JSON  bool     `name:"json" help:"As JSON."`
 }
 
-type commandLine struct {
+type sampleCommandLine struct {
 	Copy copyCommand `cmd:"" help:"Copy it."`
 	Talk struct {
 		Say sayCommand `cmd:"" help:"Say it."`
@@ -38,19 +40,20 @@ type commandLine struct {
 }
 
 func TestCommandLineParserFillsFlagsArgumentsAndDefaults(t *testing.T) {
-	var line commandLine
-	chosen, _, err := Parse(&line, "program", "", strings.Fields("copy -c x.yml new --times=3 --to a,b --to c --no-log --port 80 --way fast"))
+	var line sampleCommandLine
+	arguments := strings.Fields("copy -c x.yml new --times=3 --to a,b --to c --no-log --port 80 --way fast")
+	chosen, _, err := cli.Parse(&line, "program", "", arguments)
 	c, ok := chosen.(*copyCommand)
 	if err != nil || !ok || c.Config != "x.yml" || c.What != "new" || c.Times != 3 || !slices.Equal(c.To, []string{"a", "b", "c"}) || !c.NoLog || c.Port != 80 || c.Way != "fast" {
 		t.Errorf("Parse = %+v, %v, want copy with all typed values", chosen, err)
 	}
-	line = commandLine{}
-	chosen, _, err = Parse(&line, "program", "", []string{"copy"})
+	line = sampleCommandLine{}
+	chosen, _, err = cli.Parse(&line, "program", "", []string{"copy"})
 	if c, ok := chosen.(*copyCommand); err != nil || !ok || c.What != "all" || c.Times != 2 || c.Way != "safe" {
 		t.Errorf("Parse = %+v, %v, want copy with the defaults", chosen, err)
 	}
-	line = commandLine{}
-	chosen, _, err = Parse(&line, "program", "", strings.Fields("talk say one --json two -- --three"))
+	line = sampleCommandLine{}
+	chosen, _, err = cli.Parse(&line, "program", "", strings.Fields("talk say one --json two -- --three"))
 	if c, ok := chosen.(*sayCommand); err != nil || !ok || !c.JSON || !slices.Equal(c.Words, []string{"one", "two", "--three"}) {
 		t.Errorf("Parse = %+v, %v, want say with JSON and three words", chosen, err)
 	}
@@ -74,12 +77,14 @@ func TestCommandLineParserExplainsWrongUsage(t *testing.T) {
 		"copy --no-log=so":                 `--no-log must be true or false, not "so"`,
 		"copy --way slow":                  `--way must be one of "fast", "safe", not "slow"`,
 	} {
-		_, _, err := Parse(&commandLine{}, "program", "", strings.Fields(typed))
-		if wrong, ok := errors.AsType[*UsageError](err); !ok || wrong.Message != want {
+		_, _, err := cli.Parse(&sampleCommandLine{}, "program", "", strings.Fields(typed))
+		if wrong, ok := errors.AsType[*cli.UsageError](err); !ok || wrong.Message != want {
 			t.Errorf("%s: error = %v, want %s", typed, err, want)
 		}
 	}
 }
+
+const helpWidth = 80
 
 func TestHelpListsUsageCommandsAndFlagsWithinWidth(t *testing.T) {
 	for typed, want := range map[string][]string{
@@ -89,7 +94,7 @@ func TestHelpListsUsageCommandsAndFlagsWithinWidth(t *testing.T) {
 		"talk say -h":   {"Usage: program talk say <words> ... [flags]", "      --json    As JSON."},
 		"copy x --help": {"Usage: program copy [<what>] [flags]", "\n    program copy  -c x\n", "  -c, --config=FILE    The file.\n", "--times=2", "--to=HOST,..."},
 	} {
-		chosen, help, err := Parse(&commandLine{}, "program", "About it.", strings.Fields(typed))
+		chosen, help, err := cli.Parse(&sampleCommandLine{}, "program", "About it.", strings.Fields(typed))
 		if err != nil || chosen != nil {
 			t.Errorf("%s: Parse = %v, %v, want only help", typed, chosen, err)
 		}

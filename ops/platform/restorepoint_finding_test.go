@@ -1,4 +1,4 @@
-package restorepoint
+package platform_test
 
 import (
 	"strings"
@@ -6,28 +6,31 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
 func TestShortProviderRetentionWarnsAndNoRetentionIsCritical(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	pastOf := func(hours int) History {
-		return History{
+	pastOf := func(hours int) restorepoint.History {
+		return restorepoint.History{
 			Service: "Neon", Scope: "the branch main", Plan: "free",
 			EarliestMoment: now.Add(-time.Duration(hours) * time.Hour), LatestMoment: now,
 		}
 	}
-	daily := History{Service: "Supabase", Points: []Point{{Name: "1", At: now.Add(-5 * time.Hour)}}}
+	daily := restorepoint.History{
+		Service: "Supabase", Points: []restorepoint.Point{{Name: "1", At: now.Add(-5 * time.Hour)}},
+	}
 	locked := daily
 	locked.NoCopyReason, locked.NoRestoreReason = "Copies are made in the dashboard.", "It takes the add-on."
 	for name, tt := range map[string]struct {
-		past     History
+		past     restorepoint.History
 		want     ops.Severity
 		wantText string
 	}{
 		"a week":    {pastOf(168), ops.OK, "any moment of the last 7 days"},
 		"six hours": {pastOf(6), ops.Warning, "less than a weekend"},
-		"nothing": {History{
+		"nothing": {restorepoint.History{
 			Service: "Neon", Scope: "the branch main", Plan: "free",
 		}, ops.Critical, "keeps no backups of the branch main on the plan free"},
 		"daily ones":   {daily, ops.OK, "keeps 1 backup, the newest from 5 h ago"},
