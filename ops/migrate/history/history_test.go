@@ -50,6 +50,29 @@ func TestReadRefusesWhatIsNotTheToolsTable(t *testing.T) {
 	}
 }
 
+func TestReadKeepsTablesOfTheSameNameApart(t *testing.T) {
+	t.Parallel()
+	const stepSQL = ` AS SELECT 1 AS request, 1 AS step, '' AS sum, false AS down, '' AS from_version, '' AS to_version,
+		1 AS statements, 1 AS done, true AS whole, now() AS started, now() AS finished, `
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, "CREATE SCHEMA dbbot_migrations", "CREATE SCHEMA other",
+		"CREATE TABLE steps AS SELECT 7 AS version, false AS dirty", "CREATE TABLE accepted ()",
+		"CREATE TABLE dbbot_migrations.steps"+stepSQL+"'recorded' AS name",
+		"CREATE TABLE public.dbbot_migrations"+stepSQL+"'older' AS name",
+		"CREATE TABLE other.dbbot_migrations"+stepSQL+"'of another application' AS name")
+
+	source := Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: StepsTable}}
+	got, err := source.Read(t.Context(), clustertest.Connect(t, url))
+	if err != nil || len(got.Rows) != 1 || got.Rows[0].Version != "7" || got.DependsOnRole {
+		t.Fatalf("got %+v, %v, want version 7 for every role", got, err)
+	}
+
+	names := ops.Map(got.RecordedSteps, func(step migrate.RecordedStep) string { return step.Name })
+	if want := []string{"recorded", "older"}; !reflect.DeepEqual(names, want) {
+		t.Errorf("steps = %q, want %q", names, want)
+	}
+}
+
 func TestLocateDoesNotWaitForLockedTable(t *testing.T) {
 	t.Parallel()
 	url := clustertest.NewDatabase(t)

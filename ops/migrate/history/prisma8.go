@@ -36,15 +36,24 @@ func (s Source) prisma8AnswerSQL() string {
 		return "NULL"
 	}
 
-	read := func(f format, name string) string {
-		return readTablesSQL(f, f.findSQL(name, "c.oid IN (SELECT oid FROM prisma8)"), "NULL")
+	const isOfPrisma8SQL = "c.oid IN (SELECT oid FROM prisma8)"
+	markers := search{"markers", "signatures", prisma8MarkerFormat, isOfPrisma8SQL}
+	candidateMarkers := search{"candidate's markers", "marker", prisma8MarkerFormat, isOfPrisma8SQL}
+	policies := search{"policies", "config", prisma8PoliciesFormat, isOfPrisma8SQL}
+	candidatePolicies := search{"candidate's policies", "marker", candidatePoliciesFormat, isOfPrisma8SQL}
+	ledgers := search{"ledgers", "ledger", prisma8LedgerFormat, isOfPrisma8SQL}
+
+	read := func(s search) string {
+		return readTablesSQL(s.format, "SELECT * FROM prisma8_located WHERE label = "+ops.QuoteLiteral(s.label), "NULL")
 	}
-	return `(WITH prisma8 AS MATERIALIZED (` + ownership.Prisma8TablesSQL + `) SELECT json_build_object(
+	return `(WITH prisma8 AS MATERIALIZED (` + ownership.Prisma8TablesSQL + `),
+	prisma8_located AS MATERIALIZED (` + findSQL(markers, candidateMarkers, policies, candidatePolicies, ledgers) + `)
+	SELECT json_build_object(
 		'Tables', (SELECT json_object_agg(nspname || '.' || relname, ARRAY(
 			SELECT attname FROM pg_attribute WHERE attrelid = prisma8.oid AND attnum > 0 AND NOT attisdropped ORDER BY attname)) FROM prisma8),
-		'Markers', coalesce(` + read(prisma8MarkerFormat, "signatures") + `, ` + read(prisma8MarkerFormat, "marker") + `),
-		'Policies', coalesce(` + read(prisma8PoliciesFormat, "config") + `, ` + read(candidatePoliciesFormat, "marker") + `),
-		'Ledgers', ` + read(prisma8LedgerFormat, "ledger") + `))`
+		'Markers', coalesce(` + read(markers) + `, ` + read(candidateMarkers) + `),
+		'Policies', coalesce(` + read(policies) + `, ` + read(candidatePolicies) + `),
+		'Ledgers', ` + read(ledgers) + `))`
 }
 
 type prisma8Answer struct {

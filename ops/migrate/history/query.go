@@ -56,49 +56,82 @@ func (s Source) statementsFor(query string) []string {
 }
 
 // locationSQL returns a WITH clause. The server computes each of its relations only if the query needs it.
-//   - expected is the schema in which the tool looks, and own is the table there;
-//   - vacancy says whether that table is missing or empty;
+//   - expected is the schema in which the tool looks;
+//   - located has the tool's table there, and the tables of dbbot's record;
+//   - own is the tool's table with its rows, and vacancy says whether it is missing or empty;
 //   - other has the tool's tables in other schemas, unless a schema is configured;
 //   - moved is the one of those with which dbbot continues;
 //   - chosen is the place of the table that counts, which may not exist.
 func (s Source) locationSQL(expectedSchemaSQL string) string {
-	table, tool := s.table(), s.toolFormat()
-	isOtherSQL := fmt.Sprintf(`%t AND nspname IS DISTINCT FROM (TABLE expected)
-		AND nspname !~ '^pg_' AND nspname NOT IN ('information_schema', '%s')`,
-		table.Schema == "", ownership.StateSchema)
-	isLastUsedSQL := "name = (SELECT " + readSQL(s.lastUsedTableSQL(), "NULL") + " #>> '{}' FROM steps)"
+	const inDbbotSchemaSQL = "nspname = '" + ownership.RecordSchema + "'"
+	tool, steps := s.toolFormat(), s.stepsFormat()
+	locatedSQL := findSQL(
+		search{"own", s.table().Name, tool, "nspname = (TABLE expected)"},
+		search{"steps", StepsTable, steps, inDbbotSchemaSQL},
+		search{"older steps", OlderStepsTable, steps, "relkind = 'r'"}, // a view remains after a move
+		search{"accepted", AcceptedTable, acceptedFormat, inDbbotSchemaSQL},
+	)
 
 	return `WITH expected AS (SELECT ` + expectedSchemaSQL + `::name AS schema),
+	located AS MATERIALIZED (` + locatedSQL + `),
 	own AS MATERIALIZED (SELECT schema, obstacle, ` + readSQL(tool.rowsSQL, "NULL") + ` AS rows
-		FROM (` + tool.findSQL(table.Name, "nspname = (TABLE expected)") + `) found),
+		FROM located WHERE label = 'own'),
 	vacancy AS MATERIALIZED (SELECT NOT EXISTS (SELECT FROM own WHERE obstacle IS NOT NULL OR rows IS NOT NULL)),
-	other AS MATERIALIZED (SELECT * FROM (` + tool.findSQL(table.Name, isOtherSQL) + `) found WHERE obstacle IS DISTINCT FROM 'foreign'),
-	steps AS MATERIALIZED (` + s.stepsFormat().findSQL(StepsTable, inDbbotSchemaSQL) + `),
-	moved AS MATERIALIZED (SELECT * FROM other
-		WHERE ` + fmt.Sprint(s.Tool.Definition().StoresOnlyVersion) + ` AND CASE WHEN ` + isLastUsedSQL + ` THEN (TABLE vacancy) END),
+	other AS MATERIALIZED (` + s.otherTablesSQL() + `),
+	moved AS MATERIALIZED (SELECT * FROM other WHERE ` + s.isMovedSQL() + `),
 	chosen AS MATERIALIZED (SELECT coalesce((SELECT schema FROM moved), (TABLE expected)) AS schema)
 	`
 }
 
-const inDbbotSchemaSQL = "nspname = '" + ownership.RecordSchema + "'"
+// otherTablesSQL is a search of its own, because it may find thousands of tables, and few answers need them.
+func (s Source) otherTablesSQL() string {
+	if s.table().Schema != "" {
+		return "SELECT * FROM located WHERE false"
+	}
+
+	const isOtherSQL = `nspname IS DISTINCT FROM (TABLE expected)
+		AND nspname !~ '^pg_' AND nspname NOT IN ('information_schema', '` + ownership.StateSchema + `')`
+	foundSQL := findSQL(search{"other", s.table().Name, s.toolFormat(), isOtherSQL})
+
+	// Without OFFSET, the server would plan and compute the obstacle twice.
+	return "SELECT * FROM (" + foundSQL + " OFFSET 0) found WHERE obstacle IS DISTINCT FROM 'foreign'"
+}
+
+// isMovedSQL returns a condition for a row of the relation other.
+func (s Source) isMovedSQL() string {
+	if !s.Tool.Definition().StoresOnlyVersion {
+		return "false"
+	}
+
+	lastUsedSQL := "SELECT " + readSQL(s.lastUsedTableSQL(), "NULL") + " #>> '{}' FROM located WHERE label = 'steps'"
+	return "CASE WHEN name = (" + lastUsedSQL + ") THEN (TABLE vacancy) END"
+}
 
 // answerSQL returns an expression with the JSON of the type answer.
 func (s Source) answerSQL() string {
-	name, tool, steps := s.table().Name, s.toolFormat(), s.stepsFormat()
+	const chosenSchemaSQL = "(SELECT oid FROM pg_namespace WHERE nspname = chosen.schema)"
+	const stepsSQL = "SELECT * FROM located WHERE label = 'steps' OR label = 'older steps' AND schema = chosen.schema"
+	name, tool := s.table().Name, s.toolFormat()
 	chosenNameSQL := quotedNameSQL("chosen.schema", ops.QuoteLiteral(name))
 	readAll := func(f format, tablesSQL string) string { return readTablesSQL(f, tablesSQL, chosenNameSQL) }
-	olderStepsSQL := steps.findSQL(OlderStepsTable, "nspname = chosen.schema AND relkind = 'r'") // a view remains after a move
+
+	movedSQL, othersSQL := "NULL", "NULL"
+	if s.table().Schema == "" {
+		othersSQL = readAll(tool, fmt.Sprintf("TABLE other ORDER BY schema LIMIT %d", maxOtherTables))
+	}
+	if s.Tool.Definition().StoresOnlyVersion {
+		movedSQL = readAll(tool, "TABLE moved") + " -> 0"
+	}
 
 	return `json_build_object('Expected', (TABLE expected),
 		'Own', (SELECT json_build_object('Schema', schema, 'Obstacle', obstacle, 'Rows', rows) FROM own),
-		'Moved', ` + readAll(tool, "TABLE moved") + ` -> 0,
-		'Others', CASE WHEN (TABLE vacancy) AND NOT EXISTS (TABLE moved)
-			THEN ` + readAll(tool, fmt.Sprintf("TABLE other ORDER BY schema LIMIT %d", maxOtherTables)) + ` END,
-		'Steps', ` + readAll(steps, "TABLE steps UNION ALL "+olderStepsSQL) + `,
-		'Accepted', ` + readAll(acceptedFormat, acceptedFormat.findSQL(AcceptedTable, inDbbotSchemaSQL)) + `,
-		'MayCreate', (SELECT has_schema_privilege(oid, 'CREATE') FROM pg_namespace WHERE nspname = chosen.schema),
-		'HasApplicationTables', EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-			WHERE relkind = 'r' AND nspname = chosen.schema AND relname <> ALL (` + namesSQL(name, OlderStepsTable) + `)
+		'Moved', ` + movedSQL + `,
+		'Others', CASE WHEN (TABLE vacancy) AND NOT EXISTS (TABLE moved) THEN ` + othersSQL + ` END,
+		'Steps', ` + readAll(s.stepsFormat(), stepsSQL) + `,
+		'Accepted', ` + readAll(acceptedFormat, "SELECT * FROM located WHERE label = 'accepted'") + `,
+		'MayCreate', has_schema_privilege(` + chosenSchemaSQL + `, 'CREATE'),
+		'HasApplicationTables', EXISTS (SELECT FROM pg_class WHERE relnamespace = ` + chosenSchemaSQL + `
+			AND relkind = 'r' AND relname <> ALL (` + namesSQL(name, OlderStepsTable) + `)
 			AND lower(relname) <> ALL (` + namesSQL(extensionTables...) + `)),
 		'Prisma8', ` + s.prisma8AnswerSQL() + `,
 		'HasMigrationSession', EXISTS (SELECT FROM pg_stat_activity
@@ -111,18 +144,42 @@ func readTablesSQL(f format, tablesSQL, chosenSQL string) string {
 		readSQL(f.rowsSQL, chosenSQL) + ") ORDER BY schema) FROM (" + tablesSQL + ") found)"
 }
 
-// findSQL returns a query for the schema, the quoted name and the Obstacle of the relations with a name. Their owner may
-// have created anything under that name. A view, a policy or the cast of a type could run that owner's code.
-func (f format) findSQL(name, conditionSQL string) string {
-	return `SELECT nspname AS schema, ` + quotedNameSQL("nspname", "relname") + ` AS name, CASE
+// search asks for the relations with a name. Its condition may use the columns of pg_class c and pg_namespace n.
+type search struct {
+	label        string // marks what this search has found
+	tableName    string
+	format       format
+	conditionSQL string
+}
+
+// findSQL returns a query for the label, the schema, the quoted name and the Obstacle of the relations of some
+// searches. Their owner may have created anything under such a name. A view, a policy or the cast of a type could run
+// that owner's code.
+//
+// Planning this query takes longer than running it, so several searches should share it.
+func findSQL(searches ...search) string {
+	var rows, cases []string
+	for _, s := range searches {
+		label, required := ops.QuoteLiteral(s.label), s.format.columns
+		known := slices.Concat(required, s.format.optionalColumns)
+		values := []string{label, ops.QuoteLiteral(s.tableName) + "::name", namesSQL(required...), namesSQL(known...)}
+
+		rows = append(rows, "("+strings.Join(values, ", ")+")")
+		cases = append(cases, "WHEN "+label+" THEN "+s.conditionSQL)
+	}
+
+	return `SELECT label, nspname AS schema, ` + quotedNameSQL("nspname", "relname") + ` AS name, CASE
 			WHEN relkind NOT IN ('r', 'p') OR (
-				SELECT array_agg(attname) @> ` + namesSQL(f.columns...) + ` AND bool_and(typnamespace = 'pg_catalog'::regnamespace)
-				FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
-				WHERE attrelid = c.oid AND attname = ANY (` + namesSQL(slices.Concat(f.columns, f.optionalColumns)...) + `)
+				SELECT array_agg(attname) @> required_columns
+					AND bool_and((SELECT typnamespace FROM pg_type t WHERE t.oid = atttypid) = 'pg_catalog'::regnamespace)
+				FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (known_columns)
 			) IS NOT TRUE THEN 'foreign'
 			WHEN NOT (has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')) THEN 'denied'
 			WHEN row_security_active(c.oid) THEN 'hidden' END AS obstacle
-		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relname = ` + ops.QuoteLiteral(name) + ` AND ` + conditionSQL
+		FROM (VALUES ` + strings.Join(rows, ", ") + `) search (label, table_name, required_columns, known_columns),
+			LATERAL (SELECT oid, relname, relkind, relnamespace FROM pg_class WHERE relname = table_name OFFSET 0) c
+			JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE CASE label ` + strings.Join(cases, " ") + ` END`
 }
 
 // readSQL returns an expression that evaluates the SQL of a format for a row of findSQL. It is NULL if there is an
