@@ -92,7 +92,7 @@ var sqlByVersion = map[string][]struct {
 	"visitors":         {{14, visitorsSQL}},
 	"lacking rights":   {{14, missingPrivilegesQuery()}},
 	"people's schemas": {{14, "n.oid IN (" + ownership.SchemasSQL + ")"}},
-	"tables' owner":    {{14, ownership.OwnerSQL(historiesSQL)}},
+	"tables' owner":    {{14, ownerSQL}},
 	"histories":        {{14, historiesSQL}},
 	"state schema":     {{14, "'" + ownership.StateSchema + "'"}},
 	"has own rights":   {{14, ownership.HasOwnRightsSQL}},
@@ -112,8 +112,11 @@ var sqlByVersion = map[string][]struct {
 	},
 }
 
-// historiesSQL needs the schema and the name of Database.HistoryTable as the second and third argument of its query.
-var historiesSQL = ownership.HistoriesByExpressionsSQL("$2", "$3")
+// These need the schema and the name of Database.HistoryTable as the second and third argument of their query.
+var (
+	historiesSQL = ownership.HistoriesByExpressionsSQL("$2", "$3")
+	ownerSQL     = ownership.OwnerByExpressionsSQL("$2", "$3")
+)
 
 // missingReplicasSQL counts how many more synchronous replicas must stream before a commit can end. The setting begins with
 // the number of required replicas, or requires one. The query must have a table replica with the columns state and sync.

@@ -50,7 +50,7 @@ const Prisma8TablesSQL = `SELECT c.oid, nspname, relname
     WHEN nspname = 'prisma' AND relname IN ('config', 'contract') THEN (
       SELECT count(*) = 2 FROM pg_catalog.pg_class s JOIN pg_catalog.pg_attribute ON attrelid = s.oid
       WHERE s.relnamespace = n.oid AND s.relname = 'signatures' AND attname IN ('space', 'core_hash'))
-    WHEN nspname ~ 'prisma' OR relname IN ('marker', 'signatures', 'ledger') THEN (
+    WHEN nspname LIKE '%prisma%' OR relname IN ('marker', 'signatures', 'ledger') THEN (
       SELECT bool_or(attname = 'space') AND bool_or(attname ~ '(core|storage|migration)_hash$')
       FROM pg_catalog.pg_attribute WHERE attrelid = c.oid)
     END`
@@ -65,7 +65,12 @@ func HistoriesSQL(configured HistoryTable) string {
 func HistoriesByExpressionsSQL(schemaSQL, nameSQL string) string {
 	return `SELECT own.oid
   FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
-  WHERE own.relname IN (` + joinLiterals(defaultHistoryNames) + `)
+  WHERE ` + isHistorySQL(schemaSQL, nameSQL)
+}
+
+// isHistorySQL returns a condition for a relation with the alias own, and its schema with the alias home.
+func isHistorySQL(schemaSQL, nameSQL string) string {
+	return `own.relname IN (` + joinLiterals(defaultHistoryNames) + `)
     OR own.relname = ` + nameSQL + `::pg_catalog.name AND CASE ` + schemaSQL + `::pg_catalog.name
       WHEN home.nspname THEN true
       WHEN '' THEN (

@@ -39,10 +39,27 @@ func TestOwnerOfConfiguredHistoryIsTheOwnerOfTheApplication(t *testing.T) {
 		{Schema: "shop", Name: "versions"}: "shop",
 	} {
 		var got string
-		err := conn.QueryRow(t.Context(), "SELECT ("+OwnerSQL(HistoriesSQL(configured))+")::regrole::text").Scan(&got)
+		err := conn.QueryRow(t.Context(), "SELECT ("+OwnerSQL(configured)+")::regrole::text").Scan(&got)
 		if err != nil || got != want {
 			t.Errorf("owner with the history %q = %q, %v, want %q", configured, got, err, want)
 		}
+	}
+}
+
+func TestTablesOfSeveralRolesCountTogetherForTheOwnerOfTheDatabase(t *testing.T) {
+	conn := clustertest.Connect(t, clustertest.NewDatabase(t))
+	_, err := conn.Exec(t.Context(), `BEGIN; CREATE ROLE analyst; CREATE ROLE shop; CREATE ROLE dbbot_restore;
+		DO $$ BEGIN EXECUTE format('ALTER DATABASE %I OWNER TO shop', current_database()); END $$;
+		CREATE SCHEMA AUTHORIZATION analyst CREATE TABLE days () CREATE TABLE weeks ();
+		CREATE SCHEMA AUTHORIZATION shop CREATE TABLE orders ();
+		CREATE SCHEMA AUTHORIZATION dbbot_restore CREATE TABLE items ();
+		CREATE TABLE of_superuser ()`)
+	testkit.FailOnError(t, err)
+
+	var got string
+	err = conn.QueryRow(t.Context(), "SELECT ("+OwnerSQL(HistoryTable{})+")::regrole::text").Scan(&got)
+	if err != nil || got != "shop" {
+		t.Errorf("owner = %q, %v, want shop", got, err)
 	}
 }
 

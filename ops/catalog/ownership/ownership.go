@@ -25,8 +25,10 @@ const defaultSchema = "public"
 const ProviderRolesSQL = `SELECT oid FROM pg_catalog.pg_roles WHERE rolname ~ '` + providerRolePattern + `'`
 
 // SchemasSQL selects the schemas in which the application can have objects.
-const SchemasSQL = `SELECT oid FROM pg_catalog.pg_namespace
-  WHERE nspname = '` + defaultSchema + `' OR nspname !~ '` + reservedSchemaPattern + `' AND nspowner NOT IN (` + ProviderRolesSQL + `)`
+const SchemasSQL = `SELECT oid FROM pg_catalog.pg_namespace WHERE ` + isApplicationSchemaSQL
+
+const isApplicationSchemaSQL = `(nspname = '` + defaultSchema + `'
+    OR nspname !~ '` + reservedSchemaPattern + `' AND nspowner NOT IN (` + ProviderRolesSQL + `))`
 
 // extensionSchemasSQL selects the schemas that extensions have made for themselves. Tables that an extension creates there
 // later, such as queues and chunks, are not always members of it.
@@ -34,11 +36,14 @@ const extensionSchemasSQL = `SELECT objid FROM pg_catalog.pg_depend WHERE classi
   UNION ALL SELECT extnamespace FROM pg_catalog.pg_extension JOIN pg_catalog.pg_namespace home ON home.oid = extnamespace
   WHERE home.nspname = extname AND NOT extrelocatable`
 
-const isApplicationHomeSQL = `home.oid IN (` + SchemasSQL + `) AND home.oid NOT IN (` + extensionSchemasSQL + `)`
+const isApplicationHomeSQL = isApplicationSchemaSQL + ` AND home.oid NOT IN (` + extensionSchemasSQL + `)`
 
 // RelationsSQL selects the application's tables, views, sequences and indexes, including the history of its migration tool.
 const RelationsSQL = `SELECT own.oid FROM pg_catalog.pg_class own JOIN pg_catalog.pg_namespace home ON home.oid = own.relnamespace
-  WHERE ` + isApplicationHomeSQL + `
+  WHERE ` + isApplicationRelationSQL
+
+// isApplicationRelationSQL is a condition for a relation with the alias own, and its schema with the alias home.
+const isApplicationRelationSQL = isApplicationHomeSQL + `
     AND (home.nspname = '` + defaultSchema + `' OR own.relowner NOT IN (` + ProviderRolesSQL + `))
     AND own.relname <> '` + OlderRecordTable + `' AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend
       WHERE classid = 'pg_catalog.pg_class'::pg_catalog.regclass AND objid = own.oid AND deptype = 'e')`

@@ -132,7 +132,7 @@ func (c *Conn) readServerIdentityAndRejectReplica(ctx context.Context) error {
 	}
 	batch.Queue(serverIdentitySQL).QueryRow(connect.ScanInto(&c.backendPID, &c.server.System, &c.server.Database, &schema,
 		&c.server.Role, &c.server.Version, &isReplica, &c.searchPath.Setting, &c.searchPath.Schemas, &c.server.NeonTimeline))
-	owner := queueOwnerRead(&batch, c.options.HistoryTable())
+	owner := c.queueOwnerRead(&batch)
 	if !c.sessionOptions.IsForReader {
 		batch.Queue(c.settingsSQL())
 		batch.Queue("SET search_path = " + safeSearchPath)

@@ -3,6 +3,7 @@ package apply
 import (
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
@@ -21,7 +22,15 @@ type applicationOwner struct {
 
 // applicationOwnerSQL has no row while the login owns objects, because the owner could not change them. /db setup prints the
 // statements that transfer them.
+//
+// Planning the search for the owner takes most of the time. With `query_to_xml`, the server does that only for a login
+// that may act as another role.
 func applicationOwnerSQL(history ownership.HistoryTable) string {
+	searchSQL := `SELECT /* dbbot */ CASE WHEN NOT EXISTS (` + ownership.OwnedObjectsSQL + `)
+		THEN (` + ownership.OwnerSQL(history) + `) END AS oid
+	FROM pg_roles login WHERE login.rolname = session_user`
+	xmlSQL := "query_to_xml(" + ops.QuoteLiteral(searchSQL) + ", false, true, '')::text"
+
 	return `SELECT owner.rolname::text,
 		ARRAY(SELECT nspname::text FROM pg_namespace n WHERE has_schema_privilege(owner.oid, n.oid, 'CREATE'))
 	FROM pg_roles login, pg_roles owner
@@ -29,15 +38,18 @@ func applicationOwnerSQL(history ownership.HistoryTable) string {
 		WHEN ` + ownership.HasOwnRightsSQL + ` OR owner.rolname ~ '^pg_' THEN false
 		WHEN NOT pg_has_role(owner.oid, CASE WHEN current_setting('server_version_num')::int < 160000 THEN 'MEMBER' ELSE 'SET' END)
 			THEN false
-		ELSE owner.oid = (` + ownership.OwnerSQL(ownership.HistoriesSQL(history)) + `)
-			AND NOT EXISTS (` + ownership.OwnedObjectsSQL + `) END`
+		ELSE owner.oid = (SELECT substring(` + xmlSQL + ` FROM '<oid>([0-9]+)')::oid) END`
 }
 
 // queueOwnerRead changes the search path for the rest of the batch. The result stays empty if migrations run as the login.
-func queueOwnerRead(batch *pgx.Batch, history ownership.HistoryTable) *applicationOwner {
+// It also stays empty once the owner is known.
+func (c *Conn) queueOwnerRead(batch *pgx.Batch) *applicationOwner {
 	var owner applicationOwner
 	batch.Queue(connect.TransactionSettingsSQL(map[string]string{searchPathSetting: safeSearchPath, "jit": "off"}))
-	batch.Queue(applicationOwnerSQL(history)).QueryRow(connect.ScanIfFound(&owner.name, &owner.writableSchemas))
+	if !c.ActsAsOwner() {
+		ownerSQL := applicationOwnerSQL(c.options.HistoryTable())
+		batch.Queue(ownerSQL).QueryRow(connect.ScanIfFound(&owner.name, &owner.writableSchemas))
+	}
 	return &owner
 }
 
