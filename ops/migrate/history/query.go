@@ -170,8 +170,8 @@ func findSQL(searches ...search) string {
 
 	return `SELECT label, nspname AS schema, ` + quotedNameSQL("nspname", "relname") + ` AS name, CASE
 			WHEN relkind NOT IN ('r', 'p') OR (
-				SELECT array_agg(attname) @> required_columns
-					AND bool_and((SELECT typnamespace FROM pg_type t WHERE t.oid = atttypid) = 'pg_catalog'::regnamespace)
+				SELECT array_agg(attname) @> required_columns AND bool_and(
+					(SELECT typnamespace FROM pg_type t WHERE t.oid = atttypid) = 'pg_catalog'::regnamespace)
 				FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (known_columns)
 			) IS NOT TRUE THEN 'foreign'
 			WHEN NOT (has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')) THEN 'denied'
