@@ -99,8 +99,10 @@ func TestMigrationPlanDescribesNewestBackup(t *testing.T) {
 	}
 	s := NewMigrationFixture(t, migrate.GolangMigrate, map[string]string{"0004_note.up.sql": MigrationFiles["0004_note.up.sql"], "0004_note.down.sql": MigrationFiles["0004_note.down.sql"]})
 	s.History.Rows = nil
-	planned := s.WithPolicy(policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}, nil).Plan(t, "migrate up orders")
-	if text := planned.View.FormatText(); planned.Severe || strings.Contains(text, "More people") || strings.Contains(text, "only way back") {
+	rule := policy.Rule{Approve: &policy.RequiredApprovals{By: []string{"leads"}, Count: 1, Severe: 3}}
+	planned := s.WithPolicy(rule, &FakeRequiredBackups{}).Plan(t, "migrate up orders")
+	text := planned.View.FormatText()
+	if planned.Severe || strings.Contains(text, "More approvals") || strings.Contains(text, "Only a backup can undo") {
 		t.Errorf("plan of a harmless file =\n%s\nwant nothing severe", text)
 	}
 }
