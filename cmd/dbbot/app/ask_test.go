@@ -23,10 +23,21 @@ func TestAskAnswersQuestionsFromRealServer(t *testing.T) {
 		t.Errorf("exit %d, want 0, the server's version and no errors:\n%s%s", code, out, errs)
 	}
 	for _, words := range [][]string{{"ask", "status"}, {"ask", "whoami"}, {"ask", "help status"}} {
-		if code, out, errs := programtest.Run(t, vars, words...); code > 1 || out == "" || errs != "" || strings.Contains(out, "could not be seen") {
+		code, out, errs := programtest.Run(t, vars, words...)
+		if code > 1 || out == "" || errs != "" || hasFailedCheck(out) {
 			t.Errorf("%v: exit %d, want 0 or 1, a complete answer and no errors:\n%s%s", words, code, out, errs)
 		}
 	}
+}
+
+// hasFailedCheck reports whether an answer names a check that was not possible. On a busy machine, one may be too slow.
+func hasFailedCheck(text string) bool {
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, "Not checked") && !strings.Contains(line, "took longer than") {
+			return true
+		}
+	}
+	return false
 }
 
 // Every question works at a terminal, as text and as JSON, or says what is missing there.

@@ -44,7 +44,8 @@ func TestFailedMigrationResumesAtFailedStatement(t *testing.T) {
 			if left == nil || left.AppliedStatements != 4 || left.TotalStatements != 5 || !strings.HasSuffix(left.Name, "2_next") {
 				t.Fatalf("partial migration = %+v, want 4 of 5 statements of 2_next", left)
 			}
-			if output := runAndDescribe(t.Context(), t, url, 2, f); !strings.Contains(output, "4 statements of") || strings.Contains(output, "Nothing of") {
+			output := runAndDescribe(t.Context(), t, url, 2, f)
+			if !strings.Contains(output, "4 statements of") || strings.Contains(output, "No changes of") {
 				t.Errorf("second failure = %s, want it to count 4 applied statements", output)
 			}
 			clustertest.Exec(t, url, "DROP TABLE shop.archive")
