@@ -1,5 +1,7 @@
 // Package weekly writes the weekly message about a database: what somebody must do, and then the figures of the week.
 // Start with weekly.go.
+//
+// Its tests are in commands.
 package weekly
 
 import (

@@ -3,6 +3,8 @@
 //
 // One statement reads everything at one moment. It runs no code of the database's users, and it reports a missing table
 // or privilege in its answer, so that the server logs no error. Read history.go first, then query.go and answer.go.
+//
+// Its tests are in ops/migrate/apply.
 package history
 
 import (

@@ -1,4 +1,4 @@
-package weekly
+package commands_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/commands/limits"
+	"github.com/dbbot/dbbot/commands/weekly"
 	"github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
@@ -31,7 +32,7 @@ func daysAgo(days int) time.Time { return monday.AddDate(0, 0, -days).Add(-time.
 // weekFixture is a good week of a database that grows by 10 MB a day. It is also its provider and its samples.
 type weekFixture struct {
 	restorepoint.Service
-	Week
+	weekly.Week
 	storageLimit int64
 	cron         postgres.CronReport
 	slower       answer.Text
@@ -53,7 +54,7 @@ func (growingSizes) ReadHistory(context.Context, string, time.Duration) (history
 }
 
 func newWeekFixture() *weekFixture {
-	wf := &weekFixture{storageLimit: 3000 << 20, version: "4", Week: Week{
+	wf := &weekFixture{storageLimit: 3000 << 20, version: "4", Week: weekly.Week{
 		EndsAt:    monday,
 		Succeeded: []approval.Request{{Command: "migrate up", EndedAt: daysAgo(3), Plan: []byte(`{"steps":[{},{},{}]}`)}},
 	}}
@@ -86,7 +87,7 @@ func (wf *weekFixture) buildView(t *testing.T) answer.View {
 	m.Tools.SetRecords(commandtest.FakeRecords{Alarms: wf.Alarms, Failures: wf.Failed})
 
 	wired := m.Tools.Subjects()
-	tools := Tools{
+	tools := weekly.Tools{
 		Databases: m.Tools.Databases,
 		Problems:  wired.Problems, Migrations: wired.Migrations,
 		Requests:     &commandtest.FakeRequestStore{Requests: wf.waiting},

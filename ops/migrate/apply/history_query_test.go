@@ -1,18 +1,16 @@
-package history
+package apply
 
 import (
 	"errors"
-	"os"
 	"reflect"
 	"testing"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
-
-func TestMain(m *testing.M) { os.Exit(clustertest.Run(m)) }
 
 func TestReadKeepsNamesThatNeedEscapes(t *testing.T) {
 	t.Parallel()
@@ -24,9 +22,11 @@ func TestReadKeepsNamesThatNeedEscapes(t *testing.T) {
 		"CREATE SCHEMA dbbot_migrations", "CREATE TABLE dbbot_migrations.accepted (history text, name text, sum text)",
 		"INSERT INTO dbbot_migrations.accepted VALUES ("+ops.QuoteLiteral(table)+", 'ours', 'y'), ('another', 'theirs', 'z')")
 
-	source := Source{Tool: migrate.Prisma, Table: migrate.HistoryTable{Schema: odd, Name: odd}, Alias: odd, ReadsFailureLog: true}
+	source := history.Source{
+		Tool: migrate.Prisma, Table: migrate.HistoryTable{Schema: odd, Name: odd}, Alias: odd, ReadsFailureLog: true,
+	}
 	got, err := source.Read(t.Context(), clustertest.Connect(t, url))
-	if err != nil || got.LastFailure == nil || *got.LastFailure != (Failure{Name: odd, Log: "</hex>"}) {
+	if err != nil || got.LastFailure == nil || *got.LastFailure != (history.Failure{Name: odd, Log: "</hex>"}) {
 		t.Fatalf("got %+v, %v, want the failed migration %s", got, err, odd)
 	}
 	if want := []migrate.AcceptedDifference{{Name: "ours", Sum: "y"}}; !reflect.DeepEqual(got.Accepted, want) {
@@ -43,8 +43,11 @@ func TestReadRefusesWhatIsNotTheToolsTable(t *testing.T) {
 
 	conn := clustertest.Connect(t, url)
 	for _, name := range []string{"a_sequence", "no_columns", "of_rails", "own_type", "a_view"} {
-		_, err := Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: name}}.Read(t.Context(), conn)
-		if unreadable, _ := errors.AsType[*UnreadableError](err); unreadable == nil || unreadable.Obstacle != Foreign {
+		_, err := history.Source{
+			Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: name},
+		}.Read(t.Context(), conn)
+		unreadable, _ := errors.AsType[*history.UnreadableError](err)
+		if unreadable == nil || unreadable.Obstacle != history.Foreign {
 			t.Errorf("%s: got %v, want a foreign table", name, err)
 		}
 	}
@@ -61,7 +64,7 @@ func TestReadKeepsTablesOfTheSameNameApart(t *testing.T) {
 		"CREATE TABLE public.dbbot_migrations"+stepSQL+"'older' AS name",
 		"CREATE TABLE other.dbbot_migrations"+stepSQL+"'of another application' AS name")
 
-	source := Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: StepsTable}}
+	source := history.Source{Tool: migrate.GolangMigrate, Table: migrate.HistoryTable{Name: history.StepsTable}}
 	got, err := source.Read(t.Context(), clustertest.Connect(t, url))
 	if err != nil || len(got.Rows) != 1 || got.Rows[0].Version != "7" || got.DependsOnRole {
 		t.Fatalf("got %+v, %v, want version 7 for every role", got, err)
@@ -82,7 +85,9 @@ func TestLocateDoesNotWaitForLockedTable(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	got, err := Source{Tool: migrate.GolangMigrate}.Locate(t.Context(), clustertest.Connect(t, url+"&lock_timeout=1000"))
+	got, err := history.Source{Tool: migrate.GolangMigrate}.Locate(
+		t.Context(), clustertest.Connect(t, url+"&lock_timeout=1000"),
+	)
 	if err != nil || got.String() != "public.schema_migrations" {
 		t.Errorf("got %v, %v, want public.schema_migrations", got, err)
 	}
@@ -96,10 +101,11 @@ func TestOnlyBriefReadRefusesHugeHistory(t *testing.T) {
 		"INSERT INTO drizzle.__drizzle_migrations SELECT n, repeat('x', 1 << 20), n FROM generate_series(1, 5) n")
 
 	conn := clustertest.Connect(t, url)
-	if _, err := (Source{Tool: migrate.Drizzle, IsBrief: true}).Read(t.Context(), conn); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("brief read: got %v, want %v", err, ErrTooLarge)
+	_, err := (history.Source{Tool: migrate.Drizzle, IsBrief: true}).Read(t.Context(), conn)
+	if !errors.Is(err, history.ErrTooLarge) {
+		t.Errorf("brief read: got %v, want %v", err, history.ErrTooLarge)
 	}
-	if got, err := (Source{Tool: migrate.Drizzle}).Read(t.Context(), conn); err != nil || len(got.Rows) != 5 {
+	if got, err := (history.Source{Tool: migrate.Drizzle}).Read(t.Context(), conn); err != nil || len(got.Rows) != 5 {
 		t.Errorf("whole read: got %d rows, %v, want 5", len(got.Rows), err)
 	}
 }
