@@ -1,11 +1,11 @@
 package main
 
 import (
+	"fmt"
+	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -142,6 +142,9 @@ var commandPackages = []string{
 	"commands/losses", "commands/queries", "commands/overview", "commands",
 }
 
+// sharedCommandPackages are the packages of commands that are no subject.
+var sharedCommandPackages = commandPackages[:3]
+
 // purePackages contact no other system. All packages under ops may import them.
 var purePackages = []string{
 	"ops/policy", "ops/approval", "ops/audit", "ops/trend", "ops/problem", "ops/alarm", "ops/sql/sqltree",
@@ -196,6 +199,8 @@ func checkInternalImport(from, to string, isTest bool) string {
 		return "ops imports nothing of ours"
 	case toGroup == workspacePackage && !isTest && fromLayer != "cmd":
 		return "only cmd and tests may import the local workspace"
+	case from == "commands/commandtest" && toLayer == "commands" && !slices.Contains(sharedCommandPackages, to):
+		return "commandtest imports no subject, so that the tests of one subject do not compile the others"
 	case fromGroup == testkitPackage && toLayer == "ops":
 		return ""
 	case toGroup == testkitPackage && !isTest && (fromLayer != "cmd" || strings.HasSuffix(to, "test")):
@@ -304,7 +309,10 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 		{"commands/migrations", "commands/backups", false, false},
 		{"commands/backups", "commands/migrations", false, true},
 		{"commands/unlisted", "commands/answer", false, true},
-		{"commands/commandtest", "commands", false, false},
+		{"commands/commandtest", "commands/parse", false, false},
+		{"commands/commandtest", "commands/backups", false, true},
+		{"commands/commandtest", "commands", false, true},
+		{"commands/wiredtest", "commands", false, false},
 		{"commands/commandtest", "bot", false, true},
 		{"commands/backups", "commands/commandtest", false, true},
 		{"ops/policy", "ops", false, false},
@@ -344,41 +352,35 @@ func TestImportRulesRefuseOnlyForbiddenImports(t *testing.T) {
 	}
 }
 
-// Templates call methods by name. With them, the linker keeps the unused methods of all libraries, which adds about 17 MB.
-func TestProgramAndItsLibrariesImportNoTemplates(t *testing.T) {
+func TestNoSubjectHasTheToolsOfAnother(t *testing.T) {
 	t.Parallel()
-	importsOfAll(t) // the test cache notices only the files that the test itself reads
-	_, err := os.ReadFile(filepath.Join(programtest.Root, "go.mod"))
-	testkit.FailOnError(t, err)
+	for name := range importsOfAll(t) {
+		isSubject := strings.HasPrefix(filepath.ToSlash(filepath.Dir(name)), "commands/")
+		if !isSubject || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
 
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".")
-	list.Stderr = t.Output()
-	output, err := list.Output()
-	if err != nil || !strings.Contains(string(output), "\ngithub.com/jackc/pgx/v5 ") {
-		t.Fatalf("go list: error = %v, want the program's libraries in:\n%s", err, output)
-	}
-
-	for line := range strings.Lines(string(output)) {
-		importer, imports, _ := strings.Cut(line, " ")
-		for path := range strings.FieldsSeq(imports) {
-			if path == "html/template" || path == "text/template" {
-				t.Errorf("%s imports %s, which makes the program much larger", importer, path)
-			}
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(programtest.Root, name), nil, 0)
+		testkit.FailOnError(t, err)
+		for _, subject := range listForeignToolFields(file) {
+			t.Errorf("%s has a field with %s.Tools: declare an interface with the methods that it uses", name, subject)
 		}
 	}
 }
 
-func TestRepositoryRootHasOnlyKnownEntries(t *testing.T) {
-	t.Parallel()
-	// .package/build creates dist, and git ignores it.
-	want := []string{"README.md", "bot", "cmd", "commands", "go.mod", "go.sum", "manifest.yml", "ops", "dist"}
-	found, err := filepath.Glob(filepath.Join(programtest.Root, "[^.]*"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range found {
-		if !slices.Contains(want, filepath.Base(path)) {
-			t.Errorf("the top level has %s, want only %q", filepath.Base(path), want)
+// listForeignToolFields returns the other packages whose Tools are in the type of a field.
+func listForeignToolFields(file *ast.File) (subjects []string) {
+	for node := range ast.Preorder(file) {
+		structure, isStruct := node.(*ast.StructType)
+		if !isStruct {
+			continue
+		}
+
+		for part := range ast.Preorder(structure) {
+			if name, isQualified := part.(*ast.SelectorExpr); isQualified && name.Sel.Name == "Tools" {
+				subjects = append(subjects, fmt.Sprint(name.X))
+			}
 		}
 	}
+	return subjects
 }

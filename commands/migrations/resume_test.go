@@ -124,7 +124,8 @@ func TestUnclearMigrationOffersResumeAndForceButtons(t *testing.T) {
 		t.Errorf("force button = %s, want migrate force 3 orders", words)
 	}
 	s.History.Partial = nil
-	if _, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan); strings.Contains(formatButtonsWithConfirmations(view), "Go on") {
+	_, view, _ = change.InspectOrphaned(t.Context(), approval.Request{}, planned.Plan)
+	if strings.Contains(formatButtonsWithConfirmations(view), "Resume") {
 		t.Error("got a button to resume, want none while the progress is unknown")
 	}
 	s.History.Rows[0].Dirty = false
