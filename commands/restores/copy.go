@@ -120,10 +120,6 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 
 	refusal := ops.NewError(ops.Words(strings.Join(sentences, " ")),
 		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
-	if t.Losses == nil {
-		return refusal
-	}
-
 	var suggestions []ops.Suggestion
 	if compared.losses.IsReset {
 		suggestions = append(suggestions, command.SuggestReplacingData(b, b.Database))

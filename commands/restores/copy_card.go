@@ -49,9 +49,6 @@ func (t Tools) compareWithCopy(
 
 // findLosses returns none if dbbot could not compare the copy.
 func (t Tools) findLosses(ctx context.Context, database, copyName string) (none tablerows.Losses) {
-	if t.Losses == nil {
-		return none
-	}
 	ctx, cancel := context.WithTimeout(ctx, lossSearchTimeout)
 	defer cancel()
 
@@ -192,10 +189,8 @@ func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Butt
 
 // listButtons begins with the button that most probably brings the data back.
 func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
-	var rowButtons, databaseButtons []answer.Button
-	if t.Losses != nil {
-		rowButtons = compared.listRestoreButtons(copyName, p.Alias)
-	}
+	rowButtons := compared.listRestoreButtons(copyName, p.Alias)
+	var databaseButtons []answer.Button
 
 	warning := command.DataLossWarning(p.Point.At)
 	switch {

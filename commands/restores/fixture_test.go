@@ -14,7 +14,7 @@ func BackupTools(contents service.StoreContents) restores.Tools {
 		Targets: ShopTargets, Databases: DatabasesWithBackups("orders"),
 		BackupReader: FakeBackupStore{Contents: contents},
 	}
-	return restores.Tools{Finder: finder}
+	return restores.Tools{Finder: finder, Losses: fakeLosses("")}
 }
 
 // withBackupCommands also has the commands for backups, whose list offers restores.

@@ -20,7 +20,7 @@ type Tools struct {
 	Restores        Restorer
 	RequiredBackups backups.RequiredBackupTaker
 	Alarms          command.AlarmReader // nil without a state database
-	Losses          LossFinder          // nil if rows cannot be copied back
+	Losses          LossFinder
 }
 
 // LossFinder compares the live database with a copy, as a restore of rows does.
