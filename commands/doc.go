@@ -1,5 +1,5 @@
 // Package commands has everything that people can ask for. Begin with all.go. Each subject has its own package, whose
-// commands.go lists its commands:
+// function Commands lists its commands:
 //
 //	answer      what an answer consists of
 //	command     what a command consists of, and the declarations of all commands
@@ -24,7 +24,7 @@
 //     columns that depend on the version.
 //  2. commands/command/catalog_databases.go declares the command. Build its buttons from this declaration.
 //  3. commands/databases/extensions.go turns the JSON into findings with checks.CheckReading. A command.Report makes
-//     the short answer and the details from them, with one verdict. commands.go there lists the command.
+//     the short answer and the details from them, with one verdict. databases.Commands lists the command.
 //  4. Add its ids to commands/answer/testdata/ids.golden, and write its test.
 //
 // Then read what these commands change:

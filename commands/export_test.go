@@ -13,5 +13,7 @@ var (
 
 // NewSmallSet returns a few commands that stay the same when real commands change, and their help.
 func NewSmallSet(databases ...ops.Target) parse.CommandSet {
-	return newSet(Tools{Targets: databases}, commandtest.ListSampleCommands())
+	services := Services{Targets: databases}
+	services.ReadStatus = commandtest.FakeStatus{}.Status
+	return newSet(NewTools(services), commandtest.ListSampleCommands())
 }

@@ -36,6 +36,8 @@ func TestUndoOfRecentRowChangeIsOfferedFirst(t *testing.T) {
 	tools := Tools{Targets: ShopTargets, Requests: &FakeRequestStore{Requests: []approval.Request{
 		rowRequest(t, 16, now.Add(-time.Minute)), undo, undone, rowRequest(t, 4, now.Add(-8*24*time.Hour)),
 	}}}
+	tools.SetStatus(FakeStatus{"orders": HealthyStatus(Orders), "reporting": HealthyStatus(Reporting)})
+
 	for line, wantFirst := range map[string]bool{"i deleted some orders by accident": true, "undo the last change": false} {
 		view := Ask(t, tools, Ana, line)
 		var buttons []string

@@ -10,7 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/parse"
 )
 
-// Subject is something that has commands. The tools of a subject get this method in its export_test.go.
+// Subject is something that has commands. The tools of a subject get this method in its tests.
 type Subject interface {
 	CommandSet() parse.CommandSet
 }

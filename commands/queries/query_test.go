@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/queries"
 	"github.com/dbbot/dbbot/commands/rows"
@@ -58,9 +59,10 @@ func newCommands(service *fakeService, allowedGroups ...string) parse.CommandSet
 	return newCommandSet(ShopTargets, tools)
 }
 
-// newCommandSet also has /db run, which hands a SELECT over to /db query.
+// newCommandSet also has the other commands that take SQL, because the parser chooses among them.
 func newCommandSet(targets []ops.Target, tools queries.Tools) parse.CommandSet {
-	return parse.NewCommandSet(targets, nil, append(queries.Commands(tools), rows.RunStatementCommand(rows.Tools{})))
+	list := append(queries.Commands(tools), rows.RunStatementCommand(rows.Tools{}), databases.ExplainCommand(nil))
+	return parse.NewCommandSet(targets, nil, list)
 }
 
 func askAs(t *testing.T, set parse.CommandSet, asker command.Asker, line string) (answer.View, error) {

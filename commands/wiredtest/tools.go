@@ -1,4 +1,5 @@
 // Package wiredtest is for tests across subjects. It gives fakes to the wiring of the program, commands.NewTools.
+// Begin with tools.go.
 package wiredtest
 
 import (
