@@ -35,6 +35,9 @@ func TestEveryDeclaredCommandIsListed(t *testing.T) {
 	listed, declared := AllCommands(Tools{}).Commands(), command.Catalog()
 	if !reflect.DeepEqual(listed, declared) {
 		path := func(info command.CommandInfo) string { return info.Path }
-		t.Errorf("the subjects list %q, want the unchanged declarations of %q", ops.Map(listed, path), ops.Map(declared, path))
+		t.Errorf(
+			"the subjects list %q, want the unchanged declarations of %q", ops.Map(listed, path),
+			ops.Map(declared, path),
+		)
 	}
 }

@@ -53,7 +53,6 @@ func TestBackupShowMatchesGoldenFiles(t *testing.T) {
 	tools := BackupTools(NightlyBackups())
 	ExpectGolden(t, "backup_show.golden", AskAsText(t, AllCommands(tools), "backup show orders-20261123")+"\n")
 	ExpectGolden(t, "backup_show_failed.golden", AskAsText(t, AllCommands(tools), "backup show orders-20261121")+"\n")
-
 }
 
 // A manifest may be forged, so dbbot mentions its requester only if the request names the same person.

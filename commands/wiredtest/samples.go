@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/commands/overview"
 	"github.com/dbbot/dbbot/ops"
@@ -17,38 +17,41 @@ import (
 func StatusTools(t *testing.T) Tools {
 	t.Helper()
 	tools := Tools{
-		Targets: ThreeTargets, Version: "1.2.3", RedisPinger: FakePinger{},
-		RedisReader: HealthyRedis, Chat: ConnectedChat, Self: fakeProcess{},
-		Databases: map[string]command.Database{"orders": {Migrations: NewSampleFolder(t)}},
+		Targets: commandtest.ThreeTargets, Version: "1.2.3", RedisPinger: commandtest.FakePinger{},
+		RedisReader: commandtest.HealthyRedis, Chat: ConnectedChat, Self: fakeProcess{},
+		Databases: map[string]command.Database{"orders": {Migrations: commandtest.NewSampleFolder(t)}},
 	}
-	tools.SetStatus(SampleStatuses())
+	tools.SetStatus(commandtest.SampleStatuses())
 	return tools
 }
 
 // CheckTools has three databases: one that passes the checklist, one that fails it, and one that is down.
 func CheckTools(t *testing.T) Tools {
 	t.Helper()
-	silent := GoodReadiness(Archive)
+	silent := commandtest.GoodReadiness(commandtest.Archive)
 	silent.Down = &ops.Error{Message: "archive has no free connections.", Hint: "End sessions that are idle."}
-	reports := FakeReadiness{"orders": BadReadiness(Orders), "reporting": GoodReadiness(Reporting), "archive": silent}
+	reports := commandtest.FakeReadiness{
+		"orders":    commandtest.BadReadiness(commandtest.Orders),
+		"reporting": commandtest.GoodReadiness(commandtest.Reporting), "archive": silent,
+	}
 
 	return Tools{
-		Targets:      ThreeTargets,
+		Targets:      commandtest.ThreeTargets,
 		Readers:      databases.Readers{ReadReadiness: reports.Readiness},
-		BackupReader: &FakeBackupStore{Contents: NightlyBackups()},
-		Requests:     SingleRequestStore{},
-		RedisReader: FakeRedisReport{
+		BackupReader: &commandtest.FakeBackupStore{Contents: commandtest.NightlyBackups()},
+		Requests:     commandtest.SingleRequestStore{},
+		RedisReader: commandtest.FakeRedisReport{
 			Findings: []ops.Finding{{Topic: redis.EvictionTopic, Severity: ops.OK, Summary: "noeviction"}},
 		},
 		Databases: map[string]command.Database{
-			"orders": {Backups: OrdersBackupRules(), SecretFindings: []ops.Finding{
+			"orders": {Backups: commandtest.OrdersBackupRules(), SecretFindings: []ops.Finding{
 				{
 					Topic: ops.Topic{ID: "secret", Title: "JWT_SECRET"}, Severity: ops.Critical,
 					Summary: "a default that everybody knows",
 					Why:     "Anybody can sign in as anybody.", Fix: ops.Words("openssl rand -hex 32"),
 				},
 			}},
-			"reporting": {Backups: OrdersBackupRules(), SecretFindings: []ops.Finding{
+			"reporting": {Backups: commandtest.OrdersBackupRules(), SecretFindings: []ops.Finding{
 				{
 					Topic: ops.Topic{ID: "secret", Title: "JWT_SECRET"}, Severity: ops.OK,
 					Summary: "set, 32 characters or more, and no known default",
@@ -61,8 +64,8 @@ func CheckTools(t *testing.T) Tools {
 // BackupTools has two databases, of which orders has these backups.
 func BackupTools(contents service.StoreContents) Tools {
 	return Tools{
-		Targets: ShopTargets, Databases: DatabasesWithBackups("orders"),
-		BackupReader: FakeBackupStore{Contents: contents},
+		Targets: commandtest.ShopTargets, Databases: commandtest.DatabasesWithBackups("orders"),
+		BackupReader: commandtest.FakeBackupStore{Contents: contents},
 	}
 }
 
@@ -71,8 +74,9 @@ type FakeChat databases.ChatState
 func (f FakeChat) State() databases.ChatState { return databases.ChatState(f) }
 
 var ConnectedChat = FakeChat{
-	OpenSockets: 2, WantedSockets: 2, Connections: 2, Since: Noon, GrantedScopes: []string{"chat:write", "commands"},
-	NeededScopes: []string{"chat:write", "commands"},
+	OpenSockets: 2, WantedSockets: 2, Connections: 2, Since: commandtest.Noon,
+	GrantedScopes: []string{"chat:write", "commands"},
+	NeededScopes:  []string{"chat:write", "commands"},
 }
 
 type fakeProcess struct{}

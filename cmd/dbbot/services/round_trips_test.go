@@ -70,7 +70,8 @@ func (d distantShop) migrateUp(t *testing.T, id approval.RequestID) {
 	t.Helper()
 	planned := d.Plan(t, "migrate up orders")
 	request := approval.Request{ID: id, RequestedAt: time.Now(), Plan: planned.Plan}
-	_, err := commandtest.ParseChange(t, d.Tools, "migrate up orders").Run(t.Context(), request, planned.Plan, func(string, int64, int64) {})
+	change := commandtest.ParseChange(t, d.Tools, "migrate up orders")
+	_, err := change.Run(t.Context(), request, planned.Plan, commandtest.IgnoreProgress)
 	testkit.FailOnError(t, err)
 }
 

@@ -27,8 +27,10 @@ func TestRowEstimatesAreNotZeroAfterStatisticsReset(t *testing.T) {
 		"CREATE TABLE empty (a int)", "ANALYZE old, grown, empty", "SELECT pg_stat_force_next_flush()",
 		"INSERT INTO grown SELECT generate_series(1, 10000)", "SELECT pg_stat_reset()")
 	tables := []backup.Table{
-		{Schema: "public", Name: "old"}, {Schema: "public", Name: "grown"},
-		{Schema: "public", Name: "never"}, {Schema: "public", Name: "empty"},
+		{Schema: "public", Name: "old"},
+		{Schema: "public", Name: "grown"},
+		{Schema: "public", Name: "never"},
+		{Schema: "public", Name: "empty"},
 	}
 	for i := range tables {
 		tables[i].Bytes = largeTableBytes
