@@ -16,7 +16,7 @@ import (
 )
 
 func TestCheckAnswersMatchGoldenFiles(t *testing.T) {
-	all := AllCommands(CheckTools(t))
+	all := AllCommands(CheckTools(t).Subjects().Overview)
 	ExpectGolden(t, "check_all.golden", WithoutReadTime(AskAsText(t, all, "check")))
 	ExpectGolden(t, "check_neglected.golden", WithoutReadTime(AskAsText(t, all, "check orders")))
 	ExpectGolden(t, "check_ready.golden", WithoutReadTime(AskAsText(t, all, "check reporting")))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops"
 )
 
@@ -20,4 +21,8 @@ func (t Tools) StatusOverview(ctx context.Context, asker command.Asker, targets 
 
 func (t Tools) ReportDbbot(ctx context.Context) command.Report {
 	return t.withRecords(ctx, nil).reportDbbot(ctx)
+}
+
+func (t Tools) CommandSet() parse.CommandSet {
+	return parse.NewCommandSet(t.Targets, nil, ops.Map(Commands(t), t.WithPresentProblems))
 }

@@ -98,7 +98,8 @@ func TestUnreadableLocksMakeStatusUnknown(t *testing.T) {
 	tools.Targets = []ops.Target{Orders}
 	tools.SetStatus(FakeStatus{"orders": s})
 	tools.Databases = nil
-	ExpectGolden(t, "status_unseen.golden", WithoutVolatileValues(AskAsText(t, AllCommands(tools), "status orders")))
+	own := AllCommands(tools.Subjects().Overview)
+	ExpectGolden(t, "status_unseen.golden", WithoutVolatileValues(AskAsText(t, own, "status orders")))
 	if text := AskAsText(t, AllCommands(tools), "status"); !strings.Contains(text, "orders, production: unknown") || !strings.Contains(text, "\n  Not checked: blocked sessions, locks") {
 		t.Errorf("got %s\nwant the locks of orders as unknown", text)
 	}

@@ -21,7 +21,7 @@ func (t Tools) WithStatementButtons(c command.Command) command.Command {
 	bind := c.Bind
 	c.Bind = func(v command.Values) (command.BoundCall, error) {
 		bound, err := bind(v)
-		if response := bound.Answer; response != nil && t.Statements != nil {
+		if response := bound.Answer; response != nil {
 			bound.Answer = func(ctx context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 				view, err := response(ctx, asker, targets)
 				view = t.addRecommendedIndexToDetails(ctx, view, targets)
