@@ -95,6 +95,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	for _, pair := range pairTables(s.tables, after.tables) {
 		report.LostKeys = append(report.LostKeys, pair.findLostKeys()...)
 		report.Findings = slices.Concat(report.Findings, pair.findShortSequences(), pair.compareView(after))
+		report.Findings = append(report.Findings, s.findKeptRules(after, pair)...)
 		hasOtherRows := slices.ContainsFunc(report.RowChanges, func(c access.RowChange) bool { return c.Table == string(pair.before.Key) })
 		if hasOtherRows || s.hasOtherAccess(after, pair.before.Key) {
 			report.LiveUses = append(report.LiveUses, listLiveUses(s.application.Workload, pair.before.Key)...)

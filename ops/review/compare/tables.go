@@ -39,10 +39,14 @@ func (t table) listUniqueKeys() (keys []uniqueKey) {
 func (t table) listChecks() []catalog.Constraint {
 	checks := t.ListConstraints(catalog.CheckConstraint, catalog.ForeignKey, catalog.ExclusionConstraint)
 	for i, check := range checks {
-		checks[i].Definition = strings.ReplaceAll(check.Definition, " NOT VALID", "")
+		checks[i].Definition = removeValidity(check.Definition)
 		checks[i].IsValid = true
 	}
 	return checks
+}
+
+func removeValidity(definition string) string {
+	return strings.ReplaceAll(definition, " NOT VALID", "")
 }
 
 func (t table) hasSameStructure(other table) bool {

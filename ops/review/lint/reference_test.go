@@ -33,7 +33,7 @@ func TestReferenceHasReportedExampleAndSaferFormOfEveryRule(t *testing.T) {
 	}
 
 	want := head + referenceBegin + buildReference(t) + referenceEnd + tail
-	rehearsalRules := []string{BrokenCodeRule, AmbiguousEmbeddingRule}
+	rehearsalRules := []string{BrokenCodeRule, AmbiguousEmbeddingRule, OldRuleKeptRule}
 	for _, name := range slices.Concat(ruleNames(), access.RuleNames(), rehearsalRules) {
 		if strings.Count(want, "\n### "+name+"\n") != 1 {
 			t.Errorf("want one entry for %s in testdata/reference.txt", name)

@@ -26,6 +26,9 @@ const BrokenCodeRule = "broken-code"
 // rehearsal and recorded statements.
 const AmbiguousEmbeddingRule = "ambiguous-embedding"
 
+// OldRuleKeptRule is the rule of a constraint or policy that stays beside its replacement. Only a rehearsal shows that.
+const OldRuleKeptRule = "old-rule-kept"
+
 // Comparison is the difference between the catalogues of a rehearsal before and after a plan.
 type Comparison struct {
 	Before, After schema.Facts // who can access what; zero if the copy lacks roles

@@ -192,7 +192,7 @@ var retiredRules = []string{
 
 func isRuleName(name string) bool {
 	isOfStatement := slices.ContainsFunc(rules, func(r rule) bool { return r.name == name })
-	isOfRehearsal := name == BrokenCodeRule || name == AmbiguousEmbeddingRule
+	isOfRehearsal := name == BrokenCodeRule || name == AmbiguousEmbeddingRule || name == OldRuleKeptRule
 	return isOfStatement || isOfRehearsal || slices.Contains(access.RuleNames(), name)
 }
 

@@ -1,0 +1,146 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/script"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// findKeptRules returns the old constraints and policies of a table that stay beside their replacements, because a
+// DROP … IF EXISTS had another name.
+func (s *Snapshot) findKeptRules(after *Snapshot, pair tablePair) (kept []lint.Finding) {
+	drops := findEmptyDrops(s.application.Migration, pair.before)
+	table := pair.after
+
+	if drops.constraint != "" {
+		for _, name := range pair.listKeptConstraints() {
+			f := newKeptRuleFinding(table, "constraint", name, drops.constraint)
+			f.Why = "It still refuses what it refused before."
+			f.SaferSQL = fmt.Sprintf("ALTER TABLE %s DROP CONSTRAINT %s;", table.SQLName, sqltree.QuoteIdentifier(name))
+			kept = append(kept, f)
+		}
+	}
+
+	if drops.policy != "" {
+		oldPolicies := s.access.Tables[string(pair.before.Key)].Policies
+		for _, name := range listKeptPolicies(oldPolicies, after.access.Tables[string(table.Key)].Policies) {
+			f := newKeptRuleFinding(table, "policy", name, drops.policy)
+			f.Why = "It allows more rows than the new policy, which therefore has no effect."
+			f.SaferSQL = fmt.Sprintf("DROP POLICY %s ON %s;", sqltree.QuoteIdentifier(name), table.SQLName)
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+func newKeptRuleFinding(t table, kind, keptName, absentName string) lint.Finding {
+	return lint.Finding{
+		Rule: lint.OldRuleKeptRule, Level: lint.Warning, Table: string(t.Key), Name: absentName,
+		Message: fmt.Sprintf("The old %s %s of %s stays in force, because there is no %s to drop.",
+			kind, ops.PrintableName(keptName), t.Key, ops.PrintableName(absentName)),
+	}
+}
+
+// emptyDrops has the names in the last DROP … IF EXISTS statements that found nothing on a table. Both may be empty.
+type emptyDrops struct{ constraint, policy string }
+
+func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
+	constraints := ops.Map(t.Constraints, func(c catalog.Constraint) string { return c.Name })
+	policies := ops.Map(t.Policies, func(p catalog.Policy) string { return p.Name })
+
+	for _, statement := range migration {
+		for _, s := range statement.ExecutedStatements() {
+			if t.isNamedBy(s.Node.GetAlterTableStmt().GetRelation()) {
+				for _, c := range sqltree.AlterCommands(s.Node) {
+					isDrop := c.GetSubtype() == pg.AlterTableType_AT_DropConstraint
+					if isDrop && !slices.Contains(constraints, c.GetName()) {
+						drops.constraint = c.GetName()
+					}
+					constraints = append(constraints, c.GetDef().GetConstraint().GetConname())
+				}
+			}
+
+			if name := t.findDroppedPolicy(s.Node); name != "" && !slices.Contains(policies, name) {
+				drops.policy = name
+			}
+			if created := s.Node.GetCreatePolicyStmt(); t.isNamedBy(created.GetTable()) {
+				policies = append(policies, created.GetPolicyName())
+			}
+		}
+	}
+	return drops
+}
+
+func (t table) isNamedBy(r *pg.RangeVar) bool {
+	schemaName, name := schema.SplitKey(string(t.Key))
+	return r.GetRelname() == name && (r.GetSchemaname() == "" || r.GetSchemaname() == schemaName)
+}
+
+// findDroppedPolicy returns "" unless the statement drops a policy of the table.
+func (t table) findDroppedPolicy(n *pg.Node) string {
+	drop := n.GetDropStmt()
+	if drop.GetRemoveType() != pg.ObjectType_OBJECT_POLICY {
+		return ""
+	}
+
+	// The parts are the schema, which may be missing, the table and the policy.
+	parts := append([]string{""}, sqltree.StringValues(drop.GetObjects()[0].GetList().GetItems())...)
+	parts = parts[len(parts)-3:]
+	if !t.isNamedBy(&pg.RangeVar{Schemaname: parts[0], Relname: parts[1]}) {
+		return ""
+	}
+	return parts[2]
+}
+
+// listKeptConstraints returns the old constraints that a new one seems to replace.
+func (t tablePair) listKeptConstraints() (names []string) {
+	isOld := func(c catalog.Constraint) bool {
+		return slices.ContainsFunc(t.before.Constraints, func(old catalog.Constraint) bool { return old.OID == c.OID })
+	}
+	added := slices.DeleteFunc(slices.Clone(t.after.Constraints), isOld)
+
+	for _, old := range ops.Filter(t.after.Constraints, isOld) {
+		if slices.ContainsFunc(added, func(c catalog.Constraint) bool { return replacesConstraint(c, old) }) {
+			names = append(names, old.Name)
+		}
+	}
+	return names
+}
+
+// replacesConstraint is true for another rule about the same columns, and for a unique key with further columns.
+func replacesConstraint(added, old catalog.Constraint) bool {
+	isMissing := func(number int) bool { return !slices.Contains(added.ColumnNumbers, number) }
+	if added.Kind != old.Kind || slices.ContainsFunc(old.ColumnNumbers, isMissing) {
+		return false
+	}
+
+	hasFurtherColumns := len(added.ColumnNumbers) > len(old.ColumnNumbers)
+	if added.Kind == catalog.UniqueConstraint {
+		return hasFurtherColumns
+	}
+	return !hasFurtherColumns && removeValidity(added.Definition) != removeValidity(old.Definition)
+}
+
+// listKeptPolicies returns the old policies that make a new one useless.
+func listKeptPolicies(before, after []schema.Policy) (names []string) {
+	isOld := func(p schema.Policy) bool {
+		return slices.ContainsFunc(before, func(old schema.Policy) bool { return old.Name == p.Name })
+	}
+	added := slices.DeleteFunc(slices.Clone(after), isOld)
+
+	for _, old := range ops.Filter(after, isOld) {
+		if slices.ContainsFunc(added, func(p schema.Policy) bool { return access.IsCoveredBy(p, old) }) {
+			names = append(names, old.Name)
+		}
+	}
+	return names
+}
