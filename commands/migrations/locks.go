@@ -27,7 +27,7 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 		}
 		blocking := 0
 		for _, lock := range m.WorkByStep[step][i].Locks {
-			effect := describeLockEffect(lock)
+			effect := describeLockEffect(lock, m.WorkByStep[step][i].UntilCommit)
 			if effect == "" {
 				continue
 			}
@@ -56,7 +56,7 @@ func (m migrationPreview) blockingLines(step int) (lines []answer.Text) {
 }
 
 // describeLockEffect says who waits for a lock. It returns an empty string if nobody notices the lock.
-func describeLockEffect(l locking.Lock) string {
+func describeLockEffect(l locking.Lock, held lint.BlockedTime) string {
 	reason := ""
 	switch {
 	case l.New:
@@ -69,8 +69,10 @@ func describeLockEffect(l locking.Lock) string {
 
 	table := answer.ShortName(strings.TrimPrefix(l.Relation, "public."))
 	switch blocked := l.BlockedAccess(); {
-	case blocked != "" && reason == "":
+	case blocked != "" && reason == "" && held.IsBrief():
 		return "briefly blocks " + blocked + " of " + table
+	case blocked != "" && reason == "":
+		return "blocks " + blocked + " of " + table + " until the commit"
 	case blocked != "":
 		return "blocks " + blocked + " of " + table + reason
 	case reason != "" && l.Mode == locking.RowExclusive:
@@ -154,8 +156,9 @@ func (m migrationPreview) wholeFileTraceLines(step int) []answer.Text {
 		return lines
 	}
 
+	held := lint.BlockedTime{InServer: trace.WholeFile.Took, IsEstimated: !trace.WholeFile.Trace.HadRows}
 	for _, lock := range trace.WholeFile.Trace.Locks {
-		if effect := describeLockEffect(lock); effect != "" {
+		if effect := describeLockEffect(lock, held); effect != "" {
 			lines = append(lines, answer.PlainText("In the rehearsal: "+effect+m.tableSizeAndUseInBrackets(lock.Relation)))
 		}
 	}

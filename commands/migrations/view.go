@@ -291,7 +291,7 @@ func (m migrationPreview) linesOfFinding(f lint.Finding) []answer.Text {
 func (m migrationPreview) isBlockingDescribed(f lint.Finding) bool {
 	hasWork := f.Step < len(m.WorkByStep) && f.Statement >= 0 // only a database tells the work of a statement
 	return hasWork && slices.ContainsFunc(m.WorkByStep[f.Step][f.Statement].Locks, func(l locking.Lock) bool {
-		return l.Relation == f.Table && describeLockEffect(l) != ""
+		return l.Relation == f.Table && describeLockEffect(l, lint.BlockedTime{}) != ""
 	})
 }
 

@@ -33,6 +33,12 @@ type StatementWork struct {
 type BlockedTime struct {
 	InServer         time.Duration
 	UntimedStatement string // the first one that may take longer, as "UPDATE in line 3"; empty if there is none
+	IsEstimated      bool   // InServer includes work on rows that was not measured
+}
+
+// IsBrief reports whether the time is short, and is either measured or independent of the rows.
+func (b BlockedTime) IsBrief() bool {
+	return b.InServer < MinWarningWait && b.UntimedStatement == "" && !b.IsEstimated
 }
 
 // addWork adds the statement to the work of its DO block, or to an empty one. A statement without work on rows is not
@@ -62,6 +68,7 @@ func (p ParsedStep) addUpBlockedTimes(work []StatementWork, first, end int) {
 	var blocked BlockedTime
 	for i := end - 1; i >= first; i-- {
 		blocked.InServer += work[i].Duration
+		blocked.IsEstimated = blocked.IsEstimated || work[i].Duration > 0 && !work[i].IsMeasured
 		if s := p.Script.Statements[i]; work[i].MayTakeLonger {
 			blocked.UntimedStatement = fmt.Sprintf("%s in line %d", s.Tag, s.Line)
 		}

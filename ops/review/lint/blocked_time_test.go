@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 func TestBlockedTimeUntilCommitDecidesLevel(t *testing.T) {
@@ -33,14 +34,79 @@ func TestBlockedTimeUntilCommitDecidesLevel(t *testing.T) {
 		{sql: "UPDATE customers SET total = 1", took: 200 * ms, want: Warning},
 	} {
 		step, facts := parseStep(c.sql), sampleFacts()
-		for _, s := range step.Script.Statements {
-			if c.took > 0 {
-				trace := StatementTrace{Locks: locking.Predict(s, facts), HadRows: true, HadLiveRows: true, Took: c.took}
-				step.Traces = append(step.Traces, &trace)
-			}
+		if c.took > 0 {
+			step.Traces = traceOnRows(step, facts, c.took)
 		}
 		if found := Check([]ParsedStep{step}, facts); WorstUnallowedLevel(found) != c.want {
 			t.Errorf("%+v: got\n%s", c, formatFindings(found))
 		}
 	}
+}
+
+func TestUntimedWorkUnderLockIsWarningOnTableThatIsLargeByBytes(t *testing.T) {
+	const alter = "ALTER TABLE documents ADD n int;"
+	for sql, isUntimed := range map[string]bool{
+		alter + "UPDATE documents d SET n = s.total FROM small s WHERE s.note = d.note AND d.n IS NULL":   true,
+		alter + "UPDATE documents SET n = count_words(note) WHERE n IS NULL":                              true,
+		"ALTER TABLE small ADD n int; UPDATE documents SET total = count_words(note) WHERE total IS NULL": true,
+		"CREATE INDEX ON documents USING gin (note)":                                                      true,
+
+		alter: false,
+		alter + "UPDATE documents SET n = count_words(note) WHERE id = 7": false,
+		"CREATE INDEX ON documents (total)":                               false,
+	} {
+		for megabytes, isLarge := range map[int64]bool{6: false, 60: true} {
+			facts := sampleFacts()
+			documents := facts.Tables["public.small"]
+			documents.Rows = 6000
+			documents.Bytes = megabytes << 20
+			documents.Indexes = facts.Tables["public.big"].Indexes[:1] // the primary key
+			facts.Tables["public.documents"] = documents
+
+			found := Check([]ParsedStep{parseStep(sql)}, facts)
+
+			if warns := WorstUnallowedLevel(found) == Warning; warns != (isUntimed && isLarge) {
+				t.Errorf(
+					"%s on %d MB: warns = %t, want the opposite:\n%s", sql, megabytes, warns, formatFindings(found),
+				)
+			}
+		}
+	}
+}
+
+func TestLockIsBriefOnlyIfTimedOrIndependentOfRows(t *testing.T) {
+	const alter, fill = "ALTER TABLE small ADD n int;", "UPDATE small SET n = 1;"
+	for _, c := range []struct {
+		sql     string
+		took    time.Duration // of each statement; without took, there was no rehearsal
+		isBrief bool
+	}{
+		{sql: alter, isBrief: true},
+		{sql: alter + "ALTER TABLE big ADD n int", isBrief: true},
+		{sql: alter + fill},
+		{sql: alter + "SELECT fill()"},
+		{sql: alter + "CREATE INDEX ON big (total)"},
+		{sql: alter + fill, took: 20 * time.Millisecond, isBrief: true},
+		{sql: alter + fill, took: 16 * time.Second},
+	} {
+		step, facts := parseStep(c.sql), sampleFacts()
+		if c.took > 0 {
+			step.Traces = traceOnRows(step, facts, c.took)
+		}
+
+		_, work := CheckAndEstimate([]ParsedStep{step}, facts)
+
+		if held := work[0][0].UntilCommit; held.IsBrief() != c.isBrief {
+			t.Errorf("%+v: got %+v", c, held)
+		}
+	}
+}
+
+// traceOnRows returns a rehearsal on the real rows, in which each statement took the same time.
+func traceOnRows(step ParsedStep, facts schema.Facts, took time.Duration) (traces []*StatementTrace) {
+	for _, s := range step.Script.Statements {
+		trace := StatementTrace{Locks: locking.Predict(s, facts), HadRows: true, HadLiveRows: true, Took: took}
+		traces = append(traces, &trace)
+	}
+	return traces
 }

@@ -190,8 +190,16 @@ func (j *judgedStatement) isLongWorkOn(l locking.Lock) bool {
 	if key != l.Relation && !j.schema.IsPartition(key, l.Relation) {
 		return l.Rewrite || l.Scan
 	}
-	isLargeScan := l.Scan && j.schema.Tables[l.Relation].RowCount() >= smallTableRows
-	return isLargeScan || j.estimateChangedRows(l.Relation) >= smallTableRows
+
+	table := j.schema.Tables[l.Relation]
+	isLargeScan := l.Scan && !isSmallWork(table, table.RowCount())
+	return isLargeScan || !isSmallWork(table, j.estimateChangedRows(l.Relation))
+}
+
+// isSmallWork reports whether this many rows of a table are few, and also have few bytes.
+func isSmallWork(t schema.Table, rows int64) bool {
+	bytesPerRow := t.Bytes / max(t.RowCount(), 1)
+	return rows < smallTableRows && min(rows*bytesPerRow, t.Bytes) < smallTableBytes
 }
 
 // Rounded speeds of a small server. Compare them with rates_test.go. The number of rows matters more than their size.

@@ -312,18 +312,22 @@ const (
 	largeTableRows = 1_000_000
 )
 
+// smallTableBytes is the size from which a table with few rows is not small either. No rehearsal copies such a table.
+const smallTableBytes = 50 << 20
+
 // levelBySize judges what has no known time: lost values, and work that dbbot can neither measure nor estimate. It returns false
 // for an empty table without traffic.
 func levelBySize(t schema.Table) (level Level, matters bool) {
 	rows := t.RowCount()
+	isSmall := isSmallWork(t, rows)
 	switch {
 	case rows == 0 && !t.IsBusy():
 		return "", false
 	case rows >= largeTableRows:
 		return Severe, true
-	case rows >= smallTableRows && t.IsBusy():
+	case !isSmall && t.IsBusy():
 		return Severe, true
-	case rows >= smallTableRows, t.IsBusy():
+	case !isSmall, t.IsBusy():
 		return Warning, true
 	}
 	return Note, true
