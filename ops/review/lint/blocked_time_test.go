@@ -45,7 +45,9 @@ func TestBlockedTimeUntilCommitDecidesLevel(t *testing.T) {
 
 func TestUntimedWorkUnderLockIsWarningOnTableThatIsLargeByBytes(t *testing.T) {
 	const alter = "ALTER TABLE documents ADD n int;"
+	const join = "UPDATE documents d SET total = 1 FROM small s WHERE d.note = s.id::text"
 	for sql, isUntimed := range map[string]bool{
+		alter + join: true,
 		alter + "UPDATE documents d SET n = s.total FROM small s WHERE s.note = d.note AND d.n IS NULL":   true,
 		alter + "UPDATE documents SET n = count_words(note) WHERE n IS NULL":                              true,
 		"ALTER TABLE small ADD n int; UPDATE documents SET total = count_words(note) WHERE total IS NULL": true,
@@ -62,6 +64,7 @@ func TestUntimedWorkUnderLockIsWarningOnTableThatIsLargeByBytes(t *testing.T) {
 			documents.Bytes = megabytes << 20
 			documents.Indexes = facts.Tables["public.big"].Indexes[:1] // the primary key
 			facts.Tables["public.documents"] = documents
+			facts.EstimatedRows = map[string]int64{join: 30}
 
 			found := Check([]ParsedStep{parseStep(sql)}, facts)
 

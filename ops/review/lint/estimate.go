@@ -192,7 +192,9 @@ func (j *judgedStatement) isLongWorkOn(l locking.Lock) bool {
 	}
 
 	table := j.schema.Tables[l.Relation]
-	isLargeScan := l.Scan && !isSmallWork(table, table.RowCount())
+	_, joinedTables := sqltree.SearchCondition(j.Node)
+	mayReadAllRows := l.Scan || len(joinedTables) > 0 // a join can compare all rows, however few it changes
+	isLargeScan := mayReadAllRows && !isSmallWork(table, table.RowCount())
 	return isLargeScan || !isSmallWork(table, j.estimateChangedRows(l.Relation))
 }
 
