@@ -49,7 +49,9 @@ func ReviewStatement(
 
 	preview := migrationPreview{DatabaseMigrations: DatabaseMigrations{Target: target, server: server}, steps: steps, Result: result}
 	if step.Script.Statements[0].Kind() == script.KindRows { // no data is lost, because dbbot stores the old rows
-		preview.Findings = slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool { return f.LosesData })
+		preview.Findings = slices.DeleteFunc(preview.Findings, func(f lint.Finding) bool {
+			return f.LosesData || f.Rule == lint.SideEffectsRule // the card of a statement has its own list of triggers
+		})
 	}
 	for _, f := range preview.Findings {
 		if f.PredictsRefusal() && (f.Rule == "lacks-right" || f.Rule == "does-not-fit") { // no earlier statement can change that

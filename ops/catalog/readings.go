@@ -43,6 +43,7 @@ func PlanSQL(history ownership.HistoryTable) string {
 			addList("policies", addFields("policy_conditions")),
 			addList("column_grants"),
 			addList("provider_grants"),
+			addList("active_triggers"),
 			addList("holders"),
 		),
 	)

@@ -28,6 +28,8 @@ type Relation struct {
 	ProviderGrants []Grant      `json:"provider_grants"` // POLICY and DROP TRIGGER, which otherwise only the owner has
 	Holders        []Holder     `json:"holders"`         // the oldest first
 
+	ActiveTriggers []ActiveTrigger `json:"active_triggers"`
+
 	// From relation_size.
 	Rows  int64 `json:"rows"`  // an estimate; negative if nobody has counted the rows
 	Bytes int64 `json:"bytes"` // with TOAST, but without indexes
@@ -190,6 +192,13 @@ type Policy struct {
 
 	// From policy_cycle: a table that the policy reads, and that leads back to the policy's table or is that table.
 	CycleTable string `json:"cycle_table"` // as SQL
+}
+
+// ActiveTrigger is an enabled trigger without its code, which can be read without waiting for a lock.
+type ActiveTrigger struct {
+	Name    string   `json:"name"`
+	Events  []string `json:"events"`  // INSERT, UPDATE and DELETE
+	Columns []string `json:"columns"` // of UPDATE OF; empty if any column fires it
 }
 
 // Trigger is none of those that PostgreSQL creates for constraints.

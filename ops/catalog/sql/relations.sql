@@ -85,6 +85,16 @@ JOIN pg_proc p ON p.oid = tgfoid
 WHERE tgrelid = parent.oid AND NOT tgisinternal
 ORDER BY tgname;
 
+-- name: active_triggers
+SELECT tgname AS name,
+       array_remove(ARRAY[CASE WHEN tgtype & 4 > 0 THEN 'INSERT' END,
+                          CASE WHEN tgtype & 8 > 0 THEN 'DELETE' END,
+                          CASE WHEN tgtype & 16 > 0 THEN 'UPDATE' END], NULL) AS events,
+       ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = tgrelid AND attnum = ANY (tgattr)) AS columns
+FROM pg_trigger
+WHERE tgrelid = parent.oid AND NOT tgisinternal AND tgenabled IN ('O', 'A')
+ORDER BY tgname;
+
 -- name: relation_fragments
 -- Rules, defaults, indexes, inheritance and the types of columns. Indexes and sequences have a row without SQL.
 -- May wait for a lock.

@@ -92,13 +92,11 @@ func (t table) findDroppedPolicy(n *pg.Node) string {
 		return ""
 	}
 
-	// The parts are the schema, which may be missing, the table and the policy.
-	parts := append([]string{""}, sqltree.StringValues(drop.GetObjects()[0].GetList().GetItems())...)
-	parts = parts[len(parts)-3:]
-	if !t.isNamedBy(&pg.RangeVar{Schemaname: parts[0], Relname: parts[1]}) {
+	relation, name := sqltree.SplitObjectOfTable(drop.GetObjects()[0])
+	if !t.isNamedBy(relation) {
 		return ""
 	}
-	return parts[2]
+	return name
 }
 
 // listKeptConstraints returns the old constraints that a new one seems to replace.

@@ -31,6 +31,8 @@ type planCheck struct {
 	writeQueries         []string // counts for writes; they come after countQueries, so that they cannot displace them
 	conversionQueries    []string // see FactQueries
 	hasChangedInputRules bool     // a type may accept texts that it refused before the plan
+
+	firedTriggers []firedTrigger // by the statements so far
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {

@@ -32,6 +32,12 @@ func (p *planCheck) addResultFindings(steps []ParsedStep, findingsByStep [][]Fin
 		}
 	}
 
+	if effects := steps[0].Rehearsal.Effects; effects != nil {
+		for _, f := range p.judgeEffects(*effects, known) {
+			add(f, p.findCauseOfEffect(f))
+		}
+	}
+
 	plan := access.Plan{Statements: p.statements, State: p.schema, Before: comparison.Before, After: comparison.After, Traffic: comparison.Traffic}
 	for _, f := range access.Check(plan) {
 		add(Finding{

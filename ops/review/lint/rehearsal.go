@@ -16,7 +16,8 @@ type Rehearsal struct {
 	HadRealRights  bool        // the file ran as the real role, and all objects had their owners and privileges
 	Comparison     *Comparison // of the whole plan; nil unless all files succeeded
 
-	TriedOnLiveRowsCount int // like TriedCount, on a copy of the real rows
+	TriedOnLiveRowsCount int      // like TriedCount, on a copy of the real rows
+	Effects              *Effects // of the whole plan on that copy; nil if dbbot has not compared its rows
 }
 
 // BrokenCodeRule is the rule of a function or trigger that fails after the plan. Only a rehearsal shows that.

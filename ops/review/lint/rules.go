@@ -72,6 +72,9 @@ var rules = []rule{
 	newStatementRule("many-rows", Warning, checkManyChangedRows,
 		"The rows stay locked until the transaction ends, and replicas may fall behind."),
 
+	newStatementRule(SideEffectsRule, Warning, checkWithQueriesToo(checkFiredTriggers),
+		"dbbot could not try that on a copy of the rows. It may overwrite values, or send messages."),
+
 	newTableRule("index-blocks-writes", Warning, checkBlockingCreateIndex,
 		"CREATE INDEX CONCURRENTLY avoids that."),
 	newTableRule("drop-index-blocks", Warning, checkBlockingDropIndex,

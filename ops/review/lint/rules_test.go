@@ -23,7 +23,11 @@ type ruleExample struct {
 	accepted []string
 }
 
-var examples = slices.Concat(waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples, tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples, deferredExamples, rightsExamples, accessExamples, policyExamples, functionExamples)
+var examples = slices.Concat(
+	waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples,
+	tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples,
+	deferredExamples, rightsExamples, accessExamples, policyExamples, functionExamples, triggerExamples,
+)
 
 func TestEveryLintRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {
 	for _, e := range examples {

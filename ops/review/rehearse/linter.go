@@ -26,6 +26,7 @@ func (t *Trace) AddToSteps(steps []lint.ParsedStep) {
 			TriedCount: t.countTriedStatements(i, len(step.Traces)), IsOnRealServer: t.IsOnRealServer, HadRealRights: t.HadRealRights,
 		}
 		step.Rehearsal.TriedOnLiveRowsCount = t.countStatementsOnLiveRows(i, len(step.Traces))
+		step.Rehearsal.Effects = t.Effects
 		if t.Comparison != nil {
 			step.Rehearsal.Comparison = &t.Comparison.Comparison
 		}

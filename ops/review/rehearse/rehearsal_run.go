@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgerrcode"
@@ -51,8 +52,9 @@ type rehearsalRun struct {
 	tablesWithTriggers []string // only read if some tables lack their rows
 	standInMembers     []string // before or after the files
 
-	smallTables *selectedTables // nil unless the scratch database gets their rows
-	readTables  []string        // see compareUseCounters
+	smallTables  *selectedTables // nil unless the scratch database gets their rows
+	readTables   []string        // see compareUseCounters
+	httpRequests atomic.Int64    // calls of the stand-ins
 }
 
 func (r *rehearsalRun) applicationName() string { return "dbbot rehearsal " + r.id }

@@ -36,6 +36,7 @@ func (r *rehearsalRun) settingsSQL() string {
 func (r *rehearsalRun) openSession(ctx context.Context, scratch *scratchDatabase) (*pgx.Conn, error) {
 	options := withDatabase(r.scratchServer.connectOptions, scratch.name)
 	options.Settings = r.sessionSettings()
+	options.OnNotice = r.countHTTPRequest
 	c, err := connect.Open(ctx, options)
 	// The database has just been created, so only a pooler can say that it does not exist.
 	if connect.RefusalCode(err) == pgerrcode.InvalidCatalogName {

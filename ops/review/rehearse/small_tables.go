@@ -143,6 +143,7 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	finishRowComparison := r.beginRowComparison(ctx)
 	countersBefore, err := readUseCounters(ctx, r.conn)
 	if err == nil {
 		err = r.smallTables.refreshViews(ctx, r.conn)
@@ -170,6 +171,9 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 		return err
 	}
 	r.trace.usedTables, r.readTables = runner.compareUseCounters(countersBefore, counters)
+	if r.trace.allStepsPassed() {
+		r.trace.Effects = finishRowComparison()
+	}
 	return r.recordSchemaChanges(ctx, before)
 }
 
@@ -193,6 +197,7 @@ func (r *rehearsalRun) adoptResultOnRows(ctx context.Context, attempt *rehearsal
 			r.compareWithoutRowChanges(ctx, onRows.Changes)
 		}
 		t.Steps, t.roundTrip = onRows.Steps, onRows.roundTrip
+		t.Effects = onRows.Effects
 		t.Failure, t.StopReason = nil, ""
 		t.HasRows, t.HasPassedOnLiveRows = true, true
 	}

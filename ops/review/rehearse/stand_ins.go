@@ -154,3 +154,9 @@ func (f *fileRunner) missingExtensionReason(step lint.ParsedStep) string {
 	}
 	return ""
 }
+
+func (r *rehearsalRun) countHTTPRequest(_ *pgconn.PgConn, notice *pgconn.Notice) {
+	if notice.Code == standin.RequestNoticeCode {
+		r.httpRequests.Add(1)
+	}
+}

@@ -269,6 +269,8 @@ type Trace struct {
 	IsSlowOnRows        bool   // they took longer than MaxTimeOnSmallTables there
 	NoRowsReason        string // a sentence that says why they were not tried on rows
 
+	Effects *lint.Effects // on the copied rows; nil unless the files have passed, and dbbot could compare the rows
+
 	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
 
 	IsOnRealServer bool

@@ -33,6 +33,9 @@ var (
 
 var scripts = map[string]string{"pg_net": netSQL, "http": httpSQL, "pg_cron": cronSQL, "supabase_vault": vaultSQL}
 
+// RequestNoticeCode is the SQLSTATE of the notice that a stand-in sends instead of an HTTP request.
+const RequestNoticeCode = "DB001"
+
 // ResponsesTable is where pg_net keeps responses for a few hours. Nobody loses data with it.
 const ResponsesTable = "net._http_response"
 

@@ -202,6 +202,7 @@ func newTable(r catalog.Relation) Table {
 		Columns:     ops.Map(r.Columns, newExistingColumn),
 		Constraints: ops.Map(constraints, newExistingConstraint),
 		Indexes:     r.Indexes,
+		Triggers:    r.ActiveTriggers,
 	}
 }
 

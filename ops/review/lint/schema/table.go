@@ -9,6 +9,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 )
 
 // Table is an existing table, view or materialised view.
@@ -26,9 +27,10 @@ type Table struct {
 	Columns            []Column // in the order of the table
 	Constraints        []Constraint
 	Indexes            []Index
-	Partitions         []string // keys of the partitions, at all levels
-	PartitionKey       []string // columns of the partition key; "" for an expression
-	Parent             string   // key of the partitioned table; empty if the table is no partition
+	Triggers           []catalog.ActiveTrigger // before the plan
+	Partitions         []string                // keys of the partitions, at all levels
+	PartitionKey       []string                // columns of the partition key; "" for an expression
+	Parent             string                  // key of the partitioned table; empty if the table is no partition
 	IsDefaultPartition bool
 }
 

@@ -7,8 +7,11 @@ CREATE TYPE http_response AS (status int, content_type varchar, headers http_hea
 CREATE TYPE http_request AS (
   method http_method, uri varchar, headers http_header[], content_type varchar, content varchar);
 
-CREATE FUNCTION http(request http_request)
-  RETURNS http_response RETURN ROW(200, 'application/json', '{}', '{}')::http_response;
+CREATE FUNCTION http(request http_request, OUT response http_response) LANGUAGE plpgsql AS $$
+BEGIN
+  RAISE INFO SQLSTATE 'DB001';
+  response := '(200,application/json,{},{})';
+END $$;
 CREATE FUNCTION http_head(uri varchar) RETURNS http_response RETURN http(NULL);
 CREATE FUNCTION http_get(uri varchar) RETURNS http_response RETURN http(NULL);
 CREATE FUNCTION http_get(uri varchar, data jsonb) RETURNS http_response RETURN http(NULL);

@@ -14,13 +14,13 @@ CREATE TABLE net._http_response (
 GRANT ALL ON net._http_response TO PUBLIC;
 
 CREATE FUNCTION net.http_get(url text, params jsonb = '{}', headers jsonb = '{}', timeout_milliseconds int = 5000)
-  RETURNS bigint RETURN 1;
+  RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RAISE INFO SQLSTATE 'DB001'; RETURN 1; END $$;
 CREATE FUNCTION net.http_post(
     url text, body jsonb = '{}', params jsonb = '{}', headers jsonb = '{}', timeout_milliseconds int = 5000)
-  RETURNS bigint RETURN 1;
+  RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RAISE INFO SQLSTATE 'DB001'; RETURN 1; END $$;
 CREATE FUNCTION net.http_delete(
     url text, params jsonb = '{}', headers jsonb = '{}', timeout_milliseconds int = 5000, body jsonb = NULL)
-  RETURNS bigint RETURN 1;
+  RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RAISE INFO SQLSTATE 'DB001'; RETURN 1; END $$;
 
 CREATE FUNCTION net._http_collect_response(request_id bigint, async bool = true)
   RETURNS net.http_response_result RETURN ROW('SUCCESS', 'ok', ROW(200, '{}', '{}'))::net.http_response_result;

@@ -1,0 +1,200 @@
+package lint
+
+import (
+	"slices"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/access"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// SideEffectsRule is the rule of what a plan does to rows besides what its statements say, mostly through triggers.
+const SideEffectsRule = "side-effects"
+
+// Effects is what a plan did on a copy of the real rows.
+type Effects struct {
+	Tables       []TableEffects
+	HTTPRequests int64 // calls of the stand-ins
+}
+
+// TableEffects is the difference between the rows of an existing table before and after a plan.
+type TableEffects struct {
+	Key                    string
+	AddedRows, RemovedRows int64
+	Overwrites             []Overwrite // in the order of the columns
+}
+
+// Overwrite counts the rows in which an existing column has lost a value other than NULL.
+type Overwrite struct {
+	Column     string
+	Rows       int64
+	IsDocument bool // json or jsonb, in which a further key loses nothing
+}
+
+// judgeEffects returns findings without positions. known are those of the statements.
+func (p *planCheck) judgeEffects(effects Effects, known []Finding) (findings []Finding) {
+	for _, table := range effects.Tables {
+		isKnownLoss := slices.ContainsFunc(known, func(f Finding) bool {
+			return f.LosesData && f.Table == table.Key && f.Name == ""
+		})
+		writes := p.findWrites(table.Key)
+
+		findings = append(findings, p.judgeOverwrites(table, writes, isKnownLoss)...)
+		if !writes.addsOrRemovesRows && !isKnownLoss {
+			findings = append(findings, p.judgeRowCounts(table)...)
+		}
+	}
+
+	if count := effects.HTTPRequests; count > 0 {
+		f := Finding{Rule: SideEffectsRule, Level: Note, Why: "Nobody can take them back."}
+		if len(p.firedTriggers) > 0 {
+			f.Level = Warning
+		}
+		findings = append(findings,
+			f.withMessage("Also sends %s%s.", ops.FormatCount(int(count), "HTTP request"), p.describeTriggers("")))
+	}
+	return findings
+}
+
+// judgeOverwrites does not warn of an edit of a few rows, also if a trigger records its time.
+func (p *planCheck) judgeOverwrites(table TableEffects, writes tableWrites, isKnownLoss bool) (findings []Finding) {
+	isAssigned := func(o Overwrite) bool { return slices.Contains(writes.columns, o.Column) }
+	isEdit := slices.ContainsFunc(table.Overwrites, isAssigned)
+
+	for _, o := range table.Overwrites {
+		if isAssigned(o) && (isKnownLoss || o.IsDocument) { // the rules have judged it
+			continue
+		}
+
+		f := Finding{Rule: SideEffectsRule, Level: Note, Table: table.Key, Why: "Only a backup has the old values."}
+		if !isKnownLoss && (!isEdit || o.Rows >= minRowsForFullUpdate) {
+			f.Level = Warning
+			f.LosesData = true
+		}
+
+		what := ops.PrintableName(o.Column) + " in " + schema.FormatRows(o.Rows) + " of " + schema.DisplayName(
+			table.Key,
+		)
+		if isAssigned(o) {
+			findings = append(findings, f.withMessage("Overwrites %s.", what))
+		} else {
+			findings = append(findings, f.withMessage("Also overwrites %s%s.", what, p.describeTriggers(table.Key)))
+		}
+	}
+	return findings
+}
+
+// judgeRowCounts is for a table in which no statement inserts or deletes.
+func (p *planCheck) judgeRowCounts(table TableEffects) (findings []Finding) {
+	name := schema.DisplayName(table.Key)
+
+	if table.RemovedRows > 0 {
+		f := Finding{
+			Rule: SideEffectsRule, Level: Warning, Table: table.Key, LosesData: true,
+			Why: "A foreign key, a trigger or a function deletes them.",
+		}
+		findings = append(findings, f.withMessage("Also deletes %s of %s.", schema.FormatRows(table.RemovedRows), name))
+	}
+
+	if table.AddedRows > 0 {
+		f := Finding{
+			Rule: SideEffectsRule, Level: Note, Table: table.Key, Why: "The application may act on each of them.",
+		}
+		if len(p.firedTriggers) > 0 && table.AddedRows >= minRowsForFullUpdate {
+			f.Level = Warning
+		}
+		rows := schema.FormatRows(table.AddedRows)
+		findings = append(findings, f.withMessage("Also adds %s to %s%s.", rows, name, p.describeTriggers("")))
+	}
+	return findings
+}
+
+// tableWrites is what the statements of a plan say that they do to the rows of a table.
+type tableWrites struct {
+	columns           []string // that they assign or convert
+	addsOrRemovesRows bool
+}
+
+func (p *planCheck) findWrites(key string) (writes tableWrites) {
+	_, name := schema.SplitKey(key)
+	isTable := func(r *pg.RangeVar) bool {
+		return r.GetRelname() == name || p.schema.IsPartition(key, p.schema.KeyOfRelation(r))
+	}
+
+	for _, s := range p.statements {
+		sqltree.Walk(s.Node, func(n *pg.Node) {
+			update, insert, merge := n.GetUpdateStmt(), n.GetInsertStmt(), n.GetMergeStmt()
+			switch {
+			case update != nil && isTable(update.GetRelation()):
+				writes.columns = append(writes.columns, listTargetNames(update.GetTargetList())...)
+			case insert != nil && isTable(insert.GetRelation()):
+				writes.columns = append(
+					writes.columns, listTargetNames(insert.GetOnConflictClause().GetTargetList())...,
+				)
+				writes.addsOrRemovesRows = true
+			case merge != nil && isTable(merge.GetRelation()):
+				for _, when := range merge.GetMergeWhenClauses() {
+					writes.columns = append(
+						writes.columns, listTargetNames(when.GetMergeWhenClause().GetTargetList())...,
+					)
+				}
+				writes.addsOrRemovesRows = true
+			case n.GetDeleteStmt() != nil && isTable(n.GetDeleteStmt().GetRelation()):
+				writes.addsOrRemovesRows = true
+			case n.GetAlterTableStmt() != nil && isTable(n.GetAlterTableStmt().GetRelation()):
+				writes.addAlterCommands(sqltree.AlterCommands(n))
+			}
+		})
+	}
+	return writes
+}
+
+func (tw *tableWrites) addAlterCommands(commands []*pg.AlterTableCmd) {
+	for _, c := range commands {
+		if c.GetSubtype() == pg.AlterTableType_AT_AlterColumnType {
+			tw.columns = append(tw.columns, c.GetName())
+		}
+		tw.addsOrRemovesRows = tw.addsOrRemovesRows || c.GetDef().GetPartitionCmd() != nil
+	}
+}
+
+// listTargetNames also has the columns of which only a part is assigned.
+func listTargetNames(targets []*pg.Node) []string {
+	return ops.Map(targets, func(n *pg.Node) string { return n.GetResTarget().GetName() })
+}
+
+// listCauses returns the fired triggers of a table, or all if it has none.
+func (p *planCheck) listCauses(key string) []firedTrigger {
+	own := ops.Filter(p.firedTriggers, func(t firedTrigger) bool { return t.table == key })
+	if len(own) > 0 {
+		return own
+	}
+	return p.firedTriggers
+}
+
+// describeTriggers returns the end of a sentence, or "" if dbbot knows of no fired trigger.
+func (p *planCheck) describeTriggers(key string) string {
+	names := ops.Map(p.listCauses(key), func(t firedTrigger) string { return t.name })
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) == 0 {
+		return ""
+	}
+	return ", by " + ops.Plural(len(names), "the trigger ", "one of the triggers ") + ops.JoinNames(names, len(names))
+}
+
+// findCauseOfEffect prefers a statement at which the file allows the finding, and then one that fires a trigger.
+func (p *planCheck) findCauseOfEffect(f Finding) access.Statement {
+	allows := func(s access.Statement) bool { return slices.Contains(s.AllowedRules, f.Rule) }
+	causes := ops.Map(p.listCauses(f.Table), func(t firedTrigger) access.Statement { return p.statements[t.statement] })
+	if len(causes) == 0 {
+		return p.findStatementAbout(f)
+	}
+
+	if allowing, isAllowed := ops.Find(causes, allows); isAllowed {
+		return allowing
+	}
+	return causes[0]
+}

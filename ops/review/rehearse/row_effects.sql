@@ -1,0 +1,31 @@
+-- The tables with the keys in $1 or the OIDs in $2, and their stored columns. A value of an enum keeps its checksum if
+-- its label changes. Generated columns only follow the others.
+SELECT json_agg(json_build_object(
+    'OID', c.oid::bigint,
+    'Key', nspname || '.' || relname,
+    'FromSQL', CASE relkind WHEN 'r' THEN 'ONLY ' ELSE '' END || format('%I.%I', nspname, relname),
+    'Columns', (
+      SELECT json_agg(json_build_object(
+          'Number', attnum,
+          'Name', attname,
+          'Type', atttypid || ' ' || atttypmod,
+          'ChecksumSQL', format(
+            CASE typtype
+              WHEN 'e' THEN 'coalesce(hashenum(%I), 0)'
+              ELSE 'coalesce(hashtext(%I::text COLLATE "C"), 0)'
+            END,
+            attname),
+          'IsKey', EXISTS (
+            SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'p' AND attnum = ANY (conkey)),
+          'IsDocument', typname IN ('json', 'jsonb')) ORDER BY attnum)
+      FROM pg_attribute
+      JOIN pg_type t ON t.oid = atttypid
+      WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = '')) ORDER BY nspname, relname)
+FROM pg_class c
+JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p')
+  AND (c.oid = ANY ($2::oid[]) OR c.oid IN (
+    SELECT coalesce(pg_partition_root(named.oid), named.oid)
+    FROM pg_class named
+    JOIN pg_namespace ON pg_namespace.oid = named.relnamespace
+    WHERE pg_namespace.nspname || '.' || named.relname = ANY ($1::text[])))
