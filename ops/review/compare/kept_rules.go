@@ -45,7 +45,7 @@ func (s *Snapshot) findKeptRules(after *Snapshot, pair tablePair) (kept []lint.F
 func newKeptRuleFinding(t table, kind, keptName, absentName string) lint.Finding {
 	return lint.Finding{
 		Rule: lint.OldRuleKeptRule, Level: lint.Warning, Table: string(t.Key), Name: absentName,
-		Message: fmt.Sprintf("The old %s %s of %s stays in force, because there is no %s to drop.",
+		Message: fmt.Sprintf("The old %s “%s” of %s stays in force, because there is no “%s” to drop.",
 			kind, ops.PrintableName(keptName), t.Key, ops.PrintableName(absentName)),
 	}
 }

@@ -94,3 +94,24 @@ func formatSideEffects(findings []lint.Finding) string {
 		return fmt.Sprintf("%s: %s", f.Level, f.Message)
 	}), " ")
 }
+
+func TestRehearsalCountsTheRequestsOfWebhooks(t *testing.T) {
+	t.Parallel()
+	server, _ := startSendingServer(t)
+	clustertest.Exec(t, server.OwnerURL(), createExtensionsSQL+webhooksSQL,
+		"INSERT INTO notes SELECT gen_random_uuid() FROM generate_series(1, 9)")
+
+	steps := parseSteps("ALTER TABLE notes ADD title text; UPDATE notes SET title = body")
+	trace := rehearseSteps(t, newTestRehearser(t), newOptionsWithRows(server.OwnerURL()), steps)
+	trace.AddToSteps(steps)
+
+	facts := newTriggerFacts()
+	facts.Tables["public.notes"] = schema.Table{
+		Triggers: []catalog.ActiveTrigger{{Name: "hook", Events: []string{"UPDATE"}}},
+	}
+
+	const want = "warning: Also sends 20 HTTP requests, by the trigger hook." // two for each row
+	if got := formatSideEffects(lint.Check(steps, facts)); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
