@@ -10,14 +10,21 @@ import (
 )
 
 func TestBlockedTimeUntilCommitDecidesLevel(t *testing.T) {
-	const index, alter, ms = "CREATE INDEX ON customers (total);", "ALTER TABLE busy ALTER total SET DEFAULT 1;", time.Millisecond
+	const (
+		index = "CREATE INDEX ON customers (total);"
+		alter = "ALTER TABLE busy ALTER total SET DEFAULT 1;"
+		ms    = time.Millisecond
+	)
 	for _, c := range []struct {
 		sql  string
 		took time.Duration // of each statement; without took, there was no rehearsal
 		want Level
 	}{
 		{sql: index, want: Note},
-		{sql: "ALTER TABLE big ADD n int; WITH u AS (UPDATE big SET n = 1) INSERT INTO small (id) VALUES (1)", want: Severe},
+		{
+			sql:  "ALTER TABLE big ADD n int; WITH u AS (UPDATE big SET n = 1) INSERT INTO small (id) VALUES (1)",
+			want: Severe,
+		},
 		{sql: index + "SELECT fill()", want: Warning},
 		{sql: "CREATE INDEX ON customers USING gin (note)", want: Warning},
 		{sql: index + "SELECT fill()", took: 20 * ms, want: Note},

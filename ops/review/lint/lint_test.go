@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/safersql"
@@ -40,8 +39,6 @@ func sampleFacts() schema.Facts {
 		{Name: "total_there", Kind: schema.CheckConstraint, Columns: []string{"total"}, Definition: "CHECK ((total IS NOT NULL)) NOT VALID"},
 	}
 	customers := table(50_000)
-	stamped := table(900)
-	stamped.Triggers = []catalog.ActiveTrigger{{Name: "touch", Events: []string{"UPDATE"}}}
 	busy := table(500)
 	busy.WritesPerSecond = 400
 	held := table(900)
@@ -91,7 +88,7 @@ func sampleFacts() schema.Facts {
 	return schema.Facts{Version: 15, SearchPath: []string{"public"}, ExposesNewTables: true, EstimatedRows: touched, CountedRows: counted, BinaryCoercible: binaryCoercibleTypes, Casts: casts, Role: "app", Members: map[string][]string{"staff": {"app"}}, CommonGrants: map[string][]schema.Grant{
 		"shop": {{Role: "web", Right: "SELECT"}, {Role: "web", Right: "INSERT"}, {Role: "app", Right: "SELECT"}}, "function strict": {{Role: "web", Right: "EXECUTE"}}, "schema ": {{Role: "web", Right: "USAGE"}},
 	}, DefaultGrants: []schema.DefaultGrants{{Role: "app", Schema: "easy", Grants: []schema.Grant{{Role: "web", Right: "SELECT"}}}, {Role: "app", Schema: "public", Grants: []schema.Grant{{Role: "anon", Right: "SELECT"}}}}, Objects: objects, Tables: map[string]schema.Table{
-		"public.stamped": stamped,
+		"public.stamped": addTouchTrigger(table(900)),
 
 		"public.bills": bills, "public.paid": paid, "public.theirs": theirs, "public.tenants": tenants, "public.report": report, "public.viewed": viewed, "easy.report": report,
 		"public.big": big, "public.middling": table(200_000), "public.small": table(900), "public.empty": table(0), "public.held": held, "public.busy": busy, "public.counted": serial,

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/ops/catalog"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 var triggerExamples = []ruleExample{{
@@ -12,6 +13,11 @@ var triggerExamples = []ruleExample{{
 	reported: []string{"UPDATE stamped SET note = 'none' WHERE note IS NULL"},
 	accepted: []string{"UPDATE small SET note = 'none' WHERE note IS NULL", "DELETE FROM stamped WHERE total = 0"},
 }}
+
+func addTouchTrigger(table schema.Table) schema.Table {
+	table.Triggers = []catalog.ActiveTrigger{{Name: "touch", Events: []string{"UPDATE"}}}
+	return table
+}
 
 func TestWithoutCopyTheFiredTriggersAreNamed(t *testing.T) {
 	const fill, disable = "UPDATE small SET note = 'x' WHERE note IS NULL;", "ALTER TABLE small DISABLE TRIGGER "
