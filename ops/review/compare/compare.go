@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog"
@@ -186,4 +187,10 @@ type TableKey string
 // String returns the name for people.
 func (t TableKey) String() string {
 	return ops.PrintableName(strings.TrimPrefix(string(t), "public."))
+}
+
+// isNamedBy is also true for the table's name without a schema.
+func (t TableKey) isNamedBy(r *pg.RangeVar) bool {
+	schemaName, name := schema.SplitKey(string(t))
+	return r.GetRelname() == name && (r.GetSchemaname() == "" || r.GetSchemaname() == schemaName)
 }

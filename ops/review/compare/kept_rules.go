@@ -59,7 +59,7 @@ func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
 
 	for _, statement := range migration {
 		for _, s := range statement.ExecutedStatements() {
-			if t.isNamedBy(s.Node.GetAlterTableStmt().GetRelation()) {
+			if t.Key.isNamedBy(s.Node.GetAlterTableStmt().GetRelation()) {
 				for _, c := range sqltree.AlterCommands(s.Node) {
 					isDrop := c.GetSubtype() == pg.AlterTableType_AT_DropConstraint
 					if isDrop && !slices.Contains(constraints, c.GetName()) {
@@ -72,17 +72,12 @@ func findEmptyDrops(migration []script.Statement, t table) (drops emptyDrops) {
 			if name := t.findDroppedPolicy(s.Node); name != "" && !slices.Contains(policies, name) {
 				drops.policy = name
 			}
-			if created := s.Node.GetCreatePolicyStmt(); t.isNamedBy(created.GetTable()) {
+			if created := s.Node.GetCreatePolicyStmt(); t.Key.isNamedBy(created.GetTable()) {
 				policies = append(policies, created.GetPolicyName())
 			}
 		}
 	}
 	return drops
-}
-
-func (t table) isNamedBy(r *pg.RangeVar) bool {
-	schemaName, name := schema.SplitKey(string(t.Key))
-	return r.GetRelname() == name && (r.GetSchemaname() == "" || r.GetSchemaname() == schemaName)
 }
 
 // findDroppedPolicy returns "" unless the statement drops a policy of the table.
@@ -93,7 +88,7 @@ func (t table) findDroppedPolicy(n *pg.Node) string {
 	}
 
 	relation, name := sqltree.SplitObjectOfTable(drop.GetObjects()[0])
-	if !t.isNamedBy(relation) {
+	if !t.Key.isNamedBy(relation) {
 		return ""
 	}
 	return name

@@ -161,10 +161,8 @@ func (t tablePair) findNewConstraints() (restrictions []Restriction) {
 }
 
 func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
-	schemaName, name := schema.SplitKey(string(table))
-	isTable := func(r *pg.RangeVar) bool {
-		return r.GetRelname() == name && (r.GetSchemaname() == "" || r.GetSchemaname() == schemaName)
-	}
+	_, name := schema.SplitKey(string(table))
+	isTable := table.isNamedBy
 
 	for i, statement := range workload.Statements {
 		use := tableUse{statement: i, text: strings.ToLower(statement.Text)}

@@ -75,9 +75,8 @@ func (p *planCheck) judgeOverwrites(table TableEffects, writes tableWrites, isKn
 			f.LosesData = true
 		}
 
-		what := ops.PrintableName(o.Column) + " in " + schema.FormatRows(o.Rows) + " of " + schema.DisplayName(
-			table.Key,
-		)
+		rows := schema.FormatRows(o.Rows) + " of " + schema.DisplayName(table.Key)
+		what := ops.PrintableName(o.Column) + " in " + rows
 		if isAssigned(o) {
 			findings = append(findings, f.withMessage("Overwrites %s.", what))
 		} else {
@@ -129,17 +128,13 @@ func (p *planCheck) findWrites(key string) (writes tableWrites) {
 			update, insert, merge := n.GetUpdateStmt(), n.GetInsertStmt(), n.GetMergeStmt()
 			switch {
 			case update != nil && isTable(update.GetRelation()):
-				writes.columns = append(writes.columns, listTargetNames(update.GetTargetList())...)
+				writes.addTargets(update.GetTargetList())
 			case insert != nil && isTable(insert.GetRelation()):
-				writes.columns = append(
-					writes.columns, listTargetNames(insert.GetOnConflictClause().GetTargetList())...,
-				)
+				writes.addTargets(insert.GetOnConflictClause().GetTargetList())
 				writes.addsOrRemovesRows = true
 			case merge != nil && isTable(merge.GetRelation()):
 				for _, when := range merge.GetMergeWhenClauses() {
-					writes.columns = append(
-						writes.columns, listTargetNames(when.GetMergeWhenClause().GetTargetList())...,
-					)
+					writes.addTargets(when.GetMergeWhenClause().GetTargetList())
 				}
 				writes.addsOrRemovesRows = true
 			case n.GetDeleteStmt() != nil && isTable(n.GetDeleteStmt().GetRelation()):
@@ -161,9 +156,11 @@ func (tw *tableWrites) addAlterCommands(commands []*pg.AlterTableCmd) {
 	}
 }
 
-// listTargetNames also has the columns of which only a part is assigned.
-func listTargetNames(targets []*pg.Node) []string {
-	return ops.Map(targets, func(n *pg.Node) string { return n.GetResTarget().GetName() })
+// addTargets also adds the columns of which only a part is assigned.
+func (tw *tableWrites) addTargets(targets []*pg.Node) {
+	for _, target := range targets {
+		tw.columns = append(tw.columns, target.GetResTarget().GetName())
+	}
 }
 
 // listCauses returns the fired triggers of a table, or all if it has none.

@@ -201,7 +201,7 @@ func (j *judgedStatement) isLongWorkOn(l locking.Lock) bool {
 // isSmallWork reports whether this many rows of a table are few, and also have few bytes.
 func isSmallWork(t schema.Table, rows int64) bool {
 	bytesPerRow := t.Bytes / max(t.RowCount(), 1)
-	return rows < smallTableRows && min(rows*bytesPerRow, t.Bytes) < smallTableBytes
+	return rows < smallTableRows && min(rows*bytesPerRow, t.Bytes) < SmallTableBytes
 }
 
 // Rounded speeds of a small server. Compare them with rates_test.go. The number of rows matters more than their size.

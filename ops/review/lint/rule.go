@@ -312,8 +312,8 @@ const (
 	largeTableRows = 1_000_000
 )
 
-// smallTableBytes is the size from which a table with few rows is not small either. No rehearsal copies such a table.
-const smallTableBytes = 50 << 20
+// SmallTableBytes is the size from which a table with few rows is not small either. No rehearsal copies such a table.
+const SmallTableBytes = 50 << 20
 
 // levelBySize judges what has no known time: lost values, and work that dbbot can neither measure nor estimate. It returns false
 // for an empty table without traffic.

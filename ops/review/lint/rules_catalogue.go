@@ -182,12 +182,11 @@ func (j *judgedStatement) droppedTablePartRequirements(d *pg.DropStmt) (requirem
 		return nil
 	}
 	for _, o := range d.GetObjects() {
-		parts := append([]string{""}, sqltree.NameParts(o)...) // the schema may be missing
-		if len(parts) < 3 {
+		table, name := sqltree.SplitObjectOfTable(o)
+		if table.GetRelname() == "" {
 			continue
 		}
-		n := len(parts)
-		r := newRequirement(dropsObject, &pg.RangeVar{Schemaname: parts[n-3], Relname: parts[n-2]}, parts[n-1])
+		r := newRequirement(dropsObject, table, name)
 		if d.GetMissingOk() {
 			j.plan.knownTableParts[r.query] = false
 		} else {

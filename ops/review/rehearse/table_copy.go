@@ -12,12 +12,13 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/archive"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 const (
 	// maxSmallTableBytes limits the size of all copied tables with their indexes.
-	maxSmallTableBytes = 50 << 20
+	maxSmallTableBytes = lint.SmallTableBytes
 	// maxCopyGrowth is how many times the files may write the size of that copy. Each UPDATE writes its rows again.
 	maxCopyGrowth = 3
 	// catalogueBytes is about the size of a scratch database without rows.

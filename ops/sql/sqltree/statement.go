@@ -115,7 +115,7 @@ func ForeignKeys(s *pg.CreateStmt) (constraints []*pg.Constraint) {
 
 // SplitObjectOfTable returns the table and the name of the object in a DROP POLICY or a DROP TRIGGER.
 func SplitObjectOfTable(object *pg.Node) (table *pg.RangeVar, name string) {
-	parts := append([]string{"", "", ""}, StringValues(object.GetList().GetItems())...) // the schema may be missing
+	parts := append([]string{"", "", ""}, NameParts(object)...) // the schema may be missing
 	parts = parts[len(parts)-3:]
 	return &pg.RangeVar{Schemaname: parts[0], Relname: parts[1]}, parts[2]
 }
