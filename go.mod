@@ -44,6 +44,7 @@ require (
 	golang.org/x/image v0.49.0 // tests: letters that are the same on every machine
 	golang.org/x/oauth2 v0.38.0 // backups in Google Cloud Storage: every way of logging in that Google's own tools have
 	golang.org/x/sync v0.25.0 // errgroup and singleflight
+	golang.org/x/sys v0.51.0
 	golang.org/x/term v0.49.0 // secrets are not shown while they are typed
 	golang.org/x/time v0.16.0 // the pace at which Slack takes messages
 	google.golang.org/protobuf v1.36.12 // walking the parse tree of a migration
@@ -107,6 +108,5 @@ require (
 	go.uber.org/atomic v1.12.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/net v0.65.0 // indirect
-	golang.org/x/sys v0.51.0 // indirect
 	gopkg.in/tomb.v1 v1.0.0-20141024135613-dd632973f1e7 // indirect
 )

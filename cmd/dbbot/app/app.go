@@ -27,6 +27,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/coordination"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/redis"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/statedb"
@@ -57,6 +58,7 @@ type App struct {
 	State       *state.Service
 	Backups     *service.Service
 	rehearser   *rehearse.Rehearser
+	machine     *scratchserver.Machine
 	startedAt   time.Time
 
 	localMigrations *config.Config // in a trial's status: the configuration with the migrations that dbbot has found
@@ -142,6 +144,9 @@ func newAppWithSharedParts(cfg config.Config, log *slog.Logger) (*App, error) {
 		config: cfg, log: log, Metrics: newRegistry(), startedAt: time.Now(),
 		databases: newDatabases(cfg), rehearser: rehearse.New(log), Backups: services.NewBackups(cfg),
 	}
+	a.machine = scratchserver.NewMachine(cfg.UsesTemporaryServer())
+	a.rehearser.Machine, a.Backups.Machine = a.machine, a.machine
+
 	var err error
 	databases := cfg.PostgresDatabases()
 	a.reader, err = postgres.NewReader(databases, log)
@@ -226,6 +231,9 @@ func (a *App) Close() {
 	a.reader.Close()
 	if err := a.Backups.Close(); err != nil {
 		a.log.Debug("backups: closing", "cause", err)
+	}
+	if err := a.machine.Close(); err != nil {
+		a.log.Debug("temporary server: closing", "cause", err)
 	}
 	if a.redis != nil {
 		a.redis.Close()

@@ -7,6 +7,7 @@ import (
 	"github.com/dbbot/dbbot/bot/clock"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops/postgres/privateserver"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -21,6 +22,8 @@ const (
 // listCleanupTasks returns the tasks that remove what killed processes have left. Each instance runs them at its start.
 func (a *App) listCleanupTasks() (tasks []clock.Task) {
 	migrator := services.NewMigrations(a.config, a.rehearser, a.Backups, a.State.ShowOnCard)
+	tasks = append(tasks, newServerCleanupTask())
+
 	for _, d := range a.config.Databases {
 		if d.Backup != nil {
 			remove := func(ctx context.Context) error { return a.Backups.RemoveOrphaned(ctx, d.Name, a.log) }
@@ -40,6 +43,18 @@ func (a *App) listCleanupTasks() (tasks []clock.Task) {
 		}
 	}
 	return tasks
+}
+
+// newServerCleanupTask also runs if temporary servers are turned off, because they may have been on before.
+func newServerCleanupTask() clock.Task {
+	remove := func(context.Context) error {
+		_, err := privateserver.RemoveOrphanedServers()
+		return err
+	}
+
+	task := newCleanupTask("server_cleanup", "temporary servers", config.Database{}, remove)
+	task.Consequence = "Copied rows may remain on the disk of dbbot's machine"
+	return task
 }
 
 func newCleanupTask(name, things string, d config.Database, remove func(context.Context) error) clock.Task {

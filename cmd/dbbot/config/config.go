@@ -55,6 +55,8 @@ type Config struct {
 	CheckInterval time.Duration `yaml:"check_every"`   // the time between two checks of databases, merges and builds
 	HeartbeatURL  ops.Secret    `yaml:"heartbeat_url"` // of a monitor that notices when dbbot is gone
 
+	TemporaryServer *bool `yaml:"temporary_server"` // rehearse and verify on dbbot's machine; default: true
+
 	Path                      string        `yaml:"-"` // the configuration file; empty without one
 	literalSecrets            []string      `yaml:"-"` // settings whose secret is in the file itself
 	ignoredReleases           []string      `yaml:"-"` // why the setting release of an application has no effect
@@ -69,6 +71,9 @@ type Config struct {
 
 	VariableProblems []VariableProblem `yaml:"-"` // found at this start
 }
+
+// UsesTemporaryServer reports whether rehearsals and verifications may start a PostgreSQL on dbbot's machine.
+func (c Config) UsesTemporaryServer() bool { return c.TemporaryServer == nil || *c.TemporaryServer }
 
 // Slack identifies the workspace. The tokens are never in the file.
 type Slack struct {

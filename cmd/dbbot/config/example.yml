@@ -125,6 +125,8 @@ check_every: 1min                        # time between two checks of databases,
                                          # check also calls Vercel and your git server, which limit requests
 heartbeat_url: ${DBBOT_HEARTBEAT_URL:-}  # secret address at Healthchecks, Better Stack or Uptime Kuma. dbbot calls it
                                          # every minute while it is ready and no backup is overdue. Default: none
+temporary_server: true                   # rehearse migrations and verify backups in a temporary PostgreSQL on this
+                                         # machine. Rows reach its disk meanwhile. false: use the live server
 
 # Limits for a warning (watch) and for critical (bad). These are the defaults. A database can have its own `status`, which takes
 # precedence.

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
 	"github.com/dbbot/dbbot/ops/backup/store"
 	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 // Database describes a database and its backups. The description comes from dbbot.yml or from the flags of a terminal
@@ -72,6 +73,9 @@ func OriginOf(r approval.Request) Origin {
 // Service performs all operations on backups. It opens each store on first use and keeps it open, because its catalogue
 // has a cache. It is safe for concurrent use.
 type Service struct {
+	// Machine runs temporary servers for verifications. It may be nil. Set it before any use.
+	Machine *scratchserver.Machine
+
 	databases map[string]Database
 	stateURL  func() ops.Secret // returns the URL of the database with dbbot's own tables; nil at a terminal
 

@@ -55,6 +55,16 @@ func FindNewestBinaries(ctx context.Context) (Binaries, error) {
 	return newest, nil
 }
 
+// FindBinaries returns the installed server of a major version.
+func FindBinaries(ctx context.Context, major int) (_ Binaries, isInstalled bool) {
+	for _, dir := range listBinaryDirs(ctx) {
+		if b, err := InspectBinaries(ctx, dir); err == nil && b.Major == major {
+			return b, true
+		}
+	}
+	return Binaries{}, false
+}
+
 func listBinaryDirs(ctx context.Context) (dirs []string) {
 	if path, err := exec.LookPath("initdb"); err == nil {
 		dirs = append(dirs, filepath.Dir(path))

@@ -1,6 +1,7 @@
 package privateserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -35,14 +36,23 @@ type Options struct {
 	Settings map[string]string // override those of serverCommand: {"max_connections": "20"}
 	Log      io.Writer         // receives each line of the server's log; may be nil
 	Template *Cluster          // copy the data of this cluster, which is running or has never run
+
+	ParentDir    string // default: the folder for temporary files
+	Superuser    string // default: postgres; a copy has that of its template
+	IsSocketOnly bool   // listen only at a socket in the cluster's directory, for which see MaxParentDirLength
 }
+
+// MaxParentDirLength leaves room for the name of a socket, whose path is limited to about 100 bytes.
+const MaxParentDirLength = 55
 
 // Cluster is a PostgreSQL server with one superuser and a directory.
 type Cluster struct {
 	Binaries     Binaries
 	Dir          string // contains the data, the lock, and the socket of a persistent server
 	Port         int
+	superuser    string // empty for postgres
 	password     string
+	isSocketOnly bool
 	owner        serverUser
 	isPersistent bool // Stop keeps the directory
 	lock         *os.File
@@ -74,19 +84,19 @@ func CreateTemporary(ctx context.Context, o Options) (*Cluster, error) {
 	} else if o.Binaries.Major == 0 {
 		o.Binaries, _ = InspectBinaries(ctx, o.Binaries.Dir) // initdb reports what is wrong with them
 	}
-	c := &Cluster{Binaries: o.Binaries, password: rand.Text()}
-	if err := c.createFiles(ctx, o.Template); err != nil {
+	c := &Cluster{Binaries: o.Binaries, superuser: o.Superuser, password: rand.Text(), isSocketOnly: o.IsSocketOnly}
+	if err := c.createFiles(ctx, o.ParentDir, o.Template); err != nil {
 		return nil, errors.Join(err, c.StopAndRemoveIfTemporary())
 	}
 	return c, nil
 }
 
 // createFiles creates the directory, its lock and the data. It copies the data of template if that is not nil.
-func (c *Cluster) createFiles(ctx context.Context, template *Cluster) (err error) {
+func (c *Cluster) createFiles(ctx context.Context, parentDir string, template *Cluster) (err error) {
 	if c.owner, err = unprivilegedUser(); err != nil {
 		return err
 	}
-	if c.Dir, c.lock, err = createLockedDirectory(c.owner); err != nil {
+	if c.Dir, c.lock, err = createLockedDirectory(parentDir, c.owner); err != nil {
 		return err
 	}
 	if template != nil && template.server != nil {
@@ -103,8 +113,10 @@ func (c *Cluster) createFiles(ctx context.Context, template *Cluster) (err error
 	if err := c.owner.chown(passwordFile); err != nil {
 		return err
 	}
-	return c.runInitdb(ctx, "--username=postgres", "--auth=scram-sha-256", "--pwfile="+passwordFile, "--no-sync")
+	return c.runInitdb(ctx, "--username="+c.getSuperuser(), "--auth=scram-sha-256", "--pwfile="+passwordFile, "--no-sync")
 }
+
+func (c *Cluster) getSuperuser() string { return cmp.Or(c.superuser, "postgres") }
 
 // runInitdb creates the data in a temporary folder and renames that at the end, so the data are complete or absent.
 func (c *Cluster) runInitdb(ctx context.Context, options ...string) error {
@@ -158,6 +170,9 @@ func (c *Cluster) serverCommand(settings map[string]string) []string {
 	if c.isPersistent {
 		allSettings["unix_socket_directories"] = c.Dir
 	}
+	if c.isSocketOnly {
+		allSettings["listen_addresses"], allSettings["unix_socket_directories"] = "", `"`+c.Dir+`"`
+	}
 	maps.Copy(allSettings, settings)
 	args := []string{c.Binaries.Path("postgres"), "-D", c.dataDir()}
 	for name, value := range allSettings {
@@ -166,16 +181,27 @@ func (c *Cluster) serverCommand(settings map[string]string) []string {
 	return args
 }
 
-// URL returns the superuser's URL of a database, on loopback without TLS.
+// URL returns the superuser's URL of a database, on loopback or at the socket, without TLS.
 func (c *Cluster) URL(database string) string {
-	return c.URLWithLogin("postgres", c.password, database)
+	return c.URLWithLogin(c.getSuperuser(), c.password, database)
 }
 
 func (c *Cluster) URLWithLogin(role, password, database string) string {
-	return (&url.URL{
+	u := url.URL{
 		Scheme: "postgres", User: url.UserPassword(role, password),
 		Host: net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port)), Path: "/" + database, RawQuery: "sslmode=disable",
-	}).String()
+	}
+	if c.isSocketOnly {
+		u.Host = ""
+		u.RawQuery += "&port=" + strconv.Itoa(c.Port) + "&host=" + strings.ReplaceAll(url.QueryEscape(c.Dir), "+", "%20")
+	}
+	return u.String()
+}
+
+// LimitMemory limits the private memory of each later session, on Linux. If the machine runs out of memory all the
+// same, the kernel ends these sessions first.
+func (c *Cluster) LimitMemory(bytes uint64) error {
+	return c.owner.limitMemory(c.server.process.Pid, bytes)
 }
 
 // StopAndRemoveIfTemporary ends the server and removes its directory, unless the cluster is persistent. A second call has no effect.

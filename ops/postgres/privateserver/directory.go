@@ -1,10 +1,12 @@
 package privateserver
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -55,8 +57,8 @@ func (s serverUser) chown(path string) error {
 
 // createLockedDirectory creates a directory that only owner may enter, and locks it. The kernel releases the lock when this process dies,
 // and then RemoveOrphanedServers removes the directory.
-func createLockedDirectory(owner serverUser) (dir string, lock *os.File, err error) {
-	dir, err = os.MkdirTemp(parentDirectory(owner), directoryPrefix)
+func createLockedDirectory(parentDir string, owner serverUser) (dir string, lock *os.File, err error) {
+	dir, err = os.MkdirTemp(cmp.Or(parentDir, parentDirectory(owner)), directoryPrefix)
 	if err != nil {
 		return "", nil, err
 	}
@@ -90,6 +92,15 @@ func parentDirectory(owner serverUser) string {
 	return "/tmp"
 }
 
+// ListParentDirs returns the folders that may contain temporary servers, and that the server's account can reach.
+func ListParentDirs() ([]string, error) {
+	owner, err := unprivilegedUser()
+	if err != nil {
+		return nil, err
+	}
+	return slices.Compact([]string{parentDirectory(owner), "/var/tmp"}), nil
+}
+
 func isTraversable(dir string) bool {
 	for {
 		info, err := os.Stat(dir)
@@ -107,11 +118,14 @@ func isTraversable(dir string) bool {
 // RemoveOrphanedServers ends the servers and removes the directories of processes that were killed before they could do so, and returns the number
 // of removed directories. It does not touch those of living processes.
 func RemoveOrphanedServers() (removed int, err error) {
-	owner, err := unprivilegedUser()
-	if err != nil {
-		return 0, err
+	parentDirs, err := ListParentDirs()
+	var dirs []string
+	for _, parentDir := range parentDirs {
+		matches, globErr := filepath.Glob(filepath.Join(parentDir, directoryPrefix+"*"))
+		dirs = append(dirs, matches...)
+		err = errors.Join(err, globErr)
 	}
-	dirs, err := filepath.Glob(filepath.Join(parentDirectory(owner), directoryPrefix+"*"))
+
 	for _, dir := range dirs {
 		isRemoved, removeErr := endAndRemoveIfOrphaned(dir)
 		if isRemoved {

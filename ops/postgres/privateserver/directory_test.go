@@ -28,7 +28,7 @@ func TestDirectoryThatIsBeingCreatedIsNoOrphan(t *testing.T) {
 	})
 
 	for range 2000 {
-		dir, lock, err := createLockedDirectory(serverUser{})
+		dir, lock, err := createLockedDirectory("", serverUser{})
 		if err != nil {
 			t.Fatal(err)
 		}

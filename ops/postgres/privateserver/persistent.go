@@ -124,8 +124,8 @@ func findBinariesFor(ctx context.Context, dataDir string) (Binaries, error) {
 		return FindNewestBinaries(ctx)
 	}
 	major := strings.TrimSpace(string(version))
-	for _, dir := range listBinaryDirs(ctx) {
-		if b, err := InspectBinaries(ctx, dir); err == nil && strconv.Itoa(b.Major) == major {
+	if number, err := strconv.Atoi(major); err == nil {
+		if b, isInstalled := FindBinaries(ctx, number); isInstalled {
 			return b, nil
 		}
 	}

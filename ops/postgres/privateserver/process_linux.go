@@ -2,9 +2,13 @@ package privateserver
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // processAttributes returns the attributes of a child. If this process is root, the child gets another account. The child has its own
@@ -21,4 +25,20 @@ func (s serverUser) processAttributes() *syscall.SysProcAttr {
 func isServerProcess(pid int, dataDir string) bool {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return err == nil && bytes.Contains(line, []byte(dataDir))
+}
+
+// limitMemory sets limits that the children of a process inherit.
+func (s serverUser) limitMemory(pid int, bytes uint64) error {
+	const firstToEnd = "1000"
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte(firstToEnd), 0o600) // /proc may be read-only
+
+	err := unix.Prlimit(pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: bytes, Max: bytes}, nil)
+	if !errors.Is(err, unix.EPERM) || !s.switchUser {
+		return err
+	}
+
+	// In a container, root may not change the limits of another account's process.
+	command := exec.Command("prlimit", fmt.Sprint("--pid=", pid), fmt.Sprint("--data=", bytes))
+	command.Dir, command.Env, command.SysProcAttr = "/", cleanEnvironment(), s.processAttributes()
+	return command.Run()
 }

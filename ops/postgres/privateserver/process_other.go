@@ -24,3 +24,6 @@ func isServerProcess(pid int, dataDir string) bool {
 	line, err := exec.Command("ps", "-o", "args=", "-p", strconv.Itoa(pid)).Output()
 	return err == nil && strings.Contains(string(line), dataDir)
 }
+
+// limitMemory does nothing, because these systems cannot limit another process.
+func (serverUser) limitMemory(int, uint64) error { return nil }

@@ -20,7 +20,7 @@ const copyFailed = "A PostgreSQL cluster could not be copied."
 
 // copyData copies the data of a cluster that never ran. This takes a tenth of initdb's time.
 func (c *Cluster) copyData(ctx context.Context, template *Cluster) error {
-	c.password = template.password
+	c.superuser, c.password = template.superuser, template.password
 	if err := c.runProgram(ctx, copyFailed, nil, "cp", "-Rp", template.dataDir(), c.dataDir()); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
 
@@ -55,6 +56,8 @@ type Options struct {
 type Rehearser struct {
 	// SizeCheckInterval is the shortest pause between two measurements of a scratch database. Set it before any use.
 	SizeCheckInterval time.Duration
+	// Machine runs temporary servers. It may be nil. Set it before any use.
+	Machine *scratchserver.Machine
 
 	log         *slog.Logger
 	slots       sync.Map // a channel for each environment
