@@ -101,6 +101,10 @@ func (f fakeTools) TrackDrift(ctx context.Context, target ops.Target) (migrate.D
 	return f.funcs.TrackDrift(ctx, target)
 }
 
+func (f fakeTools) NeedsRowRehearsal(context.Context, approval.Request) (bool, error) {
+	return true, nil
+}
+
 func (f fakeTools) CanRehearseOnRows(r approval.Request) bool {
 	return f.funcs.rehearsals.CanRehearse(r)
 }

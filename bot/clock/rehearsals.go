@@ -3,6 +3,7 @@ package clock
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/bot"
@@ -42,6 +43,14 @@ func (s *Scheduler) queueMissedRowRehearsals(ctx context.Context, state StateDB)
 	if err != nil {
 		return err
 	}
+
+	s.requestsWithoutRehearsal.Range(func(id, _ any) bool {
+		if !slices.ContainsFunc(pending, func(r approval.Request) bool { return r.ID == id }) {
+			s.requestsWithoutRehearsal.Delete(id)
+		}
+		return true
+	})
+
 	for _, r := range pending {
 		card, err := state.FindCard(ctx, r.ID)
 		if err == nil && s.needsRehearsal(card) {
@@ -81,6 +90,10 @@ func (s *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 	if err != nil || r.State != approval.Pending {
 		return err
 	}
+	if isNeeded, err := s.checkRehearsalIsNeeded(ctx, r); err != nil || !isNeeded {
+		return err
+	}
+
 	section := answer.Section{ID: "row_rehearsal", Title: "On real rows", Summary: answer.PlainText("dbbot is trying it.")}
 	lease, err := s.leaseRehearsal(ctx, state, id, time.Time{}, section)
 	if err != nil || lease.IsZero() {
@@ -114,6 +127,19 @@ func (s *Scheduler) rehearseAndUpdateCard(ctx context.Context, id approval.Reque
 	}
 	_, err = updateCardRehearsal(ctx, state, id, lease, bot.CardRehearsal{Section: result})
 	return err
+}
+
+// checkRehearsalIsNeeded remembers a no, because the answer needs the database.
+func (s *Scheduler) checkRehearsalIsNeeded(ctx context.Context, r approval.Request) (bool, error) {
+	if _, isKnown := s.requestsWithoutRehearsal.Load(r.ID); isKnown {
+		return false, nil
+	}
+
+	isNeeded, err := s.Migrations.NeedsRowRehearsal(ctx, r)
+	if err == nil && !isNeeded {
+		s.requestsWithoutRehearsal.Store(r.ID, true)
+	}
+	return isNeeded, err
 }
 
 // leaseRehearsal writes on the card that this process rehearses the request. It returns the end of the lease, or the zero time if another

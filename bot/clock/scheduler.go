@@ -9,6 +9,7 @@ package clock
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -98,9 +99,11 @@ type Scheduler struct {
 	startedAt        time.Time
 	outage           outage // outage of dbbot's own database
 	queuedRehearsals chan approval.RequestID
-	taskResults      taskResults
-	runs             *taskRuns
-	hasDownDatabase  atomic.Bool // in the last check
+
+	requestsWithoutRehearsal sync.Map // the ids of pending requests that need no rehearsal on rows
+	taskResults              taskResults
+	runs                     *taskRuns
+	hasDownDatabase          atomic.Bool // in the last check
 }
 
 // New does no I/O.

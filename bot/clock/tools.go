@@ -41,6 +41,7 @@ type MigrationTools interface {
 	FindMerge(context.Context, migrations.MergedMigrations) (migrate.Merge, error)
 	TrackDrift(context.Context, ops.Target) (migrate.Drift, error)
 	CanRehearseOnRows(approval.Request) bool
+	NeedsRowRehearsal(context.Context, approval.Request) (bool, error)
 	RehearseOnRows(context.Context, approval.Request) (result answer.Section, isComplete bool)
 }
 

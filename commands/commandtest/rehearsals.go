@@ -22,6 +22,12 @@ func (f FakeRehearser) CanRehearse(string) bool { return !f.IsDisabled }
 
 func (f FakeRehearser) CanRehearseOnRows(string) bool { return f.OnRows.HasRows }
 
+func (f FakeRehearser) CanRehearseOnBackup(string) bool { return false }
+
+func (f FakeRehearser) NeedsBackup(context.Context, string, []lint.ParsedStep) (bool, error) {
+	return false, nil
+}
+
 func (f FakeRehearser) RehearseOnRows(context.Context, string, migrate.Status, []lint.ParsedStep) rehearse.Trace {
 	return f.OnRows
 }

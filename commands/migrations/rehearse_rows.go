@@ -3,6 +3,7 @@ package migrations
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -21,37 +22,72 @@ import (
 // CanRehearseOnRows reports whether the change of a request can be tried on a copy of the rows before somebody approves it.
 func (t Tools) CanRehearseOnRows(r approval.Request) bool {
 	steps, err := readRequestedStatement(r)
-	runsSQL := command.EffectOf(r) == command.RunsMigrations || err == nil && steps != nil
+	runsMigrations := command.EffectOf(r) == command.RunsMigrations
+	if runsMigrations && t.Rehearsals.CanRehearseOnBackup(r.Target.Database) {
+		return true
+	}
+
+	runsSQL := runsMigrations || err == nil && steps != nil
 	return runsSQL && t.Rehearsals.CanRehearseOnRows(r.Target.Database)
+}
+
+// NeedsRowRehearsal is false if the rows of a backup would add nothing to the card. It requires CanRehearseOnRows.
+func (t Tools) NeedsRowRehearsal(ctx context.Context, r approval.Request) (bool, error) {
+	if t.Rehearsals.CanRehearseOnRows(r.Target.Database) {
+		return true, nil
+	}
+
+	_, steps, err := t.readRequestedSteps(ctx, r)
+	if errors.Is(err, errChangedFiles) || errors.Is(err, errResumedFile) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return t.Rehearsals.NeedsBackup(ctx, r.Target.Database, review.ToParsedSteps(steps))
 }
 
 // RehearseOnRows tries the change of a request on a copy of the rows, which can take minutes. It returns the result for the request's card.
 // isComplete is false if dbbot is stopping, so that the rehearsal must be repeated.
 func (t Tools) RehearseOnRows(ctx context.Context, r approval.Request) (result answer.Section, isComplete bool) {
-	steps, err := readRequestedStatement(r)
-	var current DatabaseMigrations
-	if t.Databases[r.Target.Database].HasMigrations() && err == nil {
-		current, err = t.ReadDatabaseMigrations(ctx, r.Target)
-	}
-	if err == nil && steps == nil {
-		var plan MigrationPlan
-		if err := json.Unmarshal(r.Plan, &plan); err != nil {
-			return notMeasuredSection("dbbot cannot read the plan."), true
-		}
-		steps, err = plan.prepareStepsIfUnchanged(current.Set)
-		if err != nil {
-			return notMeasuredSection("The files have changed since this request. Request it again."), true
-		}
-	}
-	switch {
-	case err != nil:
+	current, steps, err := t.readRequestedSteps(ctx, r)
+	if err != nil {
 		return notMeasuredSection(ops.ErrorMessageWithHint(err, "See dbbot's log.")), true
-	case steps[0].Step.Resume: // the copy lacks the first statements
-		return notMeasuredSection("The run continues in the middle of a file."), true
 	}
+
 	trace := t.Rehearsals.RehearseOnRows(ctx, r.Target.Database, current.Status, review.ToParsedSteps(steps))
 	section := rowRehearsalSection(trace, steps, t.Policy.ShowsRowKeys(r.Target))
 	return offerNewBackupIfRowsAreOld(section, trace, r), !trace.WasInterrupted
+}
+
+var (
+	errChangedFiles = &ops.Error{Message: "The files have changed since this request.", Hint: "Request it again."}
+	errResumedFile  = &ops.Error{Message: "The run continues in the middle of a file."} // a copy lacks its beginning
+)
+
+func (t Tools) readRequestedSteps(
+	ctx context.Context, r approval.Request,
+) (current DatabaseMigrations, steps []apply.PreparedStep, err error) {
+	steps, err = readRequestedStatement(r)
+	if t.Databases[r.Target.Database].HasMigrations() && err == nil {
+		current, err = t.ReadDatabaseMigrations(ctx, r.Target)
+	}
+	if err != nil || steps != nil {
+		return current, steps, err
+	}
+
+	var plan MigrationPlan
+	if err := json.Unmarshal(r.Plan, &plan); err != nil {
+		return current, nil, &ops.Error{Message: "dbbot cannot read the plan.", Cause: err}
+	}
+	steps, err = plan.prepareStepsIfUnchanged(current.Set)
+	switch {
+	case err != nil:
+		return current, nil, errChangedFiles
+	case steps[0].Step.Resume:
+		return current, nil, errResumedFile
+	}
+	return current, steps, nil
 }
 
 const (

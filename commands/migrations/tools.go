@@ -63,6 +63,9 @@ type Rehearser interface {
 	// CanRehearse reports whether migrator.Session can rehearse on the schema.
 	CanRehearse(database string) bool
 	CanRehearseOnRows(database string) bool
+	// CanRehearseOnBackup reports whether RehearseOnRows can try merged files for which NeedsBackup is true.
+	CanRehearseOnBackup(database string) bool
+	NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error)
 	// RehearseOnRows uses a copy of the rows. It returns when the rehearsal has ended, which can take minutes.
 	RehearseOnRows(ctx context.Context, database string, current migrate.Status, steps []lint.ParsedStep) rehearse.Trace
 	// FindAndDropOrphaned finds scratch databases whose process has ended. It also drops those that no session uses.

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
@@ -202,6 +203,21 @@ func (s Service) CanRehearse(database string) bool { return s.databases[database
 
 func (s Service) CanRehearseOnRows(database string) bool {
 	return s.CanRehearse(database) && s.databases[database].Rehearsal.Rows != nil
+}
+
+// CanRehearseOnBackup reports whether RehearseOnRows can try merged files whose tables are too large for a fresh copy.
+func (s Service) CanRehearseOnBackup(database string) bool {
+	return s.CanRehearse(database) && s.databases[database].Rehearsal.Backups != nil
+}
+
+// NeedsBackup reports whether merged steps use such tables. It requires CanRehearseOnBackup.
+func (s Service) NeedsBackup(ctx context.Context, database string, steps []lint.ParsedStep) (bool, error) {
+	return s.rehearser.NeedsBackup(ctx, *s.databases[database].Rehearsal, steps)
+}
+
+// ChooseRehearsalServer requires CanRehearse.
+func (s Service) ChooseRehearsalServer(ctx context.Context, database string) (scratchserver.Choice, error) {
+	return s.rehearser.ChooseServer(ctx, *s.databases[database].Rehearsal)
 }
 
 // RehearseOnRows returns when the rehearsal has ended, which can take minutes. current is the present state of the database's migrations.

@@ -19,7 +19,7 @@ import (
 )
 
 // trial answers a question without a configuration file, from the address and the migrations of the project in whose
-// folder dbbot runs. It allows no rehearsal, which would create a database on the server.
+// folder dbbot runs. It rehearses only on a temporary server, and without rows.
 type trial struct {
 	process  *terminal.Process
 	question string
@@ -73,8 +73,8 @@ func (t trial) newAppWithMigrations(cfg config.Config) (*App, error) {
 		return nil, err
 	}
 
-	fmt.Fprintf(t.process.Stderr, "It reads the migrations in %s, and writes nothing to the server.\n"+
-		"For a rehearsal in a scratch database, run dbbot init.\n\n", ops.PrintableName(folder.Dir))
+	fmt.Fprintf(t.process.Stderr, "It reads the migrations in %s, and writes nothing to the server.\n\n",
+		ops.PrintableName(folder.Dir))
 	return newQuietTerminalApp(t.withMigrations(cfg, folder), t.process)
 }
 
@@ -90,7 +90,9 @@ func (t trial) findCommandPath(database string) string {
 
 func (t trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
 	d := cfg.Databases[0]
-	d.Migrations = &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
+	d.Migrations = &config.Migrations{
+		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table, Rehearse: config.RehearseSchema, AvoidsLiveServer: true,
+	}
 	d.MigrateURL = findDirectURL(d.URL, t.process.Env)
 
 	cfg.Databases = []config.Database{d}

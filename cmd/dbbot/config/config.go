@@ -124,6 +124,8 @@ type Migrations struct {
 	Rehearse     Rehearsal    `yaml:"rehearse"`      // run migrations in a scratch database before anybody approves them; rows: also on copied rows
 	RehearsalURL ops.Secret   `yaml:"rehearsal_url"` // the server for that; never production
 	Git          *Git         `yaml:"git"`           // the repository with dir; default: a folder on this machine
+
+	AvoidsLiveServer bool `yaml:"-"` // for a trial, which rehearses only on a temporary server
 }
 
 // Rehearsal is the value of the setting rehearse.

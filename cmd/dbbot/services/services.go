@@ -135,7 +135,8 @@ type copyPasswordReader interface {
 // NewMigrations creates the service that runs migrations and other changes. backups have the rows for rehearsals.
 // showOnCard shows on the card of a running request what people can do about it.
 func NewMigrations(
-	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.RowSource, showOnCard func(approval.Request, answer.View),
+	cfg config.Config, rehearser *rehearse.Rehearser, backups rehearse.BackupSource,
+	showOnCard func(approval.Request, answer.View),
 ) migrator.Service {
 	databasesByName := map[string]migrator.Database{}
 	for _, d := range cfg.Databases {
@@ -154,11 +155,16 @@ func NewMigrations(
 				database.Rehearsal = &rehearse.Options{
 					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
 					Environment: d.Environment, MonitorURL: d.URL, Tool: m.Tool, Table: m.Table, Room: newSpaceReader(cfg, d),
+
+					IsSameServerCertain: isSameServer(d.RestoreURL, database.URL), AvoidsLiveServer: m.AvoidsLiveServer,
 				}
 			}
 			if m.Rehearse == config.RehearseRows {
 				database.Rehearsal.Rows = chooseRowSource(cfg, d, backups)
 				database.Rehearsal.CopiesSmallTables = database.Rehearsal.Rows == nil
+				if database.Rehearsal.CopiesSmallTables && d.Backup != nil && cfg.UsesTemporaryServer() {
+					database.Rehearsal.Backups = backups
+				}
 			}
 		}
 		databasesByName[d.Name] = database

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -26,6 +27,15 @@ func (s *Service) awaitVerifiedBackup(ctx context.Context, database string) (*ba
 			return nil, &ops.Error{Message: ops.PrintableName(database) + " has no verified backup.", Hint: "Take one: /db backup now."}
 		}
 	}
+}
+
+// AwaitBackup waits briefly for a verified backup. It returns the bytes that the next one needs on dbbot's machine.
+func (s *Service) AwaitBackup(ctx context.Context, database string) (reservedBytes int64, _ error) {
+	newest, err := s.awaitVerifiedBackup(ctx, database)
+	if err != nil || !strings.HasPrefix(s.databases[database].StoreURL, "file:") {
+		return 0, err
+	}
+	return newest.Archive.Size, nil
 }
 
 // CopyTables restores the newest verified backup into a scratch database, with the rows of as many tables as fit. selectTables gets

@@ -59,6 +59,8 @@ type Choice struct {
 	Major   int
 	Schemas []string // each new database has them already, because extensions need them
 
+	FreeBytes int64 // that the job may fill
+
 	Obstacle *Obstacle // why no temporary server is used; nil unless Kind is Live
 }
 

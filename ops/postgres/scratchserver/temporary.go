@@ -64,6 +64,8 @@ func (m *Machine) startAndWork(
 	if err != nil {
 		return explainStartError(ctx, err)
 	}
+	choice.FreeBytes = m.readFreeBytes(parentDir) - serverBytes - minFreeBytes - need.ReservedBytes
+
 	return nil, m.workWhileDiskHasRoom(ctx, parentDir, need, func(ctx context.Context) error { return work(ctx, choice) })
 }
 

@@ -51,7 +51,7 @@ func (f *Failure) judgeCertainty(conditions failureConditions) {
 
 // reasonRealDatabaseMayAccept returns a sentence that says why the real database might accept the statement, or "".
 func (f *Failure) reasonRealDatabaseMayAccept(conditions failureConditions) string {
-	mayLackExtension := len(conditions.missing.extensions) > 0 && slices.Contains(extensionErrorCodes, f.Code)
+	mayLackExtension := len(conditions.missing.listUsedExtensions()) > 0 && slices.Contains(extensionErrorCodes, f.Code)
 	exceedsLimitWithoutRows := f.Code == pgerrcode.ProgramLimitExceeded && !conditions.hasRows
 	switch {
 	case !slices.Contains(schemaErrorCodes, f.Code) && !exceedsLimitWithoutRows:

@@ -27,6 +27,8 @@ type fileRunner struct {
 	maxTempBytes      int64
 	isOnRealServer    bool
 
+	isOnTemporaryServer bool
+
 	replacedExtensions []standin.Extension // of the real database
 	hasChangedStandIns bool
 
@@ -44,7 +46,8 @@ func (r *rehearsalRun) newFileRunner(ctx context.Context, trace *Trace) (*fileRu
 		maxTempBytes:      r.chooseMaxTempBytes(),
 		isOnRealServer:    r.scratchServer.isRealServer,
 
-		replacedExtensions: r.real.replacedExtensions,
+		isOnTemporaryServer: r.scratchServer.isTemporary,
+		replacedExtensions:  r.real.replacedExtensions,
 	}, err
 }
 
@@ -89,6 +92,9 @@ func (f *fileRunner) runSteps(ctx context.Context, steps []lint.ParsedStep) erro
 		}
 		if limitErr := checkTempFileLimit(err, f.maxTempBytes); limitErr != nil {
 			return limitErr
+		}
+		if f.isOnTemporaryServer && pgerrcode.IsInsufficientResources(connect.SQLState(err)) {
+			return &sizeLimitError{reason: "The rehearsal needed more memory or space than a temporary server has"}
 		}
 		if wasInterrupted(ctx, f.conn, err) {
 			return err

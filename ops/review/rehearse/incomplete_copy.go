@@ -153,6 +153,36 @@ func (r *rehearsalRun) findNeededTables(ctx context.Context) {
 	_ = r.real.QueryRow(ctx, "SELECT ARRAY("+filledTablesSQL+")", names).Scan(&r.missing.neededTables) // without them, the failure counts
 }
 
+// unknownSetting matches the message of a temporary server, which is always in English.
+var unknownSetting = lazyregexp.New(`^unrecognized configuration parameter "([\w.$]+)"$`)
+
+// findMissingSetting records a setting that a failed statement needed, if the real server or role has it.
+func (r *rehearsalRun) findMissingSetting(ctx context.Context) {
+	if r.trace.Failure == nil || r.trace.Failure.serverError == nil || !r.scratchServer.isTemporary {
+		return
+	}
+	found := unknownSetting.FindStringSubmatch(r.trace.Failure.serverError.Message)
+	if found == nil {
+		return
+	}
+
+	var exists bool
+	err := r.real.QueryRow(ctx, "SELECT /* dbbot */ current_setting($1, true) IS NOT NULL", found[1]).Scan(&exists)
+	if exists || err != nil {
+		r.missing.names = append(r.missing.names, found[1])
+	}
+}
+
+// privilegeCheckRoutines are the functions of PostgreSQL that refuse something only by privileges and policies.
+var privilegeCheckRoutines = []string{"aclcheck_error", "aclcheck_error_col", "ExecWithCheckOptions"}
+
+// mayLackPowerFor reports whether a temporary server may have refused a statement only because no role there may create
+// roles, and no provider grants more.
+func (r *rehearsalRun) mayLackPowerFor(f *Failure) bool {
+	isOfPrivileges := f.serverError != nil && slices.Contains(privilegeCheckRoutines, f.serverError.Routine)
+	return r.scratchServer.isTemporary && r.real.hasOtherPowers && !isOfPrivileges
+}
+
 func createsTable(steps []lint.ParsedStep, name string) bool {
 	creates := func(s script.Statement) bool { return sqltree.CreatedRelation(s.Node).GetRelname() == name }
 	return slices.ContainsFunc(steps, func(step lint.ParsedStep) bool { return slices.ContainsFunc(step.Script.Statements, creates) })

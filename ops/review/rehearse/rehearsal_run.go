@@ -18,6 +18,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/snapshot"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/compare"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
@@ -31,6 +32,8 @@ type rehearsalRun struct {
 	startedAt      time.Time
 	timeout        time.Duration
 	isOnCopiedRows bool // see RehearseOnRows
+
+	isOnTemporaryServer bool // only set with isOnCopiedRows
 
 	real          *realDatabase
 	workload      compare.Workload
@@ -103,7 +106,19 @@ func (r *rehearsalRun) useScratchDatabase(ctx context.Context, work func(context
 		return r.recordRefusal(errNoSlot)
 	}
 
-	r.scratchServer, err = openScratchServer(ctx, r.options, r.real, r.applicationName())
+	need, err := r.readNeedOnce(ctx)
+	if err != nil {
+		return r.recordRefusal(err)
+	}
+	return r.useChosenServer(ctx, need, func(ctx context.Context, choice scratchserver.Choice) error {
+		return r.useScratchDatabaseOn(ctx, choice, work)
+	})
+}
+
+func (r *rehearsalRun) useScratchDatabaseOn(
+	ctx context.Context, choice scratchserver.Choice, work func(context.Context, *scratchDatabase) error,
+) (err error) {
+	r.scratchServer, err = r.openChosenServer(ctx, choice)
 	if err != nil {
 		return r.recordRefusal(err)
 	}
@@ -112,17 +127,29 @@ func (r *rehearsalRun) useScratchDatabase(ctx context.Context, work func(context
 		adminConn: r.scratchServer.adminConn, connectOptions: r.scratchServer.connectOptions, name: scratchPrefix + r.id,
 	}
 	r.scratch = scratch
-	defer r.rehearser.running.Go(func() {
-		r.closeSessions()
-		if err := scratch.dropWithRetries(ctx); err != nil {
-			r.rehearser.log.Warn("rehearsal: a scratch database stays behind", "name", scratch.name, "cause", ops.Redact(err.Error()))
-		}
-	})
+	defer r.removeScratchDatabase(ctx, scratch)
 
 	if err := r.createAndFillScratchDatabase(ctx, scratch); err != nil {
 		return r.recordRefusal(ensureMessage(err, "The scratch database could not be created.", "See dbbot's log."))
 	}
 	return work(ctx, scratch)
+}
+
+// removeScratchDatabase drops it in the background, unless it goes with its temporary server.
+func (r *rehearsalRun) removeScratchDatabase(ctx context.Context, scratch *scratchDatabase) {
+	if r.scratchServer.isTemporary {
+		r.closeSessions()
+		connect.Close(scratch.adminConn)
+		return
+	}
+
+	r.rehearser.running.Go(func() {
+		r.closeSessions()
+		if err := scratch.dropWithRetries(ctx); err != nil {
+			r.rehearser.log.Warn("rehearsal: a scratch database stays behind",
+				"name", scratch.name, "cause", ops.Redact(err.Error()))
+		}
+	})
 }
 
 func (r *rehearsalRun) closeSessions() {
@@ -147,7 +174,7 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 			return err
 		}
 	}
-	if !r.scratchServer.isRealServer {
+	if !r.scratchServer.hasRealRoles() {
 		if err := r.createMissingRoles(ctx, scratch.adminConn); err != nil {
 			return err
 		}
@@ -178,6 +205,7 @@ func (r *rehearsalRun) createAndFillScratchDatabase(ctx context.Context, scratch
 		return err
 	}
 	r.trace.Server, r.trace.Version = r.scratchServer.describe(), r.scratchServer.version
+	r.trace.IsOnTemporaryServer = r.scratchServer.isTemporary
 	r.trace.HasRows = r.scratchServer.templateDatabase != "" || r.smallTables != nil
 	r.switchToRealRoleIfPossible(ctx, scratch)
 	r.conn, err = r.openSession(ctx, scratch)
@@ -227,6 +255,7 @@ func (r *rehearsalRun) runAndCompare(ctx context.Context, scratch *scratchDataba
 	}
 
 	r.findNeededTables(ctx)
+	r.findMissingSetting(ctx)
 	r.trace.Took = time.Since(r.startedAt)
 	if err != nil {
 		r.trace.StopReason = r.stopReason(ctx)
@@ -274,9 +303,10 @@ func (r *rehearsalRun) completeCopy(ctx context.Context) (snapshot.Schema, error
 		return nil, fmt.Errorf("owners, privileges and missing objects: %w", err)
 	}
 
+	r.missing.unusedExtensions = r.listUnusedExtensions()
 	r.trace.Missing = r.missing.describe()
 	r.trace.IsOnRealServer = r.scratchServer.isRealServer
-	r.trace.HadRealRights = r.isBranch || r.scratchServer.isRealServer && r.hasRealRights && !r.usesOtherRole
+	r.trace.HadRealRights = r.isBranch || r.scratchServer.hasRealRoles() && r.hasRealRights && !r.usesOtherRole
 	if r.scratchServer.noRowsReason != "" {
 		r.trace.Missing = append(r.trace.Missing, "the rows of rehearsal_url, because "+r.scratchServer.noRowsReason)
 	}
@@ -326,7 +356,8 @@ func (r *rehearsalRun) collectConditions(t *Trace) failureConditions {
 	return failureConditions{
 		sameVersion: r.scratchServer.version/10000 == r.real.version/10000,
 		hasRows:     t.HasRows, sameSchema: r.hasSameSchema, missing: r.missing,
-		hasRealRights: t.HadRealRights, mayFireTrigger: mayFireTrigger(r.steps, r.tablesWithTriggers),
+		hasRealRights:      t.HadRealRights && !r.mayLackPowerFor(t.Failure),
+		mayFireTrigger:     mayFireTrigger(r.steps, r.tablesWithTriggers),
 		earlierFileRefused: slices.ContainsFunc(t.Steps[:t.Failure.Step], func(step Step) bool { return step.RefusalReason != "" }),
 	}
 }

@@ -1,6 +1,6 @@
 // Package rehearse runs a migration in a scratch database that has the schema of the real one. It traces what each
-// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal_run.go
-// and small_tables.go.
+// statement locks, rewrites and scans. Read Rehearser.Rehearse in this file first, then rehearsal_run.go,
+// server_choice.go and small_tables.go.
 package rehearse
 
 import (
@@ -40,8 +40,14 @@ type Options struct {
 	URL              ops.Secret // of the real database, from which the schema is read
 	Setting          string     // the configuration setting with URL; empty for migrate_url
 	MonitorURL       ops.Secret // of the real database, with a role that sees the statements of all roles; may be empty
-	ScratchServerURL ops.Secret // rehearsal_url: another server or a branch; if empty, the scratch database is on the real server
+	ScratchServerURL ops.Secret // rehearsal_url: another server or a branch; may be empty
 	SameServerURL    ops.Secret // creates scratch databases on the real server, with a role that has few rights; if empty, URL does
+
+	IsSameServerCertain bool // SameServerURL has the host and port of URL
+	AvoidsLiveServer    bool // without a separate or a temporary server, nothing is rehearsed
+
+	// Backups have the rows of large tables for a temporary server. They are nil unless CopiesSmallTables is true.
+	Backups BackupSource
 
 	Rows  RowSource // for RehearseOnRows; nil without a branch, or backups and a second server
 	Tool  migrate.Tool
@@ -71,6 +77,8 @@ type Rehearser struct {
 
 	mu           sync.Mutex
 	cachedTraces []cachedTrace // oldest first
+
+	largeTableBytesByKey map[string]int64 // see rememberLargeTables
 }
 
 // cachedTrace is a stored result. Its key identifies database, files, schema and privileges.
@@ -115,7 +123,12 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline { // the caller needs some time for the rest of its plan
 		run.timeout = min(run.timeout, time.Until(deadline)*9/10)
 	}
-	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.findOrRehearse(ctx, live) })
+
+	trace := r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.findOrRehearse(ctx, live) })
+	if o.CopiesSmallTables {
+		r.rememberLargeTables(o, steps, trace)
+	}
+	return trace
 }
 
 // runUntilClosed calls work with a context that ends after the run's timeout, or with Close. The trace has what people

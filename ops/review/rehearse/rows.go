@@ -38,11 +38,10 @@ type RowSource interface {
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
 func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migrate.Status, steps []lint.ParsedStep) Trace {
 	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rowRehearsalTimeout, isOnCopiedRows: true}
-	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.copyRowsAndRun(ctx, current) })
+	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.readAndRehearseOnRows(ctx, current) })
 }
 
-// copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
-func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Status) (err error) {
+func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current migrate.Status) (err error) {
 	live, err := apply.Open(ctx, r.options.readerOptions(r.options.URL, r.options.Setting))
 	if err != nil {
 		return r.recordRefusal(err)
@@ -52,15 +51,31 @@ func (r *rehearsalRun) copyRowsAndRun(ctx context.Context, current migrate.Statu
 		return r.recordRefusal(err)
 	}
 
+	if r.options.Rows == nil {
+		return r.rehearseOnBackup(ctx, current)
+	}
+	return r.copyRowsAndRun(ctx, current, r.options.Rows, r.findServerForRows, maxCopiedTableBytes)
+}
+
+// copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
+func (r *rehearsalRun) copyRowsAndRun(
+	ctx context.Context, current migrate.Status, source RowSource, findServer func(context.Context) (ops.Secret, error),
+	maxBytes int64,
+) error {
 	var earlierSteps []lint.ParsedStep
-	copied, err := r.options.Rows.CopyTables(ctx, r.options.Alias, r.findServerForRows, func(origin scratchdb.RowOrigin) (scratchdb.TableSelection, error) {
-		if origin.IsPresent {
-			return selectUsedTables(r.steps), nil
+	selectTables := func(origin scratchdb.RowOrigin) (_ scratchdb.TableSelection, err error) {
+		if !origin.IsPresent {
+			var steps []migrate.Step
+			steps, err = current.StepsSince(origin.MigrationVersion, origin.At)
+			earlierSteps = lint.ParseSteps(steps)
 		}
-		steps, err := current.StepsSince(origin.MigrationVersion, origin.At)
-		earlierSteps = lint.ParseSteps(steps)
-		return selectUsedTables(slices.Concat(earlierSteps, r.steps)), err
-	})
+
+		selection := selectUsedTables(slices.Concat(earlierSteps, r.steps))
+		selection.MaxBytes = maxBytes
+		return selection, err
+	}
+
+	copied, err := source.CopyTables(ctx, r.options.Alias, findServer, selectTables)
 	if err != nil {
 		return r.recordRefusal(ensureMessage(err, "The rows could not be copied.", "See dbbot's log."))
 	}
@@ -129,6 +144,8 @@ func (r *rehearsalRun) connectToCopy(ctx context.Context, copied scratchdb.Copy)
 		}
 	}()
 	r.scratchServer = &scratchServer{connectOptions: options, adminConn: scratch.adminConn}
+	r.scratchServer.isTemporary = r.isOnTemporaryServer
+	r.usesOtherRole = r.scratchServer.isTemporary && r.real.canActBeyond
 	info, err := r.scratchServer.readInfo(ctx, r.options, r.real)
 	if err == nil && r.scratchServer.isRealServer {
 		err = &ops.Error{Message: "The copy is on the real server.", Hint: "Set migrations.rehearsal_url to another server."}

@@ -82,6 +82,8 @@ type missingObjects struct {
 	others     []string // everything else, in the server's words
 	unnamed    int      // number of further objects
 
+	unusedExtensions []string // neither the application nor the files use them, so they do not count as missing
+
 	names       []string // of objects of any kind
 	roles       []string // those that have privileges or policies
 	emptyTables []string // their rows were not copied; for example "public.orders"
@@ -100,8 +102,14 @@ func (m *missingObjects) addObject(description string) {
 	m.others = append(m.others, description)
 }
 
+func (m *missingObjects) listUsedExtensions() []string {
+	return ops.Filter(m.extensions, func(name string) bool { return !slices.Contains(m.unusedExtensions, name) })
+}
+
 func (m *missingObjects) describe() (descriptions []string) {
-	descriptions = ops.Map(m.extensions, func(e string) string { return "the extension " + ops.PrintableName(e) })
+	for _, name := range m.listUsedExtensions() {
+		descriptions = append(descriptions, "the extension "+ops.PrintableName(name))
+	}
 	for _, role := range m.roles[:min(len(m.roles), maxNamedMissing)] {
 		descriptions = append(descriptions, "the role "+ops.PrintableName(role))
 	}
@@ -139,7 +147,8 @@ func (r *rehearsalRun) restoreSchema(ctx context.Context, scratch *scratchDataba
 	}
 
 	entries := ops.Filter(dump.Entries, func(e *archive.Entry) bool {
-		existsAlready := e.Kind == "SCHEMA" && e.Name == "public"
+		existsAlready := e.Kind == "SCHEMA" &&
+			(e.Name == "public" || slices.Contains(r.scratchServer.existingSchemas, e.Name))
 		return e.CreateSQL != "" && !existsAlready && !e.IsOfSessionOrDatabase()
 	})
 	isMaterializedView := func(e *archive.Entry) bool { return strings.Contains(e.CreateSQL, "MATERIALIZED VIEW") }

@@ -153,6 +153,11 @@ const canActBeyondSQL = `(rolsuper OR EXISTS (SELECT FROM pg_roles strong WHERE 
 // this is impossible, or if the real role can act outside of a scratch database, the files run as the role that created
 // it.
 func (r *rehearsalRun) switchToRealRoleIfPossible(ctx context.Context, scratch *scratchDatabase) {
+	if r.scratchServer.isTemporary {
+		r.usesOtherRole = r.real.canActBeyond
+		return
+	}
+
 	creator := r.scratchServer.adminConn.Config().User
 	r.usesOtherRole = r.scratchServer.isRealServer && creator != r.real.role
 	if !r.usesOtherRole || r.real.canActBeyond || r.scratchServer.templateDatabase != "" {
@@ -281,6 +286,10 @@ func (r *Rehearser) tryDropUnusedOrphans(ctx context.Context, o Options, c *pgx.
 // FindAndDropOrphanedDatabases returns the scratch databases on the server for rehearsals whose process has ended. In the background it
 // drops those that no session uses.
 func (r *Rehearser) FindAndDropOrphanedDatabases(ctx context.Context, o Options) ([]OrphanedDatabase, error) {
+	if o.AvoidsLiveServer {
+		return nil, nil
+	}
+
 	c, err := connect.Open(ctx, o.scratchServerOptions("dbbot rehearsals"))
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/snapshot"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/standin"
 )
 
@@ -27,6 +28,7 @@ type realDatabase struct {
 	role           string
 	isRoleOfOwner  bool     // role is not the login
 	canActBeyond   bool     // the role can act outside of the database
+	hasOtherPowers bool     // it may do things that need no privilege on an object, such as creating roles
 	currentSchemas string   // the existing schemas of the role's search path, as SET accepts them
 	searchPath     string   // the setting itself, which may contain "$user"
 	schemaNames    []string // currentSchemas without quotation marks
@@ -40,12 +42,18 @@ type realDatabase struct {
 
 	history            ownership.HistoryTable
 	replacedExtensions []standin.Extension // a copy gets stand-ins for them
+
+	need *scratchserver.Need // see readNeedOnce
 }
 
 const realDatabaseSQL = `SELECT (SELECT ` + canActBeyondSQL + ` FROM pg_roles me WHERE rolname = session_user),
+	EXISTS (SELECT FROM pg_roles WHERE (rolcreaterole OR rolreplication) AND pg_has_role(oid, 'MEMBER'))
+		OR EXISTS (SELECT FROM pg_shdepend WHERE classid = to_regclass('pg_parameter_acl')),
 	ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper OR rolbypassrls),
-	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text
-	FROM pg_database WHERE datname = current_database()`
+	current_setting('TimeZone'), pg_encoding_to_char(encoding), datcollate::text, datctype::text,
+	CASE to_jsonb(d) ->> 'datlocprovider' WHEN 'i' THEN 'icu' WHEN 'b' THEN 'builtin' ELSE '' END,
+	coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale', '')
+	FROM pg_database d WHERE datname = current_database()`
 
 // readRealDatabase needs one round trip. It returns an *ops.Error.
 func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, error) {
@@ -58,8 +66,8 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
 
 	var batch pgx.Batch
-	batch.Queue(realDatabaseSQL).
-		QueryRow(connect.ScanInto(&r.canActBeyond, &r.exemptRoles, &r.timeZone, &r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype))
+	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.timeZone,
+		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")
 	batch.Queue(standin.ExtensionsSQL, standin.ListNames()).
@@ -75,7 +83,13 @@ type scratchServer struct {
 	isRealServer     bool
 	templateDatabase string // the database that is copied with its rows; if empty, the scratch database gets the schema without rows
 	noRowsReason     string // why existing rows are not copied
+
+	isTemporary     bool     // dbbot has started it for this rehearsal
+	existingSchemas []string // that each new database has besides public
 }
+
+// hasRealRoles is false for a separate server, which has at most roles with the same names.
+func (s *scratchServer) hasRealRoles() bool { return s.isRealServer || s.isTemporary }
 
 // maxCopiedBytes limits the size of a database that is copied. Copying 1 GB takes about 5 s.
 const maxCopiedBytes = 1 << 30
@@ -237,6 +251,9 @@ func serverReadError(err error) error {
 func (s *scratchServer) describe() string {
 	if s.isRealServer {
 		return "the same server"
+	}
+	if s.isTemporary {
+		return "a temporary server"
 	}
 	return "the server " + ops.PrintableName(s.adminConn.Config().Host)
 }

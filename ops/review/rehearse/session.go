@@ -13,7 +13,7 @@ import (
 // sessionSettings returns the settings of the session in which the files run.
 func (r *rehearsalRun) sessionSettings() map[string]string {
 	searchPath := r.real.currentSchemas
-	if r.scratchServer.isRealServer && !r.usesOtherRole {
+	if r.scratchServer.hasRealRoles() && !r.usesOtherRole {
 		searchPath = r.real.searchPath // It may contain "$user", which SET ROLE changes.
 	}
 	settings := map[string]string{

@@ -108,7 +108,7 @@ func (r *rehearsalRun) chooseMaxGrowth(initialBytes int64) int64 {
 // explainSizeLimit says what the limit has left untried, and how to get a higher one.
 func (r *rehearsalRun) explainSizeLimit(limit *sizeLimitError, untried string) string {
 	explanation := limit.reason + ", so dbbot did not try " + untried + "."
-	if r.scratchServer.isRealServer {
+	if r.scratchServer != nil && r.scratchServer.isRealServer {
 		explanation += " For a higher limit, set rehearsal_url to another server."
 	}
 	return explanation

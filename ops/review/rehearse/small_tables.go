@@ -77,7 +77,7 @@ func (r *rehearsalRun) findOrRunOnSmallTables(ctx context.Context, cacheKey stri
 	}
 
 	if len(tables.listFilled()) == 0 && !mayUseOthers {
-		r.trace.NoRowsReason = tables.explainOmitted(tables.keys)
+		r.trace.NoRowsReason, r.trace.largeTableBytes = tables.explainOmitted(tables.keys), tables.sumLargeTables()
 		return nil
 	}
 
@@ -181,7 +181,7 @@ func (r *rehearsalRun) runFilesOnSmallTables(ctx context.Context) error {
 func (r *rehearsalRun) adoptResultOnRows(ctx context.Context, attempt *rehearsalRun, tables *selectedTables) {
 	t, onRows := &r.trace, &attempt.trace
 	t.IsSlowOnRows, t.Took = onRows.IsSlowOnRows, time.Since(r.startedAt)
-	t.NoRowsReason = tables.explainOmitted(tables.keys)
+	t.NoRowsReason, t.largeTableBytes = tables.explainOmitted(tables.keys), tables.sumLargeTables()
 
 	switch f := onRows.Failure; {
 	case t.IsSlowOnRows, len(attempt.smallTables.listFilled()) == 0:

@@ -83,6 +83,10 @@ func (r *rehearsalRun) selectSmallTables(ctx context.Context, keys []string) (*s
 }
 
 func (r *rehearsalRun) checkRoomForSmallTables(ctx context.Context) error {
+	if r.scratchServer.isTemporary { // it has the room for the largest copy
+		return nil
+	}
+
 	copyBytes := catalogueBytes + r.smallTables.bytes
 	bytes := copyBytes + r.chooseMaxGrowth(copyBytes)
 	return r.options.Room.CheckRoomForCopy(ctx, r.scratchServer.adminConn, r.scratchServer.isRealServer, bytes)
@@ -99,6 +103,18 @@ func (s *selectedTables) containsAll(other *selectedTables, keys []string) bool 
 	return !slices.ContainsFunc(other.listFilled(), func(t liveTable) bool {
 		return slices.Contains(keys, t.Key) && !slices.Contains(filled, t.Key)
 	})
+}
+
+// sumLargeTables returns the size of the needed tables, or 0 unless one is omitted.
+func (s *selectedTables) sumLargeTables() (bytes int64) {
+	if len(s.omitted) == 0 {
+		return 0
+	}
+
+	for _, t := range s.omitted {
+		bytes += t.Bytes
+	}
+	return bytes + s.bytes
 }
 
 // explainOmitted returns a sentence if one of these tables lacks its rows, otherwise "".

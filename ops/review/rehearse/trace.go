@@ -273,8 +273,9 @@ type Trace struct {
 
 	UntriedUpdates []string // tables with a new trigger or check, in which a limit stopped the update of all rows
 
-	IsOnRealServer bool
-	HadRealRights  bool // the files ran as the real role, and all objects had their owners and privileges
+	IsOnTemporaryServer bool
+	IsOnRealServer      bool
+	HadRealRights       bool // the files ran as the real role, and all objects had their owners and privileges
 
 	Comparison       *compare.Report // what the files change for the application; nil unless all of them succeeded
 	UncomparedReason string          // a sentence if they succeeded and Comparison is nil
@@ -283,6 +284,8 @@ type Trace struct {
 	Changes []Change      // made to the schema by all files together; empty if a file was not applied
 
 	ChangedColumns map[string]bool // see snapshot.CompareColumns; nil if a file was not applied
+
+	largeTableBytes int64 // of the tables that the files use, if they were too large for a fresh copy
 
 	roundTrip time.Duration // the shortest time in which the scratch database has answered
 
