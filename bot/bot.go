@@ -55,6 +55,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,6 +79,7 @@ type Bot struct {
 	answeredCount  atomic.Int64  // answers since the start
 	messageLimiter *messageLimiter
 	backupPlans    singleflight.Group // plans of scheduled backups
+	shownHomeTabs  sync.Map           // a *shownHomeTab for each person
 }
 
 // New does no I/O.
@@ -207,10 +209,6 @@ func checkTerminalPermission(risk ops.Risk, _ ops.Target) (allowed bool, reason 
 		return false, "In a terminal, dbbot only answers questions."
 	}
 	return true, ""
-}
-
-func (b *Bot) sendHomeTab(ctx context.Context, who ops.PersonID, _ chat.Location, post chat.Post) error {
-	return b.Responder.ShowHomeTab(ctx, who, post)
 }
 
 // MustAcceptBeforeAck reports whether AcceptBeforeAck must store or decide an action before Slack gets its ack: Changes, and decisions

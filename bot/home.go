@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -43,10 +44,34 @@ func (b *Bot) HandleHomeVisit(ctx context.Context, in HomeVisit) {
 		var view answer.View
 		view, requests, err = r.readHomeView(authorised, r.recordHomeOpenedAndReadRequests)
 		return chat.Post{View: view}, err
-	}, b.sendHomeTab, b.sendHomeTab)
+	}, r.sendHomeTab, r.sendHomeTab)
 	if r.err == nil && requests.stateDB != nil {
 		r.recordHomeTabAndRedrawIfChanged(requests)
 	}
+}
+
+// shownHomeTab puts the drawings of one person's tab in order.
+type shownHomeTab struct {
+	mu      sync.Mutex
+	begunAt time.Time // of the drawing that Slack shows
+}
+
+// sendHomeTab omits a drawing if a later one was faster, because that one has newer facts.
+func (i *interaction) sendHomeTab(ctx context.Context, who ops.PersonID, _ chat.Location, post chat.Post) error {
+	stored, _ := i.bot.shownHomeTabs.LoadOrStore(who, &shownHomeTab{})
+	shown := stored.(*shownHomeTab)
+	shown.mu.Lock()
+	defer shown.mu.Unlock()
+
+	if i.receivedAt.Before(shown.begunAt) {
+		return nil
+	}
+
+	err := i.bot.Responder.ShowHomeTab(ctx, who, post)
+	if err == nil {
+		shown.begunAt = i.receivedAt
+	}
+	return err
 }
 
 // readHomeView reads the requests and the databases at the same time. If only one of them can be read, the view shows that one.
@@ -67,7 +92,7 @@ func (i *interaction) readHomeView(authorised authorisedCall, readRequests func(
 			known = requests
 		default:
 		}
-		return i.bot.Responder.ShowHomeTab(ctx, who, chat.Post{View: layOutHomeView(status.View, known)})
+		return i.sendHomeTab(ctx, who, chat.Location{}, chat.Post{View: layOutHomeView(status.View, known)})
 	}
 
 	response, err := i.answerAuthorisedQuestion(authorised)
@@ -238,7 +263,7 @@ func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) (shown h
 	}
 	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
 	if err != nil {
-		return requests, i.sendPost(i.bot.sendHomeTab, chat.Post{View: errorView(err, i.reference)})
+		return requests, i.sendPost(i.sendHomeTab, chat.Post{View: errorView(err, i.reference)})
 	}
 
 	view, shown, err := i.readHomeView(authorised, func() homeRequests {
@@ -248,5 +273,5 @@ func (i *interaction) drawHomeTab(requests homeRequests, state StateDB) (shown h
 	if err != nil {
 		return shown, err
 	}
-	return shown, i.sendPost(i.bot.sendHomeTab, chat.Post{View: view})
+	return shown, i.sendPost(i.sendHomeTab, chat.Post{View: view})
 }

@@ -1,0 +1,42 @@
+package bot
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+func TestSlowDrawingDoesNotReplaceLaterHomeTab(t *testing.T) {
+	f := newHomeFixture(t)
+	var readCount atomic.Int64
+	hasBegun, mayEnd := make(chan struct{}), make(chan struct{})
+	f.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
+		title := "repaired"
+		if readCount.Add(1) == 1 {
+			title = "failed"
+			close(hasBegun)
+			<-mayEnd
+		}
+		return answer.View{Parts: []answer.Part{{Section: &answer.Section{Title: title}}}}, nil
+	}
+
+	var slow sync.WaitGroup
+	slow.Go(func() {
+		f.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "slow", Who: personID("U0ANA"), ReceivedAt: time.Now()})
+	})
+	<-hasBegun
+	f.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "fast", Who: personID("U0ANA"), ReceivedAt: time.Now()})
+	close(mayEnd)
+	slow.Wait()
+
+	if tab := f.tabs.formatTab("U0ANA"); !strings.Contains(tab, "repaired") {
+		t.Errorf("the tab shows:\n%s\nwant the later reading", tab)
+	}
+}
