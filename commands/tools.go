@@ -208,6 +208,7 @@ func newOverviewTools(s Services, t Tools) overview.Tools {
 		Version:        s.Version,
 		Self:           s.Self,
 		ReadStatus:     s.ReadStatus,
+		ExpireStatus:   s.ExpireStatus,
 		ReadReadiness:  s.ReadReadiness,
 		ReadSizes:      s.ReadSizes,
 		ReadErrorFacts: s.ReadErrorFacts,

@@ -3,6 +3,7 @@ package databases
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/diagnose"
@@ -14,6 +15,7 @@ import (
 type Readers struct {
 	Querier      postgres.JSONQuerier
 	PingDatabase func(ctx context.Context, database string) (postgres.PingResult, error)
+	ExpireStatus func(database string, moment time.Time) // see postgres.Reader
 
 	ReadStatus           ReadFunc[postgres.Status]
 	ReadStatusForAlarms  ReadFunc[postgres.Status] // never from the cache
@@ -47,6 +49,7 @@ func NewReaders(reader *postgres.Reader, meter *load.Meter, log *slog.Logger) Re
 	return Readers{
 		Querier:      reader,
 		PingDatabase: reader.MeasureDistance,
+		ExpireStatus: reader.ExpireStatus,
 
 		ReadStatus:           meter.ReadStatus,
 		ReadStatusForAlarms:  meter.ReadStatusForAlarms,

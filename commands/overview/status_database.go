@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
 )
@@ -61,6 +62,7 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 		func() { providerFindings = t.Backups.ReadProviderBackups(ctx, target).Findings() },
 		func() { providerLimits = t.Limits.ReadReport(ctx, target) },
 		func() { s.backups = t.Backups.ReadBackupState(ctx, target) })
+	s.Status = t.rereadIfOlderThanRequest(ctx, s.Status)
 	if database.HasMigrations() {
 		s.Migrations = migrations.CompareMigrationsWithFolder(s.Status, files)
 	}
@@ -89,6 +91,20 @@ func (t Tools) ReadDatabaseStatus(ctx context.Context, asker command.Asker, targ
 
 	asker.PartialAnswer.SetReport(statusQuestion, target, s.BuildReport)
 	return s
+}
+
+// rereadIfOlderThanRequest is necessary because askers share a reading, which may show a migration that has just ended.
+func (t Tools) rereadIfOlderThanRequest(ctx context.Context, status postgres.Status) postgres.Status {
+	requestAt := t.readRecords().LastRequestAt
+	if status.Down != nil || ctx.Err() != nil || !status.At.Before(requestAt) {
+		return status
+	}
+
+	t.ExpireStatus(status.Target.Database, requestAt)
+	if newer := t.ReadStatus(ctx, status.Target.Database); !newer.Incomplete {
+		return newer
+	}
+	return status
 }
 
 // repeatChecks runs the checks for which the status has read the facts anyway.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
@@ -45,6 +47,30 @@ func TestDatabaseNotReadInTimeIsUnknownNotDown(t *testing.T) {
 	for _, question := range []string{"status", "status orders", "locks"} {
 		if view := Ask(t, tools, Ana, question); view.Severity != ops.Unknown || strings.Contains(view.FormatText(), "down") {
 			t.Errorf("%s: got %s\nwant unknown, not down", question, view.FormatText())
+		}
+	}
+}
+
+func TestStatusIsNotOlderThanEndedRequest(t *testing.T) {
+	for _, tt := range []struct {
+		readingAge time.Duration
+		wantsOld   bool
+	}{{readingAge: 2 * time.Hour}, {readingAge: 0, wantsOld: true}} {
+		target := ops.Target{Database: "shop"}
+		shared, fresh := HealthyStatus(target), HealthyStatus(target)
+		shared.At = time.Now().Add(-tt.readingAge)
+		shared.Connections.Value.InThisDatabase, shared.Connections.Value.DatabaseLimit = 20, 20
+
+		statuses := FakeStatus{"shop": shared}
+		tools := NewStatusTools(statuses, target)
+		tools.ExpireStatus = func(string, time.Time) { statuses["shop"] = fresh }
+
+		stateNow := time.Now().AddDate(0, 0, -1) // the state database has another clock
+		tools.SetRecords(FakeRecords{Alarms: alarm.State{ReadAt: stateNow, LastRequestAt: stateNow.Add(-time.Hour)}})
+
+		text := Ask(t, tools, Ana, "status shop").FormatText()
+		if isOld := strings.Contains(text, "20 of its 20 connections"); isOld != tt.wantsOld {
+			t.Errorf("reading from %s ago: shown = %t, want %t:\n%s", tt.readingAge, isOld, tt.wantsOld, text)
 		}
 	}
 }

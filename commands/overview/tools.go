@@ -27,6 +27,7 @@ type Tools struct {
 	Self      ProcessReporter             // nil at a terminal
 
 	ReadStatus     databases.ReadFunc[postgres.Status]
+	ExpireStatus   func(database string, moment time.Time)
 	ReadReadiness  databases.ReadFunc[postgres.ReadinessReport]
 	ReadSizes      databases.ReadFunc[postgres.SizeReport]
 	ReadErrorFacts func(ctx context.Context, database string, pasted errorcause.Error) errorfacts.Report

@@ -48,6 +48,9 @@ type Records struct {
 	failures     []approval.Request
 	heldReleases map[string]release.Queue // by database
 	Err          error                    // why a part is missing
+
+	// LastRequestAt is when a request was last made or ended, by this machine's clock. An older reading may be outdated.
+	LastRequestAt time.Time
 }
 
 // recordsTimeout limits the wait for the state database, because every answer is useful without it.
@@ -67,7 +70,12 @@ func (t Tools) ReadRecords(ctx context.Context, targets ...ops.Target) (r Record
 	}
 	var alarmsErr, failuresErr, releasesErr error
 	ops.RunParallel(
-		func() { r.alarms, alarmsErr = t.Alarms.ReadAlarmState(ctx) },
+		func() {
+			r.alarms, alarmsErr = t.Alarms.ReadAlarmState(ctx)
+			if last := r.alarms.LastRequestAt; !last.IsZero() {
+				r.LastRequestAt = time.Now().Add(last.Sub(r.alarms.ReadAt))
+			}
+		},
 		func() { r.heldReleases, releasesErr = t.readHeldReleases(ctx, names) },
 		func() { r.failures, failuresErr = t.Failures.ListLastFailures(ctx, names, paths) })
 

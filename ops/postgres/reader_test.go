@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgerrcode"
 
@@ -167,6 +168,22 @@ func TestPingFailsIfSimplestQueryTimesOut(t *testing.T) {
 	injectPreludes(r, map[string]string{"server": "SELECT pg_sleep(2)"})
 	if pong, err := r.Ping(t.Context(), "orders"); err == nil || !strings.HasPrefix(err.Error(), "orders accepts connections") {
 		t.Errorf("Ping = %+v, %v, want an error that the server only accepts connections", pong, err)
+	}
+}
+
+func TestSharedStatusExpiresOnlyIfItIsOlderThanTheMoment(t *testing.T) {
+	r := newTestReader(t, Database{URL: ops.Secret(pgtest.CreateShop(t, pgtest.TakeServer(t)))})
+	r.StatusTTL = time.Hour
+	first := readStatus(t, r)
+
+	r.ExpireStatus("orders", first.At.Add(-time.Minute))
+	if at := readStatus(t, r).At; !at.Equal(first.At) {
+		t.Errorf("after an earlier moment: read at %s, want the shared reading from %s", at, first.At)
+	}
+
+	r.ExpireStatus("orders", time.Now())
+	if at := readStatus(t, r).At; !at.After(first.At) {
+		t.Errorf("after a later moment: read at %s, want a new reading", at)
 	}
 }
 

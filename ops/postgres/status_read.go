@@ -13,6 +13,7 @@ type statusRead struct {
 	*ask.Read
 	database *database
 	status   *Status
+	begunAt  time.Time
 
 	// The mutex of the database guards these fields.
 	endedAt time.Time // zero while the read runs
@@ -35,7 +36,7 @@ func (d *database) joinOrStartStatusRead(maxAge time.Duration) *statusRead {
 
 	s := &Status{LatentRisks: LatentRisks{Encryption: encryptionOf(d.conns.Reader.Driver)}}
 	queries := d.toAsk(s, d.statementCache.skipKnownStatementTexts(d.statusQueries, d.queryRole))
-	read := &statusRead{database: d, status: s}
+	read := &statusRead{database: d, status: s, begunAt: time.Now()}
 	read.Read = d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
 		defer read.markEnded(outcome) // deferred, because the next read uses the history, too
 		d.statusHistory.fillChanges(s, time.Now())
@@ -43,6 +44,20 @@ func (d *database) joinOrStartStatusRead(maxAge time.Duration) *statusRead {
 
 	d.lastStatus = read
 	return read
+}
+
+// ExpireStatus keeps Status from returning a result again whose read began before a moment.
+func (r *Reader) ExpireStatus(name string, moment time.Time) {
+	d, found := r.databases[name]
+	if !found {
+		return
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if last := d.lastStatus; last != nil && !last.endedAt.IsZero() && last.begunAt.Before(moment) {
+		d.lastStatus = nil
+	}
 }
 
 func (s *statusRead) markEnded(outcome ask.Outcome) {

@@ -22,14 +22,19 @@ type AlarmUpdate struct {
 
 func (s *Store) ReadAlarmState(ctx context.Context) (state alarm.State, err error) {
 	type row struct {
-		Alarms string
-		Now    time.Time
+		Alarms        string
+		Now           time.Time
+		LastRequestAt *time.Time
 	}
-	stored, err := queryOne(ctx, s, pgx.RowToStructByPos[row], "SELECT alarms, clock_timestamp() FROM dbbot.board")
+	const sql = "SELECT alarms, clock_timestamp(), (SELECT max(coalesce(ended, asked)) FROM dbbot.requests) FROM dbbot.board"
+	stored, err := queryOne(ctx, s, pgx.RowToStructByPos[row], sql)
 	if err == nil {
 		err = json.Unmarshal([]byte(stored.Alarms), &state)
 	}
 	state.ReadAt = stored.Now
+	if stored.LastRequestAt != nil {
+		state.LastRequestAt = *stored.LastRequestAt
+	}
 	return state, err
 }
 
