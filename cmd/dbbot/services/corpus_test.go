@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/rehearse"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -85,6 +86,8 @@ func judgeCorpus(t *testing.T, server hosted.Server, path string) {
 func newRehearsingFixture(t *testing.T, server hosted.Server) *wiredtest.MigrationFixture {
 	t.Helper()
 	rehearser := rehearse.New(slog.New(slog.NewTextHandler(t.Output(), nil)))
+	rehearser.Machine = scratchserver.NewMachine(true)
+	t.Cleanup(func() { testkit.FailOnError(t, rehearser.Machine.Close()) })
 	t.Cleanup(rehearser.Close)
 	migrations := NewMigrations(config.Config{Databases: []config.Database{{
 		Name: "orders", URL: ops.Secret(server.OwnerURL()), MigrateURL: ops.Secret(server.OwnerURL()),

@@ -163,7 +163,7 @@ func listNewExtensions(steps []lint.ParsedStep, installed []scratchserver.Extens
 }
 
 // wordOrCall matches what needed_extensions.sql finds in the bodies of functions.
-var wordOrCall = lazyregexp.New(`([a-z_]\w*)"?\s*(\(?)`)
+var wordOrCall = lazyregexp.New(`\b([a-z_]\w*)"?\s*(\(?)`)
 
 // listWords returns the words with which the steps may use an extension. Creating or describing one is no use.
 func listWords(steps []lint.ParsedStep) []string {
