@@ -30,7 +30,9 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 		code  int
 		want  []string
 	}{
-		{[]string{"db/migrations/1_notes.up.sql"}, 0, []string{"CREATE TABLE notes", "For a rehearsal", "db/migrations"}},
+		{[]string{"db/migrations/1_notes.up.sql"}, 0, []string{
+			"CREATE TABLE notes", "writes nothing to the server", "db/migrations", "on a temporary server",
+		}},
 		{[]string{"packages/db/prisma/migrations/20260101000000_notes/migration.sql"}, 0, []string{"CREATE TABLE notes"}},
 		{[]string{"a/migrations/1_notes.up.sql", "b/migrations/1_notes.up.sql"}, 2, []string{"a/migrations", "in one of them"}},
 		{nil, 2, []string{"in your application's folder"}},

@@ -128,6 +128,9 @@ func (r *Rehearser) Rehearse(ctx context.Context, o Options, live *apply.Conn, s
 	if o.CopiesSmallTables {
 		r.rememberLargeTables(o, steps, trace)
 	}
+	if o.AvoidsLiveServer && trace.RefusalReason != "" {
+		return Trace{SkipReason: trace.RefusalReason}
+	}
 	return trace
 }
 

@@ -26,6 +26,8 @@ func summarizeOutcome(t Trace) string {
 	switch {
 	case t.RefusalReason != "":
 		return "refused: " + t.RefusalReason
+	case t.SkipReason != "":
+		return "skipped: " + t.SkipReason
 	case t.Failure != nil && t.Failure.Certain:
 		return "certain failure on " + t.Server + ": " + t.Failure.Message
 	case t.Failure != nil:
@@ -89,8 +91,8 @@ func TestRehearsalFallsBackToLiveServerUnlessItAvoidsIt(t *testing.T) {
 
 	o.AvoidsLiveServer = true
 	got = summarizeOutcome(rehearseSteps(t, r, o, parseSteps("ALTER TABLE users ADD b int")))
-	if !strings.HasPrefix(got, "refused") || !strings.Contains(got, "pgstattuple") {
-		t.Errorf("in a trial: outcome = %s, want a refusal that names the extension", got)
+	if !strings.HasPrefix(got, "skipped") || !strings.Contains(got, "pgstattuple") {
+		t.Errorf("in a trial: outcome = %s, want a reason that names the extension", got)
 	}
 }
 

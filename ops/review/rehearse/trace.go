@@ -252,6 +252,7 @@ type Trace struct {
 	// If the trace is incomplete, one of these says why. The reasons are sentences.
 	RefusalReason string // nothing was rehearsed
 	StopReason    string // it was interrupted, or the files need something that the copy lacks
+	SkipReason    string // replaces RefusalReason if nobody has configured the rehearsal, so it changes no verdict
 
 	WasInterrupted bool // dbbot is stopping, so another process must repeat the rehearsal
 
