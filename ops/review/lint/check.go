@@ -32,7 +32,8 @@ type planCheck struct {
 	conversionQueries    []string // see FactQueries
 	hasChangedInputRules bool     // a type may accept texts that it refused before the plan
 
-	firedTriggers []firedTrigger // by the statements so far
+	firedTriggers   []firedTrigger     // by the statements so far
+	triggerSwitches []access.Statement // those of them that may turn a trigger on or off
 }
 
 func newPlanCheck(steps []ParsedStep, f schema.Facts) *planCheck {
@@ -152,6 +153,9 @@ func (j judgedStatement) checkStatement(index int, statement script.Statement) (
 		judged.recordRowChanges()
 		j.schema.Apply(executed, len(j.plan.statements))
 		j.plan.statements = append(j.plan.statements, access.Statement{Statement: executed, Step: j.plan.step, Index: index, AllowedRules: allowedRules})
+		if maySwitchTrigger(executed.Node) {
+			j.plan.triggerSwitches = append(j.plan.triggerSwitches, j.plan.statements[len(j.plan.statements)-1])
+		}
 		j.plan.recordRemovedParts(executed.Node)
 		j.plan.recordInputRules(executed.Node)
 	}

@@ -76,10 +76,15 @@ func firesTrigger(n *pg.Node, trigger catalog.ActiveTrigger) bool {
 	return len(trigger.Events) > 0 // MERGE can do all three
 }
 
+func maySwitchTrigger(n *pg.Node) bool {
+	return n.GetCreateTrigStmt() != nil || n.GetDropStmt() != nil || n.GetAlterTableStmt() != nil ||
+		n.GetVariableSetStmt() != nil
+}
+
 // hasTurnedOff reports whether the plan has dropped or disabled a trigger, and has not brought it back.
 func (j *judgedStatement) hasTurnedOff(key, trigger string) bool {
 	isOff, isReplica := false, false
-	for _, s := range j.plan.statements {
+	for _, s := range j.plan.triggerSwitches {
 		if isOn, changesIt := j.findTriggerSwitch(s, key, trigger); changesIt {
 			isOff = !isOn
 		}
