@@ -170,7 +170,8 @@ func findTableUses(workload Workload, table TableKey) (uses []tableUse) {
 			continue
 		}
 
-		tree, _ := pg.Parse(repairSyntax(statement.Text)) // PostgreSQL cannot plan a statement with an error either
+		sql := sqltree.RepairRecordedSyntax(statement.Text)
+		tree, _ := pg.Parse(sql) // PostgreSQL cannot plan a statement with an error either
 		for _, parsed := range tree.GetStmts() {
 			sqltree.Walk(parsed.GetStmt(), func(n *pg.Node) {
 				if isTable(n.GetInsertStmt().GetRelation()) {

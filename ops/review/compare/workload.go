@@ -13,9 +13,9 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
-	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/review/probe"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 const (
@@ -87,29 +87,10 @@ func ReadWorkload(ctx context.Context, conn connect.RowQuerier, history ownershi
 
 func (s *Snapshot) statementAttempts() (attempts []attempt) {
 	for i, statement := range s.application.Workload.Statements {
-		attempts = append(attempts, attempt{role: statement.Role, sql: repairSyntax(statement.Text), outcome: &s.statements[i]})
+		sql := sqltree.RepairRecordedSyntax(statement.Text)
+		attempts = append(attempts, attempt{role: statement.Role, sql: sql, outcome: &s.statements[i]})
 	}
 	return attempts
-}
-
-var (
-	typedParameter   = lazyregexp.New(`(?i)\b(interval|date|timestamp|timestamptz)\s+(\$\d+)`)
-	extractParameter = lazyregexp.New(`(?i)\bextract\s*\((\$\d+)\s+FROM\b`)
-	// requestBody matches the parameter in which PostgREST, Supabase's API, sends the values of a write or a call.
-	requestBody = lazyregexp.New(`\(SELECT (\$\d+) AS json_data\)`)
-)
-
-// repairSyntax rewrites the places where pg_stat_statements puts a parameter although PostgreSQL only accepts a constant. It
-// also adds the type that PostgREST sends beside the text.
-func repairSyntax(text string) string {
-	bodyType := "json"
-	if strings.Contains(text, " jsonb_to_record") { // with `Prefer: missing=default`
-		bodyType = "jsonb"
-	}
-
-	text = requestBody.ReplaceAllString(text, "(SELECT ${1}::"+bodyType+" AS json_data)")
-	text = typedParameter.ReplaceAllString(text, "${2}::${1}")
-	return extractParameter.ReplaceAllString(text, "pg_catalog.extract(${1},")
 }
 
 // StatementReport says which statements of the application worked before the migration and fail after it.
@@ -147,7 +128,8 @@ func compareStatements(workload Workload, before, after []outcome, changedTables
 
 		report.Checked++
 		hasSameTypes := slices.Equal(old.parameterTypes, present.parameterTypes) && slices.Equal(old.resultTypes, present.resultTypes)
-		followsNewType := present.err != nil && present.err.Code == pgerrcode.DatatypeMismatch && requestBody.MatchString(recorded.Text)
+		hasWrongType := present.err != nil && present.err.Code == pgerrcode.DatatypeMismatch
+		followsNewType := hasWrongType && sqltree.HasRequestBody(recorded.Text)
 		if present.err == nil && hasSameTypes || followsNewType { // PostgREST writes the types of the columns into its text
 			continue
 		}
