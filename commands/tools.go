@@ -193,6 +193,8 @@ func newIncidentTools(s Services, t Tools) incidents.Tools {
 		Requests:     s.Requests,
 		BackupStores: s.BackupReader,
 
+		FindLastFailure: s.FindLastFailure,
+
 		Backups:          t.Backups,
 		Migrations:       t.Migrations,
 		Problems:         t.Problems,

@@ -28,6 +28,8 @@ type Readers struct {
 	ReadSettings         ReadFunc[postgres.SettingsReport]
 	ReadVacuumState      ReadFunc[postgres.VacuumReport]
 
+	FindLastFailure func(database string) load.Failure // from memory
+
 	ReadSizes         ReadFunc[postgres.SizeReport]
 	ReadDatabaseSizes func(ctx context.Context, databases []string) []postgres.DatabaseSizeReport
 	ReadIndexes       ReadFunc[postgres.IndexReport]
@@ -61,6 +63,8 @@ func NewReaders(reader *postgres.Reader, meter *load.Meter, log *slog.Logger) Re
 		ReadReplication:      reader.Replication,
 		ReadSettings:         reader.Settings,
 		ReadVacuumState:      reader.VacuumState,
+
+		FindLastFailure: meter.FindLastFailure,
 
 		ReadSizes:         reader.Sizes,
 		ReadDatabaseSizes: reader.DatabaseSizes,

@@ -48,6 +48,8 @@ func (s ServerStatus) FindingFacts(f ops.Finding, described DescribedPIDs) comma
 		return s.connectionFactsWithButton()
 	case checks.ReplicationTopic:
 		return command.ReadingFacts(v.Replication, replicationFacts)
+	case checks.FailingStatementsTopic:
+		return failingStatementFacts(v.Failures, s.Target)
 	case checks.ThroughputTopic:
 		return command.ReadingFacts(v.Counters, throughputFacts)
 	case checks.CacheTopic:
@@ -143,6 +145,19 @@ func throughputFacts(c postgres.Counters) command.FindingFacts {
 			values.Transactions(), values.RollbackPercent())
 	}
 	return command.FindingFacts{OkSummary: text, ProblemLines: []answer.Text{text}}
+}
+
+// failingStatementFacts offers the answer that the error would get if somebody pasted it.
+func failingStatementFacts(failures postgres.Failures, target ops.Target) (facts command.FindingFacts) {
+	for _, statement := range failures.Statements {
+		facts.ProblemLines = append(facts.ProblemLines, ops.Code(AbbreviateStatement(statement.Query)))
+
+		if statement.Error != "" {
+			call := command.CauseInfo.Call(statement.Error, target.Database)
+			facts.Buttons = append(facts.Buttons, answer.Button{Name: "Explain error", Call: call})
+		}
+	}
+	return facts
 }
 
 func cacheFacts(r postgres.Reading[postgres.Counters], t postgres.Thresholds) command.FindingFacts {

@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/postgres/checks"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -44,6 +45,7 @@ type changeEffects struct {
 	elapsed  time.Duration
 	apps     []appErrors
 	readings readingComparison
+	failure  ops.Finding // of statements; zero if an alarm or the readings say the same
 	alarms   []alarm.Alarm
 	schema   releases.SchemaHistory
 }
@@ -80,10 +82,28 @@ func (t Tools) FindProblemsSinceChange(ctx context.Context, r approval.Request, 
 	if slices.ContainsFunc(a.apps, func(app appErrors) bool { return len(app.issues) > 0 }) {
 		a.schema = t.Releases.ReadSchemaHistory(ctx, r.Target)
 	}
-	if !a.readings.isComplete && a.readings.rollbacks == "" && len(a.apps)+len(a.alarms) == 0 {
+	a.addFailure(t.findFailureSince(r))
+	if !a.readings.isComplete && !a.hasFailures() && len(a.apps)+len(a.alarms) == 0 {
 		return f, false
 	}
 	return a.buildFollowUp(), true
+}
+
+// addFailure keeps one description of failing statements: an alarm, or else the one that names a statement.
+func (c *changeEffects) addFailure(failure ops.Finding) {
+	namesStatement := failure.Topic == checks.FailingStatementsTopic
+	hasAlarm := slices.ContainsFunc(c.alarms, func(a alarm.Alarm) bool { return a.IsShownBy(failure) })
+
+	if namesStatement {
+		c.readings.rollbacks = ""
+	}
+	if !hasAlarm && c.readings.rollbacks == "" {
+		c.failure = failure
+	}
+}
+
+func (c changeEffects) hasFailures() bool {
+	return c.readings.rollbacks != "" || c.failure.Summary != ""
 }
 
 // maxDetectionDelay is the longest time between the beginning of a problem and its alarm. For example, an alarm about blocked sessions
@@ -190,8 +210,8 @@ func (c changeEffects) buildFollowUp() FollowUp {
 		thread.Buttons = append([]answer.Button{rollback}, thread.Buttons...)
 	}
 
-	hasOnlyRollbacks := len(problems) == 1 && c.readings.rollbacks != ""
-	if hasOnlyRollbacks { // an import that skips duplicates can have the same share as an outage
+	isUnconfirmed := len(problems) == 1 && c.hasFailures() && c.failure.Severity != ops.Critical
+	if isUnconfirmed { // an import that skips duplicates can have the same share as an outage
 		thread.Severity = ops.Warning
 		thread.AddParagraph(ops.NoSeverity, answer.PlainText("Check the application's log for errors."))
 	}
@@ -212,6 +232,10 @@ func (c changeEffects) describeDatabaseRegressions() (lines []answer.Text, summa
 		summaries = append(summaries, strings.TrimSuffix(found.Summary, "."))
 		sentence := answer.StoredText(problems.FormatSummary(found.Problem))
 		lines = append(lines, answer.Textf("%v Detected %v.", sentence, answer.MomentSpan(found.FirstSeenAt)))
+	}
+	if failure := c.failure; failure.Summary != "" {
+		summaries = append(summaries, failure.Summary)
+		lines = append(lines, answer.PlainText(answer.JoinNonEmpty(" ", failure.Summary+".", failure.Why)))
 	}
 	for _, regression := range []string{c.readings.deadlocks, c.readings.rollbacks} {
 		if regression == "" {

@@ -19,16 +19,8 @@ type readingComparison struct {
 	isComplete bool   // there are readings from before and after the change
 }
 
-const (
-	// Right after a change, a smaller rise of rollbacks is suspicious than the one of which a status warns.
-	minRollbacks       = 20
-	minRollbackPercent = 5
-	minRollbackFactor  = 3
-
-	// With fewer than minUsualTransactions right before a change, the usual share is that of usualSharePeriod.
-	minUsualTransactions = 100
-	usualSharePeriod     = 24 * time.Hour
-)
+// usualSharePeriod gives the usual share of rollbacks if there were too few transactions right before a change.
+const usualSharePeriod = 24 * time.Hour
 
 // compareReadings compares the time since a change with an equally long time before it.
 func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed time.Duration) readingComparison {
@@ -48,7 +40,7 @@ func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed 
 		comparison.deadlocks = fmt.Sprintf("%s, usually %d", ops.FormatCount(int(count), "deadlock"), usual.Deadlocks)
 	}
 
-	if usual.Transactions() < minUsualTransactions {
+	if usual.Transactions() < postgres.MinUsualTransactions {
 		if longer, err := t.Trends.ReadHistory(ctx, r.Target.Database, usualSharePeriod); err == nil {
 			earlier, _ := splitAroundRun(longer, r)
 			if sum := sumCounters(earlier); sum.Transactions() > usual.Transactions() {
@@ -56,7 +48,7 @@ func (t Tools) compareReadings(ctx context.Context, r approval.Request, elapsed 
 			}
 		}
 	}
-	if usual.Transactions() < minUsualTransactions {
+	if usual.Transactions() < postgres.MinUsualTransactions {
 		if total := countAllBeforeRun(history, r); total.Transactions() > usual.Transactions() {
 			usual = total
 		}
@@ -117,7 +109,8 @@ func sumCounters(points []trend.Point) (sum postgres.CounterValues) {
 func describeRiseOfRollbacks(usual postgres.CounterValues, since []trend.Point) string {
 	var worstPercent float64
 	for i := range since {
-		if period := sumCounters(since[:i+1]); hasMoreRollbacks(period, usual.RollbackPercent()) {
+		period := postgres.RollbackComparison{CounterValues: sumCounters(since[:i+1]), Usual: usual}
+		if period.Rollbacks >= postgres.MinFailedTransactions && period.JudgeRise() >= postgres.ClearRise {
 			worstPercent = max(worstPercent, period.RollbackPercent())
 		}
 	}
@@ -132,7 +125,16 @@ func describeRiseOfRollbacks(usual postgres.CounterValues, since []trend.Point) 
 	return fmt.Sprintf("%s, usually %.0f%%", rise, usual.RollbackPercent())
 }
 
-func hasMoreRollbacks(period postgres.CounterValues, usualPercent float64) bool {
-	hasRisen := period.RollbackPercent() >= max(minRollbackPercent, minRollbackFactor*usualPercent)
-	return period.Rollbacks >= minRollbacks && (hasRisen || period.HasUnusualRollbacks(usualPercent))
+// findFailureSince returns what the statuses have found since a change, even if it is over. They also see
+// failures with few or no rollbacks. The zero value means nothing.
+func (t Tools) findFailureSince(r approval.Request) ops.Finding {
+	if t.FindLastFailure == nil {
+		return ops.Finding{}
+	}
+
+	failure := t.FindLastFailure(r.Target.Database)
+	if !failure.Since.After(r.EndedAt) {
+		return ops.Finding{}
+	}
+	return failure.Finding
 }

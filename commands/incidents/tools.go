@@ -17,6 +17,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/load"
 	"github.com/dbbot/dbbot/ops/problem"
 )
 
@@ -31,6 +32,8 @@ type Tools struct {
 	StatusPages databases.StatusPageReader // of the providers; nil if no status page is configured
 	Trends      databases.TrendReader      // nil if nothing stores samples
 	Requests    requests.RequestReader     // nil if changes are not configured
+
+	FindLastFailure func(database string) load.Failure // nil if nothing reads statuses
 
 	BackupStores     BackupStoreReader
 	Backups          BackupStateReader

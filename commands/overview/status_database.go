@@ -261,6 +261,7 @@ var questionsByTopic = map[ops.Topic]string{
 	checks.AutovacuumTopic:            command.VacuumInfo.Path,
 	checks.LoadTopic:                  command.SlowInfo.Path,
 	checks.CacheTopic:                 command.SlowInfo.Path,
+	checks.FailingStatementsTopic:     command.LogsInfo.Path,
 	checks.ThroughputTopic:            command.LogsInfo.Path,
 	checks.DeadlocksAndTempFilesTopic: command.LogsInfo.Path,
 	migrations.MigrationsTopic:        command.MigrateStatusInfo.Path,
@@ -277,6 +278,8 @@ func (d DatabaseStatus) addFinding(r *command.Report, f ops.Finding, facts comma
 		if len(d.Migrations.Status.Pending) > 0 && f.Severity == ops.Warning {
 			p.Question = command.MigratePlanInfo.Path
 		}
+	case checks.FailingStatementsTopic:
+		p.Headline = command.Sentence(f.Summary)
 	case checks.LoadTopic:
 		p.Advice = append(p.Advice, facts.ProblemLines...)
 		if !d.Status.Load.TopStatement().IsLooped {

@@ -15,8 +15,6 @@ type Counters struct {
 
 	// PeakTempBytes is the part of Recent.TempBytes from the minute with most; 0 if the reads were too rare to tell.
 	PeakTempBytes ops.Bytes `json:"-"`
-
-	Failing FailingTransactions `json:"-"`
 }
 
 type CounterValues struct {
@@ -67,9 +65,9 @@ const minGrowthPeriod = time.Minute
 
 // statusHistory holds the values of earlier status reads. It needs no lock, because a database has one status read at a time.
 type statusHistory struct {
-	counters  counterHistory
-	rollbacks rollbackHistory
-	sizes     sizeHistory
+	counters counterHistory
+	failures failureHistory
+	sizes    sizeHistory
 }
 
 // earlierValues keeps two earlier values: older is old enough to compare with, newer will replace it later.
@@ -94,66 +92,7 @@ func (e *earlierValues[T]) rememberAndGetEarlier(value T, now time.Time, minAge 
 func (s *statusHistory) fillChanges(status *Status, now time.Time) {
 	if status.Counters.Fault == nil {
 		s.counters.fillRecent(&status.Counters.Value, now)
-		status.Counters.Value.Failing = s.rollbacks.findFailing(status.Counters.Value, now)
 	}
+	status.Failures = s.failures.findFailures(status, now)
 	s.sizes.fillDatabaseGrowth(&status.Size, now)
-}
-
-// Some frameworks end every read with ROLLBACK, so only a share far above the usual one means that transactions fail. The
-// values are dbbot's own choice.
-const (
-	// MinNotableRollbackPercent is the lowest share of rolled back transactions that can be a problem.
-	MinNotableRollbackPercent = 10
-	unusualRollbackFactor     = 5  // times the usual share
-	unusualRollbackPoints     = 40 // above the usual share, if that is high already
-
-	// minFailingPeriod is shorter than the minute between two checks. A shorter burst is no alarm, and a shorter pause no end.
-	minFailingPeriod     = 45 * time.Second
-	minUsualTransactions = 100
-)
-
-// FailingTransactions are the transactions since dbbot first saw an unusual share of rollbacks. The zero value means none.
-type FailingTransactions struct {
-	CounterValues
-	Period       ops.Duration
-	UsualPercent float64
-}
-
-func (c CounterValues) HasUnusualRollbacks(usualPercent float64) bool {
-	unusualPercent := min(unusualRollbackFactor*usualPercent, usualPercent+unusualRollbackPoints)
-	return c.RollbackPercent() >= max(MinNotableRollbackPercent, unusualPercent)
-}
-
-// rollbackHistory keeps failures out of the usual share, so that they do not become usual while they last.
-type rollbackHistory struct {
-	latest        CounterValues
-	usual         CounterValues             // the transactions up to the first read, and those of all periods without failures
-	firstFailing  timedValue[CounterValues] // zero without failures
-	lastFailingAt time.Time
-}
-
-func (r *rollbackHistory) findFailing(c Counters, now time.Time) (failing FailingTransactions) {
-	added := c.minus(r.latest)
-	if c.Recent == nil || added.hasNegative() {
-		*r = rollbackHistory{latest: c.CounterValues, usual: c.CounterValues}
-		return failing
-	}
-	r.latest = c.CounterValues
-
-	switch {
-	case r.usual.Transactions() >= minUsualTransactions && added.HasUnusualRollbacks(r.usual.RollbackPercent()):
-		r.lastFailingAt = now
-		if r.firstFailing.readAt.IsZero() {
-			r.firstFailing = timedValue[CounterValues]{c.CounterValues, now}
-		}
-	case now.Sub(r.lastFailingAt) >= minFailingPeriod:
-		r.firstFailing = timedValue[CounterValues]{}
-		r.usual.Commits += added.Commits
-		r.usual.Rollbacks += added.Rollbacks
-	}
-
-	if began := r.firstFailing.readAt; !began.IsZero() && r.lastFailingAt.Sub(began) >= minFailingPeriod {
-		return FailingTransactions{c.minus(r.firstFailing.value), ops.Duration(now.Sub(began)), r.usual.RollbackPercent()}
-	}
-	return failing
 }

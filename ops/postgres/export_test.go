@@ -22,6 +22,9 @@ func AgeCounters(r *Reader, by time.Duration) {
 	}
 }
 
+// SetClock replaces the clock by which the reads are compared.
+func SetClock(r *Reader, now func() time.Time) { r.databases["orders"].now = now }
+
 func NewStatusHistory() (fillChanges func(*Status, time.Time)) { return new(statusHistory).fillChanges }
 
 func StatusSections() []string {

@@ -118,7 +118,7 @@ func TestOnlyLastingRollbacksFarAboveTheUsualShareAreAWarning(t *testing.T) {
 		"a single burst":               {1000, []int64{0, 0, 90, 0, 0}, "....."},
 		"every read ends in ROLLBACK":  {1000, []int64{70, 80, 95, 90, 70}, "....."},
 		"a high usual share rises":     {1000, []int64{30, 30, 90, 90}, "...X"},
-		"a small share multiplies":     {1000, []int64{0, 0, 8, 8, 8}, "....."},
+		"a small share multiplies":     {1000, []int64{0, 0, 8, 8, 8}, "...XX"},
 		"few transactions must add up": {50, []int64{0, 0, 0, 60, 60, 60}, ".....X"},
 		"the usual share is not known": {10, []int64{0, 100, 100, 100}, "...."},
 	} {

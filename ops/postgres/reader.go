@@ -56,6 +56,7 @@ type database struct {
 	statementCache statementCache
 	loginHistory   loginHistory
 	queryRole      string
+	now            func() time.Time // the clock of statusHistory
 
 	mu         sync.Mutex
 	lastStatus *statusRead // it may still run; nil before the first read
@@ -87,7 +88,7 @@ func newDatabase(client *ask.Client, d Database) (*database, error) {
 		d.Thresholds.RestartWarning = 0 // every cold start is a restart
 	}
 
-	opened := &database{Database: d, conns: conns, queryRole: roleOf(d.QueryURL)}
+	opened := &database{Database: d, conns: conns, queryRole: roleOf(d.QueryURL), now: time.Now}
 	riskQueries := opened.latentRiskQueries(nextIDsInStatus, func(s *Status) *LatentRisks { return &s.LatentRisks })
 	opened.statusQueries = append(buildStatusQueries(d), riskQueries...)
 	return opened, nil

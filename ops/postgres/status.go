@@ -40,7 +40,8 @@ type Status struct {
 	Tables           Reading[TableEstimates]
 	Size             Reading[Size]
 
-	Load        Load        // Reader leaves it empty; see package load
+	Load        Load // Reader leaves it empty; see package load
+	Failures    Failures
 	LatentRisks LatentRisks // problems that do not affect anybody yet
 }
 
@@ -259,6 +260,10 @@ type Statements struct {
 	ResetAt     time.Time        `json:"reset"`
 	CallsByRole map[string]int64 `json:"callers"`
 	EverSlow    []Statement      `json:"slow"` // at least one call was slow
+
+	Calls    map[int64]int64    `json:"calls"`    // by id: the successes of the most frequent statements
+	Attempts []StatementAttempt `json:"attempts"` // read before Calls
+	ReadAt   time.Time          `json:"at"`       // after Calls, by the server's clock
 
 	// Reader.AddSlowStatements fills these in.
 	Slow       []Statement  `json:"-"` // with their calls in SlowPeriod, the slowest first

@@ -39,7 +39,7 @@ func (d *database) joinOrStartStatusRead(maxAge time.Duration) *statusRead {
 	read := &statusRead{database: d, status: s, begunAt: time.Now()}
 	read.Read = d.conns.StartRead(ask.AsReader, queries, func(outcome ask.Outcome) {
 		defer read.markEnded(outcome) // deferred, because the next read uses the history, too
-		d.statusHistory.fillChanges(s, time.Now())
+		d.statusHistory.fillChanges(s, d.now())
 	})
 
 	d.lastStatus = read

@@ -20,16 +20,18 @@ func (h History) UsualActiveSessions() *int64 {
 
 // UsualRollbackPercent is like UsualActiveSessions, for the share of transactions that are rolled back. It is 0 if unknown.
 func (h History) UsualRollbackPercent() float64 {
+	const partsPerPercent = 10_000
+
 	peak := h.findUsualPeak(func(p Point) *int64 {
 		if p.Rollbacks == nil || p.Transactions == nil || *p.Transactions <= 0 {
 			return nil
 		}
-		return new(100 * *p.Rollbacks / *p.Transactions)
+		return new(100 * partsPerPercent * *p.Rollbacks / *p.Transactions)
 	})
 	if peak == nil {
 		return 0
 	}
-	return float64(*peak)
+	return float64(*peak) / partsPerPercent
 }
 
 func (h History) findUsualPeak(value func(Point) *int64) *int64 {

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
+	"github.com/dbbot/dbbot/commands/incidents"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
 	"github.com/dbbot/dbbot/ops/platform/statuspage"
@@ -65,7 +66,9 @@ func (a *App) newServices(cfg config.Config) commands.Services {
 		a.addStateServices(&s)
 	}
 
-	s.Readers = databases.NewReaders(a.reader, load.NewMeter(a.reader, s.Trends), a.log)
+	meter := load.NewMeter(a.reader, s.Trends)
+	meter.FindChange = incidents.NewChangeFinder(s.Requests)
+	s.Readers = databases.NewReaders(a.reader, meter, a.log)
 	return s
 }
 

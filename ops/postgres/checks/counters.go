@@ -19,23 +19,16 @@ func recentOrSinceReset(c postgres.Counters, isEnough func(postgres.CounterValue
 	return c.CounterValues, " since the statistics were reset"
 }
 
-func judgeRollbacks(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {
-	judgeFailingTransactions(f, c.Failing, t)
+func judgeRollbacks(f *ops.Finding, c postgres.Counters, failures postgres.Failures, t postgres.Thresholds) {
+	if unnamed := CheckFailures(failures, t); unnamed.Topic == ThroughputTopic {
+		*f = unnamed
+	}
 
 	isEnough := func(w postgres.CounterValues) bool { return w.Transactions() >= t.RollbacksMinTransactions }
 	w, period := recentOrSinceReset(c, isEnough)
 	if t.RollbacksWarning > 0 && isEnough(w) && w.RollbackPercent() >= t.RollbacksWarning {
 		addProblem(f, ops.Warning, nil, "%.0f%% of the transactions are rolled back%s", w.RollbackPercent(), period)
 	}
-}
-
-// judgeFailingTransactions only warns: an import that skips duplicates can have the same share as an outage.
-func judgeFailingTransactions(f *ops.Finding, ft postgres.FailingTransactions, limits postgres.Thresholds) {
-	if ft.Transactions() < limits.RollbacksMinTransactions || !ft.HasUnusualRollbacks(ft.UsualPercent) {
-		return
-	}
-	addProblem(f, ops.Warning, ops.Words("The logs of the application and of the server have their errors."),
-		"%.0f%% of the transactions were rolled back in the last %s, usually %.0f%%", ft.RollbackPercent(), ft.Period, ft.UsualPercent)
 }
 
 func judgeCache(f *ops.Finding, c postgres.Counters, t postgres.Thresholds) {

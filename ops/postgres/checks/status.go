@@ -22,7 +22,7 @@ func StatusFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 	}
 
 	grant := s.GrantMonitorSQL()
-	return adaptFindings(s.Server.Value, slices.Concat([]ops.Finding{
+	findings := adaptFindings(s.Server.Value, slices.Concat([]ops.Finding{
 		judgeReading(ServerTopic, s.Server, func(f *ops.Finding, v postgres.Server) { judgeServer(f, v, t) }),
 		judgeReading(RoleTopic, s.Server, func(*ops.Finding, postgres.Server) {}),
 		judgeReading(BlockedTopic, s.Locks, func(f *ops.Finding, v postgres.Locks) { judgeBlockedSessions(f, v, t) }),
@@ -40,7 +40,9 @@ func StatusFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 		judgeReading(ReplicationTopic, s.Replication, func(f *ops.Finding, v postgres.Replication) {
 			judgeReplication(f, v, t, grant)
 		}),
-		judgeReading(ThroughputTopic, s.Counters, func(f *ops.Finding, v postgres.Counters) { judgeRollbacks(f, v, t) }),
+		judgeReading(ThroughputTopic, s.Counters, func(f *ops.Finding, v postgres.Counters) {
+			judgeRollbacks(f, v, s.Failures, t)
+		}),
 		judgeReading(CacheTopic, s.Counters, func(f *ops.Finding, v postgres.Counters) { judgeCache(f, v, t) }),
 		judgeReading(SizeTopic, s.Size, func(f *ops.Finding, v postgres.Size) { judgeSize(f, v, t) }),
 		judgeReading(WraparoundTopic, s.Wraparound, func(f *ops.Finding, v postgres.Wraparound) { judgeWraparound(f, v, t) }),
@@ -52,6 +54,8 @@ func StatusFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 			judgeHiddenStatements(f, v, grant)
 		}),
 	}, LoadFindings(s, t), latentRiskFindings(s, t)))
+
+	return addFailingStatements(findings, s.Failures, t)
 }
 
 // findingsForTopics returns only the findings on these topics, with the thresholds of the database.

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/ask"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
-	"github.com/dbbot/dbbot/ops/postgres/sideeffects"
 )
 
 // Explainer plans statements over the connections of a Reader.
@@ -86,6 +84,8 @@ type statementMatchText struct {
 	Text          string `json:"text"` // may contain values, so it is never shown
 	SearchPathSQL string `json:"path"` // the statement that sets the search path of the role that runs it
 	RoleOID       string `json:"role"`
+
+	UsesTempTables bool `json:"temporary"`
 }
 
 // statementIDPattern matches a queryid as PostgreSQL writes it, or the beginning of its hexadecimal digits.
@@ -192,9 +192,7 @@ func (r *Report) planStatement(ctx context.Context, reader *postgres.Reader, rol
 
 func (r *Report) planOnSearchPath(ctx context.Context, reader *postgres.Reader, role ask.Role, p plannableStatement) {
 	var planContext postgres.Reading[PlanContext]
-	contextQuery := postgres.QueryInto("reach", &planContext).
-		WithListArgs(p.names, p.calledNames, p.qualifiedNames).WithArgs(fmt.Sprint(p.writes), p.roleOID).
-		WithPreludes(p.searchPathSQL, sideeffects.SaveSearchPathSQL, "SET LOCAL search_path TO pg_catalog, pg_temp")
+	contextQuery := p.buildContextQuery(&planContext)
 	header := reader.RunQueriesAs(ctx, r.Target.Database, role, contextQuery)
 	r.Took += header.Took
 	r.Fault = cmp.Or(header.Down, planContext.Fault)

@@ -1,6 +1,6 @@
 // Package load measures how busy a database is at this moment, and which statement causes that. It looks at the sessions
 // a few times in a row, so it needs neither pg_stat_statements nor earlier readings, but it uses both if they exist. Read
-// meter.go first.
+// meter.go first. failures.go asks PostgreSQL about statements that no longer succeed.
 package load
 
 import (
@@ -33,37 +33,44 @@ type HistoryReader interface {
 
 // Meter adds the load to the reports of a Reader. Its methods are safe for concurrent use.
 type Meter struct {
+	FindChange ChangeFinder // may be nil; set it before any use
+
 	reader       *postgres.Reader
 	explainer    *explain.Explainer
 	history      HistoryReader
 	measurements singleflight.Group // by database: in an incident, many people ask at once
+
+	statementChecks singleflight.Group // by database
+	failures        failureRecords
 }
 
 // NewMeter does no I/O. history is nil if nothing stores samples.
 func NewMeter(reader *postgres.Reader, history HistoryReader) *Meter {
-	return &Meter{reader: reader, explainer: explain.New(reader), history: history}
+	return &Meter{
+		reader: reader, explainer: explain.New(reader), history: history,
+		failures: failureRecords{byDatabase: map[string]failureRecord{}},
+	}
 }
 
-// ReadStatus is Reader.Status with the load, the usual rollbacks and the slow statements.
+// ReadStatus is Reader.Status with the load, the failures and the slow statements.
 func (m *Meter) ReadStatus(ctx context.Context, database string) postgres.Status {
-	status := m.addLoadAndUsualRollbacks(ctx, database, m.reader.Status(ctx, database))
+	status := m.addLoadAndFailures(ctx, m.reader.Status(ctx, database), checkTTLForQuestions)
 	m.reader.AddSlowStatements(ctx, &status)
 	return status
 }
 
-// ReadStatusForAlarms is Reader.FreshStatus with the load and the usual rollbacks. Each instance has its own cache, so
+// ReadStatusForAlarms is Reader.FreshStatus with the load and the failures. Each instance has its own cache, so
 // a cached status could undo what another instance has just stored.
 func (m *Meter) ReadStatusForAlarms(ctx context.Context, database string) postgres.Status {
-	return m.addLoadAndUsualRollbacks(ctx, database, m.reader.FreshStatus(ctx, database))
+	return m.addLoadAndFailures(ctx, m.reader.FreshStatus(ctx, database), checkTTLForAlarms)
 }
 
-// addLoadAndUsualRollbacks adds the load, and the share of rollbacks that is usual at this time of day.
-func (m *Meter) addLoadAndUsualRollbacks(ctx context.Context, database string, status postgres.Status) postgres.Status {
-	status.Load = m.measureIfActive(ctx, status)
-	if failing := &status.Counters.Value.Failing; failing.Period > 0 {
-		failing.UsualPercent = max(failing.UsualPercent, m.readHistory(ctx, database).UsualRollbackPercent())
+func (m *Meter) addLoadAndFailures(ctx context.Context, s postgres.Status, checkTTL time.Duration) postgres.Status {
+	s.Load = m.measureIfActive(ctx, s)
+	if s.Down == nil {
+		m.completeFailures(ctx, &s, checkTTL)
 	}
-	return status
+	return s
 }
 
 // ReadActivity is Reader.Activity with the load.

@@ -2,17 +2,18 @@
 -- are found: the one of the role that has spent the most time on them, or else the default one.
 WITH counted AS MATERIALIZED (
   SELECT queryid, userid, query, calls, rows, shared_blks_hit + shared_blks_read AS blocks, total_exec_time AS spent,
-    {{statement jit time}} AS jit, {{statement of dbbot}} AS own
+    {{statement jit time}} AS jit, {{statement of dbbot}} AS own, local_blks_hit + local_blks_read AS local_blocks
   FROM {{schema of pg_stat_statements}}.pg_stat_statements
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database())
     AND (queryid::text = $1 OR lpad(to_hex(queryid), 16, '0') LIKE $1 || '%')),
 found AS (
   SELECT queryid, sum(calls)::bigint AS calls, sum(rows)::bigint AS rows, sum(spent) AS spent, sum(jit) AS jit, bool_or(own) AS own,
-    sum(blocks)::bigint AS blocks,
+    sum(blocks)::bigint AS blocks, sum(local_blocks) > 0 AS temporary,
     (array_agg(query ORDER BY spent DESC))[1] AS query, (array_agg(userid ORDER BY spent DESC))[1] AS role
   FROM counted GROUP BY queryid)
 SELECT coalesce(json_agg(json_build_object(
   'id', queryid, 'calls', calls, 'rows', rows, 'blocks', blocks, 'ms', spent, 'jit', jit, 'own', own, 'text', query, 'role', role::text,
+  'temporary', temporary,
   'path', format('SELECT set_config(%L, %L, true)', 'search_path', replace(
     coalesce(
       (SELECT substr(setting, length('search_path=') + 1)

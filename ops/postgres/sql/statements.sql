@@ -2,8 +2,10 @@
 -- ids of these, and $3 is dbbot's query role. The extension reads all texts from a file, or none, which for thousands of long
 -- texts costs many times more than the numbers. So the texts are read only if a listed statement is not in $2, the ids with
 -- known texts. The texts are normalized by the extension, and dbbot redacts them again.
+-- "calls" and "attempts" show which statements no longer succeed. "at" must be read after them.
 WITH recorded AS MATERIALIZED (
-  SELECT queryid, userid, calls, total_exec_time, max_exec_time FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
+  SELECT queryid, userid, toplevel, calls, total_exec_time, max_exec_time
+  FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database())),
 counted AS MATERIALIZED (
   SELECT queryid AS id, sum(calls) AS calls, sum(total_exec_time) / 1000 AS spent, max(max_exec_time) / 1000 AS longest
@@ -27,6 +29,18 @@ SELECT json_build_object(
   'slow', (SELECT json_agg(slow) FROM slow),
   'callers', (SELECT json_object_agg(pg_get_userbyid(userid), calls) FROM (
     SELECT userid, sum(r.calls) AS calls FROM recorded r JOIN statement ON id = queryid GROUP BY 1 ORDER BY 2 DESC LIMIT 20) c),
+  'attempts', (SELECT json_agg(a) FROM (
+    SELECT CASE WHEN query_id IN (SELECT queryid FROM recorded) THEN query_id END AS id,
+      hashtextextended(query, 0) AS text, query_start AS started
+    FROM pg_stat_activity
+    WHERE datname = current_database() AND state IN ('idle', 'idle in transaction (aborted)')
+      AND query_start IS NOT NULL AND NOT {{session of dbbot}}
+    ORDER BY query_start DESC LIMIT 100) a),
+  'calls', (SELECT json_object_agg(id, calls) FROM (
+    SELECT id, sum(r.calls) AS calls FROM recorded r JOIN statement ON id = queryid
+    WHERE toplevel AND current_setting('pg_stat_statements.track') <> 'none'
+    GROUP BY id ORDER BY 2 DESC LIMIT 1000) c),
+  'at', clock_timestamp(),
   'own', (SELECT json_agg(DISTINCT id) FROM text WHERE own),
   'texts', (SELECT json_object_agg(id, query) FROM (
     SELECT id, min(query) AS query FROM (TABLE top UNION TABLE slow) listed JOIN text USING (id) GROUP BY id) t))

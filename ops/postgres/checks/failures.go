@@ -1,0 +1,113 @@
+package checks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres"
+	"github.com/dbbot/dbbot/ops/postgres/errorcause"
+)
+
+// FailingStatementsTopic is in a status only while dbbot can name a statement that fails.
+var FailingStatementsTopic = ops.Topic{ID: "failing_statements", Title: "Failing statements"}
+
+const askForError = "Find the error in the application's log, and paste it after `/db`."
+
+// CheckFailures says whether the statements of the application still succeed. If it cannot name one that fails, its
+// topic is ThroughputTopic. It is critical only if PostgreSQL has confirmed an error, because an import that skips
+// duplicates can look like an outage.
+func CheckFailures(failures postgres.Failures, limits postgres.Thresholds) ops.Finding {
+	if len(failures.Statements) > 0 {
+		return describeFailingStatements(failures, limits)
+	}
+
+	f := ops.Finding{Topic: ThroughputTopic, Severity: ops.OK}
+	if failures.Transactions.IsUnusual(limits) {
+		summary := describeRollbacks(failures.Transactions) + describeRequest(failures)
+		addProblem(&f, ops.Warning, ops.Words(askForError), "%s", summary)
+	}
+	return f
+}
+
+// addFailingStatements leaves the statements out if another finding says why they fail.
+func addFailingStatements(findings []ops.Finding, failures postgres.Failures, t postgres.Thresholds) []ops.Finding {
+	isCause := func(f ops.Finding) bool {
+		return f.Severity == ops.Critical && (f.StopsCustomers || f.Topic == BlockedTopic)
+	}
+	if len(failures.Statements) == 0 || slices.ContainsFunc(findings, isCause) {
+		return findings
+	}
+	return slices.Insert(findings, 0, CheckFailures(failures, t))
+}
+
+func describeFailingStatements(failures postgres.Failures, limits postgres.Thresholds) ops.Finding {
+	statement := failures.Statements[0]
+	f := ops.Finding{Topic: FailingStatementsTopic, Severity: ops.Warning, Fix: ops.Words(askForError)}
+
+	outcome := "has not succeeded"
+	if statement.SuccessCount > 0 {
+		outcome = "has hardly succeeded"
+	}
+	since := statement.Since.UTC().Format("15:04 UTC")
+	f.Summary = fmt.Sprintf("%s %s since %s%s", nameStatement(statement), outcome, since, describeRequest(failures))
+
+	var facts []string
+	if statement.UsualRate >= 2 {
+		facts = append(facts, fmt.Sprintf("It ran about %s times a minute.", ops.FormatRounded(statement.UsualRate)))
+	}
+
+	switch {
+	case statement.Error != "":
+		f.Severity, f.StopsCustomers = ops.Critical, true
+		facts = append(facts, "PostgreSQL refuses it: "+statement.Error+".")
+		if known, _ := errorcause.FindStatementError(statement.Error); known.Kind != nil {
+			f.Fix = ops.Words(known.Fix)
+		}
+	case failures.Transactions.IsUnusual(limits):
+		facts = append(facts, describeRollbacks(failures.Transactions)+".")
+	default:
+		facts = append(facts, "The application keeps sending it.")
+	}
+
+	if others := nameOtherStatements(failures.Statements); len(others) > 0 {
+		facts = append(facts, "Also stopped: "+strings.Join(others, "; ")+".")
+	}
+	f.Why = strings.Join(facts, " ")
+	return f
+}
+
+func nameStatement(statement postgres.StoppedStatement) string {
+	const maxRunes = 60
+	return ops.Printable(statement.Query.Summarize(), maxRunes)
+}
+
+func nameOtherStatements(statements []postgres.StoppedStatement) (names []string) {
+	for _, name := range ops.Map(statements, nameStatement) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names[1:]
+}
+
+func describeRequest(failures postgres.Failures) string {
+	return wrapName(", after request ", failures.Request, "")
+}
+
+func describeRollbacks(failing postgres.FailingTransactions) string {
+	return fmt.Sprintf("%s of the transactions were rolled back in the last %s, usually %s",
+		formatShare(failing.RollbackPercent()), failing.Period, formatShare(failing.UsualPercent()))
+}
+
+// formatShare keeps small shares apart.
+func formatShare(percent float64) string {
+	switch {
+	case percent == 0 || percent >= 10:
+		return fmt.Sprintf("%.0f%%", percent)
+	case percent < 0.01:
+		return "under 0.01%"
+	}
+	return fmt.Sprintf("%.2g%%", percent)
+}
