@@ -75,6 +75,9 @@ func (w window) summarize() postgres.Load {
 		}
 		s.CallsPerSecond, s.MeanTime = float64(cost.Calls)/seconds, cost.MeanTime()
 		s.IsLooped = isCalledFarMoreOften(s, seen, costs)
+		if !s.IsLooped { // a few calls in a fraction of a second say nothing about their rate
+			s.CallsPerSecond = 0
+		}
 	}
 
 	for _, s := range rankStatements(seen, load.BusySessions) {
