@@ -28,6 +28,7 @@ var trafficByLetter = map[rune]minuteOfTraffic{
 	'R': {commits: 1000, routeCalls: 40, resets: true},   // somebody resets the statistics
 	'u': {commits: 960, rollbacks: 40, routeCalls: 40},   // something else rolls back
 	'q': {commits: 60, rollbacks: 40},                    // only that goes on in a quiet hour
+	'p': {commits: 60, rollbacks: 64},                    // and is busier by chance
 	'Q': {commits: 100, resets: true},                    // a reset while nothing rolls back
 	'1': {commits: 1000, routeAttempts: 1},               // one call with a duplicate
 	'b': {commits: 1000, rollbacks: 900, routeCalls: 40}, // a burst
@@ -91,6 +92,7 @@ func TestStoppedStatementNeedsEvidenceOfFailure(t *testing.T) {
 		{"a burst", "....b...", "........", "........"},
 		{"rare duplicates", "....1r1r1", ".........", "........."},
 		{"a reset hides the usual rollbacks", "uuuuQrruuu", "..........", ".........."},
+		{"a quiet hour with chance peaks", "uuuuqqppqq", "..........", ".....WWWWW"},
 		{"a quiet hour", "uuuuqqqquu", "..........", ".....WWW.."},
 	} {
 		if got := judgeTraffic(tt.traffic, true); got != tt.want {

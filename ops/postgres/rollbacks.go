@@ -38,6 +38,8 @@ const (
 	unseenRollbacks = 3
 	// rollbackRateFactor is how many times more rollbacks than lately there must be in the same time.
 	rollbackRateFactor = 1.5
+	// chanceDeviations is how many standard deviations a number of rollbacks may be higher by chance.
+	chanceDeviations = 3
 )
 
 // RollbackComparison has the transactions of a period, and those that are usual for the database.
@@ -109,10 +111,11 @@ func (rr *recentRate) predict(period time.Duration) float64 {
 
 // rollbackHistory keeps failures out of the usual share, so that they do not become usual while they last.
 type rollbackHistory struct {
-	latest    timedValue[CounterValues]
-	usual     CounterValues // the transactions up to the first read, and those of all periods without failures
-	usualRate recentRate
-	suspicion *rollbackSuspicion // nil while the rollbacks are usual
+	latest     timedValue[CounterValues]
+	usual      CounterValues // the transactions up to the first read, and those of all periods without failures
+	usualRate  recentRate
+	suspicion  *rollbackSuspicion // nil while the rollbacks are usual
+	lacksCalls bool               // the latest read has nothing from pg_stat_statements
 }
 
 // rollbackSuspicion begins with a period that has unusually many rollbacks.
@@ -123,11 +126,19 @@ type rollbackSuspicion struct {
 	wasConfirmed bool // chance does not explain the rollbacks
 }
 
-// record adds a read. Without the calls of statements, a steep rise counts even if only the traffic has fallen, because
-// nothing else would show an outage.
+// hasRisen reports whether both the share and the number of rollbacks are unusual, so that less traffic is no failure.
+// Without the calls of statements, a steep rise of the share is enough, because nothing else would show an outage.
+func (rh *rollbackHistory) hasRisen(added CounterValues, period time.Duration, deviations float64) bool {
+	rise := RollbackComparison{CounterValues: added, Usual: rh.usual}.judgeShare()
+	expected := rh.usualRate.predict(period)
+	hasMoreRollbacks := float64(added.Rollbacks) > rollbackRateFactor*expected+deviations*math.Sqrt(expected)
+
+	return rise != NoRise && hasMoreRollbacks || rise == SteepRise && rh.lacksCalls
+}
+
 func (rh *rollbackHistory) record(status *Status, now time.Time) {
 	previous, current := rh.latest, timedValue[CounterValues]{status.Counters.Value.CounterValues, now}
-	rh.latest = current
+	rh.latest, rh.lacksCalls = current, len(status.Statements.Value.Calls) == 0
 	added, period := current.value.minus(previous.value), now.Sub(previous.readAt)
 
 	switch {
@@ -139,12 +150,7 @@ func (rh *rollbackHistory) record(status *Status, now time.Time) {
 		return
 	}
 
-	rise := RollbackComparison{CounterValues: added, Usual: rh.usual}.judgeShare()
-	hasMoreRollbacks := float64(added.Rollbacks) > rollbackRateFactor*rh.usualRate.predict(period)
-	isOnlyEvidence := rise == SteepRise && len(status.Statements.Value.Calls) == 0
-	isUsualKnown := rh.usual.Transactions() >= MinUsualTransactions
-
-	if isUsualKnown && rise != NoRise && (hasMoreRollbacks || isOnlyEvidence) {
+	if rh.usual.Transactions() >= MinUsualTransactions && rh.hasRisen(added, period, 0) {
 		rh.suspicion = cmp.Or(rh.suspicion, &rollbackSuspicion{before: previous, first: current})
 		rh.suspicion.lastSeenAt = now
 	}
@@ -177,21 +183,21 @@ func (rh *rollbackHistory) addUsual(added CounterValues, period time.Duration) {
 // usual share would lack its peaks.
 func (rh *rollbackHistory) reviewSuspicion() {
 	suspicion, now := rh.suspicion, rh.latest.readAt
-	all := RollbackComparison{CounterValues: rh.latest.value.minus(suspicion.before.value), Usual: rh.usual}
+	all := rh.latest.value.minus(suspicion.before.value)
 	period := now.Sub(suspicion.before.readAt)
 
-	isBeyondChance := all.JudgeRise() != NoRise && all.Rollbacks >= MinFailedTransactions/2
+	isBeyondChance := all.Rollbacks >= MinFailedTransactions && rh.hasRisen(all, period, chanceDeviations)
 	suspicion.wasConfirmed = suspicion.wasConfirmed || isBeyondChance
 
 	isOver := now.Sub(suspicion.lastSeenAt) >= minFailingPeriod
-	isWrong := period >= minFailingPeriod && all.judgeShare() == NoRise
+	isWrong := period >= minFailingPeriod && !rh.hasRisen(all, period, 0)
 	if !isOver && !isWrong {
 		return
 	}
 
 	rh.suspicion = nil
 	if !suspicion.wasConfirmed {
-		rh.addUsual(all.CounterValues, period)
+		rh.addUsual(all, period)
 	}
 }
 
@@ -203,9 +209,14 @@ func (rh *rollbackHistory) findFailing() FailingTransactions {
 	}
 
 	added := rh.latest.value.minus(suspicion.first.value)
+	period := rh.latest.readAt.Sub(suspicion.first.readAt)
+	if !rh.hasRisen(added, period, chanceDeviations) {
+		return FailingTransactions{}
+	}
+
 	return FailingTransactions{
 		RollbackComparison: RollbackComparison{CounterValues: added, Usual: rh.usual},
 		Since:              suspicion.first.readAt,
-		Period:             ops.Duration(rh.latest.readAt.Sub(suspicion.first.readAt)),
+		Period:             ops.Duration(period),
 	}
 }
