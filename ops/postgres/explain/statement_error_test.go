@@ -57,8 +57,9 @@ func TestCheckStatementReportsOnlyErrorsThatTheApplicationGets(t *testing.T) {
 		asMonitor := newTestExplainer(t, postgres.Database{URL: ops.Secret(readerURL)})
 		asRole := newTestExplainer(t, postgres.Database{URL: ops.Secret(readerURL), MigrateURL: ops.Secret(ownerURL)})
 		for _, statement := range statements {
-			id := pgtest.Must(strconv.ParseInt(clustertest.QueryText(t, url, `SELECT queryid::text FROM pg_stat_statements
-				WHERE userid = '`+appRole+`'::regrole AND query ~ '(FROM|INTO) `+statement.table+`'`), 10, 64))
+			idSQL := `SELECT queryid::text FROM pg_stat_statements
+				WHERE userid = '` + appRole + `'::regrole AND query ~ '(FROM|INTO) ` + statement.table + `'`
+			id := pgtest.Must(strconv.ParseInt(clustertest.QueryText(t, url, idSQL), 10, 64))
 
 			for explainer, want := range map[*Explainer]string{
 				asRole: statement.wantAsRole, asMonitor: statement.wantAsMonitor,

@@ -94,7 +94,8 @@ func TestBusiestStatementComesBeforeLoop(t *testing.T) {
 	item := postgres.RecentSession{StatementID: 1, Query: itemQuery, QueryAge: millis, IsBusy: true}
 
 	load := newWindow([]postgres.RecentSession{item, scan, scan, scan}, 1000, 7).summarize()
-	if top := load.TopStatement(); load.BusySessions != 4 || top.Query != listQuery || top.TimePercent != 75 || top.CallsPerSecond != 0 {
+	top := load.TopStatement()
+	if load.BusySessions != 4 || top.Query != listQuery || top.TimePercent != 75 || top.CallsPerSecond != 0 {
 		t.Errorf("load = %+v, want 4 sessions, 75%% of them in the list with an unknown rate", load)
 	}
 }
