@@ -1,6 +1,7 @@
 package incidents
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -63,6 +64,11 @@ func (t Tools) watchView(state alarm.State, fault error, asker command.Asker, ta
 		}
 	}
 
+	if own := state.OpenAlarms(""); len(own) > 0 && fault == nil {
+		affected, alarmCount = append(affected, "dbbot"), alarmCount+len(own)
+		addOwnAlarms(&view, own)
+	}
+
 	switch short := view.Short; {
 	case fault != nil:
 		short.Severity, short.Title = ops.Unknown, "The alarms are unknown"
@@ -84,6 +90,17 @@ func (t Tools) watchView(state alarm.State, fault error, asker command.Asker, ta
 	return view
 }
 
+// addOwnAlarms lists the alarms that belong to no database, such as that of the heartbeat.
+func addOwnAlarms(view *answer.View, alarms []alarm.Alarm) {
+	section := answer.Section{ID: "dbbot", Title: "dbbot"}
+	for _, p := range ops.Map(alarms, describeOpenAlarm) {
+		section.Severity = max(section.Severity, p.Severity)
+		section.Lines = append(append(section.Lines, p.Summary), p.Lines...)
+		view.Short.AddWithSeverity(p)
+	}
+	view.AddSection(section)
+}
+
 // alarmStatusSection begins the section of a database with what dbbot checks there, and who hears of it.
 func (t Tools) alarmStatusSection(target ops.Target, fault error) answer.Section {
 	section := answer.Section{
@@ -103,7 +120,7 @@ func describeOpenAlarm(a alarm.Alarm) *answer.Section {
 	group := alarmGroup{a}
 	if a.GoodSince != nil {
 		return answer.Paragraph(ops.Warning, answer.Textf("%s: %v dbbot closes the alarm if it stays so.",
-			answer.ShortName(a.Database), describePast(group, alarm.Incident{})))
+			answer.ShortName(cmp.Or(a.Database, "dbbot")), describePast(group, alarm.Incident{})))
 	}
 	return answer.Paragraph(group.severity(), answer.Text{answer.StrongSpan(group.headline())}, describeWithTime(group))
 }
