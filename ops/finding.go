@@ -13,7 +13,7 @@ type Finding struct {
 	Why      string // one sentence: the cause, or why the problem matters; may be empty
 	Fix      Text   // statements, a command or sentences; may be empty
 
-	StopsCustomers bool `json:"-"` // statements or logins of the application fail now, so a critical finding raises an alarm
+	StopsCustomers bool `json:"-"` // statements or logins of the application fail now, so its alarm is the most urgent
 
 	FixCall *CommandCall `json:"-"` // the command of dbbot that Fix names; nil if it names none
 }

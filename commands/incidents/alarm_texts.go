@@ -39,7 +39,8 @@ func groupAlarms(alarms []alarm.Alarm) (groups []alarmGroup) {
 			isSameTask := group[0].Task.Name == a.Task.Name && group[0].Task.App == a.Task.App
 			isSameKindOfFailure := (group[0].Topic == problem.LoginTopic) == (a.Topic == problem.LoginTopic)
 			isSameCause := group[0].Summary == a.Summary || a.Topic == problem.LoginTopic
-			return group[0].Kind == a.Kind && (isSameTask || isSameCause) && isSameKindOfFailure
+			isSameTopic := group[0].Topic == a.Topic || !a.Kind.Definition().IsPerTopic
+			return group[0].Kind == a.Kind && (isSameTask || isSameCause) && isSameKindOfFailure && isSameTopic
 		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
@@ -79,10 +80,10 @@ func (ag alarmGroup) headline() string {
 		title, _ := answer.TitleFromSentence(answer.StoredText(ag[0].Summary))
 		return title
 	}
-	// it has many causes: a missing replica, lag, or a slot
-	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 {
+	// replication has many causes: a missing replica, lag, or a slot
+	if ag[0].Kind == problem.ReplicationBehind && len(ag) == 1 || ag[0].Kind.Definition().IsPerTopic {
 		title, _ := answer.TitleFromSentence(answer.PlainText(problems.FormatSummary(ag[0].Problem)))
-		return title + " on " + answer.ShortName(ag[0].Database)
+		return title + " on " + command.NameDatabases(ag.databases())
 	}
 	if len(ag) == 1 {
 		return fmt.Sprintf(ag.texts().Headline, answer.ShortName(ag[0].Database))

@@ -55,6 +55,7 @@ func (t Tools) ObserveStatus(s postgres.Status) []problem.Problem {
 	}
 
 	observations = append(observations, t.observeFailingStatements(s.Target, withoutOwnRule))
+	observations = append(observations, t.observeOtherFindings(s, withoutOwnRule, observations)...)
 	history, hasHistory := s.MigrationHistory.Value.(migrate.History)
 	if hasHistory && s.MigrationHistory.Fault == nil {
 		observations = append(observations, observeMigrations(s.Target, history))

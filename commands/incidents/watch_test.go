@@ -67,11 +67,24 @@ func TestWatchListsAlarmsFirstWithPermittedButtons(t *testing.T) {
 	}
 }
 
+func TestWatchListsAlarmsThatBelongToNoDatabase(t *testing.T) {
+	heartbeat := problem.Task{Name: "heartbeat", Consequence: "An outage of dbbot may go unnoticed"}
+	open := problem.Problem{Kind: problem.TaskFailing, Task: heartbeat, Summary: "The monitor answers 500."}
+	alarms := fakeAlarms{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open, FirstSeenAt: Noon}}}}}
+
+	view := Ask(t, Tools{Targets: ShopTargets, Alarms: alarms}, Ana, "watch")
+	got := view.FirstAnswer().FormatText()
+	if !strings.HasPrefix(got, "1 alarm on dbbot: warning") || !strings.Contains(got, "The monitor answers 500") {
+		t.Errorf("got\n%s\nwant the alarm of the heartbeat", got)
+	}
+}
+
 // These tests check the alarm conditions of a reading. The tests of ops/postgres and cmd/dbbot check that a real server gives
 // such readings.
 func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 	status := func(modify func(*postgres.Status)) postgres.Status {
 		s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: ops.Target{Database: "orders"}, Thresholds: postgres.DefaultThresholds()}}
+		s.LatentRisks = HealthyStatus(Orders).LatentRisks
 		modify(&s)
 		return s
 	}
@@ -99,17 +112,18 @@ func TestOnlyCriticalReadingsBecomeAlarmProblems(t *testing.T) {
 			t.Errorf("%s: problems = %q, want %q", name, got, test.want)
 		}
 	}
+	all := len(bareTools.ObserveStatus(status(func(*postgres.Status) {})))
 	got := bareTools.ObserveStatus(
 		status(func(s *postgres.Status) { s.Wraparound.Fault = &ops.Error{Message: "not read"} }),
 	)
-	if len(got) != 7 {
-		t.Errorf("with an unread value: observations = %+v, want 7", got)
+	if len(got) != all-1 {
+		t.Errorf("with an unread value: observations = %+v, want %d", got, all-1)
 	}
 	hidden := status(func(s *postgres.Status) {
 		s.Activity.Value.Hidden, s.Connections.Value.Hidden, s.Replication.Value.Hidden = 3, 3, 1
 	})
-	if got := bareTools.ObserveStatus(hidden); len(got) != 8 {
-		t.Errorf("with hidden sessions: observations = %+v, want 8", got)
+	if got := bareTools.ObserveStatus(hidden); len(got) != all {
+		t.Errorf("with hidden sessions: observations = %+v, want %d", got, all)
 	}
 	got = bareTools.ObserveStatus(postgres.Status{ReportHeader: postgres.ReportHeader{Down: &ops.Error{}}})
 	if got != nil {

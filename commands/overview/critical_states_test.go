@@ -53,6 +53,7 @@ func simulatedStates(t *testing.T) map[string]Tools {
 	}
 	of("a version without support", func(s *postgres.Status) { s.Server.Value.Version = "13.23" })                   // not installed here
 	of("a way that is not encrypted", func(s *postgres.Status) { s.LatentRisks.Encryption = postgres.NotEncrypted }) // needs a second machine
+	of("a crash", func(s *postgres.Status) { s.Server.Value.SinceCrash = 20 * Seconds })
 	of("damaged pages", func(s *postgres.Status) {
 		s.LatentRisks.Settings.Value.ChecksumFailures = postgres.ChecksumFailures{Count: 3, Databases: []string{"shop"}}
 	})

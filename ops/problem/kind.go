@@ -40,6 +40,7 @@ type Definition struct {
 	NeedsProduction bool   // it is normal in other environments
 	HasOwnTask      bool   // only that task closes it, so reading the status again does not help
 	HasOwnMessage   bool   // databases do not share its alarm, because each has its own details and buttons
+	IsPerTopic      bool   // each topic of the status is a problem of its own
 	MayBeIntended   bool   // its alarm has a button with which an approver closes it
 
 	// CriticalFinding is the id of a finding of the server's status. If set, it is the check: the problem is open while

@@ -65,7 +65,10 @@ func (p Problem) IsOpen() bool { return p.Summary != "" }
 
 // IsSame reports whether both are about the same problem, whether it is open or not.
 func (p Problem) IsSame(other Problem) bool {
-	return p.Database == other.Database && p.Kind == other.Kind && p.Task.IsSame(other.Task)
+	if p.Database != other.Database || p.Kind != other.Kind || !p.Task.IsSame(other.Task) {
+		return false
+	}
+	return p.Topic == other.Topic || !p.Kind.Definition().IsPerTopic
 }
 
 // Confirms reports whether a check has found that a known problem continues.

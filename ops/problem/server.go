@@ -14,6 +14,20 @@ var Unreachable = declare(Definition{
 	Question:       "diagnose",
 })
 
+// ServerCrashed stays open for a while after the recovery, so that repeated crashes are one alarm.
+var ServerCrashed = declare(Definition{
+	Kind:            "crash",
+	Rank:            55,
+	Urgency:         Urgent,
+	Name:            "Crash",
+	Headline:        "PostgreSQL of %s has crashed",
+	Past:            "The alarm about a crash was open",
+	Rule:            "PostgreSQL has crashed in the last 10 min",
+	NeedsQueries:    true,
+	CriticalFinding: "server",
+	Question:        "status",
+})
+
 var ConnectionsFull = declare(Definition{
 	Kind:            "connections",
 	Rank:            60,

@@ -62,6 +62,23 @@ var problemRows = map[problem.Kind]problemRow{
 		}),
 		repair: asOwner("UPDATE schema_migrations SET version = 2"),
 	},
+	problem.ServerCrashed: {
+		pattern: "PostgreSQL crashed and recovered",
+		prepare: asSuperuser(simulateCrashSQL),
+		cause:   asOwner("CREATE TABLE crashed ()"),
+		repair:  asOwner("DROP TABLE crashed"),
+	},
+	problem.CriticalFinding: {
+		pattern: "off for tables that have policies",
+		cause:   asOwner("CREATE POLICY own_goods ON goods USING (id > 0)"),
+		repair:  asOwner("DROP POLICY own_goods ON goods"),
+	},
+	problem.UnsafeSetup: {
+		pattern: "13.23 has had no support",
+		prepare: asSuperuser(simulateOldVersionSQL),
+		cause:   asOwner("CREATE TABLE outdated ()"),
+		repair:  asOwner("DROP TABLE outdated"),
+	},
 	problem.ConnectionsFull: {
 		pattern:  "usable connections are in use",
 		settings: []string{"status: {connections_watch: 40, connections_bad: 40}"},

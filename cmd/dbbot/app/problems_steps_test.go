@@ -85,6 +85,22 @@ func setTransactionAge(age int64) problemStep {
 		WHERE datname = '{shop}'`, age))
 }
 
+// simulateCrashSQL makes the checkpointer look new while a table called crashed exists. A real crash would not end
+// for a day, and other tests use the server later.
+const simulateCrashSQL = `SET allow_system_table_mods = on;
+	DO $$ BEGIN
+		EXECUTE 'CREATE OR REPLACE VIEW pg_catalog.pg_stat_activity AS ' ||
+			replace(pg_get_viewdef('pg_stat_activity'), 's.backend_start,', $column$
+				CASE WHEN s.backend_type = 'checkpointer' AND EXISTS (SELECT FROM pg_class WHERE relname = 'crashed')
+				THEN now() ELSE s.backend_start END AS backend_start,$column$);
+	END $$`
+
+// simulateOldVersionSQL changes the server's version while a table called outdated exists.
+const simulateOldVersionSQL = `ALTER FUNCTION pg_catalog.current_setting(text) RENAME TO real_setting;
+	CREATE FUNCTION pg_catalog.current_setting(text) RETURNS text STABLE LANGUAGE sql AS $$
+		SELECT CASE WHEN $1 = 'server_version' AND EXISTS (SELECT FROM pg_class WHERE relname = 'outdated')
+		THEN '13.23' ELSE pg_catalog.real_setting($1) END $$`
+
 func writeMigration(sql string) problemStep {
 	return func(w *world) { w.shop.WriteFile(w.t, "2_prices.up.sql", sql) }
 }

@@ -168,5 +168,5 @@ watch:
   off: []                                # rules to turn off: all, unreachable, connections, blocked, idle_in_transaction, health,
                                          # replication, size, transaction_ids, migration, backup_late, backup_age, backup_odd,
                                          # backup_store, backup_room, load, failing, limit, limit_reached, release, task,
-                                         # wiped, drift, privilege, backup_key
+                                         # wiped, drift, privilege, backup_key, crash, critical, setup
   call: [engineers]                      # groups to mention in a new alarm. Default: none

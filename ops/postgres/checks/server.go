@@ -10,8 +10,11 @@ import (
 	"github.com/dbbot/dbbot/ops/postgres"
 )
 
-// crashWarningPeriod is how long a status warns about a crash. The value is dbbot's own choice.
-const crashWarningPeriod = ops.Duration(24 * time.Hour)
+// How long a crash is critical, and how long a status warns about it. The values are dbbot's own choice.
+const (
+	crashCriticalPeriod = ops.Duration(10 * time.Minute)
+	crashWarningPeriod  = ops.Duration(24 * time.Hour)
+)
 
 // HasCrashed reports whether a crash has ended all sessions lately.
 func HasCrashed(s postgres.Server) bool { return s.SinceCrash > 0 && s.SinceCrash < crashWarningPeriod }
@@ -23,7 +26,12 @@ func judgeServer(f *ops.Finding, s postgres.Server, t postgres.Thresholds) {
 		if s.EmptiedTables.Count > 0 {
 			fix += " The crash emptied the unlogged " + ops.Plural(s.EmptiedTables.Count, "table ", "tables ") + s.EmptiedTables.String() + "."
 		}
-		addProblem(f, ops.Warning, ops.Words(fix), "PostgreSQL crashed and recovered %s ago, which ended all sessions",
+
+		severity := ops.Warning
+		if s.SinceCrash < crashCriticalPeriod {
+			severity = ops.Critical
+		}
+		addProblem(f, severity, ops.Words(fix), "PostgreSQL crashed and recovered %s ago, which ended all sessions",
 			s.SinceCrash)
 	case time.Duration(s.Uptime) < t.RestartWarning:
 		addProblem(f, ops.Warning, ops.Words("If nobody restarted the server, check its log."), "started %s ago", s.Uptime)

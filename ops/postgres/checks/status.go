@@ -74,9 +74,11 @@ var warningTopics = []ops.Topic{
 func latentRiskFindings(s postgres.Status, t postgres.Thresholds) []ops.Finding {
 	s.Thresholds = t
 	checklist := postgres.ReadinessReport{ReportHeader: s.ReportHeader, LatentRisks: s.LatentRisks}
-	return ops.Filter(ReadinessFindings(checklist, s.At), func(f ops.Finding) bool {
-		return f.Severity == ops.Critical || f.Severity != ops.OK && slices.Contains(warningTopics, f.Topic)
-	})
+	return ops.Filter(ReadinessFindings(checklist, s.At), isShownInStatus)
+}
+
+func isShownInStatus(f ops.Finding) bool {
+	return f.Severity == ops.Critical || f.Severity != ops.OK && slices.Contains(warningTopics, f.Topic)
 }
 
 // serverTopics always concern the whole server. partlyServerTopics concern the server or one database.
