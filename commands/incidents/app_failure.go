@@ -8,6 +8,7 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/problems"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
@@ -18,10 +19,17 @@ import (
 // and why.
 type AppFailure struct {
 	EndpointAnswers []endpoint.CheckResult
-	timeline        *timelineData // nil if nothing fails
+	DatabaseCause   answer.Text   // a problem of the database that explains the failure; the status sets it
+	timeline        *timelineData // nil if nothing fails; it has only errors that still occur
 }
 
 func (a AppFailure) IsFailing() bool { return a.timeline != nil }
+
+// IsCausedByChange reports whether a release or a migration explains the failure.
+func (a AppFailure) IsCausedByChange() bool {
+	_, likeliest, _ := a.describeFailure()
+	return likeliest.IsKnown()
+}
 
 // CheckEndpointsAndFindCause checks the endpoints of a database's application. If one fails, CheckEndpointsAndFindCause also reads the recent events, which
 // may show the cause.
@@ -37,7 +45,7 @@ func (t Tools) CheckEndpointsAndFindCause(ctx context.Context, target ops.Target
 		wanted.App = apps[0]
 	}
 
-	readTimeline := func() { failure.timeline = new(t.readTimeline(ctx, wanted)) }
+	readTimeline := func() { failure.timeline = new(t.readTimeline(ctx, wanted).withPresentErrors()) }
 	if ops.CapturePanic(readTimeline) != nil { // the status is useful without the events
 		failure.timeline = &timelineData{WantedTimeline: wanted}
 	}
@@ -62,6 +70,12 @@ func (t Tools) ObserveAppEndpoints(
 		health := failure.EndpointAnswers[i].Health
 		observation.Summary = summary + ": its health endpoint answers " + strings.TrimSuffix(health.Summary, ".")
 		observation.Fix = health.Fix.Verbatim()
+		observation.Topic = problem.UnexplainedTopic
+
+		open := failure.timeline.Alarms.ListProblems(target.Database)
+		if cause, isFound := ops.Find(open, func(p problem.Problem) bool { return p.Kind.CanFailRequests() }); isFound {
+			observation.Fix = "Likely cause: " + problems.FormatSummary(cause)
+		}
 	}
 	for _, b := range failure.timeline.Releases.RemedyButtons(likeliest, command.UnrestrictedAsker) {
 		observation.Suggestion = &ops.Suggestion{Name: b.Name, Call: b.Call}
@@ -113,20 +127,31 @@ func (a AppFailure) Section(asker command.Asker) (s answer.Section, isFailing bo
 		since = answer.Textf(" since %v", answer.MomentSpan(likeliest.FirstAt))
 	}
 
+	cause := likeliest.DescribeCause()
+	if a.DatabaseCause != nil {
+		cause = a.DatabaseCause
+	}
+
 	return answer.Section{
 		ID:       "app_failure",
 		Title:    cmp.Or(answer.ShortName(a.timeline.App.Name), answer.ShortName(a.timeline.Target.Database)) + " fails",
 		Severity: ops.Critical,
-		Summary:  answer.Textf("%s%v. Likely cause: %v", summary, since, likeliest.DescribeCause()),
+		Summary:  answer.Textf("%s%v. Likely cause: %v", summary, since, cause),
 		Buttons:  a.timeline.Releases.RemedyButtons(likeliest, asker),
 	}, true
 }
 
-// Problem is the failure as the first item of a short answer.
+// appFailureTopic is the topic of a failing application in a report.
+var appFailureTopic = ops.Topic{ID: "app_failure", Title: "Application"}
+
+// Problem is the failure as an item of a short answer. It has one sentence if the database has the cause.
 func (a AppFailure) Problem(asker command.Asker) (p command.Item, isFailing bool) {
 	summary, likeliest, isFailing := a.describeFailure()
 	if !isFailing {
 		return p, false
+	}
+	if a.DatabaseCause != nil {
+		return command.Item{Topic: appFailureTopic, Severity: ops.Critical, Headline: command.Sentence(summary)}, true
 	}
 
 	var since, cause answer.Text
@@ -142,7 +167,7 @@ func (a AppFailure) Problem(asker command.Asker) (p command.Item, isFailing bool
 	}
 
 	return command.Item{
-		Topic: ops.Topic{ID: "app_failure", Title: "Application"}, Severity: ops.Critical, Question: command.HealthInfo.Path,
+		Topic: appFailureTopic, Severity: ops.Critical, Question: command.HealthInfo.Path,
 		Title: answer.Capitalize(summary), Headline: answer.JoinTexts(" ", cause, since),
 		Buttons: a.timeline.Releases.RemedyButtons(likeliest, asker), TitleIsNeeded: true,
 	}, true

@@ -23,7 +23,7 @@ const (
 
 // IncidentView is the message of an incident, which dbbot keeps up to date. Its title is the worst problem.
 func IncidentView(i alarm.Incident) answer.View {
-	groups := groupAlarms(i.ActiveAlarms())
+	groups := groupAlarms(putCauseFirst(i.ActiveAlarms()))
 	if len(groups) == 0 {
 		return recoveredView(i)
 	}
@@ -48,6 +48,21 @@ func IncidentView(i alarm.Incident) answer.View {
 	view.AddParagraph(ops.NoSeverity, describeResponses(i)...)
 	view.Buttons = incidentButtons(i, groups)
 	return *view
+}
+
+// putCauseFirst reorders alarms that begin with a failing application, if one about its database explains that.
+func putCauseFirst(alarms []alarm.Alarm) []alarm.Alarm {
+	if len(alarms) == 0 || alarms[0].Topic != problem.UnexplainedTopic {
+		return alarms
+	}
+
+	i := slices.IndexFunc(alarms, func(a alarm.Alarm) bool {
+		return a.Database == alarms[0].Database && a.Kind.CanFailRequests()
+	})
+	if i < 0 {
+		return alarms
+	}
+	return slices.Concat(alarms[i:i+1], alarms[:i], alarms[i+1:])
 }
 
 // newAlarmView says what is wrong, why, and what helps.
@@ -222,7 +237,12 @@ func IncidentUpdateView(update alarm.IncidentUpdate, now time.Time) answer.View 
 		return *newRecoveryView(i)
 	}
 
-	worst := groupAlarms(i.ActiveAlarms())[0]
+	alarms := i.ActiveAlarms()
+	if update.Kind != alarm.IncidentWorsened { // then the worst alarm is the news
+		alarms = putCauseFirst(alarms)
+	}
+
+	worst := groupAlarms(alarms)[0]
 	prefix, response := "Still, after "+answer.FormatElapsed(now, alarmGroup(i.ActiveAlarms()).firstSeenAt()), ""
 	switch {
 	case update.Kind == alarm.IncidentRecurred:

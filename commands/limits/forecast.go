@@ -119,6 +119,7 @@ func (l Limit) Advice() string {
 
 func (l Limit) finding() ops.Finding {
 	f := ops.Finding{Topic: resourceTexts[l.Resource].topic, Severity: l.Severity(), Summary: l.describeUse()}
+	f.StopsCustomers = l.IsReached()
 	if f.Severity > ops.OK {
 		f.Summary, f.Fix = l.Headline(), ops.JoinLines(ops.Words(l.describeUseAndEffect()), ops.Words(l.Advice()))
 	}

@@ -168,7 +168,7 @@ func addAppFailures(v *answer.View, asker command.Asker, statuses ...DatabaseSta
 	}
 
 	for _, status := range slices.Backward(statuses) {
-		if section, fails := status.appFailure.Section(asker); fails {
+		if section, fails := status.buildAppFailureSection(asker); fails {
 			v.Parts = slices.Insert(v.Parts, 0, answer.Part{Section: &section})
 		}
 	}

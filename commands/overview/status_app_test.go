@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/platform/sentry"
+	"github.com/dbbot/dbbot/ops/postgres"
 )
 
 // TestStatusBeginsWithFailingAppAndRollbackButton checks that a status begins with what customers cannot do, since when and why, and that it has the right button.
@@ -35,6 +36,44 @@ func TestStatusBeginsWithFailingAppAndRollbackButton(t *testing.T) {
 		if short.Title != "Customers cannot use checkout" || !strings.HasPrefix(cause.Summary.String(), "Likely cause: release ccccccc") ||
 			len(cause.Buttons) != 1 || cause.Buttons[0].Name != "Roll back to bbbbbbb" {
 			t.Errorf("%q: got %s\nwant the failure as the title, then its cause and a rollback button", line, short.FormatText())
+		}
+	}
+}
+
+func TestStatusOfFailingAppBeginsWithTheCauseInItsDatabase(t *testing.T) {
+	full, oldVersion := HealthyStatus(Orders), HealthyStatus(Orders)
+	full.Connections = IncidentStatus(Orders).Connections
+	oldVersion.Server.Value.Version = "13.23"
+	shortLock := IncidentStatus(Orders)
+	shortLock.Connections = oldVersion.Connections
+	shortLock.Thresholds.BlockedCritical, shortLock.Thresholds.IdleCritical = time.Hour, time.Hour
+
+	for name, test := range map[string]struct {
+		status  postgres.Status
+		isCause bool
+		title   string
+	}{
+		"lock":             {IncidentStatus(Orders), true, "An idle transaction blocks"},
+		"short lock":       {shortLock, true, "An idle transaction blocks"},
+		"full connections": {full, true, "95 of 97 usable connections"},
+		"down":             {DownStatus(Orders), true, "orders is down"},
+		"old version":      {oldVersion, false, "Customers cannot use the application"},
+		"healthy":          {HealthyStatus(Orders), false, "Customers cannot use the application"},
+	} {
+		tools := newHealthyBackups()
+		tools.Querier = FakeServerLog{}
+		tools.SetStatus(FakeStatus{"orders": test.status})
+		failing := endpoint.CheckResult{Health: ops.Finding{Severity: ops.Critical, Summary: "503"}}
+		view := Ask(t, WithEndpoints(tools, FakeEndpoints{"orders": {failing}}), Ana, "status orders")
+
+		short := view.FirstAnswer().FormatText()
+		if !strings.HasPrefix(short, test.title) || strings.Count(short, "Customers cannot use") != 1 {
+			t.Errorf("%s: got\n%s\nwant the title %q, and the failure once", name, short, test.title)
+		}
+		for _, text := range []string{"found no release or migration", "Likely cause: unknown"} {
+			if got := short + view.FormatText(); strings.Contains(got, text) == test.isCause {
+				t.Errorf("%s: got\n%s\nwant %q only without a known cause", name, got, text)
+			}
 		}
 	}
 }

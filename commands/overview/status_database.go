@@ -186,10 +186,6 @@ func criticalFindings(checks []ops.Finding) []ops.Finding {
 func (d DatabaseStatus) BuildReport() command.Report {
 	r := command.Report{ReportHeader: d.Status.ReportHeader, Footnote: d.formatVersion()}
 	r.Short.Title = answer.ShortName(d.Target.Database) + " is healthy"
-	appProblem, appFails := d.appFailure.Problem(d.Asker)
-	if appFails {
-		r.Problems = append(r.Problems, appProblem)
-	}
 
 	described, sessionProblems := databases.DescribedPIDs{}, d.SessionProblems(databases.SessionTopics...)
 	for _, f := range d.findingsWorstFirst() {
@@ -197,7 +193,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 		switch facts := d.findingFacts(f, described); {
 		case f.Topic == checks.LocksTopic && f.Severity == ops.OK && d.Status.Locks.Value.WaitingSessions > 0:
 			// The section about blocked sessions already says it.
-		case isAboutSessions, f.ID == "health_endpoint" && appFails:
+		case isAboutSessions, f.ID == "health_endpoint" && d.appFailure.IsFailing():
 			r.Sections = append(r.Sections, facts.BuildSection(f))
 		default:
 			d.addFinding(&r, f, facts)
@@ -217,6 +213,7 @@ func (d DatabaseStatus) BuildReport() command.Report {
 
 	r.Problems = problems.AddItems(r.Problems, d.problems)
 	addProblemSections(&r)
+	d.addAppFailure(&r)
 	d.addFigures(&r)
 	return r
 }

@@ -18,6 +18,8 @@ type Definition struct {
 	Rank         int // messages list the lowest first
 	Urgency      Urgency
 	IsAboutDbbot bool // dbbot cannot do its own work
+	// MayFailRequests means that it explains a failing application, although customers do not always notice it.
+	MayFailRequests bool
 	// IsDerived means that dbbot derives the problem from requests and tasks when somebody asks. It has no rule and no
 	// alarm, because those have their own messages.
 	IsDerived bool
@@ -118,6 +120,11 @@ func (k Kind) AbsentFrom(database string) Problem { return Problem{Database: dat
 func (k Kind) IsUrgent() bool { return k.Definition().Urgency >= Urgent }
 
 func (k Kind) AffectsCustomers() bool { return k.Definition().Urgency == StopsCustomers }
+
+// CanFailRequests reports whether such a problem can be the cause of a failing health endpoint.
+func (k Kind) CanFailRequests() bool {
+	return k.Definition().MayFailRequests || k.AffectsCustomers() && k != EndpointFailing
+}
 
 func (k Kind) Severity() ops.Severity {
 	if k.IsUrgent() {

@@ -8,15 +8,16 @@ import (
 
 // ReleaseUnmigrated means that a migration of the live release has not run.
 var ReleaseUnmigrated = declare(Definition{
-	Kind:     "release",
-	Rank:     50,
-	Urgency:  Urgent,
-	Name:     "Live release",
-	Headline: "Live code lacks a migration on %s",
-	Past:     "Live code lacked a migration",
-	ShownBy:  "app_release",
-	Subjects: []Subject{Migrations},
-	Question: "migrate plan",
+	Kind:            "release",
+	Rank:            50,
+	Urgency:         Urgent,
+	MayFailRequests: true,
+	Name:            "Live release",
+	Headline:        "Live code lacks a migration on %s",
+	Past:            "Live code lacked a migration",
+	ShownBy:         "app_release",
+	Subjects:        []Subject{Migrations},
+	Question:        "migrate plan",
 })
 
 var MigrationUnfinished = declare(Definition{

@@ -58,6 +58,8 @@ const (
 	NewSessionsTopic = "new_sessions"
 	// LostRowsTopic means that a backup is kept because newer ones lack its data.
 	LostRowsTopic = "lost_rows"
+	// UnexplainedTopic means that no release or migration explains a failing application.
+	UnexplainedTopic = "unexplained"
 )
 
 // IsOpen reports whether the check has found something wrong.

@@ -108,11 +108,11 @@ func newShopSentryEmulator(now time.Time) *emulator.Sentry {
 		},
 		emulator.Issue{
 			ID: "WEB-18", Title: missingColumnError, Culprit: "POST /api/checkout", Level: "error",
-			FirstSeenAt: now.Add(-24 * time.Minute), EventCount: 212, UserCount: 97,
+			FirstSeenAt: now.Add(-24 * time.Minute), LastSeenAt: now, EventCount: 212, UserCount: 97,
 		},
 		emulator.Issue{
 			ID: "WEB-19", Title: "Error: Payment was not begun", Culprit: "CheckoutButton", Level: "error",
-			FirstSeenAt: now.Add(-23 * time.Minute), EventCount: 180, UserCount: 91,
+			FirstSeenAt: now.Add(-23 * time.Minute), LastSeenAt: now, EventCount: 180, UserCount: 91,
 		})
 	return s
 }
@@ -181,6 +181,7 @@ func (d *demoShop) simulateFailedCheckout(ctx context.Context, now time.Time) {
 	defer cancel()
 	_ = d.runSession(ctx, clientSession{"storefront", "orders", deleteOrderInFailingPayment}) // it fails on purpose
 	d.Vercel.AddLogLines(emulator.LogLine{At: now, Message: missingColumnError, Path: "/api/checkout"})
+	d.sentry.RepeatIssues(now, "WEB-18", "WEB-19")
 }
 
 func (e EmulatedServices) canCustomersPay() bool { return e.Vercel.Live().ID != "dpl_"+badRelease.name }

@@ -67,6 +67,7 @@ type Issue struct {
 	Culprit     string // where in the code it happened
 	Level       string // fatal, error, warning, info
 	FirstSeenAt time.Time
+	LastSeenAt  time.Time // zero if unknown
 	EventCount  int
 	UserCount   int
 }
@@ -132,7 +133,7 @@ func (p *Project) searchIssues(ctx context.Context, ageFilter string, limit int)
 	}
 	var answer []struct {
 		ShortID, Title, Culprit, Level, Count rest.LenientText
-		FirstSeen                             rest.LenientText
+		FirstSeen, LastSeen                   rest.LenientText
 		UserCount                             float64
 		Metadata                              struct{ Value rest.LenientText }
 	}
@@ -145,6 +146,7 @@ func (p *Project) searchIssues(ctx context.Context, ageFilter string, limit int)
 	issues := make([]Issue, 0, len(answer))
 	for _, a := range answer {
 		firstSeenAt, _ := time.Parse(time.RFC3339, string(a.FirstSeen)) // without a valid time, the issue has none
+		lastSeenAt, _ := time.Parse(time.RFC3339, string(a.LastSeen))   // likewise
 		count, _ := strconv.Atoi(string(a.Count))                       // Sentry sends it as a string
 		title := a.Title
 		if strings.HasSuffix(strings.TrimSpace(string(title)), ":") { // the lines after the title say what is wrong
@@ -155,6 +157,7 @@ func (p *Project) searchIssues(ctx context.Context, ageFilter string, limit int)
 			Title:       rest.PrintableFirstLine(string(title), maxTitleLength),
 			Culprit:     rest.PrintableFirstLine(string(a.Culprit), maxTitleLength),
 			Level:       rest.PrintableFirstLine(string(a.Level), maxTitleLength),
+			LastSeenAt:  lastSeenAt.UTC(),
 			FirstSeenAt: firstSeenAt.UTC(), EventCount: count, UserCount: int(min(a.UserCount, math.MaxInt32)),
 		})
 	}

@@ -26,6 +26,7 @@ type Issue struct {
 	Value                     string    // the whole message; the title has only its first line (github.com/tpmjs/tpmjs/issues/104)
 	Environment               string    // default: production
 	FirstSeenAt               time.Time // in Environment
+	LastSeenAt                time.Time // default: FirstSeenAt
 	SeenInPreviewAt           time.Time // before it happened in Environment; zero if it did not
 	EventCount, UserCount     int
 }
@@ -36,6 +37,17 @@ func (s *Sentry) AddIssues(issues ...Issue) {
 	defer s.mu.Unlock()
 	for _, i := range issues {
 		s.issues = append([]Issue{i}, s.issues...)
+	}
+}
+
+// RepeatIssues records that the issues with these ids have happened again.
+func (s *Sentry) RepeatIssues(at time.Time, ids ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for n, i := range s.issues {
+		if slices.Contains(ids, i.ID) {
+			s.issues[n].LastSeenAt = at
+		}
 	}
 }
 
@@ -89,7 +101,8 @@ func (s *Sentry) listIssues(r *http.Request) (int, any) {
 			list = append(list, map[string]any{
 				"id": "1", "shortId": i.ID, "title": i.Title, "culprit": i.Culprit, "level": cmp.Or(i.Level, "error"), "status": "unresolved",
 				"permalink": "https://sentry.example/issues/1/", "firstSeen": i.FirstSeenAt.UTC().Format(time.RFC3339),
-				"lastSeen": i.FirstSeenAt.UTC().Format(time.RFC3339), "count": strconv.Itoa(i.EventCount), "userCount": i.UserCount,
+				"lastSeen": cmp.Or(i.LastSeenAt, i.FirstSeenAt).UTC().Format(time.RFC3339),
+				"count":    strconv.Itoa(i.EventCount), "userCount": i.UserCount,
 				"metadata": map[string]any{"value": cmp.Or(i.Value, UnrequestedSecret)},
 				"project":  map[string]any{"id": "2", "slug": s.Project, "name": s.Project},
 			})
