@@ -29,22 +29,27 @@ type questionAnswer struct {
 // authoriseAndAnswer runs a question with the databases that the person may read. parseErr is the error of parsing or binding the call.
 func (i *interaction) authoriseAndAnswer(call command.BoundCall, parseErr error) (questionAnswer, error) {
 	authorised, err := i.authoriseQuestion(call, parseErr)
-	if guess, isGuess := errors.AsType[parse.RefusedGuess](err); isGuess {
-		return i.answerWithProblemsOrRefuse(err, guess.MinSeverity)
-	}
-	if errors.Is(err, parse.ErrUnclearSentence) {
-		return i.answerUnclearSentence(err)
-	}
-	if err != nil {
+	guess, isGuess := errors.AsType[parse.RefusedGuess](err)
+	switch {
+	case guess.IsComplaint:
+		return i.answerWithProblemsOrRefuse(err)
+	case isGuess, errors.Is(err, parse.ErrUnclearSentence):
+		return i.refuseSentence(err)
+	case err != nil:
 		return questionAnswer{}, err
 	}
-	return i.answerAuthorisedQuestion(authorised)
+
+	result, err := i.answerAuthorisedQuestion(authorised)
+	if _, isRefusal := errors.AsType[*ops.Error](err); isRefusal && call.Call.IsGuessed {
+		return i.refuseSentence(err)
+	}
+	return result, err
 }
 
-// answerWithProblemsOrRefuse puts the status before the refusal of a sentence, if the status has a problem.
-func (i *interaction) answerWithProblemsOrRefuse(refusal error, minSeverity ops.Severity) (questionAnswer, error) {
+// answerWithProblemsOrRefuse puts the status before the refusal of a complaint, if the status has a problem.
+func (i *interaction) answerWithProblemsOrRefuse(refusal error) (questionAnswer, error) {
 	status, err := i.authoriseAndAnswer(i.bot.Commands.Bind(statusCall))
-	if err != nil || status.view.Short == nil || status.view.Verdict() < minSeverity {
+	if err != nil || status.view.Short == nil || status.view.Verdict() < ops.Warning {
 		return questionAnswer{}, refusal
 	}
 
@@ -53,28 +58,32 @@ func (i *interaction) answerWithProblemsOrRefuse(refusal error, minSeverity ops.
 	return status, nil
 }
 
-// answerUnclearSentence puts the open problems before the refusal. It has the permissions of a status, but wakes no
-// database.
-func (i *interaction) answerUnclearSentence(refusal error) (questionAnswer, error) {
+// refuseSentence ends the refusal with a critical problem, if there is one. It has the permissions of a status, but
+// wakes no database.
+func (i *interaction) refuseSentence(refusal error) (questionAnswer, error) {
+	path := i.commandPath
 	authorised, err := i.authoriseQuestion(i.bot.Commands.Bind(statusCall))
-	i.commandPath = "" // the person has named no command
+	i.commandPath = path // the person has not asked for a status
 	if err != nil {
 		return questionAnswer{}, refusal
 	}
 
 	authorised.asker.WantsOnlyProblems = true
-	problems, err := i.answerAuthorisedQuestion(authorised)
-	if err != nil || problems.view.Verdict() < ops.Warning {
+	result, err := i.answerAuthorisedQuestion(authorised)
+	if err != nil || len(result.view.Parts) == 0 {
 		return questionAnswer{}, refusal
 	}
 
 	reason := errorView(refusal, i.reference)
-	problems.view.AddParagraph(ops.NoSeverity, reason.Lead)
-	for _, button := range reason.Buttons {
-		problems.view.Buttons = append(removeButton(problems.view.Buttons, button.Name), button)
+	for _, part := range result.view.Parts {
+		for _, button := range part.Section.Buttons { // they follow the refusal's own
+			reason.Buttons = append(removeButton(reason.Buttons, button.Name), button)
+		}
+		reason.AddParagraph(part.Section.Severity, part.Section.Summary)
 	}
 
-	return problems, nil
+	result.view = reason
+	return result, nil
 }
 
 // answerAuthorisedQuestion runs a question and notes which databases it left out.

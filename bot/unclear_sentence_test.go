@@ -10,24 +10,29 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
-func TestUnclearSentenceBeginsWithProblemsThatTheAskerMayRead(t *testing.T) {
+func TestUnclearSentenceEndsWithAProblemThatTheAskerMayRead(t *testing.T) {
 	for name, test := range map[string]struct {
 		user     string
 		severity ops.Severity
 		err      error
 		pattern  string
 	}{
-		"engineer":      {"U0ANA", ops.Warning, nil, `^only U0ANA: Trouble on orders and reporting.*Not sure\.`},
-		"only staging":  {"U0LEE", ops.Critical, nil, `^only U0LEE: Trouble on reporting.*Not sure\.`},
+		"engineer":      {"U0ANA", ops.Critical, nil, `^only U0ANA: Not sure\..*Trouble on orders and reporting`},
+		"only staging":  {"U0LEE", ops.Critical, nil, `^only U0LEE: Not sure\..*Trouble on reporting`},
 		"no problem":    {"U0LEE", ops.NoSeverity, nil, `^only U0LEE: Not sure\.$`},
-		"reading fails": {"U0ANA", ops.Warning, ops.ErrUnavailable, `^only U0ANA: Not sure\.$`},
+		"reading fails": {"U0ANA", ops.Critical, ops.ErrUnavailable, `^only U0ANA: Not sure\.$`},
 	} {
 		w := newBotFixture(t)
 		w.answer = func(_ context.Context, asker command.Asker, targets []ops.Target) (answer.View, error) {
 			if !asker.WantsOnlyProblems {
 				t.Errorf("%s: the whole status was read", name)
 			}
-			return answer.View{Title: "Trouble on " + joinDatabaseNames(targets), Severity: test.severity}, test.err
+
+			var view answer.View
+			if test.severity == ops.Critical {
+				view.AddParagraph(test.severity, answer.PlainText("Trouble on "+joinDatabaseNames(targets)))
+			}
+			return view, test.err
 		}
 
 		if got := w.askQuestion(test.user, "vouchers look funny"); !regexp.MustCompile(test.pattern).MatchString(got) {

@@ -10,12 +10,7 @@ import (
 // PutProblemsFirst begins an answer with those problems of the reports that it does not show itself. The question reads
 // the present state of ownTopics.
 func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ownTopics []ops.Topic) answer.View {
-	shownTopics := slices.Concat(ownTopics, view.ProblemTopics, view.FirstAnswer().ProblemTopics)
-	isShown := func(p Item) bool {
-		isRead := p.Question == rq.Path || slices.Contains(shownTopics, p.Topic)
-		return isRead && p.Kind == "" && view.Verdict() >= p.Severity
-	}
-
+	isShown := rq.matchShownProblems(view, ownTopics)
 	all := listProblemsOfAll(reports)
 	problems := slices.DeleteFunc(slices.Clone(all), isShown)
 	if len(problems) == 0 {
@@ -60,6 +55,41 @@ func (rq ReportQuestion) PutProblemsFirst(view answer.View, reports []Report, ow
 		ID: "present_problems", Title: "Present problems", Severity: problems[0].Severity,
 		Summary: problems[0].FullText(), Lines: ops.Map(problems[1:], Item.FullText),
 	})
+	return view
+}
+
+// matchShownProblems returns a function that reports whether an answer has a problem already.
+func (rq ReportQuestion) matchShownProblems(view answer.View, ownTopics []ops.Topic) func(Item) bool {
+	shownTopics := slices.Concat(ownTopics, view.ProblemTopics, view.FirstAnswer().ProblemTopics)
+	return func(p Item) bool {
+		isRead := p.Question == rq.Path || slices.Contains(shownTopics, p.Topic)
+		return isRead && p.Kind == "" && view.Verdict() >= p.Severity
+	}
+}
+
+// MentionCriticalProblem ends an answer with one line about the worst critical problem that it does not show itself.
+// The title stays, but is no longer green.
+func (rq ReportQuestion) MentionCriticalProblem(view answer.View, reports []Report) answer.View {
+	isShown := rq.matchShownProblems(view, nil)
+	critical := ops.Filter(listProblemsOfAll(reports), func(p Item) bool {
+		return p.Severity == ops.Critical && !isShown(p)
+	})
+	if len(critical) == 0 {
+		return view
+	}
+
+	first := &view
+	if view.Short != nil {
+		view.Short = new(*view.Short)
+		first = view.Short
+	}
+	if view.Verdict() == ops.OK {
+		first.Severity = ops.NoSeverity
+	}
+
+	first.Parts = slices.Clone(first.Parts)
+	line := first.AddParagraph(ops.Critical, answer.Textf("Also: %v", critical[0].FullText()))
+	line.Buttons = []answer.Button{CallButton(StatusInfo.Call())}
 	return view
 }
 

@@ -26,8 +26,8 @@ var topicsByQuestion = map[string][]ops.Topic{
 	command.CheckInfo.Path:          {backups.BackupsTopic, migrations.MigrationsTopic},
 }
 
-// WithPresentProblems wraps a question so that its answer begins with the present problems of its subject. If dbbot has
-// only guessed the question, the answer begins with all present problems.
+// WithPresentProblems wraps a question so that its answer begins with the present problems of its subject. The answer to
+// a complaint begins with all present problems. That to another sentence ends with an unrelated critical one.
 func (t Tools) WithPresentProblems(c command.Command) command.Command {
 	bind := c.Bind
 	c.Bind = func(v command.Values) (command.BoundCall, error) {
@@ -53,12 +53,12 @@ func (t Tools) withRecords(ctx context.Context, targets []ops.Target) Tools {
 	return t
 }
 
-// answerOnlyProblems returns the problems that would precede the answer to a guessed question.
+// answerOnlyProblems returns the line that would end the answer to a guessed question.
 func (t Tools) answerOnlyProblems(ctx context.Context, asker command.Asker, targets []ops.Target) answer.View {
 	asker.IsGuessed = true
 	reports := t.withRecords(ctx, targets).readProblemsOfAll(ctx, "", asker, targets)
 
-	return statusQuestion.PutProblemsFirst(answer.View{}, reports, nil).FirstAnswer()
+	return statusQuestion.MentionCriticalProblem(answer.View{}, reports)
 }
 
 func (t Tools) answerWithProblems(
@@ -88,7 +88,8 @@ func (t Tools) answerWithProblems(
 
 	hasProblem := slices.ContainsFunc(reports, func(r command.Report) bool { return r.Severity() >= ops.Warning })
 	hasWipe := slices.ContainsFunc(reports, isWiped)
-	prefersStatus := asker.HasComplained || asker.IsGuessed || hasWipe
+	hasOutage := slices.ContainsFunc(reports, func(r command.Report) bool { return r.Down != nil })
+	prefersStatus := asker.HasComplained || hasOutage || hasWipe
 	switch {
 	case err != nil && hasProblem && prefersStatus: // the guess was wrong, or the outage prevents its answer
 		path = command.StatusInfo.Path
@@ -97,14 +98,14 @@ func (t Tools) answerWithProblems(
 		view = answer.View{
 			Title: "The backups are unknown", Notes: answer.NonEmptyLines(ops.ErrorMessageWithHint(err, "")),
 		}
-		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, nil)
+		view = addProblems(view, path, asker, reports, nil)
 	case err != nil:
 		return view, err
 	default:
 		if hasWipe {
 			view = removeMigrationButtons(view)
 		}
-		view = command.ReportQuestion{Path: path}.PutProblemsFirst(view, reports, topicsByQuestion[path])
+		view = addProblems(view, path, asker, reports, topicsByQuestion[path])
 	}
 
 	if len(targets) == 0 {
@@ -114,6 +115,35 @@ func (t Tools) answerWithProblems(
 		view = answerComplaint(view, statuses)
 	}
 	return view, nil
+}
+
+// addProblems puts each problem where it belongs in an answer. The question reads the present state of ownTopics.
+func addProblems(
+	view answer.View, path string, asker command.Asker, reports []command.Report, ownTopics []ops.Topic,
+) answer.View {
+	question := command.ReportQuestion{Path: path}
+	if asker.HasComplained || !asker.IsGuessed {
+		return question.PutProblemsFirst(view, reports, ownTopics)
+	}
+
+	related, unrelated := slices.Clone(reports), slices.Clone(reports)
+	for i, r := range reports {
+		related[i].Down = nil
+		related[i].Problems = ops.Filter(r.Problems, func(p command.Item) bool { return isRelated(p, path) })
+		unrelated[i].Problems = ops.Filter(r.Problems, func(p command.Item) bool { return !isRelated(p, path) })
+	}
+	return question.MentionCriticalProblem(question.PutProblemsFirst(view, related, ownTopics), unrelated)
+}
+
+// isRelated reports whether a problem belongs to the subject of a question.
+func isRelated(item command.Item, path string) bool {
+	kind, _ := ops.Find(problem.ListKinds(), func(d problem.Definition) bool {
+		return d.Kind == item.Kind || item.Kind == "" && d.ShownBy == item.Topic.ID
+	})
+
+	return item.Question == path || slices.ContainsFunc(topicsByQuestion[path], func(topic ops.Topic) bool {
+		return item.Topic == topic || slices.Contains(kind.Subjects, problem.Subject(topic.ID))
+	})
 }
 
 func hasUnreadableStore(r command.Report) bool {
@@ -132,7 +162,7 @@ func (t Tools) readProblemsOfAll(
 	})
 }
 
-// readProblems returns the problems that belong before the answer to a question. Only a complaint makes it wake a database.
+// readProblems returns the problems that the answer to a question may need. Only a complaint makes it wake a database.
 func (t Tools) readProblems(ctx context.Context, path string, asker command.Asker, target ops.Target) command.Report {
 	switch {
 	case path == command.StatusInfo.Path, path == command.CauseInfo.Path: // they have all problems

@@ -152,29 +152,7 @@ func TestStatusAnswersWithoutRecordsButIsNotGreen(t *testing.T) {
 	}
 }
 
-func TestGuessedQuestionBeginsWithPresentProblemsAlsoAfterRefresh(t *testing.T) {
-	tools := newTwoPendingMigrations(t).Tools
-	tools.SetStatus(FakeStatus{"orders": IncidentStatus(Orders)})
-	all, title := AllCommands(tools), Ask(t, tools, Ana, "status").FirstAnswer().Title
-
-	for line, isGuessed := range map[string]bool{
-		"the app froze after the migration": true, "did my migration run": true, "are there pending migrations": true,
-		"migrate status": false, "migrate status orders": false, "help": false,
-	} {
-		call, err := all.ParseLine(line)
-		if err == nil {
-			call, err = all.Bind(ops.ParseCommandCall(call.Call.String()))
-		}
-		if err != nil {
-			t.Fatal(line, err)
-		}
-		if view, err := call.Answer(t.Context(), Ana, call.Targets); err != nil || (view.FirstAnswer().Title == title) != isGuessed {
-			t.Errorf("%s: got %s, %v; want the title of the status: %t", line, view.FirstAnswer().FormatText(), err, isGuessed)
-		}
-	}
-}
-
-func TestGuessedQuestionNamesEachProblemOnce(t *testing.T) {
+func TestComplaintNamesEachProblemOnce(t *testing.T) {
 	later := IncidentStatus(Orders)
 	later.Locks.Value.Waits[0].Waited += ops.Duration(time.Minute)
 
@@ -225,19 +203,21 @@ func TestOnlyProblemsOfSleepingDatabaseComeFromRecords(t *testing.T) {
 	asker := Ana
 	asker.WantsOnlyProblems = true
 
-	if view := Ask(t, tools, asker, "status"); view.Verdict() != ops.NoSeverity {
+	if view := Ask(t, tools, asker, "status"); len(view.Parts) > 0 {
 		t.Errorf("got\n%s\nwant no problem", view.FormatText())
 	}
 
-	for _, kind := range []problem.Kind{problem.SchemaChanged, problem.DataWiped, problem.BackupNotStarted} {
+	for kind, count := range map[problem.Kind]int{
+		problem.SchemaChanged: 0, problem.DataWiped: 1, problem.BackupNotStarted: 1,
+	} {
 		open := problem.Problem{Database: "orders", Kind: kind, Summary: "It is bad"}
 		tools.SetRecords(FakeRecords{
 			Alarms: alarm.State{Open: []alarm.Incident{{Alarms: []alarm.Alarm{{Problem: open}}}}},
 		})
 
 		view := Ask(t, tools, asker, "status")
-		if text := view.FormatText(); strings.Count(text, "It is bad") != 1 || view.Verdict() != kind.Severity() {
-			t.Errorf("%s: got\n%s\nwant the problem once", kind, text)
+		if text := view.FormatText(); strings.Count(text, "It is bad") != count {
+			t.Errorf("%s: got\n%s\nwant the problem %d times", kind, text, count)
 		}
 	}
 }

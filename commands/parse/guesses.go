@@ -39,7 +39,7 @@ func markGuess(bound command.BoundCall, marks ops.CommandCall) command.BoundCall
 // RefusedGuess means that a sentence has led to no question that can run. Present problems may be its real answer.
 type RefusedGuess struct {
 	error
-	MinSeverity ops.Severity // of a problem that comes before the refusal
+	IsComplaint bool // the sentence says that something does not work
 }
 
 func (r RefusedGuess) Unwrap() error { return r.error }
@@ -54,9 +54,9 @@ func (c CommandSet) markRefusedGuess(words []Word, allMatches []phraseMatch, ref
 	switch {
 	case !c.isSentence(words, allMatches):
 	case complains:
-		return RefusedGuess{refusal, ops.Warning}
+		return RefusedGuess{error: refusal, IsComplaint: true}
 	case asksQuestion && !errors.Is(refusal, ErrUnclearSentence):
-		return RefusedGuess{refusal, ops.Critical}
+		return RefusedGuess{error: refusal}
 	}
 	return refusal
 }

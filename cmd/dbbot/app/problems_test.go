@@ -28,6 +28,8 @@ type problemRow struct {
 	settings []string // lines for the database in dbbot.yml
 	pasted   string   // an error that the problem causes; the default is an unrelated one
 
+	isOnlyWarningInStatus bool // although its alarm is urgent
+
 	prepare       problemStep // before dbbot starts; may be nil
 	cause, repair problemStep
 }
@@ -88,8 +90,10 @@ func (w *world) listPlaces() map[string]func() (string, error) {
 	questions := []string{
 		"status shop",
 		"timeline shop",
-		"how big is the database",
 		cmp.Or(w.row.pasted, `ERROR: invalid input syntax for type uuid: "7"`),
+	}
+	if w.kind.IsUrgent() && !w.row.isOnlyWarningInStatus {
+		questions = append(questions, "how big is the database")
 	}
 	if slices.Contains(definition.Subjects, problem.Backups) {
 		questions = append(questions, "backup list shop")
