@@ -98,6 +98,7 @@ func newBackupTools(s Services) backups.Tools {
 			Databases:    s.Databases,
 			Apps:         s.Apps,
 			Requests:     s.Requests,
+			TaskRecords:  s.TaskRecords,
 			BackupReader: s.BackupReader,
 		},
 		BackupTaker:  s.BackupTaker,

@@ -18,9 +18,6 @@ import (
 	"github.com/dbbot/dbbot/ops/statedb"
 )
 
-// maxBackupDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
-const maxBackupDelay = 10 * time.Minute
-
 // minTurnTimeout is how long a backup may wait for its turn if the next one is due earlier. If a hundred backups are due at three o'clock,
 // some wait long.
 const minTurnTimeout = 30 * time.Minute
@@ -36,7 +33,8 @@ const (
 type dueWork struct {
 	statedb.ScheduleSlot
 	handledUntil time.Time
-	missedCount  int // of the earlier slots
+	missedCount  int  // of the earlier slots
+	isFirst      bool // the backup is for an empty store, and does not belong to the schedule
 
 	attempt       int                // 1, unless it is the retry of a backup
 	failedRequest approval.RequestID // whose card the backup takes over; may be 0
@@ -112,8 +110,7 @@ func (bc *backupCheck) noteSuccessOnFailedCard(ctx context.Context, failed appro
 	return bc.stateDB.SupplementCard(ctx, card, bot.CardSupplement{Section: section, CheckCount: 1}.Encode())
 }
 
-// requestDueBackup requests a backup if one is due. If that fails, the next check tries again, a minute later. When the backup is late,
-// requestDueBackup raises an alarm.
+// requestDueBackup requests a scheduled backup if one is due.
 func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 	if bc.Schedule == nil {
 		return nil
@@ -122,15 +119,26 @@ func (bc *backupCheck) requestDueBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	bc.isWaitingForSchedule = work.Due.IsZero()
+	if bc.isWaitingForSchedule {
+		return nil
+	}
+	return bc.requestBackup(ctx, work)
+}
+
+// requestBackup raises an alarm if it fails and the backup is late. The next check tries again. It ends the alarm if
+// nothing is due.
+func (bc *backupCheck) requestBackup(ctx context.Context, work dueWork) error {
 	if work.Due.IsZero() {
 		bc.addObservation(problem.BackupNotStarted, "")
 		return nil
 	}
-	err = bc.createBackupRequest(ctx, work)
+	err := bc.createBackupRequest(ctx, work)
 	if err == nil {
 		return nil // the next check finds no due slot and ends the alarm
 	}
-	if bc.now.Sub(work.Due) >= maxBackupDelay {
+	if bc.now.Sub(work.Due) >= backups.MaxStartDelay {
 		summary := fmt.Sprintf("The scheduled backup of %s has not started: %s dbbot keeps trying.",
 			bc.Target.Database, bot.ErrorMessageWithHint(err))
 		bc.observations = append(bc.observations, problem.Problem{
@@ -174,9 +182,12 @@ func (bc *backupCheck) createBackupRequest(ctx context.Context, work dueWork) er
 func (bc *backupCheck) addScheduleDetails(q *approval.Request, work dueWork) {
 	q.IdempotencyKey = backups.ScheduledKey(bc.Target.Database, work.Due, work.attempt)
 	q.Reason = bc.Schedule.String()
+	if work.isFirst {
+		q.Reason = "the first backup"
+	}
 	q.RequiredApprovals.Timeout = max(bc.Schedule.Next(bc.now).Sub(bc.now), minTurnTimeout)
 
-	isRetry, isLate := work.attempt > 1, bc.now.Sub(work.Due) >= maxBackupDelay
+	isRetry, isLate := work.attempt > 1, bc.now.Sub(work.Due) >= backups.MaxStartDelay
 	if isRetry {
 		q.Reason += fmt.Sprintf(", attempt %d", work.attempt)
 	} else if work.failedRequest != 0 {

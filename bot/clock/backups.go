@@ -63,7 +63,7 @@ func (bc *backupCheck) newTask() Task {
 // requestAndCheckBackups requests a due backup, checks the backup store and posts the weekly message.
 func (bc *backupCheck) requestAndCheckBackups(ctx context.Context) error {
 	database := bc.Target.Database
-	err := errors.Join(bc.requestDueBackup(ctx), bc.checkStoredBackupsAndSpace(ctx))
+	err := errors.Join(bc.requestDueBackup(ctx), bc.checkStoredBackupsAndSpace(ctx), bc.requestFirstBackup(ctx))
 
 	if bc.DigestSchedule != nil {
 		weeklyTask := problem.Task{
@@ -83,6 +83,8 @@ type backupCheck struct {
 	now          time.Time // by the state database's clock
 	isStoreRead  bool
 	contents     service.StoreContents
+
+	isWaitingForSchedule bool // there is a schedule, and none of its backups is due
 }
 
 // addObservation records the result of a check. An empty summary means that all is well. If a check was

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops"
@@ -133,6 +134,7 @@ func TestLiveReleaseWithPendingMigrationsRaisesAlarm(t *testing.T) {
 		return postgres.Status{
 			ReportHeader:     postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()},
 			MigrationHistory: postgres.Reading[any]{Value: migrate.History{Tool: migrate.GolangMigrate}},
+			LatentRisks:      commandtest.HealthyStatus(orders).LatentRisks,
 		}
 	}
 	findings, fault := []ops.Finding{{Topic: ops.Topic{Title: "Release of web"}, Summary: "1f0c3ab is live, but 0002_step has not run"}}, error(nil)

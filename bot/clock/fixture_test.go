@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dbbot/dbbot/bot"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/limits"
 	"github.com/dbbot/dbbot/commands/problems"
@@ -78,6 +79,7 @@ func newSchedulerFixture(t testing.TB, edits ...func(*BackupSettings)) *schedule
 	for _, edit := range edits {
 		edit(&d)
 	}
+	n.lastHandled[backups.FormatFirstBackupKey("orders", d.Rules)] = testStart.AddDate(1, 0, 0) // no first backup
 	log, channels := slog.New(slog.DiscardHandler), func(database string) string { return "C0" + strings.ToUpper(database) }
 	n.toolFuncs = newToolFuncs()
 	tools := fakeTools{n.toolFuncs}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/alarm"
 	"github.com/dbbot/dbbot/ops/platform/neon"
@@ -102,6 +103,7 @@ func TestNearLimitIsAnnouncedOnceAndReachedLimitAgain(t *testing.T) {
 // newBlockedStatus returns a status in which a request has waited for two seconds for a transaction that began at startedAt.
 func newBlockedStatus(startedAt time.Time) postgres.Status {
 	s := postgres.Status{ReportHeader: postgres.ReportHeader{Target: orders, Thresholds: postgres.DefaultThresholds()}}
+	s.LatentRisks = commandtest.HealthyStatus(orders).LatentRisks
 	s.Activity.Value.UnusedFor = new(ops.Duration)
 	s.Locks.Value = postgres.Locks{
 		WaitingSessions: 1,

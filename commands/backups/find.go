@@ -14,6 +14,7 @@ import (
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/task"
 )
 
 // Finder reads the backups of the configured databases, and finds the one that a person means.
@@ -23,6 +24,7 @@ type Finder struct {
 	Apps         []command.App
 	BackupReader BackupReader
 	Requests     requests.RequestReader // nil if changes are not configured
+	TaskRecords  task.Store             // nil like Requests
 }
 
 // WantedBackup is a backup as a person named it.

@@ -17,7 +17,9 @@ const (
 
 // JudgeHealth judges the backups at the time when the store was read.
 func (d DatabaseBackups) JudgeHealth() backup.Health {
-	return backup.JudgeHealth(d.Backups, d.Rules.Expectations(), d.ReadAt)
+	expected := d.Rules.Expectations()
+	expected.AwaitsFirst = d.first != nil
+	return backup.JudgeHealth(d.Backups, expected, d.ReadAt)
 }
 
 // DescribeNewestVerified warns if the newest verified backup is older than maxAge. A maxAge of 0 means no limit.
@@ -41,6 +43,8 @@ func DescribeNewestVerified(b *backup.Backup, maxAge time.Duration, now time.Tim
 func (d DatabaseBackups) describeLatest(health backup.Health) answer.Text {
 	latest := health.Latest
 	switch {
+	case health.State == backup.AwaitingFirst:
+		return answer.PlainText("the first backup " + d.describeFirstBackup())
 	case health.State == backup.VerifyingFirst:
 		return answer.Textf("the first backup, %v, is being verified", LiteralBackupID(health.Newest.ID))
 	case latest == nil:
@@ -129,6 +133,8 @@ func (d DatabaseBackups) Finding() ops.Finding {
 		f.Summary, f.Fix = key.summary, ops.Words(key.fix)
 	case cluster != nil && cluster.Fault != "":
 		f.Severity, f.Summary = ops.Unknown, cluster.Name+" did not answer"
+	case health.State == backup.AwaitingFirst:
+		f.Severity, f.Summary = health.State.Severity(), d.describeLatest(health).String()
 	default:
 		f.Severity = ops.OK
 	}

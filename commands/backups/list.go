@@ -66,6 +66,9 @@ func backupsQuestion(t Tools, about command.CommandInfo, content backupsView) co
 					})
 				}
 				ops.RunParallel(reads...)
+				if s.fault == nil {
+					s.first = t.readFirstBackup(ctx, s.DatabaseBackups)
+				}
 				return s
 			})
 			view := answer.View{Title: content.title, Buttons: answer.RefreshAndShareButtons()}

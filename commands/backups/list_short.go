@@ -34,6 +34,11 @@ func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
 	summary := databaseSummary{target: d.Target, short: short, fact: answer.PlainText("No verified backup")}
 	backUp := []answer.Button{backUpNowButton(d.Target.Database)}
 
+	if health.State == backup.AwaitingFirst {
+		short.Severity, short.Title = ops.NoSeverity, "The first backup of "+name+" "+d.describeFirstBackup()
+		summary.fact = answer.PlainText("The first backup " + d.describeFirstBackup())
+		return summary
+	}
 	if health.State == backup.VerifyingFirst {
 		short.Severity, short.Title = ops.NoSeverity, "dbbot is verifying the first backup of "+name
 		return summary

@@ -52,9 +52,13 @@ func (t Tools) describeSchedule(ctx context.Context, k DatabaseBackups, _ bool) 
 	return summary, []*answer.Section{t.scheduleSection(k), outcomes, deletedSection}
 }
 
-// findNextBackupTime returns the time of a retry if one comes before the next regular backup. runs are newest first.
+// findNextBackupTime also knows the first backup and retries, which may come before the schedule. runs are newest first.
 func (d DatabaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
 	next := d.nextScheduledRun()
+	if d.first != nil && d.first.DueAt.After(d.ReadAt) && d.first.DueAt.Before(next) {
+		return d.first.DueAt
+	}
+
 	last, _ := ops.Find(runs, func(r approval.Request) bool { return r.Requester.IsDbbot() })
 	if attempt, due := FindRetry(last); attempt > 0 && due.After(d.ReadAt) && due.Before(next) {
 		return due

@@ -21,6 +21,8 @@ type DatabaseBackups struct {
 	Target ops.Target
 	Rules  command.BackupRules
 	service.StoreContents
+
+	first *FirstBackup // see readFirstBackup; only questions read it
 }
 
 // ReadDatabaseBackups reads the store of a database. It returns an error if no backups are configured.
@@ -207,6 +209,9 @@ func (t Tools) ReadBackupState(ctx context.Context, target ops.Target) (b Backup
 	var err error
 	b.StoreContents, err = t.BackupReader.TryReadBackupStore(ctx, target.Database)
 	b.Fault = answer.ToOpsError(err, "dbbot could not read the backup store.")
+	if err == nil {
+		b.first = t.readFirstBackup(ctx, b.DatabaseBackups)
+	}
 	return b
 }
 
@@ -217,6 +222,8 @@ func (b BackupState) ShortStatus() string {
 		return "no backups configured"
 	case b.Fault != nil:
 		return "backups unknown"
+	case health.State == backup.AwaitingFirst:
+		return "first backup " + b.describeFirstBackup()
 	case health.Latest == nil:
 		return "no verified backup"
 	default:

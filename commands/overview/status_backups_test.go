@@ -6,12 +6,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dbbot/dbbot/commands/backups"
+	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	. "github.com/dbbot/dbbot/commands/wiredtest"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/tasktest"
 )
 
 // Backups appear in a database's full status and in its line, and they affect the severity.
@@ -125,4 +129,46 @@ func TestOnlyBackupIsShownAfterTheProblemThatNoneIsVerified(t *testing.T) {
 	tools.Requests = SingleRequestStore{Request: request}
 
 	ExpectGolden(t, "backup_show_person.golden", AskAsText(t, AllCommands(tools), "backup show orders")+"\n")
+}
+
+func TestStatusAnnouncesTheFirstBackupUntilItIsLateOrHasEnded(t *testing.T) {
+	const missing = "no verified backup"
+	cancelled := approval.Request{State: approval.Cancelled, Requester: ops.PersonID{User: ops.DbbotUser}}
+	for name, test := range map[string]struct {
+		dueIn   time.Duration
+		request approval.Request
+		edit    func(*command.BackupRules)
+		want    string
+	}{
+		"planned":     {dueIn: 8 * time.Minute, want: "starts in 8 min"},
+		"due":         {dueIn: -time.Minute, want: "starts soon"},
+		"late":        {dueIn: -time.Hour, want: missing},
+		"running":     {dueIn: -time.Hour, request: approval.Request{State: approval.Running}, want: "is running"},
+		"cancelled":   {request: cancelled, want: missing},
+		"no schedule": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.Schedule = "" }, want: missing},
+		"other store": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.StoreLocation = "" }, want: missing},
+	} {
+		tools := newHealthyBackups()
+		tools.BackupReader = &FakeBackupStore{Contents: service.StoreContents{ReadAt: BackupsReadAt}}
+		tools.TaskRecords = &tasktest.MemoryStore{Clock: func() time.Time { return BackupsReadAt }}
+		if test.request.State != "" {
+			tools.Requests = SingleRequestStore{Request: test.request}
+		}
+
+		rules := tools.Databases["orders"].Backups
+		key, first := backups.FormatFirstBackupKey("orders", *rules), BackupsReadAt.Add(test.dueIn)
+		err := backups.FirstBackups.Write(t.Context(), tools.TaskRecords, key, backups.FirstBackup{DueAt: first})
+		testkit.FailOnError(t, err)
+		if test.edit != nil {
+			test.edit(rules)
+		}
+
+		for _, line := range []string{"status", "status orders", "backup list orders"} {
+			view := Ask(t, tools, Ana, line).FirstAnswer()
+			isCritical := view.Severity == ops.Critical
+			if got := view.FormatText(); !strings.Contains(got, test.want) || isCritical != (test.want == missing) {
+				t.Errorf("%s, %s: got\n%s\nwant %q", name, line, got, test.want)
+			}
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/commands/databases"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/checks"
 )
@@ -204,6 +205,8 @@ func (d DatabaseStatus) describeBackup() string {
 		return "not configured"
 	case d.backups.Fault != nil:
 		return "unknown"
+	case health.State == backup.AwaitingFirst:
+		return d.backups.ShortStatus()
 	case health.Latest == nil:
 		return "none verified"
 	case !health.IsLatestVerified():

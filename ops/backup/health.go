@@ -11,6 +11,7 @@ import (
 type Expectations struct {
 	MaxAge      time.Duration // of the latest backup; 0 means no limit
 	MaxAgeSince time.Time     // while there is no backup, the limit counts from then; zero means long ago
+	AwaitsFirst bool          // the first backup is planned for the next minutes, or running
 	LacksKey    bool          // new backups are encrypted, and dbbot has no private key
 }
 
@@ -20,6 +21,7 @@ type HealthState int
 // The states, the best first.
 const (
 	Healthy        HealthState = iota
+	AwaitingFirst              // the store is empty, but its first backup is planned or running
 	VerifyingFirst             // no backup has passed yet, but one is being verified
 	ChecksumOnly               // nobody has opened the latest backup, for example because its key is kept offline
 	KeyLost                    // see Health.IsKeyLost
@@ -62,12 +64,14 @@ func JudgeHealth(backups []Backup, expected Expectations, now time.Time) Health 
 	}
 	h.IsOverdue = expected.MaxAge > 0 && now.Sub(lastGoodAt) > expected.MaxAge
 
-	h.State = h.findWorstState()
+	h.State = h.findWorstState(expected)
 	return h
 }
 
-func (h Health) findWorstState() HealthState {
+func (h Health) findWorstState(expected Expectations) HealthState {
 	switch {
+	case h.Newest == nil && expected.AwaitsFirst:
+		return AwaitingFirst
 	case h.Newest != nil && h.Newest.FailedVerification():
 		return NewestFailed
 	case h.Latest == nil && h.Newest != nil && h.Newest.IsBeingVerified():
@@ -92,7 +96,7 @@ func (h HealthState) Severity() ops.Severity {
 	switch h {
 	case Healthy:
 		return ops.OK
-	case VerifyingFirst:
+	case AwaitingFirst, VerifyingFirst:
 		return ops.NoSeverity
 	case NoneVerified, NewestFailed:
 		return ops.Critical
