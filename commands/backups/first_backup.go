@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/task"
 )
@@ -64,13 +64,20 @@ func (f Finder) readFirstBackup(ctx context.Context, d DatabaseBackups) *FirstBa
 	return first
 }
 
-// describeFirstBackup continues "the first backup".
-func (d DatabaseBackups) describeFirstBackup() string {
+// DescribeFirstBackup continues "the first backup". The health of the backups must be backup.AwaitingFirst.
+func (d DatabaseBackups) DescribeFirstBackup() string {
+	remaining := d.first.DueAt.Sub(d.ReadAt).Round(time.Minute)
 	switch {
 	case d.first.IsRunning:
 		return "is running"
-	case d.first.DueAt.Sub(d.ReadAt) < time.Minute:
+	case remaining <= 0:
 		return "starts soon"
 	}
-	return "starts in " + answer.FormatElapsed(d.first.DueAt, d.ReadAt)
+	return "starts in " + ops.Duration(remaining).String()
+}
+
+// WithoutFirstBackup returns a state in which a backup that is only planned does not count.
+func (b BackupState) WithoutFirstBackup() BackupState {
+	b.first = nil
+	return b
 }

@@ -44,7 +44,7 @@ func (d DatabaseBackups) describeLatest(health backup.Health) answer.Text {
 	latest := health.Latest
 	switch {
 	case health.State == backup.AwaitingFirst:
-		return answer.PlainText("the first backup " + d.describeFirstBackup())
+		return answer.PlainText("the first backup " + d.DescribeFirstBackup())
 	case health.State == backup.VerifyingFirst:
 		return answer.Textf("the first backup, %v, is being verified", LiteralBackupID(health.Newest.ID))
 	case latest == nil:

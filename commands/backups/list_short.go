@@ -35,8 +35,11 @@ func (d DatabaseBackups) summarizeLatest(health backup.Health) databaseSummary {
 	backUp := []answer.Button{backUpNowButton(d.Target.Database)}
 
 	if health.State == backup.AwaitingFirst {
-		short.Severity, short.Title = ops.NoSeverity, "The first backup of "+name+" "+d.describeFirstBackup()
-		summary.fact = answer.PlainText("The first backup " + d.describeFirstBackup())
+		short.Severity, short.Title = ops.NoSeverity, "The first backup of "+name+" "+d.DescribeFirstBackup()
+		summary.fact = answer.PlainText("The first backup " + d.DescribeFirstBackup())
+		if !d.first.IsRunning {
+			short.Buttons = backUp
+		}
 		return summary
 	}
 	if health.State == backup.VerifyingFirst {

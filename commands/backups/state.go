@@ -223,7 +223,7 @@ func (b BackupState) ShortStatus() string {
 	case b.Fault != nil:
 		return "backups unknown"
 	case health.State == backup.AwaitingFirst:
-		return "first backup " + b.describeFirstBackup()
+		return "first backup " + b.DescribeFirstBackup()
 	case health.Latest == nil:
 		return "no verified backup"
 	default:

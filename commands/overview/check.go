@@ -80,7 +80,7 @@ func backupChecklistFindings(b backups.BackupState) []ops.Finding {
 			Fix:     ops.Words("Add backup: {store: …} to the database in dbbot.yml."),
 		}}
 	}
-	finding := b.Finding()
+	finding := b.WithoutFirstBackup().Finding()
 	switch finding.Severity {
 	case ops.OK:
 		finding.Summary = b.Facts().OkSummary.String()

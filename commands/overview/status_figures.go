@@ -206,7 +206,7 @@ func (d DatabaseStatus) describeBackup() string {
 	case d.backups.Fault != nil:
 		return "unknown"
 	case health.State == backup.AwaitingFirst:
-		return d.backups.ShortStatus()
+		return "the first " + d.backups.DescribeFirstBackup()
 	case health.Latest == nil:
 		return "none verified"
 	case !health.IsLatestVerified():

@@ -222,6 +222,8 @@ var problemRows = map[problem.Kind]problemRow{
 			m.Started = m.Started.AddDate(0, 0, -2)
 		})),
 		repair: takeBackup,
+
+		isOnlyWarningInStatus: true,
 	},
 	problem.BackupKeyLost: {
 		pattern: "no longer has the key",
@@ -244,6 +246,8 @@ var problemRows = map[problem.Kind]problemRow{
 		settings: []string{withBackups},
 		cause:    inOrder(takeBackup, editManifest(func(m *backup.Manifest) { m.Archive.Size += 1 << 42 })),
 		repair:   editManifest(func(m *backup.Manifest) { m.Archive.Size -= 1 << 42 }),
+
+		isOnlyWarningInStatus: true,
 	},
 	problem.BackupStoreUnreadable: {
 		pattern:  "cannot be read",

@@ -64,6 +64,10 @@ func serveAfterInitWithoutDueBackup(t *testing.T, url string) {
 	schedule := time.Now().UTC().Add(12*time.Hour).Format("4 15") + " * * *"
 	programtest.WriteFile(t, path, strings.Replace(string(written), "0 3 * * *", schedule, 1)+`http: {listen: "127.0.0.1:0"}`)
 
+	if code, _, errs := programtest.Run(t, vars, "backup", "now", "shop", "-c", path); code != 0 {
+		t.Fatal("an empty store would get its first backup during the measurement: ", errs)
+	}
+
 	_, log := programtest.StartProcess(t, vars, "serve", "-c", path)
 	programtest.WaitForLog(t, log, `(msg=ready)`)
 }
