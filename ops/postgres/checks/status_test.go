@@ -36,7 +36,10 @@ var statusFindingCases = map[string]struct {
 	summary  string // how the summary of the finding begins
 }{
 	"just started": {func(s *postgres.Status) { s.Server.Value.Uptime = 3 * minutes }, ServerTopic, ops.Warning, "started 3 min ago"},
-	"crashed":      {func(s *postgres.Status) { s.Server.Value.SinceCrash = 3 * minutes }, ServerTopic, ops.Critical, "PostgreSQL crashed and recovered 3 min ago"},
+	"crashed": {
+		func(s *postgres.Status) { s.Server.Value.SinceCrash = 3 * minutes },
+		ServerTopic, ops.Critical, "PostgreSQL crashed and recovered 3 min ago",
+	},
 	"old crash": {
 		func(s *postgres.Status) { s.Server.Value.SinceCrash = 10 * minutes },
 		ServerTopic, ops.Warning, "PostgreSQL crashed and recovered 10 min ago",
