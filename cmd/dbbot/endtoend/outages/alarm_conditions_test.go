@@ -47,8 +47,9 @@ func TestEachAlarmConditionIsDetectedOnRealServer(t *testing.T) {
 		found := map[problem.Kind]string{}
 		status := reader.Status(t.Context(), "orders")
 		observations := incidentTools.ObserveStatus(status)
-		if len(observations) != 9 {
-			t.Fatalf("got %d observations, want 9: %+v; %v", len(observations), observations, status.Down)
+		ofOwnRules := ops.Filter(observations, func(p problem.Problem) bool { return !p.Kind.Definition().IsPerTopic })
+		if len(ofOwnRules) != 10 {
+			t.Fatalf("got %d observations, want 10: %+v; %v", len(ofOwnRules), ofOwnRules, status.Down)
 		}
 		for _, s := range observations {
 			if s.Summary != "" {
