@@ -23,6 +23,7 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 type Source struct {
@@ -51,6 +52,9 @@ type Target struct {
 	// ReadLiveSpace asks the provider for the use and the limit of the live storage. It is nil without a provider.
 	ReadLiveSpace func(ctx context.Context) (usedBytes, limitBytes int64)
 
+	// ServerKind says where a scratch database is. If it is zero, the server counts as live if the backup is from it.
+	ServerKind scratchserver.Kind
+
 	LockTimeout time.Duration // replaces liveLockTimeout in tests
 }
 
@@ -59,6 +63,9 @@ func (s Source) LacksIdentity() bool { return s.Backup.Archive.IsEncrypted && s.
 
 // IsCopy reports whether people only read the new database for a while.
 func (t Target) IsCopy() bool { return !t.DropAt.IsZero() }
+
+// IsTemporary reports whether the server runs on dbbot's machine for one job, with little memory and no superuser.
+func (t Target) IsTemporary() bool { return t.ServerKind == scratchserver.Temporary }
 
 // WithContextCause adds the reason why ctx has ended, if it has, in front of err.
 func WithContextCause(ctx context.Context, err error) error {

@@ -26,6 +26,12 @@ var listSettings = append([]string{"search_path", "temp_tablespaces"}, librarySe
 // hinderingSettings are settings of a database that do not affect its values, but could prevent a restore.
 var hinderingSettings = []string{"role", "default_transaction_isolation", "default_transaction_read_only", "temp_file_limit"}
 
+// memorySettings suit the live server, and could use up the memory of a temporary one.
+var memorySettings = []string{
+	"work_mem", "maintenance_work_mem", "hash_mem_multiplier", "temp_buffers", "jit",
+	"max_parallel_maintenance_workers", "max_parallel_workers_per_gather",
+}
+
 // ApplySourceSettings applies the settings with which the rows were written, before the first row arrives, like
 // pg_restore -C. It sets them for dbbot's role in this database, which has priority over all other levels.
 // ApplyProperties removes them.
@@ -52,7 +58,9 @@ func ApplySourceSettings(ctx context.Context, s *dbserver.Scratch, b backup.Back
 	}
 	for _, setting := range settings {
 		name, _, _ := strings.Cut(setting, "=")
-		if slices.Contains(hinderingSettings, strings.ToLower(name)) {
+		name = strings.ToLower(name)
+		needsTooMuchMemory := s.Target.IsTemporary() && slices.Contains(memorySettings, name)
+		if needsTooMuchMemory || slices.Contains(hinderingSettings, name) {
 			continue
 		}
 		setting, _ = omitMissingLibraries(ctx, s, setting)

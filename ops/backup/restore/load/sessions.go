@@ -17,6 +17,8 @@ const (
 	// maxDefaultSessions is the maximum number of sessions if Target.Sessions is 0. More sessions are only faster with
 	// unusually fast disks.
 	maxDefaultSessions = 4
+	// maxTemporarySessions keeps a temporary server within the memory of dbbot's machine.
+	maxTemporarySessions = 2
 	// maxSingleSessionBytes is the size up to which one session restores a database, since opening several sessions
 	// would take longer.
 	maxSingleSessionBytes = 32 << 20
@@ -24,10 +26,12 @@ const (
 
 func wantedSessions(t restore.Target, size int64) int {
 	switch {
-	case t.Sessions > 0:
+	case t.Sessions > 0 && !t.IsTemporary():
 		return t.Sessions
 	case size <= maxSingleSessionBytes:
 		return 1
+	case t.IsTemporary():
+		return min(maxTemporarySessions, runtime.NumCPU())
 	}
 	return min(maxDefaultSessions, runtime.NumCPU())
 }

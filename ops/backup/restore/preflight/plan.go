@@ -122,6 +122,18 @@ var MonitoringExtensions = []string{
 	"pg_walinspect", "pgaudit", "pgrowlocks", "pgstattuple",
 }
 
+// serviceExtensions add a provider's service or a way out of the database. They have no types for the application's
+// columns, and keep none of its tables.
+var serviceExtensions = []string{
+	"aws_commons", "aws_lambda", "aws_s3", "dblink", "http", "index_advisor", "neon", "neon_utils", "pg_cron",
+	"pg_graphql", "pg_net", "pg_repack", "pg_session_jwt", "pgjwt", "pgsodium", "rds_tools", "supabase_vault",
+}
+
+// MayRowsNeedExtension is false if the application's rows can be restored and compared without the extension.
+func MayRowsNeedExtension(name string) bool {
+	return !slices.Contains(MonitoringExtensions, name) && !slices.Contains(serviceExtensions, name)
+}
+
 // addExtensionNotes says which extensions may be missing after the restore. Managed services let roles create
 // extensions that PostgreSQL's catalogue reserves for superusers, so the result is not certain.
 func (p *Plan) addExtensionNotes() {
