@@ -157,7 +157,7 @@ func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
 
 func TestDemoInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T) {
 	t.Parallel()
-	err := installPostgres(t.Context(), privateserver.Installer{Commands: [][]string{{"false"}}}, &programtest.LockedBuffer{})
+	err := privateserver.Installer{Commands: [][]string{{"false"}}}.Run(t.Context(), &programtest.LockedBuffer{})
 	if err == nil || !strings.Contains(err.Error(), "only on Debian and Ubuntu") {
 		t.Errorf("error = %v, want a refusal on this system", err)
 	}
@@ -165,12 +165,12 @@ func TestDemoInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T)
 		t.Skip("the rest would ask sudo for a password")
 	}
 	log := &programtest.LockedBuffer{}
-	if err := installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}, log); err != nil || log.String() != "one\ntwo\n" {
-		t.Errorf("installPostgres = %v with output %q, want both commands to run", err, log)
+	if err := (privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}).Run(t.Context(), log); err != nil || log.String() != "one\ntwo\n" {
+		t.Errorf("Run = %v with output %q, want both commands to run", err, log)
 	}
-	err = installPostgres(t.Context(), privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}, log)
+	err = privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}.Run(t.Context(), log)
 	if err == nil || strings.Contains(log.String(), "never") {
-		t.Errorf("installPostgres = %v with output %q, want an error before the second command", err, log)
+		t.Errorf("Run = %v with output %q, want an error before the second command", err, log)
 	}
 }
 
