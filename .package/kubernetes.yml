@@ -28,7 +28,7 @@ spec:
           ports: [{name: http, containerPort: 9180}]
           livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 20}
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 10, timeoutSeconds: 5}
-          resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 512Mi}}
+          resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: config, mountPath: /etc/dbbot, readOnly: true}
@@ -37,4 +37,4 @@ spec:
       volumes:
         - {name: config, configMap: {name: dbbot}}
         - {name: secrets, secret: {secretName: dbbot, defaultMode: 288}}  # 0440
-        - {name: tmp, emptyDir: {sizeLimit: 1Gi}}
+        - {name: tmp, emptyDir: {}}  # dbbot checks the node's free space, and cannot see a sizeLimit
