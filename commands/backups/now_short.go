@@ -40,7 +40,7 @@ func (d DatabaseBackups) takenBackupShort(b backup.Backup) *answer.View {
 		d.addFailedVerification(short, *v)
 	default:
 		short.Lead = answer.Textf("%s. %s", describeSizeAndRows(b.Manifest), passedVerificationText[v.Method])
-		short.AddProblem(ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
+		short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
 		addMissingData(short, b)
 		addDifferingObjects(short, v.IncompleteObjects)
 	}
@@ -63,7 +63,7 @@ func (d DatabaseBackups) verifiedBackupShort(id backup.ID, v backup.Verification
 	}
 
 	short.Lead = answer.PlainText(passedVerificationText[v.Method])
-	short.AddProblem(ops.NoSeverity, answer.NonEmptyLines(v.NotRestoredReason)...)
+	short.AddProblem(ops.Warning, answer.NonEmptyLines(v.NotRestoredReason)...)
 	addDifferingObjects(short, v.IncompleteObjects)
 	return short
 }

@@ -48,6 +48,7 @@ func (b backupServerFlag) applyRestoreURL(p *terminal.Process, d *service.Databa
 	url, err := b.ServerURL(p)
 	if url != "" { // a named server is the only one
 		d.RestoreURL, d.ReplaceURL = url, ""
+		d.IsRestoreServerNamed = true
 	}
 	return err
 }

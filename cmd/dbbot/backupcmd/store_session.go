@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 // backupStoreFlags identify a backup store: through the configuration file, or only by the store's URL, for an emergency in which
@@ -79,6 +80,7 @@ type databaseOption func(*terminal.Process, *service.Database) error
 // or "".
 func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, idOrLatest string, options ...databaseOption) (*backupStoreSession, error) {
 	d := &backupStoreSession{database: service.Database{StoreURL: services.StoreURL(b.Store), TimeZone: time.UTC}}
+	usesTemporaryServer := true
 	if b.Store != "" {
 		if err := b.setDatabaseFromID(idOrLatest); err != nil {
 			return nil, err
@@ -107,6 +109,7 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 			return nil, err
 		}
 		d.database = services.BackupDatabaseAtProvider(cfg, chosen)
+		usesTemporaryServer = cfg.UsesTemporaryServer()
 	}
 	for _, apply := range options {
 		if err := apply(p, &d.database); err != nil {
@@ -114,9 +117,14 @@ func (b backupStoreFlags) openStore(ctx context.Context, p *terminal.Process, id
 		}
 	}
 	d.Service = service.New(nil, d.database)
+	d.Machine = scratchserver.NewMachine(usesTemporaryServer)
 	var err error
 	d.store, err = d.Store(ctx, d.database.Name)
 	return d, err
+}
+
+func (bss *backupStoreSession) Close() error {
+	return errors.Join(bss.Service.Close(), bss.Machine.Close())
 }
 
 // selectDatabase returns the configured database that --database names, or the only one with backups.

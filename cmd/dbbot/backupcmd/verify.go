@@ -36,7 +36,8 @@ func (VerifyCommand) Help() string {
     dbbot verify latest --store s3://backups/shop --identity key.txt \
         --server postgres://postgres@localhost/postgres
 
-` + "Without --server, dbbot only reads the backup. Without the key of an encrypted backup, dbbot only " +
+` + "Without --server, dbbot chooses the server as for its own backups, usually a temporary one on this machine. " +
+		"If none can serve, it only reads the backup. Without the key of an encrypted backup, dbbot only " +
 		"compares its checksum. dbbot stores the result next to the backup, if the store allows this." + `
 
 Exit codes: 0 OK, 1 failed verification, 2 unknown.`
@@ -70,18 +71,22 @@ func (v VerifyCommand) openAndVerify(ctx context.Context, p *terminal.Process) (
 		return verification, "", err
 	}
 	verification, err = d.verifyAndRecordBackup(ctx, p, b, v.chooseMethod(b, d))
+
+	lacksServer := d.database.RestoreURL == "" && verification.NotRestoredReason != "" && len(verification.Problems) == 0
+	if err == nil && v.How == string(backup.VerifyByRestoring) && lacksServer {
+		err = terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on. "+verification.NotRestoredReason,
+			"Add --server, or use --how read.")
+	}
 	return verification, b.ID, err
 }
 
-// chooseMethod returns the requested method, else the most thorough one that the key and the server allow.
+// chooseMethod returns the requested method, else the most thorough one that the key allows.
 func (v VerifyCommand) chooseMethod(b backup.Backup, d *backupStoreSession) backup.VerifyMethod {
 	switch {
 	case v.How != "surest":
 		return backup.VerifyMethod(v.How)
 	case b.Archive.IsEncrypted && d.database.Identity == "":
 		return backup.VerifyByChecksum
-	case d.database.RestoreURL == "":
-		return backup.VerifyByReading
 	}
 	return backup.VerifyByRestoring
 }
@@ -90,10 +95,7 @@ func (v VerifyCommand) chooseMethod(b backup.Backup, d *backupStoreSession) back
 func (bss *backupStoreSession) verifyAndRecordBackup(
 	ctx context.Context, p *terminal.Process, b backup.Backup, method backup.VerifyMethod,
 ) (v backup.Verification, err error) {
-	switch {
-	case method == backup.VerifyByRestoring && bss.database.RestoreURL == "":
-		return v, terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on.", "Add --server, or use --how read.")
-	case method != backup.VerifyByChecksum && b.Archive.IsEncrypted && bss.database.Identity == "":
+	if method != backup.VerifyByChecksum && b.Archive.IsEncrypted && bss.database.Identity == "" {
 		return v, terminal.NewUsageError("The backup is encrypted, and dbbot has no key for it.",
 			"Name the file of the age key with --identity, or use --how checksum.")
 	}

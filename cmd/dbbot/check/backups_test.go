@@ -45,7 +45,7 @@ func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 		with(&b)
 		d.Backup = &b
 		return formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
-			installationChecker{config.Config{Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d)
+			installationChecker{config.Config{Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d, nil)
 		}))
 	}
 	good := config.Database{Name: "shop", URL: ops.Secret(shop.BackupURL)}
@@ -97,7 +97,7 @@ func TestCheckWarnsAboutStoreSharedWithOtherInstallation(t *testing.T) {
 	runCheck := func(environment string) string {
 		d.Environment = environment
 		return formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
-			installationChecker{config.Config{Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d)
+			installationChecker{config.Config{Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d, nil)
 		}))
 	}
 	all := services.NewBackups(config.Config{Databases: []config.Database{d}})

@@ -20,6 +20,7 @@ import (
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/endpoint"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 type Command struct {
@@ -82,7 +83,10 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 			defer server.StopAndRemoveIfTemporary()
 		}
 	}
-	findings := runChecks(ctx, noLimit, installationChecker{cfg}.listChecks())
+	machine := scratchserver.NewMachine(cfg.UsesTemporaryServer())
+	defer func() { _ = machine.Close() }() // the next start removes what stays
+
+	findings := runChecks(ctx, noLimit, installationChecker{cfg}.listChecks(machine))
 	return printFindings(p, append(findings, stateFindings...))
 }
 
@@ -162,7 +166,7 @@ type installationCheck struct {
 type installationChecker struct{ config.Config }
 
 // listChecks returns all checks, in the order in which their findings are printed.
-func (ic installationChecker) listChecks() []installationCheck {
+func (ic installationChecker) listChecks(machine *scratchserver.Machine) []installationCheck {
 	checks := []installationCheck{{"configuration", ic.checkConfigFile}, {"changes", ic.checkChangeAndAuditSettings}, {"Slack", ic.checkSlack}}
 	add := func(title string, try func(context.Context, checkReport)) {
 		checks = append(checks, installationCheck{title, try})
@@ -193,7 +197,9 @@ func (ic installationChecker) listChecks() []installationCheck {
 		}
 		add(d.Name+" migrations", func(ctx context.Context, report checkReport) { checkStatusesAndModels(ctx, report, d, folders[d.Name]) })
 		if d.Backup != nil {
-			add(d.Name+" backups", func(ctx context.Context, report checkReport) { ic.checkCanTakeBackups(ctx, report, d) })
+			add(d.Name+" backups", func(ctx context.Context, report checkReport) {
+				ic.checkCanTakeBackups(ctx, report, d, machine)
+			})
 		}
 		if d.Migrations != nil || d.Backup != nil {
 			add(d.Name, func(ctx context.Context, report checkReport) { ic.checkMissingRights(ctx, report, d) })

@@ -24,6 +24,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 // The oldest and the newest major version that dbbot was tested with.
@@ -225,12 +226,18 @@ func (ic installationChecker) checkMissingRights(ctx context.Context, report che
 }
 
 // checkCanTakeBackups finds out whether a backup could be taken now, with the same checks as before every backup.
-func (ic installationChecker) checkCanTakeBackups(ctx context.Context, report checkReport, d config.Database) {
+func (ic installationChecker) checkCanTakeBackups(
+	ctx context.Context, report checkReport, d config.Database, machine *scratchserver.Machine,
+) {
 	adapter := services.NewBackups(ic.Config)
+	adapter.Machine = machine
 	defer func() { _ = adapter.Close() }() // nothing was written that could be lost
 	preview, err := adapter.Preflight(ctx, d.Name)
 	if preview.Server.DatabaseName != "" { // empty if the server did not answer, which checkConnection reports
 		defer checkRestorability(ctx, checkReport{d.Name + " restoring", report.findings}, adapter, d, preview)
+		if hasTestRestores(d) {
+			defer checkVerification(ctx, checkReport{d.Name + " verification", report.findings}, adapter, d, preview)
+		}
 	}
 	if faults, ok := errors.AsType[dump.Faults](err); ok {
 		for _, fault := range faults {

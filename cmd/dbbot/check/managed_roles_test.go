@@ -69,7 +69,7 @@ func (s *setupSession) expectCheckFindings(cfg config.Config, want ...string) {
 	c, d := installationChecker{cfg}, cfg.Database("shop")
 	findings := collectFindings(s.T, func(ctx context.Context, report checkReport) {
 		c.checkMigrationAccess(ctx, report, d, services.MigrationFolders(cfg)[d.Name])
-		c.checkCanTakeBackups(ctx, report, d)
+		c.checkCanTakeBackups(ctx, report, d, nil)
 		c.checkMissingRights(ctx, report, d)
 	})
 	all := formatFindings(findings)

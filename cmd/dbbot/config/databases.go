@@ -52,6 +52,9 @@ func (c *checker) readThresholds(path string, section yaml.Node, defaults postgr
 	return thresholds
 }
 
+// minDiskBytes finds a disk_size without a unit.
+const minDiskBytes = 1 << 20
+
 func (c *checker) checkDatabase(path string, d Database) {
 	const form = "Use up to 63 characters: lower-case letters, digits, _ . and -"
 	c.requireValue(path+".name", d.Name, "Write the name that people type after /db.")
@@ -83,6 +86,9 @@ func (c *checker) checkDatabase(path string, d Database) {
 	}
 	if d.Backup != nil {
 		c.checkBackup(path+".backup", *d.Backup)
+	}
+	if d.DiskSize != 0 && d.DiskSize < minDiskBytes {
+		c.addFault(path+".disk_size", "is too small for a disk", "Write the size with its unit, such as 20GB.")
 	}
 	c.checkProvider(path+".provider", d.Provider)
 	if d.Watch != nil {

@@ -84,6 +84,7 @@ databases:
       # parallel: 4                        # jobs of pg_dump, with a temporary copy on disk. Default: 1, without a copy
       # pgbackrest: {stanza: main}         # also show the backups of pgBackRest
     # provider: neon://late-river-1234/main    # neon://project/branch, rds://region/name or supabase://ref
+    # disk_size: 20GB                      # of its server. Only needed if backups cannot be verified on another one
     health: [https://shop.example.com/api/health]    # the application's endpoints for /db health
     # sleeps: true                         # connect only on request, so that the service can pause the database. Default: Neon only
     secrets:                               # the application's secrets. /db check finds missing, short and well-known ones

@@ -41,7 +41,7 @@ func valueFormatOf(path string, t reflect.Type) valueFormat {
 		return valueFormat{func(text string, target reflect.Value) bool {
 			return setValue(target, extractSlackID(path, text))
 		}, "is not a single value", "Write one value after the colon."}
-	case kind == reflect.Int64 && (strings.Contains(path, "_bytes") || strings.HasSuffix(path, "size_bad")):
+	case kind == reflect.Int64 && isSizeSetting(path):
 		return valueFormat{func(text string, target reflect.Value) bool {
 			size, ok := parseByteSize(text)
 			return ok && setValue(target, size)
@@ -65,6 +65,10 @@ func valueFormatOf(path string, t reflect.Type) valueFormat {
 		return valueFormat{nil, "is not a list", "Write [one, two], or write each item on its own line after a dash."}
 	}
 	return valueFormat{nil, "is a single value, but must be a section with settings", "Compare it with what `dbbot example` prints."}
+}
+
+func isSizeSetting(path string) bool {
+	return strings.Contains(path, "_bytes") || strings.HasSuffix(path, "size_bad") || strings.HasSuffix(path, ".disk_size")
 }
 
 // setValue sets target and returns true, so that parse functions can end with it.

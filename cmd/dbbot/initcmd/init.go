@@ -192,6 +192,7 @@ func (s *setupRun) runSteps(ctx context.Context) error {
 		s.mentionFeaturesToScript,
 		s.saveSecretsOfShell,
 		s.warnAboutMigratingBuilds,
+		s.offerPackagesForTemporaryServer,
 	}
 	for _, step := range steps {
 		err := step(ctx)

@@ -54,6 +54,7 @@ func BackupDatabase(d config.Database) service.Database {
 		BackupURL:  cmp.Or(d.BackupURL, d.MigrateURL, d.URL),
 		OwnerURL:   d.MigrateURL,
 		RestoreURL: cmp.Or(d.RestoreURL, d.MigrateURL, d.BackupURL, d.URL),
+		DiskBytes:  d.DiskSize,
 
 		StoreURL:       b.Store,
 		StoreVariables: b.StoreVariables,
@@ -68,6 +69,8 @@ func BackupDatabase(d config.Database) service.Database {
 	if d.MigrateURL != "" && !isSameServer(s.RestoreURL, d.MigrateURL) {
 		s.ReplaceURL = d.MigrateURL
 	}
+	isLiveAddress := isSameServer(d.RestoreURL, d.URL) || isSameServer(d.RestoreURL, d.MigrateURL)
+	s.HasOtherRestoreAddress = d.RestoreURL != "" && !isLiveAddress
 	if b.PgBackRest != nil {
 		s.PgBackRestStanza = b.PgBackRest.Stanza
 	}

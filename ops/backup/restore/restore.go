@@ -54,6 +54,10 @@ type Target struct {
 
 	// ServerKind says where a scratch database is. If it is zero, the server counts as live if the backup is from it.
 	ServerKind scratchserver.Kind
+	// RealRestoreURL is the URL that restores use, if URL is that of a temporary server. It may be empty.
+	RealRestoreURL ops.Secret
+	// LiveDiskBytes is the size of the live server's disk as the team has stated it, or 0. Only verifications set it.
+	LiveDiskBytes int64
 
 	LockTimeout time.Duration // replaces liveLockTimeout in tests
 }

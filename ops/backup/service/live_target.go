@@ -47,8 +47,7 @@ func (s *Service) resolveLiveTarget(
 		return target, live.DatabaseIdentity, noAnswerError(database, "its "+setting, restoreErr)
 	}
 
-	isPrimaryOfLive := live.isReplica && live.System == restoreServer.System
-	if !live.isOnSameServer(restoreServer) && !isPrimaryOfLive {
+	if !live.isOnSameServer(restoreServer) && !live.isReplicaOf(restoreServer) {
 		return target, live.DatabaseIdentity, &ops.Error{
 			Message: setting + " leads to another server than " + ops.PrintableName(database) + ", so the restore cannot replace it.",
 			Hint:    "Restore into a new database, or set migrate_url to the server of the live database.",
@@ -120,6 +119,10 @@ type runningDatabase struct {
 
 func (r runningDatabase) isOnSameServer(other runningDatabase) bool {
 	return r.System == other.System && r.startedAt.Equal(other.startedAt)
+}
+
+func (r runningDatabase) isReplicaOf(other runningDatabase) bool {
+	return r.isReplica && r.System == other.System
 }
 
 func readRunningDatabase(ctx context.Context, url ops.Secret) (d runningDatabase, err error) {

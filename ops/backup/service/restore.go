@@ -54,7 +54,7 @@ func (s *Service) PreviewRestore(ctx context.Context, database string, id backup
 
 // CheckRestorability checks whether a backup that is taken now could be restored. preview is the result of Preflight.
 func (s *Service) CheckRestorability(ctx context.Context, database string, preview dump.Preview) ([]ops.Finding, error) {
-	manifest := backup.Manifest{Database: database, DatabaseProperties: preview.Properties, Contents: backup.Inventory{Extensions: preview.Extensions}}
+	manifest := newExpectedManifest(database, preview)
 	findings, err := preflight.CheckRestorability(ctx, manifest, s.restoreTarget(database, Origin{}))
 	if err != nil {
 		return findings, err

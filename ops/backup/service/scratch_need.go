@@ -38,9 +38,6 @@ func (s *Service) newScratchNeed(ctx context.Context, database string, m backup.
 		Bytes:    m.Server.Bytes,
 		Settings: serialSettings,
 	}
-	if m.MonetaryLocale != "" {
-		need.OtherLocales = []string{m.MonetaryLocale}
-	}
 
 	store, _ := s.Store(ctx, database) // whoever reads the backup gets the error
 	if _, isOnDisk := store.(backup.FreeSpaceReporter); isOnDisk {

@@ -36,6 +36,10 @@ type Database struct {
 	BackupURL  ops.Secret // takes backups
 	OwnerURL   ops.Secret // takes backups if row security hides rows from BackupURL; may be empty
 	RestoreURL ops.Secret // creates databases, to restore and to verify
+	// HasOtherRestoreAddress means that RestoreURL has another host or port than the live database.
+	HasOtherRestoreAddress bool
+	// IsRestoreServerNamed means that a user has named RestoreURL for this command, so no other server is chosen.
+	IsRestoreServerNamed bool
 	// ReplaceURL replaces the live database if RestoreURL leads to another server. It may be empty.
 	ReplaceURL ops.Secret
 	// RehearsalURL is another server on which migrations are rehearsed with rows of the backups. It may be empty.
@@ -51,6 +55,7 @@ type Database struct {
 	TimeZone        *time.Location // defines the days of the retention rules; nil: UTC
 
 	ReadLiveSpace    dbserver.SpaceReader // nil without a provider
+	DiskBytes        int64                // of the live server, as the team has stated it; 0: unknown
 	PgBackRestStanza string               // of the program that backs up the whole cluster; may be empty
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/restore/dbserver"
-	"github.com/dbbot/dbbot/ops/backup/restore/verify"
 )
 
 func (s *Service) dumpOptions(ctx context.Context, database string, origin Origin) (dump.Options, error) {
@@ -151,7 +150,7 @@ func (s *Service) VerifyAndRecord(
 		return v, err
 	}
 	defer leased.release()
-	v, err = verify.Backup(ctx, leased.Source, s.restoreTarget(database, origin), method, progress)
+	v, err = s.verifyOnChosenServer(ctx, database, leased.Source, method, origin, progress)
 	if err != nil {
 		return v, err
 	}

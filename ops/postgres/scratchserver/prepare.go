@@ -103,10 +103,7 @@ func newExtensionObstacle(name string, major int, isAvailable bool) *Obstacle {
 		Message: fmt.Sprintf("PostgreSQL %d on dbbot's machine lacks the extension %s.", major, shown),
 		Major:   major, MissingExtension: name,
 	}
-	if slices.Contains(superuserExtensions, name) {
-		obstacle.Hint = "Install it there."
-	}
-	return obstacle
+	return obstacle.addInstallHint()
 }
 
 // checkLocales returns an *Obstacle unless PostgreSQL accepts the locales.
@@ -126,10 +123,8 @@ func checkLocales(ctx context.Context, conn *pgx.Conn, need Need) error {
 		_, err := conn.Exec(ctx, "CREATE COLLATION checked ("+definition+"); DROP COLLATION checked",
 			pgx.QueryExecModeSimpleProtocol)
 		if scratchdb.IsUnknownLocale(err) {
-			return &Obstacle{
-				Message: "dbbot's machine lacks the locale " + ops.PrintableName(name) + ".",
-				Hint:    "Install it there. On Debian and Ubuntu, the package is locales-all.", MissingLocale: name,
-			}
+			message := "dbbot's machine lacks the locale " + ops.PrintableName(name) + "."
+			return (&Obstacle{Message: message, MissingLocale: name}).addInstallHint()
 		}
 		if err != nil {
 			return err

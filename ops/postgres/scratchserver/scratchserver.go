@@ -5,6 +5,7 @@ package scratchserver
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
@@ -79,6 +80,29 @@ type Obstacle struct {
 
 func (o *Obstacle) Error() string { return o.Message }
 
+// DebianPackage returns the package of Debian and Ubuntu that removes the obstacle, or "".
+func (o *Obstacle) DebianPackage() string {
+	switch {
+	case o.IsServerMissing:
+		return fmt.Sprintf("postgresql-%d", o.Major)
+	case o.MissingExtension == "vector":
+		return fmt.Sprintf("postgresql-%d-pgvector", o.Major)
+	case o.MissingExtension == "postgis":
+		return fmt.Sprintf("postgresql-%d-postgis-3", o.Major)
+	case o.MissingLocale != "":
+		return "locales-all"
+	}
+	return ""
+}
+
+// addInstallHint returns o.
+func (o *Obstacle) addInstallHint() *Obstacle {
+	if name := o.DebianPackage(); name != "" {
+		o.Hint = "Install it there. On Debian and Ubuntu, the package is " + name + ", and dbbot init offers it."
+	}
+	return o
+}
+
 // Machine runs one temporary server at a time. It is safe for concurrent use. A nil Machine runs none.
 type Machine struct {
 	queue     *queue
@@ -128,7 +152,8 @@ func (m *Machine) tryTemporaryServer(
 	ctx context.Context, need Need, work func(context.Context, Choice) error,
 ) (obstacle *Obstacle, _ error) {
 	if m == nil {
-		return &Obstacle{Message: "temporary_server is false.", Hint: "Remove that setting.", IsTurnedOff: true}, nil
+		const hint = "To use one, remove that setting."
+		return &Obstacle{Message: "temporary_server is false.", Hint: hint, IsTurnedOff: true}, nil
 	}
 	binaries, obstacle := findBinaries(ctx, need)
 	if obstacle != nil {

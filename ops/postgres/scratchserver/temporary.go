@@ -37,11 +37,11 @@ func findBinaries(ctx context.Context, need Need) (privateserver.Binaries, *Obst
 		}
 	}
 
-	return privateserver.Binaries{}, &Obstacle{
+	obstacle := &Obstacle{
 		Message: fmt.Sprintf("dbbot's machine lacks the server of PostgreSQL %d.", need.Major),
-		Hint:    fmt.Sprintf("Install it there. On Debian and Ubuntu, the package is postgresql-%d.", need.Major),
 		Major:   need.Major, IsServerMissing: true,
 	}
+	return privateserver.Binaries{}, obstacle.addInstallHint()
 }
 
 // startAndWork returns either an obstacle or the result of work.

@@ -21,6 +21,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 const (
@@ -144,6 +145,10 @@ func (s *Server) Close() {
 
 // Address returns the server's address without secrets.
 func (s *Server) Address() string {
+	if s.Target.IsTemporary() {
+		return "a temporary server"
+	}
+
 	config := s.Conn.Config()
 	if strings.HasPrefix(config.Host, "/") {
 		return config.Host
@@ -202,6 +207,14 @@ func (s *Server) DescribeOlderVersion(b backup.Backup) string {
 	}
 	return fmt.Sprintf("The backup comes from PostgreSQL %d, and the restore server has the older version %d.",
 		b.Server.Major, s.Major)
+}
+
+// IsLiveServerOf reports whether the server has the database that the backup was taken from.
+func (s *Server) IsLiveServerOf(b backup.Backup) bool {
+	if s.Target.ServerKind == 0 {
+		return s.SystemID == b.Server.SystemID
+	}
+	return s.Target.ServerKind == scratchserver.Live
 }
 
 // IsSupabaseProject reports whether Supabase's services use the database. A customer can neither end their sessions nor

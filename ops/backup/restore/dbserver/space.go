@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/workdir"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // SpaceReader asks the provider of the live database for the use and the limit of its storage. The limit is 0 if it is
@@ -20,7 +21,7 @@ const (
 	// EmptyDatabaseBytes is about the size of PostgreSQL's own tables in a database.
 	EmptyDatabaseBytes = 8 << 20
 	// MaxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space
-	// is unknown.
+	// is unknown. That holds for copies and restores, but not for verifications.
 	MaxUnseenDiskBytes = 1 << 30
 	// supabaseFreePlanBytes is the size of all databases at which Supabase makes a free project read-only, and
 	// minSupabasePaidDiskBytes tells paid projects from it, whose disks begin at 8 GB
@@ -40,6 +41,13 @@ const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
 	CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
 	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
 
+// usedDiskSQL returns the size of all databases, and of the write-ahead log, which may grow to max_wal_size at any time.
+const usedDiskSQL = `SELECT ` + allDatabasesSizeSQL + ` + pg_size_bytes(current_setting('max_wal_size'))`
+
+// excessLogSQL returns by how much the write-ahead log exceeds max_wal_size, for example because of a replication slot.
+const excessLogSQL = `SELECT greatest(0, sum(size) - pg_size_bytes(current_setting('max_wal_size')))::bigint
+	FROM pg_ls_waldir()`
+
 // Room is the space that a server has for another database. Verifications, copies and restores all judge by it.
 type Room struct {
 	FreeBytes     int64 // on the disk, and below the provider's limit; may be UnknownSpace
@@ -58,9 +66,18 @@ func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) 
 		room.FreeBytes = max(0, providerLimit-providerUsed)
 	}
 
+	if room.IsLiveServer && s.Target.LiveDiskBytes > 0 {
+		usedBytes, err := s.readUsedDiskBytes(ctx)
+		if err != nil {
+			return room, ExplainServerError(err)
+		}
+		room.FreeBytes = chooseLessSpace(room.FreeBytes, max(0, s.Target.LiveDiskBytes-usedBytes))
+	}
+
 	var dir *string
 	var belowLimit, used *int64
-	mayHaveFreePlan := s.IsSupabase && !s.IsSuperuser && providerLimit < minSupabasePaidDiskBytes
+	hasPaidDisk := max(providerLimit, s.Target.LiveDiskBytes) >= minSupabasePaidDiskBytes
+	mayHaveFreePlan := s.IsSupabase && !s.IsSuperuser && !hasPaidDisk
 	if err := s.Conn.QueryRow(ctx, spaceSQL, mayHaveFreePlan).Scan(&dir, &belowLimit, &used); err != nil {
 		return room, ExplainServerError(err)
 	}
@@ -77,6 +94,19 @@ func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) 
 		}
 	}
 	return room, nil
+}
+
+func (s *Server) readUsedDiskBytes(ctx context.Context) (int64, error) {
+	var usedBytes, excessBytes int64
+	if err := s.Conn.QueryRow(ctx, usedDiskSQL).Scan(&usedBytes); err != nil {
+		return 0, err
+	}
+
+	err := s.Conn.QueryRow(ctx, excessLogSQL).Scan(&excessBytes)
+	if connect.SQLState(err) != "" { // only members of pg_monitor may list the files
+		err = nil
+	}
+	return usedBytes + excessBytes, err
 }
 
 // CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for a scratch database. sr may be nil.
@@ -111,7 +141,7 @@ const (
 
 // CheckSpace returns the shortage for a database of this size, and a sentence about it that begins with subject.
 func (r Room) CheckSpace(subject string, size int64) (shortage, string) {
-	needed := size + size/5 // for temporary files, and for what the application writes meanwhile
+	needed := addMargin(size)
 	beginning := subject + " needs about " + ops.Bytes(needed).String()
 	switch {
 	case r.FreeBytes != UnknownSpace && r.FreeBytes < needed:
@@ -123,6 +153,25 @@ func (r Room) CheckSpace(subject string, size int64) (shortage, string) {
 		return possibleShortage, beginning + ", and dbbot cannot see the free space of its server."
 	}
 	return NoShortage, ""
+}
+
+// addMargin adds space for temporary files, and for what the application writes meanwhile.
+func addMargin(size int64) int64 { return size + size/5 }
+
+// DescribeShortageForVerification returns the reason with its fix, or "" if a test restore may run. Nobody has asked for
+// that restore, so the live server needs known room, however small the database is.
+func (r Room) DescribeShortageForVerification(size int64) string {
+	const subject = "A test restore"
+	isKnown := r.FreeBytes != UnknownSpace || r.FreePlanBytes != UnknownSpace
+	if r.IsLiveServer && !isKnown {
+		return subject + " needs about " + ops.Bytes(addMargin(size)).String() + " on the live server, " +
+			"whose free space dbbot cannot see. Set disk_size to the size of its disk, or restore_url to another server."
+	}
+
+	if found, reason := r.CheckSpace(subject, size); found != NoShortage {
+		return reason + " To restore it for a verification, set restore_url to another server."
+	}
+	return ""
 }
 
 func (r Room) IsShortOf(size int64) bool {

@@ -41,10 +41,7 @@ func StartArchive(ctx context.Context, s restore.Source, progress ops.Progress) 
 			a.Close()
 		}
 	}()
-	size := max(f.UncompressedSize, f.Size)
-	if f.Format == backup.DirectoryFormat { // the converted archive needs the same space again
-		size *= 2
-	}
+	size := EstimateUnpackedBytes(f)
 	a.tempFolder.Folder, err = workdir.Create(size + s.ExtraTempBytes)
 	isStream := errors.Is(err, workdir.ErrNoRoom) || s.IsReadOnce && f.Format != backup.DirectoryFormat
 	switch {
@@ -95,6 +92,15 @@ func StartArchive(ctx context.Context, s restore.Source, progress ops.Progress) 
 		}
 	}
 	return a, nil
+}
+
+// EstimateUnpackedBytes returns the space that StartArchive needs for temporary files.
+func EstimateUnpackedBytes(f backup.File) int64 {
+	size := max(f.UncompressedSize, f.Size)
+	if f.Format == backup.DirectoryFormat { // the converted archive needs the same space again
+		size *= 2
+	}
+	return size
 }
 
 func (a *Archive) Close() {

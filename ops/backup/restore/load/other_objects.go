@@ -30,7 +30,8 @@ func (r *restoreRun) belongsToApplication(e *archive.Entry) bool {
 		if i := slices.IndexFunc(extensions, func(x backup.Extension) bool { return x.Name == e.Name }); i >= 0 {
 			schema = extensions[i].Schema
 		}
-		if slices.Contains(preflight.MonitoringExtensions, e.Name) {
+		isNotNeededHere := r.Target.IsTemporary() && !preflight.MayRowsNeedExtension(e.Name)
+		if isNotNeededHere || slices.Contains(preflight.MonitoringExtensions, e.Name) {
 			return false
 		}
 	}
@@ -52,7 +53,9 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *archive.Entry, failu
 
 	isOwn := r.belongsToApplication(e) && !r.findExtensionData()[e.ID]
 	isLoss := isOwn
-	if !isOwn {
+	if isOwn {
+		r.outcome.RefusedOwnTables = append(r.outcome.RefusedOwnTables, object)
+	} else {
 		var err error
 		if isLoss, err = r.archive.HasRows(ctx, e); err != nil {
 			return err

@@ -146,7 +146,8 @@ func (r *restoreRun) dropObstacle(ctx context.Context, t *refusedTable, failure 
 	case slices.Contains(UndefinedNameCodes, serverError.Code) && t.searchPath == "":
 		t.searchPath = r.applicationSearchPath
 		return t.searchPath != "", nil
-	case serverError.Code == pgerrcode.UndefinedTable: // the table itself could not be created
+	case serverError.Code == pgerrcode.UndefinedTable, serverError.Code == pgerrcode.InvalidSchemaName:
+		// The table itself could not be created.
 		return false, nil
 	case serverError.Code == pgerrcode.InsufficientPrivilege && !r.ownsTable(ctx, t.name): // so nothing can be dropped
 		return false, nil

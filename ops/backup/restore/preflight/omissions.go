@@ -210,3 +210,9 @@ func (o Omissions) missingExtensions() (missing []string) {
 	}
 	return missing
 }
+
+// OmitsUsableExtension reports whether an extension is omitted that the application's objects may refer to.
+func (o Omissions) OmitsUsableExtension() bool {
+	isUsable := func(name string) bool { return !slices.Contains(MonitoringExtensions, name) }
+	return slices.ContainsFunc(slices.Collect(maps.Keys(o.extensions)), isUsable)
+}

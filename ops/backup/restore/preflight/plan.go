@@ -27,6 +27,7 @@ type Plan struct {
 	RolesToJoin    []string // owners that dbbot's role will make itself a member of
 	LastingNotes   []string // those of Notes that still apply after the restore
 	databaseExists bool     // on the server, under the name of the target
+	createDBFault  string   // the one of Faults that says that the role cannot create databases; may be empty
 }
 
 func (p *Plan) addFault(format string, args ...any) {
@@ -87,8 +88,8 @@ func previewWithoutExtensionsOrReplacement(
 		plan.addNote("%s A restore skips what needs the newer version, and names it.", older)
 	}
 	if !s.CanCreateDatabases {
-		plan.addFault("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role),
-			formatNamesForHint(ctx, s, s.Role))
+		plan.createDBFault = describeMissingCreateDB(ctx, s)
+		plan.addFault("%s", plan.createDBFault)
 	}
 	if excluded := b.DescribeExcludedExtensionRows(); excluded != "" {
 		plan.addNote("%s", excluded)
@@ -105,6 +106,11 @@ func previewWithoutExtensionsOrReplacement(
 		return plan, err
 	}
 	return plan, checkConnectionsAndReadSpace(ctx, s, b, &plan)
+}
+
+func describeMissingCreateDB(ctx context.Context, s *dbserver.Server) string {
+	return fmt.Sprintf("The role %s cannot create databases: ALTER ROLE %s CREATEDB.", ops.PrintableName(s.Role),
+		formatNamesForHint(ctx, s, s.Role))
 }
 
 // isRestorableName reports whether a restored database may have this name. It may not be one of the server's own
@@ -234,7 +240,7 @@ func checkConnectionsAndReadSpace(ctx context.Context, s *dbserver.Server, b bac
 			"End idle sessions, or raise max_connections.",
 			ops.FormatCount(max(freeConnections, 0), "connection"), ExtraSessions+1)
 	}
-	plan.room, err = s.ReadRoom(ctx, s.SystemID == b.Server.SystemID)
+	plan.room, err = s.ReadRoom(ctx, s.IsLiveServerOf(b))
 	plan.Current.FreeBytes = plan.room.FreeBytes
 	return err
 }
@@ -296,26 +302,3 @@ func CheckRoomForTables(
 // rewriteFactor is how much space a table may need compared to its size: for itself, its indexes, and a second version
 // of both.
 const rewriteFactor = 3
-
-// FindVerifyObstacles returns the reasons why this server cannot restore the backup for a verification. They say
-// nothing about the backup itself.
-func FindVerifyObstacles(
-	ctx context.Context, s *dbserver.Server, b backup.Backup, omitted Omissions,
-) ([]string, error) {
-	var plan Plan
-	if older := s.DescribeOlderVersion(b); older != "" { // what it cannot create says nothing about the backup
-		plan.addFault("%s", older)
-	}
-	if missing := omitted.missingExtensions(); len(missing) > 0 {
-		plan.addFault("The server has no extension %s.", restore.JoinNames(missing))
-	}
-	if err := checkConnectionsAndReadSpace(ctx, s, b, &plan); err != nil {
-		return nil, err
-	}
-
-	found, reason := plan.room.CheckSpace("A test restore", b.Server.Bytes)
-	if found != dbserver.NoShortage { // nobody has asked for this risk
-		plan.addFault("%s To restore it for a verification, set restore_url to another server.", reason)
-	}
-	return plan.Faults, nil
-}

@@ -46,7 +46,11 @@ func CheckRestorability(
 	}
 	plan.addExtensionNotes()
 	for _, fault := range plan.Faults {
-		findings = append(findings, ops.Finding{Severity: ops.Critical, Summary: fault})
+		finding := ops.Finding{Severity: ops.Critical, Summary: fault}
+		if fault == plan.createDBFault { // CheckVerifiability says whether verifications need it
+			finding = ops.Finding{Severity: ops.Warning, Summary: "no restore or copy is possible yet. " + fault}
+		}
+		findings = append(findings, finding)
 	}
 	for _, note := range plan.Notes {
 		severity := ops.Warning
@@ -71,7 +75,7 @@ func judgeRoom(s *dbserver.Server, plan Plan) ops.Finding {
 		}
 	}
 	return ops.Finding{
-		Severity: ops.Warning, Summary: reason + " So backups get no test restore, and copies have only some tables",
+		Severity: ops.Warning, Summary: reason + " So copies have only some tables",
 		Fix: ops.Words("Free some space, or set restore_url to another server."),
 	}
 }

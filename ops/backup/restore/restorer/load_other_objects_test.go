@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
-	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/verify"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
@@ -25,8 +23,7 @@ func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
 		CREATE EVENT TRIGGER watch ON sql_drop EXECUTE FUNCTION service.watch()`)
 	s := TakeBackup(t, super, BackupFormat{HasZstd: true})
 
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring,
-		IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, newTargetWithRoom(own), backup.VerifyByRestoring, IgnoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems)+len(v.IncompleteObjects) > 0 ||
 		len(v.Notes) != 1 {
 		t.Fatalf("verification = %+v, %v; want a restore with one note", v, err)
@@ -40,8 +37,7 @@ func TestObjectsOfProviderAndMonitoringAreOnlyNoted(t *testing.T) {
 	}
 
 	s.Backup.Contents.Tables[0].Rows++
-	v, err = verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring,
-		IgnoreProgress)
+	v, err = verify.Backup(t.Context(), s, newTargetWithRoom(own), backup.VerifyByRestoring, IgnoreProgress)
 	if err != nil || v.Method != backup.VerifyByRestoring || len(v.Problems) != 1 {
 		t.Errorf("verification with a missing row = %+v, %v; want a restore with one problem", v, err)
 	}

@@ -31,8 +31,7 @@ func TestNonSuperuserRestoreOmitsAndReportsSuperuserObjects(t *testing.T) {
 		"CREATE PUBLICATION everything FOR ALL TABLES",
 		"CREATE SUBSCRIPTION theirs CONNECTION 'host=nowhere' PUBLICATION p WITH (connect = false, slot_name = NONE)")
 	s := TakeBackup(t, super, BackupFormat{HasZstd: true})
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring,
-		IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, newTargetWithRoom(own), backup.VerifyByRestoring, IgnoreProgress)
 	notes := strings.Join(v.Notes, " ")
 	if err != nil || len(v.Problems) > 0 || v.Method != backup.VerifyByRestoring ||
 		!strings.Contains(notes, "xtension pg_stat_statements is left out") ||
@@ -145,8 +144,7 @@ func TestRefusedOwnerChangeIsReportedWithRepairSQL(t *testing.T) {
 		"GRANT SELECT ON ALL TABLES IN SCHEMA public TO readonly",
 		"GRANT SELECT ON pg_stat_statements TO third", "SELECT lo_create(4711)")
 	s := TakeBackup(t, super, BackupFormat{HasZstd: true})
-	v, err := verify.Backup(t.Context(), s, restore.Target{URL: ops.Secret(own)}, backup.VerifyByRestoring,
-		IgnoreProgress)
+	v, err := verify.Backup(t.Context(), s, newTargetWithRoom(own), backup.VerifyByRestoring, IgnoreProgress)
 	if err != nil || len(v.Problems) > 0 {
 		t.Errorf("verification = %+v, %v; want no problems", v, err)
 	}

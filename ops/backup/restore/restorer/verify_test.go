@@ -102,8 +102,13 @@ func TestVerificationOnlyReadsWithoutRoom(t *testing.T) {
 	clustertest.Exec(t, url, "ALTER DATABASE postgres RESET neon.max_cluster_size")
 }
 
-// If the free disk space is unknown, a large database is not restored beside the live one.
-func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
+// newTargetWithRoom is for a role that cannot see the disk of the live server.
+func newTargetWithRoom(url string) restore.Target {
+	return restore.Target{URL: ops.Secret(url), LiveDiskBytes: 1 << 40}
+}
+
+// If the free disk space is unknown, no database is restored beside the live one.
+func TestBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	super, own := NewDatabaseWithOwner(t, "blind")
@@ -115,7 +120,7 @@ func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 		rights string
 		method backup.VerifyMethod
 	}{
-		{dbserver.MaxUnseenDiskBytes, s.Backup.Server.SystemID, "", backup.VerifyByRestoring},
+		{dbserver.EmptyDatabaseBytes, s.Backup.Server.SystemID, "", backup.VerifyByReading},
 		{dbserver.MaxUnseenDiskBytes + 1, s.Backup.Server.SystemID, "", backup.VerifyByReading},
 		{dbserver.MaxUnseenDiskBytes + 1, "elsewhere", "", backup.VerifyByRestoring},
 		{
@@ -129,7 +134,7 @@ func TestLargeBackupIsVerifiedByReadingIfFreeDiskSpaceIsUnknown(t *testing.T) {
 			IgnoreProgress)
 		if err != nil || v.Method != tt.method || len(v.Problems) > 0 ||
 			(v.Method == backup.VerifyByReading) != strings.Contains(strings.Join(v.Notes, " "),
-				"cannot see the free space of its server") {
+				"whose free space dbbot cannot see") {
 			t.Errorf("%+v: verification = %+v, %v; want this method, and a note if the backup is only read", tt, v, err)
 		}
 	}

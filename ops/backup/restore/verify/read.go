@@ -1,5 +1,5 @@
 // Package verify checks a backup by its checksums, by reading it, or by restoring it into a scratch database.
-// Read Backup in read.go first, then restoring.go.
+// Read Backup in read.go first, then restoring.go and temporary.go.
 //
 // Its tests are in ops/backup/restore/restorer.
 package verify

@@ -19,7 +19,10 @@ import (
 // the scratch database. If the server cannot restore the backup, it only reads it.
 func verifyByRestoring(
 	ctx context.Context, s restore.Source, t restore.Target, v *backup.Verification, progress ops.Progress,
-) (err error) {
+) error {
+	if t.URL == "" {
+		return readInsteadOfRestoring(ctx, s, v, progress, "No server for a test restore is named.")
+	}
 	server, report, err := dbserver.ConnectLockAndCleanUp(ctx, t, s.Backup.ID)
 	if err != nil {
 		return err
@@ -31,14 +34,35 @@ func verifyByRestoring(
 		return err
 	}
 	obstacles, err := preflight.FindVerifyObstacles(ctx, server, s.Backup, omitted)
-	if err != nil || len(obstacles) > 0 {
-		v.Method, v.NotRestoredReason = backup.VerifyByReading, strings.Join(obstacles, " ")
-		v.Notes = append(append(v.Notes, "The backup was read completely, but not restored."), obstacles...)
-		if err == nil {
-			v.Problems, err = ByReading(ctx, s, progress)
-		}
+	if err != nil {
 		return err
 	}
+	if len(obstacles) > 0 {
+		return readInsteadOfRestoring(ctx, s, v, progress, obstacles...)
+	}
+
+	firstSession := server.Conn
+	err = restoreAndJudge(ctx, server, s, omitted, v, progress)
+	if t.IsTemporary() && (err != nil || len(v.Problems) > 0) {
+		hasCrashed := firstSession.Ping(ctx) != nil // a crash ends all sessions
+		return blameTemporaryServer(ctx, hasCrashed, err)
+	}
+	return err
+}
+
+func readInsteadOfRestoring(
+	ctx context.Context, s restore.Source, v *backup.Verification, progress ops.Progress, reasons ...string,
+) (err error) {
+	v.Method, v.NotRestoredReason = backup.VerifyByReading, strings.Join(reasons, " ")
+	v.Notes = append(append(v.Notes, "The backup was read completely, but not restored."), reasons...)
+	v.Problems, err = ByReading(ctx, s, progress)
+	return err
+}
+
+func restoreAndJudge(
+	ctx context.Context, server *dbserver.Server, s restore.Source, omitted preflight.Omissions,
+	v *backup.Verification, progress ops.Progress,
+) (err error) {
 	v.Problems, err = verifyGlobals(ctx, s, progress)
 	if err != nil {
 		return err
@@ -58,6 +82,12 @@ func verifyByRestoring(
 	outcome, err := load.RestoreAndCompare(ctx, d, a, omitted, progress)
 	if err != nil {
 		return addDamageToVerification(v, err)
+	}
+	if server.Target.IsTemporary() {
+		if err := checkRefusedRows(outcome, omitted); err != nil {
+			return err
+		}
+		moveUntestedObjectsToNotes(ctx, &outcome, omitted, server.Target.RealRestoreURL)
 	}
 	isExtension := func(o backup.IncompleteObject) bool { return o.IsExtension }
 	if len(outcome.IncompleteTables) > 0 && slices.ContainsFunc(outcome.IncompleteObjects, isExtension) {

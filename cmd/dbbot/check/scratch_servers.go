@@ -1,0 +1,80 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup/dump"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+)
+
+// hasTestRestores is false if the settings allow only to read backups, or to compare their checksums.
+func hasTestRestores(d config.Database) bool {
+	return d.Backup != nil && d.Backup.Verify != "never" && (len(d.Backup.EncryptTo) == 0 || d.Backup.Identity != "")
+}
+
+// checkVerification says on which server backups are restored for their verification, and why.
+func checkVerification(
+	ctx context.Context, report checkReport, backups *service.Service, d config.Database, preview dump.Preview,
+) {
+	finding, obstacle, err := backups.CheckVerification(ctx, d.Name, preview)
+	if err != nil {
+		report.addChoiceError(err)
+		return
+	}
+
+	finding.Title = report.title
+	*report.findings = append(*report.findings, finding)
+	report.addObstacle(obstacle)
+}
+
+// addChoiceError adds no critical finding, because other checks report a server that does not answer.
+func (c checkReport) addChoiceError(err error) {
+	if errors.Is(err, scratchserver.ErrBusy) {
+		c.addFinding(ops.Unknown, "not checked, because the checks of other databases took too long", "")
+		return
+	}
+	c.addError(err).Severity = ops.Warning
+}
+
+// addObstacle says why a job uses no temporary server. obstacle may be nil.
+func (c checkReport) addObstacle(obstacle *scratchserver.Obstacle) {
+	if obstacle != nil {
+		c.addNote("no temporary server: "+strings.TrimSuffix(obstacle.Message, "."), obstacle.Hint)
+	}
+}
+
+// ListObstacles returns what keeps the configured jobs from using a temporary server. It omits the jobs that cannot be
+// checked, which Command reports.
+func ListObstacles(ctx context.Context, cfg config.Config) (obstacles []*scratchserver.Obstacle) {
+	if !cfg.UsesTemporaryServer() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+
+	backups := services.NewBackups(cfg)
+	backups.Machine = scratchserver.NewMachine(true)
+	defer func() { _ = errors.Join(backups.Close(), backups.Machine.Close()) }() // the next start removes what stays
+
+	for _, d := range cfg.Databases {
+		if hasTestRestores(d) {
+			obstacles = append(obstacles, findVerificationObstacle(ctx, backups, d))
+		}
+	}
+	return ops.Filter(obstacles, func(o *scratchserver.Obstacle) bool { return o != nil })
+}
+
+func findVerificationObstacle(ctx context.Context, backups *service.Service, d config.Database) *scratchserver.Obstacle {
+	preview, err := backups.Preflight(ctx, d.Name)
+	if err != nil {
+		return nil
+	}
+	_, obstacle, _ := backups.CheckVerification(ctx, d.Name, preview) // an error of the live server does not change it
+	return obstacle
+}

@@ -1,0 +1,128 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/dump"
+	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/restore/fetch"
+	"github.com/dbbot/dbbot/ops/backup/restore/preflight"
+	"github.com/dbbot/dbbot/ops/backup/restore/verify"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+)
+
+// verifyOnChosenServer verifies a backup. If a temporary server fails, it continues as if there were none.
+func (s *Service) verifyOnChosenServer(
+	ctx context.Context, database string, source restore.Source, method backup.VerifyMethod, origin Origin,
+	progress ops.Progress,
+) (v backup.Verification, _ error) {
+	if method != backup.VerifyByRestoring || source.LacksIdentity() {
+		return verify.Backup(ctx, source, s.restoreTarget(database, origin), method, progress)
+	}
+
+	verifyOn := func(ctx context.Context, choice scratchserver.Choice) (err error) {
+		v, err = verify.Backup(ctx, source, s.newVerifyTarget(database, origin, choice), method, progress)
+		if v.NotRestoredReason != "" && choice.Obstacle != nil {
+			reason := DescribeObstacle(choice.Obstacle)
+			v.NotRestoredReason += " " + reason
+			v.Notes = append(v.Notes, reason)
+		}
+		return err
+	}
+
+	started := time.Now()
+	need := s.newVerifyNeed(ctx, database, source.Backup.Manifest)
+	need.IsInBackground = true
+	err := s.Machine.Use(ctx, need, verifyOn)
+
+	hasServerFailed := errors.Is(err, verify.ErrTemporaryServer) || errors.Is(err, scratchserver.ErrDiskFull)
+	if hasServerFailed && ctx.Err() == nil {
+		failure := "The test restore failed there. " + ops.ErrorMessageWithHint(err, "")
+		obstacle := &scratchserver.Obstacle{Message: failure, Cause: err}
+		err = verifyOn(ctx, scratchserver.Choice{Kind: scratchserver.Live, Obstacle: obstacle})
+		if v.NotRestoredReason == "" {
+			v.Notes = append(v.Notes, DescribeObstacle(obstacle))
+		}
+	}
+	v.Took = time.Since(started)
+	return v, err
+}
+
+// DescribeObstacle says why a verification uses no temporary server, and what to do about it.
+func DescribeObstacle(o *scratchserver.Obstacle) string {
+	return strings.TrimSpace("dbbot cannot use a temporary server: " + o.Message + " " + o.Hint)
+}
+
+func (s *Service) newVerifyNeed(ctx context.Context, database string, m backup.Manifest) scratchserver.Need {
+	need := s.newScratchNeed(ctx, database, m)
+	need.HasSeparateServer = s.hasSeparateServer(ctx, database, m)
+	need.AcceptsNewer = true
+	need.Bytes += fetch.EstimateUnpackedBytes(m.Archive) // both prefer the same folders
+	return need
+}
+
+func (s *Service) newVerifyTarget(database string, origin Origin, choice scratchserver.Choice) restore.Target {
+	config := s.databases[database]
+	target := s.restoreTarget(database, origin)
+	target.LiveDiskBytes = config.DiskBytes
+
+	if !config.IsRestoreServerNamed { // a named one may be the live server
+		target.ServerKind = choice.Kind
+	}
+	if choice.Kind == scratchserver.Temporary {
+		target.URL, target.RealRestoreURL = choice.URL, config.RestoreURL
+	}
+	return target
+}
+
+// hasSeparateServer asks the servers, because the live one may have several addresses.
+func (s *Service) hasSeparateServer(ctx context.Context, database string, m backup.Manifest) bool {
+	config := s.databases[database]
+	if config.IsRestoreServerNamed || !config.HasOtherRestoreAddress {
+		return config.IsRestoreServerNamed
+	}
+
+	var live, other runningDatabase
+	var liveErr, otherErr error
+	ops.RunParallel(
+		func() { live, liveErr = readRunningDatabase(ctx, config.LiveURL) },
+		func() { other, otherErr = readRunningDatabase(ctx, config.RestoreURL) },
+	)
+	switch {
+	case otherErr != nil:
+		return true // the verification reports that it does not answer
+	case liveErr != nil:
+		return other.System != m.Server.SystemID
+	}
+	return !live.isOnSameServer(other) && !live.isReplicaOf(other)
+}
+
+// CheckVerification finds out how a backup that is taken now would be verified. preview is the result of Preflight. The
+// finding has no title. The obstacle is nil unless the live server is chosen.
+func (s *Service) CheckVerification(
+	ctx context.Context, database string, preview dump.Preview,
+) (finding ops.Finding, obstacle *scratchserver.Obstacle, _ error) {
+	manifest := newExpectedManifest(database, preview)
+	need := s.newVerifyNeed(ctx, database, manifest)
+
+	err := s.Machine.Use(ctx, need, func(ctx context.Context, choice scratchserver.Choice) (err error) {
+		obstacle = choice.Obstacle
+		finding, err = preflight.CheckVerifiability(ctx, manifest, s.newVerifyTarget(database, Origin{}, choice))
+		return err
+	})
+	return finding, obstacle, err
+}
+
+// newExpectedManifest describes a backup before it is taken.
+func newExpectedManifest(database string, preview dump.Preview) backup.Manifest {
+	return backup.Manifest{
+		Database: database, DatabaseProperties: preview.Properties,
+		Archive:  backup.File{UncompressedSize: preview.TableBytes},
+		Contents: backup.Inventory{Extensions: preview.Extensions},
+	}
+}
