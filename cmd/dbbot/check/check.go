@@ -194,6 +194,9 @@ func (ic installationChecker) listChecks(machine *scratchserver.Machine) []insta
 			add(d.Name+" migrations", func(ctx context.Context, report checkReport) {
 				ic.checkMigrationAccess(ctx, report, d, folders[d.Name])
 			})
+			add(d.Name+" rehearsals", func(ctx context.Context, report checkReport) {
+				ic.checkRehearsalServer(ctx, report, d, machine)
+			})
 		}
 		add(d.Name+" migrations", func(ctx context.Context, report checkReport) { checkStatusesAndModels(ctx, report, d, folders[d.Name]) })
 		if d.Backup != nil {

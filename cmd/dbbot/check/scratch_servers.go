@@ -3,6 +3,8 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
@@ -11,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/ops/backup/dump"
 	"github.com/dbbot/dbbot/ops/backup/service"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
+	"github.com/dbbot/dbbot/ops/review/rehearse"
 )
 
 // hasTestRestores is false if the settings allow only to read backups, or to compare their checksums.
@@ -31,6 +34,40 @@ func checkVerification(
 	finding.Title = report.title
 	*report.findings = append(*report.findings, finding)
 	report.addObstacle(obstacle)
+}
+
+// chooseRehearsalServer returns the zero Choice if the database's migrations are not rehearsed.
+func chooseRehearsalServer(
+	ctx context.Context, cfg config.Config, d config.Database, machine *scratchserver.Machine,
+) (scratchserver.Choice, error) {
+	rehearser := rehearse.New(slog.New(slog.DiscardHandler))
+	rehearser.Machine = machine
+	defer rehearser.Close()
+
+	migrations := services.NewMigrations(cfg, rehearser, nil, nil)
+	if !migrations.CanRehearse(d.Name) {
+		return scratchserver.Choice{}, nil
+	}
+	return migrations.ChooseRehearsalServer(ctx, d.Name)
+}
+
+// checkRehearsalServer says on which server migrations are rehearsed, and why.
+func (ic installationChecker) checkRehearsalServer(
+	ctx context.Context, report checkReport, d config.Database, machine *scratchserver.Machine,
+) {
+	choice, err := chooseRehearsalServer(ctx, ic.Config, d, machine)
+	switch {
+	case errors.Is(err, ops.ErrUnavailable): // checkConnection reports it
+	case err != nil:
+		report.addChoiceError(err)
+	case choice.Kind == scratchserver.Temporary:
+		report.addOK(fmt.Sprintf("on a temporary PostgreSQL %d on dbbot's machine", choice.Major))
+	case choice.Kind == scratchserver.Separate:
+		report.addNote("on the separate server that dbbot.yml names", "")
+	case choice.Kind == scratchserver.Live:
+		report.addNote("on the live server, where they share its disk and need a role with CREATEDB", "")
+		report.addObstacle(choice.Obstacle)
+	}
 }
 
 // addChoiceError adds no critical finding, because other checks report a server that does not answer.
@@ -63,6 +100,9 @@ func ListObstacles(ctx context.Context, cfg config.Config) (obstacles []*scratch
 	defer func() { _ = errors.Join(backups.Close(), backups.Machine.Close()) }() // the next start removes what stays
 
 	for _, d := range cfg.Databases {
+		if choice, err := chooseRehearsalServer(ctx, cfg, d, backups.Machine); err == nil {
+			obstacles = append(obstacles, choice.Obstacle)
+		}
 		if hasTestRestores(d) {
 			obstacles = append(obstacles, findVerificationObstacle(ctx, backups, d))
 		}

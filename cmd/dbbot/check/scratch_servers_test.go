@@ -48,3 +48,32 @@ func TestCheckNamesServerOfVerification(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesServerOfRehearsals(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := ops.Secret(clustertest.NewDatabase(t))
+	machine := scratchserver.NewMachine(true)
+	defer func() { testkit.FailOnError(t, machine.Close()) }()
+
+	for _, tt := range []struct {
+		machine  *scratchserver.Machine
+		rehearse config.Rehearsal
+		want     string
+	}{
+		{machine, config.RehearseSchema, "OK: on a temporary PostgreSQL"},
+		{nil, config.RehearseSchema, "note: no temporary server: temporary_server is false"},
+		{machine, config.RehearseNever, ""},
+	} {
+		d := config.Database{Name: "shop", URL: url, Migrations: &config.Migrations{Tool: "prisma", Rehearse: tt.rehearse}}
+		checker := installationChecker{config.Config{Databases: []config.Database{d}}}
+
+		got := formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {
+			checker.checkRehearsalServer(ctx, report, d, tt.machine)
+		}))
+
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("findings = %q, want %q", got, tt.want)
+		}
+	}
+}
