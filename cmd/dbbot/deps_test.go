@@ -153,19 +153,20 @@ var purePackages = []string{
 
 // sharedAdapters are the adapters that all other adapters may import.
 var sharedAdapters = []string{
-	"ops/sql/script",           // parses SQL, and opens no connection
-	"ops/postgres/sideeffects", // checks SQL over the connection of its caller
-	"ops/postgres/connect",     // opens connections to PostgreSQL
-	"ops/postgres/scratchdb",   // creates temporary databases
-	"ops/catalog",              // has the model of a schema and its queries, and opens no connection
-	"ops/catalog/ownership",    // defines the application's objects, and opens no connection
-	"ops/pgtools",              // runs PostgreSQL's own programs
-	"ops/redis",                // parses addresses and limits connections
-	"ops/amazon",               // signs requests with dbbot's login
-	"ops/platform/rest",        // calls web APIs
-	"ops/migrate",              // knows the history tables and locks of migration tools, and opens no connection
-	"ops/migrate/history",      // reads a migration history over the connection of its caller
-	"ops/archive",              // reads pg_dump's archives, and loads them over the connection of its caller
+	"ops/sql/script",             // parses SQL, and opens no connection
+	"ops/postgres/sideeffects",   // checks SQL over the connection of its caller
+	"ops/postgres/connect",       // opens connections to PostgreSQL
+	"ops/postgres/scratchdb",     // creates temporary databases
+	"ops/postgres/scratchserver", // chooses and starts the server for them
+	"ops/catalog",                // has the model of a schema and its queries, and opens no connection
+	"ops/catalog/ownership",      // defines the application's objects, and opens no connection
+	"ops/pgtools",                // runs PostgreSQL's own programs
+	"ops/redis",                  // parses addresses and limits connections
+	"ops/amazon",                 // signs requests with dbbot's login
+	"ops/platform/rest",          // calls web APIs
+	"ops/migrate",                // knows the history tables and locks of migration tools, and opens no connection
+	"ops/migrate/history",        // reads a migration history over the connection of its caller
+	"ops/archive",                // reads pg_dump's archives, and loads them over the connection of its caller
 }
 
 // foldersBelow has the folders of ops on which a folder builds. It may import all their packages.

@@ -48,7 +48,7 @@ func TestCheckReportsProblemsOfBackupSettings(t *testing.T) {
 			installationChecker{config.Config{Databases: []config.Database{d}}}.checkCanTakeBackups(ctx, report, d, nil)
 		}))
 	}
-	good := config.Database{Name: "shop", URL: ops.Secret(shop.BackupURL)}
+	good := config.Database{Name: "shop", URL: ops.Secret(shop.BackupURL), DiskSize: 1 << 40}
 	for _, tt := range []struct {
 		name     string
 		of       config.Database

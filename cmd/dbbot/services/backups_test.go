@@ -29,7 +29,8 @@ func newShopBackups(t *testing.T, shop programtest.Shop, change func(*config.Dat
 	t.Helper()
 	d := config.Database{
 		Name: "shop", Environment: "production", URL: ops.Secret(shop.URL), BackupURL: ops.Secret(shop.BackupURL), RestoreURL: ops.Secret(shop.BackupURL),
-		Backup: &config.Backup{Store: "file://" + shop.Store, Keep: backup.RetentionRules{Last: 1}, Verify: "each"},
+		DiskSize: 1 << 40,
+		Backup:   &config.Backup{Store: "file://" + shop.Store, Keep: backup.RetentionRules{Last: 1}, Verify: "each"},
 	}
 	if change != nil {
 		change(&d)

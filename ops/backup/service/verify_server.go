@@ -58,10 +58,17 @@ func DescribeObstacle(o *scratchserver.Obstacle) string {
 	return strings.TrimSpace("dbbot cannot use a temporary server: " + o.Message + " " + o.Hint)
 }
 
+// readingRole lets the login look up names in all schemas, as a value of the type regclass may require.
+var readingRole = scratchserver.Role{
+	Name:        "dbbot_temporary_reader",
+	Memberships: []scratchserver.Membership{{Role: "pg_read_all_data", Inherits: true}},
+}
+
 func (s *Service) newVerifyNeed(ctx context.Context, database string, m backup.Manifest) scratchserver.Need {
 	need := s.newScratchNeed(ctx, database, m)
 	need.HasSeparateServer = s.hasSeparateServer(ctx, database, m)
 	need.AcceptsNewer = true
+	need.Roles = append(need.Roles, readingRole)
 	need.Bytes += fetch.EstimateUnpackedBytes(m.Archive) // both prefer the same folders
 	return need
 }

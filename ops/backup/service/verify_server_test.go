@@ -132,6 +132,24 @@ func TestFailureOfTemporaryServerIsNoDamage(t *testing.T) {
 	}
 }
 
+func TestRefusedRowsFailVerificationAlthoughAnExtensionIsMissing(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	d := newShopWithRestoreRole(t, "CREATEDB")
+	clustertest.Exec(t, d.LiveURL.Reveal(), "CREATE EXTENSION dblink",
+		"CREATE TABLE watched (name regclass)", "CREATE TABLE notes (body text)",
+		"INSERT INTO watched SELECT reltoastrelid FROM pg_class WHERE relname = 'notes'")
+	s := New(nil, d)
+	s.Machine = newMachine(t)
+	defer func() { testkit.FailOnError(t, s.Close()) }()
+
+	taken, err := s.TakeAndVerify(t.Context(), d.Name, Origin{}, ignoreProgress)
+
+	if !taken.FailedVerification() || !strings.Contains(err.Error(), "public.watched are missing") {
+		t.Errorf("verification = %+v, %v; want a failure for the rows of watched", taken.LastVerification, err)
+	}
+}
+
 func TestObjectForSuperusersDiffersOnlyIfRestoresLackIt(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

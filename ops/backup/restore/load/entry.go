@@ -49,7 +49,7 @@ type Outcome struct {
 	IncompleteTables  []string    // tables without all their rows, one sentence each
 	refusedTables     [][2]string // schema and name of the tables in incompleteTables whose rows PostgreSQL refused
 	IncompleteObjects []backup.IncompleteObject
-	RefusedOwnTables  []backup.IncompleteObject // the application's tables whose rows PostgreSQL refused
+	UncreatedTables   []backup.IncompleteObject // of the application, whose rows are missing for that reason
 	otherObjects      []backup.IncompleteObject // tables outside the application whose rows PostgreSQL refused
 	// those of otherObjects that have rows, with the sentences of incompleteTables
 	IncompleteOthers []string

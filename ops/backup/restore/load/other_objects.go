@@ -52,10 +52,12 @@ func (r *restoreRun) addRefusedRows(ctx context.Context, e *archive.Entry, failu
 	sentence := fmt.Sprintf("The rows of %s are missing: %s (%s).", object.Object, object.Why, object.SQLState)
 
 	isOwn := r.belongsToApplication(e) && !r.findExtensionData()[e.ID]
+	if isOwn && !r.ownsTable(ctx, CopiedTableName(e.CopySQL)) {
+		r.outcome.UncreatedTables = append(r.outcome.UncreatedTables, object)
+	}
+
 	isLoss := isOwn
-	if isOwn {
-		r.outcome.RefusedOwnTables = append(r.outcome.RefusedOwnTables, object)
-	} else {
+	if !isOwn {
 		var err error
 		if isLoss, err = r.archive.HasRows(ctx, e); err != nil {
 			return err

@@ -84,7 +84,7 @@ func restoreAndJudge(
 		return addDamageToVerification(v, err)
 	}
 	if server.Target.IsTemporary() {
-		if err := checkRefusedRows(outcome, omitted); err != nil {
+		if err := checkUncreatedTables(outcome, omitted); err != nil {
 			return err
 		}
 		moveUntestedObjectsToNotes(ctx, &outcome, omitted, server.Target.RealRestoreURL)

@@ -40,9 +40,9 @@ func isCausedByTemporaryServer(sqlState string, omitted preflight.Omissions) boo
 	return lacksName || sqlState == pgerrcode.InsufficientPrivilege
 }
 
-// checkRefusedRows returns an error if rows are missing that another server might accept.
-func checkRefusedRows(outcome load.Outcome, omitted preflight.Omissions) error {
-	for _, table := range outcome.RefusedOwnTables {
+// checkUncreatedTables returns an error if a table is missing that another server might create.
+func checkUncreatedTables(outcome load.Outcome, omitted preflight.Omissions) error {
+	for _, table := range outcome.UncreatedTables {
 		if isCausedByTemporaryServer(table.SQLState, omitted) {
 			return &ops.Error{Message: "The " + table.String(), Cause: ErrTemporaryServer}
 		}
