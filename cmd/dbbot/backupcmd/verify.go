@@ -74,7 +74,7 @@ func (v VerifyCommand) openAndVerify(ctx context.Context, p *terminal.Process) (
 
 	lacksServer := d.database.RestoreURL == "" && verification.NotRestoredReason != "" && len(verification.Problems) == 0
 	if err == nil && v.How == string(backup.VerifyByRestoring) && lacksServer {
-		err = terminal.NewUsageError("This needs a PostgreSQL server to restore the backup on. "+verification.NotRestoredReason,
+		err = terminal.NewUsageError("dbbot could only read the backup. "+verification.NotRestoredReason,
 			"Add --server, or use --how read.")
 	}
 	return verification, b.ID, err

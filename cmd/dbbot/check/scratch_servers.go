@@ -110,7 +110,9 @@ func ListObstacles(ctx context.Context, cfg config.Config) (obstacles []*scratch
 	return ops.Filter(obstacles, func(o *scratchserver.Obstacle) bool { return o != nil })
 }
 
-func findVerificationObstacle(ctx context.Context, backups *service.Service, d config.Database) *scratchserver.Obstacle {
+func findVerificationObstacle(
+	ctx context.Context, backups *service.Service, d config.Database,
+) *scratchserver.Obstacle {
 	preview, err := backups.Preflight(ctx, d.Name)
 	if err != nil {
 		return nil

@@ -65,7 +65,8 @@ func TestCheckNamesServerOfRehearsals(t *testing.T) {
 		{nil, config.RehearseSchema, "note: no temporary server: temporary_server is false"},
 		{machine, config.RehearseNever, ""},
 	} {
-		d := config.Database{Name: "shop", URL: url, Migrations: &config.Migrations{Tool: "prisma", Rehearse: tt.rehearse}}
+		migrations := &config.Migrations{Tool: "prisma", Rehearse: tt.rehearse}
+		d := config.Database{Name: "shop", URL: url, Migrations: migrations}
 		checker := installationChecker{config.Config{Databases: []config.Database{d}}}
 
 		got := formatFindings(collectFindings(t, func(ctx context.Context, report checkReport) {

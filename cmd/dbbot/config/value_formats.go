@@ -68,7 +68,8 @@ func valueFormatOf(path string, t reflect.Type) valueFormat {
 }
 
 func isSizeSetting(path string) bool {
-	return strings.Contains(path, "_bytes") || strings.HasSuffix(path, "size_bad") || strings.HasSuffix(path, ".disk_size")
+	isThreshold := strings.Contains(path, "_bytes") || strings.HasSuffix(path, "size_bad")
+	return isThreshold || strings.HasSuffix(path, ".disk_size")
 }
 
 // setValue sets target and returns true, so that parse functions can end with it.

@@ -165,7 +165,8 @@ func TestDemoInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T)
 		t.Skip("the rest would ask sudo for a password")
 	}
 	log := &programtest.LockedBuffer{}
-	if err := (privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}).Run(t.Context(), log); err != nil || log.String() != "one\ntwo\n" {
+	installer := privateserver.Installer{Tested: true, Commands: [][]string{{"echo", "one"}, {"echo", "two"}}}
+	if err := installer.Run(t.Context(), log); err != nil || log.String() != "one\ntwo\n" {
 		t.Errorf("Run = %v with output %q, want both commands to run", err, log)
 	}
 	err = privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}.Run(t.Context(), log)

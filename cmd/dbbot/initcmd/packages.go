@@ -25,7 +25,9 @@ func (s *setupRun) offerPackagesForTemporaryServer(ctx context.Context) error {
 // that an extension or a locale is missing. A failure is no error: dbbot works without a temporary server.
 func (p prompter) offerPackages(listObstacles func() []*scratchserver.Obstacle) {
 	isOffered := map[string]bool{}
-	hasNewPackage := func(o *scratchserver.Obstacle) bool { return o.DebianPackage() != "" && !isOffered[o.DebianPackage()] }
+	hasNewPackage := func(o *scratchserver.Obstacle) bool {
+		return o.DebianPackage() != "" && !isOffered[o.DebianPackage()]
+	}
 
 	obstacles := listObstacles()
 	for {

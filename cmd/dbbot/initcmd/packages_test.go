@@ -52,11 +52,13 @@ func TestPackagesAreInstalledOnlyAfterYes(t *testing.T) {
 		testkit.FailOnError(t, os.WriteFile(log, nil, 0o600))
 		var output strings.Builder
 		input := bufio.NewReader(strings.NewReader(tt.answers))
+		prompt := prompter{process: &terminal.Process{Stderr: &output}, input: input, ctx: t.Context()}
 
-		prompter{process: &terminal.Process{Stderr: &output}, input: input, ctx: t.Context()}.offerPackages(listObstacles)
+		prompt.offerPackages(listObstacles)
 
 		if got := readInstalled(); got != tt.want || strings.Count(output.String(), "Run this now?") != tt.questions {
-			t.Errorf("answers %q: installed %q, want %q after %d questions:\n%s", tt.answers, got, tt.want, tt.questions, &output)
+			t.Errorf("answers %q: installed %q, want %q after %d questions:\n%s",
+				tt.answers, got, tt.want, tt.questions, &output)
 		}
 	}
 }

@@ -20,6 +20,7 @@ var serialSettings = map[string]string{"max_parallel_maintenance_workers": "0", 
 // newScratchNeed says what a server needs to restore a backup from a stream. It asks for the backup's major version.
 func (s *Service) newScratchNeed(ctx context.Context, database string, m backup.Manifest) scratchserver.Need {
 	roleNames := slices.Compact(slices.Sorted(slices.Values(m.Roles)))
+	newRole := func(name string) scratchserver.Role { return scratchserver.Role{Name: name} }
 	need := scratchserver.Need{
 		Major: m.Server.Major,
 		Locale: scratchdb.Locale{
@@ -32,7 +33,7 @@ func (s *Service) newScratchNeed(ctx context.Context, database string, m backup.
 		}),
 
 		Login:         temporaryLogin,
-		Roles:         ops.Map(roleNames, func(name string) scratchserver.Role { return scratchserver.Role{Name: name} }),
+		Roles:         ops.Map(roleNames, newRole),
 		JoinsAllRoles: true,
 
 		Bytes:    m.Server.Bytes,

@@ -83,7 +83,8 @@ func TestLiveServerVerifiesOnlyWithKnownRoom(t *testing.T) {
 
 		isRead := v.Method == backup.VerifyByReading
 		namesSetting := strings.Contains(v.NotRestoredReason, "temporary_server is false")
-		if isRead != (tt.wantReason != "") || isRead != namesSetting || !strings.Contains(v.NotRestoredReason, tt.wantReason) {
+		hasReason := strings.Contains(v.NotRestoredReason, tt.wantReason)
+		if isRead != (tt.wantReason != "") || isRead != namesSetting || !hasReason {
 			t.Errorf("%s: verification = %+v, want the reason %q", name, v, tt.wantReason)
 		}
 	}
@@ -108,20 +109,21 @@ func TestFailureOfTemporaryServerIsNoDamage(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	machine := newMachine(t)
-	const endSessions = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = current_user ORDER BY pid"
+	const endSessions = `PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
+		WHERE usename = current_user ORDER BY pid = pg_backend_pid()`
 
 	for _, tt := range []struct {
 		sql, wantReason string
 		diskBytes       int64
 		wantMethod      backup.VerifyMethod
 	}{
-		{"SELECT repeat('x', 600000000 + n)", "out of memory", 0, backup.VerifyByReading},
+		{"PERFORM repeat('x', 600000000 + n)", "out of memory", 0, backup.VerifyByReading},
 		{endSessions, "It has crashed", 1 << 40, backup.VerifyByRestoring},
 	} {
 		d := newShopWithRestoreRole(t, "CREATEDB")
 		d.DiskBytes = tt.diskBytes
 		clustertest.Exec(t, d.LiveURL.Reveal(), `CREATE FUNCTION fail(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
-			BEGIN IF current_user = '`+temporaryLogin+`' THEN `+strings.Replace(tt.sql, "SELECT", "PERFORM", 1)+`; END IF;
+			BEGIN IF current_user = '`+temporaryLogin+`' THEN `+tt.sql+`; END IF;
 			RETURN n; END $$`, "ALTER TABLE orders ADD CHECK (fail(id) > 0)")
 
 		v := takeAndVerifyOn(t, machine, d)
@@ -155,7 +157,8 @@ func TestObjectForSuperusersDiffersOnlyIfRestoresLackIt(t *testing.T) {
 	t.Parallel()
 	machine := newMachine(t)
 	d := newShopWithRestoreRole(t, "CREATEDB")
-	clustertest.Exec(t, d.LiveURL.Reveal(), "CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'",
+	clustertest.Exec(t, d.LiveURL.Reveal(),
+		"CREATE FUNCTION note() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'",
 		"CREATE EVENT TRIGGER note ON sql_drop EXECUTE FUNCTION note()")
 
 	for url, wantCount := range map[ops.Secret]int{d.RestoreURL: 1, d.LiveURL: 0} {

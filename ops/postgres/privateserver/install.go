@@ -62,8 +62,8 @@ func (i Installer) Run(ctx context.Context, output io.Writer) error {
 // . It is part of the package postgresql-common.
 const addRepositoryScript = "/usr/share/postgresql-common/pgdg/apt.postgresql.org.sh"
 
-// NewPackageInstaller installs a package of Debian and Ubuntu. If apt does not know a package of PostgreSQL, it adds the
-// project's repository first. On other systems, the installer has no commands.
+// NewPackageInstaller installs a package of Debian and Ubuntu. If apt does not know a package of PostgreSQL, it adds
+// the project's repository first. On other systems, the installer has no commands.
 func NewPackageInstaller(ctx context.Context, name string) Installer {
 	if !SystemInstaller().Tested {
 		return Installer{}

@@ -41,7 +41,7 @@ const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
 	CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
 	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
 
-// usedDiskSQL returns the size of all databases, and of the write-ahead log, which may grow to max_wal_size at any time.
+// usedDiskSQL returns the size of all databases, and of the write-ahead log, which may grow to max_wal_size.
 const usedDiskSQL = `SELECT ` + allDatabasesSizeSQL + ` + pg_size_bytes(current_setting('max_wal_size'))`
 
 // excessLogSQL returns by how much the write-ahead log exceeds max_wal_size, for example because of a replication slot.
@@ -158,8 +158,8 @@ func (r Room) CheckSpace(subject string, size int64) (shortage, string) {
 // addMargin adds space for temporary files, and for what the application writes meanwhile.
 func addMargin(size int64) int64 { return size + size/5 }
 
-// DescribeShortageForVerification returns the reason with its fix, or "" if a test restore may run. Nobody has asked for
-// that restore, so the live server needs known room, however small the database is.
+// DescribeShortageForVerification returns the reason with its fix, or "" if a test restore may run. Nobody has asked
+// for that restore, so the live server needs known room, however small the database is.
 func (r Room) DescribeShortageForVerification(size int64) string {
 	const subject = "A test restore"
 	isKnown := r.FreeBytes != UnknownSpace || r.FreePlanBytes != UnknownSpace

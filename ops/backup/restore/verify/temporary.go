@@ -19,8 +19,8 @@ import (
 // ErrTemporaryServer is the cause of an error that says nothing about the backup, so that another server may succeed.
 var ErrTemporaryServer = errors.New("the temporary server cannot restore the backup")
 
-// blameTemporaryServer returns an error if the server has crashed or has failed, for example for lack of memory. After a
-// crash, its unlogged tables are empty, so all differences are void. Otherwise it returns restoreErr.
+// blameTemporaryServer returns an error if the server has crashed or has failed, for example for lack of memory.
+// After a crash, its unlogged tables are empty, so all differences are void. Otherwise it returns restoreErr.
 func blameTemporaryServer(ctx context.Context, hasCrashed bool, restoreErr error) error {
 	switch {
 	case ctx.Err() != nil:
@@ -28,7 +28,8 @@ func blameTemporaryServer(ctx context.Context, hasCrashed bool, restoreErr error
 	case hasCrashed:
 		return &ops.Error{Message: "It has crashed.", Cause: errors.Join(ErrTemporaryServer, restoreErr)}
 	case connect.SQLState(restoreErr) != "":
-		return &ops.Error{Message: restore.FormatReason(restoreErr) + ".", Cause: errors.Join(ErrTemporaryServer, restoreErr)}
+		reason := restore.FormatReason(restoreErr) + "."
+		return &ops.Error{Message: reason, Cause: errors.Join(ErrTemporaryServer, restoreErr)}
 	}
 	return restoreErr
 }
@@ -50,13 +51,14 @@ func checkUncreatedTables(outcome load.Outcome, omitted preflight.Omissions) err
 	return nil
 }
 
-// moveUntestedObjectsToNotes keeps the objects that a real restore would lack, too. It asks the server of restoreURL only
-// if the temporary one has denied a permission.
+// moveUntestedObjectsToNotes keeps the objects that a real restore would lack, too. It asks the server of restoreURL
+// only if the temporary one has denied a permission.
 func moveUntestedObjectsToNotes(
 	ctx context.Context, outcome *load.Outcome, omitted preflight.Omissions, restoreURL ops.Secret,
 ) {
 	isDenied := func(o backup.IncompleteObject) bool { return o.SQLState == pgerrcode.InsufficientPrivilege }
-	isDeniedInRestores := slices.ContainsFunc(outcome.IncompleteObjects, isDenied) && isKnownToLackSuperuser(ctx, restoreURL)
+	hasDenied := slices.ContainsFunc(outcome.IncompleteObjects, isDenied)
+	isDeniedInRestores := hasDenied && isKnownToLackSuperuser(ctx, restoreURL)
 
 	isUntested := func(o backup.IncompleteObject) bool {
 		hasOtherCause := o.CauseFixSQL != "" || isDenied(o) && isDeniedInRestores
