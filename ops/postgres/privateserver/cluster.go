@@ -103,7 +103,7 @@ func (c *Cluster) createFiles(ctx context.Context, parentDir string, template *C
 		return c.copyDataOfRunningServer(ctx, template)
 	}
 	if template != nil {
-		return c.copyData(ctx, template)
+		return c.copyData(template)
 	}
 	passwordFile := filepath.Join(c.Dir, "password")
 	if err := os.WriteFile(passwordFile, []byte(c.password), 0o600); err != nil {

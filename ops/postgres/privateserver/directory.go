@@ -3,6 +3,7 @@ package privateserver
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -53,6 +54,16 @@ func (s serverUser) chown(path string) error {
 		return nil
 	}
 	return os.Chown(path, s.uid, s.gid)
+}
+
+func (s serverUser) chownAll(dir string) error {
+	if !s.switchUser {
+		return nil
+	}
+
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Lchown(path, s.uid, s.gid))
+	})
 }
 
 // createLockedDirectory creates a directory that only owner may enter, and locks it. The kernel releases the lock when this process dies,

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // ExistingTemplate returns a cluster that another process created, as a template for others. It is for tests.
@@ -19,10 +21,14 @@ func ExistingTemplate(b Binaries, dir, password string) *Cluster {
 const copyFailed = "A PostgreSQL cluster could not be copied."
 
 // copyData copies the data of a cluster that never ran. This takes a tenth of initdb's time.
-func (c *Cluster) copyData(ctx context.Context, template *Cluster) error {
+func (c *Cluster) copyData(template *Cluster) error {
 	c.superuser, c.password = template.superuser, template.password
-	if err := c.runProgram(ctx, copyFailed, nil, "cp", "-Rp", template.dataDir(), c.dataDir()); err != nil {
-		return err
+	err := os.CopyFS(c.dataDir(), os.DirFS(template.dataDir()))
+	if err == nil {
+		err = errors.Join(os.Chmod(c.dataDir(), 0o700), c.owner.chownAll(c.dataDir())) // #nosec G302: a directory
+	}
+	if err != nil {
+		return &ops.Error{Message: copyFailed, Hint: ops.RedactedExcerpt(err.Error()), Cause: err}
 	}
 	return assignNewSystemID(c.dataDir())
 }
