@@ -3,13 +3,14 @@ package service
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
+	"github.com/dbbot/dbbot/ops/backup/restore"
 	"github.com/dbbot/dbbot/ops/backup/restore/load"
 	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
+	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 )
 
 // awaitVerification is how long CopyTables waits if the first backup of a database is not verified yet.
@@ -32,10 +33,10 @@ func (s *Service) awaitVerifiedBackup(ctx context.Context, database string) (*ba
 // AwaitBackup waits briefly for a verified backup. It returns the bytes that the next one needs on dbbot's machine.
 func (s *Service) AwaitBackup(ctx context.Context, database string) (reservedBytes int64, _ error) {
 	newest, err := s.awaitVerifiedBackup(ctx, database)
-	if err != nil || !strings.HasPrefix(s.databases[database].StoreURL, "file:") {
+	if err != nil {
 		return 0, err
 	}
-	return newest.Archive.Size, nil
+	return s.newScratchNeed(ctx, database, newest.Manifest).ReservedBytes, nil
 }
 
 // CopyTables restores the newest verified backup into a scratch database, with the rows of as many tables as fit. selectTables gets
@@ -48,6 +49,25 @@ func (s *Service) CopyTables(
 	if err != nil {
 		return c, err
 	}
+
+	target := s.restoreTarget(database, Origin{})
+	target.URL = server
+	return s.copyTablesTo(ctx, database, target, selectTables)
+}
+
+// CopyTablesToTemporaryServer is CopyTables within the limits of such a server. Call AwaitBackup before it starts.
+func (s *Service) CopyTablesToTemporaryServer(
+	ctx context.Context, database string, server ops.Secret,
+	selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
+) (scratchdb.Copy, error) {
+	target := s.newVerifyTarget(database, Origin{}, scratchserver.Choice{Kind: scratchserver.Temporary, URL: server})
+	return s.copyTablesTo(ctx, database, target, selectTables)
+}
+
+func (s *Service) copyTablesTo(
+	ctx context.Context, database string, target restore.Target,
+	selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error),
+) (c scratchdb.Copy, _ error) {
 	newest, err := s.awaitVerifiedBackup(ctx, database)
 	if err != nil {
 		return c, err
@@ -65,8 +85,6 @@ func (s *Service) CopyTables(
 		return c, err
 	}
 	defer leased.release()
-	target := s.restoreTarget(database, Origin{})
-	target.URL = server
 	c, err = load.CopyTables(ctx, leased.Source, target, selection)
 	c.Origin = origin
 	return c, err

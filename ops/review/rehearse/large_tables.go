@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/postgres/scratchdb"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/lint"
 )
@@ -19,6 +20,8 @@ type BackupSource interface {
 	RowSource
 	// AwaitBackup waits briefly for a verified backup. It returns the bytes that must stay free for the next one.
 	AwaitBackup(ctx context.Context, database string) (reservedBytes int64, _ error)
+	CopyTablesToTemporaryServer(ctx context.Context, database string, server ops.Secret,
+		selectTables tableSelector) (scratchdb.Copy, error)
 }
 
 const (
@@ -99,9 +102,11 @@ func (r *rehearsalRun) rehearseOnBackup(ctx context.Context, current migrate.Sta
 		attempt.isOnCopiedRows, attempt.isOnTemporaryServer = true, true
 		defer func() { r.trace = attempt.trace }()
 
-		findServer := func(context.Context) (ops.Secret, error) { return choice.URL, nil }
+		copyTables := func(selectTables tableSelector) (scratchdb.Copy, error) {
+			return r.options.Backups.CopyTablesToTemporaryServer(ctx, r.options.Alias, choice.URL, selectTables)
+		}
 		maxBytes := min(maxCopiedTableBytes, choice.FreeBytes/largeCopyGrowth)
-		return attempt.copyRowsAndRun(ctx, current, r.options.Backups, findServer, maxBytes)
+		return attempt.copyRowsAndRun(ctx, current, copyTables, maxBytes)
 	})
 }
 

@@ -34,6 +34,8 @@ type RowSource interface {
 		selectTables func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)) (scratchdb.Copy, error)
 }
 
+type tableSelector = func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)
+
 // RehearseOnRows runs the steps in a copy with the rows of the database. It returns when the copy is removed again. current is
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
 func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migrate.Status, steps []lint.ParsedStep) Trace {
@@ -54,13 +56,16 @@ func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current migrat
 	if r.options.Rows == nil {
 		return r.rehearseOnBackup(ctx, current)
 	}
-	return r.copyRowsAndRun(ctx, current, r.options.Rows, r.findServerForRows, maxCopiedTableBytes)
+
+	copyTables := func(selectTables tableSelector) (scratchdb.Copy, error) {
+		return r.options.Rows.CopyTables(ctx, r.options.Alias, r.findServerForRows, selectTables)
+	}
+	return r.copyRowsAndRun(ctx, current, copyTables, maxCopiedTableBytes)
 }
 
 // copyRowsAndRun makes the copy, brings it to the state of the real database, and runs the steps there.
 func (r *rehearsalRun) copyRowsAndRun(
-	ctx context.Context, current migrate.Status, source RowSource, findServer func(context.Context) (ops.Secret, error),
-	maxBytes int64,
+	ctx context.Context, current migrate.Status, copyTables func(tableSelector) (scratchdb.Copy, error), maxBytes int64,
 ) error {
 	var earlierSteps []lint.ParsedStep
 	selectTables := func(origin scratchdb.RowOrigin) (_ scratchdb.TableSelection, err error) {
@@ -75,7 +80,7 @@ func (r *rehearsalRun) copyRowsAndRun(
 		return selection, err
 	}
 
-	copied, err := source.CopyTables(ctx, r.options.Alias, findServer, selectTables)
+	copied, err := copyTables(selectTables)
 	if err != nil {
 		return r.recordRefusal(ensureMessage(err, "The rows could not be copied.", "See dbbot's log."))
 	}
