@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgerrcode"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -105,8 +106,37 @@ func (st *statementTrial) findError(ctx context.Context) (message string, _ erro
 		return "", fault
 	case st.isErrorOfApplication(refusal):
 		return ops.RedactedExcerpt(refusal.Message), nil
+	case refusal.Code == pgerrcode.UndefinedFunction && refusal.Routine == "ParseFuncOrColumn":
+		return st.confirmMissingFunction(ctx, refusal)
 	}
 	return "", nil
+}
+
+// confirmMissingFunction returns the message only if neither the types of the values nor the search path can cause it.
+func (st *statementTrial) confirmMissingFunction(ctx context.Context, refusal *pgconn.PgError) (string, error) {
+	tree, err := pg.Parse(st.sql)
+	if err != nil || st.usesTempTables {
+		return "", nil
+	}
+
+	var names, argumentCounts []string
+	sqltree.Walk(tree.GetStmts()[0].GetStmt(), func(n *pg.Node) {
+		parts := sqltree.StringValues(n.GetFuncCall().GetFuncname())
+		if len(parts) > 0 && strings.Contains(refusal.Message, parts[len(parts)-1]+"(") {
+			names = append(names, parts[len(parts)-1])
+			argumentCounts = append(argumentCounts, strconv.Itoa(len(n.GetFuncCall().GetArgs())))
+		}
+	})
+
+	var isMissing postgres.Reading[bool]
+	down := st.runQuery(ctx, postgres.QueryInto("missing_function", &isMissing).WithListArgs(names, argumentCounts))
+	if fault := cmp.Or(down, isMissing.Fault); fault != nil {
+		return "", fault
+	}
+	if !isMissing.Value {
+		return "", nil
+	}
+	return ops.RedactedExcerpt(refusal.Message), nil
 }
 
 func (st *statementTrial) runQuery(ctx context.Context, queries ...postgres.Query) (down *ops.Error) {

@@ -18,19 +18,29 @@ CREATE TABLE renamed (a int); CREATE TABLE dropped (a int); CREATE TABLE revoked
 CREATE TABLE partial (a int, kind text); CREATE UNIQUE INDEX ON partial (a) WHERE kind = 'open';
 CREATE TABLE grouped (at timestamptz); CREATE TABLE inserted (a int); CREATE TABLE guarded (a int);
 ALTER TABLE guarded ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON guarded USING (a = 1);
-CREATE SCHEMA tenant; CREATE TABLE tenant.hidden (a int); GRANT USAGE ON SCHEMA tenant TO PUBLIC;
+CREATE TABLE priced (a int); CREATE FUNCTION price(int) RETURNS int RETURN 1;
+CREATE TABLE taxed (a int); CREATE FUNCTION tax(int) RETURNS int RETURN 1;
+CREATE TABLE typed (a int); CREATE FUNCTION twice(int) RETURNS int RETURN 2; CREATE TABLE scoped (a int);
+CREATE SCHEMA tenant; CREATE FUNCTION tenant.scope(int) RETURNS int RETURN 1;
+CREATE TABLE tenant.hidden (a int); GRANT USAGE ON SCHEMA tenant TO PUBLIC;
 GRANT ALL ON ALL TABLES IN SCHEMA public, tenant TO PUBLIC;
 CREATE FUNCTION trap() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RAISE undefined_column; END';`
 
 const checkedChangesSQL = `
+DROP FUNCTION price, tax; CREATE FUNCTION tax(int, text) RETURNS int RETURN 1;
 ALTER TABLE renamed RENAME a TO b; DROP TABLE dropped; REVOKE ALL ON revoked FROM PUBLIC;
 ALTER TABLE trapped ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON trapped USING (a = trap());`
 
 func TestCheckStatementReportsOnlyErrorsThatTheApplicationGets(t *testing.T) {
+	const noPrice, noTax = "function price(integer) does not exist", "function tax(integer) does not exist"
 	statements := []struct{ table, sql, wantAsRole, wantAsMonitor string }{
 		{"renamed", "SELECT a FROM renamed", `column "a" does not exist`, `column "a" does not exist`},
 		{"dropped", "DELETE FROM dropped", `relation "dropped" does not exist`, `relation "dropped" does not exist`},
 		{"revoked", "SELECT a FROM revoked", "permission denied for table revoked", ""},
+		{"priced", "SELECT price(a) FROM priced", noPrice, noPrice},
+		{"taxed", "SELECT tax(a) FROM taxed", noTax, noTax},
+		{"typed", "SELECT twice(coalesce(1, 2)) FROM typed", "", ""},
+		{"scoped", "SELECT scope(a) FROM scoped", "", ""},
 		{"trapped", "SELECT a FROM trapped", "", ""},
 		{"guarded", "SELECT a FROM guarded", "", ""},
 		{"inserted", "INSERT INTO inserted VALUES (1)", "", ""},
