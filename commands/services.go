@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/causes/errorfacts"
@@ -73,6 +74,7 @@ type Services struct {
 	// These are empty at a terminal.
 	Chat        databases.ChatStateReader
 	Self        overview.ProcessReporter
+	StartedAt   time.Time // of the service; zero at a terminal
 	AgentTokens requests.AgentTokenStore
 	AgentURL    string
 

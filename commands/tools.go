@@ -100,6 +100,8 @@ func newBackupTools(s Services) backups.Tools {
 			Requests:     s.Requests,
 			TaskRecords:  s.TaskRecords,
 			BackupReader: s.BackupReader,
+
+			ServiceStartedAt: s.StartedAt,
 		},
 		BackupTaker:  s.BackupTaker,
 		BackupEditor: s.BackupEditor,

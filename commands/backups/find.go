@@ -25,6 +25,8 @@ type Finder struct {
 	BackupReader BackupReader
 	Requests     requests.RequestReader // nil if changes are not configured
 	TaskRecords  task.Store             // nil like Requests
+
+	ServiceStartedAt time.Time // zero at a terminal, where nothing takes scheduled backups
 }
 
 // WantedBackup is a backup as a person named it.

@@ -15,6 +15,8 @@ const (
 	FirstBackupDelay = 10 * time.Minute
 	// MaxStartDelay is the delay after which a backup counts as late. A restart or a deploy takes less time.
 	MaxStartDelay = 10 * time.Minute
+	// firstCheckDelay is the time after its start in which the service plans a first backup.
+	firstCheckDelay = 2 * time.Minute
 	// firstBackupTimeout limits the wait for the state database, because every answer is useful without it.
 	firstBackupTimeout = 2 * time.Second
 )
@@ -43,10 +45,14 @@ func (f Finder) readFirstBackup(ctx context.Context, d DatabaseBackups) *FirstBa
 	defer cancel()
 
 	record, err := FirstBackups.Read(ctx, f.TaskRecords, FormatFirstBackupKey(d.Target.Database, d.Rules))
-	if err != nil || !record.IsStored {
+	if err != nil || !record.IsStored && time.Since(f.ServiceStartedAt) > firstCheckDelay {
 		return nil
 	}
+
 	first := &record.Value
+	if !record.IsStored {
+		first.DueAt = record.ReadAt.Add(FirstBackupDelay)
+	}
 
 	latest, err := f.Requests.ListRequests(ctx, approval.Filter{
 		Command: command.BackupNowInfo.Path, Databases: []string{d.Target.Database},

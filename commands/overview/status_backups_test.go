@@ -139,6 +139,8 @@ func TestStatusAnnouncesTheFirstBackupUntilItIsLateOrHasEnded(t *testing.T) {
 		request approval.Request
 		edit    func(*command.BackupRules)
 		want    string
+
+		startedAt time.Time
 	}{
 		"planned":     {dueIn: 8 * time.Minute, want: "starts in 8 min"},
 		"due":         {dueIn: -time.Minute, want: "starts soon"},
@@ -147,10 +149,14 @@ func TestStatusAnnouncesTheFirstBackupUntilItIsLateOrHasEnded(t *testing.T) {
 		"cancelled":   {request: cancelled, want: missing},
 		"no schedule": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.Schedule = "" }, want: missing},
 		"other store": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.StoreLocation = "" }, want: missing},
+		"before the first check": {
+			edit: func(r *command.BackupRules) { r.StoreLocation = "" }, startedAt: time.Now(), want: "starts in 10 min",
+		},
 	} {
 		tools := newHealthyBackups()
 		tools.BackupReader = &FakeBackupStore{Contents: service.StoreContents{ReadAt: BackupsReadAt}}
 		tools.TaskRecords = &tasktest.MemoryStore{Clock: func() time.Time { return BackupsReadAt }}
+		tools.StartedAt = test.startedAt
 		if test.request.State != "" {
 			tools.Requests = SingleRequestStore{Request: test.request}
 		}

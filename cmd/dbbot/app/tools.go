@@ -84,7 +84,7 @@ func (a *App) addOptionalServices(s *commands.Services, cfg config.Config) {
 	}
 	if a.Slack != nil {
 		s.Chat = chatStateReader{a.Slack, a.State}
-		s.Self = a
+		s.Self, s.StartedAt = a, a.startedAt
 		s.AgentTokens = a.State.DeferredStore()
 		s.AgentURL = cfg.HTTP.AgentURL()
 	}
