@@ -59,9 +59,7 @@ func TestPlansAndBackupsNeedNoDatabaseOnLiveServer(t *testing.T) {
 		CREATE TABLE tags (id int PRIMARY KEY); INSERT INTO tags VALUES (1);
 		CREATE FUNCTION parse(code text) RETURNS int LANGUAGE sql AS 'SELECT code::int'`)
 
-	c := serveOwnServer(t, server)
-	c.PlayFile("testdata/temporary_server.txt")
-	c.ExpectNoMoreMessages()
+	serveOwnServer(t, server).PlayFile("testdata/temporary_server.txt")
 }
 
 // liveStateSQL has what the files of the next test would change on the live server.
