@@ -27,12 +27,14 @@ func TestSlowDrawingDoesNotReplaceLaterHomeTab(t *testing.T) {
 		return answer.View{Parts: []answer.Part{{Section: &answer.Section{Title: title}}}}, nil
 	}
 
+	visit := func(key string) {
+		f.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: key, Who: personID("U0ANA"), ReceivedAt: time.Now()})
+	}
+
 	var slow sync.WaitGroup
-	slow.Go(func() {
-		f.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "slow", Who: personID("U0ANA"), ReceivedAt: time.Now()})
-	})
+	slow.Go(func() { visit("slow") })
 	<-hasBegun
-	f.HandleHomeVisit(t.Context(), HomeVisit{IdempotencyKey: "fast", Who: personID("U0ANA"), ReceivedAt: time.Now()})
+	visit("fast")
 	close(mayEnd)
 	slow.Wait()
 

@@ -52,7 +52,8 @@ func (t Tools) describeSchedule(ctx context.Context, k DatabaseBackups, _ bool) 
 	return summary, []*answer.Section{t.scheduleSection(k), outcomes, deletedSection}
 }
 
-// findNextBackupTime also knows the first backup and retries, which may come before the schedule. runs are newest first.
+// findNextBackupTime also knows the first backup and retries, which may come before the schedule.
+// runs are newest first.
 func (d DatabaseBackups) findNextBackupTime(runs []approval.Request) time.Time {
 	next := d.nextScheduledRun()
 	if d.first != nil && d.first.DueAt.After(d.ReadAt) && d.first.DueAt.Before(next) {

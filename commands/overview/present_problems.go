@@ -26,8 +26,9 @@ var topicsByQuestion = map[string][]ops.Topic{
 	command.CheckInfo.Path:          {backups.BackupsTopic, migrations.MigrationsTopic},
 }
 
-// WithPresentProblems wraps a question so that its answer begins with the present problems of its subject. The answer to
-// a complaint begins with all present problems. That to another sentence ends with an unrelated critical one.
+// WithPresentProblems wraps a question so that its answer begins with the present problems of its subject.
+// The answer to a complaint begins with all present problems. That to another sentence ends with an unrelated
+// critical one.
 func (t Tools) WithPresentProblems(c command.Command) command.Command {
 	bind := c.Bind
 	c.Bind = func(v command.Values) (command.BoundCall, error) {

@@ -150,7 +150,8 @@ func TestStatusAnnouncesTheFirstBackupUntilItIsLateOrHasEnded(t *testing.T) {
 		"no schedule": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.Schedule = "" }, want: missing},
 		"other store": {dueIn: time.Minute, edit: func(r *command.BackupRules) { r.StoreLocation = "" }, want: missing},
 		"before the first check": {
-			edit: func(r *command.BackupRules) { r.StoreLocation = "" }, startedAt: time.Now(), want: "starts in 10 min",
+			edit:      func(r *command.BackupRules) { r.StoreLocation = "" },
+			startedAt: time.Now(), want: "starts in 10 min",
 		},
 	} {
 		tools := newHealthyBackups()

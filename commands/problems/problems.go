@@ -49,7 +49,8 @@ type Records struct {
 	heldReleases map[string]release.Queue // by database
 	Err          error                    // why a part is missing
 
-	// LastRequestAt is when a request was last made or ended, by this machine's clock. An older reading may be outdated.
+	// LastRequestAt is when a request was last made or ended, by this machine's clock.
+	// An older reading may be outdated.
 	LastRequestAt time.Time
 }
 

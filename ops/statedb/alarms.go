@@ -26,7 +26,8 @@ func (s *Store) ReadAlarmState(ctx context.Context) (state alarm.State, err erro
 		Now           time.Time
 		LastRequestAt *time.Time
 	}
-	const sql = "SELECT alarms, clock_timestamp(), (SELECT max(coalesce(ended, asked)) FROM dbbot.requests) FROM dbbot.board"
+	const sql = `SELECT alarms, clock_timestamp(), (SELECT max(coalesce(ended, asked)) FROM dbbot.requests)
+		FROM dbbot.board`
 	stored, err := queryOne(ctx, s, pgx.RowToStructByPos[row], sql)
 	if err == nil {
 		err = json.Unmarshal([]byte(stored.Alarms), &state)

@@ -91,7 +91,8 @@ func (t trial) findCommandPath(database string) string {
 func (t trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
 	d := cfg.Databases[0]
 	d.Migrations = &config.Migrations{
-		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table, Rehearse: config.RehearseSchema, AvoidsLiveServer: true,
+		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table,
+		Rehearse: config.RehearseSchema, AvoidsLiveServer: true,
 	}
 	d.MigrateURL = findDirectURL(d.URL, t.process.Env)
 

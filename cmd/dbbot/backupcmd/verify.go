@@ -72,7 +72,8 @@ func (v VerifyCommand) openAndVerify(ctx context.Context, p *terminal.Process) (
 	}
 	verification, err = d.verifyAndRecordBackup(ctx, p, b, v.chooseMethod(b, d))
 
-	lacksServer := d.database.RestoreURL == "" && verification.NotRestoredReason != "" && len(verification.Problems) == 0
+	lacksServer := d.database.RestoreURL == "" && verification.NotRestoredReason != "" &&
+		len(verification.Problems) == 0
 	if err == nil && v.How == string(backup.VerifyByRestoring) && lacksServer {
 		err = terminal.NewUsageError("dbbot could only read the backup. "+verification.NotRestoredReason,
 			"Add --server, or use --how read.")

@@ -169,7 +169,8 @@ func TestDemoInstallRunsOnlyOnSupportedSystemsAndStopsAtFirstError(t *testing.T)
 	if err := installer.Run(t.Context(), log); err != nil || log.String() != "one\ntwo\n" {
 		t.Errorf("Run = %v with output %q, want both commands to run", err, log)
 	}
-	err = privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}.Run(t.Context(), log)
+	failing := privateserver.Installer{Tested: true, Commands: [][]string{{"false"}, {"echo", "never"}}}
+	err = failing.Run(t.Context(), log)
 	if err == nil || strings.Contains(log.String(), "never") {
 		t.Errorf("Run = %v with output %q, want an error before the second command", err, log)
 	}

@@ -122,7 +122,8 @@ func TestFailureOfTemporaryServerIsNoDamage(t *testing.T) {
 	} {
 		d := newShopWithRestoreRole(t, "CREATEDB")
 		d.DiskBytes = tt.diskBytes
-		clustertest.Exec(t, d.LiveURL.Reveal(), `CREATE FUNCTION fail(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+		clustertest.Exec(t, d.LiveURL.Reveal(), `
+			CREATE FUNCTION fail(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
 			BEGIN IF current_user = '`+temporaryLogin+`' THEN `+tt.sql+`; END IF;
 			RETURN n; END $$`, "ALTER TABLE orders ADD CHECK (fail(id) > 0)")
 

@@ -113,7 +113,8 @@ func (c *Cluster) createFiles(ctx context.Context, parentDir string, template *C
 	if err := c.owner.chown(passwordFile); err != nil {
 		return err
 	}
-	return c.runInitdb(ctx, "--username="+c.getSuperuser(), "--auth=scram-sha-256", "--pwfile="+passwordFile, "--no-sync")
+	return c.runInitdb(ctx,
+		"--username="+c.getSuperuser(), "--auth=scram-sha-256", "--pwfile="+passwordFile, "--no-sync")
 }
 
 func (c *Cluster) getSuperuser() string { return cmp.Or(c.superuser, "postgres") }
@@ -193,7 +194,8 @@ func (c *Cluster) URLWithLogin(role, password, database string) string {
 	}
 	if c.isSocketOnly {
 		u.Host = ""
-		u.RawQuery += "&port=" + strconv.Itoa(c.Port) + "&host=" + strings.ReplaceAll(url.QueryEscape(c.Dir), "+", "%20")
+		dir := strings.ReplaceAll(url.QueryEscape(c.Dir), "+", "%20")
+		u.RawQuery += "&port=" + strconv.Itoa(c.Port) + "&host=" + dir
 	}
 	return u.String()
 }

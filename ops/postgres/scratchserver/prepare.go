@@ -20,11 +20,12 @@ import (
 // prepareTimeout allows for PostGIS on a busy machine.
 const prepareTimeout = 2 * time.Minute
 
-// superuserExtensions are the extensions that only a superuser may create, and that give their users no access to files,
-// programs or other servers. The login creates the trusted extensions itself.
+// superuserExtensions are the extensions that only a superuser may create, and that give their users no access to
+// files, programs or other servers. The login creates the trusted extensions itself.
 var superuserExtensions = []string{"vector", "postgis"}
 
-// prepareCluster does all the superuser's work, before any SQL of a file or a backup runs. Its error may be an *Obstacle.
+// prepareCluster does all the superuser's work, before any SQL of a file or a backup runs.
+// Its error may be an *Obstacle.
 func prepareCluster(ctx context.Context, cluster *privateserver.Cluster, need Need) (Choice, error) {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()

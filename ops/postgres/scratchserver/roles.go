@@ -38,7 +38,8 @@ var harmlessPredefinedRoles = []string{
 const firstVersionWithGrantOptions = 16
 
 func createRoles(ctx context.Context, conn *pgx.Conn, major int, need Need, password string) error {
-	roles := ops.Filter(need.Roles, func(r Role) bool { return !strings.HasPrefix(r.Name, "pg_") && r.Name != superuser })
+	isNew := func(r Role) bool { return !strings.HasPrefix(r.Name, "pg_") && r.Name != superuser }
+	roles := ops.Filter(need.Roles, isNew)
 	if !slices.ContainsFunc(roles, func(r Role) bool { return r.Name == need.Login }) {
 		roles = append(roles, Role{Name: need.Login})
 	}

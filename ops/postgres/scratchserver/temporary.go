@@ -66,7 +66,9 @@ func (m *Machine) startAndWork(
 	}
 	choice.FreeBytes = m.readFreeBytes(parentDir) - serverBytes - minFreeBytes - need.ReservedBytes
 
-	return nil, m.workWhileDiskHasRoom(ctx, parentDir, need, func(ctx context.Context) error { return work(ctx, choice) })
+	return nil, m.workWhileDiskHasRoom(ctx, parentDir, need, func(ctx context.Context) error {
+		return work(ctx, choice)
+	})
 }
 
 func (m *Machine) startCluster(

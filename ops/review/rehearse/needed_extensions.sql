@@ -1,14 +1,16 @@
--- The extensions, and whether the application or the files use them. $1 has the words of the files, and "name(" for each
--- call. $2 has the schemas of the search path.
+-- The extensions, and whether the application or the files use them. $1 has the words of the files, and "name(" for
+-- each call. $2 has the schemas of the search path.
 WITH members AS MATERIALIZED (
   SELECT refobjid AS extension, classid, objid FROM pg_depend WHERE deptype = 'e'
 ), own_schemas AS MATERIALIZED (
   SELECT oid, quote_ident(nspname) AS name FROM pg_namespace WHERE oid IN ({schemas})
 ), dependents AS ( -- a trigger, an index or a default stands for its table
-  SELECT DISTINCT m.extension, coalesce(parent.refclassid, d.classid) AS classid, coalesce(parent.refobjid, d.objid) AS objid
+  SELECT DISTINCT m.extension,
+    coalesce(parent.refclassid, d.classid) AS classid, coalesce(parent.refobjid, d.objid) AS objid
   FROM members m
     JOIN pg_depend d ON (d.refclassid, d.refobjid) = (m.classid, m.objid) AND d.deptype = 'n'
-    LEFT JOIN pg_depend parent ON (parent.classid, parent.objid) = (d.classid, d.objid) AND parent.deptype IN ('a', 'i')
+    LEFT JOIN pg_depend parent ON (parent.classid, parent.objid) = (d.classid, d.objid)
+      AND parent.deptype IN ('a', 'i')
 ), words AS MATERIALIZED (
   SELECT unnest($1::text[]) AS word
   UNION

@@ -40,7 +40,9 @@ type tableSelector = func(scratchdb.RowOrigin) (scratchdb.TableSelection, error)
 // the state of the real database: migrations that have run there since the time of the rows also run in the copy, first.
 func (r *Rehearser) RehearseOnRows(ctx context.Context, o Options, current migrate.Status, steps []lint.ParsedStep) Trace {
 	run := &rehearsalRun{rehearser: r, options: o, steps: steps, timeout: rowRehearsalTimeout, isOnCopiedRows: true}
-	return r.runUntilClosed(ctx, run, func(ctx context.Context) error { return run.readAndRehearseOnRows(ctx, current) })
+	return r.runUntilClosed(ctx, run, func(ctx context.Context) error {
+		return run.readAndRehearseOnRows(ctx, current)
+	})
 }
 
 func (r *rehearsalRun) readAndRehearseOnRows(ctx context.Context, current migrate.Status) (err error) {

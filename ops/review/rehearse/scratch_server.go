@@ -66,7 +66,8 @@ func readRealDatabase(ctx context.Context, live *apply.Conn) (*realDatabase, err
 	r.Settings["lock_timeout"] = milliseconds(lockTimeout)
 
 	var batch pgx.Batch
-	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.timeZone,
+	batch.Queue(realDatabaseSQL).QueryRow(connect.ScanInto(
+		&r.canActBeyond, &r.hasOtherPowers, &r.exemptRoles, &r.timeZone,
 		&r.locale.Encoding, &r.locale.Collation, &r.locale.Ctype, &r.locale.Provider, &r.locale.Locale))
 	r.schema = snapshot.QueueRead(&batch)
 	queueStrings(&batch, &r.providerSchemas, "SELECT nspname::text FROM pg_namespace WHERE oid NOT IN ("+ownership.SchemasSQL+")")

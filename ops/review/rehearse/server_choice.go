@@ -153,8 +153,8 @@ func listNewExtensions(steps []lint.ParsedStep, installed []scratchserver.Extens
 	for _, statement := range listStatements(steps) {
 		for _, s := range statement.ExecutedStatements() {
 			name := s.Node.GetCreateExtensionStmt().GetExtname()
-			isInstalled := slices.ContainsFunc(installed, func(e scratchserver.Extension) bool { return e.Name == name })
-			if name != "" && isCopied(name) && !isInstalled {
+			hasName := func(e scratchserver.Extension) bool { return e.Name == name }
+			if name != "" && isCopied(name) && !slices.ContainsFunc(installed, hasName) {
 				names = append(names, name)
 			}
 		}
@@ -235,8 +235,11 @@ func (r *rehearsalRun) openTemporaryServer(ctx context.Context, choice scratchse
 		return nil, err
 	}
 
-	server := &scratchServer{connectOptions: options, adminConn: conn, isTemporary: true, existingSchemas: choice.Schemas}
-	if err := conn.QueryRow(ctx, "SELECT current_setting('server_version_num')::int").Scan(&server.version); err != nil {
+	server := &scratchServer{
+		connectOptions: options, adminConn: conn, isTemporary: true, existingSchemas: choice.Schemas,
+	}
+	err = conn.QueryRow(ctx, "SELECT current_setting('server_version_num')::int").Scan(&server.version)
+	if err != nil {
 		connect.Close(conn)
 		return nil, serverReadError(err)
 	}

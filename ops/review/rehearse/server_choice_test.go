@@ -46,22 +46,24 @@ func TestOwnerWithoutCreateDBRehearsesOnTemporaryServer(t *testing.T) {
 	clustertest.Exec(t, server.SuperuserURL(), `CREATE ROLE billing; CREATE ROLE web; GRANT web TO app;
 		ALTER ROLE app SET app.region = 'eu'; CREATE EXTENSION IF NOT EXISTS pg_stat_statements;
 		CREATE EXTENSION pgstattuple`)
-	clustertest.Exec(t, server.OwnerURL(), `CREATE EXTENSION citext; CREATE TABLE users (id int PRIMARY KEY, mail citext);
+	clustertest.Exec(t, server.OwnerURL(), `CREATE EXTENSION citext;
+		CREATE TABLE users (id int PRIMARY KEY, mail citext);
 		GRANT SELECT ON users TO web; INSERT INTO users VALUES (1, 'a'), (2, 'A')`)
 
 	url := ops.Secret(server.OwnerURL())
 	o := Options{Alias: "shop", URL: url, SameServerURL: url, CopiesSmallTables: true, Room: dbserver.SpaceReader(nil)}
 
 	const passed, needsLiveServer = "passed on a temporary server without []", "may not create databases"
+	const certain = "certain failure on a temporary server"
 	for sql, want := range map[string]string{
 		"ALTER TABLE users ADD name text":                    passed,
 		"SET ROLE web; SELECT FROM users":                    passed,
 		"CREATE EXTENSION pg_trgm":                           passed,
 		"CREATE EXTENSION IF NOT EXISTS pg_stat_statements":  passed,
-		"ALTER TABLE users DROP name":                        "certain failure on a temporary server",
-		"SET ROLE billing":                                   "certain failure on a temporary server: permission denied",
-		"SELECT current_setting('app.typo')":                 "certain failure on a temporary server",
-		"CREATE UNIQUE INDEX ON users (mail)":                "failure on a temporary server: could not create unique index",
+		"ALTER TABLE users DROP name":                        certain,
+		"SET ROLE billing":                                   certain + ": permission denied",
+		"SELECT current_setting('app.typo')":                 certain,
+		"CREATE UNIQUE INDEX ON users (mail)":                "on a temporary server: could not create unique index",
 		"SELECT current_setting('app.region')":               "The copy lacks app.region",
 		"SELECT length(repeat('x', 900000000))":              "more memory or space than a temporary server has",
 		"CREATE VIEW bloat AS SELECT pgstattuple('users')":   needsLiveServer,
@@ -103,9 +105,10 @@ func TestAddressOfSuperuserRehearsesWithoutItsRights(t *testing.T) {
 	clustertest.Exec(t, url, "CREATE TABLE users (id int)")
 	o := Options{Alias: "shop", URL: ops.Secret(url)}
 
+	const startProgramSQL = "DO $$ BEGIN EXECUTE 'COPY users TO PROG' || 'RAM $p$true$p$'; END $$"
 	for sql, want := range map[string]string{
-		"ALTER TABLE users ADD name text":                                      "passed on a temporary server",
-		"DO $$ BEGIN EXECUTE 'COPY users TO PROG' || 'RAM $p$true$p$'; END $$": "dbbot's role has other rights in the copy",
+		"ALTER TABLE users ADD name text": "passed on a temporary server",
+		startProgramSQL:                   "dbbot's role has other rights in the copy",
 	} {
 		if got := summarizeOutcome(rehearseSteps(t, r, o, parseSteps(sql))); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %q", sql, got, want)

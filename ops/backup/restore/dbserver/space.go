@@ -165,7 +165,8 @@ func (r Room) DescribeShortageForVerification(size int64) string {
 	isKnown := r.FreeBytes != UnknownSpace || r.FreePlanBytes != UnknownSpace
 	if r.IsLiveServer && !isKnown {
 		return subject + " needs about " + ops.Bytes(addMargin(size)).String() + " on the live server, " +
-			"whose free space dbbot cannot see. Set disk_size to the size of its disk, or restore_url to another server."
+			"whose free space dbbot cannot see. " +
+			"Set disk_size to the size of its disk, or restore_url to another server."
 	}
 
 	if found, reason := r.CheckSpace(subject, size); found != NoShortage {
