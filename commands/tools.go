@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/policy"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // Tools has the configuration, and the tools of each subject. Commands get only the tools of their subject.
@@ -177,7 +178,7 @@ func newReleaseTools(s Services, t Tools) releases.Tools {
 		Requests:    s.Requests,
 		Audit:       s.Audit,
 		TaskRecords: s.ReleaseRecords,
-		BuildChecks: &releases.BuildChecks{},
+		BuildChecks: &release.Cache{},
 		Migrations:  t.Migrations,
 	}
 }

@@ -173,6 +173,7 @@ var sharedAdapters = []string{
 var foldersBelow = map[string][]string{
 	"ops/alarm":    {"ops/problem"},
 	"ops/review":   {"ops/migrate"},
+	"ops/release":  {"ops/migrate", "ops/review"},
 	"ops/migrator": {"ops/migrate", "ops/review", "ops/tablerows"},
 }
 

@@ -12,17 +12,12 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/git"
 	"github.com/dbbot/dbbot/ops/migrate/models"
 	"github.com/dbbot/dbbot/ops/migrator"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review"
 )
 
-// ModelCheck compares what a change adds to Prisma's models with the schema after the pending migrations.
-type ModelCheck struct {
-	models.Change
-	Missing         []string // such as "column User.phone"
-	UncheckedReason string   // sentences, with no facts about the database
-
-	isDuringMigration bool
-}
+// ModelCheck adds the words to release.ModelCheck.
+type ModelCheck release.ModelCheck
 
 // MissingMigrationFix is the advice for ModelCheck.Missing.
 const MissingMigrationFix = "Create the migration with prisma migrate dev, or write it by hand."
@@ -90,7 +85,7 @@ func (t Tools) CheckModels(ctx context.Context, target ops.Target, set migrate.M
 	}
 
 	changedColumns, reason := t.rehearsePendingColumns(ctx, session, target, set.CompareWith(history))
-	check.Missing, check.isDuringMigration = comparison.ListMissing(changedColumns), history.Running != nil
+	check.Missing, check.IsDuringMigration = comparison.ListMissing(changedColumns), history.Running != nil
 	if reason != "" && len(check.Missing) > 0 {
 		check.Missing, check.UncheckedReason = nil, reason
 	}

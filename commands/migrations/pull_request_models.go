@@ -54,7 +54,7 @@ func (p pullRequestReview) checkModels(ctx context.Context) (ModelCheck, error) 
 	}
 
 	check, err := p.tools.CheckModels(ctx, p.target, files.Set, files.Set.Change.AncestorID)
-	if check.isDuringMigration {
+	if check.IsDuringMigration {
 		return check, errMigrationRuns
 	}
 	return check, err

@@ -2,7 +2,6 @@ package migrations
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -13,53 +12,32 @@ import (
 	"github.com/dbbot/dbbot/ops/release"
 )
 
-// ReleaseCandidate is a commit, with the commits from which dbbot tells what it newly brings. Those may be empty.
-type ReleaseCandidate struct {
-	Commit    string
-	Released  string   // for the files
-	ModelBase string   // for the models
-	Earlier   []string // between Released and Commit
-
-	HasLaterCommit bool
+// releaseSource implements release.Source.
+type releaseSource struct {
+	tools  Tools
+	target ops.Target
 }
 
-// ReadReleaseFacts reads what the repository and the database say about a commit. It compares the models only when the
-// migrations have run.
-func (t Tools) ReadReleaseFacts(
-	ctx context.Context, target ops.Target, candidate ReleaseCandidate,
-) (facts release.Facts, models ModelCheck, _ error) {
-	facts.Commit = candidate.Commit
-	if candidate.Commit == "" {
-		return facts, models, nil
-	}
+// NewReleaseSource returns what a release.Reader reads for a database.
+func (t Tools) NewReleaseSource(target ops.Target) release.Source {
+	return releaseSource{tools: t, target: target}
+}
 
-	files := t.ReadFilesOfCommit(ctx, target, candidate.Commit)
-	if files.Err != nil {
-		return facts, models, files.Err
-	}
-	_, history, err := t.Migrator.ReadHistory(ctx, target.Database)
-	if err != nil {
-		return facts, models, err
-	}
+func (s releaseSource) ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error) {
+	files := s.tools.ReadFilesOfCommit(ctx, s.target, commit)
+	return files.Set, files.Err
+}
 
-	facts.Files = files.Set
-	facts.Status = files.Set.CompareWith(history)
-	if facts.Status.UnknownReason != nil {
-		return facts, models, facts.Status.UnknownReason
-	}
+func (s releaseSource) ReadHistory(ctx context.Context) (migrate.History, error) {
+	_, history, err := s.tools.Migrator.ReadHistory(ctx, s.target.Database)
+	return history, err
+}
 
-	facts.Released, err = t.readOlderFiles(ctx, target, candidate.Released)
-	if err == nil && facts.NeedsEarlierCommits() {
-		facts.Earlier, err = t.compareOlderFiles(ctx, target, candidate.Earlier, history)
-	}
-	if err != nil || facts.LacksMigrations() {
-		return facts, models, err
-	}
-
-	models, err = t.CheckModels(ctx, target, files.Set, candidate.ModelBase)
-	facts.ModelBase = candidate.ModelBase
-	facts.MissingObjects = models.Missing
-	return facts, models, err
+func (s releaseSource) CheckModels(
+	ctx context.Context, set migrate.MigrationSet, base string,
+) (release.ModelCheck, error) {
+	check, err := s.tools.CheckModels(ctx, s.target, set, base)
+	return release.ModelCheck(check), err
 }
 
 // ReadFilesOfCommit reads the branch if commit is empty.
@@ -69,50 +47,17 @@ func (t Tools) ReadFilesOfCommit(ctx context.Context, target ops.Target, commit 
 	return ReadMigrationFiles(ctx, folder)
 }
 
-// readOlderFiles returns nil for a commit that is gone or lacks the folder, and an error if another attempt may help.
-func (t Tools) readOlderFiles(
-	ctx context.Context, target ops.Target, commit string,
-) (set *migrate.MigrationSet, _ error) {
-	if commit == "" {
-		return set, nil
-	}
-
-	files := t.ReadFilesOfCommit(ctx, target, commit)
-	if errors.Is(files.Err, ops.ErrUnavailable) || errors.Is(files.Err, context.DeadlineExceeded) {
-		return nil, files.Err
-	}
-	if files.Err == nil {
-		set = &files.Set
-	}
-	return set, ctx.Err()
-}
-
-func (t Tools) compareOlderFiles(
-	ctx context.Context, target ops.Target, commits []string, history migrate.History,
-) (statuses []migrate.Status, _ error) {
-	for _, commit := range commits {
-		set, err := t.readOlderFiles(ctx, target, commit)
-		if err != nil {
-			return nil, err
-		}
-		if set != nil {
-			statuses = append(statuses, set.CompareWith(history))
-		}
-	}
-	return statuses, nil
-}
-
 // maxReleaseRequests is small, because dbbot reads them in every check while a release waits.
 const maxReleaseRequests = 5
 
-// ListReleaseRequests returns the last requests to run migrations, except those that dbbot has replaced.
-func (t Tools) ListReleaseRequests(ctx context.Context, target ops.Target) (found []release.Request, _ error) {
-	if t.Requests == nil {
+// ListRequests omits the requests that dbbot has replaced.
+func (s releaseSource) ListRequests(ctx context.Context) (found []release.Request, _ error) {
+	if s.tools.Requests == nil {
 		return nil, nil
 	}
 
-	recent, err := t.Requests.ListRequests(ctx, approval.Filter{
-		Databases: []string{target.Database}, Command: command.MigrateUpInfo.Path, Limit: maxReleaseRequests,
+	recent, err := s.tools.Requests.ListRequests(ctx, approval.Filter{
+		Databases: []string{s.target.Database}, Command: command.MigrateUpInfo.Path, Limit: maxReleaseRequests,
 	})
 	for _, r := range slices.DeleteFunc(recent, approval.Request.IsWithdrawnByDbbot) {
 		request := release.Request{ID: r.ID, State: r.State, Sums: map[string]string{}}

@@ -36,10 +36,11 @@ func (t Tools) addWaitingReleases(ctx context.Context, outcome *answer.View, tar
 		}
 
 		live, _ := deployments.LiveDeployment()
-		candidate := ReleaseCandidate{Commit: branch.Commit.ID, Released: live.Commit.SHA, ModelBase: live.Commit.SHA}
-		facts, _, err := t.ReadReleaseFacts(ctx, target, candidate)
-		facts.IsBuild = true
-		if err == nil && !release.Decide(facts).IsHeld() {
+		reader := release.Reader{Database: target.Database, Source: t.NewReleaseSource(target)}
+		reading := reader.ReadCommit(ctx, release.Candidate{
+			Commit: branch.Commit.ID, Released: live.Commit.SHA, ModelBase: live.Commit.SHA, IsBuild: true,
+		})
+		if reading.Err == nil && !release.Decide(reading.Facts).IsHeld() {
 			outcome.AddSection(section)
 			outcome.Short.AddParagraph(section.Severity, section.Summary).Buttons = section.Buttons
 		}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/release"
@@ -80,9 +79,9 @@ func listBuildsSinceLive(releases command.AppDeployments) []vercel.Deployment {
 	return ops.Filter(releases.Builds, func(d vercel.Deployment) bool { return d.CreatedAt.After(live.CreatedAt) })
 }
 
-func newCandidate(releases command.AppDeployments, d vercel.Deployment) migrations.ReleaseCandidate {
+func newCandidate(releases command.AppDeployments, d vercel.Deployment) release.Candidate {
 	live, _ := releases.LiveDeployment()
-	candidate := migrations.ReleaseCandidate{Commit: d.Commit.SHA, Released: live.Commit.SHA}
+	candidate := release.Candidate{Commit: d.Commit.SHA, Released: live.Commit.SHA, IsBuild: true, ReadyAt: d.ReadyAt}
 	candidate.ModelBase = candidate.Released
 
 	for _, other := range listBuildsSinceLive(releases) {
@@ -103,8 +102,8 @@ func (b buildGateCheck) readFactsOfBuild(ctx context.Context, d vercel.Deploymen
 		return release.Facts{ReadyAt: d.ReadyAt, Live: live}, nil
 	}
 
-	facts, err := b.readFacts(ctx, newCandidate(b.releases, d), d.ReadyAt)
-	if isRetriedSilently(err, time.Since(d.ReadyAt)) {
+	facts, err := b.ReadFacts(ctx, newCandidate(b.releases, d))
+	if release.IsRetriedSilently(err, time.Since(d.ReadyAt)) {
 		return facts, err
 	}
 	if release.Decide(facts).IsHeld() || b.outcome.Live.ID == "" {
@@ -138,7 +137,7 @@ func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment
 
 	repository := b.tools.Databases[b.target.Database].Migrations.Repository
 	containsLive, err := repository.HasRecentAncestor(ctx, d.Commit.SHA, live.Commit.SHA)
-	if isRetriedSilently(err, time.Since(d.ReadyAt)) {
+	if release.IsRetriedSilently(err, time.Since(d.ReadyAt)) {
 		return found, err
 	}
 	if err != nil {
@@ -171,7 +170,7 @@ func (b buildGateCheck) releaseBuild(ctx context.Context, d vercel.Deployment, o
 	olderIDs := ops.Map(older, func(o vercel.Deployment) string { return o.ID })
 	startedAt := time.Now()
 	result, err := app.Deployments.ReleaseDeployment(ctx, d.ID, olderIDs, func() error {
-		if err := b.confirmRelease(ctx, newCandidate(b.releases, d)); err != nil {
+		if err := b.ConfirmRelease(ctx, newCandidate(b.releases, d)); err != nil {
 			return err
 		}
 		if err := b.beforeRelease(d); err != nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/git"
@@ -50,11 +49,11 @@ func (c *CommitStatuses) Update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	branch := gate.readBranch()
-	if branch.Err != nil {
-		return branch.Err
+	branch, err := gate.ReadBranch(ctx)
+	if err != nil {
+		return err
 	}
-	if head := branch.Set.Commit.ID; head != c.head {
+	if head := branch.Commit.ID; head != c.head {
 		if err := c.findWaitingCommits(ctx, head, gate.record.Gates[release.StatusGate]); err != nil {
 			return err
 		}
@@ -194,13 +193,14 @@ func (c *CommitStatuses) setReleased(ctx context.Context, commit string) {
 
 func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int) error {
 	commit := &c.waiting[i]
-	candidate := migrations.ReleaseCandidate{
+	candidate := release.Candidate{
 		Commit: commit.ID, Released: cmp.Or(c.released, c.firstSeen), ModelBase: c.modelBase,
 		Earlier:        ops.Map(c.waiting[i+1:], func(w waitingCommit) string { return w.ID }),
 		HasLaterCommit: i > 0,
+		ReadyAt:        cmp.Or(commit.Since, time.Now().UTC()),
 	}
 
-	facts, readErr := gate.readFacts(ctx, candidate, cmp.Or(commit.Since, time.Now().UTC()))
+	facts, readErr := gate.ReadFacts(ctx, candidate)
 	decision := release.Decide(facts)
 	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
 		commit.Decision = decision
@@ -217,7 +217,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 		return cmp.Or(c.writeStatus(ctx, commit, wanted), readErr)
 	}
 
-	if err := gate.confirmRelease(ctx, candidate); err != nil {
+	if err := gate.ConfirmRelease(ctx, candidate); err != nil {
 		return err
 	}
 	wanted.State = git.StatusSuccess

@@ -3,15 +3,13 @@ package releases
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
-	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 // FindUnmigratedReleases finds the live releases on a database whose migrations have not all run. If it returns an
@@ -25,18 +23,18 @@ func (t Tools) FindUnmigratedReleases(ctx context.Context, target ops.Target) (f
 		}
 
 		for _, d := range listVisitedBuilds(releases) {
-			key := buildKey{database: target.Database, deployment: d.ID, liveSince: releases.LiveSince()}
+			key := release.CacheKey{Database: target.Database, Deployment: d.ID, LiveSince: releases.LiveSince()}
 			if d.IsRolling {
-				key.liveSince = d.ReadyAt
+				key.LiveSince = d.ReadyAt
 			}
 
-			check := t.checkBuildSparingly(ctx, target, key, time.Since(key.liveSince), func() buildCheck {
-				return t.checkMigrationsOfLiveBuild(ctx, target, d)
+			check := t.newReader(target).ReadSparingly(ctx, key, time.Since(key.LiveSince), func() release.Reading {
+				return t.readLiveBuild(ctx, target, d)
 			})
-			if check.err == nil && !check.hasRun {
-				findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.missing))
+			if check.Err == nil && !check.HasRun {
+				findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.Missing))
 			}
-			readError = cmp.Or(check.err, readError)
+			readError = cmp.Or(check.Err, readError)
 		}
 	}
 	return findings, readError
@@ -47,25 +45,12 @@ func listVisitedBuilds(releases command.AppDeployments) []vercel.Deployment {
 	return ops.Filter(releases.Builds, func(d vercel.Deployment) bool { return d.ID == releases.Production.LiveDeployment || d.IsRolling })
 }
 
-// checkMigrationsOfLiveBuild ignores later migrations that run or have failed, because the live code does not need them.
-// It finds nothing missing if dbbot cannot know the build's migrations.
-func (t Tools) checkMigrationsOfLiveBuild(ctx context.Context, target ops.Target, live vercel.Deployment) buildCheck {
+// readLiveBuild finds nothing missing if dbbot cannot know the build's migrations.
+func (t Tools) readLiveBuild(ctx context.Context, target ops.Target, live vercel.Deployment) release.Reading {
 	if live.Commit.SHA == "" || t.Databases[target.Database].Migrations.Repository == nil {
-		return buildCheck{hasRun: true}
+		return release.Reading{HasRun: true}
 	}
-
-	facts, _, err := t.Migrations.ReadReleaseFacts(ctx, target, migrations.ReleaseCandidate{Commit: live.Commit.SHA})
-	if err != nil {
-		return buildCheck{err: err}
-	}
-
-	status := facts.Status
-	pending, deferred := migrate.Names(status.Pending), migrate.Names(status.DeferredMigrations())
-	missing := ops.Filter(facts.Files.Migrations, func(m migrate.Migration) bool {
-		hasFailed := slices.Contains(status.Failed, m.Name) || slices.Contains(status.Failed, status.RecordedVersion(m))
-		return hasFailed || slices.Contains(pending, m.Name) && !slices.Contains(deferred, m.Name)
-	})
-	return buildCheck{hasRun: len(missing) == 0, missing: migrate.Names(missing)}
+	return t.newReader(target).ReadLiveCommit(ctx, live.Commit.SHA)
 }
 
 func newUnmigratedReleaseFinding(releases command.AppDeployments, d vercel.Deployment, missing []string) ops.Finding {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/release"
 )
 
 func TestLiveReleaseLacksOnlyItsOwnMigrations(t *testing.T) {
@@ -54,7 +54,7 @@ func TestSleepingDatabaseIsReadOncePerLiveBuildAndAfterRun(t *testing.T) {
 
 	tools := newTools(r.Project)
 	tools.Migrations = migrationTools
-	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
+	tools.Requests, tools.BuildChecks = database, &release.Cache{}
 	expect := func(when string, wantFindings, wantReads int) {
 		t.Helper()
 		for range 3 {

@@ -40,14 +40,15 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 	}
 	base, head := last.IdempotencyKey, branch.Set.Commit
 	check := t.checkModelsOfBranch(ctx, target, branch.Set, cmp.Or(base, head.ID))
-	if check.err != nil || !check.hasRun && check.models.UncheckedReason != "" {
-		return notice, check.err // the database gives the answer after the migrations
+	models := migrations.ModelCheck(check.Models)
+	if check.Err != nil || !check.HasRun && models.UncheckedReason != "" {
+		return notice, check.Err // the database gives the answer after the migrations
 	}
 
-	problem, change := check.models.DescribeProblem(), check.models.Change
+	problem, change := models.DescribeProblem(), models.Change
 	hasNewModels := base == "" || !slices.Equal(change.Before, change.After)
-	isBaseUnreadable := problem != "" && change.After != nil && !check.models.AddsColumns()
-	isComplete := problem == "" && check.hasRun && change.After != nil
+	isBaseUnreadable := problem != "" && change.After != nil && !models.AddsColumns()
+	isComplete := problem == "" && check.HasRun && change.After != nil
 	if isComplete && hasNewModels || isBaseUnreadable {
 		base = head.ID
 	}
@@ -59,7 +60,7 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 
 	isSameProblem := record.Digest == last.Digest
 	wasReleased := isSameProblem && last.Outcome == releasedOutcome
-	isReleased := wasReleased || len(check.models.Missing) > 0 && t.areModelsReleased(ctx, target, branch.Set)
+	isReleased := wasReleased || len(models.Missing) > 0 && t.areModelsReleased(ctx, target, branch.Set)
 	if isReleased {
 		record.Outcome = releasedOutcome
 	}
@@ -68,13 +69,13 @@ func (t Tools) CheckMergedModels(ctx context.Context, target ops.Target) (notice
 		notice.Record, notice.LastRecordSeq = record, last.Seq
 	}
 	if isSameProblem && isReleased != wasReleased {
-		notice.Ended = t.modelProblemView(target, *head, check.models, isReleased)
+		notice.Ended = t.modelProblemView(target, *head, models, isReleased)
 	}
 	if !isSameProblem && last.Digest != "" {
 		notice.Ended = endedModelProblemView(target, last.Detail, problem)
 	}
 	if !isSameProblem && problem != "" {
-		notice.New = t.modelProblemView(target, *head, check.models, isReleased)
+		notice.New = t.modelProblemView(target, *head, models, isReleased)
 	}
 	return notice, nil
 }
@@ -92,7 +93,7 @@ func (t Tools) areModelsReleased(ctx context.Context, target ops.Target, set mig
 
 	return !slices.ContainsFunc(commits, func(released string) bool {
 		check := t.checkModelsOfBranch(ctx, target, set, released)
-		return check.err != nil || check.models.DescribeProblem() != ""
+		return check.Err != nil || migrations.ModelCheck(check.Models).DescribeProblem() != ""
 	})
 }
 
@@ -128,30 +129,28 @@ func (t Tools) readModelRecord(ctx context.Context, target ops.Target) (audit.En
 }
 
 // checkModelsOfBranch does not wait for pending migrations, because the code may be live without them.
-func (t Tools) checkModelsOfBranch(ctx context.Context, target ops.Target, set migrate.MigrationSet, base string) buildCheck {
+func (t Tools) checkModelsOfBranch(
+	ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
+) release.Reading {
 	change, err := t.Migrations.ReadModelChange(ctx, target, set, base)
 	if err != nil || !change.AddsColumns() {
-		return buildCheck{hasRun: true, models: change, err: err}
+		return release.Reading{HasRun: true, Models: release.ModelCheck(change), Err: err}
 	}
 
-	key := buildKey{database: target.Database, commit: set.Commit.ID, base: base, purpose: "notice"}
-	return t.checkBuildSparingly(ctx, target, key, time.Since(set.Commit.At), func() buildCheck {
-		check := t.checkCommit(ctx, target, migrations.ReleaseCandidate{Commit: set.Commit.ID, ModelBase: base})
-		if check.hasRun || check.err != nil {
+	reader := t.newReader(target)
+	key := release.CacheKey{Database: target.Database, Commit: set.Commit.ID, ModelBase: base, Purpose: "notice"}
+	return reader.ReadSparingly(ctx, key, time.Since(set.Commit.At), func() release.Reading {
+		check := reader.ReadCommit(ctx, release.Candidate{Commit: set.Commit.ID, ModelBase: base})
+		if check.HasRun || check.Err != nil {
 			return check
 		}
 
 		pendingKey := key
-		pendingKey.purpose = "rehearsal"
-		if rehearsed, isStored := t.BuildChecks.find(pendingKey, time.Time{}, time.Now()); isStored {
-			return rehearsed
-		}
-		check.models, check.err = t.Migrations.CheckModels(ctx, target, set, base)
-		if check.err == nil {
-			check.expiresAt = time.Now().Add(maxBuildCheckTTL)
-			t.BuildChecks.store(pendingKey, check)
-		}
-		return check
+		pendingKey.Purpose = "rehearsal"
+		return t.BuildChecks.ReadRarely(pendingKey, func() release.Reading {
+			check.Models, check.Err = reader.Source.CheckModels(ctx, set, base)
+			return check
+		})
 	})
 }
 

@@ -83,7 +83,7 @@ func (p *prismaProject) ListAuditEntries(context.Context, audit.Filter) ([]audit
 }
 
 func (p *prismaProject) restart() {
-	p.tools.BuildChecks = &releases.BuildChecks{}
+	p.tools.BuildChecks = &release.Cache{}
 	p.statuses = &releases.CommitStatuses{Tools: p.tools, Target: Orders, Repository: p.repository}
 }
 

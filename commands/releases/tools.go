@@ -21,21 +21,15 @@ type Tools struct {
 	TaskRecords task.Store
 	Migrations  MigrationReader
 
-	BuildChecks *BuildChecks // only needed for databases that suspend when idle, and for CheckMergedModels
+	BuildChecks *release.Cache // only needed for databases that suspend when idle, and for CheckMergedModels
 }
 
 // MigrationReader compares a database with the migrations and models of a commit.
 type MigrationReader interface {
 	ReadDatabaseMigrations(ctx context.Context, target ops.Target) (migrations.DatabaseMigrations, error)
 	ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) migrations.FolderReading
-	ListReleaseRequests(ctx context.Context, target ops.Target) ([]release.Request, error)
-	ReadReleaseFacts(
-		ctx context.Context, target ops.Target, candidate migrations.ReleaseCandidate,
-	) (release.Facts, migrations.ModelCheck, error)
+	NewReleaseSource(target ops.Target) release.Source
 	ReadModelChange(
-		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
-	) (migrations.ModelCheck, error)
-	CheckModels(
 		ctx context.Context, target ops.Target, set migrate.MigrationSet, base string,
 	) (migrations.ModelCheck, error)
 }

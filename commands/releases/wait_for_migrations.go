@@ -7,7 +7,6 @@ import (
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
-	"github.com/dbbot/dbbot/commands/migrations"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/release"
@@ -43,7 +42,7 @@ func (t Tools) ReleaseNewestMigratedBuild(
 		return outcome, err
 	}
 	outcome.Live, _ = releases.LiveDeployment()
-	if last := releases.Production.LastChange; last.IsRunning() && time.Since(last.At) < releaseWarningDelay {
+	if last := releases.Production.LastChange; last.IsRunning() && time.Since(last.At) < release.WarningDelay {
 		return outcome, nil
 	}
 
@@ -62,16 +61,16 @@ func (t Tools) ReleaseNewestMigratedBuild(
 
 // explainWhyVercelWaits says why visitors do not get a build that dbbot no longer holds back. It returns an empty string if Vercel may only
 // need some more minutes.
-func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, release vercel.BuildRelease) string {
-	isOverdue := func(since time.Time) bool { return !since.IsZero() && time.Since(since) > releaseWarningDelay }
+func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, result vercel.BuildRelease) string {
+	isOverdue := func(since time.Time) bool { return !since.IsZero() && time.Since(since) > release.WarningDelay }
 	switch {
-	case release.IsQueued:
+	case result.IsQueued:
 		return "Its migrations have run. It goes live after the active rolling release."
-	case isOverdue(release.UnreadStatusAt):
+	case isOverdue(result.UnreadStatusAt):
 		return "Its migrations have run, but Vercel has not reacted to dbbot's commit status."
-	case len(release.OpenChecks) > 0 && isOverdue(d.ReadyAt):
-		return "Its migrations have run, but Vercel still waits for " + answer.JoinNames(release.OpenChecks) + "."
-	case len(release.OpenChecks) == 0 && !production.DeploysAutomatically:
+	case len(result.OpenChecks) > 0 && isOverdue(d.ReadyAt):
+		return "Its migrations have run, but Vercel still waits for " + answer.JoinNames(result.OpenChecks) + "."
+	case len(result.OpenChecks) == 0 && !production.DeploysAutomatically:
 		return "New pushes go live only when someone promotes them."
 	case isOverdue(d.ChecksCompletedAt):
 		return "All its checks have succeeded, but Vercel has not put it live."
@@ -83,8 +82,8 @@ func explainWhyVercelWaits(production vercel.Production, d vercel.Deployment, re
 // may decide.
 func (t Tools) checkMigrationsRan(ctx context.Context, releases command.AppDeployments, d vercel.Deployment) error {
 	app := releases.App
-	check := t.checkCommit(ctx, app.Target, migrations.ReleaseCandidate{Commit: d.Commit.SHA})
-	if check.hasRun || check.err != nil || d.Commit.SHA == "" {
+	check := t.newReader(app.Target).ReadCommit(ctx, release.Candidate{Commit: d.Commit.SHA})
+	if check.HasRun || check.Err != nil || d.Commit.SHA == "" {
 		return nil
 	}
 
@@ -104,10 +103,9 @@ func (t Tools) missingSQLSection(ctx context.Context, r AppReleases, to vercel.D
 		return nil
 	}
 
-	check := t.checkCommit(ctx, r.App.Target, newCandidate(r.AppDeployments, to))
-	check.facts.IsBuild = true
-	decision := release.Decide(check.facts)
-	if !check.hasRun || !decision.IsHeld() {
+	check := t.newReader(r.App.Target).ReadCommit(ctx, newCandidate(r.AppDeployments, to))
+	decision := release.Decide(check.Facts)
+	if !check.HasRun || !decision.IsHeld() {
 		return nil
 	}
 
@@ -135,8 +133,8 @@ func (t Tools) ReleaseFindings(ctx context.Context, target ops.Target) []ops.Fin
 					})
 				}
 				for _, d := range listVisitedBuilds(releases) {
-					if check := t.checkMigrationsOfLiveBuild(ctx, target, d); check.err == nil && !check.hasRun {
-						findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.missing))
+					if check := t.readLiveBuild(ctx, target, d); check.Err == nil && !check.HasRun {
+						findings = append(findings, newUnmigratedReleaseFinding(releases, d, check.Missing))
 					}
 				}
 			},

@@ -10,13 +10,13 @@ import (
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/migrations"
-	"github.com/dbbot/dbbot/commands/releases"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/testkit/emulator"
 )
 
@@ -52,7 +52,7 @@ func TestWaitingBuildReadsSleepingDatabaseAgainOnlyAfterRunAndBeforeRelease(t *t
 
 	tools := newTools(r.Project)
 	tools.Migrations = migrationTools
-	tools.Requests, tools.BuildChecks = database, &releases.BuildChecks{}
+	tools.Requests, tools.BuildChecks = database, &release.Cache{}
 	check := func(beforeRelease error) (liveCommit int) {
 		_, _ = tools.ReleaseNewestMigratedBuild(t.Context(), r.App, func(vercel.Deployment) error { return beforeRelease })
 		return CommitNumber(r.Vercel.Live().SHA)
@@ -109,7 +109,7 @@ func TestShortOutageNeitherBlocksNorDelaysBuildThatHasWaitedForLong(t *testing.T
 		r.Branch, r.HistoryErr = FakeBranch{1, 2}, tt.historyErr
 		r.Vercel.Deploy(emulator.Build{ID: "dpl_1", SHA: CommitSHA(1), Created: Noon.Add(time.Minute), ReadyAt: time.Now().Add(-time.Hour)})
 		tools := newTools(r.Project)
-		tools.Requests, tools.BuildChecks = &sleepingDatabase{}, &releases.BuildChecks{}
+		tools.Requests, tools.BuildChecks = &sleepingDatabase{}, &release.Cache{}
 
 		got, err := tools.ReleaseNewestMigratedBuild(t.Context(), r.App, allowRelease)
 		if !errors.Is(err, tt.want) || got.Blocked.ID != "" {

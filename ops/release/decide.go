@@ -1,5 +1,6 @@
 // Package release decides whether a commit may go live. Vercel's check, staged promotion and GitHub's status only carry
-// out that decision. Begin with decide.go. record.go has what dbbot remembers about the releases that wait.
+// out that decision. Begin with decide.go. read.go reads the facts, and record.go has what dbbot remembers about the
+// releases that wait.
 package release
 
 import (

@@ -76,6 +76,15 @@ func (f Facts) listDueMigrations() []migrate.Migration {
 	return f.Status.Pending[:len(f.Status.Pending)-len(f.Status.DeferredMigrations())]
 }
 
+// listMissingMigrations ignores later migrations that run or have failed, because the commit does not need them.
+func (f Facts) listMissingMigrations() []string {
+	failed, due := f.Status.Failed, migrate.Names(f.listDueMigrations())
+	return migrate.Names(ops.Filter(f.Files.Migrations, func(m migrate.Migration) bool {
+		hasFailed := slices.Contains(failed, m.Name) || slices.Contains(failed, f.Status.RecordedVersion(m))
+		return hasFailed || slices.Contains(due, m.Name)
+	}))
+}
+
 func (f Facts) listUnmerged(migrations []migrate.Migration) []string {
 	if f.Branch == nil {
 		return nil

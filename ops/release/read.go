@@ -1,0 +1,225 @@
+package release
+
+import (
+	"context"
+	"time"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/migrate/models"
+)
+
+// Source reads one database, its repository and its requests.
+type Source interface {
+	// ReadFiles reads the branch if commit is empty.
+	ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error)
+	ReadHistory(ctx context.Context) (migrate.History, error)
+	CheckModels(ctx context.Context, set migrate.MigrationSet, base string) (ModelCheck, error)
+	// ListRequests returns the last requests to run migrations, the newest first.
+	ListRequests(ctx context.Context) ([]Request, error)
+}
+
+// RequestLister lists requests of all commands.
+type RequestLister interface {
+	ListRequests(ctx context.Context, filter approval.Filter) ([]approval.Request, error)
+}
+
+// ModelCheck compares what a change adds to Prisma's models with the schema after the pending migrations.
+type ModelCheck struct {
+	models.Change
+	Missing         []string // such as "column User.phone"
+	UncheckedReason string   // sentences, with no facts about the database
+
+	IsDuringMigration bool
+}
+
+// Candidate is a commit, with the commits from which dbbot tells what it newly brings. Those may be empty.
+type Candidate struct {
+	Commit    string
+	Released  string   // for the files
+	ModelBase string   // for the models
+	Earlier   []string // between Released and Commit
+
+	IsBuild        bool
+	HasLaterCommit bool
+	ReadyAt        time.Time
+}
+
+// Reading is what the repository and the database say about a commit.
+type Reading struct {
+	Facts   Facts
+	HasRun  bool     // the tool has no work left for the commit
+	Missing []string // names of the migrations that a live build lacks
+	Models  ModelCheck
+	Err     error
+
+	lastRunAt time.Time // end of the last request that ran on the database before the reading
+	expiresAt time.Time
+}
+
+// Reader reads the facts for Decide during one check, whose commits share its readings. It is not safe for concurrent
+// use.
+type Reader struct {
+	Database string
+	Source   Source
+
+	SuspendsWhenIdle bool // only then it needs the next two
+	Cache            *Cache
+	Requests         RequestLister
+
+	branch   sharedResult[migrate.MigrationSet]
+	requests sharedResult[[]Request]
+}
+
+type sharedResult[T any] struct {
+	isRead bool
+	value  T
+	err    error
+}
+
+func (s *sharedResult[T]) readOnce(read func() (T, error)) (T, error) {
+	if !s.isRead {
+		s.value, s.err = read()
+		s.isRead = true
+	}
+	return s.value, s.err
+}
+
+// ReadBranch returns the files that dbbot migrates now.
+func (r *Reader) ReadBranch(ctx context.Context) (migrate.MigrationSet, error) {
+	return r.branch.readOnce(func() (migrate.MigrationSet, error) { return r.Source.ReadFiles(ctx, "") })
+}
+
+// ReadFacts also describes its error in the facts, so that they hold the commit.
+func (r *Reader) ReadFacts(ctx context.Context, candidate Candidate) (Facts, error) {
+	reading := r.ReadSparingly(ctx, r.newKey(candidate), time.Since(candidate.ReadyAt), func() Reading {
+		return r.ReadCommit(ctx, candidate)
+	})
+
+	facts, err := reading.Facts, reading.Err
+	facts.Commit = candidate.Commit
+	facts.IsBuild = candidate.IsBuild
+	facts.ReadyAt = candidate.ReadyAt
+	facts.HasLaterCommit = candidate.HasLaterCommit
+
+	if err == nil && facts.LacksMigrations() {
+		facts.Requests, err = r.requests.readOnce(func() ([]Request, error) { return r.Source.ListRequests(ctx) })
+	}
+	if err == nil && facts.NeedsBranch() {
+		if branch, err := r.ReadBranch(ctx); err == nil && branch.UnreachableReason() == "" {
+			facts.Branch = &branch
+		}
+	}
+	if err != nil {
+		facts.ReadError = ops.ErrorMessageWithHint(err, "See dbbot's log.")
+	}
+	return facts, err
+}
+
+func (r *Reader) newKey(c Candidate) CacheKey {
+	return CacheKey{Database: r.Database, Commit: c.Commit, ModelBase: c.ModelBase, Released: c.Released}
+}
+
+// ConfirmRelease reads a database that suspends when idle again, so that no commit goes live because of an old answer.
+func (r *Reader) ConfirmRelease(ctx context.Context, candidate Candidate) error {
+	if !r.SuspendsWhenIdle {
+		return nil
+	}
+
+	reading := r.ReadCommit(ctx, candidate)
+	if reading.Err != nil || !Decide(reading.Facts).IsHeld() {
+		return reading.Err
+	}
+
+	r.Cache.store(r.newKey(candidate), Reading{}) // the zero value has expired
+	name := migrate.Commit{ID: candidate.Commit}.ShortID()
+	return &ops.Error{Message: "The migrations of " + name + " are no longer applied."}
+}
+
+// ReadLiveCommit finds the migrations that live code lacks.
+func (r *Reader) ReadLiveCommit(ctx context.Context, commit string) Reading {
+	reading := r.ReadCommit(ctx, Candidate{Commit: commit})
+	if reading.Err != nil {
+		return Reading{Err: reading.Err}
+	}
+
+	missing := reading.Facts.listMissingMigrations()
+	return Reading{HasRun: len(missing) == 0, Missing: missing}
+}
+
+// ReadCommit uses no cache, and reads neither the branch nor the requests. It compares the models only when the
+// migrations have run.
+func (r *Reader) ReadCommit(ctx context.Context, candidate Candidate) (reading Reading) {
+	facts := &reading.Facts
+	facts.Commit = candidate.Commit
+	facts.IsBuild = candidate.IsBuild
+	if candidate.Commit == "" {
+		return reading
+	}
+
+	reading.Err = r.compareWithHistory(ctx, candidate, facts)
+	if reading.Err != nil || facts.LacksMigrations() {
+		return reading
+	}
+
+	reading.Models, reading.Err = r.Source.CheckModels(ctx, facts.Files, candidate.ModelBase)
+	reading.HasRun = reading.Err == nil
+	facts.ModelBase = candidate.ModelBase
+	facts.MissingObjects = reading.Models.Missing
+	return reading
+}
+
+func (r *Reader) compareWithHistory(ctx context.Context, candidate Candidate, facts *Facts) error {
+	files, err := r.Source.ReadFiles(ctx, candidate.Commit)
+	if err != nil {
+		return err
+	}
+	history, err := r.Source.ReadHistory(ctx)
+	if err != nil {
+		return err
+	}
+
+	facts.Files = files
+	facts.Status = files.CompareWith(history)
+	if facts.Status.UnknownReason != nil {
+		return facts.Status.UnknownReason
+	}
+
+	facts.Released, err = r.readOlderFiles(ctx, candidate.Released)
+	if err == nil && facts.NeedsEarlierCommits() {
+		facts.Earlier, err = r.compareOlderFiles(ctx, candidate.Earlier, history)
+	}
+	return err
+}
+
+// readOlderFiles returns nil for a commit that is gone or lacks the folder, and an error if another attempt may help.
+func (r *Reader) readOlderFiles(ctx context.Context, commit string) (set *migrate.MigrationSet, _ error) {
+	if commit == "" {
+		return set, nil
+	}
+
+	files, err := r.Source.ReadFiles(ctx, commit)
+	if isServiceAway(err) {
+		return nil, err
+	}
+	if err == nil {
+		set = &files
+	}
+	return set, ctx.Err()
+}
+
+func (r *Reader) compareOlderFiles(
+	ctx context.Context, commits []string, history migrate.History,
+) (statuses []migrate.Status, _ error) {
+	for _, commit := range commits {
+		set, err := r.readOlderFiles(ctx, commit)
+		if err != nil {
+			return nil, err
+		}
+		if set != nil {
+			statuses = append(statuses, set.CompareWith(history))
+		}
+	}
+	return statuses, nil
+}
