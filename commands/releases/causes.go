@@ -180,7 +180,7 @@ func (a AppReleases) RemedyButtons(c ErrorCause, asker command.Asker) []answer.B
 		return []answer.Button{{Name: "Request migration", Style: answer.Primary, Call: up}}
 	}
 	d, err := findRollbackTarget(a)
-	if err == nil && a.countReasonsAgainstRelease(d) == 0 && !a.Schema.migrationsUnknownTo(d).hasCertainBreak() {
+	if err == nil && a.countReasonsAgainstRelease(d) == 0 && !a.Schema.migrationsUnknownTo(d).HasCertainBreak() {
 		return []answer.Button{{Name: "Roll back to " + d.ShortName(), Style: answer.Primary, Call: a.deploymentCall(command.DeployRollbackInfo, d)}}
 	}
 	d, err = findNewestWaiting(a)

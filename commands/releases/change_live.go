@@ -120,7 +120,7 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 	}
 	planned.View = t.deploymentChangePlanView(ctx, wanted.Kind, r, to)
 	planned.DatabaseIdentity = approval.DatabaseIdentity{System: "vercel", Database: production.ProjectID}
-	planned.Severe = r.Schema.Fault == nil && r.Schema.migrationsUnknownTo(to).hasCertainBreak()
+	planned.Severe = r.Schema.Fault == nil && r.Schema.migrationsUnknownTo(to).HasCertainBreak()
 	return planned, nil
 }
 
@@ -248,9 +248,9 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	app, _ := command.FindApp(t.Apps, p.App)
 	progress("checking for new migrations", 0, 0)
 	if history := t.ReadSchemaHistory(ctx, app.Target); history.Fault == nil {
-		if later := history.migrationsSince(request.RequestedAt); later.hasCertainBreak() {
+		if later := history.migrationsSince(request.RequestedAt); later.HasCertainBreak() {
 			return answer.View{}, &ops.Error{
-				Message: "A migration has run since this request. " + later.breakingChanges[0].String() + " Nothing was changed.",
+				Message: "A migration has run since this request. " + later.Changes[0].String() + " Nothing was changed.",
 				Hint:    "Request it again to see the new plan.",
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
 )
 
@@ -85,9 +86,8 @@ func (s *SchemaHistory) insertByTime(file appliedFile) {
 
 // laterMigrations are the migrations that ran after the code of a deployment was written, and their effects on that code.
 type laterMigrations struct {
+	release.Compatibility
 	Names           []string
-	breakingChanges []breaking.Change
-	unreadFiles     []string          // files that are missing or that dbbot could not parse
 	PossibleBreaks  []breaking.Change // from files that may have run earlier, because their time is unknown; the newest first
 	hasUndatedFiles bool              // there are files whose time is unknown
 	fault           error             // why the migrations could not be determined
@@ -95,18 +95,10 @@ type laterMigrations struct {
 
 // addFilesAndBreakingChanges adds files that certainly ran later, and finds their breaking changes.
 func (l *laterMigrations) addFilesAndBreakingChanges(files []appliedFile) {
-	var applied []breaking.AppliedFile
-	for _, f := range files {
-		l.Names = append(l.Names, f.Name)
-		if f.File == nil {
-			l.unreadFiles = append(l.unreadFiles, f.Name)
-			applied = append(applied, breaking.AppliedFile{Name: f.Name})
-		} else {
-			applied = append(applied, breaking.AppliedFile{Name: f.Name, SQL: f.File.SQL})
-		}
-	}
-	breaks, unread := breaking.FindChanges(applied)
-	l.breakingChanges, l.unreadFiles = breaks, append(l.unreadFiles, unread...)
+	l.Names = ops.Map(files, func(f appliedFile) string { return f.Name })
+	l.Compatibility = release.JudgeOlderCode(ops.Map(files, func(f appliedFile) release.SchemaChange {
+		return release.SchemaChange{Name: f.Name, File: f.File}
+	}))
 }
 
 // migrationsUnknownTo returns the migrations that ran without being in a deployment's commit. If the commit is unknown, it returns
@@ -144,7 +136,7 @@ func (s SchemaHistory) migrationsSince(since time.Time) (later laterMigrations) 
 			var possible laterMigrations
 			possible.addFilesAndBreakingChanges([]appliedFile{f})
 			later.hasUndatedFiles = true
-			later.PossibleBreaks = append(possible.breakingChanges, later.PossibleBreaks...)
+			later.PossibleBreaks = append(possible.Changes, later.PossibleBreaks...)
 		}
 	}
 	later.addFilesAndBreakingChanges(certain)
@@ -156,10 +148,6 @@ func timestampInName(name string) time.Time {
 	const layout = "20060102150405"
 	createdAt, _ := time.Parse(layout, name[:min(len(name), len(layout))])
 	return createdAt
-}
-
-func (l laterMigrations) hasCertainBreak() bool {
-	return slices.ContainsFunc(l.breakingChanges, breaking.Change.BreaksOlderCode)
 }
 
 // A card lists at most so many problems of older code with the database.
@@ -186,16 +174,16 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 		section.Summary = answer.Textf("no known migration on %s since this build", database)
 	case len(later.Names) == 0:
 		section.Summary = answer.Textf("no migration ran on %s since this build", database)
-	case later.hasCertainBreak():
+	case later.HasCertainBreak():
 		section.Severity, section.Summary = ops.Critical, answer.PlainText(ran+" and dropped something that the build may use")
-	case len(later.breakingChanges)+len(later.unreadFiles) > 0:
+	case later.MayBreak():
 		section.Severity, section.Summary = ops.Warning, answer.PlainText(ran+" and may not fit the build")
 	default:
 		section.Summary = append(answer.PlainText(ran+" and dropped nothing that the build may use: "), answer.LiteralNames(later.Names)...)
 	}
-	section.Lines = breakingChangeLines(later.breakingChanges, maxShownBreaks)
-	if len(later.unreadFiles) > 0 {
-		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "), answer.LiteralNames(later.unreadFiles)...)
+	section.Lines = breakingChangeLines(later.Changes, maxShownBreaks)
+	if len(later.UnreadFiles) > 0 {
+		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "), answer.LiteralNames(later.UnreadFiles)...)
 		section.Lines = append(section.Lines, unread)
 	}
 	if len(later.PossibleBreaks) > 0 {

@@ -296,7 +296,7 @@ func (a AppReleases) deploymentSection(d vercel.Deployment) answer.Section {
 	if !canBeLive || a.Schema.Fault != nil || a.isNewerThanLive(d) {
 		return section
 	}
-	breaks := a.Schema.migrationsUnknownTo(d).breakingChanges
+	breaks := a.Schema.migrationsUnknownTo(d).Changes
 	if len(breaks) > 1 {
 		section.Lines = append(section.Lines, answer.Textf("%s And %d similar changes.", breaks[0], len(breaks)-1))
 	} else {
