@@ -69,6 +69,7 @@ type Reader struct {
 	Requests         RequestLister
 
 	branch   sharedResult[migrate.MigrationSet]
+	history  sharedResult[migrate.History]
 	requests sharedResult[[]Request]
 }
 
@@ -89,6 +90,10 @@ func (s *sharedResult[T]) readOnce(read func() (T, error)) (T, error) {
 // ReadBranch returns the files that dbbot migrates now.
 func (r *Reader) ReadBranch(ctx context.Context) (migrate.MigrationSet, error) {
 	return r.branch.readOnce(func() (migrate.MigrationSet, error) { return r.Source.ReadFiles(ctx, "") })
+}
+
+func (r *Reader) readHistory(ctx context.Context) (migrate.History, error) {
+	return r.history.readOnce(func() (migrate.History, error) { return r.Source.ReadHistory(ctx) })
 }
 
 // ReadFacts also describes its error in the facts, so that they hold the commit.
@@ -127,6 +132,7 @@ func (r *Reader) ConfirmRelease(ctx context.Context, candidate Candidate) error 
 		return nil
 	}
 
+	r.history = sharedResult[migrate.History]{}
 	reading := r.ReadCommit(ctx, candidate)
 	if reading.Err != nil || !Decide(reading.Facts).IsHeld() {
 		return reading.Err
@@ -175,7 +181,7 @@ func (r *Reader) compareWithHistory(ctx context.Context, candidate Candidate, fa
 	if err != nil {
 		return err
 	}
-	history, err := r.Source.ReadHistory(ctx)
+	history, err := r.readHistory(ctx)
 	if err != nil {
 		return err
 	}
