@@ -128,7 +128,9 @@ func (h holdCheck) updateMessages(ctx context.Context) (explanation statedb.Mess
 // isCardExpected reports whether another task will probably explain the hold soon.
 func (h holdCheck) isCardExpected() bool {
 	cause := h.queue.Cause
-	holdsWithoutCards := []release.Hold{release.OvertakenFile, release.IgnoredFile, release.EditedFile}
+	holdsWithoutCards := []release.Hold{
+		release.OvertakenFile, release.IgnoredFile, release.EditedFile, release.RevertedMigration,
+	}
 	if cause.Request.HasEnded() || slices.Contains(holdsWithoutCards, cause.Hold) {
 		return false
 	}

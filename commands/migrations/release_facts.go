@@ -108,7 +108,7 @@ func newAcceptModelsEdit(s DatabaseMigrations) (historyEdit, error) {
 
 // warnOfFreedReleases adds the consequence to the plan of an acceptance.
 func warnOfFreedReleases(view *answer.View, holders []string) {
-	warning := answer.Textf("Releases then no longer wait for %v. If their code needs SQL that has not run, it fails.",
+	warning := answer.Textf("Releases then no longer wait for %v. If their code does not fit the database, it fails.",
 		answer.LiteralNames(holders))
 
 	view.AddWithSeverity(&answer.Section{ID: "release", Title: "Release", Severity: ops.Warning, Summary: warning})

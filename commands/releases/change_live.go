@@ -106,6 +106,12 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 	if err != nil {
 		return planned, err
 	}
+	for _, d := range r.Builds {
+		if d.ID == r.Production.LiveDeployment || d.ID == r.Production.LastChange.From {
+			r.Schema.addRevertedFiles(d)
+		}
+	}
+
 	production := r.Production
 	planned.Plan = deployPlan{
 		App:             app.Name,

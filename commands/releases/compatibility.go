@@ -73,6 +73,26 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 	return s
 }
 
+// addRevertedFiles adds the applied files of a release that the branch no longer has.
+func (s *SchemaHistory) addRevertedFiles(d vercel.Deployment) {
+	if s.readFilesAt == nil || d.Commit.SHA == "" {
+		return
+	}
+	files := s.readFilesAt(d.Commit.SHA)
+	if files.Err != nil {
+		return
+	}
+
+	for _, m := range s.migrations.Status.CompareOtherFiles(files.Set).Applied {
+		i := slices.IndexFunc(s.Applied, func(f appliedFile) bool { return f.Name == m.Name && !f.isDown })
+		if i < 0 {
+			s.Applied = append(s.Applied, appliedFile{Name: m.Name, File: m.Up})
+		} else if s.Applied[i].File == nil {
+			s.Applied[i].File = m.Up
+		}
+	}
+}
+
 // insertByTime inserts a file after the last file that is known to have ended earlier.
 func (s *SchemaHistory) insertByTime(file appliedFile) {
 	index := 0

@@ -33,6 +33,9 @@ func describeHold(d release.Decision) string {
 		return "The migration tool ignores " + names + ", so that SQL will never run."
 	case release.EditedFile:
 		return names + has + " already run, so the newly edited SQL will never run."
+	case release.RevertedMigration:
+		effect := cmp.Or(d.Effect, "dbbot cannot tell whether this code fits the database.")
+		return names + has + " already run, and a revert does not undo that. " + effect
 	case release.PendingMigration:
 		return answer.JoinNonEmpty(" ", describeRequest(d.Request), names+has+" not run.")
 	case release.MissingMigration:
@@ -80,6 +83,7 @@ var publicReasons = map[release.Hold]string{
 	release.IgnoredFile:       "The migration tool ignores a new file.",
 	release.EditedFile:        "An older migration was edited.",
 	release.MissingMigration:  "schema.prisma needs something that no migration creates.",
+	release.RevertedMigration: "It reverts a migration that has already run.",
 	release.ReplacedMigration: "A later commit has changed its migrations.",
 	release.Unchecked:         "dbbot could not check its migrations.",
 }
@@ -96,11 +100,12 @@ func describeHoldInPublic(d release.Decision) string {
 const acceptButton = "Accept and release"
 
 var fileFixes = map[release.Hold]string{
-	release.FaultyFolder:     "Merge a fix, or revert the commit.",
-	release.OvertakenFile:    "Give the file a higher number.",
-	release.IgnoredFile:      "Create the migration with the tool, or move the file out of the folder.",
-	release.EditedFile:       "Revert the edit, and put the change into a new migration.",
-	release.MissingMigration: migrations.MissingMigrationFix,
+	release.FaultyFolder:      "Merge a fix, or revert the commit.",
+	release.OvertakenFile:     "Give the file a higher number.",
+	release.IgnoredFile:       "Create the migration with the tool, or move the file out of the folder.",
+	release.EditedFile:        "Revert the edit, and put the change into a new migration.",
+	release.RevertedMigration: "Restore the reverted files, and in the same commit add a migration that undoes them.",
+	release.MissingMigration:  migrations.MissingMigrationFix,
 }
 
 // describeNextStep returns the advice, and the command for its button.
@@ -121,6 +126,9 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		return advice, &ops.Suggestion{Name: answer.AskAgain, Call: command.MigrateUpInfo.DatabaseCall(database)}
 	case release.MergeFixOrAccept:
 		advice := fix + " If the code works without that SQL, you can release it anyway."
+		if commit.Hold == release.RevertedMigration {
+			advice = fix + " If the code works with the database as it is, you can release it anyway."
+		}
 		return advice, &ops.Suggestion{Name: acceptButton, Call: newAcceptCall(database, commit.Hold)}
 	case release.Promote:
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")

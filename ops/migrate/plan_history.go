@@ -225,6 +225,9 @@ func (s Status) PlanAcceptDifferences(others ...string) (differing []Migration, 
 	if err := s.checkCanChangeHistory(); err != nil {
 		return nil, err
 	}
+	if s.isAtUnknownVersion() && len(others) > 0 { // the unknown version stays a difference
+		return ops.Map(others, s.findMigrationOrName), nil
+	}
 	if s.isAtUnknownVersion() {
 		return nil, &ops.Error{
 			Message: "The database is at version " + s.versionText() + ", which is not in the folder.",
@@ -236,13 +239,16 @@ func (s Status) PlanAcceptDifferences(others ...string) (differing []Migration, 
 		names = append(names, s.OutOfOrder...)
 	}
 	names = append(names, ops.Filter(others, func(name string) bool { return !slices.Contains(names, name) })...)
-	for _, name := range names {
-		m, _ := s.findMigration(name)
-		m.Name = name
-		differing = append(differing, m)
-	}
+	differing = ops.Map(names, s.findMigrationOrName)
 	if len(differing) == 0 {
 		return nil, &ops.Error{Message: "The folder matches the migration history.", Hint: "There is nothing to accept.", Cause: ErrNothingToAccept}
 	}
 	return differing, nil
+}
+
+// findMigrationOrName returns a migration without files if the folder lacks it.
+func (s Status) findMigrationOrName(name string) Migration {
+	m, _ := s.findMigration(name)
+	m.Name = name
+	return m
 }

@@ -17,7 +17,8 @@ type Decision struct {
 	Hold    Hold         // empty if the commit may go live
 	Names   []string     `json:",omitempty"` // of the files, the missing objects or the live release
 	Detail  string       `json:",omitempty"` // the sentences of an error
-	Base    string       `json:",omitempty"` // the commit since which the objects are missing
+	Effect  string       `json:",omitempty"` // of reverted files on the code, as a sentence
+	Base    string       `json:",omitempty"` // the commit since which the objects or files are missing
 	Tool    migrate.Tool `json:",omitempty"` // it ignores the files
 	Request Request      `json:",omitzero"`  // the last one for the migration in Names
 	Since   time.Time    `json:",omitzero"`
@@ -29,14 +30,15 @@ type Hold string
 
 // These holds follow from the commit's files and the database.
 const (
-	FaultyFolder     Hold = "faulty_folder"
-	RunningMigration Hold = "running_migration"
-	FailedMigration  Hold = "failed_migration"
-	OvertakenFile    Hold = "overtaken_file" // its number is too low, so the tool never runs it
-	IgnoredFile      Hold = "ignored_file"
-	EditedFile       Hold = "edited_file"
-	PendingMigration Hold = "pending_migration"
-	MissingMigration Hold = "missing_migration" // the models need something that no migration creates
+	FaultyFolder      Hold = "faulty_folder"
+	RunningMigration  Hold = "running_migration"
+	FailedMigration   Hold = "failed_migration"
+	OvertakenFile     Hold = "overtaken_file" // its number is too low, so the tool never runs it
+	IgnoredFile       Hold = "ignored_file"
+	EditedFile        Hold = "edited_file"
+	RevertedMigration Hold = "reverted_migration" // it has run, and may break the code from before it
+	PendingMigration  Hold = "pending_migration"
+	MissingMigration  Hold = "missing_migration" // the models need something that no migration creates
 )
 
 // These holds concern a single build or application.
@@ -73,6 +75,7 @@ func Decide(f Facts) Decision {
 		findUnfinishedMigration,
 		findReplacedFile,
 		findSQLThatNeverRuns,
+		findHarmfulRevert,
 		findPendingMigration,
 		findMissingMigration,
 	} {
@@ -205,6 +208,8 @@ func (d Decision) ListAcceptableNames() []string {
 		return nil
 	case d.Hold == MissingMigration:
 		return ops.Map(d.Names, func(name string) string { return nameAcceptedObject(name, d.Base) })
+	case d.Hold == RevertedMigration:
+		return ops.Map(d.Names, func(name string) string { return nameAcceptedRevert(name, d.Base) })
 	}
 	return d.Names
 }
@@ -214,11 +219,16 @@ func nameAcceptedObject(name, base string) string {
 	return name + " (new since " + migrate.Commit{ID: base}.ShortID() + ")"
 }
 
+// nameAcceptedRevert differs from the file's name, which is already accepted if the file was deferred.
+func nameAcceptedRevert(name, base string) string {
+	return name + " (reverted since " + migrate.Commit{ID: base}.ShortID() + ")"
+}
+
 // ConcernsDatabase reports whether the hold is the same for all applications of the database.
 func (h Hold) ConcernsDatabase() bool {
 	switch h {
 	case FaultyFolder, RunningMigration, FailedMigration, OvertakenFile, IgnoredFile, EditedFile, PendingMigration,
-		MissingMigration:
+		MissingMigration, RevertedMigration:
 		return true
 	default:
 		return false

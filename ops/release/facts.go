@@ -19,7 +19,7 @@ type Facts struct {
 	Files          migrate.MigrationSet
 	Status         migrate.Status        // Files, compared with the migration history
 	Released       *migrate.MigrationSet // the files of the last release; nil if they are unknown
-	Earlier        []migrate.Status      // of the commits between the last release and this one
+	Earlier        []migrate.Status      // of the commits since the last release, the newest first
 	MissingObjects []string              // what the models newly need, and the database lacks
 	ModelBase      string                // the commit with which the models were compared
 
@@ -61,10 +61,13 @@ func (f Facts) NeedsBranch() bool {
 	return len(f.Status.Pending) > 0 || len(f.listUnprovenMigrations()) > 0 || mayBeCorrected
 }
 
-// NeedsEarlierCommits reports whether an edited file was never released, so that only Earlier has its applied text.
+// NeedsEarlierCommits reports whether only Earlier may have the applied text of an edited or removed file.
 func (f Facts) NeedsEarlierCommits() bool {
 	if f.Released == nil {
 		return false
+	}
+	if len(f.Status.MissingFromFolder) > 0 {
+		return true
 	}
 
 	released := migrate.Names(f.Released.Migrations)

@@ -124,6 +124,9 @@ func (f Facts) HasAcceptedDifference() bool {
 	if f.Released == nil {
 		return false
 	}
+	if _, compatibility := f.judgeRevert(); compatibility.MayBreak() {
+		return !findHarmfulRevert(f).IsHeld()
+	}
 
 	names := ops.Filter(f.Files.IgnoredFiles, func(name string) bool {
 		return !slices.Contains(f.Released.IgnoredFiles, name)

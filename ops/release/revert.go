@@ -1,0 +1,104 @@
+package release
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/review/lint/breaking"
+)
+
+// findHarmfulRevert treats a revert as a rollback: the code goes back, and the database does not.
+func findHarmfulRevert(f Facts) Decision {
+	names, compatibility := f.judgeRevert()
+	if !compatibility.MayBreak() {
+		return Decision{}
+	}
+
+	decision := Decision{Hold: RevertedMigration, Names: names, Base: f.getReleasedID(), Next: MergeFixOrAccept}
+	if len(f.removeAccepted(decision.ListAcceptableNames())) == 0 {
+		return Decision{}
+	}
+
+	if changes := compatibility.Changes; len(changes) > 0 {
+		worst := max(slices.IndexFunc(changes, breaking.Change.BreaksOlderCode), 0)
+		decision.Effect = changes[worst].String()
+	}
+	return decision
+}
+
+func (f Facts) getReleasedID() string {
+	if f.Released.Commit == nil {
+		return ""
+	}
+	return f.Released.Commit.ID
+}
+
+// judgeRevert returns the applied files that the commit has removed, and what they do to its code. The commit's later
+// files count too, because they may bring a dropped column back.
+func (f Facts) judgeRevert() (reverted []string, _ Compatibility) {
+	if f.Released == nil {
+		return nil, Compatibility{}
+	}
+
+	applied := f.listAppliedBefore()
+	added := omitByName(f.Files.Migrations, applied)
+	hasFile := func(m migrate.Migration) bool { return containsName(f.Files.Migrations, m) }
+	if len(f.Files.Migrations) > 0 { // the oldest files leave in a squash, which takes no code back
+		applied = applied[findIndexOrEnd(applied, hasFile):]
+	}
+
+	removed := ops.Filter(applied, func(m migrate.Migration) bool { return !hasFile(m) && !containsSQL(added, m) })
+	if len(removed) == 0 {
+		return nil, Compatibility{}
+	}
+
+	reverted = migrate.Names(removed)
+	later := applied[slices.Index(migrate.Names(applied), reverted[len(reverted)-1])+1:]
+	files := slices.Concat(removed, later, omitByName(added, f.Status.DeferredMigrations()))
+	all := JudgeOlderCode(ops.Map(files, func(m migrate.Migration) SchemaChange {
+		return SchemaChange{Name: m.Name, File: m.Up}
+	}))
+
+	isReverted := func(name string) bool { return slices.Contains(reverted, name) }
+	return reverted, Compatibility{
+		Changes:     ops.Filter(all.Changes, func(c breaking.Change) bool { return isReverted(c.Migration) }),
+		UnreadFiles: ops.Filter(all.UnreadFiles, isReverted),
+	}
+}
+
+// listAppliedBefore returns the applied files of the last release, and then those of the commits since.
+func (f Facts) listAppliedBefore() []migrate.Migration {
+	applied := f.Status.CompareOtherFiles(*f.Released).Applied
+	for _, earlier := range slices.Backward(f.Earlier) {
+		hasRun := func(m migrate.Migration) bool {
+			return earlier.HasChecksum(m) && !slices.Contains(earlier.Edited, m.Name)
+		}
+		applied = append(applied, omitByName(ops.Filter(earlier.Applied, hasRun), applied)...)
+	}
+	return applied
+}
+
+func findIndexOrEnd(migrations []migrate.Migration, matches func(migrate.Migration) bool) int {
+	if i := slices.IndexFunc(migrations, matches); i >= 0 {
+		return i
+	}
+	return len(migrations)
+}
+
+func containsName(migrations []migrate.Migration, wanted migrate.Migration) bool {
+	return slices.ContainsFunc(migrations, func(m migrate.Migration) bool { return m.Name == wanted.Name })
+}
+
+func omitByName(migrations, omitted []migrate.Migration) []migrate.Migration {
+	return ops.Filter(migrations, func(m migrate.Migration) bool { return !containsName(omitted, m) })
+}
+
+// containsSQL reports whether a file was only renamed, or joined with others.
+func containsSQL(migrations []migrate.Migration, old migrate.Migration) bool {
+	return slices.ContainsFunc(migrations, func(m migrate.Migration) bool {
+		haveFiles := m.Up != nil && old.Up != nil
+		return haveSameSQL(m, old) || haveFiles && bytes.Contains(m.Up.SQL, bytes.TrimSpace(old.Up.SQL))
+	})
+}
