@@ -125,9 +125,13 @@ func (h holdCheck) updateMessages(ctx context.Context) (explanation statedb.Mess
 	return explanation, isProblem, err
 }
 
-// isCardExpected reports whether another task will probably explain the hold soon.
+// isCardExpected reports whether the hold will probably end soon, or another task will explain it.
 func (h holdCheck) isCardExpected() bool {
 	cause := h.queue.Cause
+	if cause.Hold == release.UnreadDatabase { // one failed reading is no news
+		return h.now.Equal(h.told.UnexplainedSince)
+	}
+
 	holdsWithoutCards := []release.Hold{
 		release.OvertakenFile, release.IgnoredFile, release.EditedFile, release.RevertedMigration,
 	}

@@ -40,6 +40,44 @@ func (s releaseSource) CheckModels(
 	return release.ModelCheck(check), err
 }
 
+func (s releaseSource) ReadModelChange(
+	ctx context.Context, set migrate.MigrationSet, base string,
+) (release.ModelCheck, error) {
+	check, err := s.tools.ReadModelChange(ctx, s.target, set, base)
+	return release.ModelCheck(check), err
+}
+
+// FindLastRun prefers a request that has not ended.
+func (s releaseSource) FindLastRun(ctx context.Context) (last release.Request, _ error) {
+	if s.tools.Requests == nil {
+		return last, nil
+	}
+
+	states := []approval.State{
+		approval.Approved, approval.Running,
+		approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted,
+	}
+	for _, path := range []string{command.MigrateUpInfo.Path, command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path} {
+		filter := approval.Filter{
+			Databases: []string{s.target.Database}, Command: path, States: states, Limit: maxReleaseRequests,
+		}
+		runs, err := s.tools.Requests.ListRequests(ctx, filter)
+		if err != nil {
+			return last, err
+		}
+
+		for _, r := range runs {
+			if r.State == approval.Approved || r.State == approval.Running {
+				return newReleaseRequest(r), nil
+			}
+			if r.EndedAt.After(last.EndedAt) {
+				last = newReleaseRequest(r)
+			}
+		}
+	}
+	return last, nil
+}
+
 // ReadFilesOfCommit reads the branch if commit is empty.
 func (t Tools) ReadFilesOfCommit(ctx context.Context, target ops.Target, commit string) FolderReading {
 	folder := t.Databases[target.Database].Migrations
@@ -51,7 +89,7 @@ func (t Tools) ReadFilesOfCommit(ctx context.Context, target ops.Target, commit 
 const maxReleaseRequests = 5
 
 // ListRequests omits the requests that dbbot has replaced.
-func (s releaseSource) ListRequests(ctx context.Context) (found []release.Request, _ error) {
+func (s releaseSource) ListRequests(ctx context.Context) ([]release.Request, error) {
 	if s.tools.Requests == nil {
 		return nil, nil
 	}
@@ -59,17 +97,18 @@ func (s releaseSource) ListRequests(ctx context.Context) (found []release.Reques
 	recent, err := s.tools.Requests.ListRequests(ctx, approval.Filter{
 		Databases: []string{s.target.Database}, Command: command.MigrateUpInfo.Path, Limit: maxReleaseRequests,
 	})
-	for _, r := range slices.DeleteFunc(recent, approval.Request.IsWithdrawnByDbbot) {
-		request := release.Request{ID: r.ID, State: r.State, Sums: map[string]string{}}
-		if r.State == approval.Rejected {
-			request.Reason = r.StateReason
-		}
-		for _, step := range readUpPlan(r).Steps {
-			request.Sums[step.Name] = step.Sum
-		}
-		found = append(found, request)
+	return ops.Map(slices.DeleteFunc(recent, approval.Request.IsWithdrawnByDbbot), newReleaseRequest), err
+}
+
+func newReleaseRequest(r approval.Request) release.Request {
+	request := release.Request{ID: r.ID, State: r.State, Sums: map[string]string{}, EndedAt: r.EndedAt}
+	if r.State == approval.Rejected {
+		request.Reason = r.StateReason
 	}
-	return found, err
+	for _, step := range readUpPlan(r).Steps {
+		request.Sums[step.Name] = step.Sum
+	}
+	return request
 }
 
 // listReleaseHolders returns the files or objects that hold a release until somebody accepts them. The migration

@@ -47,7 +47,7 @@ func (t Tools) readHeldReleases(ctx context.Context, databases []string) (map[st
 // addHeldReleases makes one problem of a hold and the failure or rejection that causes it.
 func addHeldReleases(open []problem.Problem, records Records, now Reading) []problem.Problem {
 	queue, isHeld := records.heldReleases[now.Target.Database]
-	if !isHeld || now.IsDown {
+	if !isHeld || now.IsDown && queue.Cause.Hold != release.UnreadDatabase {
 		return open
 	}
 

@@ -23,22 +23,25 @@ type buildGateCheck struct {
 // releaseNewestAllowedBuild also stores why the newer builds keep waiting.
 func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) error {
 	var held []release.WaitingCommit
+	var outageErr error
 	waiting := listWaitingBuilds(b.releases)
 	for i, d := range waiting {
 		facts, err := b.readFactsOfBuild(ctx, d)
-		if err != nil {
+		if err != nil && facts.Outage == nil {
 			return err
 		}
+		outageErr = cmp.Or(outageErr, err)
 
 		decision := release.Decide(facts)
 		if !decision.IsHeld() {
 			b.outcome.HasDeferredMigrations = len(facts.Status.DeferredMigrations()) > 0
 			b.storeHeldBuilds(ctx, held) // the old reasons have ended, even if the release fails
-			return b.releaseBuild(ctx, d, waiting[i+1:])
+			return b.releaseBuild(ctx, d, facts, waiting[i+1:])
 		}
 
 		held = append(held, release.WaitingCommit{
-			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID, Decision: decision,
+			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID,
+			Decision: decision.KeepKnownReason(b.findLastDecision(d)),
 		})
 		b.writePendingStatus(ctx, d, decision)
 
@@ -53,7 +56,12 @@ func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) error {
 	}
 
 	b.storeHeldBuilds(ctx, held)
-	return nil
+	return outageErr
+}
+
+func (b buildGateCheck) findLastDecision(d vercel.Deployment) release.Decision {
+	last, _ := ops.Find(b.Waiting, func(c release.WaitingCommit) bool { return c.Build == d.ID })
+	return last.Decision
 }
 
 func (b buildGateCheck) storeHeldBuilds(ctx context.Context, held []release.WaitingCommit) {
@@ -83,6 +91,7 @@ func newCandidate(releases command.AppDeployments, d vercel.Deployment) release.
 	live, _ := releases.LiveDeployment()
 	candidate := release.Candidate{Commit: d.Commit.SHA, Released: live.Commit.SHA, IsBuild: true, ReadyAt: d.ReadyAt}
 	candidate.ModelBase = candidate.Released
+	candidate.ReleasedAt = releases.LiveSince()
 
 	for _, other := range listBuildsSinceLive(releases) {
 		if other.CreatedAt.Before(d.CreatedAt) {
@@ -94,8 +103,8 @@ func newCandidate(releases command.AppDeployments, d vercel.Deployment) release.
 	return candidate
 }
 
-// readFactsOfBuild returns an error only if the next check may succeed. It reads the facts about the live release only
-// if nothing else holds the build, because they need a fetch.
+// readFactsOfBuild returns an error only if the next check may succeed, or with facts about an outage. It reads the
+// facts about the live release only if nothing else holds the build, because they need a fetch.
 func (b buildGateCheck) readFactsOfBuild(ctx context.Context, d vercel.Deployment) (release.Facts, error) {
 	if b.releases.Production.HoldsPushesSinceRollback() {
 		live := release.LiveRelease{Name: b.outcome.Live.ShortName(), IsRolledBack: true}
@@ -103,15 +112,19 @@ func (b buildGateCheck) readFactsOfBuild(ctx context.Context, d vercel.Deploymen
 	}
 
 	facts, err := b.ReadFacts(ctx, newCandidate(b.releases, d))
-	if release.IsRetriedSilently(err, time.Since(d.ReadyAt)) {
+	isHeld := release.Decide(facts).IsHeld()
+	if isHeld && (facts.Outage != nil || release.IsRetriedSilently(err, time.Since(d.ReadyAt))) {
 		return facts, err
 	}
-	if release.Decide(facts).IsHeld() || b.outcome.Live.ID == "" {
+	if isHeld || b.outcome.Live.ID == "" {
 		return facts, nil
 	}
 
 	facts.Live, err = b.compareWithLive(ctx, d)
-	return facts, err
+	if err != nil {
+		return release.Facts{}, err
+	}
+	return facts, nil
 }
 
 func (b buildGateCheck) compareWithLive(ctx context.Context, d vercel.Deployment) (release.LiveRelease, error) {
@@ -154,7 +167,8 @@ func (b buildGateCheck) writePendingStatus(ctx context.Context, d vercel.Deploym
 }
 
 func (b buildGateCheck) reportWaitingBuild(d vercel.Deployment, decision release.Decision, isNewest bool) {
-	if decision.Next != release.MergeFixOrAccept { // no message may say later that this SQL ran first
+	mayNeedNoRun := decision.Next == release.MergeFixOrAccept || decision.Hold == release.UnreadDatabase
+	if !mayNeedNoRun { // a later message says that its SQL ran first
 		b.outcome.WaitingIDs = append(b.outcome.WaitingIDs, d.ID)
 	}
 
@@ -165,12 +179,14 @@ func (b buildGateCheck) reportWaitingBuild(d vercel.Deployment, decision release
 	}
 }
 
-func (b buildGateCheck) releaseBuild(ctx context.Context, d vercel.Deployment, older []vercel.Deployment) error {
+func (b buildGateCheck) releaseBuild(
+	ctx context.Context, d vercel.Deployment, facts release.Facts, older []vercel.Deployment,
+) error {
 	app := b.releases.App
 	olderIDs := ops.Map(older, func(o vercel.Deployment) string { return o.ID })
 	startedAt := time.Now()
 	result, err := app.Deployments.ReleaseDeployment(ctx, d.ID, olderIDs, func() error {
-		if err := b.ConfirmRelease(ctx, newCandidate(b.releases, d)); err != nil {
+		if err := b.ConfirmRelease(ctx, newCandidate(b.releases, d), facts); err != nil {
 			return err
 		}
 		if err := b.beforeRelease(d); err != nil {

@@ -196,14 +196,18 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 	candidate := release.Candidate{
 		Commit: commit.ID, Released: cmp.Or(c.released, c.firstSeen), ModelBase: c.modelBase,
 		Earlier:        ops.Map(c.waiting[i+1:], func(w waitingCommit) string { return w.ID }),
-		HasLaterCommit: i > 0,
-		ReadyAt:        cmp.Or(commit.Since, time.Now().UTC()),
+		HasLaterCommit: i > 0, IsReleaseAssumed: c.released == "",
+		ReadyAt: cmp.Or(commit.Since, time.Now().UTC()),
+	}
+
+	if last := gate.record.Gates[release.StatusGate]; last.Released == c.released {
+		candidate.ReleasedAt = last.ReleasedAt
 	}
 
 	facts, readErr := gate.ReadFacts(ctx, candidate)
 	decision := release.Decide(facts)
-	if readErr == nil { // otherwise the last reason stays in Slack, and the failing task gets an alarm
-		commit.Decision = decision
+	if decision.Hold != release.Unchecked { // otherwise the last reason stays, and the failing task gets an alarm
+		commit.Decision = decision.KeepKnownReason(commit.Decision)
 		commit.Subject = facts.Files.Commit.Subject
 	}
 	commit.Since = facts.ReadyAt
@@ -217,11 +221,13 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 		return cmp.Or(c.writeStatus(ctx, commit, wanted), readErr)
 	}
 
-	if err := gate.ConfirmRelease(ctx, candidate); err != nil {
+	if err := gate.ConfirmRelease(ctx, candidate, facts); err != nil {
 		return err
 	}
 	wanted.State = git.StatusSuccess
 	switch {
+	case facts.Outage != nil:
+		wanted.Description = "It has the migrations and models of the last release."
 	case facts.HasAcceptedDifference():
 		wanted.Description = "Somebody has accepted it as it is. No migration needs to run first."
 	case len(facts.Status.DeferredMigrations()) > 0:

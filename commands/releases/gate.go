@@ -20,7 +20,9 @@ type gateCheck struct {
 
 func (t Tools) beginGateCheck(ctx context.Context, target ops.Target, name string) (gateCheck, error) {
 	record, err := release.Records.Read(ctx, t.TaskRecords, target.Database)
-	return gateCheck{Reader: t.newReader(target), tools: t, target: target, name: name, record: record.Value}, err
+	reader := t.newReader(target)
+	reader.Waiting = record.Value.Gates[name].Waiting
+	return gateCheck{Reader: reader, tools: t, target: target, name: name, record: record.Value}, err
 }
 
 func (t Tools) newReader(target ops.Target) *release.Reader {
@@ -50,7 +52,11 @@ func (g gateCheck) storeDecisions(ctx context.Context, gate release.Gate) error 
 		return nil
 	}
 
-	return release.Records.Update(ctx, g.tools.TaskRecords, g.target.Database, func(r *release.Record, _ time.Time) {
+	return release.Records.Update(ctx, g.tools.TaskRecords, g.Database, func(r *release.Record, now time.Time) {
+		gate.ReleasedAt = last.ReleasedAt
+		if gate.Released != last.Released {
+			gate.ReleasedAt = now
+		}
 		r.SetGate(g.name, gate)
 	})
 }

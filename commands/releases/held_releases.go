@@ -78,7 +78,7 @@ func FindExplainingRequest(d release.Decision, open []approval.Request) (_ appro
 			return r.Command == command.MigrateAcceptInfo.Path
 		case release.Promote:
 			return r.Command == command.DeployPromoteInfo.Path
-		case release.MergeFix:
+		case release.MergeFix, release.RestoreAccess:
 			return false
 		default:
 			return command.EffectOf(r).ConcernsMigrations() && r.Command != command.MigrateAcceptInfo.Path

@@ -20,6 +20,11 @@ func describeHold(d release.Decision) string {
 	switch d.Hold {
 	case release.FaultyFolder:
 		return d.Names[0]
+	case release.UnreadDatabase:
+		if d.MayBeUnfinished {
+			return "A migration may be unfinished or undone, and dbbot cannot read the database. " + d.Detail
+		}
+		return "dbbot cannot read the database to check that the migrations have run. " + d.Detail
 	case release.RunningMigration:
 		return "A migration is running."
 	case release.FailedMigration:
@@ -85,6 +90,7 @@ var publicReasons = map[release.Hold]string{
 	release.MissingMigration:  "schema.prisma needs something that no migration creates.",
 	release.RevertedMigration: "It reverts a migration that has already run.",
 	release.ReplacedMigration: "A later commit has changed its migrations.",
+	release.UnreadDatabase:    "dbbot could not check its migrations.",
 	release.Unchecked:         "dbbot could not check its migrations.",
 }
 
@@ -115,7 +121,17 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		fix = "Add it to the journal, or create it again with drizzle-kit generate."
 	}
 
+	if commit.Hold == release.UnreadDatabase {
+		fix = "dbbot checks again when the database answers."
+		if !commit.MayBeUnfinished {
+			fix += " Until then, only a commit with the migrations and models of the last release goes live."
+		}
+	}
+
 	switch commit.Next {
+	case release.RestoreAccess:
+		byHand := " To release it anyway, set its status " + StatusName(database) + " at GitHub to success."
+		return fix + byHand, &ops.Suggestion{Call: command.StatusInfo.DatabaseCall(database)}
 	case release.Approve:
 		return "An approver must decide.", &ops.Suggestion{Call: command.RequestInfo.Call(commit.Request.ID.String())}
 	case release.RequestOrRevert:

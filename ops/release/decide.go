@@ -23,6 +23,8 @@ type Decision struct {
 	Request Request      `json:",omitzero"`  // the last one for the migration in Names
 	Since   time.Time    `json:",omitzero"`
 	Next    Step         `json:",omitempty"`
+
+	MayBeUnfinished bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
 }
 
 // Hold is the reason why a commit must not go live.
@@ -31,6 +33,7 @@ type Hold string
 // These holds follow from the commit's files and the database.
 const (
 	FaultyFolder      Hold = "faulty_folder"
+	UnreadDatabase    Hold = "unread_database"
 	RunningMigration  Hold = "running_migration"
 	FailedMigration   Hold = "failed_migration"
 	OvertakenFile     Hold = "overtaken_file" // its number is too low, so the tool never runs it
@@ -64,12 +67,13 @@ const (
 	Repair           Step = "repair"  // a developer continues or resolves the failed migration
 	MergeFix         Step = "merge"   // a developer corrects the files
 	MergeFixOrAccept Step = "accept"  // the same, or people accept the files as they are
+	RestoreAccess    Step = "access"  // somebody lets dbbot read the database again
 	Promote          Step = "promote" // people decide whether the build goes live anyway
 )
 
 // Decide lets a commit go live if all of its SQL has run or was deferred, and if it may replace the live release.
 func Decide(f Facts) Decision {
-	for _, findHold := range []func(Facts) Decision{
+	rules := []func(Facts) Decision{
 		findReasonToKeepLiveRelease,
 		findUnknownFact,
 		findUnfinishedMigration,
@@ -78,7 +82,12 @@ func Decide(f Facts) Decision {
 		findHarmfulRevert,
 		findPendingMigration,
 		findMissingMigration,
-	} {
+	}
+	if f.Outage != nil {
+		rules = []func(Facts) Decision{findReasonToKeepLiveRelease, decideDuringOutage}
+	}
+
+	for _, findHold := range rules {
 		if decision := findHold(f); decision.IsHeld() {
 			decision.Since = f.ReadyAt
 			return decision
@@ -228,7 +237,7 @@ func nameAcceptedRevert(name, base string) string {
 func (h Hold) ConcernsDatabase() bool {
 	switch h {
 	case FaultyFolder, RunningMigration, FailedMigration, OvertakenFile, IgnoredFile, EditedFile, PendingMigration,
-		MissingMigration, RevertedMigration:
+		MissingMigration, RevertedMigration, UnreadDatabase:
 		return true
 	default:
 		return false

@@ -15,6 +15,7 @@ type Facts struct {
 	IsBuild   bool      // it waits at Vercel, where people can promote it
 	ReadyAt   time.Time // since when it could be live
 	ReadError string    // why dbbot could not read the files or the database, as sentences
+	Outage    *Outage   // nil if dbbot has read the migration history
 
 	Files          migrate.MigrationSet
 	Status         migrate.Status        // Files, compared with the migration history
@@ -36,6 +37,8 @@ type Request struct {
 	State  approval.State
 	Reason string            `json:",omitempty"` // of a rejection
 	Sums   map[string]string `json:"-"`          // of its files, by the names of their migrations
+
+	EndedAt time.Time `json:"-"`
 }
 
 // LiveRelease is what a build would replace. It is zero if dbbot does not know what is live.

@@ -16,6 +16,10 @@ type Source interface {
 	ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error)
 	ReadHistory(ctx context.Context) (migrate.History, error)
 	CheckModels(ctx context.Context, set migrate.MigrationSet, base string) (ModelCheck, error)
+	// ReadModelChange reads only the repository.
+	ReadModelChange(ctx context.Context, set migrate.MigrationSet, base string) (ModelCheck, error)
+	// FindLastRun returns the value for Outage.LastRun.
+	FindLastRun(ctx context.Context) (Request, error)
 	// ListRequests returns the last requests to run migrations, the newest first.
 	ListRequests(ctx context.Context) ([]Request, error)
 }
@@ -44,6 +48,9 @@ type Candidate struct {
 	IsBuild        bool
 	HasLaterCommit bool
 	ReadyAt        time.Time
+
+	ReleasedAt       time.Time // zero if unknown
+	IsReleaseAssumed bool      // Released is only the first commit that dbbot has seen
 }
 
 // Reading is what the repository and the database say about a commit.
@@ -54,8 +61,9 @@ type Reading struct {
 	Models  ModelCheck
 	Err     error
 
-	lastRunAt time.Time // end of the last request that ran on the database before the reading
-	expiresAt time.Time
+	lacksHistory bool      // Err is about the migration history, and Facts has the files
+	lastRunAt    time.Time // end of the last request that ran on the database before the reading
+	expiresAt    time.Time
 }
 
 // Reader reads the facts for Decide during one check, whose commits share its readings. It is not safe for concurrent
@@ -63,6 +71,7 @@ type Reading struct {
 type Reader struct {
 	Database string
 	Source   Source
+	Waiting  []WaitingCommit // the last decisions of the gate
 
 	SuspendsWhenIdle bool // only then it needs the next two
 	Cache            *Cache
@@ -92,11 +101,16 @@ func (r *Reader) ReadBranch(ctx context.Context) (migrate.MigrationSet, error) {
 	return r.branch.readOnce(func() (migrate.MigrationSet, error) { return r.Source.ReadFiles(ctx, "") })
 }
 
+// historyTimeout leaves a check the time to release a hotfix if the database hangs.
+const historyTimeout = 25 * time.Second
+
 func (r *Reader) readHistory(ctx context.Context) (migrate.History, error) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
 	return r.history.readOnce(func() (migrate.History, error) { return r.Source.ReadHistory(ctx) })
 }
 
-// ReadFacts also describes its error in the facts, so that they hold the commit.
+// ReadFacts also describes its error in the facts, so that Decide can judge it.
 func (r *Reader) ReadFacts(ctx context.Context, candidate Candidate) (Facts, error) {
 	reading := r.ReadSparingly(ctx, r.newKey(candidate), time.Since(candidate.ReadyAt), func() Reading {
 		return r.ReadCommit(ctx, candidate)
@@ -108,6 +122,9 @@ func (r *Reader) ReadFacts(ctx context.Context, candidate Candidate) (Facts, err
 	facts.ReadyAt = candidate.ReadyAt
 	facts.HasLaterCommit = candidate.HasLaterCommit
 
+	if reading.lacksHistory {
+		facts.Outage = r.readOutage(ctx, candidate, facts.Files)
+	}
 	if err == nil && facts.LacksMigrations() {
 		facts.Requests, err = r.requests.readOnce(func() ([]Request, error) { return r.Source.ListRequests(ctx) })
 	}
@@ -127,8 +144,8 @@ func (r *Reader) newKey(c Candidate) CacheKey {
 }
 
 // ConfirmRelease reads a database that suspends when idle again, so that no commit goes live because of an old answer.
-func (r *Reader) ConfirmRelease(ctx context.Context, candidate Candidate) error {
-	if !r.SuspendsWhenIdle {
+func (r *Reader) ConfirmRelease(ctx context.Context, candidate Candidate, facts Facts) error {
+	if !r.SuspendsWhenIdle || facts.Outage != nil {
 		return nil
 	}
 
@@ -164,7 +181,16 @@ func (r *Reader) ReadCommit(ctx context.Context, candidate Candidate) (reading R
 		return reading
 	}
 
-	reading.Err = r.compareWithHistory(ctx, candidate, facts)
+	facts.Files, reading.Err = r.Source.ReadFiles(ctx, candidate.Commit)
+	if reading.Err != nil {
+		return reading
+	}
+	history, err := r.readHistory(ctx)
+	if err != nil {
+		return Reading{Facts: *facts, Err: err, lacksHistory: true}
+	}
+
+	reading.Err = r.compareWithHistory(ctx, candidate, history, facts)
 	if reading.Err != nil || facts.LacksMigrations() {
 		return reading
 	}
@@ -176,18 +202,10 @@ func (r *Reader) ReadCommit(ctx context.Context, candidate Candidate) (reading R
 	return reading
 }
 
-func (r *Reader) compareWithHistory(ctx context.Context, candidate Candidate, facts *Facts) error {
-	files, err := r.Source.ReadFiles(ctx, candidate.Commit)
-	if err != nil {
-		return err
-	}
-	history, err := r.readHistory(ctx)
-	if err != nil {
-		return err
-	}
-
-	facts.Files = files
-	facts.Status = files.CompareWith(history)
+func (r *Reader) compareWithHistory(
+	ctx context.Context, candidate Candidate, history migrate.History, facts *Facts,
+) (err error) {
+	facts.Status = facts.Files.CompareWith(history)
 	if facts.Status.UnknownReason != nil {
 		return facts.Status.UnknownReason
 	}

@@ -29,6 +29,8 @@ type Gate struct {
 	// Only StatusGate has these commits, because it cannot ask what is live.
 	Released  string `json:",omitempty"` // the newest one with a successful status
 	FirstSeen string `json:",omitempty"` // replaces Released until there is one
+
+	ReleasedAt time.Time `json:",omitzero"` // of Released; zero in the records of older versions
 }
 
 // WaitingCommit is a commit that must not go live.
