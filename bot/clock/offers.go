@@ -205,7 +205,7 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(m.Commit.Subject), m.Commit.Author)
 	}
 	for _, app := range a.listWaitingApps(m.Target) {
-		if !m.ReleaseIsLive {
+		if !m.HasOnlyDeferred() {
 			view.Lead = answer.Textf("%v Releases of %s that need it wait until it has run.", view.Lead, answer.ShortName(app.Name))
 		}
 	}

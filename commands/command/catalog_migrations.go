@@ -50,7 +50,7 @@ var MigrateDeferInfo = declare(CommandInfo{
 	HelpParent: MigrateUpInfo.Path,
 	Summary:    "run migrations that only drop after the next release",
 	Example:    "migrate defer orders", Needs: NeedsMigrations,
-	Args: []Arg{RequiredDatabaseArg},
+	Args: []Arg{UpToVersionArg, RequiredDatabaseArg},
 })
 
 var MigrateDownInfo = declare(CommandInfo{

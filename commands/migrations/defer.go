@@ -10,6 +10,7 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrate/models"
+	"github.com/dbbot/dbbot/ops/release"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/lint/breaking"
@@ -19,8 +20,8 @@ import (
 
 const deferEffect = "The release does not wait for it. After the release, dbbot offers to run it."
 
-// DeferUntilReleaseCommand postpones the last pending migrations until after the next release, if they only drop what
-// its code does not need.
+// DeferUntilReleaseCommand postpones the last pending migrations of a commit until after its release, if they only drop
+// what its code does not need.
 func DeferUntilReleaseCommand(t Tools) command.Command {
 	change := historyEditChange{tools: t, doneText: deferEffect, isDeferral: true, newEdit: newDeferEdit}
 	return change.newCommand(command.MigrateDeferInfo, parseVersion)
@@ -36,7 +37,8 @@ func newDeferEdit(s DatabaseMigrations, _ wantedHistoryEdit) (historyEdit, error
 }
 
 // readDeferrable returns an error if no migration can be deferred.
-func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseMigrations, error) {
+func (t Tools) readDeferrable(ctx context.Context, w wantedHistoryEdit) (DatabaseMigrations, error) {
+	target := w.target
 	session := t.Migrator.NewSession(target.Database)
 	defer session.Close()
 
@@ -44,7 +46,7 @@ func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseM
 	if err != nil {
 		return s, err
 	}
-	pending, err := planUpSteps(s.Status, wantedSteps{})
+	pending, err := planUpSteps(s.Status, wantedSteps{toVersion: w.versionOrName})
 	if err != nil {
 		return s, err
 	}
@@ -61,15 +63,68 @@ func (t Tools) readDeferrable(ctx context.Context, target ops.Target) (DatabaseM
 		return s, err
 	}
 
+	commitEnds := t.listLastMigrationsOfWaitingCommits(ctx, target)
 	s.deferrable, err = listDeferrable(steps, facts, used)
+	if len(s.deferrable) == 0 && w.versionOrName == "" {
+		s.deferrable = findDeferrableOfOlderCommit(steps, facts, used, commitEnds)
+	}
 	if len(s.deferrable) > 0 {
-		return s, nil
+		return s, s.checkDeferralFreesCommit(commitEnds)
 	}
 
 	if advice := newRenameSection(lint.Check(parsed, facts), s.Set.Tool); advice != nil {
 		return s, &ops.Error{Message: ops.ErrorMessage(err, ""), Hint: advice.Summary.String()}
 	}
 	return s, err
+}
+
+// listLastMigrationsOfWaitingCommits returns none if the gates' record cannot be read.
+func (t Tools) listLastMigrationsOfWaitingCommits(ctx context.Context, target ops.Target) []string {
+	gates := t.Databases[target.Database].ReleaseGates
+	if len(gates) == 0 || t.TaskRecords == nil {
+		return nil
+	}
+
+	record, err := release.Records.Read(ctx, t.TaskRecords, target.Database)
+	if err != nil {
+		return nil
+	}
+	return record.Value.ListLastMigrations(gates)
+}
+
+// findDeferrableOfOlderCommit looks for the newest commit that can go live before its last migrations.
+func findDeferrableOfOlderCommit(
+	steps []apply.PreparedStep, facts schema.Facts, used []models.Column, commitEnds []string,
+) []migrate.Migration {
+	for i, step := range slices.Backward(steps) {
+		if !slices.Contains(commitEnds, step.Step.Migration.Name) {
+			continue
+		}
+		if deferrable, _ := listDeferrable(steps[:i+1], facts, used); len(deferrable) > 0 { // callers have a refusal
+			return deferrable
+		}
+	}
+	return nil
+}
+
+// checkDeferralFreesCommit refuses a deferral that would make later migrations wait for a release that never comes.
+func (d DatabaseMigrations) checkDeferralFreesCommit(commitEnds []string) error {
+	last := d.deferrable[len(d.deferrable)-1].Name
+	pending := migrate.Names(d.Status.Pending)
+	later := pending[slices.Index(pending, last)+1:]
+	if len(later) == 0 || slices.Contains(commitEnds, last) {
+		return nil
+	}
+
+	return &ops.Error{
+		Message: "No waiting release has " + answer.ShortName(last) + " without " + answer.JoinFewNames(later) + ".",
+		Hint:    "If its build is not ready, try again then. Otherwise make the drop the newest migration.",
+	}
+}
+
+// listDeferred also returns the deferred migrations behind which others were merged.
+func listDeferred(status migrate.Status) []migrate.Migration {
+	return ops.Filter(status.Pending, status.WasDeferred)
 }
 
 // readUsedColumns returns the columns in the merged `schema.prisma`, and nil for other tools.

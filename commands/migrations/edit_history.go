@@ -198,7 +198,9 @@ func (h historyEditChange) newCommand(about command.CommandInfo, parse func(comm
 func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (planned command.PlannedChange[HistoryEditPlan], err error) {
 	read := h.tools.ReadDatabaseMigrations
 	if h.isDeferral {
-		read = h.tools.readDeferrable
+		read = func(ctx context.Context, _ ops.Target) (DatabaseMigrations, error) {
+			return h.tools.readDeferrable(ctx, w)
+		}
 	}
 	if h.readsDrift {
 		read = h.tools.readMigrationsAndDrift

@@ -78,28 +78,43 @@ func listAppsThatLackMigrations(apps []liveApp, migrationNames []string) (names 
 	return names
 }
 
-// excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release, unless the person named a
-// migration or a number of them. It returns an error if nothing else is pending.
+// excludeMigrationsAwaitingRelease leaves out the migrations that wait for a release and those after them, unless the
+// person named a migration or a number of them. It returns an error if nothing else is pending.
 func (t Tools) excludeMigrationsAwaitingRelease(
 	ctx context.Context, s DatabaseMigrations, w wantedSteps,
 ) (wantedSteps, error) {
-	deferred := s.Status.DeferredMigrations()
+	deferred := listDeferred(s.Status)
 	if w.count != 0 || w.toVersion != "" || len(deferred) == 0 {
 		return w, nil
 	}
-	apps := listAppsThatLackMigrations(t.readLiveApps(ctx, s.Target), migrate.Names(deferred))
-	if len(apps) == 0 {
+
+	live := t.readLiveApps(ctx, s.Target)
+	awaitsRelease := func(m migrate.Migration) bool {
+		return s.Status.WasDeferred(m) && len(listAppsThatLackMigrations(live, []string{m.Name})) > 0
+	}
+	pending := s.Status.Pending
+	first := slices.IndexFunc(pending, awaitsRelease)
+	if first < 0 {
 		return w, nil
 	}
-	w.count = len(s.Status.Failed) + len(s.Status.Pending) - len(deferred)
+	for first > 0 && s.Status.WasDeferred(pending[first-1]) { // they get one card
+		first--
+	}
+
+	w.count = len(s.Status.Failed) + first
 	if w.count > 0 {
 		return w, nil
 	}
-	last := deferred[len(deferred)-1]
+
+	names := migrate.Names(deferred)
+	message := answer.JoinNames(names) + " runs after the next release of " +
+		answer.JoinNames(listAppsThatLackMigrations(live, names)) + "."
+	if len(pending) > len(deferred) {
+		message += " The later migrations wait for it."
+	}
 	return w, &ops.Error{
-		Message: answer.JoinNames(migrate.Names(deferred)) + " runs after the next release of " +
-			answer.JoinNames(apps) + ".",
+		Message: message,
 		Hint: fmt.Sprintf("dbbot offers it then. To run it now: /db migrate up to %s %s.",
-			s.Status.RecordedVersion(last), command.QuoteArg(s.Target.Database)),
+			s.Status.RecordedVersion(deferred[len(deferred)-1]), command.QuoteArg(s.Target.Database)),
 	}
 }

@@ -65,6 +65,9 @@ func describeBreaks(breaks []breaking.Change) string {
 func (m migrationPreview) offerDeferral(section *answer.Section, drops []breaking.Change) {
 	deferrable, refusal := listDeferrable(slices.Concat(m.waitingSteps, m.steps), m.Facts, m.usedColumns)
 	mustRunFirst := func(b breaking.Change) bool { return !slices.Contains(migrate.Names(deferrable), b.Migration) }
+	if slices.ContainsFunc(drops, mustRunFirst) && m.Set.Change == nil {
+		deferrable = findDeferrableOfOlderCommit(m.steps, m.Facts, m.usedColumns, m.commitEnds)
+	}
 	if slices.ContainsFunc(drops, mustRunFirst) {
 		section.Lines = answer.NonEmptyLines(ops.ErrorMessageWithHint(refusal, ""))
 		return
@@ -72,7 +75,7 @@ func (m migrationPreview) offerDeferral(section *answer.Section, drops []breakin
 
 	section.Summary = answer.Textf("%v: run it after the release", section.Summary)
 	if plansAllMergedFiles := m.Set.Change == nil && len(m.steps) == len(m.Status.Pending); plansAllMergedFiles {
-		call := command.MigrateDeferInfo.DatabaseCall(m.Target.Database)
+		call := command.MigrateDeferInfo.Call(deferrable[len(deferrable)-1].Name, m.Target.Database)
 		section.Buttons = []answer.Button{{Name: "Run after release", Call: call}}
 	}
 }

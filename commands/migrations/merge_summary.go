@@ -28,7 +28,7 @@ func (m MergedMigrations) Summarize() MergeSummary {
 		CommitID: m.Commit.ID, FolderDigest: m.FolderDigest, IsConfirmed: m.set.UnreachableReason() == "",
 		Fingerprint: m.Fingerprint,
 		Deferral: SeenDeferral{
-			LastRequest: m.lastDeferRequest, Names: migrate.Names(m.status.DeferredMigrations()),
+			LastRequest: m.lastDeferRequest, Names: migrate.Names(listDeferred(m.status)),
 			ReleaseIsLive: m.ReleaseIsLive,
 		},
 		History: SeenHistory{

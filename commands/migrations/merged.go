@@ -83,13 +83,18 @@ func (t Tools) CheckMergedMigrations(
 	if waitError != nil {
 		m.WaitReason = ops.ErrorMessageWithHint(waitError, "")
 	}
-	m.ReleaseIsLive = waitError == nil && now.count == 0 && len(s.Status.DeferredMigrations()) > 0
+	m.ReleaseIsLive = waitError == nil && now.count == 0 && len(listDeferred(s.Status)) > 0
 	if steps, err := planUpSteps(s.Status, now); err == nil {
 		m.Due = ops.Map(steps, func(s migrate.Step) migrate.Migration { return s.Migration })
 	}
 
 	m.Fingerprint = fmt.Sprintln(m.Commit.ID, m.CurrentVersion, migrate.Names(m.Due), s.Status.Failed, m.WaitReason, m.ReleaseIsLive)
 	return m, nil
+}
+
+// HasOnlyDeferred reports whether the release is live, and no later one needs a due migration.
+func (m MergedMigrations) HasOnlyDeferred() bool {
+	return m.ReleaseIsLive && len(m.status.DeferredMigrations()) == len(m.Due)
 }
 
 // FindMerge finds out who merged the due migrations. It names no merger while a failed migration needs attention.
@@ -171,7 +176,7 @@ func (m MergedMigrations) ExplainOutdated(r approval.Request) string {
 			return name + " is no longer in the folder."
 		case current.Up.Sum != step.Sum:
 			return name + " has changed since this request."
-		case followsRelease && !m.ReleaseIsLive && slices.ContainsFunc(m.status.DeferredMigrations(), hasName):
+		case followsRelease && !m.ReleaseIsLive && slices.ContainsFunc(listDeferred(m.status), hasName):
 			return name + " now runs after the next release."
 		case !step.WasDeferred && m.status.WasDeferred(current):
 			return name + " now runs after the release, and gets a new card."

@@ -122,6 +122,7 @@ func (t Tools) previewAndRehearseMigration(
 
 	if len(a.releases.apps) > 0 && len(a.FindBreakingChanges()) > 0 {
 		a.usedColumns, _ = t.readUsedColumns(ctx, a.DatabaseMigrations) // a deferral reads them again, or fails
+		a.commitEnds = t.listLastMigrationsOfWaitingCommits(ctx, a.Target)
 	}
 	if len(a.DataLossFindings()) > 0 {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)

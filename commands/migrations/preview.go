@@ -78,6 +78,7 @@ type migrationPreview struct {
 	backup         backupRequirement
 	releases       liveReleases
 	usedColumns    []models.Column // by the new code
+	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
 	liveCode       *answer.Section // code of the live release that may use what the migration drops; nil if there is none
 }

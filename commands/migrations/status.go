@@ -85,7 +85,7 @@ func (d DatabaseMigrations) statusView(asker command.Asker, running *answer.Sect
 
 	addList("pending", "Pending", ops.Warning, migrate.Names(v.Pending),
 		"Preview them with /db migrate plan "+command.QuoteArg(d.Target.Database)+".")
-	addList("after_the_release", "After the release", ops.NoSeverity, migrate.Names(v.DeferredMigrations()),
+	addList("after_the_release", "After the release", ops.NoSeverity, migrate.Names(listDeferred(v)),
 		"They wait for the release that no longer uses what they drop. dbbot offers them then.")
 	addList("no_down_migration", "No down migration", ops.NoSeverity, d.recentIrreversible(), "")
 	addList("possibly_never_run", "Possibly never run", ops.NoSeverity, v.Unconfirmed,

@@ -37,9 +37,6 @@ type CommitStatuses struct {
 type waitingCommit struct {
 	release.WaitingCommit
 	status git.Status
-
-	// isSkipped means that dbbot has never seen it as the head. It may be half of a change, so it gets no status.
-	isSkipped bool
 }
 
 // Update gives a status to the head of the branch, and updates the commits before it that are pending. It never repeats
@@ -94,7 +91,7 @@ func (c *CommitStatuses) addSkippedCommits(ctx context.Context, gate gateCheck) 
 
 		position := len(authors)
 		authors = append(authors, author)
-		commit := waitingCommit{WaitingCommit: release.WaitingCommit{ID: id}, isSkipped: true}
+		commit := waitingCommit{WaitingCommit: release.WaitingCommit{ID: id, IsSkipped: true}}
 		c.waiting = slices.Insert(c.waiting, position, commit)
 		if err := c.updateCommit(ctx, gate, position); err != nil {
 			return err
@@ -161,10 +158,10 @@ func (c *CommitStatuses) findWaitingCommits(ctx context.Context, head string, la
 
 		commit, isKnown := ops.Find(last.Waiting, func(w release.WaitingCommit) bool { return w.ID == id })
 		commit.ID = id
-		isSkipped := id != head && status.State == ""
+		commit.IsSkipped = id != head && status.State == ""
 		switch {
-		case !isSkipped || isKnown:
-			c.waiting = append(c.waiting, waitingCommit{WaitingCommit: commit, status: status, isSkipped: isSkipped})
+		case !commit.IsSkipped || isKnown:
+			c.waiting = append(c.waiting, waitingCommit{WaitingCommit: commit, status: status})
 		case len(c.waiting) == 1:
 			c.skipped = append(c.skipped, id)
 		}
@@ -211,7 +208,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 		commit.Subject = facts.Files.Commit.Subject
 	}
 	commit.Since = facts.ReadyAt
-	if commit.isSkipped {
+	if commit.IsSkipped {
 		return readErr
 	}
 

@@ -131,7 +131,7 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 	switch commit.Next {
 	case release.RestoreAccess:
 		byHand := " To release it anyway, set its status " + StatusName(database) + " at GitHub to success."
-		return fix + byHand, &ops.Suggestion{Call: command.StatusInfo.DatabaseCall(database)}
+		return fix + byHand, &ops.Suggestion{Call: command.StatusInfo.Call(database)}
 	case release.Approve:
 		return "An approver must decide.", &ops.Suggestion{Call: command.RequestInfo.Call(commit.Request.ID.String())}
 	case release.RequestOrRevert:

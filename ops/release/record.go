@@ -37,6 +37,9 @@ type Gate struct {
 type WaitingCommit struct {
 	ID, Subject string
 	App, Build  string `json:",omitempty"` // empty at StatusGate
+
+	// IsSkipped means that StatusGate has never seen it as the head. It may be half of a change, so it gets no status.
+	IsSkipped bool `json:",omitempty"`
 	Decision
 }
 
@@ -94,6 +97,24 @@ func (r *Record) ListAcceptableNames(gates []string, wantsModels bool) (names []
 	}
 
 	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// ListLastMigrations returns the last due migration of each commit that waits for nothing else, the newest first. Such
+// a commit must wait at every gate that holds any.
+func (r *Record) ListLastMigrations(gates []string) (names []string) {
+	isFirstGate := true
+	for _, gate := range gates {
+		waiting := r.Gates[gate].Waiting
+		if len(waiting) == 0 {
+			continue
+		}
+
+		commits := ops.Filter(waiting, func(c WaitingCommit) bool { return c.Hold == PendingMigration && !c.IsSkipped })
+		own := ops.Map(commits, func(c WaitingCommit) string { return c.Names[len(c.Names)-1] })
+		names = ops.Filter(own, func(name string) bool { return isFirstGate || slices.Contains(names, name) })
+		isFirstGate = false
+	}
 	return slices.Compact(names)
 }
 
