@@ -140,7 +140,7 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 
 	if refusal != nil {
 		view := m.CannotRunView(refusal)
-		view.Buttons = []answer.Button{{Name: answer.Retry, Call: up}}
+		view.Buttons = append(view.Buttons, answer.Button{Name: answer.Retry, Call: up})
 		return a.offerAndNotify(ctx, view, merge.Commit, "Please fix it.")
 	}
 

@@ -134,6 +134,7 @@ func (h holdCheck) isCardExpected() bool {
 
 	holdsWithoutCards := []release.Hold{
 		release.OvertakenFile, release.IgnoredFile, release.EditedFile, release.RevertedMigration,
+		release.ReusedVersion, release.MissingFile,
 	}
 	if cause.Request.HasEnded() || slices.Contains(holdsWithoutCards, cause.Hold) {
 		return false
@@ -159,7 +160,9 @@ func (h holdCheck) findOtherExplanation(ctx context.Context) (m statedb.Message,
 		return m, true, err
 	}
 
-	holdsWithOffers := []release.Hold{release.PendingMigration, release.FailedMigration, release.FaultyFolder}
+	holdsWithOffers := []release.Hold{
+		release.PendingMigration, release.FailedMigration, release.FaultyFolder, release.RepeatedMigration,
+	}
 	switch {
 	case offer.Task != "" && slices.Contains(holdsWithOffers, cause.Hold):
 		return offer.Message, cause.Hold == release.PendingMigration, nil

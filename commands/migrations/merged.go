@@ -232,7 +232,11 @@ func (m MergedMigrations) OvertakenView() (view answer.View, subject string) {
 // CannotRunView says why nobody can request the merged migrations.
 func (m MergedMigrations) CannotRunView(reason error) answer.View {
 	lead := answer.Textf("%v: %s", requests.DescribeTarget(m.Target), ops.ErrorMessageWithHint(reason, "See dbbot's log."))
-	return newNotice(ops.Critical, "The merged migrations cannot run on "+answer.ShortName(m.Target.Database), lead)
+	view := newNotice(ops.Critical, "The merged migrations cannot run on "+answer.ShortName(m.Target.Database), lead)
+	for _, next := range ops.ExplainError(reason, "").Suggestions {
+		view.Buttons = append(view.Buttons, answer.Button{Name: next.Name, Call: next.Call})
+	}
+	return view
 }
 
 // WaitingView says that migrations wait for the first of the pending requests or, if there is none, for a release.

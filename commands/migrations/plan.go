@@ -94,7 +94,7 @@ func (t Tools) previewAndRehearseMigration(
 	}
 	steps, err := chooseSteps(a.Status, wanted)
 	if err != nil {
-		return a, err
+		return a, a.adviseOnRepeatedFile(err)
 	}
 	a.steps = apply.ParseSteps(steps)
 	if err := a.checkStepsCanRun(); err != nil {

@@ -72,7 +72,7 @@ func (m migrationChange) planAndRehearseMigration(ctx context.Context, wanted wa
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}
-	err = cmp.Or(a.backup.checkFulfilled(), a.checkCanSucceed())
+	err = cmp.Or(a.backup.checkFulfilled(), a.adviseOnRepeatedFile(a.checkCanSucceed()))
 	if err != nil {
 		return command.PlannedChange[MigrationPlan]{}, err
 	}

@@ -85,6 +85,9 @@ func listPendingMigrations(names []string) []answer.Text {
 
 // describeHowToAccept returns nil if there are no differences that people can accept.
 func (d DatabaseMigrations) describeHowToAccept() answer.Text {
+	if advice := d.describeHowToEndSquash(); advice != nil {
+		return advice
+	}
 	if _, err := d.Status.PlanAcceptDifferences(); err != nil {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 // describeHold says in sentences why a commit waits.
 func describeHold(d release.Decision) string {
 	names := answer.JoinFewNames(ops.Map(d.Names, ops.PrintableName))
+	oldNames := answer.JoinFewNames(ops.Map(d.OldNames, ops.PrintableName))
 	has := ops.Plural(len(d.Names), " has", " have")
 
 	switch d.Hold {
@@ -31,6 +32,15 @@ func describeHold(d release.Decision) string {
 		return "Migration " + names + " failed, and is unfinished."
 	case release.OvertakenFile:
 		return names + " will never run, because the database is already at a higher number."
+	case release.ReusedVersion:
+		return names + " will never run, because " + oldNames + " has already run under the same number."
+	case release.MissingFile:
+		return names + " cannot run, because the folder lacks " + oldNames + ", which the database has applied."
+	case release.RepeatedMigration:
+		if oldNames != "" {
+			return names + " has probably already run as " + oldNames + "."
+		}
+		return names + " is pending, and the folder has none of the migrations that have run."
 	case release.IgnoredFile:
 		if d.Tool == migrate.Drizzle {
 			return "Drizzle's journal lacks " + names + ", so that SQL will never run."
@@ -85,6 +95,8 @@ func describeRequest(r release.Request) string {
 var publicReasons = map[release.Hold]string{
 	release.FaultyFolder:      "The folder of migrations has a fault.",
 	release.OvertakenFile:     "The number of a new migration is too low.",
+	release.ReusedVersion:     "The number of a new migration was used before.",
+	release.MissingFile:       "The file of an older migration is missing.",
 	release.IgnoredFile:       "The migration tool ignores a new file.",
 	release.EditedFile:        "An older migration was edited.",
 	release.MissingMigration:  "schema.prisma needs something that no migration creates.",
@@ -108,6 +120,9 @@ const acceptButton = "Accept and release"
 var fileFixes = map[release.Hold]string{
 	release.FaultyFolder:      "Merge a fix, or revert the commit.",
 	release.OvertakenFile:     "Give the file a higher number.",
+	release.ReusedVersion:     "Restore the file that has run, under its old name, and give the new one a higher number.",
+	release.MissingFile:       "Restore what is missing. To undo its change, add a new migration.",
+	release.RepeatedMigration: migrations.SquashFix,
 	release.IgnoredFile:       "Create the migration with the tool, or move the file out of the folder.",
 	release.EditedFile:        "Revert the edit, and put the change into a new migration.",
 	release.RevertedMigration: "Restore the reverted files, and in the same commit add a migration that undoes them.",
@@ -150,6 +165,8 @@ func describeNextStep(database string, commit release.WaitingCommit) (string, *o
 		advice := answer.JoinNonEmpty(" ", fix, "To release the build anyway, promote it.")
 		promote := command.DeployPromoteInfo.Call(commit.Build, commit.App)
 		return advice, &ops.Suggestion{Name: "Promote " + answer.ShortName(commit.App), Call: promote}
+	case release.MarkAsApplied:
+		return fix, new(migrations.SuggestMarkAsApplied(database, commit.Names[0]))
 	case release.Repair:
 		fix = "Continue or resolve the migration. A revert alone releases nothing."
 	case release.Wait, release.MergeFix:

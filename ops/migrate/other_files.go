@@ -1,7 +1,12 @@
 package migrate
 
 import (
+	"cmp"
 	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/dbbot/dbbot/ops"
 )
 
 // This file compares a folder with the files of other commits, and with the files that have left it.
@@ -13,4 +18,38 @@ func (s Status) CompareOtherFiles(set MigrationSet) Status { return set.CompareW
 func (m MigrationSet) HasSameFiles(other MigrationSet) bool {
 	m.Commit = other.Commit
 	return reflect.DeepEqual(m, other)
+}
+
+// FindAppliedName returns the name under which a version has run, or "" if the history does not say.
+func (s Status) FindAppliedName(version string) string {
+	for _, step := range slices.Backward(s.history.RecordedSteps) {
+		number, hasNumber := step.versionNumber()
+		isOfVersion := hasNumber && strconv.FormatUint(number, 10) == version
+		if s.Tool == GolangMigrate && isOfVersion && !step.Down {
+			return step.Name
+		}
+	}
+
+	row, _ := ops.Find(s.history.Rows, func(r HistoryRow) bool { return r.Version == version && !r.Dirty })
+	if s.Tool == Supabase && row.Name != "" {
+		return version + "_" + row.Name
+	}
+	return ""
+}
+
+// ListRequiredMissingFiles returns the applied migrations without whose files the tool runs nothing.
+func (s Status) ListRequiredMissingFiles() []string {
+	var versions []string
+	if s.isAtUnknownVersion() {
+		versions = []string{s.CurrentVersion}
+	} else if s.Tool.Definition().NeedsAppliedFiles {
+		versions = s.MissingFromFolder
+	}
+	return ops.Map(versions, func(version string) string { return cmp.Or(s.FindAppliedName(version), version) })
+}
+
+// MayBeSquashed reports whether the first pending migration has taken the place of all that have run.
+func (s Status) MayBeSquashed() bool {
+	hasOnlyNewFiles := s.CurrentVersion != "" && len(s.Applied) == 0 && len(s.Pending) > 0
+	return hasOnlyNewFiles && len(s.Failed) == 0 && s.checkCanMarkMigrations() == nil
 }

@@ -14,15 +14,16 @@ import (
 
 // Decision says whether a commit may go live, and if not: why, since when, and who must do what. It is stored as JSON.
 type Decision struct {
-	Hold    Hold         // empty if the commit may go live
-	Names   []string     `json:",omitempty"` // of the files, the missing objects or the live release
-	Detail  string       `json:",omitempty"` // the sentences of an error
-	Effect  string       `json:",omitempty"` // of reverted files on the code, as a sentence
-	Base    string       `json:",omitempty"` // the commit since which the objects or files are missing
-	Tool    migrate.Tool `json:",omitempty"` // it ignores the files
-	Request Request      `json:",omitzero"`  // the last one for the migration in Names
-	Since   time.Time    `json:",omitzero"`
-	Next    Step         `json:",omitempty"`
+	Hold     Hold         // empty if the commit may go live
+	Names    []string     `json:",omitempty"` // of the files, the missing objects or the live release
+	OldNames []string     `json:",omitempty"` // of applied files that the commit lacks
+	Detail   string       `json:",omitempty"` // the sentences of an error
+	Effect   string       `json:",omitempty"` // of reverted files on the code, as a sentence
+	Base     string       `json:",omitempty"` // the commit since which the objects or files are missing
+	Tool     migrate.Tool `json:",omitempty"` // it ignores the files
+	Request  Request      `json:",omitzero"`  // the last one for the migration in Names
+	Since    time.Time    `json:",omitzero"`
+	Next     Step         `json:",omitempty"`
 
 	MayBeUnfinished bool `json:",omitempty"` // only for this reason, UnreadDatabase holds a commit without new SQL
 }
@@ -37,11 +38,14 @@ const (
 	RunningMigration  Hold = "running_migration"
 	FailedMigration   Hold = "failed_migration"
 	OvertakenFile     Hold = "overtaken_file" // its number is too low, so the tool never runs it
+	ReusedVersion     Hold = "reused_version" // another file has run under its number
 	IgnoredFile       Hold = "ignored_file"
 	EditedFile        Hold = "edited_file"
 	RevertedMigration Hold = "reverted_migration" // it has run, and may break the code from before it
 	PendingMigration  Hold = "pending_migration"
-	MissingMigration  Hold = "missing_migration" // the models need something that no migration creates
+	MissingFile       Hold = "missing_file"       // the tool runs nothing without the file of an applied migration
+	RepeatedMigration Hold = "repeated_migration" // it may have run already, before a squash or under another name
+	MissingMigration  Hold = "missing_migration"  // the models need something that no migration creates
 )
 
 // These holds concern a single build or application.
@@ -66,6 +70,7 @@ const (
 	RequestOrRevert  Step = "request" // a developer requests the migrations, or reverts them
 	Repair           Step = "repair"  // a developer continues or resolves the failed migration
 	MergeFix         Step = "merge"   // a developer corrects the files
+	MarkAsApplied    Step = "resolve" // a developer corrects the history
 	MergeFixOrAccept Step = "accept"  // the same, or people accept the files as they are
 	RestoreAccess    Step = "access"  // somebody lets dbbot read the database again
 	Promote          Step = "promote" // people decide whether the build goes live anyway
@@ -156,6 +161,9 @@ func findSQLThatNeverRuns(f Facts) Decision {
 		return Decision{}
 	}
 
+	if decision := findReusedVersion(f); decision.IsHeld() {
+		return decision
+	}
 	if names := f.listNewOvertakenFiles(); len(names) > 0 {
 		return Decision{Hold: OvertakenFile, Names: names, Next: MergeFixOrAccept}
 	}
@@ -181,6 +189,10 @@ func findPendingMigration(f Facts) Decision {
 	}
 
 	decision := Decision{Hold: PendingMigration, Names: migrate.Names(due), Request: f.findRequest(due[0])}
+	if obstacle := findObstacle(f, due); obstacle.IsHeld() && !decision.Request.State.IsOpen() {
+		return obstacle
+	}
+
 	switch decision.Request.State {
 	case approval.Pending:
 		decision.Next = Approve
@@ -213,7 +225,7 @@ func (d Decision) IsHeld() bool { return d.Hold != "" }
 // ListAcceptableNames returns what the migration history must have as accepted, so that the hold ends.
 func (d Decision) ListAcceptableNames() []string {
 	switch {
-	case d.Next != MergeFixOrAccept:
+	case d.Next != MergeFixOrAccept && d.Hold != ReusedVersion:
 		return nil
 	case d.Hold == MissingMigration:
 		return ops.Map(d.Names, func(name string) string { return nameAcceptedObject(name, d.Base) })
@@ -237,7 +249,7 @@ func nameAcceptedRevert(name, base string) string {
 func (h Hold) ConcernsDatabase() bool {
 	switch h {
 	case FaultyFolder, RunningMigration, FailedMigration, OvertakenFile, IgnoredFile, EditedFile, PendingMigration,
-		MissingMigration, RevertedMigration, UnreadDatabase:
+		MissingMigration, RevertedMigration, UnreadDatabase, ReusedVersion, MissingFile, RepeatedMigration:
 		return true
 	default:
 		return false

@@ -1,0 +1,57 @@
+package migrations
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+)
+
+// SquashFix is the advice for a pending file that may only repeat applied ones.
+const SquashFix = "If it only repeats what has run, as after a squash, mark it as applied. " +
+	"Otherwise restore the old files."
+
+// SuggestMarkAsApplied returns the button for SquashFix.
+func SuggestMarkAsApplied(database, migration string) ops.Suggestion {
+	call := command.MigrateResolveInfo.Call(migration, command.AppliedWord, database)
+	return ops.Suggestion{Name: "Mark as applied", Call: call}
+}
+
+// alreadyExistsCodes are PostgreSQL's codes for a duplicate table, object, column, schema and function.
+var alreadyExistsCodes = []string{"42P07", "42710", "42701", "42P06", "42723"}
+
+// adviseOnRepeatedFile replaces the hint of a refusal if a squash or a rename explains it. err may be nil.
+func (m migrationPreview) adviseOnRepeatedFile(err error) error {
+	status := m.Status
+	if err == nil || len(status.Pending) == 0 || m.Set.Change != nil {
+		return err
+	}
+
+	first := status.Pending[0].Name
+	suggestions := []ops.Suggestion{SuggestMarkAsApplied(m.Target.Database, first)}
+	if len(status.Renamed) > 0 && status.Renamed[0].Name == first { // its hint names the command
+		return command.WithSuggestions(err, suggestions)
+	}
+
+	failure := m.Rehearsal.Failure
+	findsItsObjects := failure != nil && failure.Step == 0 && slices.Contains(alreadyExistsCodes, failure.Code)
+	isRefusedByTool := len(status.ListRequiredMissingFiles()) > 0
+	if !status.MayBeSquashed() || !findsItsObjects && !isRefusedByTool {
+		return err
+	}
+
+	hint := answer.ShortName(first) + " replaces all files that have run. " + SquashFix
+	return &ops.Error{Message: ops.ErrorMessage(err, ""), Hint: hint, Suggestions: suggestions, Cause: err}
+}
+
+// describeHowToEndSquash returns nil unless the first pending file may only repeat the applied ones.
+func (d DatabaseMigrations) describeHowToEndSquash() answer.Text {
+	if !d.Status.MayBeSquashed() {
+		return nil
+	}
+
+	call := SuggestMarkAsApplied(d.Target.Database, d.Status.Pending[0].Name).Call
+	return answer.Textf("After a squash, mark the new file as applied: %v.",
+		answer.LiteralSpan("/db "+command.FormatCall(call)))
+}
