@@ -184,6 +184,9 @@ func (t Tools) liveDeploymentsView(ctx context.Context, apps []command.App) answ
 		if held := r.describeHeldPushes(); held != nil {
 			section.Severity, section.Lines = max(ops.Warning, section.Severity), append(section.Lines, held)
 		}
+		if held := r.describeHeldBuilds(); held != nil {
+			section.Severity, section.Lines = max(ops.Warning, section.Severity), append(section.Lines, held)
+		}
 		return section
 	})
 	view.AddWithSeverity(sections...)
@@ -227,6 +230,10 @@ func (a AppReleases) view(asker command.Asker) answer.View {
 
 	if held := a.describeHeldPushes(); held != nil {
 		view.Severity, view.Lead = ops.Warning, append(append(view.Lead, answer.Span{Text: " "}), held...)
+	}
+
+	if held := a.describeHeldBuilds(); held != nil {
+		view.Severity, view.Lead = ops.Warning, answer.JoinTexts(" ", view.Lead, held)
 	}
 
 	canChange := asker.IsAllowed(ops.RiskChange, a.App.Target)
@@ -362,6 +369,14 @@ func (a AppReleases) deploymentsShort(asker command.Asker) *answer.View {
 
 	if held := a.describeHeldPushes(); held != nil {
 		short.AddWithSeverity(answer.Paragraph(ops.Warning, held))
+	}
+
+	if held := a.listHeldNewerBuilds(); len(held) > 0 {
+		short.Severity = max(short.Severity, ops.Warning)
+		short.Title += ", and " + formatWaitingCount(len(held), "build")
+		if held[0].Build != a.Builds[0].ID { // the newest build has a paragraph with its reason
+			short.AddWithSeverity(answer.Paragraph(ops.Warning, a.describeHeldBuilds()))
+		}
 	}
 
 	addDeployment := func(label string, d vercel.Deployment) {

@@ -3,6 +3,7 @@ package releases
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -10,14 +11,14 @@ import (
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/platform/vercel"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/release"
 )
 
 // DescribeHeldReleases takes a queue with at least one commit.
 func DescribeHeldReleases(database string, queue release.Queue) problem.Problem {
-	count := len(queue.Commits)
-	subject := ops.FormatCount(count, "release") + ops.Plural(count, " waits", " wait")
+	subject := formatWaitingCount(len(queue.Commits), "release")
 	since := queue.Since.UTC().Format(time.DateTime + " UTC")
 	commits := answer.JoinFewNames(ops.Map(queue.Commits, nameCommit))
 	fix, suggestion := describeNextStep(database, queue.Cause)
@@ -29,6 +30,10 @@ func DescribeHeldReleases(database string, queue release.Queue) problem.Problem 
 		Consequence: "Waiting since " + since + ": " + commits + ".",
 		Fix:         fix, Suggestion: suggestion,
 	}
+}
+
+func formatWaitingCount(count int, noun string) string {
+	return ops.FormatCount(count, noun) + ops.Plural(count, " waits", " wait")
 }
 
 func nameCommit(commit release.WaitingCommit) string {
@@ -108,6 +113,27 @@ func (t Tools) listHeldBuilds(ctx context.Context, app command.App) []release.Wa
 		return nil
 	}
 	return record.Value.Gates[app.Name].Waiting
+}
+
+// listHeldNewerBuilds omits what has ended since the last check. It is empty if describeHeldPushes has the reason.
+func (a AppReleases) listHeldNewerBuilds() []release.WaitingCommit {
+	if a.describeHeldPushes() != nil {
+		return nil
+	}
+
+	waiting := listWaitingBuilds(a.AppDeployments)
+	return ops.Filter(a.held, func(c release.WaitingCommit) bool {
+		return slices.ContainsFunc(waiting, func(d vercel.Deployment) bool { return d.ID == c.Build })
+	})
+}
+
+// describeHeldBuilds returns nil if dbbot holds no build.
+func (a AppReleases) describeHeldBuilds() answer.Text {
+	held := a.listHeldNewerBuilds()
+	if len(held) == 0 {
+		return nil
+	}
+	return answer.Textf("%s. %s", formatWaitingCount(len(held), "build"), describeHold(held[0].Decision))
 }
 
 // heldBuildsTimeout is short, because a list of deployments is useful without the reasons.
