@@ -142,7 +142,7 @@ func (h holdCheck) tellNewAuthors(ctx context.Context, explanation statedb.Messa
 		// A commit with another cause has led to a message of its own.
 		hasOwnMessage := explanation.CreatedAt.After(commit.Since) && !slices.Equal(commit.Names, first.Names)
 		knowsCard := isOpenCard && h.findAuthorEmail(ctx, commit) == h.findAuthorEmail(ctx, first)
-		if !hasOwnMessage && !knowsCard {
+		if !hasOwnMessage && !knowsCard && !commit.IsByBot {
 			if err := h.replyAboutCommit(ctx, explanation, commit, h.findAuthor(ctx, commit)); err != nil {
 				return err
 			}
@@ -155,9 +155,9 @@ func (h holdCheck) tellNewAuthors(ctx context.Context, explanation statedb.Messa
 func (h holdCheck) replyAboutCommit(
 	ctx context.Context, parent statedb.Message, commit release.WaitingCommit, author string,
 ) error {
-	var mention answer.Text
-	if author != "" {
-		mention = answer.Mentions([]string{author})
+	mention := answer.Mentions([]string{author})
+	if author == "" { // as with GitHub's private address
+		mention = h.Bot.MentionRequesters(ctx, h.target, "")
 	}
 
 	reply := statedb.Message{

@@ -40,7 +40,7 @@ func (b buildGateCheck) releaseNewestAllowedBuild(ctx context.Context) error {
 		}
 
 		held = append(held, release.WaitingCommit{
-			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID,
+			ID: d.Commit.SHA, Subject: d.Commit.Subject, App: b.name, Build: d.ID, IsByBot: facts.IsByBot(),
 			Decision: decision.KeepKnownReason(b.findLastDecision(d)),
 		})
 		b.writePendingStatus(ctx, d, decision)
@@ -198,6 +198,7 @@ func (b buildGateCheck) releaseBuild(
 		return err
 	}
 
+	b.markReplaced(ctx, d, older)
 	b.outcome.Released = d
 	if result.IsLive {
 		b.outcome.Live = d
@@ -208,4 +209,15 @@ func (b buildGateCheck) releaseBuild(
 		b.outcome.CanPromoteBlocked = !result.IsQueued
 	}
 	return nil
+}
+
+// markReplaced removes the reasons from pending statuses that no later check updates.
+func (b buildGateCheck) markReplaced(ctx context.Context, released vercel.Deployment, older []vercel.Deployment) {
+	for _, d := range older {
+		sharesStatus := d.Commit.SHA == released.Commit.SHA
+		if !sharesStatus && b.findLastDecision(d).IsHeld() {
+			err := b.releases.App.Deployments.ReportWaitingBuild(ctx, d, replacedText, "")
+			b.outcome.StatusErr = cmp.Or(b.outcome.StatusErr, err)
+		}
+	}
 }

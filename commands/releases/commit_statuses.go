@@ -105,7 +105,7 @@ func (c *CommitStatuses) markReplaced(ctx context.Context, commits []waitingComm
 	replaced := git.Status{
 		Name:        StatusName(c.Target.Database),
 		State:       git.StatusPending,
-		Description: "A later commit goes live instead.",
+		Description: replacedText,
 	}
 
 	for _, commit := range commits {
@@ -206,6 +206,7 @@ func (c *CommitStatuses) updateCommit(ctx context.Context, gate gateCheck, i int
 	if decision.Hold != release.Unchecked { // otherwise the last reason stays, and the failing task gets an alarm
 		commit.Decision = decision.KeepKnownReason(commit.Decision)
 		commit.Subject = facts.Files.Commit.Subject
+		commit.IsByBot = facts.IsByBot()
 	}
 	commit.Since = facts.ReadyAt
 	if commit.IsSkipped {

@@ -9,6 +9,9 @@ import (
 	"github.com/dbbot/dbbot/ops/release"
 )
 
+// replacedText is the status of a held commit after a later one was released.
+const replacedText = "A later commit goes live instead."
+
 // gateCheck is one check of a gate. It stores the decisions.
 type gateCheck struct {
 	*release.Reader

@@ -2,6 +2,7 @@ package release
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/ops"
@@ -56,6 +57,11 @@ func (r Request) HasEnded() bool { return r.ID != 0 && !r.State.IsOpen() }
 // LacksMigrations reports whether the tool has work left for the commit. Not even a person may promote it then.
 func (f Facts) LacksMigrations() bool {
 	return len(f.Files.Faults) > 0 || findUnfinishedMigration(f).IsHeld() || findPendingMigration(f).IsHeld()
+}
+
+// IsByBot knows the suffix that GitHub gives to the names of apps.
+func (f Facts) IsByBot() bool {
+	return f.Files.Commit != nil && strings.HasSuffix(f.Files.Commit.Author, "[bot]")
 }
 
 // NeedsBranch reports whether the decision can depend on Branch, which costs a fetch.

@@ -40,6 +40,7 @@ type WaitingCommit struct {
 
 	// IsSkipped means that StatusGate has never seen it as the head. It may be half of a change, so it gets no status.
 	IsSkipped bool `json:",omitempty"`
+	IsByBot   bool `json:",omitempty"` // such as Dependabot, which reads no reply
 	Decision
 }
 
