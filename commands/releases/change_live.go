@@ -67,6 +67,7 @@ type deployPlan struct {
 func (d deployPlan) productionChange(note string) vercel.ProductionChange {
 	return vercel.ProductionChange{
 		Kind: d.Kind, DeploymentID: d.To, PreviousChangeAt: d.LastChangeAt, KeepsStaging: d.ManualPromotion, Note: note,
+		PassesOwnCheck: d.Kind == vercel.Promote,
 	}
 }
 

@@ -60,7 +60,7 @@ func (p *Project) writeTrialStatus(ctx context.Context, name string) error {
 // status from an earlier build of the commit. It writes the status once for each build and reason.
 func (p *Project) ReportWaitingBuild(ctx context.Context, build Deployment, reason, link string) error {
 	state := statusPending + " " + reason + " " + link
-	if build.Commit.SHA == "" || !p.statuses.find(build.ID, state).since.IsZero() {
+	if build.Commit.SHA == "" || !p.statuses.find(build.ID, state).since.IsZero() || p.isBeingPromoted(build.ID) {
 		return nil
 	}
 

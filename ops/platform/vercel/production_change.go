@@ -31,6 +31,7 @@ type ProductionChange struct {
 	PreviousChangeAt time.Time // time of the change before this one; a later change to the same deployment is this one
 	KeepsStaging     bool      // new pushes do not go live, because the team wants it so; a promotion must not change that
 	Note             string    // Vercel shows it
+	PassesOwnCheck   bool      // people have approved the promotion of a build that dbbot may hold
 }
 
 type ChangeStatus string
@@ -67,8 +68,17 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 	if err != nil {
 		return err
 	}
-	report("sending the change to Vercel")
-	requestErr := p.requestChange(ctx, before.ProjectID, m)
+
+	var passage checkPassage
+	if m.PassesOwnCheck {
+		passage = p.passOwnCheck(ctx, m.DeploymentID, report)
+	}
+
+	var requestErr error
+	if !passage.isReleased {
+		report("sending the change to Vercel")
+		requestErr = p.requestChange(ctx, before.ProjectID, m)
+	}
 	if errors.Is(requestErr, ErrPromotionQueued) {
 		return requestErr
 	}
@@ -79,7 +89,7 @@ func (p *Project) ChangeProduction(ctx context.Context, m ProductionChange, repo
 			if readErr == nil && current.LiveDeployment == m.DeploymentID {
 				return nil
 			}
-			return explainRefusal(requestErr)
+			return passage.explainRefusal(explainRefusal(requestErr))
 		}
 		report("Vercel's answer was lost, so dbbot checks if the change has started")
 	}
@@ -196,7 +206,7 @@ func (p ProductionChange) findStatus(current Production) ChangeStatus {
 		return ChangeRunning
 	}
 	switch {
-	case isLive && last.At.IsZero():
+	case isLive && (last.At.IsZero() || p.PassesOwnCheck && !isNewer): // a passed check leaves no change
 		return ChangeDone
 	case isNewer:
 		return ChangeReplaced
