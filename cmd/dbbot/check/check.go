@@ -171,6 +171,7 @@ func (ic installationChecker) listChecks(machine *scratchserver.Machine) []insta
 	add := func(title string, try func(context.Context, checkReport)) {
 		checks = append(checks, installationCheck{title, try})
 	}
+	add("agents", ic.checkBreakGlassWithAgents)
 	folders := services.MigrationFolders(ic.Config)
 	for _, d := range ic.Databases {
 		for _, role := range []struct {
