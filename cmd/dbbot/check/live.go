@@ -35,6 +35,9 @@ type liveStep struct {
 	Fields     []string `json:"fields,omitempty"` // JSON pointers to what Slack refused
 }
 
+// needsPersonCode marks a step whose result only a person can see.
+const needsPersonCode = "needs_person"
+
 // serviceTitles has the title for the first part of a step's id. All have the same width.
 var serviceTitles = map[string]string{"slack": "Slack ", "vercel": "Vercel", "github": "GitHub", "neon": "Neon  "}
 
@@ -79,7 +82,7 @@ func (c Command) runLive(ctx context.Context, p *terminal.Process) error {
 func (lc *liveChecker) describeEffects(operator ops.Person) string {
 	lines := []string{
 		"The live check changes no data and no release. It takes about two minutes.",
-		"- It sends a message and a file to " + ops.PrintableName(operator.Name) + " in Slack, who presses a button.",
+		"- It sends two messages and a file to " + ops.PrintableName(operator.Name) + " in Slack, who presses a button.",
 	}
 	if database, _, isNeon := findNeonDatabase(lc.config); isNeon {
 		lines = append(lines, "- It creates a Neon branch of "+database+", connects to it and deletes it. Neon may bill this minute.")

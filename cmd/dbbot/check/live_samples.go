@@ -2,6 +2,7 @@ package check
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/bot/chat"
@@ -17,9 +18,29 @@ import (
 
 // newSampleCard returns the card of a request that waits for approval.
 func newSampleCard(person ops.PersonID) chat.Post {
+	return newCardWithSQL(person, "ALTER TABLE customers DROP COLUMN phone;")
+}
+
+const (
+	longCardLineCount = 40
+	longCardLastLine  = "-- the last line"
+)
+
+// newLongCard has no buttons, because people see it.
+func newLongCard(person ops.PersonID) chat.Post {
+	sql := strings.Repeat("-- This is a sample. Nothing runs.\n", longCardLineCount-1) + longCardLastLine
+	view := newCardWithSQL(person, sql).View
+	view.Title, view.Buttons = "A sample card of dbbot check --live", nil
+	if view.Short != nil {
+		view.Short.Title, view.Short.Buttons = view.Title, nil
+	}
+	return chat.Post{View: view}
+}
+
+func newCardWithSQL(person ops.PersonID, sql string) chat.Post {
 	plan := answer.NewShort(ops.Warning, "Drop column customers.phone")
 	plan.AddParagraph(ops.Warning, answer.PlainText("The values in this column are lost."))
-	plan.AddCode("", "ALTER TABLE customers DROP COLUMN phone;")
+	plan.AddCode("", sql)
 	planView, _ := json.Marshal(answer.View{Title: plan.Title, Short: plan}) // cannot fail without times
 
 	card := requests.CardView(approval.Request{

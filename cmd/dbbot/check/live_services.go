@@ -32,6 +32,7 @@ func (lc *liveChecker) checkServices(ctx context.Context) {
 
 	for _, app := range lc.config.Apps {
 		lc.compareLiveBuilds(ctx, app)
+		lc.noteUntriedPromotion(app)
 	}
 
 	var checked []*git.Repository
@@ -67,6 +68,19 @@ func (lc *liveChecker) compareLiveBuilds(ctx context.Context, app config.App) {
 	code, finding := judgeLiveViews(views, builds)
 	finding.Summary = app.Name + " — " + finding.Summary
 	lc.record(liveStep{ID: "vercel.live_build", Code: code}, finding)
+}
+
+// noteUntriedPromotion tries nothing, because a promotion would change what visitors get.
+func (lc *liveChecker) noteUntriedPromotion(app config.App) {
+	if app.Release == "" || app.Vercel == nil || app.Vercel.Staged {
+		return
+	}
+
+	lc.record(liveStep{ID: "vercel.promote_held_build", Code: "not_tried"}, ops.Finding{
+		Summary: app.Name + " — the promotion of a held build was not tried, because it would go live",
+		Why:     "dbbot completes its own check first, but Vercel may refuse while another check is open",
+		Fix:     ops.Words("If Vercel ever refuses /db deploy promote, press Force Promote in its dashboard."),
+	})
 }
 
 // judgeLiveViews compares the build behind the domain, which dbbot trusts, with the list of builds and with the project.

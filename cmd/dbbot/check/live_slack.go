@@ -137,11 +137,30 @@ func (lst *liveSlackTest) tryMessages(ctx context.Context, clickTimeout time.Dur
 	file := chat.Attachment{Name: "sample.csv", Title: "A sample file", Content: []byte("id,name\n1,sample\n")}
 	lst.recordOutcome("slack.attach", "attach a file", lst.client.AttachFiles(ctx, card, file))
 
+	lst.showLongCard(ctx, destination)
 	lst.tryClick(ctx, card, clickTimeout)
 
 	// The button is also removed after an interruption.
 	ended := newLiveCard("The test of Slack has ended", "The results are in the terminal.")
 	lst.recordOutcome("slack.update", "update its message", lst.client.UpdateMessage(context.WithoutCancel(ctx), card, ended))
+}
+
+// showLongCard asks the operator about two things that no method of Slack reports.
+func (lst *liveSlackTest) showLongCard(ctx context.Context, destination chat.Destination) {
+	_, err := lst.client.PostMessage(ctx, destination, lst.token+"-long", newLongCard(lst.operator.ID))
+	if !lst.recordOutcome("slack.post_long_card", "post a long card with a mention", err) {
+		return
+	}
+
+	const advice = "If not, report this as a bug of dbbot."
+	lst.record(liveStep{ID: "slack.mention", Code: needsPersonCode}, ops.Finding{
+		Summary: "check that Slack highlights your name on the sample card, and lists it under Activity as a mention",
+		Why:     "dbbot calls approvers with such a mention", Fix: ops.Words(advice),
+	})
+	lst.record(liveStep{ID: "slack.long_sql", Code: needsPersonCode}, ops.Finding{
+		Summary: "check that the sample card shows “" + longCardLastLine + "” without a click, also on your phone",
+		Why:     "approvers must see all SQL", Fix: ops.Words(advice),
+	})
 }
 
 func newLiveCard(title, lead string) chat.Post {

@@ -81,7 +81,7 @@ func (lf liveFixture) submitForm(output *programtest.LockedBuffer) {
 	}
 }
 
-// expectResults compares the steps that are not OK, as "result code", and returns the report's text.
+// expectResults compares the tried steps that are not OK, as "result code", and returns the report's text.
 func (lf liveFixture) expectResults(want map[string]string) string {
 	lf.Helper()
 	text, err := os.ReadFile(lf.reportFile)
@@ -92,7 +92,7 @@ func (lf liveFixture) expectResults(want map[string]string) string {
 
 	got := map[string]string{}
 	for _, step := range report.Steps {
-		if step.Result != "OK" {
+		if step.Result != "OK" && step.Code != needsPersonCode {
 			got[step.ID] = strings.TrimSpace(step.Result + " " + step.Code)
 		}
 	}
@@ -120,7 +120,15 @@ func TestLiveCheckPassesAfterClickAndRefusesOtherCommands(t *testing.T) {
 	if report := f.expectResults(nil); !strings.Contains(report, "slack.submit_form") {
 		t.Errorf("report = %s, want the step slack.submit_form", report)
 	}
-	card := f.slack.Messages(channel, "U0LEE")[0]
+	messages := f.slack.Messages(channel, "U0LEE")
+	hasMentionAndAllSQL := func(m workspace.Message) bool {
+		return strings.Contains(string(m.Blocks), longCardLastLine) && strings.Contains(string(m.Blocks), "U0LEE")
+	}
+	if !slices.ContainsFunc(messages, hasMentionAndAllSQL) || !strings.Contains(output.String(), "under Activity") {
+		t.Errorf("want a long card with a mention, and the question about it:\n%s", output)
+	}
+
+	card := messages[0]
 	if blocks := string(card.Blocks); !strings.Contains(blocks, "has ended") || strings.Contains(blocks, liveButton) {
 		t.Errorf("card = %s, want the end of the test and no button", blocks)
 	}
