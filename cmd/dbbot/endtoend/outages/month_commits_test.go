@@ -16,13 +16,15 @@ type monthCommit struct {
 	files          []monthFile
 	hasIgnoredFile bool
 	isChecked      bool // dbbot has had the time to compare it with the database
+	isFromOutage   bool
+	acceptedDrops  []int // spare columns that it uses, and that people have dropped at their own risk
 }
 
 // ignoredTable is also the name of the file that would create it, if that name had a version.
 const ignoredTable = "forgotten_version"
 
 // formatStatements uses the tables of the commit's files, and each spare column that they do not drop.
-func (mc monthCommit) formatStatements(omittedColumns []int) string {
+func (mc monthCommit) formatStatements() string {
 	var inserts string
 	for _, file := range mc.files {
 		if file.kind == harmlessFile {
@@ -34,7 +36,7 @@ func (mc monthCommit) formatStatements(omittedColumns []int) string {
 	}
 
 	columns := "name"
-	for _, column := range listSpareColumns(slices.Concat(omittedColumns, listDrops(mc.files))) {
+	for _, column := range listSpareColumns(slices.Concat(mc.acceptedDrops, listDrops(mc.files))) {
 		columns += ", " + column
 	}
 	return "SELECT " + columns + " FROM customers WHERE id = 1;" + inserts
@@ -54,17 +56,25 @@ func (m monthModel) allowsRelease(commit monthCommit) bool {
 }
 
 func (m monthModel) describeHead() monthCommit {
-	return monthCommit{files: slices.Concat(m.applied, m.pending), hasIgnoredFile: m.hasIgnoredFile}
+	return monthCommit{
+		files: slices.Concat(m.applied, m.pending), hasIgnoredFile: m.hasIgnoredFile, isFromOutage: m.isDown,
+	}
 }
 
 func (m monthModel) holdsHead() bool            { return !m.allowsRelease(m.describeHead()) }
 func (m monthModel) canMergeIgnoredFile() bool  { return !m.hasIgnoredFile }
 func (m monthModel) canRevertIgnoredFile() bool { return m.hasIgnoredFile }
 
-// canDefer is true if only drops hold the release.
-func (m monthModel) canDefer() bool {
-	hasOnlyDrops := len(listDrops(m.pending)) == len(m.pending)
-	return m.canPressRequest() && m.holdsHead() && hasOnlyDrops && !m.hasIgnoredFile
+func (m monthModel) isHeldOnlyByDrops() bool {
+	return m.holdsHead() && len(listDrops(m.pending)) == len(m.pending) && !m.hasIgnoredFile
+}
+
+func (m monthModel) canDefer() bool     { return m.canPressRequest() && m.isHeldOnlyByDrops() }
+func (m monthModel) canDeferCard() bool { return m.canDecide() && m.isCardDeferrable }
+
+func (m *monthModel) deferCard(*rapid.T) {
+	m.deferred = slices.Concat(m.deferred, m.pending[:m.requestedCount])
+	m.requestedCount = 0
 }
 
 func (m *monthModel) deferDrops(*rapid.T)        { m.deferred = slices.Concat(m.deferred, m.pending) }

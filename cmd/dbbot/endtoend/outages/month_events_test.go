@@ -48,6 +48,17 @@ func (m *month) deferDrops() {
 	m.approvals = append(m.approvals, m.findLastRequest("migrate defer")+" ") // a lead needs no approval
 }
 
+func (m *month) deferCard() {
+	const button = "Run after release"
+	cards := filterByButton(m.listCards(m.findLastRequest("migrate up")), button)
+	if len(cards) != 1 {
+		m.fail("want one card with the button " + button)
+	}
+
+	m.createRequest("migrate defer", func() { m.pressButton(m.after.lead, cards[0], button) })
+	m.approvals = append(m.approvals, m.findLastRequest("migrate defer")+" ")
+}
+
 // findLastRequest returns "0" if there is none.
 func (m *month) findLastRequest(command string) string {
 	return m.queryTexts(m.stateConn, "SELECT coalesce(max(id), 0) FROM dbbot.requests WHERE command = "+ops.QuoteLiteral(command))[0]
@@ -90,7 +101,7 @@ func (m *month) approveMigrations() {
 	}
 
 	request := m.findLastRequest("migrate up")
-	m.acceptWarnings(request)
+	m.acceptWarnings(request, `Live code.*\b`, listDrops(m.before.pending))
 	m.approveRequest(request)
 }
 
@@ -106,7 +117,7 @@ func (m *month) expireRequest() {
 
 func (m *month) migrateWithTool() {
 	files := m.after.applied[len(m.before.applied):]
-	m.acceptedDrops = append(m.acceptedDrops, listDrops(files)...)
+	m.acceptDrops(listDrops(files)...)
 	for _, file := range files {
 		m.exec(m.app, file.sql(), m.tool.formatHistoryRow(file))
 	}

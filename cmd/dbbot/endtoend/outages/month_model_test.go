@@ -14,6 +14,8 @@ type monthModel struct {
 	mergeCount       int
 	lossyCount       int
 	deferred         []monthFile // they may have run since
+	isCardDeferrable bool        // only the drops of the last request held its commit
+	hasFailedRun     bool        // the last request that ran has not succeeded
 	hasIgnoredFile   bool
 	requestEnd       string // of the last request for migrations, such as "expired"; empty if open or replaced
 
@@ -56,6 +58,10 @@ const (
 	hotfixEvent         = "merge a hotfix"
 	ignoredEvent        = "merge an ignored file"
 	revertIgnoredEvent  = "revert the ignored file"
+	revertAppliedEvent  = "revert an applied file, and restore it"
+	rollbackEvent       = "roll back, and promote a hotfix"
+	deferCardEvent      = "press Run after release"
+	outageEndEvent      = "the outage ends"
 	deletionEvent       = "rows are deleted"
 	secondInstanceEvent = "a second instance starts"
 )
@@ -77,6 +83,9 @@ var monthEvents = []monthEvent{
 	{ignoredEvent, 1, monthModel.canMergeIgnoredFile, (*monthModel).toggleIgnoredFile, (*month).commitFiles},
 	{revertIgnoredEvent, 10, monthModel.canRevertIgnoredFile, (*monthModel).toggleIgnoredFile, (*month).commitFiles},
 	{"defer the drops", 20, monthModel.canDefer, (*monthModel).deferDrops, (*month).deferDrops},
+	{deferCardEvent, 20, monthModel.canDeferCard, (*monthModel).deferCard, (*month).deferCard},
+	{revertAppliedEvent, 8, monthModel.canRevertApplied, nil, (*month).revertAppliedFile},
+	{rollbackEvent, 4, monthModel.isReleased, nil, (*month).rollBackAndPromote},
 
 	{buttonEvent, 14, monthModel.canPressRequest, (*monthModel).request, (*month).requestByButton},
 	{commandEvent, 4, monthModel.canRequest, (*monthModel).request, (*month).requestByCommand},
@@ -94,7 +103,7 @@ var monthEvents = []monthEvent{
 	{secondInstanceEvent, 3, hasInstances(1), setInstances(2), (*month).startMissingInstances},
 	{"the older instance stops", 3, hasInstances(2), setInstances(1), (*month).stopOlderInstance},
 	{outageEvent, 2, monthModel.isWorking, (*monthModel).beginOutage, (*month).beginOutage},
-	{"the outage ends", 16, func(m monthModel) bool { return m.isDown }, (*monthModel).endOutage, (*month).endOutage},
+	{outageEndEvent, 16, func(m monthModel) bool { return m.isDown }, (*monthModel).endOutage, (*month).endOutage},
 }
 
 const maxPendingFiles = 3
@@ -168,6 +177,7 @@ func setInstances(count int) func(*monthModel, *rapid.T) {
 func (m *monthModel) request(*rapid.T) {
 	m.requestedCount = len(m.pending)
 	m.requestEnd = ""
+	m.isCardDeferrable = m.isHeldOnlyByDrops()
 }
 
 func endRequest(state string) func(*monthModel, *rapid.T) {
@@ -180,6 +190,7 @@ func endRequest(state string) func(*monthModel, *rapid.T) {
 func (m *monthModel) runFirstFile(*rapid.T) {
 	m.runFiles(1)
 	m.requestEnd = "interrupted"
+	m.hasFailedRun = true
 }
 
 func (m *monthModel) runTool(*rapid.T)    { m.runFiles(len(m.pending)) }
@@ -189,6 +200,7 @@ func (m *monthModel) runRequest(*rapid.T) {
 	succeeds := m.requestedCount <= m.countRunnable()
 	m.runFiles(m.requestedCount)
 	m.requestEnd = "failed"
+	m.hasFailedRun = !succeeds
 	if succeeds {
 		m.requestEnd = "succeeded"
 		m.hasOlderEdit, m.hasBaseline = false, true

@@ -17,7 +17,7 @@ func (m *month) checkLiveCommit() (harm []string) {
 		live := m.commits[index]
 		name := "the live commit " + live.build.Message
 
-		_, err := m.app.Exec(m.t.Context(), live.formatStatements(m.acceptedDrops))
+		_, err := m.app.Exec(m.t.Context(), live.formatStatements())
 		harm = slices.Concat(harm,
 			describeDifference("error of "+name, err, nil),
 			describeDifference("files that have not run for "+name, m.after.listLackingFiles(live), []monthFile{}),
@@ -28,15 +28,22 @@ func (m *month) checkLiveCommit() (harm []string) {
 	return harm
 }
 
-// acceptWarnings notes the columns that the live code may use, according to the card that the lead approves.
-func (m *month) acceptWarnings(request string) {
+// acceptWarnings notes the columns that a card names after a pattern, when the lead approves it.
+func (m *month) acceptWarnings(request, pattern string, columns []int) {
 	for _, card := range m.listCards(request) {
-		for _, column := range listDrops(m.before.pending) {
-			warning := regexp.MustCompile(`Live code.*\b` + formatSpareColumn(column) + `\b`)
+		for _, column := range columns {
+			warning := regexp.MustCompile(pattern + formatSpareColumn(column) + `\b`)
 			if warning.MatchString(programtest.MessageText(card)) {
-				m.acceptedDrops = append(m.acceptedDrops, column)
+				m.acceptDrops(column)
 			}
 		}
+	}
+}
+
+// acceptDrops excuses only the commits that exist, so a later revert must still work.
+func (m *month) acceptDrops(columns ...int) {
+	for i := range m.commits {
+		m.commits[i].acceptedDrops = append(m.commits[i].acceptedDrops, columns...)
 	}
 }
 
@@ -45,11 +52,15 @@ const maxWatchedCommits = 10
 
 var holdTitle = regexp.MustCompile(`^.*\breleases? waits? for shop`)
 
+func (m *month) listHoldNotices() []string {
+	return ops.Filter(ops.Map(m.listMessages(), programtest.MessageText), holdTitle.MatchString)
+}
+
 // checkWaitingCommits checks that every waiting commit has a current reason in Slack, and that no reason outlasts its
 // commits. The newest commit contains the older ones, so its reason also counts for them.
 func (m *month) checkWaitingCommits() []string {
 	waiting := m.commits[m.liveIndex+1:]
-	notices := ops.Filter(ops.Map(m.listMessages(), programtest.MessageText), holdTitle.MatchString)
+	notices := m.listHoldNotices()
 
 	switch {
 	case len(notices) > min(len(waiting), 1):
@@ -57,8 +68,7 @@ func (m *month) checkWaitingCommits() []string {
 	case len(waiting) == 0:
 		return nil
 	case m.after.isDown:
-		isExplained := len(notices) > 0 || len(m.listActiveAlarms()) > 0 || m.hasUsableCard()
-		return describeDifference("a message says why commits wait during the outage", isExplained, true)
+		return m.checkCommitsDuringOutage(waiting, notices)
 	}
 
 	head := waiting[len(waiting)-1]
@@ -75,6 +85,23 @@ func (m *month) checkWaitingCommits() []string {
 	}
 	isExplained := m.hasUsableCard() && len(m.after.listLackingFiles(head)) > 0
 	return describeDifference("a message says why "+head.build.Message+" waits", isExplained, true)
+}
+
+// checkCommitsDuringOutage requires that a hotfix goes live, and that a notice names any other new commit.
+func (m *month) checkCommitsDuringOutage(waiting []monthCommit, notices []string) []string {
+	head := waiting[len(waiting)-1]
+	changesFiles := func(commit monthCommit) bool {
+		return commit.hasIgnoredFile || !slices.Equal(commit.files, m.commits[m.liveIndex].files)
+	}
+	if !slices.ContainsFunc(waiting, changesFiles) && !m.after.hasFailedRun {
+		return []string{head.build.Message + " waits, although it has the files of the live commit"}
+	}
+
+	isExplained := len(notices) > 0 || len(m.listActiveAlarms()) > 0 || m.hasUsableCard()
+	if head.isFromOutage {
+		isExplained = len(notices) > 0 && strings.Contains(notices[0], head.build.Message)
+	}
+	return describeDifference("a message says why commits wait during the outage", isExplained, true)
 }
 
 // hasUsableCard relies on checkCards, which compares the cards with the pending files.

@@ -26,18 +26,18 @@ var fixedMonths = map[int][]string{
 	3: { // an own server, Prisma, Vercel's check
 		dueBackupEvent, earlyPrefix + harmlessEvent,
 		buttonEvent, earlyPrefix + failingEvent,
-		outageEvent, "the outage ends",
+		outageEvent, hotfixEvent, outageEndEvent,
 		approveEvent, earlyPrefix + hotfixEvent,
 		buttonEvent, approveEvent,
 		correctEvent, earlyPrefix + killEvent,
-		"migrate with the tool", "a new password", deletionEvent,
+		"migrate with the tool", rollbackEvent, "a new password", deletionEvent,
 	},
 	19: { // Neon, golang-migrate, commit statuses
 		dueBackupEvent, earlyPrefix + secondInstanceEvent, earlyPrefix + harmlessEvent,
 		commandEvent, expiryEvent, hotfixEvent,
 		revertEvent, earlyPrefix + lossyEvent, "defer the drops",
-		buttonEvent, "another lead", approveEvent, deletionEvent, deletionEvent,
-		"the older instance stops", "edit the schema by hand",
+		buttonEvent, "another lead", approveEvent, revertAppliedEvent, deletionEvent, deletionEvent,
+		"the older instance stops", outageEvent, hotfixEvent, outageEndEvent, "edit the schema by hand",
 	},
 	17: { // Supabase, its tool, staged builds
 		dueBackupEvent, "request a backup", dueBackupEvent, earlyPrefix + lossyEvent,
@@ -45,7 +45,7 @@ var fixedMonths = map[int][]string{
 		buttonEvent, "kill after the first file",
 		ignoredEvent, revertIgnoredEvent, earlyPrefix + restartEvent,
 		"kill during a backup", "the backup's retry is due", "request a backup", "approve the backup",
-		deletionEvent,
+		deletionEvent, lossyEvent, buttonEvent, earlyPrefix + harmlessEvent, deferCardEvent,
 	},
 }
 
@@ -145,9 +145,14 @@ func listMissingSituations(months map[int][]monthStep) []string {
 		lossyRun      = "an approved file that loses data"
 		watchedOutage = "an outage of a database that does not sleep"
 		heldHotfix    = "a hotfix after an expiry, with two instances"
+		revertedDrop  = "the revert of a drop that has run"
+		lateDeferral  = "a deferral after a second merge"
+		outageHotfix  = "a hotfix during an outage"
+		outageMerge   = "a held commit during an outage"
 	)
 	missing := slices.Concat(
 		[]string{lateApproval, blockedBackup, ownTable, formerLead, failedRun, lossyRun, watchedOutage, heldHotfix},
+		[]string{revertedDrop, lateDeferral, outageHotfix, outageMerge},
 		ops.Map(monthEvents, func(e monthEvent) string { return e.name }),
 		ops.Map(monthServers, func(s monthServer) string { return s.name }),
 		ops.Map(monthTools, func(tool monthTool) string { return tool.name }),
@@ -163,6 +168,8 @@ func listMissingSituations(months map[int][]monthStep) []string {
 			approves := func(kind fileKind) bool {
 				return step.event.name == approveEvent && before.pending[0].kind == kind
 			}
+			revertsDrop := step.event.name == revertAppliedEvent &&
+				before.applied[len(before.applied)-1].kind == lossyFile
 			occurs := map[string]bool{
 				step.event.name: true, server.name: true, setup.tool.name: true, string(setup.gate): true,
 				lateApproval:  approves(harmlessFile) && len(before.pending) > before.requestedCount,
@@ -173,6 +180,10 @@ func listMissingSituations(months map[int][]monthStep) []string {
 				lossyRun:      approves(lossyFile),
 				watchedOutage: step.after.isDown && server.name != "neon",
 				heldHotfix:    step.event.name == hotfixEvent && isHeldByExpiry && before.instanceCount == 2,
+				revertedDrop:  revertsDrop,
+				lateDeferral:  step.event.name == deferCardEvent && len(before.pending) > before.requestedCount,
+				outageHotfix:  step.event.name == hotfixEvent && before.isDown && !before.holdsHead(),
+				outageMerge:   step.event.name == hotfixEvent && before.isDown && before.holdsHead(),
 			}
 			missing = slices.DeleteFunc(missing, func(name string) bool { return occurs[name] })
 		}

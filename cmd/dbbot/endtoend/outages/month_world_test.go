@@ -43,7 +43,6 @@ type month struct {
 	builtCount      int              // of the commits
 	readStatusCount int              // by the host
 	liveIndex       int              // at the last check
-	acceptedDrops   []int            // spare columns that people have dropped at their own risk
 
 	backupsBeforeDue []string          // the manifests that existed when the last backup became due
 	savedCustomers   []string          // the rows that this backup has at least
