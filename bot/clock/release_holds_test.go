@@ -25,6 +25,7 @@ func TestHoldWithoutCardIsToldOnceAcrossRestarts(t *testing.T) {
 		{"nothing changes", "a", expired, ""},
 		{"a hotfix follows", "b a", expired, "b is merged, but cannot go live yet. Request #15 expired."},
 		{"both still wait", "b a", expired, ""},
+		{"a bot merges", "bot b a", expired, ""},
 		{"it is rejected", "b a", release.Request{ID: 16, State: approval.Rejected}, "C0ORDERS: 2 releases wait"},
 		{"it is reverted", "", release.Request{}, "update: Releases no longer wait for orders"},
 		{"nothing waits", "", release.Request{}, ""},
@@ -37,7 +38,9 @@ func TestHoldWithoutCardIsToldOnceAcrossRestarts(t *testing.T) {
 		}
 		var gate release.Gate
 		for id := range strings.FieldsSeq(tt.commits) {
-			gate.Waiting = append(gate.Waiting, release.WaitingCommit{ID: id, Decision: decision})
+			gate.Waiting = append(gate.Waiting, release.WaitingCommit{
+				ID: id, IsByBot: id == "bot", Decision: decision,
+			})
 		}
 		setGate := func(r *release.Record, _ time.Time) { r.SetGate(release.StatusGate, gate) }
 		testkit.FailOnError(t, release.Records.Update(t.Context(), n.fakeStateDB, "orders", setGate))

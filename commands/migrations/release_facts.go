@@ -23,33 +23,33 @@ func (t Tools) NewReleaseSource(target ops.Target) release.Source {
 	return releaseSource{tools: t, target: target}
 }
 
-func (s releaseSource) ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error) {
-	files := s.tools.ReadFilesOfCommit(ctx, s.target, commit)
+func (rs releaseSource) ReadFiles(ctx context.Context, commit string) (migrate.MigrationSet, error) {
+	files := rs.tools.ReadFilesOfCommit(ctx, rs.target, commit)
 	return files.Set, files.Err
 }
 
-func (s releaseSource) ReadHistory(ctx context.Context) (migrate.History, error) {
-	_, history, err := s.tools.Migrator.ReadHistory(ctx, s.target.Database)
+func (rs releaseSource) ReadHistory(ctx context.Context) (migrate.History, error) {
+	_, history, err := rs.tools.Migrator.ReadHistory(ctx, rs.target.Database)
 	return history, err
 }
 
-func (s releaseSource) CheckModels(
+func (rs releaseSource) CheckModels(
 	ctx context.Context, set migrate.MigrationSet, base string,
 ) (release.ModelCheck, error) {
-	check, err := s.tools.CheckModels(ctx, s.target, set, base)
+	check, err := rs.tools.CheckModels(ctx, rs.target, set, base)
 	return release.ModelCheck(check), err
 }
 
-func (s releaseSource) ReadModelChange(
+func (rs releaseSource) ReadModelChange(
 	ctx context.Context, set migrate.MigrationSet, base string,
 ) (release.ModelCheck, error) {
-	check, err := s.tools.ReadModelChange(ctx, s.target, set, base)
+	check, err := rs.tools.ReadModelChange(ctx, rs.target, set, base)
 	return release.ModelCheck(check), err
 }
 
 // FindLastRun prefers a request that has not ended.
-func (s releaseSource) FindLastRun(ctx context.Context) (last release.Request, _ error) {
-	if s.tools.Requests == nil {
+func (rs releaseSource) FindLastRun(ctx context.Context) (last release.Request, _ error) {
+	if rs.tools.Requests == nil {
 		return last, nil
 	}
 
@@ -57,11 +57,12 @@ func (s releaseSource) FindLastRun(ctx context.Context) (last release.Request, _
 		approval.Approved, approval.Running,
 		approval.Succeeded, approval.Failed, approval.Cancelled, approval.Interrupted,
 	}
-	for _, path := range []string{command.MigrateUpInfo.Path, command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path} {
+	paths := []string{command.MigrateUpInfo.Path, command.MigrateDownInfo.Path, command.MigrateGotoInfo.Path}
+	for _, path := range paths {
 		filter := approval.Filter{
-			Databases: []string{s.target.Database}, Command: path, States: states, Limit: maxReleaseRequests,
+			Databases: []string{rs.target.Database}, Command: path, States: states, Limit: maxReleaseRequests,
 		}
-		runs, err := s.tools.Requests.ListRequests(ctx, filter)
+		runs, err := rs.tools.Requests.ListRequests(ctx, filter)
 		if err != nil {
 			return last, err
 		}
@@ -89,13 +90,13 @@ func (t Tools) ReadFilesOfCommit(ctx context.Context, target ops.Target, commit 
 const maxReleaseRequests = 5
 
 // ListRequests omits the requests that dbbot has replaced.
-func (s releaseSource) ListRequests(ctx context.Context) ([]release.Request, error) {
-	if s.tools.Requests == nil {
+func (rs releaseSource) ListRequests(ctx context.Context) ([]release.Request, error) {
+	if rs.tools.Requests == nil {
 		return nil, nil
 	}
 
-	recent, err := s.tools.Requests.ListRequests(ctx, approval.Filter{
-		Databases: []string{s.target.Database}, Command: command.MigrateUpInfo.Path, Limit: maxReleaseRequests,
+	recent, err := rs.tools.Requests.ListRequests(ctx, approval.Filter{
+		Databases: []string{rs.target.Database}, Command: command.MigrateUpInfo.Path, Limit: maxReleaseRequests,
 	})
 	return ops.Map(slices.DeleteFunc(recent, approval.Request.IsWithdrawnByDbbot), newReleaseRequest), err
 }

@@ -107,12 +107,7 @@ func (t Tools) planDeploymentChange(ctx context.Context, wanted deployPlan) (pla
 	if err != nil {
 		return planned, err
 	}
-	for _, d := range r.Builds {
-		if d.ID == r.Production.LiveDeployment || d.ID == r.Production.LastChange.From {
-			r.Schema.addRevertedFiles(d)
-		}
-	}
-
+	r.addRevertedFiles()
 	production := r.Production
 	planned.Plan = deployPlan{
 		App:             app.Name,
@@ -257,8 +252,9 @@ func (t Tools) runDeploymentChange(ctx context.Context, request approval.Request
 	if history := t.ReadSchemaHistory(ctx, app.Target); history.Fault == nil {
 		if later := history.migrationsSince(request.RequestedAt); later.HasCertainBreak() {
 			return answer.View{}, &ops.Error{
-				Message: "A migration has run since this request. " + later.Changes[0].String() + " Nothing was changed.",
-				Hint:    "Request it again to see the new plan.",
+				Message: "A migration has run since this request. " + later.Changes[0].String() +
+					" Nothing was changed.",
+				Hint: "Request it again to see the new plan.",
 			}
 		}
 	}

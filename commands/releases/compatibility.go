@@ -73,8 +73,16 @@ func (t Tools) ReadSchemaHistory(ctx context.Context, target ops.Target) (s Sche
 	return s
 }
 
-// addRevertedFiles adds the applied files of a release that the branch no longer has.
-func (s *SchemaHistory) addRevertedFiles(d vercel.Deployment) {
+// addRevertedFiles adds the applied files that the last releases have, and the branch no longer has.
+func (a *AppReleases) addRevertedFiles() {
+	for _, d := range a.Builds {
+		if d.ID == a.Production.LiveDeployment || d.ID == a.Production.LastChange.From {
+			a.Schema.addAppliedFilesOf(d)
+		}
+	}
+}
+
+func (s *SchemaHistory) addAppliedFilesOf(d vercel.Deployment) {
 	if s.readFilesAt == nil || d.Commit.SHA == "" {
 		return
 	}
@@ -203,7 +211,8 @@ func (s SchemaHistory) compatibilitySection(d vercel.Deployment) answer.Section 
 	}
 	section.Lines = breakingChangeLines(later.Changes, maxShownBreaks)
 	if len(later.UnreadFiles) > 0 {
-		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "), answer.LiteralNames(later.UnreadFiles)...)
+		unread := append(answer.PlainText("Could not read everything. Check these files yourself: "),
+			answer.LiteralNames(later.UnreadFiles)...)
 		section.Lines = append(section.Lines, unread)
 	}
 	if len(later.PossibleBreaks) > 0 {

@@ -66,7 +66,7 @@ var situations = map[string]situation{
 		file: "../app.js", history: migrate.History{Rows: []migrate.HistoryRow{{Version: "30", Dirty: true}}},
 		want: release.FailedMigration, next: release.Repair,
 	},
-	"database is away": {file: "../app.js", readErr: ops.ErrUnavailable},
+	"hotfix in an outage": {file: "../app.js", readErr: ops.ErrUnavailable},
 }
 
 func TestAllGatesCarryOutTheSameDecision(t *testing.T) {
@@ -78,8 +78,8 @@ func TestAllGatesCarryOutTheSameDecision(t *testing.T) {
 			p := newGatedProject(t, s)
 			for gate, check := range p.checks {
 				isReleased, err := check()
-				wantsRelease := s.want == "" && s.readErr == nil
-				if isReleased != wantsRelease || (err == nil) != (s.readErr == nil) {
+				wantsRelease := s.want == ""
+				if isReleased != wantsRelease || err != nil {
 					t.Errorf("gate %q: released = %t, %v, want %t", gate, isReleased, err, wantsRelease)
 				}
 
@@ -93,6 +93,20 @@ func TestAllGatesCarryOutTheSameDecision(t *testing.T) {
 				t.Errorf("the status says %q", got)
 			}
 		})
+	}
+}
+
+func TestFirstSeenCommitIsNoHotfixDuringOutage(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Setenv("CACHE_DIRECTORY", t.TempDir())
+	p := newGatedProject(t, situations["hotfix in an outage"])
+	p.runGit("checkout", "--orphan", "new")
+	p.runGit("commit", "--message", "No commit before this one has a status")
+	p.runGit("branch", "--move", "--force", "main")
+
+	isReleased, err := p.checks[release.StatusGate]()
+	if got := p.readDecision(release.StatusGate); isReleased || err == nil || got.Hold != release.UnreadDatabase {
+		t.Errorf("released = %t, %v, got %+v, want a hold and the error", isReleased, err, got)
 	}
 }
 

@@ -120,7 +120,7 @@ const acceptButton = "Accept and release"
 var fileFixes = map[release.Hold]string{
 	release.FaultyFolder:      "Merge a fix, or revert the commit.",
 	release.OvertakenFile:     "Give the file a higher number.",
-	release.ReusedVersion:     "Restore the file that has run, under its old name, and give the new one a higher number.",
+	release.ReusedVersion:     "Restore the applied file under its old name, and give the new one a higher number.",
 	release.MissingFile:       "Restore what is missing. To undo its change, add a new migration.",
 	release.RepeatedMigration: migrations.SquashFix,
 	release.IgnoredFile:       "Create the migration with the tool, or move the file out of the folder.",

@@ -25,7 +25,8 @@ func decideDuringOutage(f Facts) Decision {
 		return Decision{}
 	}
 
-	decision := Decision{Hold: UnreadDatabase, Detail: f.ReadError, MayBeUnfinished: mayBeUnfinished, Next: RestoreAccess}
+	decision := Decision{Hold: UnreadDatabase, Detail: f.ReadError, Next: RestoreAccess}
+	decision.MayBeUnfinished = mayBeUnfinished
 	if f.IsBuild {
 		decision.Next = Promote
 	}

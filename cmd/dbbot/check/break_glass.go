@@ -11,8 +11,9 @@ import (
 // checkBreakGlassWithAgents notes the one way in which an agent's change runs without a second person.
 func (ic installationChecker) checkBreakGlassWithAgents(_ context.Context, report checkReport) {
 	rules := ic.EffectivePolicy()
+	risks := []ops.Risk{ops.RiskOperate, ops.RiskChange, ops.RiskDestroy}
 	allowsBreakGlass := func(d config.Database) bool {
-		return slices.ContainsFunc([]ops.Risk{ops.RiskOperate, ops.RiskChange, ops.RiskDestroy}, func(risk ops.Risk) bool {
+		return slices.ContainsFunc(risks, func(risk ops.Risk) bool {
 			approve := rules.Rule(risk, d.Target()).Approve
 			return approve != nil && approve.BreakGlass
 		})

@@ -82,7 +82,7 @@ func (c Command) runLive(ctx context.Context, p *terminal.Process) error {
 func (lc *liveChecker) describeEffects(operator ops.Person) string {
 	lines := []string{
 		"The live check changes no data and no release. It takes about two minutes.",
-		"- It sends two messages and a file to " + ops.PrintableName(operator.Name) + " in Slack, who presses a button.",
+		"- It sends messages and a file to " + ops.PrintableName(operator.Name) + " in Slack, who presses a button.",
 	}
 	if database, _, isNeon := findNeonDatabase(lc.config); isNeon {
 		lines = append(lines, "- It creates a Neon branch of "+database+", connects to it and deletes it. Neon may bill this minute.")
