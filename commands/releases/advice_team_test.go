@@ -198,7 +198,7 @@ func (t *team) check() release.Hold {
 func (t *team) listDeployments() answer.View {
 	call, err := t.commands.ParseLine("deploy list web")
 	testkit.FailOnError(t.t, err)
-	view, err := call.Answer(t.t.Context(), command.Asker{}, call.Targets)
+	view, err := call.Answer(t.t.Context(), Lee, call.Targets)
 	testkit.FailOnError(t.t, err)
 	return *view.Short
 }

@@ -157,9 +157,10 @@ var adviceCases = []adviceCase{
 		cause: func(t *team) {
 			t.runGit("switch", "--create", "city")
 			mergeCity(t)
+			t.runGit("switch", "main")
 		},
 		follow: func(t *team) {
-			t.runGit("branch", "--force", "main")
+			t.runGit("merge", "city")
 			t.run("migrate up orders")
 		},
 	},
