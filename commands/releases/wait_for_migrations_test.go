@@ -96,8 +96,10 @@ func TestBlockedBuildIsReportedWithReason(t *testing.T) {
 			r.MigrateTo(4)
 			return emulator.Build{SHA: CommitSHA(1)}
 		},
-		"Could not check if its migrations have run. The table is damaged.": func(r *ReleaseFixture) emulator.Build {
-			r.HistoryErr = &ops.Error{Message: "The table is damaged."}
+		"Could not check if its migrations have run. The folder is damaged.": func(r *ReleaseFixture) emulator.Build {
+			damage := &ops.Error{Message: "The folder is damaged."}
+			repository := &failingRepository{FakeBranch: &r.Branch, commitErr: damage}
+			Configure(r.Databases, "orders", func(d *command.Database) { d.Migrations.Repository = repository })
 			return emulator.Build{SHA: CommitSHA(0)}
 		},
 	} {
