@@ -25,7 +25,7 @@ func TestHoldWithoutCardIsToldOnceAcrossRestarts(t *testing.T) {
 		{"nothing changes", "a", expired, ""},
 		{"a hotfix follows", "b a", expired, "b is merged, but cannot go live yet. Request #15 expired."},
 		{"both still wait", "b a", expired, ""},
-		{"a bot merges", "bot b a", expired, ""},
+		{"a bot merges", "bot b a", expired, "update: 3 releases wait"},
 		{"it is rejected", "b a", release.Request{ID: 16, State: approval.Rejected}, "C0ORDERS: 2 releases wait"},
 		{"it is reverted", "", release.Request{}, "update: Releases no longer wait for orders"},
 		{"nothing waits", "", release.Request{}, ""},
@@ -47,6 +47,9 @@ func TestHoldWithoutCardIsToldOnceAcrossRestarts(t *testing.T) {
 
 		n.restart()
 		got := n.advanceAndTick(t, maxCardDelay)
+		if strings.Contains(got, "bot is merged") {
+			t.Errorf("%s: messages = %q, want no reply to a bot", tt.name, got)
+		}
 		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: messages = %q, want %q", tt.name, got, tt.want)
 		}
