@@ -134,7 +134,7 @@ func (h holdCheck) isCardExpected() bool {
 
 	holdsWithoutCards := []release.Hold{
 		release.OvertakenFile, release.IgnoredFile, release.EditedFile, release.RevertedMigration,
-		release.ReusedVersion, release.MissingFile,
+		release.ReusedVersion, release.MissingFile, release.FaultyFolder,
 	}
 	if cause.Request.HasEnded() || slices.Contains(holdsWithoutCards, cause.Hold) {
 		return false
@@ -168,8 +168,6 @@ func (h holdCheck) findOtherExplanation(ctx context.Context) (m statedb.Message,
 		return offer.Message, cause.Hold == release.PendingMigration, nil
 	case cause.Hold == release.MissingMigration:
 		m, err = h.findOpenModelNotice(ctx)
-	case cause.Hold == release.FaultyFolder:
-		m, err = h.findRecentOvertakenNotice(ctx)
 	}
 	return m, false, err
 }

@@ -117,8 +117,10 @@ func describeHoldInPublic(d release.Decision) string {
 // acceptButton names its consequence, because most policies accept files without an approval.
 const acceptButton = "Accept and release"
 
+const sharedNumberFix = "If two files share a number, give a higher number to the one that has not run."
+
 var fileFixes = map[release.Hold]string{
-	release.FaultyFolder:      "Merge a fix, or revert the commit.",
+	release.FaultyFolder:      "Merge a fix, or revert the commit. " + sharedNumberFix,
 	release.OvertakenFile:     "Give the file a higher number.",
 	release.ReusedVersion:     "Restore the applied file under its old name, and give the new one a higher number.",
 	release.MissingFile:       "Restore what is missing. To undo its change, add a new migration.",
