@@ -2,8 +2,8 @@ package tablerows
 
 import (
 	"context"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -35,6 +35,9 @@ const maxCopiedRows = 1_000_000
 type Selection struct {
 	Table          string // empty for all tables
 	IncludeChanged bool   // changed rows get their old values, too
+
+	// Assignments give returning rows other values, as after SET. Their expressions read the row of the copy.
+	Assignments string
 
 	// These need a table.
 	Columns   []string // only these columns of changed rows return, and no missing rows
@@ -70,12 +73,16 @@ type TableDifference struct {
 	SkipReason     string          // half a sentence: why dbbot could not compare the table; empty if it did
 	IsDropped      bool            // only the copy has the table
 	DroppedColumns []DroppedColumn // only the copy has them
-	AddedColumns   []string        // only the live table has them
+	AddedColumns   []string        // only the live table has them, and returning rows get their default
+
+	RenamedFrom     string // the name of the table in the copy, if that is another one
+	RenamedColumns  []Rename
+	InferredColumns []InferredColumn
 
 	HasLostRowSecurity bool // it is on only in the copy
 }
 
-// MayHaveRenamedColumns reports whether each table has columns that the other lacks. A copy cannot tell a new name from a new column.
+// MayHaveRenamedColumns reports whether each table has columns that the other lacks, and that dbbot could not match.
 func (t TableDifference) MayHaveRenamedColumns() bool {
 	return len(t.DroppedColumns) > 0 && len(t.AddedColumns) > 0
 }
@@ -96,6 +103,10 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 		}
 		plan, err := planWrite(ctx, live, wanted)
 		if err != nil {
+			return preview, err
+		}
+
+		if err := compared.checkRowsFit(ctx, plan); err != nil {
 			return preview, err
 		}
 
@@ -208,7 +219,10 @@ func (c CopyConnection) compareWith(ctx context.Context, live *catalog, selectio
 	if err := compared.addRelatedRows(ctx); err != nil {
 		return nil, err
 	}
-	return compared, compared.checkKeysNotReissued(ctx)
+	if err := compared.checkKeysNotReissued(ctx); err != nil {
+		return nil, err
+	}
+	return compared, compared.chooseNewValues(ctx)
 }
 
 // textSettingsSQL returns SQL that gives another session the settings that influence how this session converts values to text.
@@ -227,102 +241,6 @@ func (c CopyConnection) beginReading(ctx context.Context, live *pgx.Conn) error 
 
 	return connect.ExecScript(ctx, c.Conn, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", connect.DiscardPointSQL,
 		settings, "SET LOCAL jit = off", "SET LOCAL idle_in_transaction_session_timeout = '1h'")
-}
-
-// tablePair is a table of the copy and the live table with the same name.
-type tablePair struct {
-	TableDifference
-	copied, live *table
-	columns      []string // that both have, and that dbbot can write
-
-	// These are rows of the copy.
-	missing      addressSet // that return
-	changed      addressSet // that get their old values in changedColumns
-	stillChanged addressSet // that differ in other columns too, or are not selected
-	referring    addressSet // that are missing and refer to missing rows, but were not deleted with them
-	cleared      addressSet // whose references to missing rows were cleared
-
-	clearedByColumn map[string]*addressSet
-	copiedRows      int64 // that dbbot has compared
-
-	changedColumns                     []string
-	liveConditionSQL, copyConditionSQL string // select changed rows, and missing rows
-	nextPage                           string // the key after which the next page begins; empty if there is none
-}
-
-// pairTable finds the live table for a table of the copy, once. It compares no rows.
-func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, error) {
-	if pair := c.findPair(oid); pair != nil {
-		return pair, nil
-	}
-
-	copied, err := c.copied.readTable(ctx, oid)
-	if err != nil {
-		return nil, err
-	}
-	live, err := c.live.findTable(ctx, copied.Name)
-	if err != nil {
-		return nil, err
-	}
-
-	pair := &tablePair{copied: copied, live: live, clearedByColumn: map[string]*addressSet{}}
-	pair.TableDifference = TableDifference{Table: copied.Name, IsRelated: true, IsDropped: live == nil, SkipReason: pair.findSkipReason()}
-	if pair.SkipReason == "" {
-		pair.matchColumns()
-	}
-	c.pairs = append(c.pairs, pair)
-	return pair, nil
-}
-
-func (c *comparison) findPair(oid int64) *tablePair {
-	pair, _ := ops.Find(c.pairs, func(p *tablePair) bool { return p.copied.OID == oid })
-	return pair
-}
-
-func (t *tablePair) findSkipReason() string {
-	switch {
-	case t.live == nil:
-		return "the table no longer exists"
-	case t.copied.unrestorableReason() != "":
-		return "it " + t.copied.unrestorableReason()
-	case t.live.unrestorableReason() != "":
-		return "it " + t.live.unrestorableReason()
-	case !t.copied.CanRead || !t.live.CanRead:
-		return "dbbot's role cannot read all its rows"
-	case !haveSameNames(t.live.KeyColumns, t.copied.KeyColumns):
-		return "its primary key has changed"
-	}
-	return ""
-}
-
-// matchColumns finds the columns that both tables have, and those that only one has.
-func (t *tablePair) matchColumns() {
-	for i, copied := range t.copied.Columns {
-		live := t.live.findColumn(copied.Name)
-		if live == nil {
-			if !copied.IsGenerated {
-				t.DroppedColumns = append(t.DroppedColumns, DroppedColumn{copied.Name, copied.DeclaredType})
-			}
-			continue
-		}
-
-		if live.Type != copied.Type && !strings.Contains(live.Type, ".") { // the copy may lack a type of the application
-			t.copied.Columns[i].convertTo = live.Type
-		}
-		if !live.IsGenerated {
-			t.columns = append(t.columns, live.Name)
-		}
-	}
-	t.AddedColumns = withoutNames(t.live.writableColumns(), t.columns)
-}
-
-func (t *tablePair) summarize() TableDifference {
-	difference := t.TableDifference
-	difference.HasLostRowSecurity = t.live != nil && t.copied.HasRowSecurity && !t.live.HasRowSecurity
-	difference.MissingRows = int64(t.missing.count)
-	difference.ClearedRows = int64(t.cleared.count)
-	difference.StillChangedRows = int64(t.stillChanged.count)
-	return difference
 }
 
 // listWantedRows returns the rows that the live tables should get.
@@ -350,7 +268,10 @@ func (c *comparison) groupWantedRows(ctx context.Context, pair *tablePair) (*wan
 		return rows, nil
 	}
 
-	rows.findOrAddGroup(inserts, pair.columns).rows = pair.missing.clone()
+	newColumns := withoutNames(slices.Sorted(maps.Keys(pair.newValuesSQL)), pair.columns)
+	rows.columns = slices.Concat(pair.columns, newColumns)
+	rows.source.valueSQL = pair.wantedTextSQL
+	rows.findOrAddGroup(inserts, rows.columns).rows = pair.missing.clone()
 
 	for address := range pair.cleared.all() {
 		if !pair.changed.has(address) {
@@ -361,7 +282,7 @@ func (c *comparison) groupWantedRows(ctx context.Context, pair *tablePair) (*wan
 	err := c.compareColumns(ctx, pair, &pair.changed, pair.columns, func(row comparedRow) {
 		switch {
 		case !row.existsNow: // somebody has just deleted it
-			rows.findOrAddGroup(inserts, pair.columns).rows.add(row.address)
+			rows.findOrAddGroup(inserts, rows.columns).rows.add(row.address)
 		case len(row.differingColumns) > 0:
 			rows.findOrAddGroup(updates, row.differingColumns).rows.add(row.address)
 		}

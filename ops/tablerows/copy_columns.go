@@ -49,7 +49,7 @@ func (c *comparison) compareColumns(
 		if err != nil {
 			return err
 		}
-		liveHashes, err := pair.readLiveHashes(ctx, c.live.conn, keys, columns)
+		liveHashes, err := pair.live.readHashes(ctx, c.live.conn, keys, columns)
 		if err != nil {
 			return err
 		}
@@ -89,16 +89,16 @@ func (t *tablePair) readCopiedHashes(
 	return keys, hashes, checkAllRowsFound(len(keys), addresses)
 }
 
-// readLiveHashes returns the hashes of the rows that exist, by their keys.
-func (t *tablePair) readLiveHashes(
-	ctx context.Context, live *pgx.Conn, keys, columns []string,
+// readHashes returns the hashes of the rows that exist, by their keys.
+func (t *table) readHashes(
+	ctx context.Context, conn *pgx.Conn, keys, columns []string,
 ) (map[string]columnHashes, error) {
-	sql := fmt.Sprintf("SELECT k.id, %s FROM %s", columnHashesSQL(columns, t.live.rowTextSQL), t.live.rowsWithKeysSQL())
+	sql := fmt.Sprintf("SELECT k.id, %s FROM %s", columnHashesSQL(columns, t.rowTextSQL), t.rowsWithKeysSQL())
 
 	hashes := map[string]columnHashes{}
 	var key string
 	var rowHashes columnHashes
-	_, err := pgx.ForEachRow(byLookups.query(ctx, live, sql, keys), []any{&key, &rowHashes}, func() error {
+	_, err := pgx.ForEachRow(byLookups.query(ctx, conn, sql, keys), []any{&key, &rowHashes}, func() error {
 		hashes[key] = rowHashes
 		return nil
 	})

@@ -89,7 +89,7 @@ func (c *comparison) compareTable(ctx context.Context, pair *tablePair, isOnlyTa
 	if err != nil || len(pair.changedColumns) == 0 {
 		return err
 	}
-	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair.Table, c.selection)
+	pair.liveConditionSQL, pair.copyConditionSQL, err = c.buildConditions(ctx, pair)
 	if err != nil {
 		return err
 	}
@@ -178,14 +178,11 @@ func (t *tablePair) chooseColumns(typedNames []string) (chosen []string, err err
 	dropped := ops.Map(t.DroppedColumns, func(c DroppedColumn) string { return c.Name })
 	for _, typed := range typedNames {
 		isTyped := func(name string) bool { return strings.EqualFold(name, typed) }
-		i := slices.Index(t.columns, typed)
-		if i < 0 {
-			i = slices.IndexFunc(t.columns, isTyped)
-		}
+		name, exists := findTypedName(t.columns, t.toLiveName(typed))
 
 		switch {
-		case i >= 0:
-			chosen = append(chosen, t.columns[i])
+		case exists:
+			chosen = append(chosen, name)
 		case !slices.ContainsFunc(dropped, isTyped):
 			return nil, &ops.Error{
 				Message: "The copy has no column " + ops.PrintableName(typed) + " in " + ops.PrintableName(t.Table) + " that dbbot can restore.",
@@ -197,7 +194,8 @@ func (t *tablePair) chooseColumns(typedNames []string) (chosen []string, err err
 }
 
 // buildConditions returns the SQL that selects changed rows in the live table, and missing rows in the copy.
-func (c *comparison) buildConditions(ctx context.Context, table string, selection Selection) (liveSQL, copySQL string, err error) {
+func (c *comparison) buildConditions(ctx context.Context, pair *tablePair) (liveSQL, copySQL string, err error) {
+	selection := c.selection
 	liveSQL = "true"
 	if selection.Condition != "" {
 		condition, err := parseRowCondition(selection.Condition)
@@ -205,7 +203,7 @@ func (c *comparison) buildConditions(ctx context.Context, table string, selectio
 			return "", "", err
 		}
 		liveSQL = sqltree.ExpressionSQL(condition)
-		for _, conn := range []*pgx.Conn{c.live.conn, c.copied.conn} {
+		for conn, table := range map[*pgx.Conn]string{c.live.conn: pair.live.Name, c.copied.conn: pair.copied.Name} {
 			if err := checkNoSideEffects(ctx, conn, "SELECT FROM "+table+" WHERE "+liveSQL, condition); err != nil {
 				return "", "", err
 			}

@@ -3,18 +3,20 @@ package tablerows
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/catalog/ownership"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 // TableLoss is a table in which a deletion has begun: it lacks rows of the copy whose parents still exist.
 type TableLoss struct {
-	Table        string
+	Table        string // as the copy names it
 	MissingRows  int64
 	RelatedRows  int64 // missing rows of other tables that return with them
 	IsShortLived bool  // the application probably deletes its rows as a routine
@@ -24,7 +26,17 @@ type TableLoss struct {
 type Losses struct {
 	Tables         []TableLoss // the one that people most probably mean comes first
 	DroppedColumns []string    // with their tables
-	IsReset        bool        // most tables were dropped, or created again without their rows
+	DroppedTables  []string    // that have rows in the copy
+	Uncompared     []UncomparedTable
+
+	IsReset   bool // most tables were dropped, or created again without their rows
+	IsEmptied bool // most tables have lost nearly all rows
+}
+
+// UncomparedTable is a table whose rows dbbot cannot restore.
+type UncomparedTable struct {
+	Table, Reason string
+	FewerRows     int64 // than in the copy
 }
 
 // FindLosses returns a function that compares the keys of all tables. Unlike numbers of rows, keys also show a loss in
@@ -43,6 +55,11 @@ func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, e
 			}
 		}
 
+		if err := compared.addSkippedTables(ctx, &losses); err != nil {
+			return losses, err
+		}
+
+		losses.IsEmptied = compared.isEmptied()
 		losses.IsReset, err = compared.isReset(ctx)
 		if err != nil {
 			return losses, err
@@ -50,6 +67,52 @@ func (c CopyConnection) FindLosses() func(context.Context, *pgx.Conn) (Losses, e
 		losses.Tables, err = compared.listTableLosses(ctx)
 		return losses, err
 	})
+}
+
+// addSkippedTables counts the rows of the tables whose keys dbbot could not compare.
+func (c *comparison) addSkippedTables(ctx context.Context, losses *Losses) error {
+	for _, pair := range c.pairs {
+		if pair.SkipReason == "" {
+			continue
+		}
+
+		var copiedRows, liveRows int64
+		var copiedErr, liveErr error
+		if pair.copied.CanRead && (pair.IsDropped || pair.live.CanRead) {
+			copiedRows, copiedErr = pair.copied.countRows(ctx, c.copied.conn)
+		}
+		if copiedRows > 0 && !pair.IsDropped {
+			liveRows, liveErr = pair.live.countRows(ctx, c.live.conn)
+		}
+		if err := errors.Join(copiedErr, liveErr); err != nil {
+			return err
+		}
+
+		switch {
+		case !pair.IsDropped:
+			uncompared := UncomparedTable{pair.Table, pair.SkipReason, max(copiedRows-liveRows, 0)}
+			losses.Uncompared = append(losses.Uncompared, uncompared)
+		case copiedRows > 0:
+			losses.DroppedTables = append(losses.DroppedTables, pair.Table)
+		}
+	}
+	return nil
+}
+
+func (t *table) countRows(ctx context.Context, conn *pgx.Conn) (rows int64, err error) {
+	err = conn.QueryRow(ctx, connect.MarkOwnQuery("SELECT pg_catalog.count(*) FROM "+t.Name)).Scan(&rows)
+	return rows, err
+}
+
+// minEmptiedShare allows for new rows that have the keys of old ones.
+const minEmptiedShare = 0.9
+
+func (c *comparison) isEmptied() bool {
+	filled := ops.Filter(c.pairs, func(p *tablePair) bool { return p.copiedRows > 0 })
+	emptied := ops.Filter(filled, func(p *tablePair) bool {
+		return float64(p.missing.count) >= minEmptiedShare*float64(p.copiedRows)
+	})
+	return 2*len(emptied) > len(filled)
 }
 
 // isReset counts the tables that have rows in the copy. PostgreSQL takes the OIDs of new tables from the same counter
@@ -90,7 +153,7 @@ func (c *comparison) listTableLosses(ctx context.Context) (losses []TableLoss, _
 		if err != nil {
 			return nil, err
 		}
-		losses = append(losses, TableLoss{pair.Table, int64(first.count), related, pair.isShortLived()})
+		losses = append(losses, TableLoss{pair.copied.Name, int64(first.count), related, pair.isShortLived()})
 	}
 
 	slices.SortStableFunc(losses, compareLosses)

@@ -68,6 +68,27 @@ func TestFindLossesBeginsWithTableInWhichLargestDeletionBegan(t *testing.T) {
 	}
 }
 
+func TestFindLossesNamesEmptiedDroppedAndUncomparedTables(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const schema = `CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2);
+		CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b TABLE a;
+		CREATE TABLE dropped (id int PRIMARY KEY); INSERT INTO dropped TABLE a;
+		CREATE TABLE keyless AS TABLE a`
+	from := tablerows.CopyConnection{Conn: newOwnedDatabase(t, schema).conn}
+	live := newOwnedDatabase(t, schema, "DROP TABLE dropped", "TRUNCATE a, keyless")
+
+	for _, wantsEmptied := range []bool{false, true} {
+		var got tablerows.Losses
+		live.failOnError("find losses", live.read(tablerows.StoreResult(&got, from.FindLosses())))
+		hasTables := fmt.Sprint(got.DroppedTables) == "[public.dropped]" && got.Uncompared[0].FewerRows == 2
+		if !hasTables || got.IsEmptied != wantsEmptied {
+			t.Errorf("got %+v, want both tables, and emptied = %t", got, wantsEmptied)
+		}
+		live.exec("TRUNCATE b")
+	}
+}
+
 func TestFindLossesTellsResetFromDeletion(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -28,7 +28,8 @@ func (c *comparison) hasNextPage() bool { return len(c.pairs) > 0 && c.pairs[0].
 // also learn which other rows differ.
 func (c *comparison) compareSelectedRows(ctx context.Context, pair *tablePair) error {
 	var isLarge bool
-	err := c.copied.conn.QueryRow(ctx, fmt.Sprintf("SELECT EXISTS (SELECT FROM %s OFFSET %d)", pair.Table, c.pageRows())).Scan(&isLarge)
+	isLargeSQL := fmt.Sprintf("SELECT EXISTS (SELECT FROM %s OFFSET %d)", pair.copied.Name, c.pageRows())
+	err := c.copied.conn.QueryRow(ctx, isLargeSQL).Scan(&isLarge)
 	switch {
 	case err != nil:
 		return err
@@ -104,7 +105,8 @@ func (c *comparison) estimateAllPages(ctx context.Context, plan *writePlan) (*Es
 	if err := c.live.conn.QueryRow(ctx, fmt.Sprintf(countSQL, pair.Table, pair.liveConditionSQL)).Scan(&liveRows); err != nil {
 		return nil, err
 	}
-	if err := c.copied.conn.QueryRow(ctx, fmt.Sprintf(countSQL, pair.Table, "true")).Scan(&copiedRows); err != nil {
+	copiedSQL := fmt.Sprintf(countSQL, pair.copied.Name, "true")
+	if err := c.copied.conn.QueryRow(ctx, copiedSQL).Scan(&copiedRows); err != nil {
 		return nil, err
 	}
 

@@ -130,7 +130,7 @@ func (c *comparison) readNumberSample(ctx context.Context, pair *tablePair, colu
 	const copyStateSQL = `SELECT pg_catalog.%s(%s)::bigint,
 		(SELECT last_value FROM pg_catalog.pg_sequences WHERE pg_catalog.format('%%I.%%I', schemaname, sequencename) = $1) FROM %s t`
 	var lastInTable, lastInSequence *int64
-	found := c.copied.conn.QueryRow(ctx, fmt.Sprintf(copyStateSQL, extreme, number, pair.Table), column.Sequence)
+	found := c.copied.conn.QueryRow(ctx, fmt.Sprintf(copyStateSQL, extreme, number, pair.copied.Name), column.Sequence)
 	if err := found.Scan(&lastInTable, &lastInSequence); err != nil || lastInTable == nil {
 		return sample, err
 	}

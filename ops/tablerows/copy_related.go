@@ -62,13 +62,15 @@ func (c *comparison) addReferringRows(ctx context.Context, parents missingRows, 
 	}
 
 	var comparedColumns, clearedHashes []string
-	if f.OnDelete.clears() && containsAll(pair.columns, f.Columns) {
+	if f.OnDelete.clears() && containsAll(pair.columns, ops.Map(f.Columns, pair.toLiveName)) {
 		comparedColumns = pair.columns
 		clearedHashes, err = c.readClearedHashes(ctx, f)
 		if err != nil {
 			return missingRows{}, err
 		}
 	}
+
+	f.Columns, f.ClearedColumns = ops.Map(f.Columns, pair.toLiveName), ops.Map(f.ClearedColumns, pair.toLiveName)
 
 	children := missingRows{pair: pair}
 	err = c.compareColumns(ctx, pair, &referring, comparedColumns, func(row comparedRow) {

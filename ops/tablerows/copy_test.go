@@ -202,7 +202,7 @@ func TestRestoreFromCopyTakesColumnsAndCondition(t *testing.T) {
 	const schema = `CREATE TABLE "User" (id int PRIMARY KEY, "fullName" text, credits int, phone text);
 		INSERT INTO "User" SELECT n, 'n' || n, 10, '555' FROM generate_series(1, 4) n`
 	const damage = `UPDATE "User" SET "fullName" = 'x'; UPDATE "User" SET credits = 500 WHERE id = 2; UPDATE "User" SET "fullName" = 'new' WHERE id = 3;
-		DELETE FROM "User" WHERE id = 4; ALTER TABLE "User" RENAME phone TO mobile`
+		DELETE FROM "User" WHERE id = 4; ALTER TABLE "User" DROP phone, ADD mobile text`
 	const stateSQL = `SELECT string_agg(concat_ws(':', id, "fullName", credits), ' ' ORDER BY id) FROM "User"`
 	live, copied := newOwnedDatabase(t, schema, damage), newOwnedDatabase(t, schema)
 

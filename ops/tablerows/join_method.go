@@ -3,6 +3,7 @@ package tablerows
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -27,6 +28,28 @@ var (
 	// byOneScan also keeps PostgreSQL from repeating the scan of a table that has no suitable index.
 	byOneScan = joinMethod{"enable_seqscan", "enable_bitmapscan", "enable_nestloop"}
 )
+
+// minSearchedRows is how many rows a table needs for lookups in its indexes. With fewer, PostgreSQL finds all indexes
+// equally good, and the wrong one may still have many deleted rows for each value.
+const minSearchedRows = 100
+
+// countFirstRows counts up to minSearchedRows.
+func (t *table) countFirstRows(ctx context.Context, conn *pgx.Conn) (rows int, err error) {
+	sql := fmt.Sprintf("SELECT pg_catalog.count(*) FROM (SELECT FROM %s LIMIT %d) t", t.Name, minSearchedRows)
+	err = conn.QueryRow(ctx, connect.MarkOwnQuery(sql)).Scan(&rows)
+	return rows, err
+}
+
+// buildMayExistSQL returns a condition: the key of k is worth a lookup. It reads a nearly empty table once.
+func (t *table) buildMayExistSQL(ctx context.Context, conn *pgx.Conn) (string, error) {
+	rows, err := t.countFirstRows(ctx, conn)
+	if err != nil || rows >= minSearchedRows {
+		return "true", err
+	}
+
+	wanted := joinWithCommas(t.KeyColumns, func(name string) string { return t.storedValueSQL("key", name) })
+	return fmt.Sprintf("(%s) IN (SELECT %s FROM %s t)", wanted, joinWithCommas(t.KeyColumns, rowColumnSQL), t.Name), nil
+}
 
 func (j joinMethod) buildSettings(value string) []string {
 	return ops.Map(j, func(name string) string { return "SET LOCAL " + name + " TO " + value })

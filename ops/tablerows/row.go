@@ -1,6 +1,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -103,9 +104,10 @@ func rowColumnSQL(name string) string { return "t." + connect.QuoteIdent(name) }
 
 // textSQL returns SQL for the text of a column of a row.
 func (t *table) textSQL(alias, name string) string {
-	value := connect.QuoteIdent(alias) + "." + connect.QuoteIdent(name)
-	if liveType := t.findColumn(name).convertTo; liveType != "" {
-		value += "::" + liveType
+	column := t.findColumn(name)
+	value := connect.QuoteIdent(alias) + "." + connect.QuoteIdent(cmp.Or(column.storedName, name))
+	if column.convertTo != "" {
+		value += "::" + column.convertTo
 	}
 	return value + "::text"
 }

@@ -114,6 +114,7 @@ func TestRowsReturnInLinearTimeWhileOlderTransactionIsOpen(t *testing.T) {
 
 	for name, lossSQL := range map[string]string{
 		"emptied":      "DELETE FROM users",
+		"2 rows left":  "DELETE FROM users WHERE id > 2",
 		"20 rows left": "DELETE FROM users WHERE id > 20",
 	} {
 		live := newOwnedDatabase(t, manyRowsSQL, lossSQL, "ANALYZE users, likes")

@@ -41,6 +41,7 @@ type table struct {
 	KeyColumns    []string // of the primary key, or of a unique index on NOT NULL columns
 	HasPrimaryKey bool
 	UniqueIndexes []uniqueIndex // except for the key
+	Checks        []valueRule
 
 	References []foreignKey
 	ReferredBy []foreignKey
@@ -59,8 +60,17 @@ type column struct {
 	IsAlwaysIdentity bool   // only an INSERT can set it
 	IgnoresCase      bool   // when PostgreSQL compares its values
 
-	convertTo string // the type of the live column, if a copy has another one
+	Number     int
+	IsNotNull  bool
+	HasDefault bool
+	EnumLabels []string
+
+	convertTo  string // the type of the live column, if a copy has another one
+	storedName string // the name in a copy, if Name is that of the renamed live column
 }
+
+// isRequired reports whether an INSERT must have a value for the column.
+func (c *column) isRequired() bool { return c.IsNotNull && !c.HasDefault }
 
 // uniqueIndex is a unique index or an exclusion constraint. Two rows conflict if all operators are true for their values.
 type uniqueIndex struct {

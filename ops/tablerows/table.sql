@@ -45,6 +45,9 @@ SELECT json_build_object(
     'Columns', (SELECT json_agg(json_build_object('Name', a.attname, 'IsAlwaysIdentity', a.attidentity = 'a', 'IsGenerated', a.attgenerated <> '',
             'IgnoresCase', t.typname = 'citext' OR t.typbasetype::regtype::text ~ '(^|[.])citext$'
                 OR a.attcollation IN (SELECT oid FROM pg_catalog.pg_collation WHERE NOT collisdeterministic),
+            'Number', a.attnum, 'IsNotNull', a.attnotnull OR t.typnotnull,
+            'HasDefault', a.atthasdef OR a.attidentity <> '' OR t.typdefault IS NOT NULL,
+            'EnumLabels', (SELECT json_agg(enumlabel) FROM pg_catalog.pg_enum WHERE enumtypid IN (t.oid, t.typelem)),
             'DeclaredType', pg_catalog.format_type(a.atttypid, a.atttypmod),
             'Type', CASE tn.nspname WHEN 'pg_catalog' THEN pg_catalog.format_type(a.atttypid, a.atttypmod)
                 ELSE format('%I.%I', tn.nspname, t.typname) END) ORDER BY a.attnum)
@@ -52,6 +55,11 @@ SELECT json_build_object(
         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
     'KeyColumns', (SELECT json_agg(name ORDER BY place)
         FROM key, unnest(key.numbers) WITH ORDINALITY k(number, place) JOIN columns USING (number) WHERE relid = c.oid),
+    'Checks', (SELECT json_agg(json_build_object('Name', conname, 'IsValidated', convalidated,
+            'ConditionSQL', pg_get_expr(conbin, conrelid),
+            'Columns', (SELECT json_agg(name ORDER BY number) FROM columns
+                WHERE relid = conrelid AND number = ANY (conkey))) ORDER BY conname)
+        FROM pg_catalog.pg_constraint WHERE conrelid = c.oid AND contype = 'c'),
     'HasPrimaryKey', (SELECT indisprimary FROM key),
     'UniqueIndexes', (SELECT json_agg(json_build_object(
             'PredicateSQL', coalesce(pg_get_expr(i.indpred, i.indrelid), 'true'),

@@ -70,7 +70,7 @@ func (u UndoTable) findRowsToRestore(
 const compareSavedRowsSQL = `SELECT kept.tableoid, kept.ctid, was IS NOT NULL, became IS NOT NULL, now IS NOT NULL,
 		coalesce(was @> now, false), coalesce(became @> now, false), untouched, overwritten
 	FROM (
-		SELECT k.tableoid, k.ctid, was, became, (SELECT %s FROM %s t WHERE %s %s) AS now
+		SELECT k.tableoid, k.ctid, was, became, CASE WHEN %s THEN (SELECT %s FROM %s t WHERE %s %s) END AS now
 		FROM %s k
 		WHERE relation = $1 AND was IS DISTINCT FROM became
 		OFFSET 0
@@ -96,13 +96,18 @@ type savedRow struct {
 func (u UndoTable) compareSavedRows(ctx context.Context, c *catalog, rows *wantedRows, includeChangedSince bool, later *LaterChanges) error {
 	t := rows.table
 	changed, deleted := ChangedTable{Table: t.Name}, ChangedTable{Table: t.Name}
-	sql := fmt.Sprintf(compareSavedRowsSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), u)
+	mayExistSQL, err := t.buildMayExistSQL(ctx, c.conn)
+	if err != nil {
+		return err
+	}
+	sql := fmt.Sprintf(compareSavedRowsSQL,
+		mayExistSQL, t.objectSQL("t", rows.columns), t.Name, t.hasKeySQL(), c.lockSQL(), u)
 
 	var r savedRow
 	fields := r.address.scanTargets(&r.existedBefore, &r.existedAfter, &r.existsNow,
 		&r.hasValuesFromBefore, &r.hasValuesFromAfter, &r.untouched, &r.overwritten)
 
-	_, err := pgx.ForEachRow(byLookups.query(ctx, c.conn, sql, t.Name), fields, func() error {
+	_, err = pgx.ForEachRow(byLookups.query(ctx, c.conn, sql, t.Name), fields, func() error {
 		var updatedColumns []string
 		if includeChangedSince {
 			updatedColumns = r.overwritten

@@ -173,10 +173,11 @@ func encodeColumns(states []rowState, columns []string) []any {
 // listIndexesWithRows returns the unique indexes with the key, or none for an empty table. The key of a missing row can
 // be taken under another spelling.
 func (t *tablePlan) listIndexesWithRows(ctx context.Context, live *pgx.Conn) ([]uniqueIndex, error) {
-	hasRows, err := t.table.hasRows(ctx, live)
-	if err != nil || !hasRows {
+	rows, err := t.table.countFirstRows(ctx, live)
+	if err != nil || rows == 0 {
 		return nil, err
 	}
+	t.isNearlyEmpty = rows < minSearchedRows
 
 	key := uniqueIndex{Columns: t.table.KeyColumns, PredicateSQL: "true"}
 	for _, name := range key.Columns {
@@ -211,9 +212,21 @@ func (t *tablePlan) checkUniqueValues(ctx context.Context, live *pgx.Conn, index
 			t.waits = append(t.waits, dependency{row: value.row, needed: holder})
 		default:
 			t.skipRow(value.row, "")
+			t.recordConflict(index, value.holderKey)
 		}
 	}
 	return nil
+}
+
+func (t *tablePlan) recordConflict(index uniqueIndex, holderKey string) {
+	if t.conflict.UniqueColumns != "" {
+		return
+	}
+
+	t.conflict.UniqueColumns = strings.Join(index.Columns, ", ")
+	for _, values := range t.table.formatSampleKeys([]string{holderKey}, false) {
+		t.conflict.Holder = strings.Join(t.table.KeyColumns, ", ") + " = " + values
+	}
 }
 
 // takenValue is a planned row whose value in a unique index a live row has.
@@ -227,6 +240,11 @@ const holdersSQL = `SELECT wanted.dbbot_place, holder.key
 	FROM (SELECT dbbot_place, %[1]s FROM %[2]s WHERE %[3]s OFFSET 0) wanted,
 		LATERAL (SELECT %[4]s::text AS key FROM %[5]s t WHERE %[3]s AND %[6]s OFFSET 0) holder`
 
+// scannedHoldersSQL is holdersSQL for byOneScan.
+const scannedHoldersSQL = `WITH live AS MATERIALIZED (SELECT %[4]s::text AS key, %[1]s FROM %[5]s t WHERE %[3]s)
+	SELECT wanted.dbbot_place, live.key
+	FROM (SELECT dbbot_place, %[1]s FROM %[2]s WHERE %[3]s OFFSET 0) wanted JOIN live ON %[6]s`
+
 func (t *tablePlan) findTakenValues(
 	ctx context.Context, live *pgx.Conn, index uniqueIndex, states []rowState,
 ) ([]takenValue, error) {
@@ -234,22 +252,30 @@ func (t *tablePlan) findTakenValues(
 		return nil, nil
 	}
 
+	format, method := holdersSQL, byLookups
+	if t.isNearlyEmpty {
+		format, method = scannedHoldersSQL, byOneScan
+	}
+
 	var values, comparisons []string
 	for i, part := range index.Parts {
 		values = append(values, fmt.Sprintf("%s AS dbbot_%d", part.ValueSQL, i))
+		if t.isNearlyEmpty {
+			part.ValueSQL = fmt.Sprint("live.dbbot_", i)
+		}
 		comparison := fmt.Sprintf("(%s) %s wanted.dbbot_%d", part.ValueSQL, part.OperatorSQL, i)
 		if index.NullsAreEqual {
 			comparison += fmt.Sprintf(" OR (%s) IS NULL AND wanted.dbbot_%d IS NULL", part.ValueSQL, i)
 		}
 		comparisons = append(comparisons, "("+comparison+")")
 	}
-	sql := fmt.Sprintf(holdersSQL, strings.Join(values, ", "), t.table.givenValuesSQL(index.Columns),
+	sql := fmt.Sprintf(format, strings.Join(values, ", "), t.table.givenValuesSQL(index.Columns),
 		index.PredicateSQL, t.table.keySQL(), t.table.Name, strings.Join(comparisons, " AND "))
 
 	var taken []takenValue
 	var place int
 	var holderKey string
-	found := byLookups.query(ctx, live, sql, encodeColumns(states, index.Columns)...)
+	found := method.query(ctx, live, sql, encodeColumns(states, index.Columns)...)
 	_, err := pgx.ForEachRow(found, []any{&place, &holderKey}, func() error {
 		taken = append(taken, takenValue{states[place-1].address, holderKey})
 		return nil

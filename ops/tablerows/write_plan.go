@@ -38,6 +38,10 @@ func (w WritePreview) TotalRows() int64 {
 type SkippedRows struct {
 	ChangedTable
 	MissingParent string // the table of the missing rows to which they refer; empty if other rows have their unique values
+
+	// These describe the first conflict of unique values, if there is one.
+	UniqueColumns string // with commas between them
+	Holder        string // the key of the row that has the value: "id = 7". It is empty if it may identify a person
 }
 
 // writePlan has all that dbbot knows about a write before it changes anything.
@@ -55,11 +59,14 @@ type tablePlan struct {
 	*wantedRows
 	skippedRows map[string]int64 // by the MissingParent of SkippedRows
 
+	conflict SkippedRows // has only UniqueColumns and Holder
+
 	newValues []hashedRow  // the rows that get values to which other planned rows may refer
 	waits     []dependency // of rows on those that must first give up their unique values
 	isChecked bool         // newValues and waits are complete
 	isFinal   bool         // no further row will be skipped
 
+	isNearlyEmpty      bool // the live table, before the write
 	isWrittenAsReplica bool // so the triggers do not run, although the role does not own the table
 }
 
@@ -133,7 +140,12 @@ func (t *tablePlan) skipRow(address rowAddress, missingParent string) bool {
 
 func (t *tablePlan) listSkippedRows() (skipped []SkippedRows) {
 	for _, parent := range slices.Sorted(maps.Keys(t.skippedRows)) {
-		skipped = append(skipped, SkippedRows{ChangedTable{t.table.Name, t.skippedRows[parent]}, parent})
+		rows := SkippedRows{MissingParent: parent}
+		if parent == "" {
+			rows = t.conflict
+		}
+		rows.ChangedTable = ChangedTable{t.table.Name, t.skippedRows[parent]}
+		skipped = append(skipped, rows)
 	}
 	return skipped
 }

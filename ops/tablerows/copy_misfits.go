@@ -1,0 +1,165 @@
+package tablerows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgerrcode"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+)
+
+// Misfit is a column whose rules have changed since the copy, so that PostgreSQL would refuse returning rows.
+type Misfit struct {
+	Table, Column string
+	Reason        string // half a sentence about the column: "is required, and the copy has no value for it"
+}
+
+// MisfitError means that the rows can only return with Assignments.
+type MisfitError struct{ Misfits []Misfit }
+
+func (m *MisfitError) Error() string { return "rows of the copy do not fit the live tables" }
+
+// checkRowsFit returns a *MisfitError. It reads rows only for the rules that the copy does not have.
+func (c *comparison) checkRowsFit(ctx context.Context, plan *writePlan) error {
+	var misfits []Misfit
+	for _, t := range plan.tables {
+		pair, _ := ops.Find(c.pairs, func(p *tablePair) bool { return p.live == t.table })
+		if t.kinds()&inserts == 0 {
+			continue
+		}
+
+		for _, name := range pair.AddedColumns {
+			if t.table.findColumn(name).isRequired() {
+				misfits = append(misfits, Misfit{pair.Table, name, "is new and required, and has no default"})
+			}
+		}
+
+		computed, err := c.findComputedColumns(ctx, pair)
+		if err != nil {
+			return err
+		}
+		misfits = append(misfits, computed...)
+
+		found, err := c.findRefusedValues(ctx, pair, t)
+		misfits = append(misfits, found...)
+		if err != nil && len(found) == 0 {
+			return err
+		}
+		if err != nil { // the transaction has failed
+			break
+		}
+	}
+
+	if len(misfits) > 0 {
+		return &MisfitError{misfits}
+	}
+	return nil
+}
+
+// findComputedColumns finds the columns with a new type whose values no cast explains, such as prices in cents.
+func (c *comparison) findComputedColumns(ctx context.Context, pair *tablePair) (misfits []Misfit, _ error) {
+	converted := ops.Filter(pair.columns, func(name string) bool {
+		return pair.copied.findColumn(name).convertTo != "" && pair.newValuesSQL[name] == ""
+	})
+	if len(converted) == 0 {
+		return nil, nil
+	}
+
+	examples, err := c.readExamples(ctx, pair, converted, converted)
+	for i, name := range converted {
+		differing := ops.Filter(examples, func(e rowExample) bool { return e.copied.at(i) != e.live.at(i) })
+		if len(differing) >= minMatchingRows && 2*len(differing) > len(examples) {
+			const reason = "has a new type, and most older rows have other values than a cast gives"
+			misfits = append(misfits, Misfit{pair.Table, name, reason})
+		}
+	}
+	return misfits, err
+}
+
+// valueRule is a condition that the values of each row must meet.
+type valueRule struct {
+	Columns      []string
+	ConditionSQL string
+	Name         string // of a check constraint
+	IsValidated  bool
+
+	reason string
+}
+
+// listNewRules returns the rules of the live table that the rows of the copy may break.
+func (t *tablePair) listNewRules(written []string) (rules []valueRule) {
+	isSet := func(name string) bool { return t.newValuesSQL[name] != "" }
+
+	for _, name := range written {
+		live, copied := t.live.findColumn(name), t.copied.findColumn(name)
+		quoted := connect.QuoteIdent(name)
+		if live.IsNotNull && (isSet(name) || !copied.IsNotNull) {
+			const reason = "is required now, and some of the rows have no value"
+			rules = append(rules, valueRule{Columns: []string{name}, ConditionSQL: quoted + " IS NOT NULL", reason: reason})
+		} else if isSet(name) || live.Type != copied.Type || !containsAll(live.EnumLabels, copied.EnumLabels) {
+			// Reading the value makes PostgreSQL convert it.
+			rules = append(rules, valueRule{Columns: []string{name}, ConditionSQL: quoted + "::text IS NOT NULL OR NULL"})
+		}
+	}
+
+	for _, check := range t.live.Checks {
+		isOld := slices.ContainsFunc(t.copied.Checks, func(old valueRule) bool {
+			return old.IsValidated && old.ConditionSQL == check.ConditionSQL
+		})
+		canTest := len(check.Columns) > 0 && containsAll(written, check.Columns)
+		if canTest && (!isOld || slices.ContainsFunc(check.Columns, isSet)) {
+			check.reason = "must meet the constraint " + ops.PrintableName(check.Name) + ", and some of the rows do not"
+			rules = append(rules, check)
+		}
+	}
+	return rules
+}
+
+// findRefusedValues returns a misfit together with its error if PostgreSQL could not convert a value.
+func (c *comparison) findRefusedValues(ctx context.Context, pair *tablePair, t *tablePlan) (misfits []Misfit, _ error) {
+	for _, rule := range pair.listNewRules(t.columns) {
+		isBroken, err := c.isRuleBroken(ctx, t, rule)
+		if isValueError(err) { // its text may have values of rows
+			reason := "has the type " + t.table.findColumn(rule.Columns[0]).DeclaredType + ", and some values do not fit"
+			return append(misfits, Misfit{pair.Table, rule.Columns[0], reason}), err
+		}
+		if err != nil {
+			return nil, err
+		}
+		if isBroken {
+			misfits = append(misfits, Misfit{pair.Table, rule.Columns[0], rule.reason})
+		}
+	}
+	return misfits, nil
+}
+
+func isValueError(err error) bool {
+	failure, isFailure := errors.AsType[*pgconn.PgError](err)
+	return isFailure &&
+		(pgerrcode.IsDataException(failure.Code) || pgerrcode.IsIntegrityConstraintViolation(failure.Code))
+}
+
+func (c *comparison) isRuleBroken(ctx context.Context, t *tablePlan, rule valueRule) (isBroken bool, _ error) {
+	const brokenSQL = "SELECT pg_catalog.count(*) FILTER (WHERE (%s) IS FALSE) > 0 FROM %s"
+	sql := connect.MarkOwnQuery(fmt.Sprintf(brokenSQL, rule.ConditionSQL, t.table.givenValuesSQL(rule.Columns)))
+	inserted := ops.Filter(t.groups, func(group *writeGroup) bool { return group.kind == inserts })
+
+	for page := range splitIntoPages(rowsOfGroups(inserted), pageRows) {
+		rows, err := t.source.readValues(ctx, listAddresses(page), rule.Columns)
+		if err != nil {
+			return false, err
+		}
+
+		states := ops.Map(rows, func(values rowValues) rowState { return rowState{values: values} })
+		err = c.live.conn.QueryRow(ctx, sql, encodeColumns(states, rule.Columns)...).Scan(&isBroken)
+		if err != nil || isBroken {
+			return isBroken, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,276 @@
+package tablerows
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// A migration gives values to the rows that exist. Rows that return later get theirs from a typed assignment, or as
+// the rows that have stayed got them.
+
+const (
+	maxSampledRows  = 500
+	minMatchingRows = 3
+	// minMatchingShare allows for the rows that the application has changed since the migration.
+	minMatchingShare = 0.9
+)
+
+// InferredColumn is a new column whose values dbbot takes from the example of the rows that both tables have.
+type InferredColumn struct {
+	Name   string
+	Source string // the column of the copy that has its values; empty if those rows have one value
+
+	MatchingRows, ComparedRows int
+}
+
+// assignment is a typed value for a column of returning rows.
+type assignment struct {
+	table, column string
+	value         *pg.Node
+}
+
+// parseAssignments reads what follows SET. A column without a table belongs to the selected table.
+func parseAssignments(selection Selection) (assignments []assignment, _ error) {
+	if selection.Assignments == "" {
+		return nil, nil
+	}
+	const hint = "Write them as after SET, with the columns of the copy: set plan = 'free', orders.total = net + tax"
+	invalid := &ops.Error{Message: "The values after “set” are not valid SQL.", Hint: hint}
+
+	// More text after the assignments, such as FROM or a second statement, would show in the tree.
+	tree, err := pg.Parse("UPDATE t SET " + selection.Assignments + "\nWHERE true")
+	if err != nil || len(tree.GetStmts()) != 1 {
+		return nil, invalid
+	}
+	update := tree.GetStmts()[0].GetStmt().GetUpdateStmt()
+	if len(update.GetFromClause()) > 0 {
+		return nil, invalid
+	}
+
+	for _, set := range update.GetTargetList() {
+		target := set.GetResTarget()
+		names := append([]string{target.GetName()}, sqltree.StringValues(target.GetIndirection())...)
+		last := len(names) - 1
+		next := assignment{table: strings.Join(names[:last], "."), column: names[last], value: target.GetVal()}
+		if last == 0 {
+			next.table = strings.ReplaceAll(selection.Table, `"`, "")
+		}
+
+		isPlain := last == len(target.GetIndirection())
+		sqltree.Walk(set, func(n *pg.Node) {
+			isPlain = isPlain && n.GetSubLink() == nil && n.GetSetToDefault() == nil && n.GetMultiAssignRef() == nil
+		})
+		if !isPlain {
+			return nil, &ops.Error{Message: "A value after “set” can only read the row's own columns.", Hint: hint}
+		}
+		assignments = append(assignments, next)
+	}
+	return assignments, nil
+}
+
+func (t *table) hasTypedName(name string) bool {
+	return strings.EqualFold(name, t.BareName) || strings.EqualFold(name, t.Schema+"."+t.BareName)
+}
+
+// chooseNewValues finds the values that the copy lacks for the returning rows.
+func (c *comparison) chooseNewValues(ctx context.Context) error {
+	assignments, err := parseAssignments(c.selection)
+	if err != nil {
+		return err
+	}
+	for _, typed := range assignments {
+		if err := c.assignTypedValue(ctx, typed); err != nil {
+			return err
+		}
+	}
+
+	for _, pair := range c.pairs {
+		if pair.missing.count == 0 || len(pair.AddedColumns) == 0 {
+			continue
+		}
+		if err := c.inferNewValues(ctx, pair); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *comparison) assignTypedValue(ctx context.Context, typed assignment) error {
+	pair, isCompared := ops.Find(c.pairs, func(p *tablePair) bool {
+		return p.SkipReason == "" && (p.copied.hasTypedName(typed.table) || p.live.hasTypedName(typed.table))
+	})
+	if !isCompared {
+		return &ops.Error{
+			Message: "“set” names " + ops.PrintableName(typed.column) + ", but no table whose rows return.",
+			Hint:    "Write the table before the column: set orders.currency = 'EUR'",
+		}
+	}
+
+	choices := withoutNames(pair.live.writableColumns(), pair.live.KeyColumns)
+	name, exists := findTypedName(choices, typed.column)
+	if !exists {
+		return &ops.Error{
+			Message: "dbbot cannot set " + ops.PrintableName(typed.column) + " in " + ops.PrintableName(pair.Table) + ".",
+			Hint:    "Choose from " + ops.JoinNames(choices, len(choices)) + ".",
+		}
+	}
+
+	valueSQL := sqltree.ExpressionSQL(typed.value)
+	query := "SELECT " + valueSQL + " FROM " + pair.copied.Name
+	if err := checkNoSideEffects(ctx, c.copied.conn, query, typed.value); err != nil {
+		return &ops.Error{
+			Message: "dbbot cannot use the value for " + ops.PrintableName(name) + ".",
+			Hint:    "Use constants, columns of the copy, and functions that give the same result each time.",
+			Cause:   err,
+		}
+	}
+
+	alias := connect.QuoteIdent(pair.copied.BareName)
+	pair.setNewValue(name, fmt.Sprintf("(SELECT (%s)::text FROM (SELECT t.*) %s)", valueSQL, alias))
+	if column := findColumnName(typed.value); column != "" {
+		pair.markColumnUsed(column)
+	}
+	return nil
+}
+
+// findColumnName returns "" unless an expression is just a column.
+func findColumnName(value *pg.Node) string {
+	return strings.Join(sqltree.StringValues(value.GetColumnRef().GetFields()), ".")
+}
+
+// findTypedName prefers the name with the same capitals.
+func findTypedName(names []string, typed string) (string, bool) {
+	if slices.Contains(names, typed) {
+		return typed, true
+	}
+	return ops.Find(names, func(name string) bool { return strings.EqualFold(name, typed) })
+}
+
+// setNewValue takes SQL for the text of a value, in which t is the row of the copy.
+func (t *tablePair) setNewValue(name, textSQL string) {
+	t.newValuesSQL[name] = textSQL
+	t.AddedColumns = withoutNames(t.AddedColumns, []string{name})
+}
+
+// markColumnUsed records that the values of a dropped column return under another name.
+func (t *tablePair) markColumnUsed(name string) {
+	t.DroppedColumns = ops.Filter(t.DroppedColumns, func(c DroppedColumn) bool { return c.Name != name })
+}
+
+// rowExample has the hashes of the values of a row that both tables have.
+type rowExample struct {
+	key          string
+	copied, live columnHashes
+}
+
+// inferNewValues finds the new columns that a migration has filled from another column, or with one value.
+func (c *comparison) inferNewValues(ctx context.Context, pair *tablePair) error {
+	sources, added := pair.copied.writableColumns(), pair.AddedColumns
+	examples, err := c.readExamples(ctx, pair, sources, added)
+	if err != nil {
+		return err
+	}
+
+	for position, name := range added {
+		inferred := InferredColumn{Name: name, ComparedRows: len(examples)}
+		inferred.Source, inferred.MatchingRows = findSourceColumn(examples, sources, position)
+		isRequired := pair.live.findColumn(name).isRequired()
+		isMoved := inferred.Source != "" && pair.live.findColumn(inferred.Source) == nil
+
+		if inferred.isCertain() && (isMoved || isRequired) {
+			pair.setNewValue(name, pair.copied.rowTextSQL(inferred.Source))
+			pair.markColumnUsed(inferred.Source)
+			pair.InferredColumns = append(pair.InferredColumns, inferred)
+			continue
+		}
+
+		// A common value of a foreign key could give the rows to another owner.
+		if !isRequired || slices.Contains(pair.live.constrainedColumns(), name) {
+			continue
+		}
+		if err := c.inferCommonValue(ctx, pair, name, examples, position); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (i InferredColumn) isCertain() bool {
+	return i.MatchingRows >= minMatchingRows && float64(i.MatchingRows) >= minMatchingShare*float64(i.ComparedRows)
+}
+
+func (c *comparison) readExamples(
+	ctx context.Context, pair *tablePair, copiedColumns, liveColumns []string,
+) (examples []rowExample, _ error) {
+	const keysSQL = "SELECT %s::text FROM (SELECT %s FROM %s ORDER BY %[2]s LIMIT %[4]d) t"
+	keyColumns := joinWithCommas(pair.live.KeyColumns, connect.QuoteIdent)
+	sql := fmt.Sprintf(keysSQL, pair.live.keySQL(), keyColumns, pair.live.Name, maxSampledRows)
+	keys, err := queryTexts(ctx, c.live.conn, sql)
+	if err != nil {
+		return nil, err
+	}
+
+	copied, err := pair.copied.readHashes(ctx, c.copied.conn, keys, copiedColumns)
+	if err != nil {
+		return nil, err
+	}
+	live, err := pair.live.readHashes(ctx, c.live.conn, keys, liveColumns)
+
+	for _, key := range keys {
+		if copied[key] != "" && live[key] != "" {
+			examples = append(examples, rowExample{key: key, copied: copied[key], live: live[key]})
+		}
+	}
+	return examples, err
+}
+
+// findSourceColumn returns the column of the copy that equals a live column in most rows. The most common live value
+// must not explain the matches, because two columns that are nearly always NULL or false agree by chance.
+func findSourceColumn(examples []rowExample, sources []string, position int) (source string, matchingRows int) {
+	common := listRowsWithCommonValue(examples, position)
+	for i, name := range sources {
+		matching := len(ops.Filter(examples, func(e rowExample) bool { return e.copied.at(i) == e.live.at(position) }))
+		if matching > max(matchingRows, len(common)) {
+			source, matchingRows = name, matching
+		}
+	}
+	return source, matchingRows
+}
+
+// listRowsWithCommonValue returns the rows with the most frequent value of a live column.
+func listRowsWithCommonValue(examples []rowExample, position int) (most []rowExample) {
+	byValue := map[string][]rowExample{}
+	for _, example := range examples {
+		value := example.live.at(position)
+		byValue[value] = append(byValue[value], example)
+		if len(byValue[value]) > len(most) {
+			most = byValue[value]
+		}
+	}
+	return most
+}
+
+func (c *comparison) inferCommonValue(
+	ctx context.Context, pair *tablePair, name string, examples []rowExample, position int,
+) error {
+	common := listRowsWithCommonValue(examples, position)
+	inferred := InferredColumn{Name: name, MatchingRows: len(common), ComparedRows: len(examples)}
+	if !inferred.isCertain() {
+		return nil
+	}
+
+	rows, err := pair.live.readRows(ctx, c.live.conn, []string{name}, []string{common[0].key})
+	if value := rows[common[0].key][name]; value != nil {
+		pair.setNewValue(name, ops.QuoteLiteral(*value)+"::text")
+		pair.InferredColumns = append(pair.InferredColumns, inferred)
+	}
+	return err
+}
