@@ -38,6 +38,8 @@ type databaseSetup struct {
 
 type backupSchedule struct{ hour, dailyCount, weeklyCount int }
 
+const monthlyBackupCount = 3
+
 var defaultSchedule = backupSchedule{hour: 3, dailyCount: 7, weeklyCount: 4}
 
 func (ds databaseSetup) findSchedule() backupSchedule { return cmp.Or(ds.schedule, defaultSchedule) }
@@ -260,11 +262,11 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 			}
 		}
 
-		const format = `backup: {store: %q, schedule: "0 %d * * *", keep: {daily: %d, weekly: %d}, ` +
+		const format = `backup: {store: %q, schedule: "0 %d * * *", keep: {daily: %d, weekly: %d, monthly: %d}, ` +
 			`verify: each, digest: "0 9 * * 1"}` + "\n"
 		schedule := d.findSchedule()
 		lines += fmt.Sprintf(format, services.StoreURL(d.newStore),
-			schedule.hour, schedule.dailyCount, schedule.weeklyCount)
+			schedule.hour, schedule.dailyCount, schedule.weeklyCount, monthlyBackupCount)
 	}
 	return lines
 }

@@ -212,9 +212,10 @@ func (s *setupRun) listBackupRows(d *databaseSetup) []summaryRow {
 		return nil
 	}
 
-	const scheduleFormat = "every day at %02d:00 UTC. Keeps %d daily and %d weekly backups"
+	const scheduleFormat = "every day at %02d:00 UTC. Keeps %d daily, %d weekly and %d monthly backups"
 	schedule := d.findSchedule()
-	scheduleText := fmt.Sprintf(scheduleFormat, schedule.hour, schedule.dailyCount, schedule.weeklyCount)
+	scheduleText := fmt.Sprintf(scheduleFormat,
+		schedule.hour, schedule.dailyCount, schedule.weeklyCount, monthlyBackupCount)
 	return []summaryRow{
 		{"Backups", ops.RedactedExcerpt(d.newStore), changeStore},
 		{"Schedule", scheduleText, func() error {
