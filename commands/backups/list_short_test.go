@@ -27,6 +27,19 @@ func TestBackupListShowsDateOfLatestVerifiedBackupOfEveryDatabase(t *testing.T) 
 	}
 }
 
+func TestUniqueIndexThatCannotBeBuiltIsAProblemOfTheLiveDatabase(t *testing.T) {
+	contents := NightlyBackups()
+	contents.Backups[0].LastVerification.IncompleteObjects = []backup.IncompleteObject{{
+		Object: "index by_email", State: "left out", SQLState: "23505",
+		RepairSQL: "CREATE UNIQUE INDEX by_email ON users (email);",
+	}}
+
+	short := Ask(t, BackupTools(contents), Ana, "backup show latest").FirstAnswer()
+	if text := short.FormatText(); !strings.Contains(text, "live database is damaged") || short.Severity != ops.Warning {
+		t.Errorf("got\n%s\nwant a warning about the live database", text)
+	}
+}
+
 func TestBackupListNamesDifferingObjectAndSaysWhetherToAct(t *testing.T) {
 	const causeFix = "DELETE FROM child WHERE parent_id NOT IN (SELECT id FROM parent);"
 	const object = "foreign key has_parent of public.child"

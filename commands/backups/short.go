@@ -48,8 +48,11 @@ var passedVerificationText = map[backup.VerifyMethod]string{
 	backup.VerifyByChecksum:  "Only the checksum is tested. " + missingKeyText,
 }
 
+const damagedIndexText = "The live database is damaged: it has duplicates despite a unique index. " +
+	"Remove them there, and rebuild the index with REINDEX. Until then, upserts fail after a restore."
+
 // addDifferingObjects says which objects a restore does not recreate exactly, and whether somebody must act. That is
-// only the case if SQL in the live database removes the cause.
+// only the case if the cause is in the live database.
 func addDifferingObjects(short *answer.View, objects []backup.IncompleteObject) {
 	if len(objects) == 0 {
 		return
@@ -69,6 +72,12 @@ func addDifferingObjects(short *answer.View, objects []backup.IncompleteObject) 
 	severity := ops.NoSeverity
 	if len(causeFixes) > 0 {
 		severity, advice = ops.Warning, "To fix later backups, run this in the live database:"
+	}
+	if slices.ContainsFunc(objects, backup.IncompleteObject.HasDuplicateValues) {
+		if severity == ops.NoSeverity {
+			advice = ""
+		}
+		severity, advice = ops.Warning, answer.JoinNonEmpty(" ", damagedIndexText, advice)
 	}
 
 	heading := answer.Textf("In a restore, %s:", backup.SummarizeIncompleteObjects(objects))

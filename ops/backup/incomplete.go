@@ -22,6 +22,12 @@ type IncompleteObject struct {
 	IsOutsideApplication bool `json:"-"`
 }
 
+// HasDuplicateValues reports whether a unique index could not be built. The live index has then let duplicates in.
+func (i IncompleteObject) HasDuplicateValues() bool {
+	const uniqueViolation = "23505"
+	return i.SQLState == uniqueViolation && i.RepairSQL != ""
+}
+
 func (i IncompleteObject) String() string {
 	if i.State == "" {
 		return i.Object + "."
