@@ -168,6 +168,9 @@ func (c *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
 	if err != nil {
 		return nil, &outcomeError{outcomeMisunderstood, err}
 	}
+	if call, err = c.fixLocalTime(call); err != nil {
+		return nil, &outcomeError{outcomeMisunderstood, err}
+	}
 	call.Risk = c.bot.people.policy.CommandRisk(call.Path, call.Risk, call.Targets[0])
 	c.commandPath, c.call = call.Path, call
 	var decision policy.Decision
@@ -189,6 +192,18 @@ func (c *changeRequest) authoriseChange() (*policy.RequiredApprovals, error) {
 		return decision.RequiredApprovals.ForAgent(c.bot.people.policy.Rule(call.Risk, call.Targets[0])), nil
 	}
 	return decision.RequiredApprovals, nil
+}
+
+// fixLocalTime reads a day or a time in the requester's time zone, so that the request keeps its moment. The times of
+// programs are in UTC.
+func (c *changeRequest) fixLocalTime(call command.BoundCall) (command.BoundCall, error) {
+	switch {
+	case call.InTimeZone == nil:
+		return call, nil
+	case c.isFromAgent:
+		return call.InTimeZone(ops.Person{})
+	}
+	return call.InTimeZone(c.people.persons[c.who])
 }
 
 // explainClosedHours returns why the policy forbids a command at this hour; "" if it allows it. Ending a session or its query is always

@@ -137,7 +137,7 @@ var ordinarySentences = map[string][]string{
 	},
 	"restore 60m":                      {"i deleted rows by mistake an hour ago"},
 	"restore orders":                   {"orders missing", "who deleted the orders", "i truncated orders by accident", "we lost all orders"},
-	"restore 1440m orders":             {"restore yesterday's orders", "restore orders from yesterday"},
+	"restore yesterday orders":         {"restore yesterday's orders", "restore orders from yesterday"},
 	"restore last-release orders":      {"restore orders from before the release", "bring back orders as it was before our last deploy"},
 	"restore last-release over orders": {"restore before the release over orders"},
 	"locks orders":                     {"what is blocking orders"},

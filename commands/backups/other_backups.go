@@ -83,8 +83,9 @@ type OtherBackups struct {
 	reader   BackupReader
 	database string
 
-	newer     backup.Backup     // the latest restorable one; zero if that is the restored one
-	older     backup.Backup     // the last one before an earlier loss; may be zero
+	newer     backup.Backup // the latest restorable one; zero if that is the restored one
+	older     backup.Backup // the last one before an earlier loss; may be zero
+	previous  OlderBackups
 	lostFirst []backup.LostRows // what the database lacked of the newer one before the restore
 }
 
@@ -111,18 +112,48 @@ func FindOtherBackups(ctx context.Context, reader BackupReader, database string,
 	return others
 }
 
+// WithPrevious also offers the backup before the restored one, in which people can look for further rows.
+func (o OtherBackups) WithPrevious(previous OlderBackups) OtherBackups {
+	o.previous = previous
+	return o
+}
+
 // AddToResult says which of the other backups has rows that are still missing after the restore.
 func (o OtherBackups) AddToResult(ctx context.Context, view *answer.View) {
-	if o.newer.ID == "" && o.older.ID == "" {
-		return
+	var newer, older *answer.Section
+	if o.newer.ID != "" || o.older.ID != "" {
+		now := CountLiveRows(ctx, o.reader, o.database)
+		if o.newer.ID != "" {
+			newer = o.describeNewerBackup(ctx, now)
+		}
+		if o.older.ID != "" {
+			older = o.describeOlderBackup(ctx, now)
+		}
+	}
+	if older == nil {
+		older = o.offerPreviousBackup()
 	}
 
-	now := CountLiveRows(ctx, o.reader, o.database)
-	if o.newer.ID != "" {
-		addBackupSection(view, o.describeNewerBackup(ctx, now))
+	// People who go back from backup to backup have seen the newer ones.
+	if newer != nil && newer.Severity == ops.Warning {
+		addBackupSection(view, newer)
+		newer = nil
 	}
-	if o.older.ID != "" {
-		addBackupSection(view, o.describeOlderBackup(ctx, now))
+	addBackupSection(view, older)
+	addBackupSection(view, newer)
+}
+
+// offerPreviousBackup returns nil if there is none.
+func (o OtherBackups) offerPreviousBackup() *answer.Section {
+	if len(o.previous.backups) == 0 {
+		return nil
+	}
+
+	const text = "If you miss rows that this copy lacks too, try the backup from %v."
+	return &answer.Section{
+		ID: "older_backup", Title: "Older backup",
+		Summary: answer.Textf(text, answer.MomentSpan(o.previous.backups[0].Started)),
+		Buttons: o.previous.Buttons(),
 	}
 }
 

@@ -80,7 +80,13 @@ const LastReleaseWord = "last-release"
 // PointTimeFormat is the format of a moment in a command.
 const PointTimeFormat = "2006-01-02T15:04Z"
 
-// AgoArg says when the lost rows still existed.
-var AgoArg = Arg{Name: "ago", Kind: MinutesArg, Optional: true, Hint: "when the data still existed: 30m, 2h, yesterday or 3am"}
+// AgoArg says when the lost rows still existed: a number of minutes ago, or the text of a day or a time.
+var AgoArg = Arg{
+	Name: "ago", Kind: MinutesArg, Optional: true,
+	Hint: "when the data still existed: 2h, yesterday, monday 14:00 or 2026-12-20",
+}
+
+// AssignmentsArg gives returning rows the values that a migration has made necessary.
+const AssignmentsArg = "set"
 
 const TableArg = "table"

@@ -35,6 +35,10 @@ type BoundCall struct {
 	// Answer answers a Question about those targets that the asker may read. It is nil for a Change.
 	Answer func(ctx context.Context, asker Asker, targets []ops.Target) (answer.View, error)
 	Change *BoundChange // nil for a Question
+
+	// InTimeZone returns the same change with a fixed time, in place of a day or a local time of the person. It is nil
+	// if the call has none. Without it, such a time is in UTC.
+	InTimeZone func(ops.Person) (BoundCall, error)
 }
 
 // BoundChange is a Change with its arguments. Plans are JSON, because another process may store, compare and run them.
@@ -184,6 +188,7 @@ func (c CommandInfo) FormatCall(call ops.CommandCall) string {
 	for _, arg := range c.Args {
 		value, isSet := call.Args[arg.Name]
 		names, isList := value.([]string)
+		_, isNumber := value.(int)
 		switch {
 		case !isSet:
 		case isList:
@@ -196,7 +201,7 @@ func (c CommandInfo) FormatCall(call ops.CommandCall) string {
 			words = append(words, string(arg.Kind), QuoteArg(fmt.Sprint(value)))
 		case arg.Kind == FlagArg || arg.Kind == CommandArg:
 			words = append(words, fmt.Sprint(value))
-		case arg.Kind == HoursArg || arg.Kind == MinutesArg:
+		case isNumber && (arg.Kind == HoursArg || arg.Kind == MinutesArg):
 			words = append(words, fmt.Sprint(value, string(arg.Kind[:1])))
 		default:
 			words = append(words, QuoteArg(fmt.Sprint(value)))

@@ -140,6 +140,10 @@ var RestoreRowsInfo = declare(CommandInfo{
 		{Name: RestoreChangedFlag, Kind: FlagArg, Optional: true, Hint: "also give changed rows their old values"},
 		{Name: TableArg, Kind: WordArg, Optional: true, Hint: "only this table, and the rows that were deleted with its rows"},
 		{Name: ColumnsArg, Kind: NamedArg, Optional: true, Hint: "only these columns of changed rows, with commas between them"},
+		{
+			Name: AssignmentsArg, Kind: NamedArg, Optional: true,
+			Hint: "values for columns that a migration has added or changed: set plan = 'free'",
+		},
 		{Name: ConditionArg, Kind: NamedArg, Optional: true, Hint: "only rows that meet this SQL condition, at the end: where credits = 0"},
 	},
 })

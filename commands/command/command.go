@@ -94,7 +94,7 @@ const (
 	AppArg         ArgKind = "app"       // a configured application; the default is the only possible one
 	CommandArg     ArgKind = "command"   // the path of a command: one or more words
 	WordArg        ArgKind = "word"
-	PointInTimeArg ArgKind = "point"   // a moment: a name, a time, "yesterday", or "2h" for two hours ago; all but names are stored as times
+	PointInTimeArg ArgKind = "point"   // a name, a day, a time, or "2h" ago; a request stores all but names as times
 	NumberArg      ArgKind = "number"  // a whole number, zero or more
 	HoursArg       ArgKind = "hours"   // a duration as a whole number of hours: 24, 24h, 7d or 2w
 	MinutesArg     ArgKind = "minutes" // a duration as a number of minutes: 30, 30m, 2h or 1d

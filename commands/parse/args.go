@@ -139,9 +139,12 @@ func tryAssignWord(v *command.Values, c CommandSet, about command.CommandInfo, a
 			value = DatabaseNames(v.Targets)
 		}
 	case command.HoursArg, command.MinutesArg: // "between 3 and 4am" has two values; the longer one covers all that was meant
-		read := map[command.ArgKind]func(string) (int, bool){command.HoursArg: parseHours, command.MinutesArg: parseMinutes}[arg.Kind]
-		if arg == command.AgoArg { // AgoArg is a moment, not a duration
-			read = parseMinutesAgo
+		if arg == command.AgoArg {
+			return assignAgo(v, w)
+		}
+		read := parseMinutes
+		if arg.Kind == command.HoursArg {
+			read = parseHours
 		}
 		n, ok := read(w.Text)
 		if !ok {
@@ -214,7 +217,7 @@ func (c CommandSet) parseSingleWordArg(about command.CommandInfo, arg command.Ar
 			return nil
 		}
 		if arg.Kind == command.PointInTimeArg {
-			return ResolveRelativeTime(w.Text, time.Now())
+			return resolveDuration(w.Text, time.Now())
 		}
 		return w.Text
 	}
@@ -342,6 +345,9 @@ func (c CommandSet) unexpectedWordError(about command.CommandInfo, v command.Val
 		isWrongNumber := arg.Kind == command.NumberArg && (hasDigits || !arg.Optional || about.Risk == ops.RiskRead)
 		switch {
 		case isAssigned:
+		case arg == command.AgoArg && len(answer.SimilarNames(typed, c.databaseNames())) == 0:
+			return unknownMomentError(typed)
+		case arg == command.AgoArg:
 		case hasDigits && about.TakesDuration() && takesName(arg): // the word is rather a time
 		case arg.Kind == command.NumberArg && spelledNumber > 0:
 			v.Args[arg.Name] = spelledNumber

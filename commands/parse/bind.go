@@ -18,7 +18,8 @@ var ErrNeedsDatabase = errors.New("the call needs a database")
 // ErrAmbiguousBackup means that an id does not say to which database the backup belongs. dbbot then asks the person.
 var ErrAmbiguousBackup = fmt.Errorf("the backup may be of several databases: %w", ErrNeedsDatabase)
 
-func (c CommandSet) bindCall(call ops.CommandCall) (command.BoundCall, error) {
+// bindFixedCall binds a call that does not depend on a time zone.
+func (c CommandSet) bindFixedCall(call ops.CommandCall) (command.BoundCall, error) {
 	i := c.indexOf(call.Path)
 	if i < 0 {
 		return command.BoundCall{}, command.OtherVersionError(call)
@@ -68,7 +69,7 @@ func (c CommandSet) checkAndCompleteArgs(about command.CommandInfo, call ops.Com
 		_, isNumber := value.(int)
 		switch kind := about.Args[argIndex].Kind; kind {
 		case command.NumberArg, command.HoursArg, command.MinutesArg:
-			if !isNumber {
+			if !isNumber && about.Args[argIndex] != command.AgoArg {
 				return v, command.OtherVersionError(call)
 			}
 		case command.DatabaseArg, command.DatabasesArg:

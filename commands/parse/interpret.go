@@ -97,6 +97,9 @@ func (c CommandSet) chooseCommand(words []Word, allMatches []phraseMatch) (comma
 	if wantsRefusedChange || refused.Path == best.Path && c.onlyLacksArgs(refused, refusal) {
 		return command.BoundCall{}, refusal
 	}
+	if err := c.checkWordsAfterRestore(best); err != nil {
+		return command.BoundCall{}, err
+	}
 	if c.isOnlyMatchingWord(words, matches, allMatches) {
 		return command.BoundCall{}, c.unclearWordsError(words)
 	}

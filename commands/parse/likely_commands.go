@@ -187,7 +187,8 @@ func (c CommandSet) recognizableArgs(question command.CommandInfo, words []Word)
 		isID := isNumber && !question.TakesDatabase() // "why did request 12 fail"
 		isDuration := isTime && !isNumber && question.TakesDuration()
 		namesPeriod := question.HasArg(command.PeriodArg) && isPeriod(w.Text)
-		if (isName || isID || isDuration || namesPeriod) && !isSmallTalk(w) {
+		namesMoment := takesMoment(question) && (isMoment(w.Text) || dateShape.MatchString(w.Text))
+		if (isName || isID || isDuration || namesPeriod || namesMoment) && !isSmallTalk(w) {
 			args = append(args, w)
 		}
 	}

@@ -1,14 +1,12 @@
 package parse
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -40,18 +38,19 @@ var daysBack = map[string]int{
 // becomes 2h, "last week" 1w, and "2026-12-20 02:15" one moment.
 func (c CommandSet) joinTimeWords(about command.CommandInfo, rest []Word) []Word {
 	if about.HasArg(command.PeriodArg) {
-		return c.joinPeriodWords(rest)
+		return c.joinPeriodWords(c.joinMomentWords(rest))
 	}
 	if !about.TakesDuration() && !about.HasArg(command.PointInTimeArg) {
 		return rest
 	}
 
+	rest = ops.Map(rest, removePossessiveOfDay)
+	if takesMoment(about) {
+		rest = c.joinMomentWords(rest)
+	}
+
 	var out []Word
 	for _, w := range rest {
-		day := strings.TrimRight(strings.TrimSuffix(w.Text, "s"), "’'") // yesterday's orders, yesterdays orders
-		if daysBack[strings.ToLower(day)] > 0 {
-			w.Text = day
-		}
 		last := len(out) - 1
 		if last >= 0 && !w.Quoted && !out[last].Quoted {
 			_, isDatabase := c.findDatabase(w)
@@ -68,8 +67,18 @@ func (c CommandSet) joinTimeWords(about command.CommandInfo, rest []Word) []Word
 	return out
 }
 
+// removePossessiveOfDay is for "yesterday's orders" and "yesterdays orders".
+func removePossessiveOfDay(w Word) Word {
+	day := strings.TrimRight(strings.TrimSuffix(w.Text, "s"), "’'")
+	if daysBack[strings.ToLower(day)] > 0 {
+		w.Text = day
+	}
+	return w
+}
+
 // joinTwoTimeWords returns the single word that means the same as two words, or "" if they do not belong together.
 func joinTwoTimeWords(firstWord, secondWord string) (joinedWord string) {
+	_, isDayPart := dayPartClocks[strings.ToLower(secondWord)]
 	unit := ""
 	length, isUnit := ops.ParseDuration("1" + secondWord)
 	if isUnit && length >= time.Minute && !strings.ContainsAny(secondWord, "0123456789") {
@@ -78,7 +87,7 @@ func joinTwoTimeWords(firstWord, secondWord string) (joinedWord string) {
 	switch {
 	case unit != "" && wholeNumber.MatchString(firstWord):
 		return firstWord + unit
-	case slices.Contains([]string{"last", "this"}, strings.ToLower(firstWord)) && dayPartHours[strings.ToLower(secondWord)] > 0:
+	case slices.Contains([]string{"last", "this"}, strings.ToLower(firstWord)) && isDayPart:
 		return secondWord
 	case unit != "" && slices.Contains([]string{"last", "past", "an"}, strings.ToLower(firstWord)):
 		return "1" + unit
@@ -150,19 +159,14 @@ func parseMinutes(word string) (n int, ok bool) {
 
 // ParseRecentClockTime returns the most recent moment at which a clock in UTC showed the given time: 3am, 3:15pm or 03:15.
 func ParseRecentClockTime(word string, now time.Time) (at time.Time, ok bool) {
-	word = strings.NewReplacer("a.m", "am", "p.m", "pm").Replace(strings.ToLower(word))
-	for _, layout := range []string{"3pm", "3:04pm", "3.04pm", "15:04", "15:04:05"} {
-		clock, err := time.Parse(layout, word)
-		if err != nil {
-			continue
-		}
-		at = now.UTC().Truncate(answer.HoursPerDay * time.Hour).Add(clock.Sub(clock.Truncate(answer.HoursPerDay * time.Hour)))
-		if at.After(now) {
-			at = at.Add(-answer.HoursPerDay * time.Hour)
-		}
-		return at, true
+	if !clockTime.MatchString(word) {
+		return at, false
 	}
-	return at, false
+	moments := ReadMoment(word, now.UTC())
+	if len(moments) == 0 {
+		return at, false
+	}
+	return moments[0].Start, true
 }
 
 // parseDurationIn parses a duration and returns it as a whole number of units. A number without a unit counts in these units.
@@ -191,40 +195,7 @@ func parseNumberArg(arg command.Arg, text string) (n int, ok bool) {
 var (
 	restoreVerbPattern   = lazyregexp.New(`(?i)\b(?:restore|rewind|recover|back)\b`)
 	beforeReleasePattern = lazyregexp.New(`(?i)\bbefore (?:(?:the|our|last|bad) )*(?:release|deploy|deployment|rollout)\b`)
-	dayPartHours         = map[string]int{"midnight": 0, "night": 6, "morning": 6, "noon": 12} // the end of each part of the day, in UTC
 )
-
-// ResolveRelativeTime converts yesterday, last night, Monday and 2h to a time, because an approved request must keep its moment.
-// It returns other words as they are.
-func ResolveRelativeTime(word string, now time.Time) string {
-	age, ok := ops.ParseDuration(word)
-	at, ok := now.Add(-age), ok && age >= time.Minute
-	if hour, isDayPart := dayPartHours[strings.ToLower(word)]; isDayPart {
-		at, ok = ParseRecentClockTime(fmt.Sprintf("%02d:00", hour), now)
-	}
-	for daysAgo := 1; daysAgo <= 7 && !ok; daysAgo++ {
-		day := now.UTC().AddDate(0, 0, -daysAgo)
-		switch {
-		case daysAgo == 1 && strings.EqualFold(word, "yesterday"):
-			at, ok = day, true
-		case strings.EqualFold(word, day.Weekday().String()): // the end of that day
-			at, ok = day.Truncate(answer.DayDuration).Add(answer.DayDuration), true
-		}
-	}
-	if !ok {
-		return word
-	}
-	return at.UTC().Format(command.PointTimeFormat)
-}
-
-func parseMinutesAgo(word string) (minutes int, ok bool) {
-	now := time.Now()
-	at, isTime := ParseAbsoluteTime(ResolveRelativeTime(word, now))
-	if !isTime {
-		at, isTime = ParseRecentClockTime(word, now)
-	}
-	return int(now.Sub(at).Minutes()), isTime && at.Before(now)
-}
 
 // ParseAbsoluteTime reads a time as people and buttons write it. Without a time zone, it is in UTC.
 func ParseAbsoluteTime(word string) (at time.Time, ok bool) {

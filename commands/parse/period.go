@@ -4,22 +4,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 )
 
 // PeriodStart returns when the value of a command.PeriodArg begins. All periods end now. Days, weeks, months and years
-// begin at midnight in UTC, and weeks on Monday.
+// begin at midnight in the time zone of now, and weeks on Monday.
 func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
-	now = now.UTC()
-	today := now.Truncate(answer.DayDuration)
+	today := findStartOfDay(now.Year(), now.Month(), now.Day(), now.Location())
 	period = strings.ToLower(period)
 
 	switch period {
-	case "today":
-		return today, true
-	case "yesterday":
-		return today.AddDate(0, 0, -1), true
 	case "this-week":
 		daysSinceMonday := (int(now.Weekday()) + 6) % 7
 		return today.AddDate(0, 0, -daysSinceMonday), true
@@ -33,8 +27,8 @@ func PeriodStart(period string, now time.Time) (start time.Time, ok bool) {
 		return now.AddDate(-1, 0, 0), true
 	}
 
-	if day, err := time.Parse(time.DateOnly, period); err == nil {
-		return day, true
+	if moments := ReadMoment(period, now); len(moments) == 1 && !strings.HasPrefix(period, "before") {
+		return moments[0].Start, true
 	}
 	if length, ok := ops.ParseDuration(period); ok && length >= time.Minute && length <= maxLookBack {
 		return now.Add(-length), true

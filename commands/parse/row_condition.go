@@ -13,6 +13,7 @@ const textOutsideQuotesPattern = `(?is)^((?:[^"]|"[^"]*")*?\s)`
 var (
 	restoreRowsPattern  = lazyregexp.New("(?i)^(?:\\s*<@[^>]*>)?[\\s*~`]*(?:/db\\s+)?restore\\s+rows\\s")
 	rowConditionPattern = lazyregexp.New(textOutsideQuotesPattern + `where(?:\s*=\s*|\s+)(.*)$`)
+	assignmentsPattern  = lazyregexp.New(textOutsideQuotesPattern + `set(?:\s*=\s*|\s+)(.*=.*)$`)
 
 	// columnListPattern matches a list of columns, which people may type with spaces.
 	columnListPattern = lazyregexp.New(textOutsideQuotesPattern + `columns?\s*=\s*([^\s,]+(?:\s*,\s*[^\s,]+)*)(.*)$`)
@@ -21,8 +22,8 @@ var (
 	reasonStartPattern = lazyregexp.New(`\s+--(?:\s+|$)|\s*[—–]\s*`)
 )
 
-// quoteRowSelection makes one argument each of the columns and of the condition of "restore rows". The condition is the rest of the
-// line, up to the reason. Other lines stay as they are.
+// quoteRowSelection makes one argument each of the columns, the assignments and the condition of "restore rows". The
+// condition is the rest of the line, up to the reason. Other lines stay as they are.
 func quoteRowSelection(line string) string {
 	if !restoreRowsPattern.MatchString(line) {
 		return line
@@ -34,6 +35,11 @@ func quoteRowSelection(line string) string {
 	}
 	if parts := rowConditionPattern.FindStringSubmatch(head); parts != nil {
 		head, condition = parts[1], command.QuoteText(command.ConditionArg+"="+unwrapCondition(parts[2]))
+	}
+
+	if parts := assignmentsPattern.FindStringSubmatch(head); parts != nil {
+		assignments := command.QuoteText(command.AssignmentsArg + "=" + unwrapCondition(parts[2]))
+		head, condition = parts[1], assignments+" "+condition
 	}
 
 	if list := columnListPattern.FindStringSubmatch(head); list != nil {

@@ -43,7 +43,7 @@ func AuditTrailCommand(t Tools) command.Command {
 				return answer.View{}, errNoAudit
 			}
 
-			args.since, _ = parse.PeriodStart(args.period, time.Now())
+			args.since, _ = parse.PeriodStart(args.period, time.Now().In(parse.FindTimeZone(asker.Person)))
 			entries, err := t.Audit.ListAuditEntries(ctx, args.filter(asker, targets))
 			return args.view(asker, entries), err
 		},
@@ -203,7 +203,11 @@ func (a auditArgs) summarizeFilter(entryCount int) answer.Text {
 		conditions = answer.Textf("%v about request %s", conditions, approval.RequestID(a.requestID).String())
 	}
 	if !a.since.IsZero() {
-		conditions = answer.Textf("%v since %v", conditions, answer.MomentSpan(a.since))
+		start := answer.Text{answer.MomentSpan(a.since)}
+		if a.period == "yesterday" {
+			start = answer.Textf("yesterday (%v)", start)
+		}
+		conditions = answer.Textf("%v since %v", conditions, start)
 	}
 
 	if entryCount == 0 {

@@ -37,6 +37,8 @@ func TestAuditFiltersByTypedPeriod(t *testing.T) {
 		{"audit today", "today", 0},
 		{"audit since yesterday", "yesterday", 0},
 		{"audit since 2026-11-01", "2026-11-01", 0},
+		{"audit since last monday", "monday", 0},
+		{"audit orders 30 december", "30.12.", 0},
 		{"audit 2h #42", "2h", 42},
 		{"audit 42 this month", "this-month", 42},
 		{"audit 30", "", 30},
@@ -48,11 +50,11 @@ func TestAuditFiltersByTypedPeriod(t *testing.T) {
 			continue
 		}
 
-		earliest, _ := parse.PeriodStart(tt.wantPeriod, time.Now())
+		earliest, _ := parse.PeriodStart(tt.wantPeriod, time.Now().UTC())
 		if _, err := call.Answer(t.Context(), command.Asker{}, call.Targets); err != nil {
 			t.Fatal(err)
 		}
-		latest, _ := parse.PeriodStart(tt.wantPeriod, time.Now())
+		latest, _ := parse.PeriodStart(tt.wantPeriod, time.Now().UTC())
 
 		got := recorder.filter
 		if got.Since.Before(earliest) || got.Since.After(latest) || got.RequestID != tt.wantRequest {

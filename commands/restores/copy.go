@@ -103,6 +103,8 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		answer.LiteralName(copyName),
 		{Text: ". The live database does not change. " + deletedAfterDayText},
 	}
+	t.warnOfLaterBackup(ctx, &planned.View, wanted.wantedPoint, b)
+
 	return command.PlannedChange[rewindPlan]{
 		Plan: rewindPlan{
 			Alias: wanted.Target.Database, Point: restorepoint.Point{At: b.Started.UTC()}, RestorePlan: &planned.Plan,
@@ -112,22 +114,35 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 	}, nil
 }
 
-// existingCopyError offers the buttons of the copy's card for the rows that are missing now.
+// existingCopyError has the findings and the buttons of the copy's card, as they are now.
 func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing restore.RetainedDatabase) error {
-	compared := copyComparison{losses: t.findLosses(ctx, b.Database, existing.Name)}
-	sentences := append([]string{"The data of " + string(b.ID) + " is already in the database " + existing.Name + "."},
-		answer.FormatTexts(compared.describeTables())...)
+	plan := rewindPlan{Alias: b.Database, Point: restorepoint.Point{At: b.Started}, RestorePlan: &RestorePlan{ID: b.ID}}
+	compared := t.compareWithCopy(ctx, plan, existing.Name, nil, func(string, int64, int64) {})
+	compared.rowCounts = restore.DataLoss{}
 
-	refusal := ops.NewError(ops.Words(strings.Join(sentences, " ")),
+	where := answer.Textf("The data from %v is already in the database %s.", answer.MomentSpan(b.Started), existing.Name)
+	refusal := ops.NewError(answer.JoinTexts(" ", append([]answer.Text{where}, compared.describeTables()...)...),
 		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
-	var suggestions []ops.Suggestion
-	if compared.losses.IsReset {
-		suggestions = append(suggestions, command.SuggestReplacingData(b, b.Database))
+
+	for _, button := range t.listButtons(plan, existing.Name, compared) {
+		suggestion := ops.Suggestion{Name: button.Name, Call: button.Call}
+		if button.Style == answer.Danger {
+			suggestion.Warning = command.DataLossWarning(b.Started)
+		}
+		refusal.Suggestions = append(refusal.Suggestions, suggestion)
 	}
-	for _, button := range compared.listRestoreButtons(existing.Name, b.Database) {
-		suggestions = append(suggestions, ops.Suggestion{Name: button.Name, Call: button.Call})
+	return refusal
+}
+
+// warnOfLaterBackup says so if the backup of a plan is from after the moment that the person has named.
+func (t Tools) warnOfLaterBackup(ctx context.Context, view *answer.View, wanted wantedPoint, b backup.Backup) {
+	at, isTime, err := t.ParseTimeOrLastRelease(ctx, wanted.Target, wanted.TypedPoint)
+	if err != nil || !isTime || !b.Started.After(at) {
+		return
 	}
-	return command.WithSuggestions(refusal, suggestions)
+
+	view.Lead = answer.JoinTexts(" ", describeLaterBackup(at), view.Lead)
+	view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, describeLaterBackup(at)))
 }
 
 func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -20,7 +20,6 @@ import (
 
 const (
 	maxShownChangedTables = 6 // that the card of a copy names
-	maxTableButtons       = 3
 
 	// lossSearchTimeout limits the search for missing rows. Without its result, the card offers all tables together.
 	lossSearchTimeout = 3 * time.Minute
@@ -29,7 +28,13 @@ const (
 // copyComparison says how the live database differs from a copy. It lacks what dbbot could not compare.
 type copyComparison struct {
 	rowCounts restore.DataLoss
-	losses    tablerows.Losses // with only the tables that get a button
+	missing   command.MissingRows
+
+	isCompared bool // missing is complete
+	isPartial  bool // the copy has the rows of only some tables
+
+	earlierData    answer.Text // may be nil
+	earlierButtons []answer.Button
 
 	createDatabase []ops.Suggestion // if the live database no longer exists, and dbbot can restore it under its name
 }
@@ -43,34 +48,48 @@ func (t Tools) compareWithCopy(
 		compared = t.compareWithBackup(ctx, p, copiedTables)
 	}
 
-	compared.losses = t.findLosses(ctx, p.Alias, copyName)
+	t.addLosses(ctx, &compared, p.Alias, copyName)
+	t.addEarlierData(ctx, &compared, p)
 	return compared
 }
 
-// findLosses returns none if dbbot could not compare the copy.
-func (t Tools) findLosses(ctx context.Context, database, copyName string) (none tablerows.Losses) {
+// addEarlierData finds the backup before that of the copy, or the day before at the provider.
+func (t Tools) addEarlierData(ctx context.Context, compared *copyComparison, p rewindPlan) {
+	if p.RestorePlan != nil {
+		older := backups.ListOlderBackups(ctx, t.BackupReader, p.Alias, p.RestorePlan.ID)
+		compared.earlierData, compared.earlierButtons = older.Describe(), older.Buttons()
+		return
+	}
+
+	dayBefore := command.BackupBeforeInfo.DatabaseCall(p.Alias)
+	dayBefore.Args[command.AgoArg.Name] = p.Point.At.Add(-answer.DayDuration).UTC().Format(command.PointTimeFormat)
+	compared.earlierButtons = []answer.Button{{Name: "Try the day before", Call: dayBefore}}
+}
+
+// addLosses adds nothing if dbbot could not compare the copy.
+func (t Tools) addLosses(ctx context.Context, compared *copyComparison, database, copyName string) {
 	ctx, cancel := context.WithTimeout(ctx, lossSearchTimeout)
 	defer cancel()
 
 	found, err := t.FindTemporaryCopy(ctx, database, copyName)
 	if err != nil {
-		return none
+		return
 	}
 	var source backup.Backup
 	if found.BackupID != "" {
 		source, err = t.BackupReader.Get(ctx, database, found.BackupID)
 	}
 	if err != nil {
-		return none
+		return
 	}
 
 	losses, err := t.Losses.FindLosses(ctx, database, copyName, found.ProviderHost, source.LastFileNode)
 	if err != nil {
-		return none
+		return
 	}
-	losses.Tables = losses.Tables[:min(len(losses.Tables), maxTableButtons)]
 	losses.IsReset = losses.IsReset && !found.IsPartial // its other tables are empty
-	return losses
+	compared.missing.Losses, compared.isCompared, compared.isPartial = losses, true, found.IsPartial
+	compared.rowCounts.DroppedTables = nil // the losses have them
 }
 
 // compareWithBackup compares the numbers of rows. It omits the changes that a partial copy cannot undo.
@@ -108,16 +127,9 @@ func (t Tools) suggestMissingDatabase(ctx context.Context, p rewindPlan, refusal
 	return offer.Suggestions
 }
 
-// unquoteTableName returns a name with its schema, as backups have it.
-func unquoteTableName(quoted string) string { return strings.ReplaceAll(quoted, `"`, "") }
-
-func formatQuotedName(quoted string) string {
-	return strings.TrimPrefix(unquoteTableName(quoted), "public.")
-}
-
 // withoutRowCounts omits the numbers of rows if dbbot knows which rows are missing.
 func (c copyComparison) withoutRowCounts() copyComparison {
-	if len(c.losses.Tables) > 0 {
+	if c.isCompared {
 		c.rowCounts.ChangedTables = nil
 	}
 	return c
@@ -129,13 +141,21 @@ func (c copyComparison) describeTables() []answer.Text {
 	switch {
 	case len(c.createDatabase) > 0:
 		return []answer.Text{answer.PlainText("The live database no longer exists.")}
-	case c.losses.IsReset:
+	case c.missing.IsReset:
 		const text = "Most tables were dropped or created again, as after a reset. “%s” brings back everything."
 		lines = append(lines, answer.Textf(text, command.RestoreDataButtonName))
 	}
 
-	lines = append(lines, ops.Map(c.losses.Tables, describeTableLoss)...)
-	if columns := ops.Map(c.losses.DroppedColumns, formatQuotedName); len(columns) > 0 {
+	lines = append(lines, c.missing.DescribeTables()...)
+	if c.hasNoLostRows() {
+		lines = append(lines, c.describeNoLoss())
+	}
+	if tables := ops.Map(c.missing.DroppedTables, command.FormatQuotedName); len(tables) > 0 && !c.missing.IsReset {
+		const text = "Only the copy has the %s %v. Rows can return after a migration has created %s again."
+		lines = append(lines, answer.Textf(text, ops.Plural(len(tables), "table", "tables"),
+			answer.LiteralNames(tables), ops.Plural(len(tables), "it", "them")))
+	}
+	if columns := ops.Map(c.missing.DroppedColumns, command.FormatQuotedName); len(columns) > 0 {
 		lines = append(lines, answer.Textf("Only the copy has the %s %v.",
 			ops.Plural(len(columns), "column", "columns"), answer.LiteralNames(columns)))
 	}
@@ -145,51 +165,56 @@ func (c copyComparison) describeTables() []answer.Text {
 		lines = lines[:maxShownChangedTables]
 		lines = append(lines, answer.Textf("%s more have changed.", ops.FormatCount(hidden, "table")))
 	}
+	if c.hasNoLostRows() && c.earlierData != nil {
+		lines = append(lines, c.earlierData)
+	}
 	return lines
 }
 
-func describeTableLoss(loss tablerows.TableLoss) answer.Text {
-	text := answer.Textf("%s of %v %s missing", answer.FormatGroupedCount(loss.MissingRows, "row"),
-		answer.LiteralName(formatQuotedName(loss.Table)), ops.Plural(int(loss.MissingRows), "is", "are"))
-	if loss.RelatedRows > 0 {
-		text = answer.Textf("%v, with %s", text, answer.FormatGroupedCount(loss.RelatedRows, "related row"))
-	}
-
-	if loss.IsShortLived {
-		return answer.Textf("%v. Applications often delete such rows on purpose.", text)
-	}
-	return answer.Textf("%v.", text)
+// hasNoLostRows is false if dbbot could not compare the copy.
+func (c copyComparison) hasNoLostRows() bool {
+	return c.isCompared && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
 }
 
-// listRestoreButtons offers the table with the most probable loss first. All tables together would also bring back
-// what the application has deleted on purpose, such as used tokens and finished jobs.
-func (c copyComparison) listRestoreButtons(copyName, alias string) []answer.Button {
-	const question = "Restore missing rows?"
-	buttons := ops.Map(c.losses.Tables, func(loss tablerows.TableLoss) answer.Button {
-		name := answer.ShortName(formatQuotedName(loss.Table))
-		call := command.RestoreRowsInfo.Call(copyName, alias)
-		call.Args[command.TableArg] = unquoteTableName(loss.Table)
+// describeNoLoss claims nothing about the tables that dbbot has not compared.
+func (c copyComparison) describeNoLoss() answer.Text {
+	text := answer.PlainText("No row of this copy is missing")
+	if len(c.missing.Tables) > 0 {
+		text = answer.PlainText("No other row of this copy is missing")
+	}
 
-		effect := "dbbot copies the rows that " + name + " lacks, and the missing rows that refer to them."
-		return answer.Button{Name: "Restore " + name, Call: call, Confirm: command.NewRequestConfirm(question, effect)}
+	names := ops.Map(c.missing.Uncompared, func(t tablerows.UncomparedTable) string {
+		return command.FormatQuotedName(t.Table)
 	})
-
-	allTables := answer.Button{
-		Name: command.CopyRowsBackText, ID: command.CopyRowsBackText,
-		Call: command.RestoreRowsInfo.Call(copyName, alias),
-		Confirm: command.NewRequestConfirm(question,
-			"dbbot copies the rows that any table lacks, also those that were deleted on purpose."),
+	if len(names) > 0 {
+		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
 	}
-	if len(buttons) > 0 {
-		allTables.Name = "Restore all tables"
+	if c.isPartial {
+		text = answer.Textf("%v. It has the rows of only some tables", text)
 	}
+	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
+}
 
-	return slices.Insert(buttons, min(len(buttons), 1), allTables)
+// listRowButtons begins with the earlier data if the loss is older than the copy.
+func (c copyComparison) listRowButtons() []answer.Button {
+	buttons := c.missing.ListButtons()
+	switch {
+	case c.missing.IsReset:
+	case c.hasNoLostRows():
+		if len(c.missing.Tables) == 0 {
+			buttons[0].Name = "Find changed rows"
+		}
+		return slices.Concat(c.earlierButtons, buttons)
+	case len(c.missing.DroppedTables) > 0 && !c.missing.HasLostRows():
+		buttons = slices.Insert(buttons, 0, c.missing.NewTableButton(c.missing.DroppedTables[0]))
+	}
+	return slices.Concat(buttons, c.earlierButtons)
 }
 
 // listButtons begins with the button that most probably brings the data back.
 func (t Tools) listButtons(p rewindPlan, copyName string, compared copyComparison) []answer.Button {
-	rowButtons := compared.listRestoreButtons(copyName, p.Alias)
+	compared.missing.CopyName, compared.missing.Database = copyName, p.Alias
+	rowButtons := compared.listRowButtons()
 	var databaseButtons []answer.Button
 
 	warning := command.DataLossWarning(p.Point.At)
@@ -207,7 +232,7 @@ func (t Tools) listButtons(p rewindPlan, copyName string, compared copyCompariso
 	}
 
 	deleteCopy := []answer.Button{{Name: "Delete copy", Call: command.RewindForgetInfo.Call(copyName, p.Alias)}}
-	if compared.losses.IsReset || len(rowButtons) == 0 {
+	if compared.missing.IsReset || len(rowButtons) == 0 {
 		return slices.Concat(databaseButtons, rowButtons, deleteCopy)
 	}
 

@@ -29,6 +29,11 @@ func parseUnambiguousPoint(v command.Values) (wantedPoint, ops.Target, error) {
 	return wanted, wanted.Target, nil
 }
 
+var errFutureTime = &ops.Error{
+	Message: "That time is in the future.",
+	Hint:    "In Slack, a time without a zone is in your own time zone. Elsewhere it is in UTC.",
+}
+
 // rewindPlan is what people approve: the database and the moment.
 type rewindPlan struct {
 	Alias       string             `json:"alias"` // the database's name in the configuration
@@ -86,7 +91,7 @@ func (t Tools) findProviderPoint(ctx context.Context, wanted wantedPoint) (past 
 		err = &ops.Error{Hint: hint, Message: fmt.Sprintf("%s has no restore point “%s” of %s.",
 			past.Service, ops.Printable(wanted.TypedPoint, answer.MaxEchoedRunes), answer.ShortName(wanted.Target.Database))}
 	case at.After(time.Now()):
-		err = &ops.Error{Message: "That time is in the future.", Hint: "Times without a zone are UTC."}
+		err = errFutureTime
 	case !past.CanRestoreMoment(at):
 		err = ops.NewError(ops.Textf("%s has no data from %v.", past.Service, ops.Time(at)), ops.Words(hint), nil)
 	}

@@ -7,24 +7,13 @@ import (
 
 	"github.com/dbbot/dbbot/commands/command"
 	. "github.com/dbbot/dbbot/commands/commandtest"
-	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/ops/platform/vercel"
 )
 
-// "yesterday" becomes a fixed time, so that the approvers approve the same moment. If no provider can return to this moment,
+// "2h" becomes a fixed time, so that the approvers approve the same moment. If no provider can return to this moment,
 // dbbot takes the backup from before it.
 func TestRelativeTimeSelectsBackupFromBeforeIt(t *testing.T) {
 	t.Parallel()
-	now := time.Date(2026, 12, 20, 14, 5, 30, 0, time.UTC)
-	for word, want := range map[string]string{
-		"yesterday": "2026-12-19T14:05Z", "Yesterday": "2026-12-19T14:05Z", "2h": "2026-12-20T12:05Z", "30m": "2026-12-20T13:35Z", "1w": "2026-12-13T14:05Z",
-		"night": "2026-12-20T06:00Z", "noon": "2026-12-20T12:00Z", "Friday": "2026-12-19T00:00Z", "sunday": "2026-12-14T00:00Z",
-		"7": "7", "nightly": "nightly", "latest": "latest",
-	} {
-		if got := parse.ResolveRelativeTime(word, now); got != want {
-			t.Errorf("%s: got %s, want %s", word, got, want)
-		}
-	}
 	_, tools := restoreTools(NightlyBackups())
 	call, err := AllCommands(tools).ParseLine("rewind look orders 2h ago")
 	if err != nil || !strings.HasPrefix(FormatBoundCall(call), "rewind look 20") {

@@ -8,6 +8,7 @@ import (
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/parse"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -18,6 +19,7 @@ func StateBeforeLossCommand(t Tools) command.Command {
 	return command.QuestionCommand(command.Question[wantedPoint]{
 		CommandInfo: command.BackupBeforeInfo,
 		Parse: func(v command.Values) (wanted wantedPoint, _ []ops.Target, _ error) {
+			wanted.TypedPoint = v.Word(command.AgoArg.Name)
 			if minutes, _ := v.Number(command.AgoArg.Name); minutes > 0 {
 				wanted.TypedPoint = time.Now().Add(-time.Duration(minutes) * time.Minute).UTC().Format(time.RFC3339)
 			}
@@ -27,6 +29,10 @@ func StateBeforeLossCommand(t Tools) command.Command {
 			return wanted, v.Databases(), nil
 		},
 		Answer: func(ctx context.Context, _ command.Asker, wanted wantedPoint, targets []ops.Target) (answer.View, error) {
+			if at, isTime := parse.ParseAbsoluteTime(wanted.TypedPoint); isTime && at.After(time.Now()) {
+				return answer.View{}, errFutureTime
+			}
+
 			view := answer.View{
 				Title: "Lost rows", Buttons: answer.RefreshAndShareButtons(),
 				Lead: answer.PlainText("A backup may still have your data. Restore it to a copy: the live database does not change. " +
@@ -91,8 +97,9 @@ func (t Tools) stateBeforeLossShort(targets []ops.Target, states, changes []*ans
 	if hasEarlierData {
 		short.Lead = answer.Textf("What was lost? Restore earlier data to a copy first. The live database does not change. "+
 			"Then restore the missing rows, or choose “%s” for the whole database.", command.RestoreDataButtonName)
-		short.Notes = []answer.Text{answer.Textf("To go back two hours, type %v. More ways to get data back: %v",
-			answer.LiteralSpan("/db restore 2h"), answer.LiteralSpan("/db help restore"))}
+		short.Notes = []answer.Text{answer.Textf("To go further back, type %v or %v. More ways to get data back: %v",
+			answer.LiteralSpan("/db restore 2h"), answer.LiteralSpan("/db restore monday"),
+			answer.LiteralSpan("/db help restore"))}
 	}
 	return short
 }
@@ -120,7 +127,7 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 		case !hasStore, providerErr == nil && past.NoCopyReason == "":
 			at, point, err = before, before.Format(command.PointTimeFormat), providerErr
 		default:
-			section.Lines = []answer.Text{{{Text: "No backup is from before "}, answer.MomentSpan(loss), {Text: ". This is the oldest backup."}}}
+			section.Lines = []answer.Text{describeLaterBackup(loss)}
 		}
 	}
 	if err != nil {
@@ -132,6 +139,10 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 	t.offerEarlierBackup(ctx, &section, stored, b)
 	return section
+}
+
+func describeLaterBackup(wanted time.Time) answer.Text {
+	return answer.Textf("No backup is from before %v. This is the oldest backup.", answer.MomentSpan(wanted))
 }
 
 // offerEarlierBackup adds the last backup before a loss, if the backup of the section is from after it.

@@ -61,7 +61,8 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 		defer source.Close(context.WithoutCancel(ctx))
 		step.RunInstead = undoTable.RestoreFromCopy(source.CopyConnection, plan.selection(), maxRows, &result)
 		if len(plan.Columns) == 0 && source.backup.ID != "" {
-			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
+			otherBackups = backups.FindOtherBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID).
+				WithPrevious(backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID))
 		}
 	case plan.UndoTable.Request != 0:
 		step.RunInstead = undoTable.UndoChanges(plan.UndoTable, plan.IncludeChanged, maxRows, &result)
@@ -95,7 +96,12 @@ func (t Tools) runStatementOrRestoreRows(ctx context.Context, request approval.R
 	t.recordRestoredTables(ctx, plan, source, result.Inserted)
 
 	view := plan.outcomeView(request, &result)
+	if plan.CopyName != "" && len(plan.Columns) == 0 {
+		progress("looking for missing rows", 0, 0)
+		addSections(&view, t.stillMissingSection(ctx, plan, source))
+	}
 	otherBackups.AddToResult(ctx, &view)
+	addSections(&view, plan.stillChangedSection(result.StillChanged)) // its button overwrites, so it comes last
 	migrations.AddServerWarnings(&view, report.Warnings)
 	migrations.AddDeadlocks(&view, report.Deadlocks)
 	if len(report.Warnings) > 0 && statement.Kind() != script.KindRows { // it may have had no effect

@@ -134,6 +134,14 @@ func describeTriggerTables(effect tablerows.TriggerEffect) answer.Text {
 func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
 	return ops.Map(skipped, func(s tablerows.SkippedRows) answer.Text {
 		rows, count := joinRowCounts([]tablerows.ChangedTable{s.ChangedTable}), int(s.Rows)
+		if s.UniqueColumns != "" {
+			holder := answer.PlainText("another row")
+			if s.Holder != "" {
+				holder = answer.Textf("the row with %v", answer.LiteralName(s.Holder))
+			}
+			const text = "%v cannot return, because %s unique values are taken. For example, %v has the same %v now."
+			return answer.Textf(text, rows, ops.Plural(count, "its", "their"), holder, answer.LiteralName(s.UniqueColumns))
+		}
 		if s.MissingParent == "" {
 			return answer.Textf("%v cannot return, because other rows have %s unique values now.", rows, ops.Plural(count, "its", "their"))
 		}

@@ -52,7 +52,7 @@ func (r rowChangePlan) outcomeView(request approval.Request, result *tablerows.C
 		addSections(&view, unsavedTriggersSection(request))
 	} else {
 		addSections(&view, lostRowSecuritySection(result.Unprotected), r.incompleteRowsSection(result.Incomplete))
-		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result), r.stillChangedSection(result.StillChanged))
+		addSections(&view, skippedRowsSection(result.Skipped), triggerChangesSection(*result))
 	}
 
 	if canUndo {
@@ -137,7 +137,7 @@ func (r rowChangePlan) stillChangedSection(tables []tablerows.ChangedTable) *ans
 	}
 
 	// People should choose the table, because the application changes most rows on purpose.
-	confirm := command.NewRequestConfirm("Restore the old values?", "This overwrites all changes to these rows since the copy.")
+	confirm := command.NewRequestConfirm("Restore the old values?", overwriteWarning)
 	for _, t := range tables[:min(len(tables), command.MaxSuggestionButtons)] {
 		name := restoreOldValuesName
 		if len(tables) > 1 {
@@ -148,7 +148,10 @@ func (r rowChangePlan) stillChangedSection(tables []tablerows.ChangedTable) *ans
 	return section
 }
 
-const restoreOldValuesName = "Restore old values"
+const (
+	restoreOldValuesName = "Restore old values"
+	overwriteWarning     = "This overwrites all changes to these rows since the copy."
+)
 
 // restoreChangedCall restores the changed rows of a table, or of all tables if the name is empty.
 func (r rowChangePlan) restoreChangedCall(table string) ops.CommandCall {

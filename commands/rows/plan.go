@@ -46,11 +46,17 @@ type rowChangePlan struct {
 	Columns   []string `json:"columns,omitempty"` // empty for whole rows
 	Condition string   `json:"where,omitempty"`
 
+	Assignments string   `json:"set,omitempty"`
+	Inferred    []string `json:"inferred,omitempty"` // the new columns whose values dbbot takes from older rows
+
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 }
 
 func (r rowChangePlan) selection() tablerows.Selection {
-	return tablerows.Selection{Table: r.Table, IncludeChanged: r.IncludeChanged, Columns: r.Columns, Condition: r.Condition}
+	return tablerows.Selection{
+		Table: r.Table, IncludeChanged: r.IncludeChanged, Assignments: r.Assignments,
+		Columns: r.Columns, Condition: r.Condition,
+	}
 }
 
 // sideTables returns the tables that triggers or foreign keys may change too.
@@ -81,6 +87,8 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
 	case !is.IsUpperLimit && is.RowCount > maxApprovedRows(was.RowCount):
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
+	case !slices.Equal(was.Inferred, is.Inferred):
+		return "The rows would now get other values in new columns than the approved plan says."
 	case !reflect.DeepEqual(was.Recovery, is.Recovery):
 		return "The plan now has another backup or restore point than at the approval."
 	case !reflect.DeepEqual(was.Triggers, is.Triggers):

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/backups"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
@@ -25,7 +26,7 @@ func parseRowRestore(v command.Values) (rowChangePlan, ops.Target, error) {
 	target := v.Databases()[0]
 	plan := rowChangePlan{
 		Alias: target.Database, CopyName: v.Word("copy"), Table: v.Word(command.TableArg),
-		Condition: strings.TrimSpace(v.Word(command.ConditionArg)),
+		Condition: strings.TrimSpace(v.Word(command.ConditionArg)), Assignments: v.Word(command.AssignmentsArg),
 	}
 	for name := range strings.FieldsFuncSeq(v.Word(command.ColumnsArg), func(r rune) bool { return r == ',' }) {
 		plan.Columns = append(plan.Columns, strings.Trim(name, `" `))
@@ -38,6 +39,8 @@ func parseRowRestore(v command.Values) (rowChangePlan, ops.Target, error) {
 	switch {
 	case hasColumns && len(plan.Columns) == 0, hasCondition && plan.Condition == "":
 		return plan, target, &ops.Error{Message: "“columns” and “where” need a value.", Hint: example}
+	case hasColumns && plan.Assignments != "":
+		return plan, target, &ops.Error{Message: "Use either “set” or “columns”.", Hint: example}
 	case (hasColumns || hasCondition) && plan.Table == "":
 		return plan, target, &ops.Error{Message: "Columns and a condition need a table.", Hint: example}
 	}
@@ -56,10 +59,14 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	if errors.Is(err, tablerows.ErrReissuedKeys) && source.backup.ID != "" {
 		err = command.WithSuggestions(err, []ops.Suggestion{command.SuggestReplacingData(source.backup, plan.Alias)})
 	}
+	if refusal, isMisfit := errors.AsType[*tablerows.MisfitError](err); isMisfit {
+		err = plan.misfitError(refusal.Misfits)
+	}
 	if err != nil {
 		return planned, err
 	}
 
+	plan.Inferred = listInferredColumns(preview.Differences)
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
 	plan.IsUpperLimit = preview.Estimate != nil
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
@@ -71,6 +78,9 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 
 	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf}
 	if plan.RowCount == 0 {
+		if source.backup.ID != "" {
+			card.older = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
+		}
 		return planned, card.nothingToRestoreError()
 	}
 	return plan.toPlannedChange(server, card.view()), nil
@@ -82,6 +92,7 @@ type restoreCard struct {
 	plan rowChangePlan
 
 	partialCopyOf backup.ID // empty if the copy has the rows of all tables
+	older         backups.OlderBackups
 }
 
 // countRows returns the tables for which count is not 0.
@@ -121,7 +132,7 @@ func (r restoreCard) view() answer.View {
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
 
 	addSections(&view, lostRowSecuritySection(r.listUnprotectedTables()))
-	gaps := slices.Concat(r.describeDroppedParts(), r.describeRecoverySteps())
+	gaps := slices.Concat(r.describeDroppedParts(), r.describeUnmatchedColumns(), r.describeRecoverySteps())
 	addSections(&view, newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, gaps))
 	if uncompared := r.describeUncomparedTables(); len(uncompared) > 0 {
 		view.Short.AddWithSeverity(answer.Paragraph(ops.Warning, uncompared...))
@@ -132,6 +143,10 @@ func (r restoreCard) view() answer.View {
 	addSections(&view, r.remainingDifferencesSection())
 	addWriteEffects(&view, r.WritePreview)
 
+	if r.plan.Assignments != "" {
+		view.AddCode("Returning rows get", r.plan.Assignments)
+		view.Short.AddCode("Returning rows get", r.plan.Assignments)
+	}
 	if r.plan.Condition != "" {
 		view.AddCode("Only rows where", r.plan.Condition)
 		view.Short.AddCode("Only rows where", r.plan.Condition)
@@ -188,10 +203,7 @@ func (r restoreCard) describeReturningRows() (lines []answer.Text) {
 	}
 
 	for _, d := range r.Differences {
-		if d.MissingRows > 0 && len(d.AddedColumns) > 0 {
-			lines = append(lines, answer.Textf("The copy lacks %v, so the returning rows of %v get the default there.",
-				joinLiteralNames(d.AddedColumns), tableNameSpan(d.Table)))
-		}
+		lines = append(lines, describeMigratedColumns(d)...)
 	}
 	return lines
 }
@@ -262,7 +274,7 @@ func (r restoreCard) describeUncomparedTables() (lines []answer.Text) {
 func (r restoreCard) describeRecoverySteps() (lines []answer.Text) {
 	for _, d := range r.Differences {
 		call := command.RestoreRowsInfo.Call(r.plan.CopyName, r.plan.Alias)
-		call.Args[command.TableArg] = strings.ReplaceAll(strings.TrimPrefix(d.Table, "public."), `"`, "")
+		call.Args[command.TableArg] = command.FormatQuotedName(cmp.Or(d.RenamedFrom, d.Table))
 
 		switch {
 		case d.IsDropped:
@@ -297,68 +309,4 @@ func (r rowChangePlan) incompleteRowsSection(tables []tablerows.TableDifference)
 	})
 	steps := restoreCard{plan: r, CopyPreview: tablerows.CopyPreview{Differences: tables}}.describeRecoverySteps()
 	return newSentenceSection("only_in_copy", "Only in the copy", ops.Warning, append(lines, steps...))
-}
-
-const partialCopyText = "The copy has the rows of only some tables, so others may lack rows too."
-
-// nothingToRestoreError says why no row would change. It calls no table equal that dbbot has not compared completely.
-func (r restoreCard) nothingToRestoreError() error {
-	copyName, live := answer.ShortName(r.plan.CopyName), answer.ShortName(r.plan.Alias)
-	joinLines := func(lines ...[]answer.Text) string {
-		return strings.Join(answer.FormatTexts(slices.Concat(lines...)), " ")
-	}
-	gaps, steps := joinLines(r.describeDroppedParts(), r.describeUncomparedTables()), joinLines(r.describeRecoverySteps())
-	changedRows := tablerows.SumChangedRows(r.changedTables())
-
-	refusal := &ops.Error{Hint: "An older backup may have more: /db backup list " + command.QuoteArg(r.plan.Alias)}
-	switch {
-	case len(r.Differences) == 0 && r.plan.Table != "":
-		refusal.Message = "The copy has no table " + answer.ShortName(r.plan.Table) + "."
-		refusal.Hint = "To see the tables: /db tables " + command.QuoteArg(r.plan.Alias)
-	case len(r.Skipped) > 0:
-		refusal = nothingRestorableError(r.Skipped)
-		refusal.Suggestions = r.suggestMissingParents()
-	case changedRows > 0:
-		call := r.plan.restoreChangedCall(r.plan.Table)
-		if r.plan.Condition != "" {
-			call.Args[command.ConditionArg] = r.plan.Condition
-		}
-		refusal.Message = fmt.Sprintf("No row is missing, but %s %s other values than in %s. %s", answer.FormatGroupedCount(changedRows, "row"),
-			ops.Plural(int(changedRows), "has", "have"), copyName, joinLines(r.describeDifferences()))
-		refusal.Hint = "Restore the old values with /db " + command.FormatCall(call)
-		refusal.Suggestions = []ops.Suggestion{{Name: restoreOldValuesName, Call: call}}
-	case gaps != "":
-		const dumpHint = "pg_dump --data-only --table='…' <URL of the copy> | psql <URL of the live database> copies all rows into an empty table."
-		return &ops.Error{Message: gaps + " dbbot found nothing else to restore.", Hint: cmp.Or(steps, dumpHint)}
-	case r.partialCopyOf != "":
-		call := command.RewindLookInfo.Call(string(r.partialCopyOf), r.plan.Alias)
-		refusal.Message = "dbbot found nothing to restore. " + partialCopyText
-		refusal.Hint = "To compare another table, delete the copy, and type /db " + command.FormatCall(call) + " tables=" + cmp.Or(r.plan.Table, "…")
-	case r.plan.Condition != "" || len(r.plan.Columns) > 0:
-		refusal.Message = "The chosen rows and columns have the same values in " + live + " as in " + copyName + "."
-		if r.plan.Condition != "" {
-			refusal.Hint = "The condition tests a changed row as it is now, and a missing row as it is in the copy."
-		}
-	default:
-		refusal.Message = "No row of " + copyName + " is missing in " + live + ", and none has other values."
-	}
-
-	refusal.Message, refusal.Hint = answer.JoinNonEmpty(" ", refusal.Message, gaps), answer.JoinNonEmpty(" ", steps, refusal.Hint)
-	return refusal
-}
-
-// suggestMissingParents offers the other tables whose missing rows keep the chosen ones from returning.
-func (r restoreCard) suggestMissingParents() (suggestions []ops.Suggestion) {
-	offered := ops.Map(r.Skipped, func(s tablerows.SkippedRows) string { return s.Table })
-	for _, skipped := range r.Skipped {
-		if skipped.MissingParent == "" || slices.Contains(offered, skipped.MissingParent) || len(suggestions) == command.MaxSuggestionButtons {
-			continue
-		}
-		offered = append(offered, skipped.MissingParent)
-
-		call := command.RestoreRowsInfo.Call(r.plan.CopyName, r.plan.Alias)
-		call.Args[command.TableArg] = skipped.MissingParent
-		suggestions = append(suggestions, ops.Suggestion{Name: "Restore " + formatTableName(skipped.MissingParent), Call: call})
-	}
-	return suggestions
 }

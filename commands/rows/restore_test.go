@@ -24,6 +24,8 @@ func TestRestoreRowsParsesColumnsAndCondition(t *testing.T) {
 		`users "where=note = 'where columns are'"`:       `users "where=note = 'where columns are'"`,
 		"users -- where are the columns":                 "users",
 		"columns changed":                                `changed "columns"`,
+		"users set a = 'x', b = c where id = 1":          `users "set=a = 'x', b = c" "where=id = 1"`,
+		`set "User"."isNew" = false -- set a = 1`:        `"set=""User"".""isNew"" = false"`,
 		"columns=name":                                   "Columns and a condition need a table.",
 		"where id = 1":                                   "Columns and a condition need a table.",
 		"users where=":                                   "“columns” and “where” need a value.",

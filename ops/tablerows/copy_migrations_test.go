@@ -13,11 +13,13 @@ import (
 const beforeMigrationSQL = `
 	CREATE TABLE users (id int PRIMARY KEY, name text, phone text, code text);
 	CREATE TABLE notes (id int PRIMARY KEY, owner int REFERENCES users ON DELETE SET NULL);
-	INSERT INTO users SELECT n, 'n' || n, nullif('p' || n, 'p1'), replace(n::text, '1', 'x') FROM generate_series(1, 9) n;
+	INSERT INTO users SELECT n, 'n' || n, nullif('p' || n, 'p1'), replace(n::text, '1', 'x')
+		FROM generate_series(1, 9) n;
 	INSERT INTO notes VALUES (1, 1)`
 
 const (
-	requiredPlanSQL = "ALTER TABLE users ADD plan text NOT NULL DEFAULT 'free'; ALTER TABLE users ALTER plan DROP DEFAULT"
+	requiredPlanSQL = "ALTER TABLE users ADD plan text NOT NULL DEFAULT 'free';" +
+		"ALTER TABLE users ALTER plan DROP DEFAULT"
 	variedPlanSQL   = requiredPlanSQL + "; UPDATE users SET plan = 'plan' || id"
 	requirePhoneSQL = "ALTER TABLE users ALTER phone SET NOT NULL"
 )

@@ -1,6 +1,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,13 +12,20 @@ import (
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
 // Misfit is a column whose rules have changed since the copy, so that PostgreSQL would refuse returning rows.
 type Misfit struct {
 	Table, Column string
 	Reason        string // half a sentence about the column: "is required, and the copy has no value for it"
+	Example       string // of an assigned value, with a placeholder
 }
+
+const (
+	newValueExample      = "<value>"
+	computedValueExample = "<SQL that computes it from the old value>"
+)
 
 // MisfitError means that the rows can only return with Assignments.
 type MisfitError struct{ Misfits []Misfit }
@@ -35,7 +43,8 @@ func (c *comparison) checkRowsFit(ctx context.Context, plan *writePlan) error {
 
 		for _, name := range pair.AddedColumns {
 			if t.table.findColumn(name).isRequired() {
-				misfits = append(misfits, Misfit{pair.Table, name, "is new and required, and has no default"})
+				const reason = "is new and required, and has no default"
+				misfits = append(misfits, Misfit{pair.Table, name, reason, newValueExample})
 			}
 		}
 
@@ -75,7 +84,7 @@ func (c *comparison) findComputedColumns(ctx context.Context, pair *tablePair) (
 		differing := ops.Filter(examples, func(e rowExample) bool { return e.copied.at(i) != e.live.at(i) })
 		if len(differing) >= minMatchingRows && 2*len(differing) > len(examples) {
 			const reason = "has a new type, and most older rows have other values than a cast gives"
-			misfits = append(misfits, Misfit{pair.Table, name, reason})
+			misfits = append(misfits, Misfit{pair.Table, name, reason, computedValueExample})
 		}
 	}
 	return misfits, err
@@ -88,7 +97,7 @@ type valueRule struct {
 	Name         string // of a check constraint
 	IsValidated  bool
 
-	reason string
+	reason, example string // of its Misfit
 }
 
 // listNewRules returns the rules of the live table that the rows of the copy may break.
@@ -99,11 +108,17 @@ func (t *tablePair) listNewRules(written []string) (rules []valueRule) {
 		live, copied := t.live.findColumn(name), t.copied.findColumn(name)
 		quoted := connect.QuoteIdent(name)
 		if live.IsNotNull && (isSet(name) || !copied.IsNotNull) {
-			const reason = "is required now, and some of the rows have no value"
-			rules = append(rules, valueRule{Columns: []string{name}, ConditionSQL: quoted + " IS NOT NULL", reason: reason})
+			example := newValueExample
+			if copied != nil {
+				example = "coalesce(" + sqltree.QuoteIdentifier(cmp.Or(copied.storedName, name)) + ", <value>)"
+			}
+			rules = append(rules, valueRule{
+				Columns: []string{name}, ConditionSQL: quoted + " IS NOT NULL",
+				reason: "is required now, and some of the rows have no value", example: example,
+			})
 		} else if isSet(name) || live.Type != copied.Type || !containsAll(live.EnumLabels, copied.EnumLabels) {
-			// Reading the value makes PostgreSQL convert it.
-			rules = append(rules, valueRule{Columns: []string{name}, ConditionSQL: quoted + "::text IS NOT NULL OR NULL"})
+			convertsSQL := quoted + "::text IS NOT NULL OR NULL" // is never false, but makes PostgreSQL read the value
+			rules = append(rules, valueRule{Columns: []string{name}, ConditionSQL: convertsSQL})
 		}
 	}
 
@@ -114,6 +129,7 @@ func (t *tablePair) listNewRules(written []string) (rules []valueRule) {
 		canTest := len(check.Columns) > 0 && containsAll(written, check.Columns)
 		if canTest && (!isOld || slices.ContainsFunc(check.Columns, isSet)) {
 			check.reason = "must meet the constraint " + ops.PrintableName(check.Name) + ", and some of the rows do not"
+			check.example = computedValueExample
 			rules = append(rules, check)
 		}
 	}
@@ -126,13 +142,13 @@ func (c *comparison) findRefusedValues(ctx context.Context, pair *tablePair, t *
 		isBroken, err := c.isRuleBroken(ctx, t, rule)
 		if isValueError(err) { // its text may have values of rows
 			reason := "has the type " + t.table.findColumn(rule.Columns[0]).DeclaredType + ", and some values do not fit"
-			return append(misfits, Misfit{pair.Table, rule.Columns[0], reason}), err
+			return append(misfits, Misfit{pair.Table, rule.Columns[0], reason, computedValueExample}), err
 		}
 		if err != nil {
 			return nil, err
 		}
 		if isBroken {
-			misfits = append(misfits, Misfit{pair.Table, rule.Columns[0], rule.reason})
+			misfits = append(misfits, Misfit{pair.Table, rule.Columns[0], rule.reason, rule.example})
 		}
 	}
 	return misfits, nil

@@ -118,7 +118,7 @@ func (c *comparison) assignTypedValue(ctx context.Context, typed assignment) err
 	name, exists := findTypedName(choices, typed.column)
 	if !exists {
 		return &ops.Error{
-			Message: "dbbot cannot set " + ops.PrintableName(typed.column) + " in " + ops.PrintableName(pair.Table) + ".",
+			Message: "dbbot cannot set " + ops.PrintableName(typed.column) + " in that table.",
 			Hint:    "Choose from " + ops.JoinNames(choices, len(choices)) + ".",
 		}
 	}

@@ -49,7 +49,8 @@ func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, erro
 	}
 
 	pair := &tablePair{copied: copied, live: live, clearedByColumn: map[string]*addressSet{}}
-	pair.TableDifference = TableDifference{Table: copied.Name, IsRelated: true, IsDropped: live == nil, SkipReason: pair.findSkipReason()}
+	pair.TableDifference = TableDifference{Table: copied.Name, IsRelated: true, IsDropped: live == nil}
+	pair.SkipReason = pair.findSkipReason()
 	pair.newValuesSQL = map[string]string{}
 	c.pairs = append(c.pairs, pair)
 	if live != nil && live.Name != copied.Name {

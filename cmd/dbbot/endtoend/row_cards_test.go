@@ -124,7 +124,8 @@ func TestCardsAndOutcomesOfRowChangesNameAllEffects(t *testing.T) {
 			"Restore credits in 3 rows of customers|Other columns keep their values|credits = 0|1 row of customers still has other values",
 		},
 		{
-			"ALTER TABLE customers RENAME phone TO mobile", "restore rows dbbot-look-7 shop customers columns=phone", "5 540 15 120",
+			"ALTER TABLE customers DROP phone, ADD mobile text",
+			"restore rows dbbot-look-7 shop customers columns=phone", "5 540 15 120",
 			"Only the copy has the column phone of customers|ADD COLUMN phone text|shop customers columns=phone|renamed to mobile",
 		},
 		{"DROP TABLE payments; CREATE TABLE payments AS SELECT 1", "restore rows dbbot-look-7 shop payments", "5 540 1 120", "payments was not compared|pg_dump"},

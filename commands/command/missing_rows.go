@@ -1,0 +1,97 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/tablerows"
+)
+
+const maxTableButtons = 3
+
+// MissingRows is what a live database lacks of a copy. The copy's card and the result of a restore show it alike.
+type MissingRows struct {
+	tablerows.Losses
+	CopyName, Database string
+}
+
+// FormatQuotedName returns the name of a table or column without quotes, and without the schema public.
+func FormatQuotedName(quoted string) string {
+	return strings.TrimPrefix(unquoteName(quoted), "public.")
+}
+
+func unquoteName(quoted string) string { return strings.ReplaceAll(quoted, `"`, "") }
+
+// HasLostRows ignores the tables whose rows the application probably deletes as a routine.
+func (m MissingRows) HasLostRows() bool {
+	return slices.ContainsFunc(m.Tables, func(loss tablerows.TableLoss) bool { return !loss.IsShortLived })
+}
+
+// DescribeTables has a line for each table with a button, one for the others, and one for each table that has fewer
+// rows and could not be compared.
+func (m MissingRows) DescribeTables() []answer.Text {
+	named := m.Tables[:min(len(m.Tables), maxTableButtons)]
+	lines := ops.Map(named, describeTableLoss)
+	if others := len(m.Tables) - len(named); others > 0 {
+		lines = append(lines, answer.Textf("Rows of %s are missing too.", ops.FormatCount(others, "other table")))
+	}
+
+	for _, table := range m.Uncompared {
+		if table.FewerRows > 0 {
+			const text = "%v has %s fewer than in the copy, and dbbot cannot restore single rows: %s."
+			lines = append(lines, answer.Textf(text, answer.LiteralName(FormatQuotedName(table.Table)),
+				answer.FormatGroupedCount(table.FewerRows, "row"), table.Reason))
+		}
+	}
+	return lines
+}
+
+func describeTableLoss(loss tablerows.TableLoss) answer.Text {
+	text := answer.Textf("%s of %v %s missing", answer.FormatGroupedCount(loss.MissingRows, "row"),
+		answer.LiteralName(FormatQuotedName(loss.Table)), ops.Plural(int(loss.MissingRows), "is", "are"))
+	if loss.RelatedRows > 0 {
+		text = answer.Textf("%v, with %s", text, answer.FormatGroupedCount(loss.RelatedRows, "related row"))
+	}
+
+	if loss.IsShortLived {
+		return answer.Textf("%v. Applications often delete such rows on purpose.", text)
+	}
+	return answer.Textf("%v.", text)
+}
+
+const restoreRowsQuestion = "Restore missing rows?"
+
+// ListButtons offers the table with the most probable loss first. All tables together would also bring back what the
+// application has deleted on purpose, such as used tokens and finished jobs. They come first if most tables are empty.
+func (m MissingRows) ListButtons() []answer.Button {
+	buttons := ops.Map(m.Tables[:min(len(m.Tables), maxTableButtons)], func(loss tablerows.TableLoss) answer.Button {
+		return m.NewTableButton(loss.Table)
+	})
+
+	allTables := answer.Button{
+		Name: CopyRowsBackText, ID: CopyRowsBackText,
+		Call: RestoreRowsInfo.Call(m.CopyName, m.Database),
+		Confirm: NewRequestConfirm(restoreRowsQuestion,
+			"dbbot copies the rows that any table lacks, also those that were deleted on purpose."),
+	}
+	if len(buttons) > 0 {
+		allTables.Name = "Restore all tables"
+	}
+
+	if m.IsEmptied && len(buttons) > 1 {
+		return slices.Insert(buttons, 0, allTables)
+	}
+	return slices.Insert(buttons, min(len(buttons), 1), allTables)
+}
+
+// NewTableButton takes a quoted name with its schema.
+func (m MissingRows) NewTableButton(table string) answer.Button {
+	name := answer.ShortName(FormatQuotedName(table))
+	call := RestoreRowsInfo.Call(m.CopyName, m.Database)
+	call.Args[TableArg] = unquoteName(table)
+
+	effect := "dbbot copies the rows that " + name + " lacks, and the missing rows that refer to them."
+	return answer.Button{Name: "Restore " + name, Call: call, Confirm: NewRequestConfirm(restoreRowsQuestion, effect)}
+}
