@@ -171,9 +171,10 @@ func (c copyComparison) describeTables() []answer.Text {
 	return lines
 }
 
-// hasNoLostRows is false if dbbot could not compare the copy.
+// hasNoLostRows is false if dbbot could not compare the copy, or if it lacks the rows of some tables.
 func (c copyComparison) hasNoLostRows() bool {
-	return c.isCompared && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
+	isComplete := c.isCompared && !c.isPartial
+	return isComplete && !c.missing.HasLostRows() && !c.missing.IsReset && len(c.missing.DroppedTables) == 0
 }
 
 // describeNoLoss claims nothing about the tables that dbbot has not compared.
@@ -188,9 +189,6 @@ func (c copyComparison) describeNoLoss() answer.Text {
 	})
 	if len(names) > 0 {
 		text = answer.Textf("%v, but dbbot could not compare %v", text, answer.LiteralNames(names))
-	}
-	if c.isPartial {
-		text = answer.Textf("%v. It has the rows of only some tables", text)
 	}
 	return answer.Textf("%v. If rows are lost, that happened earlier.", text)
 }
