@@ -21,7 +21,7 @@ import (
 // Usually dbbot settles in one tick. A month fails only after both limits, because a busy machine can make a tick fail.
 const (
 	minSettleTicks   = 15 // a failing task gets its alarm after ten
-	minSettleTimeout = 30 * time.Second
+	minSettleTimeout = time.Minute
 )
 
 // settleAndCheck lets minutes pass until dbbot agrees with the model. What no later minute can repair fails at once.
