@@ -35,7 +35,8 @@ func TestUniqueIndexThatCannotBeBuiltIsAProblemOfTheLiveDatabase(t *testing.T) {
 	}}
 
 	short := Ask(t, BackupTools(contents), Ana, "backup show latest").FirstAnswer()
-	if text := short.FormatText(); !strings.Contains(text, "live database is damaged") || short.Severity != ops.Warning {
+	text := short.FormatText()
+	if !strings.Contains(text, "live database is damaged") || short.Severity != ops.Warning {
 		t.Errorf("got\n%s\nwant a warning about the live database", text)
 	}
 }

@@ -15,7 +15,7 @@ import (
 type rollbackHold struct {
 	Deployments   command.AppDeployments
 	Active        bool
-	Since         time.Time   // time of the rollback, or of the promotion that ended the hold; zero if Vercel does not say
+	Since         time.Time   // of the rollback, or of the promotion that ended the hold; zero if unknown
 	NewestReadyAt time.Time   // when the newest deployment began to wait for a promotion; zero if none waits
 	View          answer.View // the notice for people: a deployment waits, or none waits any more
 }
@@ -39,7 +39,8 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 	hold.Since = r.Production.LastChange.At
 	sinceRolledBack := r.Builds[:max(r.IndexOf(r.Production.LastChange.From), 0)]
 	waiting := ops.Filter(r.Builds, func(d vercel.Deployment) bool {
-		wasWaitingBefore := slices.ContainsFunc(sinceRolledBack, func(newer vercel.Deployment) bool { return newer.ID == d.ID })
+		isSame := func(newer vercel.Deployment) bool { return newer.ID == d.ID }
+		wasWaitingBefore := slices.ContainsFunc(sinceRolledBack, isSame)
 		return d.State == vercel.Ready && !d.WasLive && (d.ReadyAt.After(hold.Since) || wasWaitingBefore)
 	})
 	if len(waiting) == 0 {
@@ -54,12 +55,14 @@ func FetchRollbackHold(ctx context.Context, a command.App) (hold rollbackHold, e
 		TitleIsSentence: true,
 		Title:           "A deployment of " + answer.ShortName(a.Name) + " waits", Severity: ops.Warning,
 		Buttons: []answer.Button{promote, command.CallButton(command.DeployListInfo.AppCall(a.Name))},
-		Lead: answer.Textf("%v is ready but not live. Since the rollback %v, new pushes do not go live. Promote this deployment to change that.",
+		Lead: answer.Textf("%v is ready but not live. Since the rollback %v, new pushes do not go live. "+
+			"Promote this deployment to change that.",
 			DeploymentName(newest), answer.MomentSpan(hold.Since)),
 		Notes: []answer.Text{answer.Textf("Built %v", r.describeBuild(newest))},
 	}
 	if len(waiting) > 1 {
-		hold.View.Notes = append(hold.View.Notes, answer.Textf("%d deployments are waiting. This is the newest one.", len(waiting)))
+		hold.View.Notes = append(hold.View.Notes,
+			answer.Textf("%d deployments are waiting. This is the newest one.", len(waiting)))
 	}
 	return hold, nil
 }
@@ -77,7 +80,8 @@ func (a AppReleases) noDeploymentWaitsView(endedAt time.Time) answer.View {
 		pushes = "go live automatically again."
 	}
 	return answer.View{
-		Title: "No deployment of " + answer.ShortName(a.App.Name) + " is waiting", Severity: ops.OK, TitleIsSentence: true,
+		Title:    "No deployment of " + answer.ShortName(a.App.Name) + " is waiting",
+		Severity: ops.OK, TitleIsSentence: true,
 		Lead: answer.Textf("Live now: %v%v. New pushes %s", DeploymentName(live), since, pushes),
 	}
 }

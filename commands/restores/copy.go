@@ -120,7 +120,8 @@ func (t Tools) existingCopyError(ctx context.Context, b backup.Backup, existing 
 	compared := t.compareWithCopy(ctx, plan, existing.Name, nil, func(string, int64, int64) {})
 	compared.rowCounts = restore.DataLoss{}
 
-	where := answer.Textf("The data from %v is already in the database %s.", answer.MomentSpan(b.Started), existing.Name)
+	where := answer.Textf("The data from %v is already in the database %s.",
+		answer.MomentSpan(b.Started), existing.Name)
 	refusal := ops.NewError(answer.JoinTexts(" ", append([]answer.Text{where}, compared.describeTables()...)...),
 		ops.Textf("dbbot deletes this copy %v.", ops.Time(existing.DropAt)), nil)
 

@@ -140,7 +140,8 @@ func describeSkippedRows(skipped []tablerows.SkippedRows) []answer.Text {
 				holder = answer.Textf("the row with %v", answer.LiteralName(s.Holder))
 			}
 			const text = "%v cannot return, because %s unique values are taken. For example, %v has the same %v now."
-			return answer.Textf(text, rows, ops.Plural(count, "its", "their"), holder, answer.LiteralName(s.UniqueColumns))
+			return answer.Textf(text, rows, ops.Plural(count, "its", "their"), holder,
+				answer.LiteralName(s.UniqueColumns))
 		}
 		if s.MissingParent == "" {
 			return answer.Textf("%v cannot return, because other rows have %s unique values now.", rows, ops.Plural(count, "its", "their"))

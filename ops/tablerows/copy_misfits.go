@@ -141,7 +141,8 @@ func (c *comparison) findRefusedValues(ctx context.Context, pair *tablePair, t *
 	for _, rule := range pair.listNewRules(t.columns) {
 		isBroken, err := c.isRuleBroken(ctx, t, rule)
 		if isValueError(err) { // its text may have values of rows
-			reason := "has the type " + t.table.findColumn(rule.Columns[0]).DeclaredType + ", and some values do not fit"
+			reason := "has the type " + t.table.findColumn(rule.Columns[0]).DeclaredType +
+				", and some values do not fit"
 			return append(misfits, Misfit{pair.Table, rule.Columns[0], reason, computedValueExample}), err
 		}
 		if err != nil {

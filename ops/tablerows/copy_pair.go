@@ -99,7 +99,8 @@ func (t *tablePair) matchColumns() {
 			continue
 		}
 
-		if live.Type != copied.Type && !strings.Contains(live.Type, ".") { // the copy may lack a type of the application
+		isBuiltIn := !strings.Contains(live.Type, ".") // the copy may lack a type of the application
+		if live.Type != copied.Type && isBuiltIn {
 			t.copied.Columns[i].convertTo = live.Type
 		}
 		if !live.IsGenerated {
