@@ -87,6 +87,9 @@ func (p ParsedStep) judgeBlockedTimes(findings []Finding, work []StatementWork) 
 		for i := range findings {
 			if f := &findings[i]; f.lockedTable != nil && f.Statement >= first && f.Statement < end {
 				f.Level = f.levelByTime(work[f.Statement].UntilCommit)
+				if f.Level == Note && f.isUntimedOnLargeTable(work[f.Statement]) {
+					f.Level = Warning
+				}
 				hasWarning = hasWarning || f.Level != Note
 			}
 		}
@@ -100,6 +103,12 @@ func (p ParsedStep) judgeBlockedTimes(findings []Finding, work []StatementWork) 
 		}
 	}
 	return findings
+}
+
+// isUntimedOnLargeTable is true for work on a table that an earlier statement blocks, and that is too large for a fresh
+// copy. An estimate knows nothing about the expressions of a backfill, so a short one does not make it harmless.
+func (f Finding) isUntimedOnLargeTable(work StatementWork) bool {
+	return f.Rule == "lock-held" && work.UntilCommit.IsEstimated && f.lockedTable.Bytes >= SmallTableBytes
 }
 
 // levelByTime lowers the rule's level only if the time is known, and is the only harm.

@@ -60,6 +60,10 @@ func TestUntimedWorkUnderLockIsWarningOnTableThatIsLargeByBytes(t *testing.T) {
 		"ALTER TABLE small ADD n int; UPDATE documents SET total = count_words(note) WHERE total IS NULL": true,
 		"CREATE INDEX ON documents USING gin (note)":                                                      true,
 
+		alter + "UPDATE documents SET n = length(md5(note))":        true,
+		alter + "UPDATE documents SET n = total WHERE n IS NULL":    true,
+		alter + "UPDATE documents SET n = strpos(upper(note), 'A')": true,
+
 		alter: false,
 		alter + "UPDATE documents SET n = count_words(note) WHERE id = 7": false,
 		"CREATE INDEX ON documents (total)":                               false,
