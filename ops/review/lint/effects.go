@@ -65,7 +65,7 @@ func (p *planCheck) judgeOverwrites(table TableEffects, writes tableWrites, isKn
 	isEdit := slices.ContainsFunc(table.Overwrites, isAssigned)
 
 	for _, o := range table.Overwrites {
-		if isAssigned(o) && (isKnownLoss || o.IsDocument) { // the rules have judged it
+		if isAssigned(o) && o.IsDocument { // the rules have judged it
 			continue
 		}
 

@@ -2,6 +2,7 @@ package rehearse
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +71,16 @@ func TestRehearsalOnRowsReportsWhatElseTheFilesChange(t *testing.T) {
 		if got := formatSideEffects(lint.Check(steps, newTriggerFacts())); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.sql, got, c.want)
 		}
+	}
+
+	steps := parseSteps(disable + "UPDATE tasks SET body = CASE WHEN id < 9 THEN 'x' ELSE body END")
+	trace := rehearseSteps(t, s.rehearser, s.options, steps)
+	trace.AddToSteps(steps)
+
+	const want = "Overwrites body in 8 rows of tasks."
+	findings := lint.Check(steps, newTriggerFacts())
+	if !slices.ContainsFunc(findings, func(f lint.Finding) bool { return f.Message == want }) {
+		t.Errorf("findings of an UPDATE without WHERE = %+v, want %q", findings, want)
 	}
 }
 
