@@ -31,7 +31,7 @@ func parseUnambiguousPoint(v command.Values) (wantedPoint, ops.Target, error) {
 
 var errFutureTime = &ops.Error{
 	Message: "That time is in the future.",
-	Hint:    "Type when the data still existed: 2h, yesterday, monday 14:00 or 2026-12-20. " +
+	Hint: "Type when the data still existed: 2h, yesterday, monday 14:00 or 2026-12-20. " +
 		"A time without a zone is in your own time zone in Slack, and in UTC elsewhere.",
 }
 
