@@ -57,7 +57,9 @@ func TestNewToolsFillsEveryConfiguredTool(t *testing.T) {
 		without   []string
 	}{
 		"everything configured": {fullConfig, true, nil},
-		"at a terminal":         {fullConfig, false, []string{"AgentTokens", "AgentURL", "Self", "Chat"}},
+		"at a terminal": {fullConfig, false, []string{
+			"AgentTokens", "AgentURL", "Self", "Chat", "ServiceStartedAt",
+		}},
 		"the least": {configtest.SmallFile, true, []string{
 			"Apps", "RedisPinger", "RedisReader", "Trends", "Alarms", "StatusPages", "Requests", "Audit", "AgentURL", "StateDatabase",
 			"Operator", "Readings", "Tasks", "Failures", "TaskRecords",
