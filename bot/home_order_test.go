@@ -15,6 +15,8 @@ import (
 
 func TestSlowDrawingDoesNotReplaceLaterHomeTab(t *testing.T) {
 	f := newHomeFixture(t)
+	f.StateDB = nil // its fake serves one visit at a time
+
 	var readCount atomic.Int64
 	hasBegun, mayEnd := make(chan struct{}), make(chan struct{})
 	f.answer = func(context.Context, command.Asker, []ops.Target) (answer.View, error) {
