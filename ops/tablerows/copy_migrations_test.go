@@ -46,6 +46,9 @@ var migrationsAfterLoss = []struct{ migration, set, want string }{
 	{"ALTER TABLE users ADD CONSTRAINT digits CHECK (code <> 'x')", "", "code must meet the constraint digits"},
 	{"ALTER TABLE users ALTER name TYPE varchar(9)", "", "(1,n1,,x)"},
 	{"ALTER TABLE users ALTER name TYPE varchar(9) USING upper(name)", "", "name has a new type"},
+	{"ALTER TABLE users ALTER name TYPE varchar(9); UPDATE users SET name = 'z' WHERE id > 4", "", "(1,n1,,x)"},
+	{"ALTER TABLE users ALTER code TYPE varchar(9); UPDATE users SET code = NULL WHERE id > 4", "", "(1,n1,,x)"},
+	{"ALTER TABLE users ALTER name TYPE varchar(9) USING replace(upper(name), 'N2', 'n2')", "", "name has a new type"},
 	{"ALTER TABLE users ADD age int", "age = code", "age has the type integer"},
 }
 

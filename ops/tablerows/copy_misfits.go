@@ -81,13 +81,28 @@ func (c *comparison) findComputedColumns(ctx context.Context, pair *tablePair) (
 
 	examples, err := c.readExamples(ctx, pair, converted, converted)
 	for i, name := range converted {
-		differing := ops.Filter(examples, func(e rowExample) bool { return e.copied.at(i) != e.live.at(i) })
-		if len(differing) >= minMatchingRows && 2*len(differing) > len(examples) {
+		if looksComputed(examples, i) {
 			const reason = "has a new type, and most older rows have other values than a cast gives"
 			misfits = append(misfits, Misfit{pair.Table, name, reason, computedValueExample})
 		}
 	}
 	return misfits, err
+}
+
+// looksComputed is false if several values still equal their cast, because the application may have updated the others.
+// They must be distinct, since most computations keep zero and NULL.
+func looksComputed(examples []rowExample, position int) bool {
+	differingCount, keptValues := 0, map[string]bool{}
+	for _, e := range examples {
+		if value := e.copied.at(position); value == e.live.at(position) {
+			keptValues[value] = true
+		} else {
+			differingCount++
+		}
+	}
+
+	differMostly := differingCount >= minMatchingRows && 2*differingCount > len(examples)
+	return differMostly && len(keptValues) < minMatchingRows
 }
 
 // valueRule is a condition that the values of each row must meet.
