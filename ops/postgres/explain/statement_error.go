@@ -121,9 +121,9 @@ func (st *statementTrial) confirmMissingFunction(ctx context.Context, refusal *p
 
 	var names, argumentCounts []string
 	sqltree.Walk(tree.GetStmts()[0].GetStmt(), func(n *pg.Node) {
-		parts := sqltree.StringValues(n.GetFuncCall().GetFuncname())
-		if len(parts) > 0 && strings.Contains(refusal.Message, parts[len(parts)-1]+"(") {
-			names = append(names, parts[len(parts)-1])
+		name := sqltree.UnqualifiedName(n.GetFuncCall().GetFuncname())
+		if name != "" && strings.Contains(refusal.Message, name+"(") {
+			names = append(names, name)
 			argumentCounts = append(argumentCounts, strconv.Itoa(len(n.GetFuncCall().GetArgs())))
 		}
 	})

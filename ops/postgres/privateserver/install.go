@@ -58,8 +58,8 @@ func (i Installer) Run(ctx context.Context, output io.Writer) error {
 	return nil
 }
 
-// addRepositoryScript adds the PostgreSQL project's repository, which has all versions
-// . It is part of the package postgresql-common.
+// addRepositoryScript adds the PostgreSQL project's repository, which has all versions.
+// It is part of the package postgresql-common.
 const addRepositoryScript = "/usr/share/postgresql-common/pgdg/apt.postgresql.org.sh"
 
 // NewPackageInstaller installs a package of Debian and Ubuntu. If apt does not know a package of PostgreSQL, it adds

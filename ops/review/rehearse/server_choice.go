@@ -209,7 +209,7 @@ func (r *rehearsalRun) openChosenServer(ctx context.Context, choice scratchserve
 	case choice.Kind == scratchserver.Temporary:
 		return r.openTemporaryServer(ctx, choice)
 	case obstacle != nil && r.options.AvoidsLiveServer:
-		return nil, &ops.Error{Message: obstacle.Message, Hint: obstacle.Hint, Cause: obstacle.Cause}
+		return nil, explainMissingServer(choice)
 	}
 
 	server, err := openScratchServer(ctx, r.options, r.real, r.applicationName())
