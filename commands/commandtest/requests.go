@@ -118,11 +118,10 @@ func MarkEnded(state approval.State, why string) func(*approval.Request) {
 	}
 }
 
-// FakeRequestStore holds requests, newest first.
+// FakeRequestStore holds requests, newest first. Its methods only read, because answers call them in parallel.
 type FakeRequestStore struct {
-	Requests   []approval.Request
-	LastFilter approval.Filter
-	Err        error
+	Requests []approval.Request
+	Err      error
 }
 
 func (f *FakeRequestStore) FindRequest(_ context.Context, id approval.RequestID) (approval.Request, error) {
@@ -133,7 +132,6 @@ func (f *FakeRequestStore) FindRequest(_ context.Context, id approval.RequestID)
 }
 
 func (f *FakeRequestStore) ListRequests(_ context.Context, filter approval.Filter) (found []approval.Request, err error) {
-	f.LastFilter = filter
 	for _, r := range f.Requests {
 		hasState := filter.States == nil || slices.Contains(filter.States, r.State)
 		hasRequester := filter.Requester == ops.PersonID{} || filter.Requester == r.Requester

@@ -1,6 +1,7 @@
 package requests_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -87,14 +88,31 @@ func TestRequestsRefusesBadArgumentsAndUnreadableRequests(t *testing.T) {
 	}
 }
 
+// filterRecorder remembers the filter of the last list.
+type filterRecorder struct {
+	*FakeRequestStore
+	filter approval.Filter
+}
+
+func (r *filterRecorder) ListRequests(ctx context.Context, filter approval.Filter) ([]approval.Request, error) {
+	r.filter = filter
+	return r.FakeRequestStore.ListRequests(ctx, filter)
+}
+
 func TestRequestListIsLimitedAndFilteredByDatabase(t *testing.T) {
-	s := sampleRequestStore()
-	if _, err := askRequests(t, s, command.Asker{}, "requests all"); err != nil || s.LastFilter.Limit != command.MaxSearchedRequests || len(s.LastFilter.Databases) != 1 || s.LastFilter.States != nil {
-		t.Errorf("filter = %+v, %v, want the limit, one database and all states", s.LastFilter, err)
+	s := &filterRecorder{FakeRequestStore: sampleRequestStore()}
+
+	_, err := askRequests(t, s, command.Asker{}, "requests all")
+	isLimited := s.filter.Limit == command.MaxSearchedRequests
+	if err != nil || !isLimited || len(s.filter.Databases) != 1 || s.filter.States != nil {
+		t.Errorf("filter = %+v, %v, want the limit, one database and all states", s.filter, err)
 	}
-	if _, err := askRequests(t, s, command.Asker{}, "requests reporting"); err != nil || !slices.Equal(s.LastFilter.Databases, []string{"reporting"}) || s.LastFilter.States != nil {
-		t.Errorf("filter = %+v, %v, want reporting and all states", s.LastFilter, err)
+
+	_, err = askRequests(t, s, command.Asker{}, "requests reporting")
+	if err != nil || !slices.Equal(s.filter.Databases, []string{"reporting"}) || s.filter.States != nil {
+		t.Errorf("filter = %+v, %v, want reporting and all states", s.filter, err)
 	}
+
 	for range requests.MaxShownRequests {
 		s.Requests = append(s.Requests, PendingRequest())
 	}
