@@ -88,13 +88,23 @@ func TestLoadSortsMigrationsAndReportsFaultsAndIgnoredFiles(t *testing.T) {
 		"Prisma's, before the first":           {GolangMigrate, []string{"migration_lock.toml"}, "[] [The folder has no golang-migrate migrations. Found migrations of prisma: migration_lock.toml. Set tool: prisma.] [] []"},
 		"files in a folder below":              {GolangMigrate, []string{"README.md", "db/migrations/1_a.up.sql"}, "[] [The folder has no golang-migrate migrations. Set dir to db/migrations.] [] []"},
 		"Prisma's in a folder below":           {GolangMigrate, []string{"prisma/1_a/migration.sql"}, "[] [The folder has no golang-migrate migrations. Found migrations of prisma: prisma/1_a. Set tool: prisma and dir: prisma.] [] []"},
-		"Flyway's":                             {GolangMigrate, []string{"V1__a.sql"}, "[] [The folder has no golang-migrate migrations. Found migrations of another tool: V1__a.sql. dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [V1__a.sql] []"},
-		"goose's":                              {GolangMigrate, []string{"001_a.sql=-- +goose Up\nSELECT 1;"}, "[] [The folder has no golang-migrate migrations. Found migrations of another tool: 001_a.sql. dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [001_a.sql] []"},
 		"Supabase's":                           {GolangMigrate, []string{"supabase/migrations/20240101000000_a.sql"}, "[] [The folder has no golang-migrate migrations. Found migrations of supabase: supabase/migrations/20240101000000_a.sql. Set tool: supabase and dir: supabase/migrations.] [] []"},
 		"Diesel's":                             {GolangMigrate, []string{"2024-01-01-000000_a/up.sql"}, "[] [The folder has no golang-migrate migrations. Found migrations of another tool: 2024-01-01-000000_a/up.sql. dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [] []"},
 		"nobody's, in a folder below":          {GolangMigrate, []string{"embed.go", "v1/users.sql"}, "[] [The folder has no golang-migrate migrations. Found migrations of another tool: v1/users.sql. dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [] []"},
 		"nobody's, before those below":         {GolangMigrate, []string{"a/old.sql", "db/1_a.up.sql"}, "[] [The folder has no golang-migrate migrations. Set dir to db.] [] []"},
 		"nobody's":                             {GolangMigrate, []string{"a.sql"}, "[] [The folder has no golang-migrate migrations. golang-migrate ignores a.sql.] [a.sql] []"},
+		"Flyway's": {
+			GolangMigrate,
+			[]string{"V1__a.sql"},
+			"[] [The folder has no golang-migrate migrations. Found migrations of Flyway: V1__a.sql. " +
+				"dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [V1__a.sql] []",
+		},
+		"goose's": {
+			GolangMigrate,
+			[]string{"001_a.sql=-- +goose Up\nSELECT 1;"},
+			"[] [The folder has no golang-migrate migrations. Found migrations of goose: 001_a.sql. " +
+				"dbbot supports golang-migrate, Prisma, Supabase and Drizzle.] [001_a.sql] []",
+		},
 		"names that are nearly right": {
 			GolangMigrate,
 			[]string{"1_a.up.sql", "2_b.UP.sql", "3_c_down.sql", "4 d.Up.SQL", "5_e.up", "6_f.sql"},
@@ -276,10 +286,10 @@ func TestFindFolderDetectsMigrationsAndToolInSubfolders(t *testing.T) {
 	if found, err := FindFolderAndTool(empty); err != nil || found != (Folder{Tool: GolangMigrate, Dir: empty}) {
 		t.Errorf("an empty folder: %+v, %v, want the folder itself for golang-migrate", found, err)
 	}
-	for file, tool := range map[string]string{"V1__a.sql": "migrations of another tool", "a.sql": "migrations of another tool"} {
+	for file, tool := range map[string]string{"V1__a.sql": "of Flyway", "a.sql": "of another tool"} {
 		_, err := FindFolderAndTool(writeFolder(t, file))
-		if marked, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(marked.Hint, tool) {
-			t.Errorf("%s: got %v, want a hint with %q", file, err, tool)
+		if marked, ok := errors.AsType[*ops.Error](err); !ok || !strings.Contains(marked.Message, tool) {
+			t.Errorf("%s: got %v, want a message with %q", file, err, tool)
 		}
 	}
 	for file, command := range map[string]string{"db/schema.prisma": "prisma migrate dev", "packages/db/drizzle.config.ts": "drizzle-kit generate"} {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -26,14 +27,14 @@ var (
 	otherToolFileName = lazyregexp.New(`^(?:(?:[VUB][0-9][0-9._]*|R)__.*\.sql|up\.sql|sqitch\.plan|atlas\.sum|_journal\.json|` +
 		`(?i:.*changelog.*\.(?:xml|ya?ml|json))|` +
 		`(?:Version)?[0-9][0-9a-f]*[-_].*\.(?:exs|php|cs|go|rb|py|[cm]?[jt]s))$`)
-	// otherToolLine matches a line in files of goose, dbmate, tern and Liquibase.
+	// otherToolLine matches a line in files of goose, dbmate, tern and Liquibase, which may be named like Supabase's.
 	otherToolLine = lazyregexp.New(`(?m)^(?:-- \+goose |-- migrate:up|---- create above / drop below ----|--liquibase formatted sql)`)
 	datedSQLFile  = lazyregexp.New(`^[0-9]{14}_[^.]*\.sql$`)
 	// schemaFileName matches the files from which Prisma and Drizzle create migrations.
 	schemaFileName = lazyregexp.New(`^(?:schema\.prisma|drizzle\.config\.(?:[mc]?[jt]s|json))$`)
 )
 
-// otherTool stands for all tools that dbbot does not support.
+// otherTool stands for a tool that dbbot does not support, and whose name it has not found.
 const otherTool = "another tool"
 
 // explainEmptyFolder adds a fault if the folder has files but no migration of its tool. The reason may be files of another
@@ -95,7 +96,7 @@ func FindFolders(dir string) (folders []Folder, _ error) {
 	case other.name == "":
 		return nil, nil
 	}
-	return nil, &ops.Error{Message: "dbbot cannot apply the migrations in " + ops.PrintableName(dir) + ".", Hint: other.configurationHint("")}
+	return nil, other.newOtherToolError()
 }
 
 // FindFolderAndTool finds the only migrations in a folder that somebody named, or below it. Without migrations, the result is dir with the
@@ -134,7 +135,8 @@ func (f *folderReader) isForOtherDatabase(dir string) bool {
 type detectedTool struct{ dir, file, name string }
 
 // searchForTools searches the folder, and the folders below, for migrations of tools that dbbot supports. other is the first other tool
-// that it has found. Without any tool, other may be a folder with SQL files of unknown purpose.
+// that it has found, if possible one with a name. Without any tool, other may be a folder with SQL files of unknown
+// purpose.
 func (f *folderReader) searchForTools() (supported []detectedTool, other detectedTool) {
 	supported, other = f.searchLevels(maxSearchDepth, false)
 	if len(supported) == 0 && other.name == "" && f.schemaFile == "" && len(f.set.IgnoredFiles) == 0 {
@@ -160,8 +162,8 @@ func (f *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 				supported = append(supported, found)
 				continue
 			}
-			if other.name == "" {
-				other = found
+			if !other.isNamed() {
+				other = cmp.Or(f.findNamedTool(dir, entries), other, found)
 			}
 			for _, e := range entries {
 				if f.schemaFile == "" && schemaFileName.MatchString(e.Name()) {
@@ -220,7 +222,7 @@ func (d detectedTool) configurationHint(configured Tool) string {
 		}
 		return sentence + "."
 	}
-	return sentence + ". dbbot supports golang-migrate, Prisma, Supabase and Drizzle."
+	return sentence + ". " + supportedToolsSentence
 }
 
 // detectTool returns the name of the tool to which a directory entry belongs, or "" if the entry does not tell. sql is the content of an

@@ -1,0 +1,127 @@
+package migrate
+
+import (
+	"io"
+	"io/fs"
+	"path"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/lazyregexp"
+)
+
+// OtherToolError is the cause of an error that says that a project has only migrations that dbbot cannot run.
+type OtherToolError struct {
+	IsNamed bool // dbbot knows the tool; otherwise the files only look like migrations
+}
+
+func (OtherToolError) Error() string { return "the migrations belong to another tool" }
+
+const supportedToolsSentence = "dbbot supports golang-migrate, Prisma, Supabase and Drizzle."
+
+func (d detectedTool) newOtherToolError() error {
+	return &ops.Error{
+		Message: "Found migrations of " + d.name + ", which dbbot cannot run: " + ops.PrintableName(d.file) + ".",
+		Hint:    supportedToolsSentence + " The status, backups and queries work without migrations.",
+		Cause:   OtherToolError{IsNamed: d.isNamed()},
+	}
+}
+
+func (d detectedTool) isNamed() bool { return d.name != "" && d.name != otherTool }
+
+// toolSignature tells the migrations of a tool that dbbot cannot run.
+type toolSignature struct {
+	name    string
+	file    *lazyregexp.Regexp
+	content *lazyregexp.Regexp // nil if the file's name is enough
+}
+
+func newSignature(name, file, content string) toolSignature {
+	signature := toolSignature{name: name, file: lazyregexp.New(file)}
+	if content != "" {
+		signature.content = lazyregexp.New(content)
+	}
+	return signature
+}
+
+// newScriptSignature also needs the function `up`, because seeds and the code that runs migrations use the same library.
+func newScriptSignature(name, library string) toolSignature {
+	return newSignature(name, `\.[cm]?[jt]s$`, `(?s)(?:`+library+`).*\bup\s*[(=:]|\bup\s*[(=:].*(?:`+library+`)`)
+}
+
+// otherToolSignatures are tried in this order. A tool comes before the libraries that it uses.
+var otherToolSignatures = []toolSignature{
+	newSignature("goose", `\.sql$`, `(?m)^-- \+goose `),
+	newSignature("goose", `\.go$`, `goose\.Add\w*Migration`),
+	newSignature("dbmate", `\.sql$`, `(?m)^-- migrate:up`),
+	newSignature("sql-migrate", `\.sql$`, `(?m)^-- \+migrate Up`),
+	newSignature("tern", `\.sql$`, `(?m)^---- create above / drop below ----`),
+	newSignature("Graphile Migrate", `\.sql$`, `(?m)^--! Previous: `),
+	newSignature("Liquibase", `\.sql$`, `(?m)^--liquibase formatted sql`),
+	newSignature("Liquibase", `\.(?:xml|ya?ml|json)$`, `databaseChangeLog`),
+	newSignature("Flyway", `^(?:[VUB][0-9][0-9._]*|R)__.*\.sql$`, ""),
+	newSignature("Sqitch", `^sqitch\.plan$`, ""),
+	newSignature("Atlas", `^atlas\.sum$`, ""),
+	newScriptSignature("Payload", `@payloadcms/db-`),
+	newScriptSignature("AdonisJS", `@adonisjs/lucid|Adonis/Lucid`),
+	newScriptSignature("MikroORM", `@mikro-orm/`),
+	newScriptSignature("TypeORM", `\bMigrationInterface\b|\bqueryRunner\b`),
+	newScriptSignature("Sequelize", `\bqueryInterface\b`),
+	newScriptSignature("node-pg-migrate", `node-pg-migrate|\bpgm\.`),
+	newScriptSignature("Kysely", `\b[Kk]ysely\b`),
+	newScriptSignature("Knex", `\b[Kk]nex\b`),
+	newSignature("Alembic", `\.py$`, `(?m)^down_revision\b`),
+	newSignature("Django", `\.py$`, `\(migrations\.Migration\)`),
+	newSignature("Rails", `\.rb$`, `< ActiveRecord::Migration`),
+	newSignature("Ecto", `\.exs$`, `use Ecto\.Migration`),
+	newSignature("Laravel", `\.php$`, `Illuminate\\Database\\Migrations`),
+	newSignature("Entity Framework", `\.cs$`, `EntityFrameworkCore\.Migrations`),
+}
+
+// Limits of the search for the name of another tool, in each folder.
+const (
+	maxSampledFiles = 8
+	maxSampledBytes = 16 << 10 // at the beginning of a file
+)
+
+// migrationFolderPattern matches the paths of folders in which a file with any name may be a migration.
+var migrationFolderPattern = lazyregexp.New(`(?i)migrat|alembic`)
+
+// findNamedTool returns the tool to which a folder belongs, if it is one of otherToolSignatures.
+func (f *folderReader) findNamedTool(dir string, entries []fs.DirEntry) detectedTool {
+	isMigrationFolder := migrationFolderPattern.MatchString(path.Join(path.Base(f.configuredDir), dir))
+	candidates := ops.Filter(entries, func(e fs.DirEntry) bool {
+		isCandidate := isMigrationFolder || extension(e.Name()) == ".sql" || otherToolFileName.MatchString(e.Name())
+		return isCandidate && e.Type().IsRegular()
+	})
+
+	for i, e := range candidates {
+		file := path.Join(dir, e.Name())
+		var beginning []byte
+		if i < maxSampledFiles {
+			beginning = f.readBeginning(file)
+		}
+
+		matches := func(signature toolSignature) bool {
+			return signature.file.MatchString(e.Name()) && (signature.content == nil || signature.content.Match(beginning))
+		}
+		if signature, ok := ops.Find(otherToolSignatures, matches); ok {
+			return detectedTool{dir, file, signature.name}
+		}
+	}
+	return detectedTool{}
+}
+
+// readBeginning returns nothing for a file that cannot be read, so that only its name counts.
+func (f *folderReader) readBeginning(name string) []byte {
+	file, err := f.files.Open(name)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+
+	beginning, err := io.ReadAll(io.LimitReader(file, maxSampledBytes))
+	if err != nil {
+		return nil
+	}
+	return beginning
+}
