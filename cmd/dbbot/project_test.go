@@ -106,6 +106,17 @@ func TestSearchesOfFoldersAndFiles(t *testing.T) {
 			"", "NEW_URL of .env, OLD_URL of .env",
 		},
 		{"only for development", ".", files{".env.development.local": set(local)}, "", ".env.development.local"},
+		{
+			"own file before that of a container", ".",
+			files{".env.development.local": set(local), "deploy/docker/.env": set(direct)},
+			"deploy/docker/.env", ".env.development.local",
+		},
+		{
+			"own file above", "apps/web",
+			files{".envrc": set(local), "infra/.env.production": set(direct)},
+			"../../infra/.env.production", "../../.envrc",
+		},
+		{"own file without address", ".", files{".env.development": set("x"), "a/.env": set(local)}, "a/.env", "a/.env"},
 		{"usual files first", ".", files{".env.docker": set(other), "a/.env": set(local)}, "a/.env", "a/.env"},
 		{
 			"examples and tests", ".",

@@ -13,6 +13,7 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
+	"github.com/dbbot/dbbot/ops/postgres"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
@@ -39,10 +40,17 @@ func (a Address) Describe() string {
 	return fmt.Sprintf("%s at %s:%d, %s", database, host, address.Port, a.Source)
 }
 
+// IsLocal reports whether the address leads to this machine.
+func (a Address) IsLocal() bool {
+	address, fault := connect.ParseAddress(a.URL)
+	return fault == nil && postgres.IsLocalHost(address.Host)
+}
+
 // variableSearch has the variables with addresses by the place where they were found, the most likely place first.
 type variableSearch struct {
 	given      []config.AddressVariable // in the environment, and in the file of --env-file
 	nearby     []config.AddressVariable // in the usual files at and above the current folder and the migrations
+	nearbyDev  []config.AddressVariable // in the files for development of the same folders
 	inPackages []config.AddressVariable // in the usual files of the other folders, such as apps/web
 	inOthers   []config.AddressVariable // in files such as .env.development, which seldom have production's address
 }
@@ -53,6 +61,7 @@ func searchVariables(env config.Environment, migrationsDir string) variableSearc
 
 	for _, folder := range nearby {
 		search.nearby = append(search.nearby, readFiles(env, folder, config.UsualEnvFiles)...)
+		search.nearbyDev = append(search.nearbyDev, readFiles(env, folder, developmentEnvFiles)...)
 	}
 	for _, folder := range packages {
 		search.inPackages = append(search.inPackages, readFiles(env, folder, config.UsualEnvFiles)...)
@@ -88,8 +97,7 @@ func FindAddresses(env config.Environment, migrationsDir string) ([]Address, err
 func ListAllAddresses(env config.Environment, migrationsDir string) ([]Address, error) {
 	places := [][]config.AddressVariable{env.ListAddressVariables()}
 	if len(keepOnePerDatabase(places[0])) == 0 && env.EnvFilePath() == "" {
-		search := searchVariables(env, migrationsDir)
-		places = [][]config.AddressVariable{slices.Concat(search.nearby, search.inPackages), search.inOthers}
+		places = searchVariables(env, migrationsDir).listPlaces()
 	}
 
 	for _, variables := range places {
@@ -100,6 +108,16 @@ func ListAllAddresses(env config.Environment, migrationsDir string) ([]Address, 
 
 	unusable := slices.Concat(places...)
 	return toAddresses(unusable[:min(len(unusable), 1)])
+}
+
+// listPlaces returns the variables in groups, the most likely one first. A developer's own file comes before those of
+// other folders, which may be for containers, such as deploy/docker/.env.
+func (vs variableSearch) listPlaces() [][]config.AddressVariable {
+	hasAddress := func(variables []config.AddressVariable) bool { return len(keepOnePerDatabase(variables)) > 0 }
+	if !hasAddress(vs.nearby) && hasAddress(vs.nearbyDev) && hasAddress(vs.inPackages) {
+		return [][]config.AddressVariable{vs.nearbyDev}
+	}
+	return [][]config.AddressVariable{slices.Concat(vs.nearby, vs.inPackages), vs.inOthers}
 }
 
 func toAddresses(variables []config.AddressVariable) (addresses []Address, _ error) {
@@ -155,6 +173,9 @@ func readFiles(env config.Environment, folder string, names []string) (variables
 	}
 	return variables
 }
+
+// developmentEnvFiles have the variables with which an application runs on a developer's machine.
+var developmentEnvFiles = []string{".env.development.local", ".env.development", ".env.dev", ".envrc", ".dev.vars"}
 
 var (
 	// envFilePattern matches the files of dotenv and similar libraries, of direnv, and of Cloudflare's Wrangler.
