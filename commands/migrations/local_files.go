@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,14 +12,15 @@ import (
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
 	"github.com/dbbot/dbbot/ops/review/lint"
+	"github.com/dbbot/dbbot/ops/review/lint/schema"
 )
 
 // maxNewestFiles is how many migrations ViewNewestFiles shows.
 const maxNewestFiles = 5
 
 // ViewNewestFiles shows what the linter says about the newest migrations, the newest first. It judges each one as if it
-// were the only pending one, and reads no database. The view has no title if there are no migrations.
-func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet) (view answer.View) {
+// were the only pending one, and reads no database. The short answer sums it up, and is nil if there are no migrations.
+func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet, explainsLocks bool) (view answer.View) {
 	var steps []migrate.Step
 	for _, m := range set.Migrations {
 		if m.Up != nil {
@@ -30,16 +32,42 @@ func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet) (view answer
 		return view
 	}
 
+	var sections []answer.Section
+	for i := len(steps) - 1; i >= len(steps)-count; i-- {
+		section := lintFile(ctx, set.Tool, steps[i], steps[:i], explainsLocks)
+		sections = append(sections, section)
+		view.AddSection(section)
+	}
+
 	subject := ops.Plural(count, "the only migration", fmt.Sprintf("the newest %d migrations", count))
 	view.Title = "The linter's view of " + subject
 	view.Lead = answer.PlainText("dbbot has read only the files. A plan also knows the size and use of the tables.")
-	for i := len(steps) - 1; i >= len(steps)-count; i-- {
-		view.AddSection(lintFile(ctx, set.Tool, steps[i], steps[:i]))
-	}
+	view.Short = summarizeFiles(sections, subject)
 	return view
 }
 
-func lintFile(ctx context.Context, tool migrate.Tool, step migrate.Step, earlier []migrate.Step) answer.Section {
+// summarizeFiles is never green, because the files alone do not prove that a migration is harmless.
+func summarizeFiles(sections []answer.Section, subject string) *answer.View {
+	listNames := func(severity ops.Severity) string {
+		chosen := ops.Filter(sections, func(s answer.Section) bool { return s.Severity == severity })
+		return ops.JoinNames(ops.Map(chosen, func(s answer.Section) string { return s.Title }), len(chosen))
+	}
+
+	if names := listNames(ops.Critical); names != "" {
+		return answer.NewShort(ops.Critical, "The linter has severe findings in "+names)
+	}
+	if names := listNames(ops.Warning); names != "" {
+		return answer.NewShort(ops.Warning, "The linter warns about "+names)
+	}
+	if names := listNames(ops.Unknown); names != "" {
+		return answer.NewShort(ops.Unknown, "The linter could not check "+names)
+	}
+	return answer.NewShort(ops.NoSeverity, "The linter has no warning about "+subject)
+}
+
+func lintFile(
+	ctx context.Context, tool migrate.Tool, step migrate.Step, earlier []migrate.Step, explainsLocks bool,
+) answer.Section {
 	section := answer.Section{ID: "migration", Title: step.Migration.Name, Severity: ops.Unknown}
 	if len(step.File().SQL) > maxParsedBytes {
 		section.Summary = answer.Textf("not read, because it has more than %s", ops.Bytes(maxParsedBytes))
@@ -54,14 +82,55 @@ func lintFile(ctx context.Context, tool migrate.Tool, step migrate.Step, earlier
 		return section
 	}
 
-	warnings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
-	section.Severity = max(ops.OK, severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(warnings)}))
+	findings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
+	warnings, lockNotes := splitLockNotes(findings)
+	section.Severity = severityOfFinding(lint.Finding{Level: lint.WorstUnallowedLevel(warnings)})
 	section.Summary = answer.PlainText(ops.FormatCount(len(warnings), "finding"))
-	section.Lines = preview.findingLines(warnings[:min(len(warnings), maxShownRisks)])
-	if hidden := len(warnings) - maxShownRisks; hidden > 0 {
-		section.Lines = append(section.Lines, answer.Textf("and %d more, which dbbot lint --all shows", hidden))
+	if len(warnings) == 0 {
+		section.Summary = answer.PlainText("no warning")
+	}
+
+	section.Lines = preview.listFirstFindings(warnings)
+	if explainsLocks {
+		section.Lines = append(section.Lines, preview.listFirstFindings(lockNotes)...)
+	} else if len(lockNotes) > 0 {
+		section.Lines = append(section.Lines, summarizeLockNotes(lockNotes))
 	}
 	return section
+}
+
+// splitLockNotes turns the warnings whose only harm is a lock into notes. Whether they matter depends on the size of
+// the table, which the files do not tell.
+func splitLockNotes(findings []lint.Finding) (warnings, lockNotes []lint.Finding) {
+	for _, f := range findings {
+		if f.IsAboutLock && f.Level == lint.Warning && !f.LosesData {
+			f.Level = lint.Note
+			lockNotes = append(lockNotes, f)
+		} else {
+			warnings = append(warnings, f)
+		}
+	}
+	return warnings, lockNotes
+}
+
+func summarizeLockNotes(notes []lint.Finding) answer.Text {
+	var tables []string
+	for _, f := range notes {
+		if name := schema.DisplayName(f.Table); f.Table != "" && !slices.Contains(tables, name) {
+			tables = append(tables, name)
+		}
+	}
+
+	names := cmp.Or(ops.JoinNames(tables, len(tables)), "tables")
+	return answer.Textf("note: It locks %s. That matters only for large or busy tables. --details shows more.", names)
+}
+
+func (m migrationPreview) listFirstFindings(findings []lint.Finding) []answer.Text {
+	lines := m.findingLines(findings[:min(len(findings), maxShownRisks)])
+	if hidden := len(findings) - maxShownRisks; hidden > 0 {
+		lines = append(lines, answer.Textf("and %d more, which dbbot lint --all shows", hidden))
+	}
+	return lines
 }
 
 // DescribeState says in a few words whether a database has its migrations.

@@ -13,10 +13,11 @@ import (
 
 type AskCommand struct {
 	terminal.ConfigFlag
-	Words []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
-	JSON  bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
-	CSV   bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
-	Exact bool     `name:"exact" help:"With --csv: add no apostrophe before formulas. Not for spreadsheets."`
+	Words   []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
+	JSON    bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
+	CSV     bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
+	Exact   bool     `name:"exact" help:"With --csv: add no apostrophe before formulas. Not for spreadsheets."`
+	Details bool     `help:"Without a configuration: also print the details of a plan, such as locks and safer SQL."`
 }
 
 // Run prints the answer. The exit code follows the answer's severity: 0 if it is good, 1 for a warning or worse, 2 if dbbot
@@ -28,9 +29,14 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 	}
 
 	question := command.ShellArgsToTypedLine(a.Words)
-	terminalApp, err := a.newApp(p, question)
+	var t *trial // nil with a configuration
+	if !config.UsesFile(a.Config, p.Env) {
+		t = newTrial(a, p, question)
+	}
+
+	terminalApp, err := a.newApp(p, t)
 	if err != nil {
-		return a.reportError(ctx, p, question, err, terminal.ExitCodeOf(err))
+		return a.reportError(ctx, p, t, err, terminal.ExitCodeOf(err))
 	}
 	defer terminalApp.Close()
 	if a.CSV {
@@ -39,23 +45,30 @@ func (a AskCommand) Run(ctx context.Context, p *terminal.Process) error {
 
 	view, err := terminalApp.Bot.AnswerTerminalQuestion(ctx, terminal.User(), question)
 	if err != nil {
-		return a.reportError(ctx, p, question, terminal.AdaptError(ctx, err), terminal.ExitUnknown)
+		return a.reportError(ctx, p, t, terminal.AdaptError(ctx, err), terminal.ExitUnknown)
 	}
-	text := view.FormatShortAndDetails()
-	if a.JSON {
-		document, err := answer.MarshalDocument(view)
-		if err != nil {
-			return err
-		}
-		text = string(document)
+	text, err := a.formatAnswer(view, t)
+	if err != nil {
+		return err
 	}
 	fmt.Fprintln(p.Stdout, text)
 	return severityExitCode(view.Verdict())
 }
 
-func (a AskCommand) newApp(p *terminal.Process, question string) (*App, error) {
-	if !config.UsesFile(a.Config, p.Env) {
-		return newTrial(p, question).newApp()
+func (a AskCommand) formatAnswer(view answer.View, t *trial) (string, error) {
+	switch {
+	case a.JSON:
+		document, err := answer.MarshalDocument(view)
+		return string(document), err
+	case t != nil && t.commandPath == command.MigratePlanInfo.Path:
+		return formatPlan(view, a.Details), nil
+	}
+	return view.FormatShortAndDetails(), nil
+}
+
+func (a AskCommand) newApp(p *terminal.Process, t *trial) (*App, error) {
+	if t != nil {
+		return t.newApp()
 	}
 
 	cfg, err := config.Load(a.Config, p.Env, config.Need{})
@@ -67,11 +80,11 @@ func (a AskCommand) newApp(p *terminal.Process, question string) (*App, error) {
 
 // reportError prints the error and, in a trial, what dbbot can say without a plan. It returns the exit code.
 func (a AskCommand) reportError(
-	ctx context.Context, p *terminal.Process, question string, err error, code terminal.ExitCode,
+	ctx context.Context, p *terminal.Process, t *trial, err error, code terminal.ExitCode,
 ) error {
 	terminal.PrintError(p.Stderr, err)
-	if !a.JSON && !config.UsesFile(a.Config, p.Env) {
-		newTrial(p, question).printNewestFiles(ctx, err)
+	if t != nil && !a.JSON {
+		t.printAfterError(ctx, err)
 	}
 	return code
 }

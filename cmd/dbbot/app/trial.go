@@ -21,14 +21,18 @@ import (
 // trial answers a question without a configuration file, from the address and the migrations of the project in whose
 // folder dbbot runs. It rehearses only on a temporary server, and without rows.
 type trial struct {
+	flags    AskCommand
 	process  *terminal.Process
 	question string
 
 	findFolders func() ([]migrate.Folder, error) // searches only once
+	commandPath string                           // set by newApp; empty if dbbot does not understand the question
 }
 
-func newTrial(p *terminal.Process, question string) trial {
-	return trial{process: p, question: question, findFolders: sync.OnceValues(project.FindNearestMigrations)}
+func newTrial(flags AskCommand, p *terminal.Process, question string) *trial {
+	return &trial{
+		flags: flags, process: p, question: question, findFolders: sync.OnceValues(project.FindNearestMigrations),
+	}
 }
 
 var migrationQuestions = []string{
@@ -36,19 +40,22 @@ var migrationQuestions = []string{
 }
 
 // newApp connects to nothing.
-func (t trial) newApp() (*App, error) {
+func (t *trial) newApp() (*App, error) {
 	address, err := t.chooseAddress()
+	t.commandPath = t.findCommandPath(config.SuggestDatabaseName(address.URL))
+	isAboutMigrations := slices.Contains(migrationQuestions, t.commandPath)
+	if isAboutMigrations && t.usesOtherTool() { // then no address helps
+		_, err = t.findOnlyFolder()
+	}
 	if err != nil {
 		return nil, err
 	}
 
-	path := t.findCommandPath(config.SuggestDatabaseName(address.URL))
-	isAboutMigrations := slices.Contains(migrationQuestions, path)
 	if isAboutMigrations || address.Source != config.DatabaseVariable {
 		fmt.Fprintf(t.process.Stderr, "dbbot uses the database %s.\n", address.Describe())
 	}
 
-	cfg, err := config.Load("", t.process.Env.ForTrial(address.URL, path == command.RedisInfo.Path), config.Need{})
+	cfg, err := t.loadConfig(address)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +66,7 @@ func (t trial) newApp() (*App, error) {
 	// The verdicts of other questions do not depend on the current folder, because scripts rely on their exit codes.
 	a, err := newQuietTerminalApp(cfg, t.process)
 	mayBeInProject := address.File != "" || project.IsInCheckout()
-	if err == nil && path == command.StatusInfo.Path && mayBeInProject {
+	if err == nil && t.commandPath == command.StatusInfo.Path && mayBeInProject {
 		if folder, err := t.findOnlyFolder(); err == nil {
 			a.localMigrations = new(t.withMigrations(cfg, folder))
 		}
@@ -67,7 +74,27 @@ func (t trial) newApp() (*App, error) {
 	return a, err
 }
 
-func (t trial) newAppWithMigrations(cfg config.Config) (*App, error) {
+// localEnvironment replaces the assumed environment, production, if the address leads to this machine.
+const localEnvironment = "local"
+
+func (t *trial) loadConfig(address project.Address) (config.Config, error) {
+	env := t.process.Env.ForTrial(address.URL, t.commandPath == command.RedisInfo.Path)
+	cfg, err := config.Load("", env, config.Need{})
+
+	// Titles in JSON contain the environment, and scripts rely on them.
+	if err == nil && address.IsLocal() && !t.flags.JSON {
+		cfg.Databases[0].Environment = localEnvironment
+	}
+	return cfg, err
+}
+
+func (t *trial) usesOtherTool() bool {
+	_, err := t.findFolders()
+	_, isOtherTool := errors.AsType[migrate.OtherToolError](err)
+	return isOtherTool
+}
+
+func (t *trial) newAppWithMigrations(cfg config.Config) (*App, error) {
 	folder, err := t.findOnlyFolder()
 	if err != nil {
 		return nil, err
@@ -79,7 +106,7 @@ func (t trial) newAppWithMigrations(cfg config.Config) (*App, error) {
 }
 
 // findCommandPath returns "" if dbbot does not understand the question.
-func (t trial) findCommandPath(database string) string {
+func (t *trial) findCommandPath(database string) string {
 	targets := []ops.Target{{Database: database, Environment: "production"}}
 	call, err := commands.All(commands.Tools{Targets: targets}).ParseLine(t.question)
 	if err != nil {
@@ -88,7 +115,7 @@ func (t trial) findCommandPath(database string) string {
 	return call.Path
 }
 
-func (t trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
+func (t *trial) withMigrations(cfg config.Config, folder migrate.Folder) config.Config {
 	d := cfg.Databases[0]
 	d.Migrations = &config.Migrations{
 		Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table,
@@ -100,11 +127,15 @@ func (t trial) withMigrations(cfg config.Config, folder migrate.Folder) config.C
 	return cfg
 }
 
-func (t trial) findOnlyFolder() (none migrate.Folder, _ error) {
+func (t *trial) findOnlyFolder() (none migrate.Folder, _ error) {
 	folders, err := t.findFolders()
 	dirs := ops.Map(folders, func(folder migrate.Folder) string { return folder.Dir })
+	explained, _ := errors.AsType[*ops.Error](err)
 
 	switch {
+	case t.usesOtherTool():
+		cause := errors.Join(terminal.ExitUnknown, err)
+		return none, &ops.Error{Message: explained.Message, Hint: explained.Hint, Cause: cause}
 	case err != nil:
 		return none, terminal.NewUsageError(ops.ErrorMessageWithHint(err, "dbbot could not search this folder."), "")
 	case len(folders) == 0:
@@ -115,29 +146,6 @@ func (t trial) findOnlyFolder() (none migrate.Folder, _ error) {
 		return none, terminal.NewUsageError(message, "Run the command in one of them.")
 	}
 	return folders[0], nil
-}
-
-// printNewestFiles shows what the linter finds if a plan has failed because there is nothing to compare or to run.
-func (t trial) printNewestFiles(ctx context.Context, planErr error) {
-	lacksAddress := errors.Is(planErr, errNoAddress) && t.findCommandPath("main") == command.MigratePlanInfo.Path
-	if !lacksAddress && !errors.Is(planErr, migrate.ErrNothingPending) {
-		return
-	}
-
-	folder, err := t.findOnlyFolder()
-	if err != nil {
-		terminal.PrintError(t.process.Stderr, err)
-		return
-	}
-	set, err := folder.Load()
-	if err != nil {
-		terminal.PrintError(t.process.Stderr, err)
-		return
-	}
-
-	if view := migrations.ViewNewestFiles(ctx, set); view.Title != "" {
-		fmt.Fprintln(t.process.Stdout, "\n"+view.FormatText())
-	}
 }
 
 // describeLocalMigrations returns "" except in the status of a trial.

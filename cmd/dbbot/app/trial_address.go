@@ -16,7 +16,7 @@ import (
 var errNoAddress = errors.New("the project has no address")
 
 // chooseAddress returns DATABASE_URL if somebody has given it, and otherwise the project's only address.
-func (t trial) chooseAddress() (none project.Address, _ error) {
+func (t *trial) chooseAddress() (none project.Address, _ error) {
 	env := t.process.Env
 	if given, ok := config.FindGivenAddress(env); ok {
 		return project.NewAddress(given)
@@ -61,14 +61,14 @@ func newSeveralAddressesError(addresses []project.Address) error {
 	return terminal.NewUsageError(message, strings.Join(append(lines, advice), hintIndent))
 }
 
-func (t trial) newMissingAddressError(folders []migrate.Folder) error {
-	if len(folders) == 0 { // this may be no project at all
+func (t *trial) newMissingAddressError(folders []migrate.Folder) error {
+	if len(folders) == 0 && !t.usesOtherTool() { // this may be no project at all
 		return config.Faults{config.MissingDatabaseFault()}
 	}
 
 	message := "This project has no database address in .env or a similar file."
 	hints := []string{"Set " + config.DatabaseVariable + " to postgres://user:password@host:5432/database."}
-	if folders[0].Tool == migrate.Supabase {
+	if len(folders) > 0 && folders[0].Tool == migrate.Supabase {
 		hints = append(hints, "At Supabase, press Connect at the top of your project, and copy the address of the "+
 			"session pooler.", "For a local database, `supabase status` shows the address.")
 	}

@@ -24,7 +24,7 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 	before := clustertest.QueryText(t, url, objectsSQL)
 
 	variables := []string{"DATABASE_URL", "export POSTGRES_URL", "DIRECT_URL", "POSTGRES_PRISMA_URL"}
-	questions := []string{"migrate plan", "Migrate Plan", "pending migrations", "migrate history"}
+	questions := []string{"--details migrate plan", "Migrate Plan", "pending migrations", "migrate history"}
 	for i, tt := range []struct {
 		files []string
 		code  int
@@ -44,7 +44,14 @@ func TestPlanNeedsOnlyTheApplicationsFolderAndWritesNothing(t *testing.T) {
 			programtest.WriteFile(t, file, "CREATE TABLE notes (id bigint PRIMARY KEY);")
 		}
 
-		code, out, errs := programtest.Run(t, nil, strings.Fields("ask --env-file .env "+questions[i])...)
+		arguments := "ask --env-file .env " + questions[i]
+		code, out, errs := programtest.Run(t, nil, strings.Fields(arguments)...)
+		if tt.code == 0 {
+			expectEnding(t, out, "OK")
+		}
+		if count := strings.Count(out, "CREATE TABLE notes"); count > 1 {
+			t.Errorf("%s: the SQL appears %d times, want once:\n%s", arguments, count, out)
+		}
 		for _, want := range tt.want {
 			if code != tt.code || !strings.Contains(out+errs, want) {
 				t.Errorf("%v: exit %d, want %d and %q:\n%s%s", tt.files, code, tt.code, want, errs, out)
@@ -112,7 +119,8 @@ func TestTrialWorksFromAnyFolderDespiteOtherVariables(t *testing.T) {
 	}
 
 	clustertest.Exec(t, url, "INSERT INTO schema_migrations VALUES (2, false)")
-	expectAnswer(t, "migrate plan", 2, "Nothing is pending", "newest 2 migrations", "2_title", "drop-column")
+	linted := expectAnswer(t, "migrate plan", 2, "newest 2 migrations", "2_title", "drop-column")
+	expectEnding(t, linted, "critical. Nothing is pending")
 	if out := expectAnswer(t, "--json migrate plan", 2, "Nothing is pending"); out != "" {
 		t.Errorf("output for scripts = %q, want none", out)
 	}

@@ -1,0 +1,89 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/migrations"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate"
+)
+
+const initStep = "To review and approve migrations in Slack, run: dbbot init"
+
+// formatPlan writes the SQL first and the verdict last, because a terminal shows the end of a long output. The details
+// have the SQL too, so they replace it.
+func formatPlan(view answer.View, showsDetails bool) string {
+	short := view.FirstAnswer()
+	isSQL := func(part answer.Part) bool { return part.Code != nil }
+	isFinding := func(part answer.Part) bool { return !isSQL(part) }
+
+	beginning := answer.View{Lead: short.Lead, Parts: ops.Filter(short.Parts, isSQL)}
+	findings := answer.View{Parts: ops.Filter(short.Parts, isFinding), Notes: short.Notes}
+	hasDetails := view.Short != nil
+	if showsDetails && hasDetails {
+		beginning = view.Details()
+	}
+
+	steps := []string{initStep}
+	if hasDetails && !showsDetails {
+		steps = []string{"To see the locks of each statement, and safer SQL, add --details.", initStep}
+	}
+
+	ending := "Plan: " + ops.Printable(short.Title, terminal.MaxLineLength) + "\n" +
+		terminal.FormatVerdict(view.Verdict(), explainPlanVerdict(view.Verdict()), steps...)
+	return answer.JoinNonEmpty("\n\n", beginning.FormatText(), findings.FormatText(), ending)
+}
+
+func explainPlanVerdict(verdict ops.Severity) string {
+	switch verdict {
+	case ops.OK:
+		return "dbbot found no harm in what it could check."
+	case ops.Unknown:
+		return "dbbot could not check everything. Check the rest before you apply this."
+	}
+	return "Read the findings above before you apply this."
+}
+
+// printAfterError prints what dbbot can offer instead of the answer.
+func (t *trial) printAfterError(ctx context.Context, err error) {
+	_, usesOtherTool := errors.AsType[migrate.OtherToolError](err)
+	switch {
+	case usesOtherTool:
+		fmt.Fprintln(t.process.Stderr, "\n"+terminal.FormatNextSteps(
+			"To see how the database is doing, run: dbbot ask status",
+			"To set up the status, backups and queries in Slack, run: dbbot init"))
+	case errors.Is(err, migrate.ErrNothingPending):
+		t.printNewestFiles(ctx, "Nothing is pending.",
+			"Write a migration, and run this again before you apply it.", initStep)
+	case errors.Is(err, errNoAddress) && t.commandPath == command.MigratePlanInfo.Path:
+		t.printNewestFiles(ctx, "There is no plan without a database.",
+			"Set DATABASE_URL and run this again. dbbot then knows what is pending, and how large the tables are.")
+	}
+}
+
+// printNewestFiles shows what the linter finds. reason says why there is no plan.
+func (t *trial) printNewestFiles(ctx context.Context, reason string, nextSteps ...string) {
+	folder, err := t.findOnlyFolder()
+	if err != nil {
+		terminal.PrintError(t.process.Stderr, err)
+		return
+	}
+	set, err := folder.Load()
+	if err != nil {
+		terminal.PrintError(t.process.Stderr, err)
+		return
+	}
+
+	view := migrations.ViewNewestFiles(ctx, set, t.flags.Details)
+	if view.Short == nil {
+		return
+	}
+
+	ending := terminal.FormatVerdict(view.Verdict(), reason+" "+view.Short.Title, nextSteps...)
+	fmt.Fprintln(t.process.Stdout, "\n"+view.FormatText()+"\n\n"+ending)
+}
