@@ -11,23 +11,53 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/terminal"
+	"github.com/dbbot/dbbot/ops"
 )
 
 // asServiceVariable is set in the environment of a check that already runs as the service's user.
 const asServiceVariable = "DBBOT_CHECKS_AS_SERVICE"
 
+// The values of asServiceVariable.
+const (
+	usualExitCodes   = "1"
+	verdictExitCodes = "verdict" // the exit code also tells the verdicts that are not critical
+)
+
+// Exit codes that only a check with verdictExitCodes has.
+const (
+	exitVerdictUnknown terminal.ExitCode = 10
+	exitVerdictWarning terminal.ExitCode = 11
+)
+
+// encodeVerdict returns the exit code for a verdict that is not critical.
+func encodeVerdict(verdict ops.Severity) error {
+	return map[ops.Severity]error{ops.Unknown: exitVerdictUnknown, ops.Warning: exitVerdictWarning}[verdict]
+}
+
+func decodeVerdict(code error) (ops.Severity, error) {
+	switch terminal.ExitCodeOf(code) {
+	case terminal.ExitSuccess:
+		return ops.OK, nil
+	case exitVerdictUnknown:
+		return ops.Unknown, nil
+	case exitVerdictWarning:
+		return ops.Warning, nil
+	}
+	return ops.Critical, code
+}
+
 // runAsServiceUser runs root's check as the user who runs dbbot, with that user's rights, secrets and view of the disk: what
 // root may read says nothing about the service. For the packages' configuration file, the user comes from the systemd
 // service, otherwise from the owner of the file's folder. If isDone is false, nothing ran, and the caller must check.
-func (c Command) runAsServiceUser(ctx context.Context, p *terminal.Process) (code error, isDone bool) {
+func (c Command) runAsServiceUser(ctx context.Context, p *terminal.Process, mode string) (code error, isDone bool) {
 	_, isServiceUser := p.Env(asServiceVariable)
 	if os.Geteuid() != 0 || isServiceUser {
 		return nil, false
 	}
 	file := terminal.AbsolutePath(config.FindFile(c.Config))
-	check := commandToCheckAsSystemdService(ctx, p, file)
+	check := commandToCheckAsSystemdService(ctx, p, file, mode)
 	if check == nil {
-		check = c.commandToCheckAsFolderOwner(ctx, p, file)
+		check = c.commandToCheckAsFolderOwner(ctx, p, file, mode)
 	}
 	if check == nil {
 		return nil, false
@@ -47,7 +77,7 @@ func (c Command) runAsServiceUser(ctx context.Context, p *terminal.Process) (cod
 // commandToCheckAsSystemdService returns a command that runs the check in a unit with the properties of dbbot's service. It returns nil
 // if the file is not the service's, or if systemd cannot run the unit, for example in a container without systemd or without
 // a bus.
-func commandToCheckAsSystemdService(ctx context.Context, p *terminal.Process, configFile string) *exec.Cmd {
+func commandToCheckAsSystemdService(ctx context.Context, p *terminal.Process, configFile, mode string) *exec.Cmd {
 	if configFile != config.SystemFile {
 		return nil
 	}
@@ -55,7 +85,7 @@ func commandToCheckAsSystemdService(ctx context.Context, p *terminal.Process, co
 	if err != nil || exec.CommandContext(ctx, "systemd-run", "--quiet", "--wait", "--collect", "true").Run() != nil {
 		return nil
 	}
-	args := []string{"--quiet", "--pipe", "--wait", "--collect", "--setenv=" + asServiceVariable + "=1"}
+	args := []string{"--quiet", "--pipe", "--wait", "--collect", "--setenv=" + asServiceVariable + "=" + mode}
 	if api, set := p.Env("SLACK_API_URL"); set {
 		args = append(args, "--setenv=SLACK_API_URL="+api)
 	}
@@ -74,7 +104,9 @@ func commandToCheckAsSystemdService(ctx context.Context, p *terminal.Process, co
 }
 
 // commandToCheckAsFolderOwner returns a command that runs the check as the owner of the file's folder, or nil if the owner is root.
-func (c Command) commandToCheckAsFolderOwner(ctx context.Context, p *terminal.Process, configFile string) *exec.Cmd {
+func (c Command) commandToCheckAsFolderOwner(
+	ctx context.Context, p *terminal.Process, configFile, mode string,
+) *exec.Cmd {
 	info, err := os.Stat(filepath.Dir(configFile))
 	if err != nil {
 		return nil
@@ -90,7 +122,7 @@ func (c Command) commandToCheckAsFolderOwner(ctx context.Context, p *terminal.Pr
 	}
 	check := exec.CommandContext(ctx, program, args...)
 	check.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: owner.Uid, Gid: owner.Gid}}
-	check.Env = []string{asServiceVariable + "=1"}
+	check.Env = []string{asServiceVariable + "=" + mode}
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
 		if value, set := p.Env(name); set && name != "HOME" {

@@ -54,23 +54,40 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	if !c.Live && (c.User != "" || c.Wait != 0 || c.Report != "" || c.Confirm != "") {
 		return terminal.NewUsageError("--user, --wait, --report and --confirm need --live.", "Add --live.")
 	}
-	if code, isDone := c.runAsServiceUser(ctx, p); isDone {
+	if code, isDone := c.runAsServiceUser(ctx, p, usualExitCodes); isDone {
 		return code
 	}
 	if c.Live {
 		return c.runLive(ctx, p)
 	}
+
+	verdict, err := c.checkInstallation(ctx, p)
+	if mode, _ := p.Env(asServiceVariable); mode == verdictExitCodes && err == nil {
+		return encodeVerdict(verdict)
+	}
+	return err
+}
+
+// RunForVerdict is Run without --live. It also returns the worst severity, which is critical after an error.
+func (c Command) RunForVerdict(ctx context.Context, p *terminal.Process) (ops.Severity, error) {
+	if code, isDone := c.runAsServiceUser(ctx, p, verdictExitCodes); isDone {
+		return decodeVerdict(code)
+	}
+	return c.checkInstallation(ctx, p)
+}
+
+func (c Command) checkInstallation(ctx context.Context, p *terminal.Process) (verdict ops.Severity, _ error) {
 	cfg, err := config.Load(c.Config, p.Env, config.Need{Slack: true})
 	if faults, ok := errors.AsType[config.Faults](err); ok {
 		// If only the tokens are missing, the databases can still be checked.
 		cfg, err = config.Load(c.Config, p.Env, config.Need{})
 		if err != nil {
 			terminal.PrintError(p.Stderr, faults)
-			return terminal.ExitFailure
+			return ops.Critical, terminal.ExitFailure
 		}
 	}
 	if err != nil {
-		return err
+		return ops.Critical, err
 	}
 	var stateFindings []ops.Finding
 	if cfg.ChangesDisabledError() == nil {
@@ -87,7 +104,11 @@ func (c Command) Run(ctx context.Context, p *terminal.Process) error {
 	defer func() { _ = machine.Close() }() // the next start removes what stays
 
 	findings := runChecks(ctx, noLimit, installationChecker{cfg}.listChecks(machine))
-	return printFindings(p, append(findings, stateFindings...))
+	findings = append(findings, stateFindings...)
+	for _, f := range findings {
+		verdict = max(verdict, f.Severity)
+	}
+	return verdict, printFindings(p, findings)
 }
 
 // printFindings prints the findings, and returns exit code 1 if one of them is critical. Findings contain texts of servers:

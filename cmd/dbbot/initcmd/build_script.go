@@ -34,11 +34,10 @@ func (bm buildMigration) String() string {
 }
 
 func (s *setupRun) warnAboutMigratingBuilds(context.Context) error {
-	found := s.buildMigrations
-	if len(found) == 0 {
-		found = findBuildMigrations(".", project.ListLocalPackages())
+	if len(s.buildMigrations) == 0 {
+		s.buildMigrations = findBuildMigrations(".", project.ListLocalPackages())
 	}
-	for _, migration := range found {
+	for _, migration := range s.buildMigrations {
 		fmt.Fprintf(s.process.Stderr, "\nWarning: %s. This bypasses every approval.\n"+
 			"Remove that step from the build. dbbot runs the migrations after an approval.\n", migration)
 	}

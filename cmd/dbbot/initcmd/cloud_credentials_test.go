@@ -182,7 +182,8 @@ func TestFinalCheckOfInitDoesNotUseUnsavedCredentials(t *testing.T) {
 	answers := []string{store, "yes", slack["SLACK_APP_TOKEN"], slack["SLACK_BOT_TOKEN"], "ana, lee", "orders", "no"}
 	output := in.runInit(t, strings.Join(answers, "\n"))
 
-	expectParts(t, output, "are temporary", "has no credentials", "was not started", "Not saved: DBBOT_STATE_URL.")
+	expectParts(t, output, "are temporary", "has no credentials", "Not saved: DBBOT_STATE_URL.",
+		"Verdict: critical. dbbot was not started")
 	expectParts(t, in.readFile(t, "dbbot.yml"), "channel: C0ORDERS")
 	expectParts(t, in.readFile(t, "credentials/"+rehearsalVariable), server.URL("postgres"))
 	if !isFileMissing(filepath.Join(in.dir, "credentials/SENTRY_AUTH_TOKEN")) {

@@ -94,6 +94,8 @@ type setupRun struct {
 	isRepositoryTried bool
 	wantsMigrations   bool // for a new database, or from the menu
 	buildMigrations   []buildMigration
+	usesOtherTool     bool         // the last search has found a migration tool that dbbot cannot run
+	checkVerdict      ops.Severity // of the last check
 
 	isUnattended bool   // nobody can answer, so the variables are the consent
 	unlockFolder func() // lets a waiting dbbot read the configuration

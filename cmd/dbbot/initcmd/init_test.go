@@ -129,6 +129,9 @@ func TestInitCreatesWorkingConfigurationAndExtendsItLater(t *testing.T) {
 			t.Errorf("want %q in:\n%s", part, output)
 		}
 	}
+	if _, ending, _ := strings.Cut(output, "\nVerdict: "); ending == "" || strings.Contains(ending, "\n\n") {
+		t.Errorf("want one verdict, in the last paragraph of:\n%s", output)
+	}
 	n.expectRun(t, 0, "the policy allows them", "check")
 	n.expectRun(t, 0, "Nothing is missing", "ask", "setup", "orders")
 	before, key := n.readFile(t, "dbbot.yml"), n.readFile(t, "credentials/DBBOT_AUDIT_KEY")

@@ -30,6 +30,9 @@ const (
 func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, err error) {
 	if s.Migrations != "" {
 		found, err = migrate.FindFolderAndTool(terminal.AbsolutePath(s.Migrations))
+		if s.reportOtherTool(err) {
+			return migrate.Folder{}, nil
+		}
 		if marked, ok := errors.AsType[*ops.Error](err); ok {
 			return found, terminal.NewUsageError(marked.Message, marked.Hint)
 		}
@@ -38,7 +41,7 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 
 	if s.Repository != "" {
 		folders := s.searchTypedRepository(ctx, s.Repository)
-		if len(folders) == 0 {
+		if len(folders) == 0 && !s.usesOtherTool {
 			return found, terminal.NewUsageError("--repository leads to no migrations.", "Check the address. For a private repository, set GIT_TOKEN.")
 		}
 		return s.chooseMigrations(folders, nil), nil
@@ -82,9 +85,27 @@ func (s *setupRun) chooseMigrations(folders []migrate.Folder, searchError error)
 			return folders[chosen[0]]
 		}
 	}
+	if searchError != nil {
+		s.reportOtherTool(searchError)
+	}
+	if s.usesOtherTool {
+		return none
+	}
+
 	terminal.PrintError(s.process.Stderr, searchError)
 	fmt.Fprintln(s.process.Stderr, "No migrations are configured. To add them, run: dbbot init --migrations FOLDER")
 	return none
+}
+
+// reportOtherTool says that the setup continues without migrations, if a search has found a tool that dbbot cannot run.
+// Files that only look like migrations do not count, because somebody may have named the wrong place.
+func (s *setupRun) reportOtherTool(searchError error) (isReported bool) {
+	cause, _ := errors.AsType[migrate.OtherToolError](searchError)
+	s.usesOtherTool = cause.IsNamed
+	if s.usesOtherTool {
+		s.prompt.printParagraph(ops.ErrorMessageWithHint(searchError, "") + " The setup continues without them.")
+	}
+	return s.usesOtherTool
 }
 
 // confirmMigrations asks before a database gets the folder of another one, unless somebody has named the folder. In another
@@ -158,11 +179,16 @@ func (s *setupRun) askForRepository(ctx context.Context, question string) []migr
 		if address == "" {
 			return nil
 		}
-		if folders, _ := migrate.FindFolders(address); len(folders) == 1 && folders[0].Dir == filepath.Clean(address) {
+
+		folders, err := migrate.FindFolders(address)
+		if len(folders) == 1 && folders[0].Dir == filepath.Clean(address) {
 			folders[0].Dir = terminal.AbsolutePath(address)
 			return folders
 		}
-		if folders := s.searchTypedRepository(ctx, address); len(folders) > 0 {
+		if s.reportOtherTool(err) {
+			return nil
+		}
+		if folders := s.searchTypedRepository(ctx, address); len(folders) > 0 || s.usesOtherTool {
 			return folders
 		}
 	}
@@ -192,7 +218,8 @@ func completeRepositoryAddress(typed string) string {
 // projectFilePattern matches the files from which dbbot recognises migrations and build scripts.
 var projectFilePattern = lazyregexp.New(
 	`(?i)\.(?:sql|prisma|toml|sh)$|(?:^|/)(?:drizzle\.config\.\w+|(?:package|vercel|turbo|_journal|snapshot|migration|ops)\.json)$` +
-		`|(?:migrat|build|deploy)[^/]*\.[cm]?[jt]s$`)
+		`|(?:migrat|build|deploy)[^/]*\.[cm]?[jt]s$` +
+		`|(?:^|/)(?:migrat(?:e|ions?)|versions)/[^/]*[0-9][^/]*\.(?:[cm]?[jt]s|go|py|rb|exs|php|cs)$`)
 
 // searchRepository returns the folders with migrations, and remembers the build scripts that migrate. If it finds no folder, it
 // says why.
@@ -212,7 +239,7 @@ func (s *setupRun) searchRepository(ctx context.Context, address string) []migra
 	reportUnreadableJSON(s.process.Stderr, dir, packages)
 	s.buildMigrations = findBuildMigrations(dir, packages)
 	folders, err := gitrepo.FindMigrationsInCopy(dir, address)
-	if len(folders) == 0 {
+	if !s.reportOtherTool(err) && len(folders) == 0 {
 		reason := ops.ErrorMessageWithHint(err, "The repository's default branch has no migrations.")
 		fmt.Fprintln(s.process.Stderr, strings.ReplaceAll(reason, ops.PrintableName(dir), "the repository"))
 	}

@@ -55,6 +55,7 @@ func (s *setupRun) checkAndOfferToStart(ctx context.Context, textBefore string) 
 		}
 	}
 
+	s.printVerdict(s.judgeFinishedSetup())
 	s.printNextSteps()
 	return s.startOrSayHow(ctx, wantsStart)
 }
@@ -64,8 +65,13 @@ func (s *setupRun) newConfigFlag() terminal.ConfigFlag {
 }
 
 func (s *setupRun) explainHowToContinue() {
-	fmt.Fprintf(s.process.Stdout, "\nWritten: %s.\n%s\nThen run the same command again. It continues from here.\n",
-		s.newConfigFlag().Config, cmp.Or(s.remainingTask, "Slack's tokens are still missing. Create them first."))
+	task := cmp.Or(s.remainingTask, "Slack's tokens are still missing. Create them first.")
+	s.printVerdict(ops.NoSeverity, "The setup is not finished. Written: "+s.newConfigFlag().Config,
+		task, "Then run the same command again. It continues from here.")
+}
+
+func (s *setupRun) printVerdict(severity ops.Severity, sentence string, nextSteps ...string) {
+	fmt.Fprintln(s.process.Stdout, "\n"+terminal.FormatVerdict(severity, sentence, nextSteps...))
 }
 
 // runAsService runs a sub-command without the secrets that only this shell has.
@@ -83,12 +89,18 @@ func (s *setupRun) runAsService(ctx context.Context, run func(context.Context, *
 
 func (s *setupRun) checkInstallation(ctx context.Context) error {
 	fmt.Fprintln(s.process.Stdout)
-	err := s.runAsService(ctx, check.Command{ConfigFlag: s.newConfigFlag()}.Run)
-	if err != nil {
-		fmt.Fprintf(s.process.Stdout, "\nWritten: %s. dbbot was not started.\n"+
-			"Correct what is critical, then run the same command again.\n", s.newConfigFlag().Config)
+	err := s.runAsService(ctx, func(ctx context.Context, p *terminal.Process) (err error) {
+		s.checkVerdict, err = check.Command{ConfigFlag: s.newConfigFlag()}.RunForVerdict(ctx, p)
+		return err
+	})
+	if err == nil {
+		return nil
 	}
-	return err
+
+	terminal.PrintError(s.process.Stderr, err)
+	s.printVerdict(ops.Critical, "dbbot was not started. Written: "+s.newConfigFlag().Config,
+		"Correct what is critical, then run the same command again.")
+	return terminal.ExitCodeOf(err)
 }
 
 // runLiveTest must run before dbbot starts, which would get the click. In a script, the flag is the consent, and the
@@ -120,8 +132,27 @@ func (s *setupRun) askWhetherToStart(ctx context.Context) bool {
 	return s.runMenu(ctx, "start dbbot")
 }
 
+// judgeFinishedSetup is for a setup in which the checks have found nothing critical.
+func (s *setupRun) judgeFinishedSetup() (verdict ops.Severity, sentence string) {
+	if len(s.buildMigrations) > 0 {
+		sentence = "dbbot can start, but your build still runs migrations, which bypasses every approval."
+		if s.checkVerdict > ops.OK {
+			sentence += " Also read the checks above that are not OK."
+		}
+		return ops.Warning, sentence
+	}
+
+	switch s.checkVerdict {
+	case ops.Warning:
+		return ops.Warning, "dbbot can start. The warnings above say what to improve."
+	case ops.Unknown:
+		return ops.Unknown, "dbbot can start, but some of the checks above could not run."
+	}
+	return ops.OK, "dbbot can start. The checks above found no problem."
+}
+
 func (s *setupRun) printNextSteps() {
-	fmt.Fprintf(s.process.Stdout, "\nIn Slack, type: /db status\n"+
+	fmt.Fprintf(s.process.Stdout, "In Slack, type: /db status\n"+
 		"In each channel that dbbot should post in: /invite @%s\n", s.App)
 	for _, a := range s.cfg.Apps {
 		if a.Release == config.ReleaseAfterMigrations {
