@@ -131,8 +131,9 @@ func checkExcessRights(r postgres.ReaderRole, user, database string) ops.Finding
 		return okFinding("%s can only read", ops.PrintableName(user))
 	}
 	return ops.Finding{
-		Severity: ops.Warning, Summary: "the monitoring role " + ops.PrintableName(user) + " " + strings.Join(rights, ", "),
-		Why: "For reading, pg_monitor is enough.", Fix: ops.Code("/db setup " + database),
+		Severity: ops.Warning,
+		Summary:  "dbbot reads as " + ops.PrintableName(user) + ", which " + strings.Join(rights, ", "),
+		Why:      "For reading, pg_monitor is enough.", Fix: ops.Code("/db setup " + database),
 		FixCall: &ops.CommandCall{Path: "setup", Args: ops.Args{"database": database}},
 	}
 }
