@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
-	"github.com/dbbot/dbbot/cmd/dbbot/cli"
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/commands"
@@ -35,7 +33,7 @@ func TestCommandAndMetricTablesMatchTheCode(t *testing.T) {
 		table          func(*testing.T) string
 	}{
 		"commands": {"docs/commands.md", "\n\n| type |", "<!-- end -->", buildCommandTable},
-		"terminal": {"docs/terminal.md", "\n\n## dbbot\n", "<!-- end -->", buildTerminalReference},
+		"terminal": {"docs/terminal.md", "\n\n## Shared flags\n", "<!-- end -->", buildTerminalReference},
 		"metrics":  {path: "testdata/metrics.golden", table: buildMetricTable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -83,24 +81,6 @@ func buildCommandTable(t *testing.T) string {
 		lines = append(lines, fmt.Sprintf("| `%s` | %s |", usage, summary))
 	}
 	return strings.Join(lines, "\n") + "\n"
-}
-
-// buildTerminalReference has the help of the program, and of each command in alphabetical order.
-func buildTerminalReference(t *testing.T) string {
-	var sections []string
-	for _, path := range slices.Sorted(maps.Keys(cli.CompletionWords(&commandLine{}, "dbbot"))) {
-		code, help, errs := programtest.Run(t, nil, append(strings.Fields(path), "--help")...)
-		if code != 0 {
-			t.Fatalf("dbbot %s --help: exit code = %d, want 0: %s", path, code, errs)
-		}
-
-		isGroup := path != "" && strings.Contains(help, "\nCommands:\n")
-		if !isGroup {
-			sections = append(sections, strings.TrimSpace("## dbbot "+path)+"\n\n```\n"+help+"```\n\n")
-		}
-	}
-
-	return strings.Join(sections, "")
 }
 
 var metricPattern = regexp.MustCompile(`fqName: "(dbbot_\w+)", help: "(.*?)", (?:unit: "", )?constLabels: .*, variableLabels: {(.*)}}`)

@@ -49,7 +49,7 @@ func ReadSecretVariable(p *Process, name string) (ops.Secret, error) {
 }
 
 type ConfigFlag struct {
-	Config string `short:"c" placeholder:"FILE" help:"The configuration file. Default: dbbot.yml. Without that file, dbbot reads only the environment."`
+	Config string `short:"c" placeholder:"FILE" help:"The configuration. Default: dbbot.yml, here or in /etc/dbbot."`
 	EnvFlag
 }
 
