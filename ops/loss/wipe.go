@@ -1,5 +1,8 @@
 // Package loss decides whether a database has lost the data that it had at an earlier check. It does no I/O, and
 // callers store its result for the next check. Begin with wipe.go.
+//
+// It can miss a loss. In a database without large tables, a reset that writes the migration history again may go
+// unnoticed. If dbbot may not read a table, its loss shows only when its files are empty, as after TRUNCATE.
 package loss
 
 import (

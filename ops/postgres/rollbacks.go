@@ -20,6 +20,7 @@ const (
 )
 
 // Some frameworks end every read with ROLLBACK, so only a share far above the usual one means that transactions fail.
+// A release that begins to roll back on purpose looks the same. Without `pg_stat_statements`, so can a fall in traffic.
 // The values are dbbot's own choice.
 const (
 	// MinFailedTransactions is the number of rollbacks that a few people with bad input do not reach.

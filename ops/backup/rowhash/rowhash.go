@@ -3,6 +3,8 @@
 //
 // The text of a row is its values as PostgreSQL prints them, in the order of the columns' names, without NULLs, and with tabs
 // between them. The seed of its hash says which columns are NULL. The hash of a table is the sum of those of its rows.
+//
+// The two hashes are equal only if the restored server is little-endian, as x86 and ARM are.
 package rowhash
 
 import (

@@ -16,6 +16,10 @@ import (
 // A session looks for a deadlock when it has waited for deadlock_timeout, and fails if it finds one. A short
 // lock_timeout cannot prevent that: it applies to each wait separately, the application may have waited for long when
 // the migration begins to wait, and a file can change it. So a session of its own guards each transaction.
+//
+// A deadlock remains possible if the migration has blocked the application for about deadlock_timeout, and then needs
+// another lock. No guard watches CONCURRENTLY, or blocks that commit. After a circular wait, the next attempt begins
+// with the lock that was refused, so that table is blocked during the whole file.
 
 //go:embed guard.sql
 var guardSQL string
