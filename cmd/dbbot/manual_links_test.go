@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	linkPattern       = regexp.MustCompile(`(?:\]\(|<img src=")([^)"#:]*)(?:#([^)]*))?[)"]`)
+	linkPattern       = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
 	headingPattern    = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	sourcePathPattern = regexp.MustCompile("`((?:cmd|bot|commands|ops|\\.ci)/[\\w/.]+)`")
 )
