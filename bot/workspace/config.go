@@ -17,6 +17,8 @@ type Config struct {
 
 	FreePlan bool // if true, user groups answer plan_upgrade_required
 
+	Guide []GuideStep // instructions that the page shows above the messages; empty means none
+
 	Periods Periods // zero values mean Slack's own
 	Limits  Limits  // zero values mean Slack's own
 

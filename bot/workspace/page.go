@@ -107,6 +107,9 @@ func (s *Server) pageBootData(as string) (fields, error) {
 	if len(apps) > 0 {
 		out["app"] = apps[0]
 	}
+	if len(s.cfg.Guide) > 0 {
+		out["guide"] = s.cfg.Guide
+	}
 	out["apps"], out["channels"], out["commands"] = apps, channels, commands
 	// The people and groups are encoded while mu is held, because they can change afterwards.
 	out["people"], out["usergroups"] = encodeJSON(s.people.ordered), encodeJSON(s.usergroups)

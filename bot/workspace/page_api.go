@@ -27,6 +27,7 @@ func (s *Server) addPageRoutes(mux *http.ServeMux) {
 		{"POST /page/home", "as, app_id", "", (*Server).pageOpenHome},
 		{"POST /page/options", "as, view_id, channel, message_ts, block_id, action_id, value", "", (*Server).pageSelectOptions},
 		{"POST /page/react", "as, channel, message_ts, name, on", "", (*Server).React},
+		{"POST /page/guide", "step", "", (*Server).pageGuideAction},
 	} {
 		mux.HandleFunc(c.pattern, s.newEndpointHandler(c))
 	}

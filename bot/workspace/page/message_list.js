@@ -107,10 +107,12 @@ const isInChannelList = (m) => !m.thread_ts || m.thread_ts === m.ts || m.subtype
 /** @param {Message} a @param {Message} b */
 const compareByTs = (a, b) => Number(a.ts) - Number(b.ts);
 
+const isLogAtEnd = () => $("log").scrollHeight - $("log").scrollTop - $("log").clientHeight < 60;
+
 /** @param {{toEnd?: boolean}} [options] */
 function drawMessages({ toEnd = false } = {}) {
   const log = $("log");
-  const atEnd = log.scrollHeight - log.scrollTop - log.clientHeight < 60;
+  const atEnd = isLogAtEnd();
   const messages = [...(state.messages.get(state.channel) ?? []), ...(state.notices.get(state.channel) ?? [])]
     .filter(isInChannelList)
     .sort(compareByTs);

@@ -16,6 +16,7 @@ function formatAddress({
     tab: tab === "home" ? "home" : "",
     theme: theme === "auto" ? "" : theme,
     dev: dev ? "1" : "",
+    step: guide.step > 1 ? String(guide.step) : "",
   });
 }
 
@@ -125,6 +126,7 @@ async function reloadWorkspace() {
   state.groups = new Map(boot.usergroups.map((group) => [group.id, group]));
   replaceContent($("team-name"), boot.team.name);
   drawPersonSwitch();
+  drawGuide();
   const id = state.channels.has(state.channel) ? state.channel : defaultChannelId();
   state.messages.clear();
   const { tab, thread } = state;
@@ -158,6 +160,7 @@ function readAddress() {
     tab: get("tab") || "messages",
     theme: get("theme") || "auto",
     dev: get("dev") === "1",
+    step: Number(get("step")),
   };
 }
 
@@ -211,6 +214,7 @@ function startPage() {
     tab: address.tab,
     linkedTs: location.hash.slice(1),
   });
+  guide.step = address.step;
   setTheme(address.theme);
   for (const button of findAll(document, "[data-icon]")) button.append(icon(button.dataset.icon ?? ""));
   $("open-side").addEventListener("click", openSidebar);
@@ -229,7 +233,7 @@ function startPage() {
     $("new-pill").hidden = true;
   });
   $("log").addEventListener("scroll", () => {
-    if ($("log").scrollHeight - $("log").scrollTop - $("log").clientHeight < 60) $("new-pill").hidden = true;
+    if (isLogAtEnd()) $("new-pill").hidden = true;
   });
   addMessageListKeys($("log"), "composer-text");
   document.addEventListener("keydown", handlePageKey);

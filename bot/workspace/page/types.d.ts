@@ -18,6 +18,7 @@ type PageId =
   | "channel-head"
   | "composer-area"
   | "dev"
+  | "guide"
   | "home"
   | "log"
   | "new-pill"
@@ -77,6 +78,9 @@ interface App {
 
 type Command = { command: string; description: string; usage_hint?: string };
 
+/** A numbered instruction. text is mrkdwn, and people has the ids of those who act in the step. */
+type GuideStep = { title: string; text: string; people?: string[]; action?: { label: string } };
+
 /** The workspace as one person sees it. */
 interface Boot {
   team: { id: string; name: string };
@@ -87,6 +91,7 @@ interface Boot {
   usergroups: Group[];
   commands: Command[];
   apps: App[];
+  guide?: GuideStep[];
 }
 
 interface Message {
@@ -177,6 +182,7 @@ interface Answers {
   "/page/say": { ts?: string };
   "/page/action": object;
   "/page/react": object;
+  "/page/guide": { outcome: string };
   "/page/view": { response_action?: string; errors?: Record<string, string> };
   "/page/home": { view?: View };
   "/page/options": OptionLists;
