@@ -83,7 +83,7 @@ func testApprovedChangeSucceeds(t *testing.T, browser context.Context, address s
 	card := page.waitForMessage("Request #1 · pending")
 	page.expectText(card, `Terminate session \d+`, `Lee.*please decide`, `Ana`)
 
-	phone := openPage(t, browser, 380, 800, address+"?as=U0LEE&channel=C0ORDERS&theme=light")
+	phone := openPage(t, browser, 380, 1000, address+"?as=U0LEE&channel=C0ORDERS&theme=light")
 	phone.waitVisible(card + `[data-action-id^="approve"]`)
 	if wide := evaluate[bool](phone, `document.documentElement.scrollWidth > innerWidth`); wide {
 		t.Error("at 380 pixels the page has to be scrolled sideways")

@@ -45,7 +45,9 @@ func (d *Demo) keepBuildingPushes(ctx context.Context) {
 			lastAutomaticAt, hasFixed = time.Now(), false
 		} else if !hasFixed && time.Since(lastAutomaticAt) > fixDelay {
 			hasFixed, builtCommit = true, ""
-			_, _ = s.runGit(ctx, "merge", "--quiet", "--ff-only", checkoutFix.name) // it fails after commits of the user
+			if _, err := s.mergeBranch(ctx, checkoutFix.name); err != nil {
+				d.printProgress("Ben could not merge his fix: %v", err)
+			}
 		}
 
 		if build, err := s.newBuildOfMain(ctx); err == nil && build.SHA != builtCommit { // git fails if the demo is ending

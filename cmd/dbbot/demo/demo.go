@@ -167,10 +167,11 @@ func (c Command) startParts(ctx context.Context, d *Demo) error {
 }
 
 func (d *Demo) printNextSteps() {
-	steps := fmt.Sprintf("Open %s and type /db status orders\n", d.slack.pageURL)
+	steps := fmt.Sprintf("Open %s and type /db status orders. The page shows the next steps.\n", d.slack.pageURL)
 	if dir := d.shop.repositoryDir; dir != "" {
-		steps += fmt.Sprintf("When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
-		steps += fmt.Sprintf("After its release, merge a mistake: git -C %s merge %s\n", dir, renameStock.name)
+		steps += "Its buttons merge two branches. These commands do the same:\n"
+		steps += fmt.Sprintf("  When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
+		steps += fmt.Sprintf("  After its release, merge a mistake: git -C %s merge %s\n", dir, renameStock.name)
 		steps += "dbbot's comments on the open pull requests: " + d.pullRequestsURL + "\n"
 	}
 	fmt.Fprintf(d.process.Stdout, "\n%sCtrl-C stops the demo.\n\n", steps)

@@ -32,7 +32,7 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	lee.saveMessagePicture(alarm, "../testdata/alarm.png")
 
 	runPrintedCommand(t, log, "merge a migration")
-	ana.pressInMessage("Merged: Add column orders.gift_note", "Request it")
+	ana.pressInMessage("ADD COLUMN gift_note", "Request it")
 	lee.pressInMessage("Request #2 · pending", "Reject")
 	lee.click(".modal-form textarea")
 	lee.typeKeys("Not before the sale")

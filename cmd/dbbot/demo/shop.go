@@ -51,6 +51,7 @@ type demoShop struct {
 	log           *sizeLimitedServerLog
 	repositoryDir string            // empty without git
 	commitIDs     map[string]string // by the name of a shopCommit
+	mergeMutex    sync.Mutex        // git refuses a merge while another one runs
 }
 
 type databaseRole struct{ name, password string }

@@ -39,7 +39,7 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 	}
 }
 
-// README's order of steps is tested in package demo, in a browser.
+// The page's order of steps is tested in package demo, in a browser.
 func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
