@@ -336,8 +336,9 @@ var UnrestrictedAsker = Asker{CheckPermission: func(ops.Risk, ops.Target) (bool,
 
 const MaxSearchedRequests = 200 // of one database; the store returns no more at once
 
+// NewRequestConfirm asks before a button makes a request. The bot adds who must approve, because it knows the policy.
 func NewRequestConfirm(title, text string) *answer.Confirm {
-	return &answer.Confirm{Title: title, Text: text + " Nothing runs before the required approvals.", Yes: "Request", No: answer.GoBack}
+	return &answer.Confirm{Title: title, Text: text, Yes: "Request", No: answer.GoBack}
 }
 
 // DeclarationFault says what is wrong with a command's declaration. It returns "" if nothing is wrong.
