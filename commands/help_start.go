@@ -39,6 +39,9 @@ var helpTopics = []struct {
 	}},
 }
 
+// exampleQuery works in every database. It ends with LIMIT, so that the database's name does not read like an alias.
+const exampleQuery = "SELECT * FROM pg_tables LIMIT 5"
+
 // helpStartView answers the question what to type now. Its commands have real names, so that people can copy them.
 func (t Tools) helpStartView(asker command.Asker) answer.View {
 	prompt, ending := "/db ", ". In a thread, where slash commands do not work, mention @dbbot instead."
@@ -88,7 +91,7 @@ func (t Tools) buildExampleCall(asker command.Asker, about command.CommandInfo) 
 	target := t.Targets[i]
 	switch apps := command.FindAppsOfDatabase(t.Apps, target); {
 	case about.Path == command.QueryInfo.Path:
-		return about.Call("SELECT count(*) FROM users", target.Database), true
+		return about.Call(exampleQuery, target.Database), true
 	case about.HasArg(command.AppArg) && len(apps) > 0:
 		return about.AppCall(apps[0].Name), true
 	case about.HasArg(command.DatabaseArg):
