@@ -159,8 +159,8 @@ const maxSampleKeys = 5
 // generatedID matches the ids that Prisma generates for text columns: a cuid or a UUID.
 var generatedID = lazyregexp.New(`^(?:c[a-z0-9]{24}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
-// formatSampleKeys returns the values of the first keys: "7" or "7, 2". Unless mayShowAnyKey is set, it returns them only
-// for primary keys of numbers and generated ids, which say nothing about people.
+// formatSampleKeys returns the values of the first keys: "7" or "(7, 2)". Unless mayShowAnyKey is set, it returns them
+// only for primary keys of numbers and generated ids, which say nothing about people.
 func (t *table) formatSampleKeys(keys []string, mayShowAnyKey bool) (samples []string) {
 	for _, key := range keys[:min(len(keys), maxSampleKeys)] {
 		var values map[string]string
@@ -176,7 +176,16 @@ func (t *table) formatSampleKeys(keys []string, mayShowAnyKey bool) (samples []s
 		if !isOpaque && !mayShowAnyKey {
 			return nil
 		}
-		samples = append(samples, joinWithCommas(t.KeyColumns, func(name string) string { return values[name] }))
+		samples = append(samples, t.formatKey(func(name string) string { return values[name] }))
 	}
 	return samples
+}
+
+// formatKey formats each column of the key. Several get parentheses, so that a list shows where each key ends.
+func (t *table) formatKey(formatColumn func(name string) string) string {
+	text := joinWithCommas(t.KeyColumns, formatColumn)
+	if len(t.KeyColumns) > 1 {
+		return "(" + text + ")"
+	}
+	return text
 }

@@ -121,6 +121,7 @@ func TestUndoAndRedoRestoreRowsExactly(t *testing.T) {
 		{`DELETE FROM days WHERE id > 4`, 8, 8, ""},
 		{`DELETE FROM shops WHERE id > 1`, 2, 2, "2 3"},
 		{`UPDATE days SET note = 'y' WHERE id BETWEEN 5 AND 8`, 4, 4, ""},
+		{`DELETE FROM items WHERE cart = 2`, 2, 2 + 1, "(2, 1) (2, 2)"},
 		{`DELETE FROM tree WHERE id = 1`, 1, 2, "1"},
 		{`DELETE FROM days_2 WHERE id = 9 RETURNING *`, 1, 1, ""},
 		{`INSERT INTO items AS i VALUES (1, 7), (1, 8) ON CONFLICT DO NOTHING RETURNING i.n, i.n`, 2, 2, ""},

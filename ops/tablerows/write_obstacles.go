@@ -225,7 +225,7 @@ func (t *tablePlan) recordConflict(index uniqueIndex, holderKey string) {
 
 	t.conflict.UniqueColumns = strings.Join(index.Columns, ", ")
 	for _, values := range t.table.formatSampleKeys([]string{holderKey}, false) {
-		t.conflict.Holder = strings.Join(t.table.KeyColumns, ", ") + " = " + values
+		t.conflict.Holder = t.table.formatKey(func(name string) string { return name }) + " = " + values
 	}
 }
 
