@@ -134,6 +134,8 @@ func AsChangedValues(rows answer.View) answer.View {
 	return rows.WithNotes(answer.PlainText("Computed from the rows as they are now, without triggers."))
 }
 
+const turnOnQueriesHint = "To turn them on, dbbot's operator runs dbbot init and chooses queries."
+
 // checkPermission also applies at a terminal, so that queries are off until the configuration turns them on.
 func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 	target := args.target
@@ -144,8 +146,10 @@ func (t Tools) checkPermission(asker command.Asker, args queryArgs) error {
 
 	isAllowed, reason := asker.CheckPermission(policy.QueryRows, target)
 	switch {
-	case !t.allowsQueries(target):
-		refusal.Hint = "dbbot's operator can turn them on, with query_url for the database and a rule query in the policy."
+	case !t.isConfigured(target):
+		refusal.Hint = turnOnQueriesHint
+	case !t.allowsQueries(target): // dbbot init skips a database that has its query_url
+		refusal.Hint = "dbbot's operator can turn them on with a rule query in the policy."
 	case !isAllowed:
 		refusal.Message = reason
 	case t.Audit == nil:

@@ -182,6 +182,15 @@ func TestQueryShowsNothingWithoutRuleLoginPermissionOrAuditEntry(t *testing.T) {
 	}
 }
 
+func TestRefusalNamesInitOnlyIfTheLoginForQueriesIsMissing(t *testing.T) {
+	for database, want := range map[string]string{"reporting": "dbbot init", "orders": "a rule query in the policy"} {
+		_, err := askAs(t, newCommands(&fakeService{}), command.UnrestrictedAsker, "query SELECT 1 "+database)
+		if got := ops.ErrorMessageWithHint(err, ""); !strings.Contains(got, want) {
+			t.Errorf("%s: error = %q, want %q", database, got, want)
+		}
+	}
+}
+
 func TestGrantRequestShowsItsSQLAndFindsItsOutcomeAfterCrash(t *testing.T) {
 	const sql = "GRANT SELECT (note) ON public.orders TO reader;"
 	service := &fakeService{grants: query.Grants{Statements: []string{sql}, Granted: []string{"orders.note"}}}
