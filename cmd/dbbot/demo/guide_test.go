@@ -182,6 +182,7 @@ func (b *browserPage) savePicture(css, path string) {
 		return
 	}
 
+	b.runActions(chromedp.ScrollIntoView(chromedp.CSS(css))) // a later message may have pushed it up
 	picture, err := chromedp.Run(b.ctx, chromedp.Screenshot(chromedp.CSS(css)))
 	if err == nil {
 		err = os.WriteFile(path, picture, 0o644)
