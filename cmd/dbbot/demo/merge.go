@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// mergeTimeout is shorter than the time for which the page waits for an answer.
-const mergeTimeout = 8 * time.Second
+const mergeTimeout = time.Minute
 
 // mergeBranch merges a branch into main unless main contains it, and says which of the two happened. People may use
 // git in the repository too, so it reads the state from git, and leaves their unfinished work as it is.
