@@ -178,6 +178,15 @@ type Index struct {
 	StoredColumns []string `json:"stored_columns"` // with those of INCLUDE, and without expressions
 }
 
+// CanRefreshConcurrently reports whether the indexes of a materialised view include a unique one on plain columns of
+// all its rows, which REFRESH … CONCURRENTLY needs.
+func CanRefreshConcurrently(indexes []Index) bool {
+	return slices.ContainsFunc(indexes, func(i Index) bool {
+		hasExpression := slices.Contains(i.Columns, "")
+		return i.Unique && i.Valid && !i.Partial && !hasExpression
+	})
+}
+
 // Policy is a row security policy.
 type Policy struct {
 	Name        string   `json:"name"`

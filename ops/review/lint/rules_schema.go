@@ -8,6 +8,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/review/lint/safersql"
 	"github.com/dbbot/dbbot/ops/review/lint/schema"
@@ -78,7 +79,8 @@ func checkSchemaConflicts(s *judgedStatement) {
 	case *pg.Node_RefreshMatViewStmt:
 		key := s.schema.KeyOfRelation(n.RefreshMatViewStmt.GetRelation())
 		f = s.findMissingColumn(n.RefreshMatViewStmt.GetRelation())
-		if t, known := s.schema.Tables[key]; known && n.RefreshMatViewStmt.GetConcurrent() && !canRefreshConcurrently(t) {
+		t, known := s.schema.Tables[key]
+		if known && n.RefreshMatViewStmt.GetConcurrent() && !catalog.CanRefreshConcurrently(t.Indexes) {
 			f = Finding{Table: key}.withMessage("%s has no unique index, which CONCURRENTLY needs.", schema.DisplayName(key))
 		}
 	}
@@ -135,15 +137,6 @@ func (j *judgedStatement) addSchemaConflict(f Finding) {
 	if f.Message != "" && j.markReportedIfNew("does-not-fit", "") {
 		j.addRelevantFinding(f)
 	}
-}
-
-// canRefreshConcurrently reports whether a materialised view has a unique index on all its rows, which REFRESH … CONCURRENTLY
-// needs.
-func canRefreshConcurrently(t schema.Table) bool {
-	return slices.ContainsFunc(t.Indexes, func(i schema.Index) bool {
-		hasExpression := slices.Contains(i.Columns, "")
-		return i.Unique && i.Valid && !i.Partial && !hasExpression
-	})
 }
 
 // findIndexConflict finds a column that does not exist or an index that exists already.

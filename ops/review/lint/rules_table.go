@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/catalog"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/review/lint/locking"
 	"github.com/dbbot/dbbot/ops/review/lint/safersql"
@@ -133,7 +134,7 @@ func checkBlockingRefresh(s *judgedStatement) {
 		Message:  "REFRESH blocks reads of " + schema.DisplayName(key) + ".",
 		SaferSQL: "-- with CONCURRENTLY, which needs a unique index on all rows of the view",
 	}
-	if canRefreshConcurrently(s.schema.Tables[key]) {
+	if catalog.CanRefreshConcurrently(s.schema.Tables[key].Indexes) {
 		f.SaferSQL = "REFRESH MATERIALIZED VIEW CONCURRENTLY " + safersql.Relation(key) + ";"
 	}
 	s.addRelevantFinding(f)
