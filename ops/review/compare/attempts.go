@@ -38,7 +38,13 @@ type outcome struct {
 	isIncomplete   bool         // the copy lacks code that the statement may run
 	err            *ServerError // nil if the statement works
 	parameterTypes []uint32
-	resultTypes    []uint32
+	resultTypes    []resultType
+}
+
+// resultType has the modifier, because PostgreSQL also refuses a prepared statement whose result has another length.
+type resultType struct {
+	oid      uint32
+	modifier int32
 }
 
 // ServerError is PostgreSQL's reason for refusing a statement.
@@ -143,7 +149,9 @@ func (r *request) storeResult(description *pgconn.StatementDescription, err erro
 	r.outcome.err = nil
 	if description != nil {
 		r.outcome.parameterTypes = description.ParamOIDs
-		r.outcome.resultTypes = ops.Map(description.Fields, func(f pgconn.FieldDescription) uint32 { return f.DataTypeOID })
+		r.outcome.resultTypes = ops.Map(description.Fields, func(f pgconn.FieldDescription) resultType {
+			return resultType{oid: f.DataTypeOID, modifier: f.TypeModifier}
+		})
 	}
 
 	refusal, isRefusal := errors.AsType[*pgconn.PgError](err)

@@ -145,3 +145,35 @@ func TestRecordedTextIsNeverExecuted(t *testing.T) {
 		t.Errorf("got %+v and is_called = %s, want one checked statement and false", report.Statements, wasCalled)
 	}
 }
+
+// PostgreSQL then runs the prepared statement, to confirm the expected result.
+func TestNewLengthOfResultColumnRetypesStatement(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	url := startServer(t)
+	owner, session := connectAs(t, url, "app"), connectAs(t, url, "app")
+
+	const schemaSQL = "CREATE TABLE items (name varchar(20), price numeric(6, 2), at timestamp(3), code varchar(5));"
+	const query = "SELECT name, price, at FROM items WHERE code = $1"
+	workload := Workload{Total: 1, Statements: []RecordedStatement{{Role: "app", Text: query}}}
+
+	for change, want := range map[string]bool{
+		"name TYPE varchar(40)":    true,
+		"name TYPE varchar":        true,
+		"price TYPE numeric(9, 2)": true,
+		"at TYPE timestamp(6)":     true,
+		"name TYPE varchar(20)":    false,
+		"code TYPE varchar(9)":     false,
+	} {
+		migration := "ALTER TABLE items ALTER " + change
+		report := compareMigration(t, owner, Application{Workload: workload}, schemaSQL, migration).Statements
+		if got := len(report.Retyped) == 1; got != want {
+			t.Errorf("%s: retyped = %v, want %v", change, got, want)
+		}
+
+		execSQL(t, session, "DEALLOCATE ALL; DROP TABLE items;"+schemaSQL+"PREPARE q AS "+query+";"+migration)
+		if err := session.PgConn().Exec(t.Context(), "EXECUTE q ('a')").Close(); (err != nil) != want {
+			t.Errorf("%s: PostgreSQL's error is %v, which contradicts the test", change, err)
+		}
+	}
+}
