@@ -26,7 +26,7 @@ type AccessFailure struct {
 func (a AccessFailure) IsOutage() bool { return a.Error.Code != pgerrcode.InsufficientPrivilege }
 
 // addFailures reports each error once. Those of policies and views become access failures, and the others findings.
-func (s *Snapshot) addFailures(report *Report, failures []probe.Failure) {
+func (s *Snapshot) addFailures(report *Report, brokenCalls []call, failures []probe.Failure) {
 	failures = slices.DeleteFunc(failures, func(f probe.Failure) bool { return !s.affectsApplication(f) })
 	for i, f := range failures {
 		if f.Command != probe.CommandPlan { // otherwise only the function's own constants can appear
@@ -34,10 +34,12 @@ func (s *Snapshot) addFailures(report *Report, failures []probe.Failure) {
 		}
 	}
 
+	report.addBrokenCalls(brokenCalls, failures)
+
 	for _, group := range groupByCause(failures) {
 		isOfPolicy := func(f probe.Failure) bool { return f.IsCertain && (f.Command == "SELECT" || f.Function == "") }
 		if !slices.ContainsFunc(group, isOfPolicy) {
-			report.addBrokenCode(group)
+			report.addBrokenCode(group, brokenCalls)
 			continue
 		}
 

@@ -15,20 +15,31 @@ import (
 	"github.com/dbbot/dbbot/ops/review/probe"
 )
 
+// addBrokenCalls adds a finding for each call. A lost result column is only a note if its function fails anyway.
+func (r *Report) addBrokenCalls(brokenCalls []call, failures []probe.Failure) {
+	for _, c := range brokenCalls {
+		failsInBody := func(f probe.Failure) bool { return f.Function == c.function && f.Table == "" && f.IsCertain }
+
+		finding := c.describeFailure()
+		if c.lacksResultColumn() && slices.ContainsFunc(failures, failsInBody) {
+			finding.Level = lint.Note
+		}
+		r.Findings = append(r.Findings, finding)
+	}
+}
+
 // addBrokenCode adds one finding for failures with the same cause. It names what people do, if a statement has met the error.
 // A function gets only one finding, because its errors often follow from each other.
-func (r *Report) addBrokenCode(failures []probe.Failure) {
+func (r *Report) addBrokenCode(failures []probe.Failure, brokenCalls []call) {
 	if ofTables := ops.Filter(failures, usesTable); len(ofTables) > 0 {
 		failures = ofTables
 	}
 	first := failures[0]
 	isKnown := func(f lint.Finding) bool {
-		if f.Rule == "function-dropped" && first.Table == "" {
-			return f.Name == first.Function || first.Code == pgerrcode.UndefinedFunction && probe.HasWord(first.Message, f.Name)
-		}
 		return f.Rule == lint.BrokenCodeRule && f.Name == first.Function && f.Name != ""
 	}
-	if slices.ContainsFunc(r.Findings, isKnown) {
+	isExplained := slices.ContainsFunc(brokenCalls, func(c call) bool { return c.explains(first) })
+	if isExplained || slices.ContainsFunc(r.Findings, isKnown) {
 		return
 	}
 

@@ -38,8 +38,9 @@ func (s *Snapshot) callAttempts() (attempts []attempt) {
 	return attempts
 }
 
-// findBrokenFunctions finds those of which a call worked before the migration, and fails after it. It expects the same calls in both lists.
-func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
+// listBrokenCalls returns one call for each function of which a call worked before the migration, and fails after it.
+// It expects the same calls in both lists.
+func listBrokenCalls(before, after []call) (broken []call) {
 	var failing, lackingColumn []call
 	for i, c := range after {
 		switch {
@@ -52,17 +53,29 @@ func findBrokenFunctions(before, after []call) (broken []lint.Finding) {
 	}
 
 	for _, c := range slices.Concat(failing, lackingColumn) {
-		if !slices.ContainsFunc(broken, func(f lint.Finding) bool { return f.Name == c.function }) {
-			broken = append(broken, c.describeFailure())
+		if !slices.ContainsFunc(broken, func(other call) bool { return other.function == c.function }) {
+			broken = append(broken, c)
 		}
 	}
 	return broken
 }
 
-// lacksResultColumn is false for a missing column in the function's body, which PostgreSQL reads only after it has
-// prepared the call.
+// wasPrepared reports whether the function still has the call's arguments and columns. PostgreSQL reads the body later.
+func (c call) wasPrepared() bool { return len(c.outcome.resultTypes) > 0 }
+
 func (c call) lacksResultColumn() bool {
-	return c.outcome.err.Code == pgerrcode.UndefinedColumn && len(c.outcome.resultTypes) == 0
+	return c.outcome.err.Code == pgerrcode.UndefinedColumn && !c.wasPrepared()
+}
+
+// explains reports whether the finding of this broken call makes another one for the failure needless.
+func (c call) explains(f probe.Failure) bool {
+	if f.Table != "" || c.lacksResultColumn() {
+		return false
+	}
+
+	hasSameBody := f.Function == c.function && c.wasPrepared()
+	missesFunction := f.Code == pgerrcode.UndefinedFunction && probe.HasWord(f.Message, c.function)
+	return hasSameBody || missesFunction
 }
 
 func (c call) describeFailure() lint.Finding {
@@ -102,7 +115,7 @@ func listUncalledFunctions(workload Workload, before, after []call) (functions [
 			continue
 		}
 
-		isDropped := c.outcome.err.Code == pgerrcode.UndefinedFunction && len(c.outcome.resultTypes) == 0
+		isDropped := c.outcome.err.Code == pgerrcode.UndefinedFunction && !c.wasPrepared()
 		namesIt := func(s RecordedStatement) bool { return probe.HasWord(s.Text, c.function) }
 		if isDropped && !slices.ContainsFunc(workload.Statements, namesIt) {
 			functions = appendNew(functions, c.function)

@@ -85,11 +85,11 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 	report.MissingObjects = after.withdrawIncompleteResults(s, changedTables)
 	report.Before, report.After = s.access, after.access
 	report.ActiveRoles = s.application.Workload.listActiveRoles()
-	report.Findings = append(findDroppedData(s.tables, after.tables), findBrokenFunctions(s.calls, after.calls)...)
+	report.Findings = findDroppedData(s.tables, after.tables)
 	report.BrokenNamedCalls = listBrokenNamedCalls(s.calls, after.calls)
 	report.UncalledFunctions = listUncalledFunctions(s.application.Workload, s.calls, after.calls)
 
-	s.addFailures(&report, after.probes.ListNewFailures(s.probes))
+	s.addFailures(&report, listBrokenCalls(s.calls, after.calls), after.probes.ListNewFailures(s.probes))
 	report.RowChanges, report.UntriedCode = after.probes.ListRowChanges(s.probes), after.probes.ListUntried(s.probes, changedTables)
 
 	hasStatements := slices.ContainsFunc(s.statements, func(o outcome) bool { return o.wasTried && o.err == nil })
