@@ -45,8 +45,9 @@ type Relation struct {
 	IsDefaultPartition bool     `json:"is_default_partition"`
 
 	// From view_properties.
-	Sources []string `json:"sources"` // keys of the relations that the view reads
-	Options []string `json:"options"` // those that are on, for example "security_invoker"
+	Sources    []string `json:"sources"`     // keys of the relations that the view reads
+	Options    []string `json:"options"`     // those that are on, for example "security_invoker"
+	IsUnfilled bool     `json:"is_unfilled"` // a materialised view WITH NO DATA
 
 	// From view_definition and view_access.
 	ViewSQL             string   `json:"view_sql"`

@@ -9,7 +9,8 @@ SELECT (SELECT array_agg(nspname || '.' || relname ORDER BY nspname, relname)
             AND objid = (SELECT oid FROM pg_rewrite WHERE ev_class = v.oid AND ev_type = '1')))) AS sources,
        (SELECT array_agg(option_name)
         FROM pg_options_to_table(v.reloptions)
-        WHERE option_value ~* '^(t|on|y|1)') AS options
+        WHERE option_value ~* '^(t|on|y|1)') AS options,
+       NOT relispopulated AS is_unfilled
 FROM pg_class v
 WHERE parent.kind IN ('view', 'materialized view') AND v.oid = parent.oid;
 

@@ -107,6 +107,7 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 				report.TablesWithNewChecks = append(report.TablesWithNewChecks, string(key))
 			}
 		}
+		pair.checkConcurrentRefreshes(s.application.Workload, after.statements)
 		if pair.before.IsTable() {
 			pair.compareAcceptedValues(&report, s.application.Workload, after.statements)
 		} else if !hasStatements { // otherwise these show whether the application reads the columns

@@ -13,14 +13,20 @@ import (
 type uniqueKey catalog.Index
 
 // LostKey is a unique key that ON CONFLICT can no longer use, although its table and its columns still exist.
+// For a materialised view, it is the last key that REFRESH … CONCURRENTLY could use.
 type LostKey struct {
 	Table            TableKey
 	Name             string
 	Parts            []string // quoted columns and expressions
 	AllowsDuplicates bool     // no other key keeps these values unique
+	StopsRefresh     bool
 }
 
 func (t tablePair) findLostKeys() (lost []LostKey) {
+	if t.after.Kind == catalog.MaterialisedView {
+		return t.findLostRefreshKey()
+	}
+
 	newKeys := t.after.listUniqueKeys()
 	for _, key := range t.before.listUniqueKeys() {
 		isKept := slices.ContainsFunc(newKeys, func(k uniqueKey) bool { return k.OID == key.OID })
@@ -36,6 +42,18 @@ func (t tablePair) findLostKeys() (lost []LostKey) {
 		}
 	}
 	return lost
+}
+
+// findLostRefreshKey returns at most one key. Nobody writes to a materialised view, so any other key replaces it.
+func (t tablePair) findLostRefreshKey() []LostKey {
+	if !t.losesRefreshIndex() {
+		return nil
+	}
+
+	key, _ := ops.Find(t.before.Indexes, func(i catalog.Index) bool {
+		return catalog.CanRefreshConcurrently([]catalog.Index{i})
+	})
+	return []LostKey{{Table: t.after.Key, Name: key.Name, Parts: key.Parts, StopsRefresh: true}}
 }
 
 // renameParts returns the parts of a key with the names that their columns have after the migration.

@@ -88,7 +88,11 @@ func ReadWorkload(ctx context.Context, conn connect.RowQuerier, history ownershi
 func (s *Snapshot) statementAttempts() (attempts []attempt) {
 	for i, statement := range s.application.Workload.Statements {
 		sql := sqltree.RepairRecordedSyntax(statement.Text)
-		attempts = append(attempts, attempt{role: statement.Role, sql: sql, outcome: &s.statements[i]})
+		a := attempt{role: statement.Role, sql: sql, outcome: &s.statements[i]}
+		if refresh := parseRefresh(sql); refresh != nil {
+			a.sql, a.executes = formatRefreshWithoutData(refresh), true
+		}
+		attempts = append(attempts, a)
 	}
 	return attempts
 }

@@ -1,12 +1,13 @@
 -- The statements of the application in this database, the most frequent first. $1 limits their number, and $2 the length
--- of a text. The filters omit utility statements, queries of catalogues and of migration tools, and dbbot's own queries,
--- also those with which backups read sequences.
+-- of a text. The filters omit utility statements other than REFRESH, queries of catalogues and of migration tools,
+-- and dbbot's own queries, also those with which backups read sequences.
 WITH /* dbbot */ recorded AS MATERIALIZED (
   SELECT *, sum(calls) OVER (PARTITION BY queryid)::bigint AS calls_of_all_roles FROM {{schema}}.pg_stat_statements
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND toplevel
 ), statements AS MATERIALIZED (
   SELECT r.*, rolname FROM recorded r JOIN pg_roles ON pg_roles.oid = userid
-  WHERE left(query, 2000) ~* '^(\s|\(|--[^\n]*\n|/\*([^*]|\*[^/])*\*/)*(select|insert|update|delete|merge|with)\M'
+  WHERE left(query, 2000)
+      ~* '^(\s|\(|--[^\n]*\n|/\*([^*]|\*[^/])*\*/)*(select|insert|update|delete|merge|with|refresh)\M'
     AND left(query, 100) !~* '^\s*select\s+((\$\d+(::\w+)?[\s,;]*)+$|pg_|set_config|current_|(version|now)\()'
     AND query !~* '/\* dbbot \*/|\mdbbot(_\w+)?"?\.|\minformation_schema\.'
     AND query !~* $3 -- matches statements on migration histories
