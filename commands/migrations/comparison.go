@@ -193,6 +193,9 @@ func (m migrationPreview) groupLostKeys(keys []compare.LostKey) effectGroup {
 			if key.AllowsDuplicates {
 				harm = "Upserts on this key then fail, and duplicates are possible."
 			}
+			if key.StopsRefresh {
+				harm = "REFRESH … CONCURRENTLY of this view then fails."
+			}
 			columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
 			return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
 		}),
