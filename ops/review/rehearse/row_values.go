@@ -17,6 +17,7 @@ import (
 
 // An error on real rows can have a value anywhere: without quotation marks, in a hint, as the name of an object, or as its code.
 // So dbbot keeps only the beginning of the message, as far as it consists of known words.
+// A few messages with brackets and operators stay whole, if all their names are known.
 
 // errorWords are those of PostgreSQL's usual messages about rows.
 var errorWords = strings.Fields(`a affect allow alter ambiguous an argument array as assertion be because bigint boolean by byte
@@ -46,6 +47,10 @@ func redactRowError(e *pgconn.PgError, knownSQL string) (message, code string) {
 		return message, pgerrcode.RaiseException
 	}
 
+	if namesOnlyKnownObjects(e, knownSQL) {
+		return e.Message, e.Code
+	}
+
 	hasNames := !pgerrcode.IsDataException(e.Code)
 	rest := e.Message
 	for _, token := range messageToken.FindAllString(e.Message, -1) {
@@ -56,6 +61,47 @@ func redactRowError(e *pgconn.PgError, knownSQL string) (message, code string) {
 		_, rest, _ = strings.Cut(rest, token)
 	}
 	return e.Message, e.Code
+}
+
+// typePattern matches a type in a message, for example "timestamp with time zone" or "public.mood[]".
+const typePattern = `(?:\w+\.)?(?:\w+(?: \w+)*|"\w+")(?:\[\])?`
+
+// argumentsPattern matches the arguments of a call in a message. They may have names.
+const argumentsPattern = `(?:(?:\w+ => )?` + typePattern + `(?:, (?:\w+ => )?` + typePattern + `)*)?`
+
+var (
+	missingFunction = lazyregexp.New(
+		`^(?:function|procedure) ([\w.]+)\((` + argumentsPattern + `)\) (?:does not exist|is not unique)$`)
+	missingOperator = lazyregexp.New(
+		`^operator (?:does not exist|is not unique): (` + typePattern + `) ([^\w\s]+) (` + typePattern + `)$`)
+	missingColumn = lazyregexp.New(`^column (\w+\.\w+) does not exist$`)
+	wordPattern   = lazyregexp.New(`\w+`)
+)
+
+// typeWords are those of PostgreSQL's usual types that errorWords lacks.
+var typeWords = strings.Fields("bit bytea inet name oid real text tsquery tsvector unknown without")
+
+// namesOnlyKnownObjects reports whether the whole message is about a missing function, operator or column that knownSQL
+// names. PostgreSQL has then written all its signs, and the types of the arguments.
+func namesOnlyKnownObjects(e *pgconn.PgError, knownSQL string) bool {
+	if !pgerrcode.IsSyntaxErrororAccessRuleViolation(e.Code) {
+		return false
+	}
+
+	var name, types string
+	if found := missingFunction.FindStringSubmatch(e.Message); found != nil {
+		name, types = found[1], found[2]
+	} else if found := missingOperator.FindStringSubmatch(e.Message); found != nil {
+		name, types = found[2], found[1]+" "+found[3]
+	} else if found := missingColumn.FindStringSubmatch(e.Message); found != nil {
+		name = found[1]
+	}
+
+	isUnknown := func(word string) bool {
+		return !slices.Contains(errorWords, word) && !slices.Contains(typeWords, word) && !containsName(knownSQL, word)
+	}
+	isKnownName := containsName(strings.ReplaceAll(knownSQL, `"`, ""), name) // these messages omit quotation marks
+	return isKnownName && !slices.ContainsFunc(wordPattern.FindAllString(types, -1), isUnknown)
 }
 
 // containsName ignores a text in single quotation marks, which is a value.
