@@ -23,7 +23,7 @@ type LostKey struct {
 }
 
 func (t tablePair) findLostKeys() (lost []LostKey) {
-	if t.after.Kind == catalog.MaterialisedView {
+	if t.staysMaterialisedView() {
 		return t.findLostRefreshKey()
 	}
 

@@ -62,7 +62,11 @@ func (t tablePair) findRefreshRefusal() *ServerError {
 }
 
 func (t tablePair) losesRefreshIndex() bool {
-	return t.after.Kind == catalog.MaterialisedView &&
+	return t.staysMaterialisedView() &&
 		catalog.CanRefreshConcurrently(t.before.Indexes) &&
 		!catalog.CanRefreshConcurrently(t.after.Indexes)
+}
+
+func (t tablePair) staysMaterialisedView() bool {
+	return t.before.Kind == catalog.MaterialisedView && t.after.Kind == catalog.MaterialisedView
 }
