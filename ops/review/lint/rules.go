@@ -33,6 +33,9 @@ var rules = []rule{
 	newStatementRule("table-kept", Warning, checkSkippedTable,
 		"IF NOT EXISTS keeps the existing table as it is."),
 
+	newStatementRule("misleading-name", Warning, checkNewNames,
+		"Code that uses the name without such characters fails."),
+
 	newFileRule("cannot-run", Severe, checkFileRefusal,
 		"dbbot cannot run the file."),
 	newFileRule("not-understood", Severe, checkFileParseError,

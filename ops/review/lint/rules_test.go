@@ -27,6 +27,7 @@ var examples = slices.Concat(
 	waitExamples, textExamples, lossExamples, rowExamples, indexExamples, constraintExamples, columnExamples,
 	tableExamples, transactionExamples, toolExamples, liveCodeExamples, offendingRowExamples, schemaConflictExamples,
 	deferredExamples, rightsExamples, accessExamples, policyExamples, functionExamples, triggerExamples,
+	nameExamples,
 )
 
 func TestEveryLintRuleReportsBadExamplesAndAcceptsGoodOnes(t *testing.T) {

@@ -68,3 +68,18 @@ var invisibleCharacterNames = map[rune]string{
 func describeInvisibleCharacter(r rune) string {
 	return fmt.Sprintf("%s (%U)", cmp.Or(invisibleCharacterNames[r], "an invisible character"), r)
 }
+
+// DescribeInvisibleInName describes the first invisible character of a name, or returns "". It skips those that are
+// part of the spelling, such as the joiners in Persian words and in emoji.
+func DescribeInvisibleInName(name string) string {
+	mayBeJoined := false
+	for _, r := range name {
+		switch {
+		case !isInvisible(r):
+			mayBeJoined = r > unicode.MaxASCII && !unicode.Is(unicode.Latin, r)
+		case !mayBeJoined || !unicode.In(r, unicode.Join_Control, unicode.Variation_Selector):
+			return describeInvisibleCharacter(r)
+		}
+	}
+	return ""
+}
