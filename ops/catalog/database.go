@@ -142,6 +142,7 @@ type Cast struct {
 	IsAutomatic bool   `json:"is_automatic"`
 	KeepsBytes  bool   `json:"keeps_bytes"`
 	KeepsOrder  bool   `json:"keeps_order"` // so indexes stay valid
+	IsCustom    bool   `json:"is_custom"`   // it calls a function of the application or of an extension
 }
 
 // Fragment is a piece of an object's definition that may name other objects, such as a default.

@@ -48,11 +48,12 @@ SELECT (SELECT key FROM type_keys WHERE oid = castsource) AS source,
        (SELECT key FROM type_keys WHERE oid = casttarget) AS target,
        castcontext <> 'e' AS is_automatic,
        castmethod = 'b' AS keeps_bytes,
+       castfunc >= 16384 AS is_custom,
        source_order.class IS NOT DISTINCT FROM target_order.class AS keeps_order
 FROM pg_cast
 LEFT JOIN default_classes source_order ON source_order.type = castsource
 LEFT JOIN default_classes target_order ON target_order.type = casttarget
-WHERE castcontext <> 'e' OR castmethod = 'b';
+WHERE castcontext <> 'e' OR castmethod = 'b' OR castfunc >= 16384;
 
 -- name: type_fragments
 -- The base types, defaults and constraints of domains, and the functions of aggregates. Enums have a row without SQL.

@@ -31,6 +31,7 @@ type planCheck struct {
 	writeQueries         []string // counts for writes; they come after countQueries, so that they cannot displace them
 	conversionQueries    []string // see FactQueries
 	hasChangedInputRules bool     // a type may accept texts that it refused before the plan
+	hasNewCasts          bool     // the facts lack a cast that the plan has created
 
 	firedTriggers   []firedTrigger     // by the statements so far
 	triggerSwitches []access.Statement // those of them that may turn a trigger on or off

@@ -143,6 +143,9 @@ func (p *planCheck) recordInputRules(n *pg.Node) {
 	if n.GetAlterEnumStmt() != nil || slices.Contains(inputSettings, setting) {
 		p.hasChangedInputRules = true
 	}
+	if n.GetCreateCastStmt().GetFunc() != nil {
+		p.hasNewCasts = true
+	}
 }
 
 func formatCast(value, typeName string) string {

@@ -225,7 +225,7 @@ func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
 		return false
 	}
 	canRun := true
-	customColumns := []string{} // columns whose type may run other code
+	var customColumns []schema.Column // their type may run other code
 	query := tree.GetStmts()[0].GetStmt()
 	var withQueries []string
 	sqltree.Walk(query, func(n *pg.Node) { withQueries = append(withQueries, n.GetCommonTableExpr().GetCtename()) })
@@ -240,12 +240,13 @@ func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
 		isReadAsChanged := key == r.Table && j.areOldRowsKnown(key) && !newRowsMayHelp
 		canRun = canRun && existed && (isReadAsChanged || !j.schema.HaveRowsChanged(key))
 		for _, c := range t.Columns {
-			if !r.RunsSystemCodeOnly && !strings.HasPrefix(c.TypeKey, schema.SystemSchema+".") {
-				customColumns = append(customColumns, c.Name)
+			if !r.RunsSystemCodeOnly && !isSystemType(c.TypeKey) {
+				customColumns = append(customColumns, c)
 			}
 		}
 	})
-	isCustom := func(column string) bool { return slices.Contains(customColumns, column) }
+	customValues := j.findCustomValues(query, customColumns)
+	isCustom := func(n *pg.Node) bool { return customValues[n] }
 	sqltree.Walk(query, func(n *pg.Node) {
 		functionName := n.GetFuncCall().GetFuncname()
 		function := sqltree.UnqualifiedName(functionName)
@@ -253,7 +254,7 @@ func (j *judgedStatement) canCountRowsBeforePlan(r rowcheck.Requirement) bool {
 		name := sqltree.StringValues(slices.Concat(functionName, n.GetAExpr().GetName())) // of a function or an operator
 		if len(name) > 0 || n.GetTypeCast() != nil {
 			isSystemCode := len(name) < 2 || name[0] == schema.SystemSchema
-			canRun = canRun && isSystemCode && !slices.ContainsFunc(sqltree.ReferencedColumns(n), isCustom)
+			canRun = canRun && isSystemCode && !containsNode(n, isCustom)
 		}
 	})
 	return canRun

@@ -98,8 +98,8 @@ func (j *judgedStatement) checkTypeChanges() {
 func (j *judgedStatement) checkTypeChange(change typeChange) (isChecked bool) {
 	hasDomainRules := j.schema.Domains[j.schema.TypeKey(change.newType)].HasConstraints
 	isNewEnum := j.schema.EnumLabelsSQL(change.newType) != ""
-	if !isNewEnum && change.acceptsAllValues() {
-		return !hasDomainRules
+	if !isNewEnum && !change.computesValues() && j.acceptsAllValues(change.from, change.to) {
+		return !hasDomainRules && !j.mayCompareDifferently(change)
 	}
 
 	condition := j.buildTypeCondition(change)
@@ -132,25 +132,12 @@ func (t typeChange) computesValues() bool {
 	return schema.UsingChangesValues(using, t.column.Name, t.newType)
 }
 
-func (t typeChange) acceptsAllValues() bool {
-	switch {
-	case t.computesValues(), t.to.IsArray:
-		return false
-	case t.from.Key == t.to.Key:
-		return schema.FitsLengthAndPrecision(t.from, t.to)
-	case isTimestamp(t.from.Key) && isTimestamp(t.to.Key):
-		return true
-	case len(t.to.Modifiers) > 0:
-		return false
-	}
-
-	oldRank := slices.Index(exactNumberTypes, t.from.Key)
-	isWiderNumber := oldRank >= 0 && slices.Index(exactNumberTypes, t.to.Key) > oldRank
-	return isWiderNumber || slices.Contains(textTypes, t.to.Key)
-}
-
-func isTimestamp(typeKey string) bool {
-	return typeKey == schema.SystemSchema+".timestamp" || typeKey == schema.SystemSchema+".timestamptz"
+// mayCompareDifferently reports whether a constraint may refuse the same values under their new type. For example, two
+// texts can be the same `citext`.
+func (j *judgedStatement) mayCompareDifferently(change typeChange) bool {
+	keepsOrder, keepsBytes := j.schema.BinaryCoercible[change.from.Key][change.to.Key]
+	hasOtherOperators := keepsBytes && !keepsOrder && !isSystemType(change.to.Key)
+	return hasOtherOperators && hasConstraintOn(j.schema.Tables[change.table], change.column.Name)
 }
 
 func (j *judgedStatement) buildTypeCondition(change typeChange) typeCondition {

@@ -87,13 +87,15 @@ func (w *writeCheck) checkAssignment(statement *pg.UpdateStmt, target *pg.ResTar
 		w.countConflictsIn(w.key, query, truncateName(column.Name)+" must not be NULL")
 	}
 
-	dependsOnRows := len(sqltree.ReferencedColumns(value)) > 0 || castsColumn(statement.GetWhereClause())
+	where := statement.GetWhereClause()
+	dependsOnRows := len(sqltree.ReferencedColumns(value)) > 0 || w.hasFallibleCast(where)
 	if !dependsOnRows {
 		return
 	}
 
-	if stored := w.schema.ResolveColumnType(column); hasMaxLength(stored) && !stored.IsArray {
-		rows := w.formatCurrentRows(statement.GetRelation(), statement.GetWhereClause())
+	alwaysFits := w.alwaysFits(value, column)
+	if stored := w.schema.ResolveColumnType(column); hasMaxLength(stored) && !stored.IsArray && !alwaysFits {
+		rows := w.formatCurrentRows(statement.GetRelation(), where)
 		uncutValues := "SELECT " + sqltree.ExpressionSQL(value) + " AS " + name + " FROM " + rows
 		tooLong := buildLengthCondition(name, stored)
 		w.countConflictsIn(w.key, filterRows(uncutValues, tooLong.sql), tooLong.requirement.Problem)
@@ -103,9 +105,11 @@ func (w *writeCheck) checkAssignment(statement *pg.UpdateStmt, target *pg.ResTar
 		relation: statement.GetRelation(),
 		column:   column.Name,
 		valueSQL: castValue,
-		where:    statement.GetWhereClause(),
+		where:    where,
 	})
-	if !isKnown {
+	callsFunction := containsNode(where, func(n *pg.Node) bool { return n.GetFuncCall() != nil })
+	cannotFail := alwaysFits && !callsFunction && !w.hasFallibleCast(where)
+	if !isKnown && !cannotFail {
 		w.isIncomplete = true
 	}
 }

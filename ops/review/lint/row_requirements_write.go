@@ -119,7 +119,7 @@ func (w *writeCheck) countConflictsIn(table, query, problem string) {
 func (w *writeCheck) castToColumn(value *pg.Node, name string) string {
 	column, _ := w.table.Column(name)
 	domain := w.schema.Domains[column.TypeKey]
-	if domain.HasConstraints {
+	if domain.HasConstraints && !w.hasTypeOf(value, column) {
 		w.isIncomplete = true
 	}
 	return formatCast(sqltree.ExpressionSQL(value), cmp.Or(domain.Type, column.Type))
@@ -205,7 +205,7 @@ func (w *writeCheck) countMissingReferences(foreignKey schema.Constraint, newRow
 
 // countDeleteConflicts finds rows that refer to a deleted row and would stay.
 func (w *writeCheck) countDeleteConflicts(statement *pg.DeleteStmt) {
-	if castsColumn(statement.GetWhereClause()) {
+	if w.hasFallibleCast(statement.GetWhereClause()) {
 		w.isIncomplete = true
 	}
 
@@ -234,13 +234,4 @@ func (w *writeCheck) countRemainingReferences(statement *pg.DeleteStmt, other st
 	)
 	problem := "they refer to deleted rows of " + schema.DisplayName(w.key)
 	w.countConflictsIn(other, w.readFromRowsAfterPlan(query, other), problem)
-}
-
-func castsColumn(expression *pg.Node) (hasCast bool) {
-	sqltree.Walk(expression, func(n *pg.Node) {
-		if len(sqltree.ReferencedColumns(n.GetTypeCast().GetArg())) > 0 {
-			hasCast = true
-		}
-	})
-	return hasCast
 }

@@ -42,6 +42,7 @@ type Facts struct {
 	// The value is true if indexes stay valid, too.
 	BinaryCoercible map[string]map[string]bool
 	Casts           map[string][]string // automatic ones, by the type of a column; nil if unknown
+	CustomCasts     map[string][]string // like Casts: those that call a function of the application or an extension
 	Tables          map[string]Table    // nil if unknown; otherwise a missing table does not exist
 	CountedRows     map[string]int64    // results of lint.FactQueries.RowCounts that could run
 	EstimatedRows   map[string]int64    // the planner's estimates for lint.RowEstimateQueries

@@ -141,6 +141,12 @@ func (f *Facts) addCasts(casts []catalog.Cast) {
 		if cast.IsAutomatic {
 			automatic[cast.Source] = append(automatic[cast.Source], cast.Target)
 		}
+		if cast.IsCustom {
+			if f.CustomCasts == nil {
+				f.CustomCasts = map[string][]string{}
+			}
+			f.CustomCasts[cast.Source] = append(f.CustomCasts[cast.Source], cast.Target)
+		}
 		if cast.KeepsBytes {
 			if f.BinaryCoercible[cast.Source] == nil {
 				f.BinaryCoercible[cast.Source] = map[string]bool{}

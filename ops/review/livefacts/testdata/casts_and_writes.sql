@@ -25,6 +25,19 @@ CREATE TABLE "Lead" ("Phone" text, zip text NOT NULL, card text, born text, scor
 INSERT INTO "Lead" VALUES ('12', '1', '1', '2000-01-01', 1), ('n/a', '2', '99999999999', '31/12/2000', 32767.4);
 CREATE UNIQUE INDEX ON "Lead" (lower(card));
 
+CREATE EXTENSION citext;
+CREATE DOMAIN topic AS text CHECK (is_short(VALUE));
+CREATE TYPE level AS ENUM ('low');
+CREATE FUNCTION name_level(level) RETURNS text LANGUAGE sql AS 'SELECT (1 / (random() * 0)::int)::text';
+CREATE CAST (level AS text) WITH FUNCTION name_level;
+CREATE TABLE posts (
+  id int, tag topic, old_tag topic, state state, level level, nick citext, title text, slug text UNIQUE,
+  body text NOT NULL, code varchar(3), rate real, words varchar(9)[]
+);
+INSERT INTO posts VALUES
+  (1, 'gift', NULL, 'new', 'low', 'Ana', 'a', 'a', '', 'a', 1, '{a}'),
+  (2, NULL, NULL, 'paid', 'low', 'Ben', 'A', 'A', '', 'b', 2, '{b}');
+
 CREATE TABLE unused (note text);
 ANALYZE;
 
@@ -205,3 +218,85 @@ UPDATE carts SET owner = price FROM plans;
 
 -- want: unchecked
 WITH changed AS (UPDATE plans SET code = 'pro') SELECT 1;
+
+-- want: OK
+ALTER TABLE posts ALTER tag TYPE text;
+
+-- want: OK
+ALTER TABLE posts ALTER tag TYPE varchar USING tag::text;
+
+-- want: OK
+ALTER TABLE posts ALTER tag TYPE varchar(4);
+
+-- want: severe 1 row of posts conflicts: tag is longer than 3
+ALTER TABLE posts ALTER tag TYPE varchar(3);
+
+-- want: severe At least 1 row of posts
+ALTER TABLE posts ALTER tag TYPE int USING tag::int;
+
+-- want: OK
+ALTER TABLE posts ALTER state TYPE int USING length(state::text);
+
+-- want: OK
+ALTER TABLE posts ALTER title TYPE citext;
+
+-- want: unchecked
+ALTER TABLE posts ALTER slug TYPE citext;
+
+-- want: unchecked
+ALTER TABLE posts ALTER slug TYPE public.citext;
+
+-- want: unchecked
+ALTER TABLE posts ALTER level TYPE text;
+
+-- want: OK
+DO $$ BEGIN EXECUTE concat('SELECT 1'); END $$;
+ALTER TABLE posts ALTER id TYPE real, ALTER rate TYPE float8, ALTER words TYPE text[];
+
+-- want: OK
+UPDATE posts SET title = tag::text;
+
+-- want: OK
+UPDATE posts SET title = tag WHERE state::text = 'new';
+
+-- want: OK
+UPDATE posts SET old_tag = tag;
+
+-- want: OK
+UPDATE posts SET title = upper(nick::text) || state::text;
+
+-- want: OK
+ALTER TABLE posts ADD summary text;
+UPDATE posts SET summary = tag::text;
+
+-- want: severe 1 row of posts conflicts: body must not be NULL
+UPDATE posts SET body = tag::text;
+
+-- want: severe 1 row of posts conflicts: code is longer than 3
+UPDATE posts SET code = tag::text;
+
+-- want: severe At least 1 row of posts
+UPDATE posts SET title = tag WHERE tag::int > 0;
+
+-- want: unchecked
+UPDATE posts SET tag = title;
+
+-- want: unchecked
+UPDATE posts SET title = level::text;
+
+-- want: unchecked
+UPDATE posts SET title = tag WHERE is_short(title);
+
+-- want: unchecked
+CREATE FUNCTION name_state(state) RETURNS text LANGUAGE sql AS 'SELECT NULL';
+CREATE CAST (state AS text) WITH FUNCTION name_state;
+UPDATE posts SET title = state::text;
+
+-- want: OK
+DELETE FROM posts WHERE tag::text = 'gift' AND id::bigint > 0;
+
+-- want: unchecked
+DELETE FROM posts WHERE tag::text::int > 0;
+
+-- want: unchecked
+DELETE FROM posts WHERE EXISTS (SELECT FROM (VALUES (title)) v (id) WHERE id::bigint > 0);
