@@ -42,7 +42,8 @@ func TestChangedSignatureDoesNotHideFailingBody(t *testing.T) {
 		}
 	}
 
-	report := compareMigration(t, owner, Application{}, schemaSQL, "DROP FUNCTION team;"+create("n int", "a int", "u.c"))
+	migration := "DROP FUNCTION team;" + create("n int", "a int", "u.c")
+	report := compareMigration(t, owner, Application{}, schemaSQL, migration)
 	if report.StillWorks("", "team") {
 		t.Error("a function that loses a column and fails counts as working")
 	}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"unicode"
@@ -40,7 +41,7 @@ func checkNewNames(s *judgedStatement) {
 	}
 
 	for _, fault := range faults {
-		names := namesByFault[fault]
+		names := ops.Map(namesByFault[fault], escapeSpaces)
 		format := ops.Plural(len(names), "The new name %s contains %s.", "The new names %s contain %s.")
 		s.addRelevantFinding(Finding{}.withMessage(format, ops.JoinNames(names, len(names)), fault))
 	}
@@ -48,9 +49,23 @@ func checkNewNames(s *judgedStatement) {
 	for _, value := range listNewEnumValues(s.Node) {
 		if fault := script.DescribeInvisibleInName(value); fault != "" && !s.HasSecret() {
 			finding := Finding{Why: "Code that sends the value as it looks fails."}
-			s.addRelevantFinding(finding.withMessage("The new enum value %s contains %s.", truncateName(value), fault))
+			shown := truncateName(escapeSpaces(value))
+			s.addRelevantFinding(finding.withMessage("The new enum value %s contains %s.", shown, fault))
 		}
 	}
+}
+
+// escapeSpaces writes unusual spaces as ops.Printable writes other invisible characters.
+func escapeSpaces(name string) string {
+	var escaped strings.Builder
+	for _, r := range name {
+		if r > unicode.MaxASCII && unicode.IsSpace(r) {
+			fmt.Fprintf(&escaped, `\u%04x`, r)
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	return escaped.String()
 }
 
 // describeNameFault returns "" for a name without one. An apostrophe is none, and neither is a quotation inside a name
@@ -134,5 +149,6 @@ func listResultColumnNames(statement *pg.Node) []string {
 }
 
 func listNewEnumValues(statement *pg.Node) []string {
-	return append(sqltree.StringValues(statement.GetCreateEnumStmt().GetVals()), statement.GetAlterEnumStmt().GetNewVal())
+	created := sqltree.StringValues(statement.GetCreateEnumStmt().GetVals())
+	return append(created, statement.GetAlterEnumStmt().GetNewVal())
 }

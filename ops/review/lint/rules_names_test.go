@@ -1,6 +1,11 @@
 package lint
 
-import "testing"
+import (
+	"slices"
+	"testing"
+
+	"github.com/dbbot/dbbot/ops"
+)
 
 var nameExamples = []ruleExample{
 	{
@@ -60,14 +65,15 @@ var nameExamples = []ruleExample{
 }
 
 func TestMisleadingNamesOfStatementShareFindingForEachFault(t *testing.T) {
-	const sql = "CREATE TABLE “pets” (“id” int, nick\u200b text, age int)"
+	const sql = "CREATE TABLE “pets” (“id” int, nick\u200b text, \u00a0age int)"
 	found := findingsOfRule("misleading-name", checkFiles(sampleFacts(), sql))
 
 	want := []string{
 		"The new names “pets”, “id” contain curly quotes.",
 		`The new name nick\u200b contains a zero-width space (U+200B).`,
+		`The new name \u00a0age contains a non-breaking space (U+00A0).`,
 	}
-	if len(found) != len(want) || found[0].Message != want[0] || found[1].Message != want[1] {
+	if got := ops.Map(found, func(f Finding) string { return f.Message }); !slices.Equal(got, want) {
 		t.Errorf("got %s, want %q", formatFindings(found), want)
 	}
 }

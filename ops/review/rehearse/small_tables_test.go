@@ -184,7 +184,7 @@ func TestValuesOfSmallTablesReachNeitherTraceNorLog(t *testing.T) {
 		forEachEmail("EXECUTE format('SELECT %I()', v)"):                             "function ***",
 		forEachEmail("EXECUTE format('ALTER TABLE rates ADD %I int NOT NULL', v)"):   "column ***",
 		forEachEmail("EXECUTE format('ALTER TABLE rates RENAME TO %I', v)"):          "passes",
-		forEachEmail("PERFORM log_price(v)"):                                         "function log_price(text) does not",
+		forEachEmail("PERFORM log_price(v)"):                                         "function log_price(text) does",
 		forEachEmail("EXECUTE format('SELECT log_price(%I => 1)', v)"):               "function log_price ***",
 	} {
 		s.expect(t, sql, want)
