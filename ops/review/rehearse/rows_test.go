@@ -140,7 +140,10 @@ var brokenMigrations = []struct{ first, sql, code, want string }{
 		"", "CREATE TABLE totals (total int UNIQUE); INSERT INTO totals SELECT least(o.total, 498) FROM orders o JOIN customers c ON c.id = o.customer",
 		pgerrcode.UniqueViolation, "2 rows of orders: 499, 500; ",
 	},
-	{manyVisits, "UPDATE visits SET seconds = seconds::int * 1000", pgerrcode.InvalidTextRepresentation, "3 rows of visits: 0, 0, 100, 0, 249, 99; "},
+	{
+		manyVisits, "UPDATE visits SET seconds = seconds::int * 1000",
+		pgerrcode.InvalidTextRepresentation, "3 rows of visits: (0, 0), (100, 0), (249, 99); ",
+	},
 	{"", "UPDATE orders SET total = 'many'", pgerrcode.InvalidTextRepresentation, ""},
 	{"", "UPDATE orders SET total = 1 / 0", pgerrcode.DivisionByZero, ""},
 }
