@@ -94,9 +94,9 @@ type filterRecorder struct {
 	filter approval.Filter
 }
 
-func (r *filterRecorder) ListRequests(ctx context.Context, filter approval.Filter) ([]approval.Request, error) {
-	r.filter = filter
-	return r.FakeRequestStore.ListRequests(ctx, filter)
+func (f *filterRecorder) ListRequests(ctx context.Context, filter approval.Filter) ([]approval.Request, error) {
+	f.filter = filter
+	return f.FakeRequestStore.ListRequests(ctx, filter)
 }
 
 func TestRequestListIsLimitedAndFilteredByDatabase(t *testing.T) {
