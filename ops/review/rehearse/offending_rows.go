@@ -153,7 +153,7 @@ func (r *rehearsalRun) readOffendingRows(ctx context.Context, table keyedTable, 
 	keysSQL := fmt.Sprintf("SELECT array_agg(k) FROM (SELECT concat_ws(', ', %s) AS k FROM (%s) r ORDER BY %[1]s LIMIT %[3]d) k",
 		strings.Join(table.keyColumns, ", "), query, maxOffendingKeys)
 	_ = r.conn.QueryRow(ctx, keysSQL).Scan(&rows.Keys) // some queries of the linter lack the keys
-	if len(table.keyColumns) > 1 { // a list must show where each key ends
+	if len(table.keyColumns) > 1 {                     // a list must show where each key ends
 		rows.Keys = ops.Map(rows.Keys, func(key string) string { return "(" + key + ")" })
 	}
 	return rows, nil
