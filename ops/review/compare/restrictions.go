@@ -23,6 +23,8 @@ type Restriction struct {
 	Object
 	Kind   RestrictionKind
 	IsUsed bool // a recorded statement names the column, or writes to the table of the constraint
+
+	OnlyWidens bool // by its definition, the new type or constraint accepts all that the old one did
 }
 
 type RestrictionKind int
@@ -89,6 +91,7 @@ func (t tablePair) compareAcceptedValues(report *Report, workload Workload, outc
 			namesColumn := strings.Contains(use.text, strings.ToLower(r.Name))
 			return r.Kind == NewConstraint && use.writes() || r.Kind != NewConstraint && namesColumn && (use.writes() || r.Kind != NewNotNull)
 		})
+		r.OnlyWidens = t.onlyWidens(r)
 		report.Restrictions = append(report.Restrictions, r)
 	}
 }
