@@ -220,7 +220,9 @@ func checkRename(s *judgedStatement) {
 		checkRenameObject(s, n.RenameStmt)
 	case *pg.Node_AlterEnumStmt:
 		if v := n.AlterEnumStmt; v.GetOldVal() != "" {
-			s.addRelevantFinding(Finding{Message: "The value " + truncateName(v.GetOldVal()) + " becomes " + truncateName(v.GetNewVal()) + "."})
+			s.addRelevantFinding(Finding{}.withMessage("The value '%s' of the enum %s is renamed to '%s'.",
+				truncateName(v.GetOldVal()), truncateName(sqltree.UnqualifiedName(v.GetTypeName())),
+				truncateName(v.GetNewVal())))
 		}
 	case *pg.Node_AlterObjectSchemaStmt:
 		if key := s.schema.KeyOfRelation(n.AlterObjectSchemaStmt.GetRelation()); key != "" && s.schema.ExistedBeforePlan(key) {

@@ -32,7 +32,7 @@ func checkWorkWhileLocked(s *judgedStatement) {
 			table = s.findBlockedTable(blockedBy, l, access)
 		}
 		if table != "" && s.markReportedIfNew("lock-held", l.Relation) {
-			f := Finding{Table: l.Relation, SaferSQL: "-- in a migration of its own"}
+			f := Finding{Table: l.Relation, SaferSQL: "-- move this statement to a migration of its own"}
 			if s.schema.Tables == nil && WorstUnallowedLevel(s.findings) == Warning {
 				f.Level = Note // without sizes, one warning about the statement is enough
 			}

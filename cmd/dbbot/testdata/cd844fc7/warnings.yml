@@ -128,7 +128,7 @@
 
 - sql: ALTER TYPE order_state RENAME VALUE 'new' TO 'open';
   verdict: bad
-  warning: 'The value new becomes open.'
+  warning: "The value 'new' of the enum order_state is renamed to 'open'."
 
 - sql: DROP FUNCTION count_orders;
   verdict: watch
