@@ -26,8 +26,8 @@ func (b *Bot) buildRequestCard(ctx context.Context, m statedb.Message, r approva
 	view := requests.CardView(r, facts)
 	buttons := removeButton(slices.Concat(offerAgainButtons(m, r), cardButtons(r), view.Buttons), answer.WholePlan)
 	view.Buttons = append(buttons, answer.Button{Name: answer.WholePlan}) // every card has it, as its last button
-	if r.State == approval.Pending && requests.IsDangerous(r, facts) {
-		view.Buttons[0].Style = answer.Danger
+	if r.State == approval.Pending {
+		view.Buttons[0].Style = requests.ChooseButtonStyle(requests.JudgeRequest(r, facts))
 	}
 	b.addApproversToConfirmations(ctx, r.Requester.User, view.Buttons)
 	if m.Recipient != r.Conversation.Channel && r.Conversation.Channel != "" {
@@ -80,7 +80,7 @@ func cardButtons(r approval.Request) []answer.Button {
 	switch {
 	case r.State == approval.Pending:
 		buttons := []answer.Button{
-			{Name: answer.Approve, Style: answer.Primary},
+			{Name: answer.Approve},
 			{Name: answer.Reject},
 			{Name: answer.Withdraw},
 			{Name: answer.WholePlan},

@@ -148,7 +148,8 @@ func (c *changeRequest) describeExistingRequest() (view answer.View) {
 	}
 	tokens, _ := c.stateDB.EnsureHomeButtonTokens(c.ctx, c.who, []approval.RequestID{c.request.ID})
 	if token := tokens[c.request.ID]; token != "" {
-		view.Buttons = []answer.Button{{Name: answer.Approve, Style: answer.Primary, Token: token}}
+		verdict := requests.JudgeRequest(c.request, ParseCardSupplement(card.Body).cardFacts())
+		view.Buttons = []answer.Button{{Name: answer.Approve, Style: requests.ChooseButtonStyle(verdict), Token: token}}
 	}
 	return view
 }

@@ -139,6 +139,9 @@ func (h homeRequests) buttons(row requestRow) (buttons []answer.Button) {
 	for _, button := range cardButtons(row.request) {
 		if slices.Contains(row.buttonNames, button.Name) {
 			button.Token = token
+			if button.Name == answer.Approve {
+				button.Style = requests.ChooseButtonStyle(requests.JudgeRequest(row.request, requests.CardFacts{}))
+			}
 			buttons = append(buttons, button)
 		}
 	}

@@ -156,7 +156,12 @@ func (a announcementOfMerges) planAndRequestOrOffer(ctx context.Context) error {
 			return err
 		}
 	}
-	return a.offerAndNotify(ctx, a.buildOfferView(draft), merge.Commit, "Please request it.")
+
+	instruction := "Please request it."
+	if requests.JudgeRequest(draft, requests.CardFacts{}) >= ops.Warning {
+		instruction = "Please check it."
+	}
+	return a.offerAndNotify(ctx, a.buildOfferView(draft), merge.Commit, instruction)
 }
 
 // findMerge names no merger if a due file was rejected, because only a person may ask for that again.
@@ -200,7 +205,8 @@ func findNewestID(newestFirst []approval.Request) approval.RequestID {
 }
 
 func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View {
-	m, view := a.merged, requests.OfferView(draft)
+	m := a.merged
+	view := requests.OfferView(draft, a.Bot.ExplainRequestButton(m.Target))
 	if len(view.Notes) > 0 { // the first one ends with the commit's id
 		view.Notes[0] = answer.Textf("%v %s by %s", view.Notes[0], answer.InCurlyQuotes(m.Commit.Subject), m.Commit.Author)
 	}
@@ -209,8 +215,6 @@ func (a announcementOfMerges) buildOfferView(draft approval.Request) answer.View
 			view.Lead = answer.Textf("%v Releases of %s that need it wait until it has run.", view.Lead, answer.ShortName(app.Name))
 		}
 	}
-
-	view.AddParagraph(ops.NoSeverity, a.Bot.ExplainRequestButton(m.Target))
 	return view
 }
 

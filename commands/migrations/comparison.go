@@ -215,7 +215,10 @@ func formatRoles(roles []string) string {
 	return answer.JoinNames(roles)
 }
 
-func formatCommands(commands []string) string {
-	last := len(commands) - 1
-	return answer.JoinNonEmpty(" or ", strings.Join(commands[:last], ", "), commands[last])
+func formatCommands(commands []string) string { return joinWithLastWord(commands, "or") }
+
+// joinWithLastWord needs at least one item: "a, b and c".
+func joinWithLastWord(items []string, word string) string {
+	last := len(items) - 1
+	return answer.JoinNonEmpty(" "+word+" ", strings.Join(items[:last], ", "), items[last])
 }

@@ -75,6 +75,13 @@ func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
 				{Object: compare.Object{Table: "public.Post", Name: "Post_slug_key"}, Kind: compare.NewConstraint, IsUsed: true},
 			},
 		}, ops.OK},
+		{"a check is widened", compare.Report{
+			Statements: compare.StatementReport{Total: 9, Checked: 9},
+			Restrictions: []compare.Restriction{{
+				Object: compare.Object{Table: "public.Post", Name: "kinds"},
+				Kind:   compare.NewConstraint, OnlyWidens: true,
+			}},
+		}, ops.OK},
 		{"text becomes an enum", compare.Report{
 			Statements:   compare.StatementReport{Total: 9, Checked: 9},
 			Restrictions: []compare.Restriction{{Object: compare.Object{Table: "public.Post", Name: "state"}, Kind: compare.NewEnum, IsUsed: true}},

@@ -17,6 +17,10 @@ import (
 
 func isAllowed(f lint.Finding) bool { return f.AllowReason != "" }
 
+func warnsOfLock(f lint.Finding) bool {
+	return (hasDuration(f) || f.Rule == "lock-held") && f.Level != lint.Note && !isAllowed(f)
+}
+
 // hasDuration reports whether the harm of a finding depends on how long its statement takes.
 func hasDuration(f lint.Finding) bool {
 	return f.IsAboutLock && f.Statement >= 0 && !f.PredictsRefusal()
@@ -40,7 +44,7 @@ func (m migrationPreview) describeMeasuredDuration(f lint.Finding) string {
 	return " It took " + ops.Duration(m.WorkByStep[f.Step][f.Statement].Duration).String() + " on a copy of the rows."
 }
 
-// maxBlockedTables limits the lines of blockedTablesParagraph. The details have all locks.
+// maxBlockedTables limits the lines of blockedTablesParagraph, and the names in each. The details have all locks.
 const maxBlockedTables = 6
 
 // blockedTable is a table that a transaction blocks until it commits.
@@ -50,31 +54,45 @@ type blockedTable struct {
 	lint.BlockedTime
 }
 
-// blockedTablesParagraph has a line for each table that a transaction with a warning about locks blocks. A card with
-// other warnings also has the tables that stay blocked during a backfill.
-func (m migrationPreview) blockedTablesParagraph() *answer.Section {
-	var lines []answer.Text
-	severity := ops.NoSeverity
+// blockingTransaction is a group of statements that commit together.
+type blockingTransaction struct {
+	warnings []lint.Finding // about its locks
+	tables   []blockedTable
+}
+
+func (m migrationPreview) listBlockingTransactions() (transactions []blockingTransaction) {
 	for step, s := range m.steps {
 		for first := s.Step.AppliedStatements; first < len(s.Script.Statements); first = s.Script.AtomicGroupEnd(first) {
 			end := s.Script.AtomicGroupEnd(first)
 			warnings := ops.Filter(m.StepFindings(step), func(f lint.Finding) bool {
-				return f.Statement >= first && f.Statement < end && (hasDuration(f) || f.Rule == "lock-held") && f.Level != lint.Note && !isAllowed(f)
+				return f.Statement >= first && f.Statement < end && warnsOfLock(f)
 			})
-			tables := m.listBlockedTables(step, first, end)
-			if len(warnings) == 0 {
-				tables = ops.Filter(tables, func(t blockedTable) bool {
-					return t.UntimedStatement != "" && m.severity() >= ops.Warning
-				})
-			}
-
-			for _, f := range ops.Filter(warnings, func(f lint.Finding) bool { return f.Rule == "lock-held" }) {
-				severity = max(severity, severityOfFinding(f))
-			}
-			lines = append(lines, ops.Map(tables, blockedTable.describe)...)
+			transactions = append(transactions, blockingTransaction{warnings, m.listBlockedTables(step, first, end)})
 		}
 	}
-	lines = answer.TruncateLines(maxBlockedTables, lines, "The full plan has %d more blocked tables.")
+	return transactions
+}
+
+// blockedTablesParagraph names the tables that a transaction with a warning about locks blocks. A card with other
+// warnings also has the tables that stay blocked during a backfill.
+func (m migrationPreview) blockedTablesParagraph() *answer.Section {
+	var lines []answer.Text
+	severity := ops.NoSeverity
+	for _, transaction := range m.listBlockingTransactions() {
+		tables := transaction.tables
+		if len(transaction.warnings) == 0 {
+			tables = ops.Filter(tables, func(t blockedTable) bool {
+				return t.UntimedStatement != "" && m.severity() >= ops.Warning
+			})
+		}
+
+		for _, f := range ops.Filter(transaction.warnings, func(f lint.Finding) bool { return f.Rule == "lock-held" }) {
+			severity = max(severity, severityOfFinding(f))
+		}
+		lines = append(lines, describeBlockedTables(tables)...)
+	}
+
+	lines = answer.TruncateLines(maxBlockedTables, lines, "The full plan has %d more locks.")
 	if len(batchedMigrationParts(m.Findings)) > 0 {
 		lines = append(lines, answer.PlainText("To avoid the long lock, copy the migration in batches from the full plan."))
 	}
@@ -110,13 +128,42 @@ func (m migrationPreview) describePosition(step int, statement script.Statement)
 	return fmt.Sprintf("line %d of %s", statement.Line, answer.ShortName(m.steps[step].Step.Migration.Name))
 }
 
-func (b blockedTable) describe() answer.Text {
-	duration := "dbbot estimates " + formatApproximateDuration(b.InServer) + "."
-	if b.UntimedStatement != "" {
-		duration = "dbbot cannot say how long, because that includes the " + b.UntimedStatement + "."
+// describeBlockedTables has one line for the tables of a transaction that stay blocked equally long.
+func describeBlockedTables(tables []blockedTable) (lines []answer.Text) {
+	for len(tables) > 0 {
+		duration := tables[0].describeDuration()
+		isEquallyLong := func(t blockedTable) bool { return t.describeDuration() == duration }
+		lines = append(lines, answer.Textf("%v %s", describeBlockedAccess(ops.Filter(tables, isEquallyLong)), duration))
+		tables = slices.DeleteFunc(slices.Clone(tables), isEquallyLong)
 	}
-	return answer.Textf("%v is blocked for %s from %s until the commit. %s",
-		answer.LiteralName(schema.DisplayName(b.lock.Relation)), b.lock.BlockedAccess(), b.position, duration)
+	return lines
+}
+
+// describeBlockedAccess has one sentence for each kind of access.
+func describeBlockedAccess(tables []blockedTable) (sentences answer.Text) {
+	for len(tables) > 0 {
+		access, position := tables[0].lock.BlockedAccess(), tables[0].position
+		hasAccess := func(t blockedTable) bool { return t.lock.BlockedAccess() == access }
+		names := ops.Map(ops.Filter(tables, hasAccess), func(t blockedTable) string {
+			return answer.ShortName(schema.DisplayName(t.lock.Relation))
+		})
+
+		format := "%v is blocked for %s from %s until the commit."
+		if len(names) > 1 {
+			format = "%v are blocked for %s until the commit, the first from %s."
+		}
+		sentence := answer.Textf(format, answer.TruncatedLiteralNames(names, maxBlockedTables), access, position)
+		sentences = answer.JoinTexts(" ", sentences, sentence)
+		tables = slices.DeleteFunc(slices.Clone(tables), hasAccess)
+	}
+	return sentences
+}
+
+func (b blockedTable) describeDuration() string {
+	if b.UntimedStatement != "" {
+		return "dbbot cannot say how long, because that includes the " + b.UntimedStatement + "."
+	}
+	return "dbbot estimates " + formatApproximateDuration(b.InServer) + "."
 }
 
 // formatApproximateDuration rounds a time, since the estimate is not exact.

@@ -23,6 +23,10 @@ func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
 			"orders is blocked for writes from line 1 until the commit. dbbot estimates about 6 seconds.",
 			"tags is blocked for reads and writes from line 2 until the commit. dbbot estimates less than a second.",
 		},
+		"ALTER TABLE tags ADD n int;\nALTER TABLE orders ADD n int;\nUPDATE orders SET n = id;": {
+			"tags, orders are blocked for reads and writes until the commit, the first from line 1. " +
+				"dbbot cannot say how long, because that includes the UPDATE in line 3.",
+		},
 		"BEGIN; ALTER TABLE tags ADD n int; COMMIT;\nBEGIN; CREATE INDEX ON orders (total); COMMIT;": {
 			"orders is blocked for writes from line 2 until the commit. dbbot estimates about 6 seconds.",
 		},
@@ -38,7 +42,7 @@ func TestCardSaysHowLongEachTableIsBlocked(t *testing.T) {
 		s.Facts.Tables["public.tags"] = schema.Table{Kind: schema.OrdinaryTable, Rows: 20, Bytes: 8192}
 
 		card := s.Plan(t, "migrate up orders").View.Short.FormatText()
-		if strings.Count(card, " is blocked for ") != len(want) || !strings.Contains(card, strings.Join(want, "\n")) {
+		if strings.Count(card, " blocked for ") != len(want) || !strings.Contains(card, strings.Join(want, "\n")) {
 			t.Errorf("card =\n%s\nwant %q", card, want)
 		}
 	}

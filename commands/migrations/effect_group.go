@@ -17,10 +17,16 @@ type effectGroup struct {
 	section answer.Section
 	effects []effect
 	advice  string
+
+	minorEffects []effect // only the details have them
 }
 
 // toSection returns the section with the first effects, and the other effects. The section is nil if there is nothing to say.
 func (e effectGroup) toSection() (_ *answer.Section, rest []effect) {
+	if len(e.effects) == 0 && len(e.section.Summary) == 0 {
+		e.effects, e.minorEffects, e.section.OnlyInFull = e.minorEffects, nil, true
+	}
+
 	shown := min(len(e.effects), maxEffectsOnCard)
 	lines := answer.NonEmptyTexts(append([]answer.Text{e.section.Summary}, slices.Concat(e.effects[:shown]...)...)...)
 	if len(lines) == 0 {
@@ -31,5 +37,5 @@ func (e effectGroup) toSection() (_ *answer.Section, rest []effect) {
 		lines = append(lines, answer.Textf("These are %d of %d. The full plan has all of them.", shown, len(e.effects)))
 	}
 	e.section.Summary, e.section.Lines = lines[0], append(lines[1:], answer.NonEmptyLines(e.advice)...)
-	return &e.section, e.effects[shown:]
+	return &e.section, slices.Concat(e.effects[shown:], e.minorEffects)
 }

@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -72,7 +73,8 @@ func (m migrationPreview) splitFailingStatements(failing []compare.LiveStatement
 func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup {
 	failing, earlier := m.splitFailingStatements(report.Statements.Failing)
 	checked, total := report.Statements.Checked-len(earlier), report.Statements.Total-len(earlier)
-	dependsOnRequests := len(report.Restrictions) > 0 || len(m.listAmbiguousEmbeddings()) > 0
+	narrows := func(r compare.Restriction) bool { return !r.OnlyWidens }
+	dependsOnRequests := slices.ContainsFunc(report.Restrictions, narrows) || len(m.listAmbiguousEmbeddings()) > 0
 	if checked == 0 || len(failing) == 0 && (dependsOnRequests || m.WillFail() || m.hasFailedInUse(report)) {
 		return effectGroup{}
 	}
@@ -81,13 +83,15 @@ func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup
 	if count := len(failing); count > 0 {
 		result = fmt.Sprintf("%d %s", count, ops.Plural(count, "fails", "fail"))
 	}
-	group := effectGroup{effects: ops.Map(failing, describeFailingStatement), section: answer.Section{
+	group := effectGroup{section: answer.Section{
 		ID: "live_statements", Title: "Application", Severity: ops.OK,
 		Summary: answer.Textf("%d of %s checked, %s.", checked, ops.FormatCount(total, "live statement"), result),
 	}}
+	for _, statements := range groupByError(failing) {
+		group.effects = append(group.effects, describeStatementsOfError(statements))
+		group.minorEffects = append(group.minorEffects, ops.Map(statements[1:], describeFailingStatement)...)
+	}
 
-	// A statement that ran only once came from an earlier migration or from a person.
-	isRepeated := func(s compare.LiveStatement) bool { return max(s.Calls, s.CallsOfAllRoles) > 1 }
 	switch {
 	case slices.ContainsFunc(failing, isRepeated):
 		group.section.Severity = ops.Warning
@@ -99,6 +103,35 @@ func (m migrationPreview) groupLiveStatements(report compare.Report) effectGroup
 		group.section.Severity = ops.NoSeverity
 	}
 	return group
+}
+
+// isRepeated is false for a statement that ran only once, which came from an earlier migration or from a person.
+func isRepeated(s compare.LiveStatement) bool { return max(s.Calls, s.CallsOfAllRoles) > 1 }
+
+// listBrokenLiveStatements returns the failing statements of the live release, if they are a reason for a warning.
+func (m migrationPreview) listBrokenLiveStatements() []compare.LiveStatement {
+	if m.Rehearsal.Comparison == nil {
+		return nil
+	}
+
+	failing, _ := m.splitFailingStatements(m.Rehearsal.Comparison.Statements.Failing)
+	if !slices.ContainsFunc(failing, isRepeated) {
+		return nil
+	}
+	return failing
+}
+
+// groupByError puts the most frequent statement first, in each group and among the groups.
+func groupByError(failing []compare.LiveStatement) (groups [][]compare.LiveStatement) {
+	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
+	for _, s := range slices.SortedStableFunc(slices.Values(failing), byCalls) {
+		i := slices.IndexFunc(groups, func(group []compare.LiveStatement) bool { return group[0].Error == s.Error })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], s)
+	}
+	return groups
 }
 
 func (m migrationPreview) listAmbiguousEmbeddings() []lint.Finding {
@@ -146,9 +179,12 @@ func (m migrationPreview) groupUncheckedValues(report compare.Report) effectGrou
 
 	for _, r := range report.Restrictions {
 		line := effect{answer.Textf(restrictionFormats[r.Kind], answer.LiteralName(r.String()))}
-		if r.Kind == compare.NewEnum && r.IsUsed {
+		switch {
+		case r.OnlyWidens:
+			group.minorEffects = append(group.minorEffects, line)
+		case r.Kind == compare.NewEnum && r.IsUsed:
 			group.section.Severity, group.effects = ops.Warning, slices.Insert(group.effects, 0, line)
-		} else {
+		default:
 			group.effects = append(group.effects, line)
 		}
 	}
@@ -157,6 +193,17 @@ func (m migrationPreview) groupUncheckedValues(report compare.Report) effectGrou
 
 func describeFailingStatement(s compare.LiveStatement) effect {
 	return effect{answer.Textf("%v (%v) fails: %s.", statementSpan(s), describeUsage(s), formatServerError(s.Error.Message, s.Error.Code))}
+}
+
+// describeStatementsOfError shows the first of the statements that fail with the same error, and counts the others.
+func describeStatementsOfError(statements []compare.LiveStatement) effect {
+	s := statements[0]
+	if len(statements) == 1 {
+		return describeFailingStatement(s)
+	}
+
+	return effect{answer.Textf("%v (%v) and %s fail: %s.", statementSpan(s), describeUsage(s),
+		ops.FormatCount(len(statements)-1, "other"), formatServerError(s.Error.Message, s.Error.Code))}
 }
 
 func describeRetypedStatement(s compare.LiveStatement) effect {

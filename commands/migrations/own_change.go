@@ -152,6 +152,7 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 
 	steps := apply.ParseSteps(added)
 	view.Title = formatPlanTitle(steps)
+	view.JSONTitle = summarizeSteps(steps).TitleForScripts("Apply " + ops.FormatCount(len(steps), "migration"))
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
 	for _, f := range result.Findings {
 		if f.Level != lint.Note && f.AllowReason == "" {

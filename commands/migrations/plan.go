@@ -127,7 +127,7 @@ func (t Tools) previewAndRehearseMigration(
 	if len(a.DataLossFindings()) > 0 {
 		t.requireRecoveryPointForLoss(ctx, wanted.target, &a.backup)
 	}
-	a.liveCode = a.liveCodeWarningSection()
+	a.liveCode = a.findLiveCodeRisk()
 	return a, nil
 }
 

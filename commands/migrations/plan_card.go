@@ -17,7 +17,7 @@ import (
 // sectionsWithOwnShortForm are the ids of the details that shortPlanView writes in its own words. Every other section
 // with a severity appears on the card as it is: a problem before the SQL, and evidence after it.
 var sectionsWithOwnShortForm = []string{
-	"data_loss", "risks", "backup", "restore_point", "more_approvals", "not_tried_on_rows",
+	"data_loss", "risks", "backup", "restore_point", "more_approvals", "not_tried_on_rows", "rename", "live_code",
 }
 
 // neutralEvidenceSections appear on the card even without a severity, because they say what is not proven.
@@ -28,16 +28,19 @@ var neutralEvidenceSections = []string{
 // moreInDetails ends a list that is too long for the card.
 const moreInDetails = "and %d more, in the details"
 
-// shortPlanView says what the migrations change, then their harm, their SQL and the evidence. asker decides which
-// buttons end the sessions for which the run would wait.
+// shortPlanView says what the migrations change, then their harm, the advice, their SQL and the evidence. asker decides
+// which buttons end the sessions for which the run would wait.
 func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker) *answer.View {
 	problems, evidence := splitFurtherSections(details)
-	problems = slices.Concat(m.harmParagraphs(asker), problems)
+	liveCodeWarning, liveCodeAdvice := m.splitLiveCodeSection()
+	problems = slices.Concat(m.harmParagraphs(asker), problems, liveCodeWarning)
 	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
 
 	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps))
-	short.Forecast = m.describeFailureRisk()
-	short.AddWithSeverity(append(problems, m.blockedTablesParagraph(), m.recoveryParagraph())...)
+	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
+	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
+	addAdvice(short, m.renameSection(), liveCodeAdvice)
+	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)
 	addReadableSQL(short, m.joinRedactedSQL())
 
@@ -49,6 +52,17 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	names := ops.Map(m.steps, func(s apply.PreparedStep) string { return s.Step.Migration.Name })
 	short.Notes = []answer.Text{answer.JoinTexts(" · ", answer.PlainText(formatNameRange(names)), commitLink(m.Set.Commit))}
 	return short
+}
+
+// addAdvice skips nil sections. Advice counts for the verdict, but has no colour.
+func addAdvice(short *answer.View, sections ...*answer.Section) {
+	for _, section := range sections {
+		if section != nil {
+			advice := requests.AsParagraph(*section)
+			short.Severity, advice.Severity = max(short.Severity, advice.Severity), ops.NoSeverity
+			short.AddSections(advice)
+		}
+	}
 }
 
 // splitFurtherSections converts the sections of the details that have a severity and no short form of their own.

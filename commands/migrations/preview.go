@@ -80,7 +80,7 @@ type migrationPreview struct {
 	usedColumns    []models.Column // by the new code
 	commitEnds     []string        // the last migrations of the commits that wait
 	otherDatabases []otherDatabase
-	liveCode       *answer.Section // code of the live release that may use what the migration drops; nil if there is none
+	liveCode       *liveCodeRisk // code of the live release that may use what the migration drops; nil if there is none
 }
 
 // prepareStepsIfUnchanged finds the files of the plan in a folder that was read again. It fails if a file is missing or has changed.

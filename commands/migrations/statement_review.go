@@ -99,6 +99,7 @@ func (s StatementReview) AddToCard(view *answer.View, sql string) {
 	}
 	view.AddCode("What runs", sql)
 
+	view.Short.Harm = s.preview.summarizeHarm()
 	view.Short.AddWithSeverity(s.preview.harmParagraphs(command.UnrestrictedAsker)...)
 	for _, section := range s.preview.effectSections() {
 		if section != nil {

@@ -54,7 +54,7 @@ func (m migrationPreview) planView() answer.View {
 	view := answer.View{Title: m.title(), Severity: m.severity(), Lead: append(answer.PlainText(m.summarizeRisks()), describeCommit(m.Set.Commit)...)}
 	view.AddSections(m.changedFilesSection())
 	view.AddSections(m.rehearsalFailureSection(), m.dataLossSection(), m.branchConflictSection(), m.riskSection())
-	view.AddSections(m.renameSection(), m.liveCode)
+	view.AddSections(m.renameSection(), m.liveCode.toSection())
 	view.AddSections(m.effectSections()...)
 	view.AddSections(m.comparisonSections()...)
 	view.AddSections(m.untriedRowsSection(), m.waitingStepsSection(), m.otherDatabasesSection())

@@ -29,7 +29,8 @@ func (t Tools) addGrantStep(change command.BoundChange) *command.BoundChange {
 	extended := change
 	extended.Plan = func(ctx context.Context) (command.PlannedChange[json.RawMessage], error) {
 		planned, err := change.Plan(ctx)
-		planned.View = planned.View.WithNotes(answer.Textf("%v gets any new columns, except hidden ones.", answer.LiteralSpan("/db query")))
+		note := answer.Textf("%v gets any new columns, except hidden ones.", answer.LiteralSpan("/db query"))
+		planned.View.Notes = append(planned.View.Notes, note)
 		return planned, err
 	}
 

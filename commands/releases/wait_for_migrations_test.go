@@ -256,7 +256,10 @@ func TestDeferredMigrationRunsAfterRelease(t *testing.T) {
 	}
 	card := approval.Request{ID: 1, Command: "migrate up", Target: Orders, State: approval.Pending, PlanView: asked}
 	const press = "Run after release"
-	if choices := requests.CardView(card, requests.CardFacts{}).FormatText(); !strings.Contains(choices, "web may use orders.total: run it after the release") || requests.FindButtonCall(card, press).Path != "migrate defer" {
+	choices := requests.CardView(card, requests.CardFacts{}).FormatText()
+	hasAdvice := strings.Contains(choices, "web may use orders.total") &&
+		strings.Contains(choices, "Run it after the release of web.")
+	if !hasAdvice || requests.FindButtonCall(card, press).Path != "migrate defer" {
 		t.Errorf("card offers %s, want migrate defer", choices)
 	}
 	planned := PlanChange(t, migrationCommands{r.Project}, "migrate defer orders")

@@ -37,15 +37,22 @@ func CardView(r approval.Request, facts CardFacts) answer.View {
 	return card
 }
 
-// OfferView is the card of a request for merged migrations that nobody has made yet.
-func OfferView(draft approval.Request) answer.View {
+// OfferView is the card of a request for merged migrations that nobody has made yet. whoDecides says what follows the
+// request.
+func OfferView(draft approval.Request, whoDecides answer.Text) answer.View {
 	draft.State = approval.Pending
 	views := parseStoredViews(draft)
-	card, _ := answer.TruncateForMessage(command.WithoutButtons(views.shortPlan()))
-	card.Title = "Merged: " + card.Title
-	card.Lead = answer.Textf("This has not run on %v yet.", DescribeTarget(draft.Target))
+	plan, _ := answer.TruncateForMessage(command.WithoutButtons(views.shortPlan()))
 
-	card.Buttons = []answer.Button{{Name: answer.AskAgain, Call: ops.ParseCommandCall(draft.EncodedCall), Style: answer.Primary}}
+	card := plan
+	card.Title, card.Harm = "Merged: "+card.Title, nil
+	card.Lead = answer.Textf("This has not run on %v yet.", DescribeTarget(draft.Target))
+	card.AddParagraph(ops.NoSeverity, whoDecides)
+	repeatHarm(&card, plan, nil)
+	keepOneColour(&card)
+
+	style := ChooseButtonStyle(JudgeRequest(draft, CardFacts{}))
+	card.Buttons = []answer.Button{{Name: answer.AskAgain, Call: ops.ParseCommandCall(draft.EncodedCall), Style: style}}
 	for _, part := range ops.Filter(views.plan.Parts, hasDeferButton) {
 		card.Buttons = append(card.Buttons, part.Section.Buttons...)
 	}
@@ -102,13 +109,6 @@ func ListParagraph(r approval.Request, link string) *answer.Section {
 		facts = append(facts, answer.Text{{Kind: answer.Link, Text: "Open card", URL: link}})
 	}
 	return answer.Paragraph(ops.NoSeverity, answer.Text{answer.StrongSpan(CardTitle(r))}, answer.JoinTexts(" · ", facts...))
-}
-
-// IsDangerous reports whether a request can lose data, or has another critical risk. Its button Approve is red.
-func IsDangerous(r approval.Request, facts CardFacts) bool {
-	views := parseStoredViews(r)
-	worst := max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
-	return r.Risk == ops.RiskDestroy || worst == ops.Critical
 }
 
 // WithFirstSection puts a section before the parts of a plan, in the details and on the card.
@@ -203,6 +203,11 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 			severity = ops.Warning
 		}
 		card.AddParagraph(severity, describeStart(r))
+	}
+
+	if r.State == approval.Pending && runsSQL(r) {
+		repeatHarm(card, plan, facts.Rehearsal)
+		keepOneColour(card)
 	}
 
 	card.Notes = joinFirstNotes(describeNumberAndPeople(r), plan.Notes)

@@ -24,16 +24,33 @@ const drizzleForeignKey = `DO $$ BEGIN
 EXCEPTION WHEN duplicate_object THEN null;
 END $$;`
 
-func TestTitleNamesFewChangesAndCountsMany(t *testing.T) {
+func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 	for _, tt := range []struct{ sql, want string }{
 		{"", "Apply"},
 		{"-- harmless, only adds a column\nALTER TABLE public.customers DROP COLUMN phone", "Drop column customers.phone"},
 		{"SET lock_timeout = '1s'; ALTER TABLE orders ADD gift_note text", "Add column orders.gift_note"},
 		{"ALTER TABLE a ADD x int, DROP y", "Drop column a.y and add column a.x"},
 		{prismaTables, "Create table Cart"},
-		{drizzleForeignKey, "Add foreign key posts_user_fk"},
-		{"CREATE TABLE a (); CREATE TABLE b (); ALTER TABLE c DROP d", "Apply: 1 dropped column, 2 new tables"},
-		{"CREATE INDEX ON a (x); CREATE INDEX ON a (y); CREATE INDEX ON b (z)", "Apply: 3 new indexes"},
+		{drizzleForeignKey, "Add foreign key posts_user_fk on posts"},
+		{"CREATE TABLE a (); CREATE TABLE b (); ALTER TABLE c DROP d", "Drop column c.d, with 2 other changes"},
+		{"CREATE INDEX ON a (x); CREATE INDEX ON a (y); CREATE INDEX ON b (z)",
+			"Create index on a (x) and 2 other indexes"},
+		{"CREATE TABLE a (); CREATE TABLE b (); CREATE INDEX ON c (x)", "Create index on c (x), with 2 other changes"},
+		{"CREATE TABLE c (); DROP TABLE a, b", "Drop table a and 1 other table, with 1 other change"},
+		{"ALTER TABLE a DROP CONSTRAINT c, ADD CONSTRAINT c CHECK (x > 0)", "Replace check c on a"},
+		{"ALTER TABLE a ADD CONSTRAINT c CHECK (x > 0), DROP CONSTRAINT c",
+			"Drop constraint c on a and add check c on a"},
+		{"ALTER TABLE a ADD CHECK (x > 0)", "Add check to a"},
+		{"DROP POLICY p ON a; CREATE POLICY p ON a USING (true)", "Replace policy p on a"},
+		{"DROP POLICY p ON a; CREATE POLICY p ON b USING (true)", "Drop policy a.p and create policy p on b"},
+		{"CREATE TABLE a (); GRANT ALL ON a TO b; CREATE POLICY p ON a USING (true)",
+			"Create table a, with 2 other changes"},
+		{"CREATE TYPE t AS ENUM ('x'); CREATE TABLE a (); CREATE TABLE b ()",
+			"Create type t and create table a, with 1 other change"},
+		{"CREATE TYPE n AS ENUM ('x'); ALTER TABLE a ALTER x TYPE n; DROP TYPE o",
+			"Change the type of column a.x, with 2 other changes"},
+		{"ALTER TABLE a ALTER x TYPE n, ADD y int; DROP TYPE o CASCADE",
+			"Drop type o and change the type of column a.x, with 1 other change"},
 		{"CREATE INDEX CONCURRENTLY i ON orders (customer_id)", "Create index on orders (customer_id)"},
 		{"DROP INDEX auth.i", "Drop index auth.i"},
 		{"DROP TYPE mood CASCADE", "Drop type mood"},
@@ -68,6 +85,18 @@ func TestTitleNamesFewChangesAndCountsMany(t *testing.T) {
 	}
 }
 
+func TestTitleForScriptsKeepsItsWording(t *testing.T) {
+	for sql, want := range map[string]string{
+		"":                "Apply",
+		drizzleForeignKey: "Add foreign key posts_user_fk",
+		"CREATE TABLE a (); CREATE TABLE b (); ALTER TABLE c DROP d": "Apply: 1 dropped column, 2 new tables",
+	} {
+		if got := summarize(sql).TitleForScripts("Apply"); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+}
+
 func TestPastTitleUsesPastTense(t *testing.T) {
 	got := summarize("ALTER TABLE a ADD x int, DROP y").PastTitle("Applied")
 	if want := "Dropped column a.y and added column a.x"; got != want {
@@ -85,7 +114,7 @@ func TestHarmlessStatementsNeverHideDroppedTable(t *testing.T) {
 		sql := strings.Join(rapid.Permutation(statements).Draw(t, "order"), ";\n")
 
 		got := summarize(sql).Title("Apply")
-		if !strings.HasPrefix(got, "Drop table customers") && !strings.HasPrefix(got, "Apply: 1 dropped table") {
+		if !strings.HasPrefix(got, "Drop table customers") {
 			t.Fatalf("got %q, want the dropped table first", got)
 		}
 	})

@@ -7,6 +7,14 @@ type change struct {
 	name   string // "orders.gift_note"; empty if the object has no name
 }
 
+// tableChange is a change with what a title must know about its table.
+type tableChange struct {
+	change
+	table           string // empty if the object belongs to none, or if the statement does not name it
+	isOfNewTable    bool   // earlier statements have created the table
+	dropsUnusedType bool   // without CASCADE, PostgreSQL refuses to drop the type of a column
+}
+
 // action is what happens to an object. The most harmful actions come first.
 type action int
 
@@ -20,6 +28,7 @@ const (
 	changeType
 	rename
 	dropRule // of an object without data, such as an index
+	recreate // dropRule and create together
 	revoke
 	grant
 	require
@@ -46,6 +55,7 @@ var wordings = map[action]wording{
 	changeType:         {"change the type of", "changed the type of", "a new type for %d %s"},
 	rename:             {"rename", "renamed", "%d renamed %s"},
 	dropRule:           {"drop", "dropped", "%d dropped %s"},
+	recreate:           {"replace", "replaced", "%d replaced %s"},
 	revoke:             {"revoke privileges on", "revoked privileges on", "fewer privileges on %d %s"},
 	grant:              {"grant privileges on", "granted privileges on", "more privileges on %d %s"},
 	require:            {"set NOT NULL on", "set NOT NULL on", "NOT NULL on %d %s"},

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,12 +15,17 @@ import (
 
 // collector finds the changes of statements, and keeps each once.
 type collector struct {
-	changes   []change
-	seen      map[change]bool
+	changes   []tableChange
+	seen      map[tableChange]bool
 	newTables map[string]bool
 }
 
-func (c *collector) add(found change) {
+// add takes an empty table for an object that belongs to none.
+func (c *collector) add(table string, found change) {
+	c.addOnce(tableChange{change: found, table: table, isOfNewTable: c.newTables[table]})
+}
+
+func (c *collector) addOnce(found tableChange) {
 	if !c.seen[found] {
 		c.seen[found] = true
 		c.changes = append(c.changes, found)
@@ -29,7 +35,7 @@ func (c *collector) add(found change) {
 // addToTable skips what only completes a table that the same statements create.
 func (c *collector) addToTable(table string, found change) {
 	if !c.newTables[table] || found.action < enableRowSecurity {
-		c.add(found)
+		c.add(table, found)
 	}
 }
 
@@ -38,7 +44,7 @@ func (c *collector) addStatement(s script.Statement) {
 	case *pg.Node_TransactionStmt, *pg.Node_VariableSetStmt:
 	case *pg.Node_CreateStmt:
 		table := relationName(n.CreateStmt.GetRelation())
-		c.add(change{create, "table", table})
+		c.add(table, change{create, "table", table})
 		c.newTables[table] = !n.CreateStmt.GetIfNotExists() // otherwise the table may exist, with rows
 	case *pg.Node_IndexStmt:
 		table := relationName(n.IndexStmt.GetRelation())
@@ -51,23 +57,26 @@ func (c *collector) addStatement(s script.Statement) {
 	case *pg.Node_DropStmt:
 		c.addDrop(nounOfTag(s.Tag), n.DropStmt)
 	case *pg.Node_RenameStmt:
-		c.add(renameChange(nounOfTag(s.Tag), n.RenameStmt))
+		c.add(relationName(n.RenameStmt.GetRelation()), renameChange(nounOfTag(s.Tag), n.RenameStmt))
 	case *pg.Node_TruncateStmt:
 		for _, table := range n.TruncateStmt.GetRelations() {
-			c.add(change{truncate, "table", relationName(table.GetRangeVar())})
+			name := relationName(table.GetRangeVar())
+			c.add(name, change{truncate, "table", name})
 		}
 	case *pg.Node_GrantStmt:
 		c.addGrant(n.GrantStmt)
 	case *pg.Node_CreateTableAsStmt:
-		c.add(change{create, objectNoun(n.CreateTableAsStmt.GetObjtype()), relationName(sqltree.CreatedRelation(s.Node))})
+		table := relationName(sqltree.CreatedRelation(s.Node))
+		c.add(table, change{create, objectNoun(n.CreateTableAsStmt.GetObjtype()), table})
 		c.addRowChanges(n.CreateTableAsStmt.GetQuery())
 	case *pg.Node_InsertStmt, *pg.Node_UpdateStmt, *pg.Node_DeleteStmt, *pg.Node_MergeStmt:
 		c.addRowChanges(s.Node)
 	case *pg.Node_SelectStmt:
 		c.addRowChanges(s.Node)
-		c.add(otherChange(s)) // it may call any function
+		c.add("", otherChange(s)) // it may call any function
 	default:
-		c.add(otherChange(s))
+		table := cmp.Or(s.Node.GetCreatePolicyStmt().GetTable(), s.Node.GetCreateTrigStmt().GetRelation())
+		c.add(relationName(table), otherChange(s))
 	}
 }
 
@@ -107,13 +116,29 @@ var mergeActions = map[pg.CmdType]action{
 var nounsWithoutData = []string{"index", "view", "function", "procedure", "trigger", "policy", "rule", "statistics"}
 
 func (c *collector) addDrop(noun string, s *pg.DropStmt) {
-	a := drop
-	if slices.Contains(nounsWithoutData, noun) && s.GetBehavior() != pg.DropBehavior_DROP_CASCADE {
+	a, cascades := drop, s.GetBehavior() == pg.DropBehavior_DROP_CASCADE
+	if slices.Contains(nounsWithoutData, noun) && !cascades {
 		a = dropRule
 	}
+
 	for _, object := range s.GetObjects() {
-		c.add(change{a, noun, objectName(object)})
+		table := findDroppedObjectTable(s.GetRemoveType(), object)
+		c.addOnce(tableChange{
+			change: change{a, noun, objectName(object)}, table: table, isOfNewTable: c.newTables[table],
+			dropsUnusedType: object.GetTypeName() != nil && !cascades,
+		})
 	}
+}
+
+func findDroppedObjectTable(kind pg.ObjectType, object *pg.Node) string {
+	switch kind {
+	case pg.ObjectType_OBJECT_TABLE:
+		return objectName(object)
+	case pg.ObjectType_OBJECT_POLICY, pg.ObjectType_OBJECT_TRIGGER:
+		parts := sqltree.NameParts(object)
+		return joinName(parts[:len(parts)-1]...)
+	}
+	return ""
 }
 
 func (c *collector) addGrant(s *pg.GrantStmt) {
@@ -125,7 +150,7 @@ func (c *collector) addGrant(s *pg.GrantStmt) {
 		noun = "whole schema"
 	}
 	for _, object := range s.GetObjects() {
-		c.add(change{a, noun, objectName(object)})
+		c.add(relationName(object.GetRangeVar()), change{a, noun, objectName(object)})
 	}
 }
 
@@ -146,7 +171,7 @@ func alterTableChange(noun, table string, command *pg.AlterTableCmd) change {
 	case pg.AlterTableType_AT_AddConstraint:
 		constraint := command.GetDef().GetConstraint()
 		noun := cmp.Or(constraintNouns[constraint.GetContype()], "constraint")
-		return change{add, noun, cmp.Or(constraint.GetConname(), "to "+table)}
+		return change{add, noun, cmp.Or(constraint.GetConname(), formatUnnamedConstraint(table))}
 	case pg.AlterTableType_AT_DropConstraint:
 		return change{dropRule, "constraint", command.GetName()}
 	case pg.AlterTableType_AT_EnableRowSecurity:
@@ -161,6 +186,12 @@ var constraintNouns = map[pg.ConstrType]string{
 	pg.ConstrType_CONSTR_FOREIGN: "foreign key", pg.ConstrType_CONSTR_PRIMARY: "primary key",
 	pg.ConstrType_CONSTR_UNIQUE: "unique constraint", pg.ConstrType_CONSTR_CHECK: "check",
 }
+
+func isConstraintNoun(noun string) bool {
+	return noun == "constraint" || slices.Contains(slices.Collect(maps.Values(constraintNouns)), noun)
+}
+
+func formatUnnamedConstraint(table string) string { return "to " + table }
 
 func renameChange(noun string, s *pg.RenameStmt) change {
 	oldName := relationName(s.GetRelation())

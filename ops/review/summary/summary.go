@@ -20,15 +20,15 @@ const (
 	maxCountedKinds = 4  // the less harmful kinds become "other changes"
 )
 
-// Summary lists the changes of some statements, the most harmful first.
-type Summary struct{ changes []change }
+// Summary lists the changes of some statements, in their order.
+type Summary struct{ changes []tableChange }
 
 // OfScripts summarizes files in the order in which they run. What is added to a new table belongs to its creation.
 func OfScripts(scripts ...script.Script) Summary {
-	c := collector{seen: map[change]bool{}, newTables: map[string]bool{}}
+	c := collector{seen: map[tableChange]bool{}, newTables: map[string]bool{}}
 	for _, s := range scripts {
 		if s.ParseError != "" {
-			c.add(change{action: run, noun: "script", name: "that dbbot cannot read"})
+			c.add("", change{action: run, noun: "script", name: "that dbbot cannot read"})
 		}
 		for _, statement := range s.Statements {
 			for _, executed := range statement.ExecutedStatements() {
@@ -36,35 +36,47 @@ func OfScripts(scripts ...script.Script) Summary {
 			}
 		}
 	}
-
-	slices.SortStableFunc(c.changes, func(a, b change) int { return cmp.Compare(a.action, b.action) })
 	return Summary{changes: c.changes}
 }
 
 // DeletesData reports whether a statement drops a table or a column, or deletes rows.
 func (s Summary) DeletesData() bool {
-	return slices.ContainsFunc(s.changes, func(c change) bool {
+	return slices.ContainsFunc(s.changes, func(c tableChange) bool {
 		dropsData := c.action == drop && (c.noun == "table" || c.noun == "column")
 		return dropsData || c.action == truncate || c.action == deleteRows
 	})
 }
 
-// Title names one or two changes: "Drop column customers.phone". It counts more of them after the heading:
-// "Apply 3 migrations: 1 dropped column, 2 new tables".
-func (s Summary) Title(heading string) string {
-	return s.formatTitle(heading, func(w wording) string { return w.present })
+// TitleForScripts names one or two changes, and counts more of them after the heading: "Apply 3 migrations: 1 dropped
+// column, 2 new tables". Its wording is part of the JSON output, so it stays. People read Title.
+func (s Summary) TitleForScripts(heading string) string {
+	var changes []change
+	isListed := map[change]bool{}
+	for _, c := range s.changes {
+		if !isListed[c.change] {
+			changes, isListed[c.change] = append(changes, c.change), true
+		}
+	}
+	if len(changes) == 0 {
+		return heading
+	}
+	slices.SortStableFunc(changes, func(a, b change) int { return cmp.Compare(a.action, b.action) })
+
+	if len(changes) <= maxNamedChanges {
+		presentVerb := func(w wording) string { return w.present }
+		phrases := ops.Map(changes, func(c change) string { return c.formatPhrase(presentVerb) })
+		if phrase := strings.Join(phrases, " and "); len([]rune(phrase)) <= maxPhraseRunes {
+			return capitalize(phrase)
+		}
+	}
+	return heading + ": " + formatCounts(changes)
 }
 
-// PastTitle is Title for changes that are done: "Dropped column customers.phone".
-func (s Summary) PastTitle(heading string) string {
-	return s.formatTitle(heading, func(w wording) string { return w.past })
-}
-
-// Counts returns the number of changes of each kind: "1 dropped column, 2 new tables". It is empty without changes.
-func (s Summary) Counts() string {
+// formatCounts returns the number of changes of each kind: "1 dropped column, 2 new tables".
+func formatCounts(changes []change) string {
 	var kinds []change
 	countByKind := map[change]int{}
-	for _, c := range s.changes {
+	for _, c := range changes {
 		kind := change{action: c.action, noun: c.noun}
 		if countByKind[kind] == 0 {
 			kinds = append(kinds, kind)
@@ -88,22 +100,6 @@ func (s Summary) Counts() string {
 		counts = append(counts, ops.FormatCount(others, "other change"))
 	}
 	return strings.Join(counts, ", ")
-}
-
-func (s Summary) formatTitle(heading string, verbOf func(wording) string) string {
-	if len(s.changes) == 0 {
-		return heading
-	}
-
-	if len(s.changes) <= maxNamedChanges {
-		phrases := ops.Map(s.changes, func(c change) string {
-			return strings.TrimSpace(verbOf(wordings[c.action]) + " " + c.noun + " " + ops.PrintableName(c.name))
-		})
-		if phrase := strings.Join(phrases, " and "); len([]rune(phrase)) <= maxPhraseRunes {
-			return strings.ToUpper(phrase[:1]) + phrase[1:]
-		}
-	}
-	return heading + ": " + s.Counts()
 }
 
 func pluralOf(noun string) string {

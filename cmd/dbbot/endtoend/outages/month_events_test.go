@@ -101,7 +101,7 @@ func (m *month) approveMigrations() {
 	}
 
 	request := m.findLastRequest("migrate up")
-	m.acceptWarnings(request, `Live code.*\b`, listDrops(m.before.pending))
+	m.acceptWarnings(request, `(Live code|fails?: column).*\b`, listDrops(m.before.pending))
 	m.approveRequest(request)
 }
 

@@ -1,0 +1,120 @@
+package migrations_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	. "github.com/dbbot/dbbot/commands/commandtest"
+	"github.com/dbbot/dbbot/commands/requests"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/review/compare"
+)
+
+// findLastWarning returns the last paragraph of a card if it has the colour of a problem, and otherwise "".
+func findLastWarning(card answer.View) string {
+	last := card.Parts[len(card.Parts)-1].Section
+	if last.Severity < ops.Warning {
+		return ""
+	}
+	return answer.JoinTexts(" ", append([]answer.Text{last.Summary}, last.Lines...)...).String()
+}
+
+func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
+	for _, tt := range []struct {
+		sql, harm string
+		style     answer.ButtonStyle
+	}{
+		{addGiftNote, "", answer.Primary},
+		{"CREATE TABLE carts (id bigint)", "", answer.Primary},
+		{"ALTER TABLE orders DROP total", "This destroys data in orders.", answer.Danger},
+		{addGiftNote + "TRUNCATE orders", "This destroys data in orders.", answer.Danger},
+		{"ALTER TABLE orders RENAME total TO sum", "This may break live code.", answer.Danger},
+		{"UPDATE orders SET total = 0 WHERE total < 0", "", answer.Primary},
+		{"ALTER TYPE mood RENAME VALUE 'a' TO 'b'", "The value 'a' of the enum mood is renamed to 'b'.", answer.Danger},
+		{"DROP FUNCTION f()", "The function f is dropped.", answer.Ordinary},
+	} {
+		r := planRequest(t, newCardFixture(t, tt.sql), "migrate up orders")
+		offer := requests.OfferView(r, answer.PlainText("Leads decide."))
+		style := requests.ChooseButtonStyle(requests.JudgeRequest(r, requests.CardFacts{}))
+		if style != tt.style || offer.Buttons[0].Style != tt.style {
+			t.Errorf("%s: styles = %q and %q, want %q", tt.sql, style, offer.Buttons[0].Style, tt.style)
+		}
+
+		for _, card := range []answer.View{offer, requests.CardView(r, requests.CardFacts{})} {
+			if findLastWarning(card) != tt.harm {
+				t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), tt.harm)
+			}
+		}
+	}
+}
+
+func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
+	s := newCardFixture(t, "ALTER TABLE tags ADD n int; CREATE INDEX ON orders (total);")
+	orders := s.Facts.Tables["public.orders"]
+	s.Facts.Tables["public.tags"] = orders
+	orders.Rows = 3_000_000
+	s.Facts.Tables["public.orders"] = orders
+
+	card := requests.CardView(planRequest(t, s, "migrate up orders"), requests.CardFacts{})
+	if want := "This blocks orders, tags while it runs."; findLastWarning(card) != want {
+		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
+	}
+}
+
+func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
+	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
+	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}
+	card := requests.CardView(r, requests.CardFacts{Rehearsal: failure})
+	if want := "On real rows: it fails"; findLastWarning(card) != want {
+		t.Errorf("got\n%s\nwant %q at the end", card.FormatText(), want)
+	}
+
+	olderPlan := newCardFixture(t, "ALTER TABLE orders DROP total").Plan(t, "migrate up orders").View
+	olderPlan.Short.Harm = nil
+	r.PlanView = MarshalView(olderPlan)
+	card = requests.CardView(r, requests.CardFacts{})
+	if !strings.HasPrefix(findLastWarning(card), "Data will be lost.") {
+		t.Errorf("got\n%s\nwant the loss at the end", card.FormatText())
+	}
+}
+
+func TestCardNamesEachErrorOnceAndDetailsHaveAllStatements(t *testing.T) {
+	report := compare.Report{Statements: compare.StatementReport{Total: 3, Checked: 3}}
+	for calls, column := range []string{"rare", "usual", "frequent"} {
+		report.Statements.Failing = append(report.Statements.Failing, compare.LiveStatement{
+			RecordedStatement: compare.RecordedStatement{
+				Text: "SELECT " + column + " FROM orders", Usage: compare.Usage{Calls: int64(2 + calls)},
+			},
+			Error: compare.ServerError{Code: "42P01", Message: `relation "orders" does not exist`},
+		})
+	}
+
+	plan := newComparedFixture(t, "DROP TABLE orders;", report).Plan(t, "migrate up orders").View
+	card, details := plan.Short.FormatText(), plan.Details().FormatText()
+	if strings.Count(card, "does not exist") != 1 || !strings.Contains(card, "SELECT frequent") {
+		t.Errorf("got\n%s\nwant the error once, with the most frequent statement", card)
+	}
+	if !strings.Contains(details, "SELECT rare") || !strings.Contains(details, "SELECT usual") {
+		t.Errorf("got\n%s\nwant all statements", details)
+	}
+	if want := "This destroys data in orders and breaks 3 live statements."; plan.Short.Harm.Summary.String() != want {
+		t.Errorf("harm = %q, want %q", plan.Short.Harm.Summary, want)
+	}
+}
+
+func TestDetailsHaveUncheckedValuesOfWidenedRule(t *testing.T) {
+	widened := compare.Restriction{
+		Object: compare.Object{Table: "public.orders", Name: "kinds"}, Kind: compare.NewConstraint, OnlyWidens: true,
+	}
+	required := compare.Restriction{Object: compare.Object{Table: "public.orders", Name: "total"}}
+
+	for _, restrictions := range [][]compare.Restriction{{widened}, {widened, required}} {
+		fixture := newComparedFixture(t, "SELECT 1;", compare.Report{Restrictions: restrictions})
+		plan := fixture.Plan(t, "migrate up orders").View
+		const line = "may violate orders.kinds"
+		if strings.Contains(plan.Short.FormatText(), line) || !strings.Contains(plan.Details().FormatText(), line) {
+			t.Errorf("got\n%s\nwant %q only in the details", plan.FormatShortAndDetails(), line)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package requests
+
+import (
+	"slices"
+
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+)
+
+// A card has one verdict. Its colour, its last paragraph and the style of its first button follow from it.
+
+// JudgeRequest returns the verdict of a request's card. A command that can lose data is always critical.
+func JudgeRequest(r approval.Request, facts CardFacts) ops.Severity {
+	if r.Risk == ops.RiskDestroy {
+		return ops.Critical
+	}
+
+	views := parseStoredViews(r)
+	return max(views.plan.Severity, views.shortPlan().Severity, severityOf(facts.Rehearsal))
+}
+
+// ChooseButtonStyle returns the style of the button that requests or approves a change with this verdict.
+func ChooseButtonStyle(verdict ops.Severity) answer.ButtonStyle {
+	switch verdict {
+	case ops.Critical:
+		return answer.Danger
+	case ops.Warning:
+		return answer.Ordinary
+	}
+	return answer.Primary
+}
+
+// runsSQL reports whether the card has SQL between its warnings and its buttons.
+func runsSQL(r approval.Request) bool {
+	return command.EffectOf(r) == command.RunsMigrations || r.Command == command.RunInfo.Path
+}
+
+// findWorstSection returns the first of the worst sections, or nil if none has a severity.
+func findWorstSection(parts []answer.Part) (worst *answer.Section) {
+	for _, part := range parts {
+		if severityOf(part.Section) > severityOf(worst) {
+			worst = part.Section
+		}
+	}
+	return worst
+}
+
+// keepOneColour leaves the colour only on the worst problems. Without a problem, the first good news keeps it.
+func keepOneColour(card *answer.View) {
+	worst := findWorstSection(card.Parts)
+	card.Parts = slices.Clone(card.Parts)
+	for i, part := range card.Parts {
+		isWorstProblem := severityOf(part.Section) == severityOf(worst) && severityOf(worst) > ops.OK
+		if part.Section != nil && part.Section.IsParagraph && part.Section != worst && !isWorstProblem {
+			plain := *part.Section
+			plain.Severity = ops.NoSeverity
+			card.Parts[i].Section = &plain
+		}
+	}
+}
+
+// repeatHarm ends a harmful card with its harm, because a phone shows the end of a message. The plan has a sentence
+// for that, which does not know later results. Older versions stored none. rehearsal may be nil.
+func repeatHarm(card *answer.View, plan answer.View, rehearsal *answer.Section) {
+	worst := findWorstSection(card.Parts)
+	severity := max(severityOf(worst), severityOf(plan.Harm))
+	isHarmful := max(plan.Severity, severityOf(rehearsal)) >= ops.Warning // an earlier failure alone is no harm
+	if !isHarmful || severity < ops.Warning {
+		return
+	}
+
+	var lines []answer.Text
+	if plan.Harm != nil {
+		lines = append(lines, plan.Harm.Summary)
+	}
+	if severityOf(plan.Harm) < severity || severityOf(rehearsal) == severity {
+		lines = append(lines, describeFirstLine(*worst))
+	}
+	card.AddParagraph(severity, lines...)
+}
+
+// describeFirstLine also has the first line below a title that stands alone.
+func describeFirstLine(s answer.Section) answer.Text {
+	if len(s.Summary) == 0 && len(s.Lines) > 0 {
+		s.Summary = s.Lines[0]
+	}
+	return AsParagraph(s).Summary
+}

@@ -1,0 +1,117 @@
+package summary
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dbbot/dbbot/ops"
+)
+
+// Title names the worst change and its table, and counts the others: "Drop column customers.phone, with 2 other
+// changes". Without any change, it returns fallback.
+func (s Summary) Title(fallback string) string {
+	return cmp.Or(s.formatTitle(func(w wording) string { return w.present }), fallback)
+}
+
+// PastTitle is Title for changes that are done: "Dropped column customers.phone".
+func (s Summary) PastTitle(fallback string) string {
+	return cmp.Or(s.formatTitle(func(w wording) string { return w.past }), fallback)
+}
+
+func (s Summary) formatTitle(verbOf func(wording) string) string {
+	changes := mergeReplacements(s.changes)
+	if len(changes) == 0 {
+		return ""
+	}
+	slices.SortStableFunc(changes, func(a, b tableChange) int { return cmp.Compare(a.rank(), b.rank()) })
+
+	worst, others := changes[0], changes[1:]
+	title, otherCount := worst.formatPhrase(verbOf), len(others)
+
+	if second, isFound := chooseSecondChange(worst, others); isFound {
+		if both := title + " and " + second.formatPhrase(verbOf); len([]rune(both)) <= maxPhraseRunes {
+			return capitalize(both) + formatOtherChanges(otherCount-1)
+		}
+	}
+
+	isSameKind := func(c tableChange) bool { return c.rank() == worst.rank() && c.noun == worst.noun }
+	if count := len(ops.Filter(others, isSameKind)); count > 0 {
+		title += " and " + strconv.Itoa(count) + " other " + ops.Plural(count, worst.noun, pluralOf(worst.noun))
+		otherCount -= count
+	}
+	return capitalize(title) + formatOtherChanges(otherCount)
+}
+
+// chooseSecondChange returns the only other change, or the worst one with a table if the title would lack a table.
+func chooseSecondChange(worst tableChange, others []tableChange) (second tableChange, isFound bool) {
+	if len(others) == 1 {
+		return others[0], true
+	}
+
+	i := slices.IndexFunc(others, func(c tableChange) bool { return c.table != "" })
+	if worst.table != "" || i < 0 {
+		return tableChange{}, false
+	}
+	return others[i], true
+}
+
+func formatOtherChanges(count int) string {
+	if count == 0 {
+		return ""
+	}
+	return ", with " + ops.FormatCount(count, "other change")
+}
+
+// mergeReplacements makes one change of an object without data that is dropped and then created again.
+func mergeReplacements(inOrder []tableChange) (merged []tableChange) {
+	for _, c := range inOrder {
+		if i := slices.IndexFunc(merged, c.replaces); i >= 0 {
+			c.action, merged = recreate, slices.Delete(merged, i, i+1)
+		}
+		merged = append(merged, c)
+	}
+	return merged
+}
+
+func (t tableChange) replaces(earlier tableChange) bool {
+	isCreation := t.action == create || t.action == add || t.action == replace
+	if !isCreation || earlier.action != dropRule {
+		return false
+	}
+
+	isSameNoun := earlier.noun == t.noun || earlier.noun == "constraint" && isConstraintNoun(t.noun)
+	hasSameName := earlier.name == t.name || earlier.name == t.table+"."+t.name
+	return isSameNoun && hasSameName && earlier.table == t.table
+}
+
+// rank is lower for a more harmful change.
+func (t tableChange) rank() action {
+	switch {
+	case t.isOfNewTable && t.action >= dropRule: // it only completes the table
+		return comment + t.action
+	case t.dropsUnusedType:
+		return dropRule
+	case t.action == create && t.noun == "index": // unlike a new table, it can block or fail
+		return replace
+	}
+	return t.action
+}
+
+// formatPhrase adds the table to a name that does not include it.
+func (t tableChange) formatPhrase(verbOf func(wording) string) string {
+	phrase := t.change.formatPhrase(verbOf)
+	isNamedAlone := t.action != dropRule && t.action != drop && (t.noun == "policy" || t.noun == "trigger")
+	isNamedConstraint := isConstraintNoun(t.noun) && t.name != formatUnnamedConstraint(t.table)
+	if t.table != "" && (isNamedAlone || isNamedConstraint) {
+		return phrase + " on " + ops.PrintableName(t.table)
+	}
+	return phrase
+}
+
+func (c change) formatPhrase(verbOf func(wording) string) string {
+	return strings.TrimSpace(verbOf(wordings[c.action]) + " " + c.noun + " " + ops.PrintableName(c.name))
+}
+
+func capitalize(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }
