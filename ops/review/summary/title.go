@@ -93,10 +93,16 @@ func (t tableChange) rank() action {
 		return comment + t.action
 	case t.dropsUnusedType:
 		return dropRule
-	case t.action == create && t.noun == "index": // unlike a new table, it can block or fail
+	case t.addsIndexOrConstraint(): // unlike a new table, it can block or fail
 		return replace
+	case t.action == run && strings.HasPrefix(t.noun, "ALTER "): // its command tag says that it only changes an object
+		return alter
 	}
 	return t.action
+}
+
+func (t tableChange) addsIndexOrConstraint() bool {
+	return t.action == create && t.noun == "index" || t.action == add && isConstraintNoun(t.noun)
 }
 
 // formatPhrase adds the table to a name that does not include it.
