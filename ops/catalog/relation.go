@@ -93,6 +93,7 @@ type Column struct {
 
 	// From column_values.
 	BareType   string   `json:"bare_type"`   // Type without its modifier
+	BaseType   string   `json:"base_type"`   // of a domain, without its modifier; empty for other types
 	EnumValues []string `json:"enum_values"` // nil for other types
 	IsFilled   bool     `json:"is_filled"`   // a default or a trigger gives it a value
 }

@@ -43,6 +43,7 @@ WITH filling_triggers AS (
       '\minto\s+(strict\s+)?([\w."]+\s*,\s*)*' || field)
 )
 SELECT format_type(t.oid, NULL) AS bare_type,
+       format_type(nullif(t.typbasetype, 0), NULL) AS base_type,
        (SELECT array_agg(enumlabel ORDER BY enumsortorder)
         FROM pg_enum
         WHERE t.typcategory IN ('E', 'A') AND enumtypid IN (t.oid, t.typelem)) AS enum_values,

@@ -17,7 +17,8 @@ func (t tablePair) onlyWidens(r Restriction) bool {
 	switch r.Kind {
 	case NewType:
 		return slices.ContainsFunc(t.after.Columns, func(c catalog.Column) bool {
-			return c.Name == r.Name && gainsTimeZone(t.findColumnBefore(c.Number), c)
+			old := t.findColumnBefore(c.Number)
+			return c.Name == r.Name && (gainsTimeZone(old, c) || acceptsBaseOfDomain(old, c))
 		})
 	case NewConstraint:
 		oldChecks := t.before.listChecks()
@@ -31,6 +32,11 @@ func (t tablePair) onlyWidens(r Restriction) bool {
 
 func gainsTimeZone(old, c catalog.Column) bool {
 	return old.BareType == "timestamp without time zone" && c.BareType == "timestamp with time zone"
+}
+
+// acceptsBaseOfDomain reports whether the old type is a domain, and the new one accepts all values of its base type.
+func acceptsBaseOfDomain(old, c catalog.Column) bool {
+	return old.BaseType != "" && acceptsOldValues(c, catalog.Column{BareType: old.BaseType, Modifier: -1})
 }
 
 func impliesConstraint(old, c catalog.Constraint) bool {

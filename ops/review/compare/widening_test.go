@@ -10,8 +10,9 @@ func TestRestrictionSaysWhetherItOnlyWidens(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	owner := connectAs(t, startServer(t), "app")
-	application := workloadOf(`INSERT INTO a (kind, n, at, parent) VALUES ($1, $2, $3, $4)`)
-	const schemaSQL = `CREATE TABLE a (id serial PRIMARY KEY, at timestamp,
+	application := workloadOf(`INSERT INTO a (kind, n, at, parent, share, price) VALUES ($1, $2, $3, $4, $5, $6)`)
+	const schemaSQL = `CREATE DOMAIN percent AS int CHECK (VALUE <= 100); CREATE DOMAIN money2 AS numeric(10, 2);
+		CREATE TABLE a (id serial PRIMARY KEY, at timestamp, share percent, price money2,
 		kind varchar(9) CONSTRAINT kinds CHECK (kind IN ('x', 'y')), n int CONSTRAINT size CHECK (n BETWEEN 1 AND 5),
 		parent int CONSTRAINT up REFERENCES a ON DELETE SET NULL)`
 
@@ -27,6 +28,12 @@ func TestRestrictionSaysWhetherItOnlyWidens(t *testing.T) {
 		"ADD FOREIGN KEY (n) REFERENCES a ON DELETE CASCADE":                          false,
 		"ALTER at TYPE timestamptz":                                                   true,
 		"ALTER at TYPE date":                                                          false,
+		"ALTER share TYPE int":                                                        true,
+		"ALTER share TYPE bigint":                                                     true,
+		"ALTER share TYPE smallint":                                                   false,
+		"ALTER price TYPE numeric":                                                    true,
+		"ALTER price TYPE numeric(4, 2)":                                              false,
+		"ALTER price TYPE percent":                                                    false,
 	} {
 		got := compareMigration(t, owner, application, schemaSQL, "ALTER TABLE a "+change).Restrictions
 		if len(got) != 1 || got[0].OnlyWidens != want {
