@@ -37,7 +37,8 @@ func (m migrationPreview) summarizeHarm() *answer.Section {
 	}
 
 	if f, isFound := m.findWorstOtherFinding(); isFound && severityOfFinding(f) > severity {
-		severity, sentence = severityOfFinding(f), answer.JoinTexts(" ", sentence, answer.PlainText(f.Message))
+		severity = severityOfFinding(f)
+		sentence = answer.JoinTexts(" ", sentence, answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))
 	}
 	if sentence == nil {
 		return nil

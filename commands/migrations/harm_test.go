@@ -31,8 +31,13 @@ func TestOfferAndRequestEndWithHarmAndHaveNoGreenButton(t *testing.T) {
 		{addGiftNote + "TRUNCATE orders", "This destroys data in orders.", answer.Danger},
 		{"ALTER TABLE orders RENAME total TO sum", "This may break live code.", answer.Danger},
 		{"UPDATE orders SET total = 0 WHERE total < 0", "", answer.Primary},
-		{"ALTER TYPE mood RENAME VALUE 'a' TO 'b'", "The value 'a' of the enum mood is renamed to 'b'.", answer.Danger},
-		{"DROP FUNCTION f()", "The function f is dropped.", answer.Ordinary},
+		{
+			"ALTER TYPE mood RENAME VALUE 'a' TO 'b'",
+			"The value 'a' of the enum mood is renamed to 'b'. " +
+				"Live code fails after the migration, and new code fails before it.",
+			answer.Danger,
+		},
+		{"DROP FUNCTION f()", "The function f is dropped. Code and functions that call it fail.", answer.Ordinary},
 	} {
 		r := planRequest(t, newCardFixture(t, tt.sql), "migrate up orders")
 		offer := requests.OfferView(r, answer.PlainText("Leads decide."))
