@@ -33,8 +33,12 @@ func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet, explainsLock
 	}
 
 	var sections []answer.Section
+	var worst lint.Finding
 	for i := len(steps) - 1; i >= len(steps)-count; i-- {
-		section := lintFile(ctx, set.Tool, steps[i], steps[:i], explainsLocks)
+		section, warnings := lintFile(ctx, set.Tool, steps[i], steps[:i], explainsLocks)
+		if len(warnings) > 0 && severityOfFinding(warnings[0]) > severityOfFinding(worst) {
+			worst = warnings[0]
+		}
 		sections = append(sections, section)
 		view.AddSection(section)
 	}
@@ -43,6 +47,7 @@ func ViewNewestFiles(ctx context.Context, set migrate.MigrationSet, explainsLock
 	view.Title = "The linter's view of " + subject
 	view.Lead = answer.PlainText("dbbot has read only the files. A plan also knows the size and use of the tables.")
 	view.Short = summarizeFiles(sections, subject)
+	view.Short.Title = answer.JoinNonEmpty(". ", view.Short.Title, worst.Message)
 	return view
 }
 
@@ -65,13 +70,14 @@ func summarizeFiles(sections []answer.Section, subject string) *answer.View {
 	return answer.NewShort(ops.NoSeverity, "The linter has no warning about "+subject)
 }
 
+// lintFile also returns the warnings that count for the verdict.
 func lintFile(
 	ctx context.Context, tool migrate.Tool, step migrate.Step, earlier []migrate.Step, explainsLocks bool,
-) answer.Section {
+) (_ answer.Section, worstFirst []lint.Finding) {
 	section := answer.Section{ID: "migration", Title: step.Migration.Name, Severity: ops.Unknown}
 	if len(step.File().SQL) > maxParsedBytes {
 		section.Summary = answer.Textf("not read, because it has more than %s", ops.Bytes(maxParsedBytes))
-		return section
+		return section, nil
 	}
 
 	var err error
@@ -79,7 +85,7 @@ func lintFile(
 	preview.Result, err = review.Run(ctx, review.Request{Steps: preview.steps, EarlierSteps: earlier, Tool: tool})
 	if err != nil {
 		section.Summary = answer.PlainText(ops.ErrorMessage(err, "The linter has failed."))
-		return section
+		return section, nil
 	}
 
 	findings := slices.Concat(preview.FindingsOfLevel(lint.Severe), preview.FindingsOfLevel(lint.Warning))
@@ -96,7 +102,7 @@ func lintFile(
 	} else if len(lockNotes) > 0 {
 		section.Lines = append(section.Lines, summarizeLockNotes(lockNotes))
 	}
-	return section
+	return section, warnings
 }
 
 // splitLockNotes turns the warnings whose only harm is a lock into notes. Whether they matter depends on the size of

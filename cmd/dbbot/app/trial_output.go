@@ -35,16 +35,19 @@ func formatPlan(view answer.View, showsDetails bool) string {
 	}
 
 	ending := "Plan: " + ops.Printable(short.Title, terminal.MaxLineLength) + "\n" +
-		terminal.FormatVerdict(view.Verdict(), explainPlanVerdict(view.Verdict()), steps...)
+		terminal.FormatVerdict(view.Verdict(), explainPlanVerdict(view.Verdict(), short.Harm), steps...)
 	return answer.JoinNonEmpty("\n\n", beginning.FormatText(), findings.FormatText(), ending)
 }
 
-func explainPlanVerdict(verdict ops.Severity) string {
-	switch verdict {
-	case ops.OK:
+// explainPlanVerdict takes nil if the plan has no sentence about its harm.
+func explainPlanVerdict(verdict ops.Severity, harm *answer.Section) string {
+	switch {
+	case verdict == ops.OK:
 		return "dbbot found no harm in what it could check."
-	case ops.Unknown:
+	case verdict == ops.Unknown:
 		return "dbbot could not check everything. Check the rest before you apply this."
+	case harm != nil && harm.Severity == verdict:
+		return harm.Summary.String()
 	}
 	return "Read the findings above before you apply this."
 }

@@ -39,11 +39,23 @@ func TestPlanOfTrialHasSQLOnceAndEndsWithVerdict(t *testing.T) {
 			if strings.Count(text, sql) != 1 || !strings.Contains(afterSQL, "A finding.") {
 				t.Errorf("want the SQL once, before the finding:\n%s", text)
 			}
-			if strings.Contains(text, "A detail.") != showsDetails || strings.Contains(text, "--details") == showsDetails {
+
+			hasDetail, namesFlag := strings.Contains(text, "A detail."), strings.Contains(text, "--details")
+			if hasDetail != showsDetails || namesFlag == showsDetails {
 				t.Errorf("details = %t: want either the details or their flag:\n%s", showsDetails, text)
 			}
 		}
 	}
+}
+
+func TestVerdictOfTrialNamesTheHarm(t *testing.T) {
+	t.Parallel()
+	view := answer.View{Title: "Up to 2", Severity: ops.Critical, Short: answer.NewShort(ops.Critical, "Drop notes")}
+	view.Short.Harm = answer.Paragraph(ops.Critical, answer.PlainText("This destroys data in notes."))
+	expectEnding(t, formatPlan(view, false), "critical. This destroys data in notes.")
+
+	view.Short.Harm.Severity = ops.Warning
+	expectEnding(t, formatPlan(view, false), "critical. Read the findings above")
 }
 
 func TestLinterViewOfTrialHasLocksAsNotesAndKeepsOtherHarm(t *testing.T) {
@@ -63,6 +75,16 @@ func TestLinterViewOfTrialHasLocksAsNotesAndKeepsOtherHarm(t *testing.T) {
 	}
 
 	expectAnswer(t, "--details migrate plan", 2, "note, line 1, index-blocks-writes", "CREATE INDEX CONCURRENTLY")
+}
+
+func TestLinterVerdictOfTrialNamesWorstFindingOfAllFiles(t *testing.T) {
+	enterProject(t, ".", map[string]string{
+		"migrations/1_notes.up.sql":  "CREATE TABLE notes (id bigint PRIMARY KEY, title text, body text);",
+		"migrations/2_drop.up.sql":   "ALTER TABLE notes DROP title;",
+		"migrations/3_update.up.sql": "UPDATE notes SET body = '';",
+	})
+
+	expectAnswer(t, "migrate plan", 2, "severe findings in 2_drop. The column title of notes is dropped.\nNext:")
 }
 
 func TestTrialNamesOtherToolWithAndWithoutAddress(t *testing.T) {
