@@ -116,7 +116,11 @@ func TestSearchesOfFoldersAndFiles(t *testing.T) {
 			files{".envrc": set(local), "infra/.env.production": set(direct)},
 			"../../infra/.env.production", "../../.envrc",
 		},
-		{"own file without address", ".", files{".env.development": set("x"), "a/.env": set(local)}, "a/.env", "a/.env"},
+		{
+			"own file without address", ".",
+			files{".env.development": set("x"), "a/.env": set(local)},
+			"a/.env", "a/.env",
+		},
 		{"usual files first", ".", files{".env.docker": set(other), "a/.env": set(local)}, "a/.env", "a/.env"},
 		{
 			"examples and tests", ".",

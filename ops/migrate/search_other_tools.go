@@ -43,7 +43,8 @@ func newSignature(name, file, content string) toolSignature {
 	return signature
 }
 
-// newScriptSignature also needs the function `up`, because seeds and the code that runs migrations use the same library.
+// newScriptSignature also needs the function `up`, because seeds and the code that runs migrations use the same
+// library.
 func newScriptSignature(name, library string) toolSignature {
 	return newSignature(name, `\.[cm]?[jt]s$`, `(?s)(?:`+library+`).*\bup\s*[(=:]|\bup\s*[(=:].*(?:`+library+`)`)
 }
@@ -102,7 +103,10 @@ func (f *folderReader) findNamedTool(dir string, entries []fs.DirEntry) detected
 		}
 
 		matches := func(signature toolSignature) bool {
-			return signature.file.MatchString(e.Name()) && (signature.content == nil || signature.content.Match(beginning))
+			if !signature.file.MatchString(e.Name()) {
+				return false
+			}
+			return signature.content == nil || signature.content.Match(beginning)
 		}
 		if signature, ok := ops.Find(otherToolSignatures, matches); ok {
 			return detectedTool{dir, file, signature.name}

@@ -61,7 +61,8 @@ func TestFindFoldersNamesNoToolForCodeThatOnlyUsesItsLibrary(t *testing.T) {
 }
 
 func TestFindFoldersPrefersSupportedTool(t *testing.T) {
-	dir := writeFolder(t, "migrations/1_old.js=exports.up = function (knex) {}", "db/prisma/migrations/1_a/migration.sql")
+	dir := writeFolder(t,
+		"migrations/1_old.js=exports.up = function (knex) {}", "db/prisma/migrations/1_a/migration.sql")
 	if folders, err := FindFolders(dir); err != nil || len(folders) != 1 || folders[0].Tool != Prisma {
 		t.Errorf("got %+v, %v, want the folder of Prisma", folders, err)
 	}

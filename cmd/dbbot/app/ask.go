@@ -14,7 +14,7 @@ import (
 type AskCommand struct {
 	terminal.ConfigFlag
 	Words   []string `arg:"" help:"The words that you type after /db in Slack, such as: status orders"`
-	JSON    bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of every table."`
+	JSON    bool     `name:"json" help:"Print one JSON object for scripts, with exact numbers and all rows of tables."`
 	CSV     bool     `name:"csv" help:"Print all rows of a query as CSV, if the policy allows exports."`
 	Exact   bool     `name:"exact" help:"With --csv: add no apostrophe before formulas. Not for spreadsheets."`
 	Details bool     `help:"Without a configuration: also print the details of a plan, such as locks and safer SQL."`

@@ -170,7 +170,8 @@ func (d *Demo) printNextSteps() {
 	steps := fmt.Sprintf("Open %s and type /db status orders. The page shows the next steps.\n", d.slack.pageURL)
 	if dir := d.shop.repositoryDir; dir != "" {
 		steps += "Its buttons merge two branches. These commands do the same:\n"
-		steps += fmt.Sprintf("  When the checkout is fixed, merge a migration: git -C %s merge %s\n", dir, giftNotes.name)
+		steps += fmt.Sprintf("  When the checkout is fixed, merge a migration: git -C %s merge %s\n",
+			dir, giftNotes.name)
 		steps += fmt.Sprintf("  After its release, merge a mistake: git -C %s merge %s\n", dir, renameStock.name)
 		steps += "dbbot's comments on the open pull requests: " + d.pullRequestsURL + "\n"
 	}

@@ -129,7 +129,8 @@ func findMessageJS(text string) string {
 	return `[...document.querySelectorAll("#log article")].findLast(a => a.innerText.includes(` + quoteJS(text) + `))`
 }
 
-// waitForMessage returns a selector for the newest message with a text. It ends with a space, so that one for a part can follow.
+// waitForMessage returns a selector for the newest message with a text. It ends with a space, so that one for a
+// part can follow.
 func (b *browserPage) waitForMessage(text string) (css string) {
 	b.Helper()
 	b.waitUntil(`!!(window.foundTimestamp = ` + findMessageJS(text) + `?.dataset.ts)`)
@@ -139,7 +140,8 @@ func (b *browserPage) waitForMessage(text string) (css string) {
 // pressInMessage waits for a message with the text and a button whose name begins with name, and presses that button.
 func (b *browserPage) pressInMessage(text, name string) {
 	b.Helper()
-	button := `[...(` + findMessageJS(text) + `?.querySelectorAll("[data-action-id]") ?? [])].find(b => b.innerText.startsWith(` + quoteJS(name) + `))`
+	buttons := `[...(` + findMessageJS(text) + `?.querySelectorAll("[data-action-id]") ?? [])]`
+	button := buttons + `.find(b => b.innerText.startsWith(` + quoteJS(name) + `))`
 	b.waitUntil(`(b => !!b && (b.click(), true))(` + button + `)`)
 }
 
