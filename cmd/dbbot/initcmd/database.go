@@ -244,8 +244,6 @@ func (s *setupRun) missingSettings(d databaseSetup, variablesByDuty map[string]s
 		} else if !strings.HasPrefix(d.Provider, "neon://") && (d.newStore != "" || d.Backup != nil) {
 			if address, _ := s.process.Env(rehearsalVariable); address != "" {
 				rehearsal += ", rehearsal_url: \"${" + rehearsalVariable + "}\""
-			} else {
-				lines += "# Merged migrations are tried on a copy of their tables, up to 50 MB. For more, add rehearsal_url with another server.\n"
 			}
 		}
 
