@@ -67,6 +67,29 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 	}
 }
 
+func TestTitleBeginsWithStatementThatHasWorstWarning(t *testing.T) {
+	const rewrite = "ALTER TABLE orders ADD code uuid DEFAULT gen_random_uuid();"
+	for sql, want := range map[string]string{
+		"CREATE INDEX ON tags (id);" + rewrite:                         "Add column orders.code",
+		"ALTER TABLE tags ADD n int;" + rewrite:                        "Add column orders.code",
+		"ALTER TABLE tags ADD n int; ALTER TABLE tags ADD “m” int;":    "Add column tags.“m”",
+		"UPDATE tags SET id = 1 WHERE id = 0; CREATE TABLE “pets” ();": "Create table “pets”",
+		"GRANT SELECT ON tags TO app; CREATE INDEX ON orders (total);": "Create index on orders (total)",
+		"-- dbbot:allow drop-table unused\nDROP TABLE tags;" + rewrite: "Drop table tags",
+	} {
+		s := newCardFixture(t, sql)
+		orders := s.Facts.Tables["public.orders"]
+		orders.Rows = 10
+		s.Facts.Tables["public.tags"] = orders
+		orders.Rows = 3_000_000
+		s.Facts.Tables["public.orders"] = orders
+
+		if title := s.Plan(t, "migrate up orders").View.Short.Title; !strings.HasPrefix(title, want) {
+			t.Errorf("%s: title = %q, want %q first", sql, title, want)
+		}
+	}
+}
+
 func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
 	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}

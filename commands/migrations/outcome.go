@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/review"
 )
 
 // migrationOutcomeView has the details of what a run did. If the run failed, the view says how far it came.
@@ -56,7 +57,7 @@ func shortOutcomeView(set migrate.MigrationSet, plan MigrationPlan, steps []appl
 	short := answer.NewShort(ops.OK, formatOutcomeTitle(steps))
 	short.Lead = answer.Textf("%v is now at %v.", database, name(plan.To))
 	if err != nil {
-		short = answer.NewShort(ops.Critical, "Failed: "+formatPlanTitle(steps))
+		short = answer.NewShort(ops.Critical, "Failed: "+formatPlanTitle(steps, review.Result{}))
 		short.Lead = answer.Textf("%v is %v.", database, describeReachedVersion(plan, report, name))
 	}
 

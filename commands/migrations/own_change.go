@@ -151,9 +151,9 @@ func addLinterFindings(ctx context.Context, view *answer.View, set migrate.Migra
 	}
 
 	steps := apply.ParseSteps(added)
-	view.Title = formatPlanTitle(steps)
 	view.JSONTitle = summarizeSteps(steps).TitleForScripts("Apply " + ops.FormatCount(len(steps), "migration"))
 	result, _ := review.Run(ctx, review.Request{Steps: steps, EarlierSteps: earlier, Tool: set.Tool}) // only a database causes errors
+	view.Title = formatPlanTitle(steps, result)
 	for _, f := range result.Findings {
 		if f.Level != lint.Note && f.AllowReason == "" {
 			view.AddProblem(severityOfFinding(f), answer.PlainText(answer.JoinNonEmpty(" ", f.Message, f.Why)))

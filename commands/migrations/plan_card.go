@@ -36,7 +36,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	problems = slices.Concat(m.harmParagraphs(asker), problems, liveCodeWarning)
 	answer.SortWorstFirst(problems, func(s *answer.Section) ops.Severity { return s.Severity })
 
-	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps))
+	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
 	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
 	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
 	addAdvice(short, m.renameSection(), liveCodeAdvice)

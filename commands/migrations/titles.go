@@ -2,22 +2,60 @@ package migrations
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/review"
+	"github.com/dbbot/dbbot/ops/review/lint"
 	"github.com/dbbot/dbbot/ops/review/summary"
 	"github.com/dbbot/dbbot/ops/sql/script"
 )
 
-// formatPlanTitle says what the steps will change: "Add column orders.gift_note".
-func formatPlanTitle(steps []apply.PreparedStep) string {
+// formatPlanTitle says what the steps will change: "Add column orders.gift_note". The result may be empty.
+func formatPlanTitle(steps []apply.PreparedStep, result review.Result) string {
 	verb := "Apply "
 	if steps[0].Step.Down {
 		verb = "Undo "
 	}
-	return summarizeSteps(steps).Title(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+
+	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
+	return changes.Title(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+}
+
+// listWorstStatements returns the statements that cause the worst warnings.
+func listWorstStatements(steps []apply.PreparedStep, result review.Result) (statements []script.Statement) {
+	worst := lint.WorstUnallowedLevel(result.Findings)
+	if worst == lint.Note {
+		return nil
+	}
+
+	for _, f := range result.Findings {
+		file, cause := steps[f.Step].Script, f.Statement
+		hasStatement := cause >= 0 && cause < len(file.Statements)
+		if !hasStatement || f.Level != worst || isAllowed(f) {
+			continue
+		}
+
+		if warnsOfLock(f) && f.Step < len(result.WorkByStep) { // a quick statement keeps its lock until the commit
+			cause += findSlowestWork(result.WorkByStep[f.Step][cause:file.AtomicGroupEnd(cause)])
+		}
+		statements = append(statements, file.Statements[cause])
+	}
+	return statements
+}
+
+// findSlowestWork returns an index. Work without an estimate counts as the shortest wait that is a warning.
+func findSlowestWork(work []lint.StatementWork) int {
+	durations := ops.Map(work, func(w lint.StatementWork) time.Duration {
+		if w.MayTakeLonger {
+			return max(w.Duration, lint.MinWarningWait)
+		}
+		return w.Duration
+	})
+	return slices.Index(durations, slices.Max(durations))
 }
 
 // formatOutcomeTitle says what the steps have changed: "Added column orders.gift_note".

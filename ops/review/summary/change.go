@@ -13,6 +13,7 @@ type tableChange struct {
 	table           string // empty if the object belongs to none, or if the statement does not name it
 	isOfNewTable    bool   // earlier statements have created the table
 	dropsUnusedType bool   // without CASCADE, PostgreSQL refuses to drop the type of a column
+	isHarmful       bool   // see Summary.MarkHarmful
 }
 
 // action is what happens to an object. The most harmful actions come first.

@@ -39,6 +39,21 @@ func OfScripts(scripts ...script.Script) Summary {
 	return Summary{changes: c.changes}
 }
 
+// MarkHarmful returns a summary whose title prefers the changes of these statements. The kind of a change does not
+// show that a new column rewrites a large table, for example.
+func (s Summary) MarkHarmful(statements []script.Statement) Summary {
+	isHarmful := map[change]bool{}
+	for _, c := range OfScripts(script.Script{Statements: statements}).changes {
+		isHarmful[c.change] = true
+	}
+
+	changes := slices.Clone(s.changes)
+	for i, c := range changes {
+		changes[i].isHarmful = isHarmful[c.change]
+	}
+	return Summary{changes: changes}
+}
+
 // DeletesData reports whether a statement drops a table or a column, or deletes rows.
 func (s Summary) DeletesData() bool {
 	return slices.ContainsFunc(s.changes, func(c tableChange) bool {

@@ -25,7 +25,9 @@ func (s Summary) formatTitle(verbOf func(wording) string) string {
 	if len(changes) == 0 {
 		return ""
 	}
-	slices.SortStableFunc(changes, func(a, b tableChange) int { return cmp.Compare(a.rank(), b.rank()) })
+	slices.SortStableFunc(changes, func(a, b tableChange) int {
+		return cmp.Or(cmp.Compare(a.priority(), b.priority()), cmp.Compare(a.rank(), b.rank()))
+	})
 
 	worst, others := changes[0], changes[1:]
 	title, otherCount := worst.formatPhrase(verbOf), len(others)
@@ -68,7 +70,8 @@ func formatOtherChanges(count int) string {
 func mergeReplacements(inOrder []tableChange) (merged []tableChange) {
 	for _, c := range inOrder {
 		if i := slices.IndexFunc(merged, c.replaces); i >= 0 {
-			c.action, merged = recreate, slices.Delete(merged, i, i+1)
+			c.action, c.isHarmful = recreate, c.isHarmful || merged[i].isHarmful
+			merged = slices.Delete(merged, i, i+1)
 		}
 		merged = append(merged, c)
 	}
@@ -86,7 +89,18 @@ func (t tableChange) replaces(earlier tableChange) bool {
 	return isSameNoun && hasSameName && earlier.table == t.table
 }
 
-// rank is lower for a more harmful change.
+// priority is lower for a change that a title must name first. A file can silence warnings, so a deletion always leads.
+func (t tableChange) priority() int {
+	switch {
+	case t.rank() <= deleteRows:
+		return 0
+	case t.isHarmful:
+		return 1
+	}
+	return 2
+}
+
+// rank is lower for a more harmful kind of change.
 func (t tableChange) rank() action {
 	switch {
 	case t.isOfNewTable && t.action >= dropRule: // it only completes the table
