@@ -188,22 +188,32 @@ func formatCondition(sql string) answer.Text {
 func (m migrationPreview) groupLostKeys(keys []compare.LostKey) effectGroup {
 	group := effectGroup{
 		section: answer.Section{ID: "lost_unique_keys", Title: "Unique key is dropped", Severity: ops.Warning},
-		effects: ops.Map(keys, func(key compare.LostKey) effect {
-			harm := "Upserts on this key then fail."
-			if key.AllowsDuplicates {
-				harm = "Upserts on this key then fail, and duplicates are possible."
-			}
-			if key.StopsRefresh {
-				harm = "REFRESH … CONCURRENTLY of this view then fails."
-			}
-			columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
-			return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
-		}),
 	}
+	for _, key := range keys {
+		if m.breaksLiveStatement(compare.Object{Table: key.Table}) {
+			group.minorEffects = append(group.minorEffects, describeLostKey(key))
+		} else {
+			group.effects = append(group.effects, describeLostKey(key))
+		}
+	}
+
 	if !m.hasRenames() {
 		group.advice = "If live code uses it, drop it after the release."
 	}
 	return group
+}
+
+func describeLostKey(key compare.LostKey) effect {
+	harm := "Upserts on this key then fail."
+	if key.AllowsDuplicates {
+		harm = "Upserts on this key then fail, and duplicates are possible."
+	}
+	if key.StopsRefresh {
+		harm = "REFRESH … CONCURRENTLY of this view then fails."
+	}
+
+	columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
+	return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
 }
 
 func tableSpan(table compare.TableKey) answer.Span { return answer.LiteralName(table.String()) }

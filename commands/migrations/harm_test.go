@@ -90,6 +90,42 @@ func TestTitleBeginsWithStatementThatHasWorstWarning(t *testing.T) {
 	}
 }
 
+func TestCardLeavesOutRiskThatFailingStatementProves(t *testing.T) {
+	total := compare.Object{Table: "public.orders", Name: "total"}
+	view := compare.Object{Table: "public.totals"}
+	const mayWriteNull, stopsRefresh = "may still write NULL", "of this view then fails"
+
+	for _, tt := range []struct {
+		cause  compare.Object
+		calls  int64
+		line   string
+		onCard bool
+	}{
+		{total, 9, mayWriteNull, false},
+		{total, 9, stopsRefresh, true},
+		{view, 9, stopsRefresh, false},
+		{view, 1, stopsRefresh, true}, // one call is no warning
+		{compare.Object{Table: "public.orders", Name: "note"}, 9, mayWriteNull, true},
+	} {
+		failing := compare.LiveStatement{
+			RecordedStatement: compare.RecordedStatement{Text: "SELECT 1", Usage: compare.Usage{Calls: tt.calls}},
+			Error:             compare.ServerError{Code: "23502", Message: "it fails", Cause: tt.cause},
+		}
+		report := compare.Report{
+			Statements:   compare.StatementReport{Total: 1, Checked: 1, Failing: []compare.LiveStatement{failing}},
+			Restrictions: []compare.Restriction{{Object: total, Kind: compare.NewNotNull}},
+			LostKeys:     []compare.LostKey{{Table: view.Table, Parts: []string{"team"}, StopsRefresh: true}},
+		}
+
+		plan := newComparedFixture(t, "SELECT 1;", report).Plan(t, "migrate up orders").View
+		isOnCard := strings.Contains(plan.Short.FormatText(), tt.line)
+		isInDetails := strings.Contains(plan.Details().FormatText(), tt.line)
+		if isOnCard != tt.onCard || !isInDetails || plan.Short.Severity != ops.Warning {
+			t.Errorf("%+v: got\n%s", tt, plan.FormatShortAndDetails())
+		}
+	}
+}
+
 func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
 	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}

@@ -121,6 +121,12 @@ func (m migrationPreview) listBrokenLiveStatements() []compare.LiveStatement {
 	return failing
 }
 
+// breaksLiveStatement reports whether the card already shows the harm of a change by a failing statement.
+func (m migrationPreview) breaksLiveStatement(changed compare.Object) bool {
+	hasCause := func(s compare.LiveStatement) bool { return s.Error.Cause == changed }
+	return slices.ContainsFunc(m.listBrokenLiveStatements(), hasCause)
+}
+
 // groupByError puts the most frequent statement first, in each group and among the groups.
 func groupByError(failing []compare.LiveStatement) (groups [][]compare.LiveStatement) {
 	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
@@ -180,7 +186,7 @@ func (m migrationPreview) groupUncheckedValues(report compare.Report) effectGrou
 	for _, r := range report.Restrictions {
 		line := effect{answer.Textf(restrictionFormats[r.Kind], answer.LiteralName(r.String()))}
 		switch {
-		case r.OnlyWidens:
+		case r.OnlyWidens, r.Kind == compare.NewNotNull && m.breaksLiveStatement(r.Object):
 			group.minorEffects = append(group.minorEffects, line)
 		case r.Kind == compare.NewEnum && r.IsUsed:
 			group.section.Severity, group.effects = ops.Warning, slices.Insert(group.effects, 0, line)

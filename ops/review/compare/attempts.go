@@ -51,6 +51,7 @@ type resultType struct {
 type ServerError struct {
 	Code    string // SQLSTATE
 	Message string // without values
+	Cause   Object // the column or view, if dbbot has derived the error from the catalogue
 }
 
 // tryAll needs the savepoint dbbot. It prepares each statement, and then plans it: some errors, such as a missing key

@@ -56,7 +56,8 @@ func (t tablePair) findRefreshRefusal() *ServerError {
 		return &ServerError{Code: pgerrcode.FeatureNotSupported, Message: "the view is left WITH NO DATA"}
 	case t.losesRefreshIndex():
 		const message = "the view has no unique index that CONCURRENTLY can use"
-		return &ServerError{Code: pgerrcode.ObjectNotInPrerequisiteState, Message: message}
+		view := Object{Table: t.after.Key}
+		return &ServerError{Code: pgerrcode.ObjectNotInPrerequisiteState, Message: message, Cause: view}
 	}
 	return nil
 }

@@ -210,8 +210,9 @@ func (t tablePair) checkInsertsFill(c catalog.Column, uses []tableUse, outcomes 
 
 		fillAll = false
 		if result := &outcomes[use.statement]; result.err == nil {
-			message := fmt.Sprintf("it gives no value for %s, which is now required", Object{t.after.Key, c.Name})
-			result.err = &ServerError{Code: pgerrcode.NotNullViolation, Message: message}
+			column := Object{t.after.Key, c.Name}
+			message := fmt.Sprintf("it gives no value for %s, which is now required", column)
+			result.err = &ServerError{Code: pgerrcode.NotNullViolation, Message: message, Cause: column}
 		}
 	}
 	return hasInserts && fillAll
