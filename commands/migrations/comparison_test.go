@@ -34,14 +34,16 @@ func newLetters(oid int64, grants []schema.Grant, policies ...schema.Policy) sch
 	return schema.Facts{Tables: map[string]schema.Table{"public.letters": {Access: a}}}
 }
 
+var frequentStatement = compare.LiveStatement{
+	RecordedStatement: compare.RecordedStatement{
+		Text: "SELECT phone FROM customers WHERE id = $1 /* for ana@example.com */", Role: "web",
+		Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
+	},
+	Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
+}
+
 func TestComparisonAppearsOnCardAndNeverRefuses(t *testing.T) {
-	frequent := compare.LiveStatement{
-		RecordedStatement: compare.RecordedStatement{
-			Text: "SELECT phone FROM customers WHERE id = $1 /* for ana@example.com */", Role: "web",
-			Usage: compare.Usage{Calls: 57600, CallsPerMinute: 39.7},
-		},
-		Error: compare.ServerError{Code: "42703", Message: `column "phone" does not exist`},
-	}
+	frequent := frequentStatement
 	recursion := compare.ServerError{Code: "42P17", Message: `infinite recursion detected in policy for relation "members"`}
 	members := compare.AccessFailure{Table: "public.members", Roles: []string{"anon", "web"}, Commands: []string{"SELECT", "UPDATE", "DELETE"}, Error: recursion}
 	own := schema.Policy{Name: "readers", Command: "SELECT", Roles: []string{"web"}, Using: "author = auth.uid()"}

@@ -24,8 +24,19 @@ const drizzleForeignKey = `DO $$ BEGIN
 EXCEPTION WHEN duplicate_object THEN null;
 END $$;`
 
+type titleCase struct{ sql, want string }
+
+func expectTitles(t *testing.T, cases []titleCase) {
+	t.Helper()
+	for _, tt := range cases {
+		if got := summarize(tt.sql).Title("Apply"); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.sql, got, tt.want)
+		}
+	}
+}
+
 func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
-	for _, tt := range []struct{ sql, want string }{
+	expectTitles(t, []titleCase{
 		{"", "Apply"},
 		{"-- harmless, only adds a column\nALTER TABLE public.customers DROP COLUMN phone", "Drop column customers.phone"},
 		{"SET lock_timeout = '1s'; ALTER TABLE orders ADD gift_note text", "Add column orders.gift_note"},
@@ -45,8 +56,10 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"Drop constraint c on a and add check c on a",
 		},
 		{"ALTER TABLE a ADD CHECK (x > 0)", "Add check to a"},
-		{"ALTER TABLE a ADD x int, ADD UNIQUE (y); CREATE TABLE b ()",
-			"Add unique constraint to a, with 2 other changes"},
+		{
+			"ALTER TABLE a ADD x int, ADD UNIQUE (y); CREATE TABLE b ()",
+			"Add unique constraint to a, with 2 other changes",
+		},
 		{"CREATE TABLE b (); ALTER TABLE a ADD CHECK (x > 0)", "Add check to a and create table b"},
 		{
 			"CREATE TABLE b (); ALTER TABLE a ADD x int, ADD CONSTRAINT k FOREIGN KEY (x) REFERENCES b",
@@ -57,8 +70,10 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"Change the type of column a.id and run ALTER SEQUENCE statement",
 		},
 		{"ALTER FUNCTION f() STABLE; UPDATE a SET x = 1", "Update rows of table a and run ALTER FUNCTION statement"},
-		{"ALTER SCHEMA s OWNER TO b; ALTER TABLE a RENAME x TO y",
-			"Rename column a.x to y and run ALTER SCHEMA statement"},
+		{
+			"ALTER SCHEMA s OWNER TO b; ALTER TABLE a RENAME x TO y",
+			"Rename column a.x to y and run ALTER SCHEMA statement",
+		},
 		{"UPDATE a SET x = 1; CALL f()", "Run CALL statement and update rows of table a"},
 		{"DROP POLICY p ON a; CREATE POLICY p ON a USING (true)", "Replace policy p on a"},
 		{"DROP POLICY p ON a; CREATE POLICY p ON b USING (true)", "Drop policy a.p and create policy p on b"},
@@ -78,6 +93,11 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 			"ALTER TABLE a ALTER x TYPE n, ADD y int; DROP TYPE o CASCADE",
 			"Drop type o and change the type of column a.x, with 1 other change",
 		},
+	})
+}
+
+func TestTitleHasWordsForEachKindOfChange(t *testing.T) {
+	expectTitles(t, []titleCase{
 		{"CREATE INDEX CONCURRENTLY i ON orders (customer_id)", "Create index on orders (customer_id)"},
 		{"DROP INDEX auth.i", "Drop index auth.i"},
 		{"DROP TYPE mood CASCADE", "Drop type mood"},
@@ -105,11 +125,7 @@ func TestTitleNamesWorstChangeAndItsTable(t *testing.T) {
 		{"DO $$ BEGIN EXECUTE 'DROP TABLE a'; END $$; CREATE TABLE b ()", "Drop table a and create table b"},
 		{"DO $$ BEGIN EXECUTE 'DROP TABLE ' || current_user; END $$; CREATE TABLE b ()", "Run DO block and create table b"},
 		{"CREATE TABEL a ()", "Run script that dbbot cannot read"},
-	} {
-		if got := summarize(tt.sql).Title("Apply"); got != tt.want {
-			t.Errorf("%s: got %q, want %q", tt.sql, got, tt.want)
-		}
-	}
+	})
 }
 
 func TestTitleForScriptsKeepsItsWording(t *testing.T) {
