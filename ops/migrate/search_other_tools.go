@@ -121,7 +121,7 @@ func (f *folderReader) readBeginning(name string) []byte {
 	if err != nil {
 		return nil
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }() // it was only read
 
 	beginning, err := io.ReadAll(io.LimitReader(file, maxSampledBytes))
 	if err != nil {

@@ -30,7 +30,8 @@ func (t tablePair) findLostKeys() (lost []LostKey) {
 	newKeys := t.after.listUniqueKeys()
 	for _, key := range t.before.listUniqueKeys() {
 		isKept := slices.ContainsFunc(newKeys, func(k uniqueKey) bool { return k.OID == key.OID })
-		losesColumn := slices.ContainsFunc(key.ColumnNumbers, func(n int) bool { return t.findColumnAfter(n).Name == "" })
+		isDropped := func(number int) bool { return t.findColumnAfter(number).Name == "" }
+		losesColumn := slices.ContainsFunc(key.ColumnNumbers, isDropped)
 		if isKept || losesColumn {
 			continue
 		}
@@ -38,7 +39,9 @@ func (t tablePair) findLostKeys() (lost []LostKey) {
 		key.Parts = t.renameParts(key)
 		if !slices.ContainsFunc(newKeys, key.isReplacedBy) {
 			isUnique := slices.ContainsFunc(newKeys, key.isImpliedBy)
-			lost = append(lost, LostKey{Table: t.after.Key, Name: key.Name, Parts: key.Parts, AllowsDuplicates: !isUnique})
+			lost = append(lost, LostKey{
+				Table: t.after.Key, Name: key.Name, Parts: key.Parts, AllowsDuplicates: !isUnique,
+			})
 		}
 	}
 	return lost
@@ -69,7 +72,8 @@ func (t tablePair) renameParts(key uniqueKey) []string {
 
 // isImpliedBy reports whether the other key refuses every duplicate that this key refuses.
 func (u uniqueKey) isImpliedBy(other uniqueKey) bool {
-	hasFurtherPart := slices.ContainsFunc(other.Parts, func(part string) bool { return !slices.Contains(u.Parts, part) })
+	isFurtherPart := func(part string) bool { return !slices.Contains(u.Parts, part) }
+	hasFurtherPart := slices.ContainsFunc(other.Parts, isFurtherPart)
 	return !hasFurtherPart && (other.Condition == "" || other.Condition == u.Condition)
 }
 
