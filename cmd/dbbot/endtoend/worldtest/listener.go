@@ -134,8 +134,26 @@ func (w *World) OpenListener(t testing.TB, user string) *Listener {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { answer.Body.Close() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			l.logUnreadEvents(t)
+		}
+	})
+
 	go l.read(bufio.NewScanner(answer.Body))
 	return l
+}
+
+// logUnreadEvents shows what no step has read, such as the refusal of a click while another person waits for the card.
+func (l *Listener) logUnreadEvents(t testing.TB) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for where, events := range l.queued {
+		if len(events) > 0 && where != laneHome {
+			t.Logf("last unread message for %s (%s):\n%s", l.user, where, events[len(events)-1].ShownText())
+		}
+	}
 }
 
 func (l *Listener) read(lines *bufio.Scanner) {
