@@ -189,31 +189,42 @@ func (m migrationPreview) groupLostKeys(keys []compare.LostKey) effectGroup {
 	group := effectGroup{
 		section: answer.Section{ID: "lost_unique_keys", Title: "Unique key is dropped", Severity: ops.Warning},
 	}
+	advice := "If live code uses it, drop it after the release."
 	for _, key := range keys {
-		if m.breaksLiveStatement(compare.Object{Table: key.Table}) {
-			group.minorEffects = append(group.minorEffects, describeLostKey(key))
+		isProven := m.breaksLiveStatement(key.Object())
+		if isProven && key.StopsRefresh { // the failing statement names the view
+			group.minorEffects = append(group.minorEffects, describeLostKey(key, isProven))
 		} else {
-			group.effects = append(group.effects, describeLostKey(key))
+			group.effects = append(group.effects, describeLostKey(key, isProven))
+		}
+
+		if isProven && len(keys) == 1 {
+			advice = "Drop it after the release."
 		}
 	}
 
 	if !m.hasRenames() {
-		group.advice = "If live code uses it, drop it after the release."
+		group.advice = advice
 	}
 	return group
 }
 
-func describeLostKey(key compare.LostKey) effect {
-	harm := "Upserts on this key then fail."
-	if key.AllowsDuplicates {
-		harm = "Upserts on this key then fail, and duplicates are possible."
-	}
-	if key.StopsRefresh {
-		harm = "REFRESH … CONCURRENTLY of this view then fails."
+// describeLostKey leaves out the upserts if the card shows one that fails.
+func describeLostKey(key compare.LostKey, breaksLiveStatement bool) effect {
+	harm := ""
+	switch {
+	case key.StopsRefresh:
+		harm = " REFRESH … CONCURRENTLY of this view then fails."
+	case breaksLiveStatement && key.AllowsDuplicates:
+		harm = " Duplicates are then possible."
+	case key.AllowsDuplicates:
+		harm = " Upserts on this key then fail, and duplicates are possible."
+	case !breaksLiveStatement:
+		harm = " Upserts on this key then fail."
 	}
 
 	columns := ops.Printable(strings.Join(key.Parts, ", "), maxSQLRunes)
-	return effect{answer.Textf("%v. %s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
+	return effect{answer.Textf("%v.%s", answer.LiteralSpan(key.Table.String()+" ("+columns+")"), harm)}
 }
 
 func tableSpan(table compare.TableKey) answer.Span { return answer.LiteralName(table.String()) }

@@ -126,6 +126,28 @@ func TestCardLeavesOutRiskThatFailingStatementProves(t *testing.T) {
 	}
 }
 
+func TestCardSaysOnceThatUpsertsFailWithoutKey(t *testing.T) {
+	key := compare.LostKey{Table: "public.rates", Name: "by_plan", Parts: []string{"plan"}, AllowsDuplicates: true}
+	for cause, want := range map[string]string{
+		"by_plan": "rates (plan). Duplicates are then possible.",
+		"by_code": "rates (plan). Upserts on this key then fail, and duplicates are possible.",
+	} {
+		failing := compare.LiveStatement{
+			RecordedStatement: compare.RecordedStatement{Text: "SELECT 1", Usage: compare.Usage{Calls: 9}},
+			Error:             compare.ServerError{Code: "42P10", Cause: compare.Object{Table: key.Table, Name: cause}},
+		}
+		report := compare.Report{
+			Statements: compare.StatementReport{Total: 1, Checked: 1, Failing: []compare.LiveStatement{failing}},
+			LostKeys:   []compare.LostKey{key},
+		}
+
+		card := newComparedFixture(t, "SELECT 1;", report).Plan(t, "migrate up orders").View.Short.FormatText()
+		if !strings.Contains(card, want) {
+			t.Errorf("got\n%s\nwant %q", card, want)
+		}
+	}
+}
+
 func TestCardEndsWithProblemThatItsPlanHasNoSentenceFor(t *testing.T) {
 	r := planRequest(t, newCardFixture(t, addGiftNote), "migrate up orders")
 	failure := &answer.Section{Title: "On real rows", Severity: ops.Critical, Summary: answer.PlainText("it fails")}

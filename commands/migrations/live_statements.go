@@ -131,7 +131,9 @@ func (m migrationPreview) breaksLiveStatement(changed compare.Object) bool {
 func groupByError(failing []compare.LiveStatement) (groups [][]compare.LiveStatement) {
 	byCalls := func(a, b compare.LiveStatement) int { return cmp.Compare(b.Calls, a.Calls) }
 	for _, s := range slices.SortedStableFunc(slices.Values(failing), byCalls) {
-		i := slices.IndexFunc(groups, func(group []compare.LiveStatement) bool { return group[0].Error == s.Error })
+		i := slices.IndexFunc(groups, func(group []compare.LiveStatement) bool {
+			return group[0].Error.Code == s.Error.Code && group[0].Error.Message == s.Error.Message
+		})
 		if i < 0 {
 			i, groups = len(groups), append(groups, nil)
 		}

@@ -51,7 +51,7 @@ type resultType struct {
 type ServerError struct {
 	Code    string // SQLSTATE
 	Message string // without values
-	Cause   Object // the column or view, if dbbot has derived the error from the catalogue
+	Cause   Object // the column, key or view, if the catalogue shows which one it is
 }
 
 // tryAll needs the savepoint dbbot. It prepares each statement, and then plans it: some errors, such as a missing key

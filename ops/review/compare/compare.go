@@ -115,6 +115,10 @@ func (s *Snapshot) CompareWithPresent(ctx context.Context, conn *pgx.Conn) (Repo
 		}
 	}
 
+	for _, key := range report.LostKeys {
+		addKeyToUpsertErrors(key, s.application.Workload, after.statements)
+	}
+
 	if hasStatements {
 		report.Restrictions = ops.Filter(report.Restrictions, func(r Restriction) bool { return r.IsUsed })
 	}

@@ -22,6 +22,14 @@ type LostKey struct {
 	StopsRefresh     bool
 }
 
+// Object is the ServerError.Cause of the statements that fail without the key.
+func (k LostKey) Object() Object {
+	if k.StopsRefresh {
+		return Object{Table: k.Table}
+	}
+	return Object{Table: k.Table, Name: k.Name}
+}
+
 func (t tablePair) findLostKeys() (lost []LostKey) {
 	if t.staysMaterialisedView() {
 		return t.findLostRefreshKey()
