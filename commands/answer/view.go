@@ -32,6 +32,8 @@ type View struct {
 	JSONTitle string `json:"-"`
 	// Forecast is, in a plan, the beginning of the title that only applies while its request is pending.
 	Forecast string `json:",omitempty"`
+	// PastTitle is, in the short form of a plan, the title for its success. It may be empty.
+	PastTitle string `json:",omitempty"`
 	// Harm is, in the short form of a plan, the paragraph that its card has beside the buttons. It may be nil.
 	Harm *Section `json:",omitempty"`
 	// NotificationTitle replaces the title and the severity in a notification.

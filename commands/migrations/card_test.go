@@ -50,7 +50,11 @@ func planRequest(t *testing.T, s *MigrationFixture, line string) approval.Reques
 // runRequest returns the request for a line after its run.
 func runRequest(t *testing.T, s *MigrationFixture, line string) approval.Request {
 	t.Helper()
-	r := planRequest(t, s, line)
+	return finishRequest(t, s, line, planRequest(t, s, line))
+}
+
+func finishRequest(t *testing.T, s *MigrationFixture, line string, r approval.Request) approval.Request {
+	t.Helper()
 	outcome, err := s.ParseChange(t, line).Run(t.Context(), r, r.Plan, IgnoreProgress)
 	if err != nil {
 		MarkEnded(approval.Failed, ops.ErrorMessageWithHint(err, ""))(&r)

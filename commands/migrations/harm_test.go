@@ -1,6 +1,7 @@
 package migrations_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 	. "github.com/dbbot/dbbot/commands/commandtest"
 	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review/compare"
 )
 
@@ -67,6 +69,19 @@ func TestHarmNamesAllTablesThatWaitForLongStatement(t *testing.T) {
 	}
 }
 
+// newFixtureWithLargeOrders also has the small table tags.
+func newFixtureWithLargeOrders(t *testing.T, sql string) *MigrationFixture {
+	t.Helper()
+	s := newCardFixture(t, sql)
+
+	orders := s.Facts.Tables["public.orders"]
+	orders.Rows = 10
+	s.Facts.Tables["public.tags"] = orders
+	orders.Rows = 3_000_000
+	s.Facts.Tables["public.orders"] = orders
+	return s
+}
+
 func TestTitleBeginsWithStatementThatHasWorstWarning(t *testing.T) {
 	const rewrite = "ALTER TABLE orders ADD code uuid DEFAULT gen_random_uuid();"
 	for sql, want := range map[string]string{
@@ -77,15 +92,41 @@ func TestTitleBeginsWithStatementThatHasWorstWarning(t *testing.T) {
 		"GRANT SELECT ON tags TO app; CREATE INDEX ON orders (total);": "Create index on orders (total)",
 		"-- dbbot:allow drop-table unused\nDROP TABLE tags;" + rewrite: "Drop table tags",
 	} {
-		s := newCardFixture(t, sql)
-		orders := s.Facts.Tables["public.orders"]
-		orders.Rows = 10
-		s.Facts.Tables["public.tags"] = orders
-		orders.Rows = 3_000_000
-		s.Facts.Tables["public.orders"] = orders
-
+		s := newFixtureWithLargeOrders(t, sql)
 		if title := s.Plan(t, "migrate up orders").View.Short.Title; !strings.HasPrefix(title, want) {
 			t.Errorf("%s: title = %q, want %q first", sql, title, want)
+		}
+	}
+}
+
+func TestEndedCardNamesSameChangeAsPendingCard(t *testing.T) {
+	const sql = "CREATE INDEX ON tags (id); ALTER TABLE orders ADD code uuid DEFAULT gen_random_uuid();"
+	for _, tt := range []struct {
+		runErr      error
+		isOlderPlan bool
+		want        string
+	}{
+		{nil, false, "✅ Added column orders.code"},
+		{errors.New("it broke"), false, "❌ Failed: Add column orders.code"},
+		{nil, true, "✅ Created index on tags (id)"},
+		{errors.New("it broke"), true, "❌ Failed: Create index on tags (id)"},
+	} {
+		s := newFixtureWithLargeOrders(t, sql)
+		s.RunErr = tt.runErr
+		if tt.runErr != nil {
+			s.Report.Failure = &apply.Failure{Message: "it broke"}
+		}
+
+		r := planRequest(t, s, "migrate up orders")
+		if tt.isOlderPlan {
+			plan, _ := answer.ParseView(r.PlanView)
+			plan.Short.PastTitle = ""
+			r.PlanView = MarshalView(plan)
+		}
+
+		title := requests.CardTitle(finishRequest(t, s, "migrate up orders", r))
+		if !strings.HasPrefix(title, tt.want) {
+			t.Errorf("%+v: title = %q", tt, title)
 		}
 	}
 }

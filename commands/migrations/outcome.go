@@ -16,7 +16,6 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
-	"github.com/dbbot/dbbot/ops/review"
 )
 
 // migrationOutcomeView has the details of what a run did. If the run failed, the view says how far it came.
@@ -50,14 +49,16 @@ func migrationOutcomeView(set migrate.MigrationSet, plan MigrationPlan, report a
 
 // shortOutcomeView says what a run changed, and where the database is now. The card has the error of a failed run, so
 // this view only adds its statement.
-func shortOutcomeView(set migrate.MigrationSet, plan MigrationPlan, steps []apply.PreparedStep, report apply.Report, err error) *answer.View {
+func shortOutcomeView(
+	title string, set migrate.MigrationSet, plan MigrationPlan, report apply.Report, err error,
+) *answer.View {
 	database := answer.StrongSpan(plan.Alias)
 	name := func(version string) answer.Span { return versionSpan(set, version) }
 
-	short := answer.NewShort(ops.OK, formatOutcomeTitle(steps))
+	short := answer.NewShort(ops.OK, title)
 	short.Lead = answer.Textf("%v is now at %v.", database, name(plan.To))
 	if err != nil {
-		short = answer.NewShort(ops.Critical, "Failed: "+formatPlanTitle(steps, review.Result{}))
+		short = answer.NewShort(ops.Critical, title)
 		short.Lead = answer.Textf("%v is %v.", database, describeReachedVersion(plan, report, name))
 	}
 

@@ -38,6 +38,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 
 	short := answer.NewShort(details.Severity, m.describeFailureRisk()+formatPlanTitle(m.steps, m.Result))
 	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
+	short.PastTitle = formatOutcomeTitle(m.steps, m.Result)
 	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
 	addAdvice(short, m.renameSection(), liveCodeAdvice)
 	short.AddWithSeverity(m.recoveryParagraph())

@@ -140,7 +140,7 @@ func (m migrationChange) createRecoveryPointAndMigrate(
 	view := migrationOutcomeView(files.Set, plan, report, err)
 	view.Result.FinishedSteps = len(report.FinishedSteps)
 	view.Lead = append(view.Lead, describeCommit(files.Set.Commit)...)
-	view.Short = shortOutcomeView(files.Set, plan, steps, report, err)
+	view.Short = shortOutcomeView(chooseOutcomeTitle(request, steps, err != nil), files.Set, plan, report, err)
 	AddServerWarnings(&view, report.Warnings)
 	AddDeadlocks(&view, report.Deadlocks)
 	if err != nil {

@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/requests"
 	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/review"
@@ -59,12 +61,27 @@ func findSlowestWork(work []lint.StatementWork) int {
 }
 
 // formatOutcomeTitle says what the steps have changed: "Added column orders.gift_note".
-func formatOutcomeTitle(steps []apply.PreparedStep) string {
+func formatOutcomeTitle(steps []apply.PreparedStep, result review.Result) string {
 	verb := "Applied "
 	if steps[0].Step.Down {
 		verb = "Undid "
 	}
-	return summarizeSteps(steps).PastTitle(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+
+	changes := summarizeSteps(steps).MarkHarmful(listWorstStatements(steps, result))
+	return changes.PastTitle(verb+ops.FormatCount(len(steps), "migration")) + formatLostDataSuffix(steps)
+}
+
+// chooseOutcomeTitle names the change that the approved card has named. Older versions stored no past title.
+func chooseOutcomeTitle(request approval.Request, steps []apply.PreparedStep, hasFailed bool) string {
+	title, pastTitle := requests.PlanTitle(request), requests.PastPlanTitle(request)
+	if pastTitle == "" {
+		title, pastTitle = formatPlanTitle(steps, review.Result{}), formatOutcomeTitle(steps, review.Result{})
+	}
+
+	if hasFailed {
+		return "Failed: " + title
+	}
+	return pastTitle
 }
 
 func formatLostDataSuffix(steps []apply.PreparedStep) string {

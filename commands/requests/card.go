@@ -87,6 +87,9 @@ func ReminderView(r approval.Request) answer.View {
 // PlanTitle says what a request changes, whatever its state.
 func PlanTitle(r approval.Request) string { return parseStoredViews(r).shortPlan().Title }
 
+// PastPlanTitle is PlanTitle for a request that has succeeded. It is empty if the plan has none.
+func PastPlanTitle(r approval.Request) string { return parseStoredViews(r).shortPlan().PastTitle }
+
 // CardTitle says what a request will change or has changed, with its state.
 func CardTitle(r approval.Request) string {
 	return StateEmoji[r.State] + " " + parseStoredViews(r).formatTitle()
