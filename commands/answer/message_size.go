@@ -73,7 +73,8 @@ func truncateCode(code Code, runesLeft int) (_ Code, isTruncated bool) {
 		return code, false
 	}
 	hint := fmt.Sprintf("… %s in the file in the thread", ops.FormatCount(len(allLines)-len(lines), "more line"))
-	return Code{Title: code.Title, Text: strings.Join(lines, "") + hint}, true
+	code.Text = strings.Join(lines, "") + hint
+	return code, true
 }
 
 // WithoutLines removes the lines and summaries for which isRepeated returns true.

@@ -144,6 +144,8 @@ type Column struct {
 type Code struct {
 	Title string
 	Text  string
+	// IsAdvice marks, in a plan, code that does not run. Approvers need not have read it.
+	IsAdvice bool `json:",omitempty"`
 }
 
 // Findings, errors and answers share one type for text. In an answer, a text is one line.

@@ -93,9 +93,6 @@ func (m migrationPreview) blockedTablesParagraph() *answer.Section {
 	}
 
 	lines = answer.TruncateLines(maxBlockedTables, lines, "The full plan has %d more locks.")
-	if len(batchedMigrationParts(m.Findings)) > 0 {
-		lines = append(lines, answer.PlainText("To avoid the long lock, copy the migration in batches from the full plan."))
-	}
 	if len(lines) == 0 {
 		return nil
 	}
@@ -184,6 +181,19 @@ func batchedMigrationParts(findings []lint.Finding) []answer.Part {
 	findings = ops.Filter(findings, func(f lint.Finding) bool { return f.BatchedSQL != "" && f.Level != lint.Note && !isAllowed(f) })
 	findings = slices.CompactFunc(findings, func(a, b lint.Finding) bool { return a.BatchedSQL == b.BatchedSQL })
 	return ops.Map(findings, func(f lint.Finding) answer.Part {
-		return answer.Part{Code: &answer.Code{Title: fmt.Sprintf("Not part of this plan: line %d as a migration in batches", f.Line), Text: f.BatchedSQL}}
+		title := fmt.Sprintf("Not part of this plan: line %d as a migration in batches", f.Line)
+		return answer.Part{Code: &answer.Code{Title: title, Text: f.BatchedSQL, IsAdvice: true}}
 	})
+}
+
+// batchAdviceParagraph is nil unless the details have a migration in batches.
+func (m migrationPreview) batchAdviceParagraph() *answer.Section {
+	if len(batchedMigrationParts(m.Findings)) == 0 {
+		return nil
+	}
+
+	const advice = "To avoid the long lock, copy the migration in batches from the full plan."
+	paragraph := answer.Paragraph(ops.NoSeverity, answer.PlainText(advice))
+	paragraph.ID = requests.LockAdviceSectionID
+	return paragraph
 }

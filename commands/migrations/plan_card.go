@@ -40,6 +40,7 @@ func (m migrationPreview) shortPlanView(details answer.View, asker command.Asker
 	short.Forecast, short.Harm = m.describeFailureRisk(), m.summarizeHarm()
 	short.PastTitle = formatOutcomeTitle(m.steps, m.Result)
 	short.AddWithSeverity(append(problems, m.blockedTablesParagraph())...)
+	short.AddSections(m.batchAdviceParagraph())
 	addAdvice(short, m.renameSection(), liveCodeAdvice)
 	short.AddWithSeverity(m.recoveryParagraph())
 	short.AddParagraph(ops.NoSeverity, m.describeUnusualSteps()...)

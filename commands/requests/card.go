@@ -217,15 +217,24 @@ func (s storedViews) buildOpenCard(facts CardFacts) answer.View {
 	return *card
 }
 
-// EstimateSectionID marks the paragraph of a plan that estimates a time. The result of a rehearsal on rows replaces it.
-const EstimateSectionID = "estimated_time"
+const (
+	// EstimateSectionID marks the paragraph of a plan that estimates a time. A rehearsal on rows replaces it.
+	EstimateSectionID = "estimated_time"
+	// LockAdviceSectionID marks the advice for that time. It stays if the rehearsal warns, too.
+	LockAdviceSectionID = "lock_advice"
+)
 
 // addPlan adds the short form of a plan, and the result of its rehearsal on rows. A problem of the rehearsal comes
 // first, and replaces the plan's good news, which was only an estimate.
 func addPlan(card *answer.View, plan answer.View, rehearsal *answer.Section) {
 	if severity := severityOf(rehearsal); severity != ops.NoSeverity && severity != ops.Unknown {
-		isEstimate := func(p answer.Part) bool { return p.Section != nil && p.Section.ID == EstimateSectionID }
-		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isEstimate)
+		outdatedIDs := []string{EstimateSectionID}
+		if severity != ops.Warning {
+			outdatedIDs = append(outdatedIDs, LockAdviceSectionID)
+		}
+
+		isOutdated := func(p answer.Part) bool { return p.Section != nil && slices.Contains(outdatedIDs, p.Section.ID) }
+		plan.Parts = slices.DeleteFunc(slices.Clone(plan.Parts), isOutdated)
 	}
 
 	hasProblem := severityOf(rehearsal) >= ops.Warning

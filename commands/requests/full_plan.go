@@ -103,7 +103,7 @@ func (s storedViews) cardShowsAllSQL() bool {
 
 	unmatched := shown.String()
 	for _, part := range s.plan.Parts {
-		if part.Code == nil {
+		if part.Code == nil || part.Code.IsAdvice {
 			continue
 		}
 		_, rest, isShown := strings.Cut(unmatched, strings.TrimSpace(part.Code.Text))
