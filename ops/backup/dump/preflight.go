@@ -233,7 +233,7 @@ func (p *preflightCheck) parseRecipients(keys []string) {
 func (p *preflightCheck) addEncryptionNotes() {
 	switch p.preview.RecipientCount {
 	case 0:
-		p.addNote("The backup is not encrypted. It leaves out the passwords of roles.")
+		p.addNote("Without encryption, the backup leaves out the passwords of roles.")
 	case 1:
 		p.addNote("The backup is encrypted to one key. Without this key, nobody can restore it.")
 	}

@@ -32,7 +32,7 @@ func TestBackupPreflightDescribesServerStoreAndEncryption(t *testing.T) {
 	}
 	w.expectNothingLeft(t)
 	w.Recipients = nil
-	if got, err = Preflight(t.Context(), w.Options); err != nil || got.HasPasswords || got.RecipientCount != 0 || !strings.Contains(got.Notes[0], "not encrypted") {
+	if got, err = Preflight(t.Context(), w.Options); err != nil || got.HasPasswords || got.RecipientCount != 0 || !strings.Contains(got.Notes[0], "Without encryption") {
 		t.Errorf("Preflight = %+v, %v; want no passwords and a note that the backup is not encrypted", got, err)
 	}
 }

@@ -140,19 +140,25 @@ func tryCreateRestrictedExtensions(
 		}
 	}
 	if len(refused) > 0 {
+		names, pronoun := nameExtensions(refused)
 		findings = append(findings, ops.Finding{
 			Severity: ops.Warning,
-			Summary: "the role " + ops.PrintableName(s.Role) + " cannot create the extensions " + strings.Join(refused, ", ") +
-				", so a restore skips them and everything that needs them",
-			Fix: ops.Words("Use a role in restore_url that can create them."),
+			Summary: "the role " + ops.PrintableName(s.Role) + " cannot create " + names +
+				", so a restore skips " + pronoun + " and everything that needs " + pronoun,
+			Fix: ops.Words("Use a role in restore_url that can create " + pronoun + "."),
 		})
 	}
 	if len(unneeded) > 0 {
-		summary := "the extensions " + strings.Join(unneeded, ", ") +
-			" are not restored, because only a superuser can create them. No data needs them"
+		names, pronoun := nameExtensions(unneeded)
+		summary := "a restore skips " + names + ", which only a superuser can create. No data needs " + pronoun
 		findings = append(findings, ops.Finding{Summary: summary})
 	}
 	return findings, nil
+}
+
+func nameExtensions(extensions []string) (names, pronoun string) {
+	noun := ops.Plural(len(extensions), "the extension ", "the extensions ")
+	return noun + strings.Join(extensions, ", "), ops.Plural(len(extensions), "it", "them")
 }
 
 func checkReplacingLive(

@@ -49,7 +49,9 @@ func TestRestorabilityCheckPredictsMissingRightsAndExtensions(t *testing.T) {
 		"CREATE TABLE theirs (id int)", "ALTER TABLE theirs OWNER TO foreigner")
 	got := checkRestorability(own)
 	for _, want := range []string{
-		"the role prophet cannot create the extensions dblink (42501)", "the extensions pg_stat_statements are not restored", "GRANT foreigner TO prophet",
+		"the role prophet cannot create the extension dblink (42501)",
+		"a restore skips the extension pg_stat_statements,",
+		"GRANT foreigner TO prophet",
 		"cannot replace the live database: dbbot could not restore the tables' owner foreigner",
 	} {
 		if !strings.Contains(got, want) {
