@@ -23,11 +23,11 @@ type LostKey struct {
 }
 
 // Object is the ServerError.Cause of the statements that fail without the key.
-func (k LostKey) Object() Object {
-	if k.StopsRefresh {
-		return Object{Table: k.Table}
+func (l LostKey) Object() Object {
+	if l.StopsRefresh {
+		return Object{Table: l.Table}
 	}
-	return Object{Table: k.Table, Name: k.Name}
+	return Object{Table: l.Table, Name: l.Name}
 }
 
 func (t tablePair) findLostKeys() (lost []LostKey) {

@@ -25,14 +25,14 @@ func addKeyToUpsertErrors(key LostKey, workload Workload, outcomes []outcome) {
 }
 
 // isConflictTargetOf does not recognise a key with an expression by its parts.
-func (k LostKey) isConflictTargetOf(insert *pg.InsertStmt) bool {
+func (l LostKey) isConflictTargetOf(insert *pg.InsertStmt) bool {
 	target := insert.GetOnConflictClause().GetInfer()
 	if name := target.GetConname(); name != "" {
-		return name == k.Name
+		return name == l.Name
 	}
 
 	columns := ops.Map(target.GetIndexElems(), func(n *pg.Node) string {
 		return sqltree.QuoteIdentifier(n.GetIndexElem().GetName())
 	})
-	return slices.Equal(slices.Sorted(slices.Values(columns)), slices.Sorted(slices.Values(k.Parts)))
+	return slices.Equal(slices.Sorted(slices.Values(columns)), slices.Sorted(slices.Values(l.Parts)))
 }
