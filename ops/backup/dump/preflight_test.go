@@ -32,7 +32,9 @@ func TestBackupPreflightDescribesServerStoreAndEncryption(t *testing.T) {
 	}
 	w.expectNothingLeft(t)
 	w.Recipients = nil
-	if got, err = Preflight(t.Context(), w.Options); err != nil || got.HasPasswords || got.RecipientCount != 0 || !strings.Contains(got.Notes[0], "Without encryption") {
+	got, err = Preflight(t.Context(), w.Options)
+	if err != nil || got.HasPasswords || got.RecipientCount != 0 ||
+		!strings.Contains(got.Notes[0], "Without encryption") {
 		t.Errorf("Preflight = %+v, %v; want no passwords and a note that the backup is not encrypted", got, err)
 	}
 }

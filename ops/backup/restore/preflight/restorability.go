@@ -98,8 +98,8 @@ func CheckReplaceability(ctx context.Context, manifest backup.Manifest, t restor
 	return append(warnOfReplacementFaults(plan.Faults), findings...), restore.WithContextCause(ctx, err)
 }
 
-// tryCreateRestrictedExtensions tries to create the extensions that PostgreSQL's catalogue reserves for superusers, since managed
-// services allow some of them. It removes these extensions from the map.
+// tryCreateRestrictedExtensions tries to create the extensions that PostgreSQL's catalogue reserves for superusers,
+// since managed services allow some of them. It removes these extensions from the map.
 func tryCreateRestrictedExtensions(
 	ctx context.Context, s *dbserver.Server, b backup.Backup, extensions map[string]bool,
 ) (findings []ops.Finding, err error) {
