@@ -31,10 +31,12 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
+			c := joinDemo(t, d.Addresses(), log)
+			c.StopClock() // otherwise the story's alarm could be posted during the checks, before a page is open
+
 			if provider == "supabase" {
 				expectShopProblems(t, d.Addresses())
 			}
-			c := joinDemo(t, d.Addresses(), log)
 			c.PlayFile("testdata/demo/story.txt")
 		})
 	}
