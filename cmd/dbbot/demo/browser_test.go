@@ -22,6 +22,8 @@ var updatePictures = flag.Bool("update", false, "write the pictures of the manua
 func TestDemoShowsStatusAndRunsApprovedChangeInBrowser(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
+	programtest.ReserveDemoSlot(t)
+
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
 	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)

@@ -84,6 +84,8 @@ func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
 	clustertest.SkipUnlessNightly(t) // ops/postgres/privateserver tests the cleanup after a killed process
 	testkit.SkipIfShort(t)
 	t.Parallel()
+	programtest.ReserveDemoSlot(t)
+
 	dir := createOpenTempDir(t)
 	first, log := startDemoProcess(t, dir)
 	programtest.WaitForLog(t, log, readyMessage)

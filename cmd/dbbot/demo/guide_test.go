@@ -18,6 +18,8 @@ import (
 func TestPageStepsLeadFromRollbackToCaughtMistakeInBrowser(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
+	programtest.ReserveDemoSlot(t)
+
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
 	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)

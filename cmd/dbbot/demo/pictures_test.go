@@ -14,6 +14,8 @@ func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	testkit.SkipIfShort(t)
 	clustertest.SkipUnlessNightly(t)
 	t.Parallel()
+	programtest.ReserveDemoSlot(t)
+
 	browser := browsertest.Start(t)
 	demo, log := startDemoProcess(t, createOpenTempDir(t))
 	address := programtest.WaitForLog(t, log, `Open (http://\S+) and type`)

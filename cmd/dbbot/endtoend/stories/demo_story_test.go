@@ -3,7 +3,6 @@ package stories
 import (
 	"fmt"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -70,14 +69,10 @@ func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
 	}
 }
 
-// demoSlots limits the demos that run together. Each has constant traffic, so more would starve each other.
-var demoSlots = make(chan struct{}, max(2, runtime.NumCPU()/2))
-
 // startDemo runs the demo in this process until the test ends.
 func startDemo(t *testing.T, c demo.Command, log *programtest.LockedBuffer) *demo.Demo {
 	t.Helper()
-	demoSlots <- struct{}{}
-	t.Cleanup(func() { <-demoSlots })
+	programtest.ReserveDemoSlot(t)
 
 	env := configtest.NewEnvironment(nil)
 	d, err := c.Start(t.Context(), &terminal.Process{Env: env, Stdout: log, Stderr: log})
