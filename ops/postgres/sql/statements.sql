@@ -3,12 +3,14 @@
 -- texts costs many times more than the numbers. So the texts are read only if a listed statement is not in $2, the ids with
 -- known texts. The texts are normalized by the extension, and dbbot redacts them again.
 -- "calls" and "attempts" show which statements no longer succeed. "at" must be read after them.
+-- The planner expects a few rows here, and would join thousands in nested loops. So the query has no joins.
 WITH recorded AS MATERIALIZED (
   SELECT queryid, userid, toplevel, calls, total_exec_time, max_exec_time
   FROM {{schema of pg_stat_statements}}.pg_stat_statements(false)
   WHERE dbid = (SELECT oid FROM pg_database WHERE datname = current_database())),
 counted AS MATERIALIZED (
-  SELECT queryid AS id, sum(calls) AS calls, sum(total_exec_time) / 1000 AS spent, max(max_exec_time) / 1000 AS longest
+  SELECT queryid AS id, sum(calls) AS calls, sum(total_exec_time) / 1000 AS spent, max(max_exec_time) / 1000 AS longest,
+    sum(calls) FILTER (WHERE toplevel) AS direct_calls, array_agg(userid) AS users, array_agg(calls) AS calls_of_users
   FROM recorded WHERE queryid IS NULL OR queryid <> ALL ($1::bigint[])
   GROUP BY queryid HAVING bool_or(pg_get_userbyid(userid) <> $3::text)),
 text AS MATERIALIZED (
@@ -19,8 +21,10 @@ text AS MATERIALIZED (
       UNION ALL (SELECT id FROM counted WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)) listed)
     AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND queryid IS NOT NULL),
 statement AS MATERIALIZED (SELECT * FROM counted WHERE id IS NULL OR id NOT IN (SELECT id FROM text WHERE own)),
-top AS MATERIALIZED (SELECT * FROM statement WHERE id IS NOT NULL ORDER BY spent DESC LIMIT 3),
-slow AS MATERIALIZED (SELECT * FROM statement WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)
+top AS MATERIALIZED (SELECT id, calls, spent, longest FROM statement WHERE id IS NOT NULL ORDER BY spent DESC LIMIT 3),
+slow AS MATERIALIZED (
+  SELECT id, calls, spent, longest FROM statement
+  WHERE id IS NOT NULL AND longest >= 0.1 ORDER BY longest DESC LIMIT 200)
 SELECT json_build_object(
   'since', extract(epoch FROM clock_timestamp() - stats_reset), 'reset', stats_reset,
   'spent', (SELECT coalesce(sum(spent), 0) FROM statement),
@@ -28,7 +32,9 @@ SELECT json_build_object(
   'top', (SELECT coalesce(json_agg(top), '[]') FROM top),
   'slow', (SELECT json_agg(slow) FROM slow),
   'callers', (SELECT json_object_agg(pg_get_userbyid(userid), calls) FROM (
-    SELECT userid, sum(r.calls) AS calls FROM recorded r JOIN statement ON id = queryid GROUP BY 1 ORDER BY 2 DESC LIMIT 20) c),
+    SELECT userid, sum(calls) AS calls
+    FROM (SELECT unnest(users) AS userid, unnest(calls_of_users) AS calls FROM statement WHERE id IS NOT NULL) each_user
+    GROUP BY 1 ORDER BY 2 DESC LIMIT 20) c),
   'attempts', (SELECT json_agg(a) FROM (
     SELECT CASE WHEN query_id IN (SELECT queryid FROM recorded) THEN query_id END AS id,
       hashtextextended(query, 0) AS text, query_start AS started
@@ -37,11 +43,12 @@ SELECT json_build_object(
       AND query_start IS NOT NULL AND NOT {{session of dbbot}}
     ORDER BY query_start DESC LIMIT 100) a),
   'calls', (SELECT json_object_agg(id, calls) FROM (
-    SELECT id, sum(r.calls) AS calls FROM recorded r JOIN statement ON id = queryid
-    WHERE toplevel AND current_setting('pg_stat_statements.track') <> 'none'
-    GROUP BY id ORDER BY 2 DESC LIMIT 1000) c),
+    SELECT id, direct_calls AS calls FROM statement
+    WHERE id IS NOT NULL AND direct_calls IS NOT NULL AND current_setting('pg_stat_statements.track') <> 'none'
+    ORDER BY 2 DESC LIMIT 1000) c),
   'at', clock_timestamp(),
   'own', (SELECT json_agg(DISTINCT id) FROM text WHERE own),
   'texts', (SELECT json_object_agg(id, query) FROM (
-    SELECT id, min(query) AS query FROM (TABLE top UNION TABLE slow) listed JOIN text USING (id) GROUP BY id) t))
+    SELECT id, min(query) AS query FROM text
+    WHERE (id IN (SELECT id FROM top UNION ALL SELECT id FROM slow)) IS TRUE GROUP BY id) t))
 FROM {{schema of pg_stat_statements}}.pg_stat_statements_info
