@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 )
@@ -18,6 +19,7 @@ const maxNamedOlderBackups = 5
 // OlderBackups are the restorable backups before another one, the newest first.
 type OlderBackups struct {
 	backups []backup.Backup
+	than    backup.ID
 	isKnown bool // the store could be read
 }
 
@@ -37,15 +39,19 @@ func ListOlderBackups(ctx context.Context, reader BackupReader, database string,
 	}
 
 	isRestorable := func(b backup.Backup) bool { return !b.FailedVerification() }
-	return OlderBackups{backups: ops.Filter(all[position+1:], isRestorable), isKnown: true}
+	return OlderBackups{backups: ops.Filter(all[position+1:], isRestorable), than: than, isKnown: true}
 }
 
-// Buttons has the button for the newest of them, if there is one.
+// Buttons has the button for the newest of them, if there is one. It replaces the copy of the other backup, so that a
+// search through many backups needs room for only one.
 func (o OlderBackups) Buttons() []answer.Button {
 	if len(o.backups) == 0 {
 		return nil
 	}
-	return []answer.Button{newCopyButton(TryOlderBackupButtonName, o.backups[0])}
+
+	button := newCopyButton(TryOlderBackupButtonName, o.backups[0])
+	button.Call.Args[command.ReplacedCopyArg] = string(o.than)
+	return []answer.Button{button}
 }
 
 // Describe names their dates, and says how to go further back. It returns nil if they are unknown.

@@ -183,6 +183,9 @@ var RewindLiveInfo = declare(CommandInfo{
 // CopiedTablesArg limits a copy to some tables.
 const CopiedTablesArg = "tables"
 
+// ReplacedCopyArg names a backup whose copy makes room for the new one.
+const ReplacedCopyArg = "replace"
+
 var RewindLookInfo = declare(CommandInfo{
 	Path: "rewind look", Spelling: "restore copy", Chapter: "Back in time", Risk: ops.RiskOperate, Needs: NeedsBackupsOrProvider,
 	HelpParent: BackupBeforeInfo.Path,
@@ -194,5 +197,6 @@ var RewindLookInfo = declare(CommandInfo{
 		RewindPointArg,
 		{Name: "database", Kind: DatabaseArg, Hint: "whose data"},
 		{Name: CopiedTablesArg, Kind: NamedArg, Optional: true, Hint: "only the rows of these tables from a backup, with commas between them"},
+		{Name: ReplacedCopyArg, Kind: NamedArg, Optional: true, Hint: "first delete the copy of this backup"},
 	},
 })

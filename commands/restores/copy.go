@@ -79,7 +79,7 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
 	}
-	copyName := strings.NewReplacer("-", "_", ".", "_").Replace(string(b.ID))
+	copyName := formatCopyName(b.ID)
 	copies, err := t.Restores.ListInspectionCopies(ctx, wanted.Target.Database)
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
@@ -87,8 +87,13 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 	if i := slices.IndexFunc(copies, func(l restore.RetainedDatabase) bool { return l.Name == copyName }); i >= 0 {
 		return command.PlannedChange[rewindPlan]{}, t.existingCopyError(ctx, b, copies[i])
 	}
+	replacement, err := t.planCopyReplacement(ctx, wanted, copies)
+	if err != nil {
+		return command.PlannedChange[rewindPlan]{}, err
+	}
 	planned, err := t.planRestore(ctx, wantedRestore{
 		target: wanted.Target, id: string(b.ID), newDatabase: copyName, isCopy: true, tables: wanted.tables,
+		freedBytes: replacement.deleted.Bytes,
 	})
 	if err != nil {
 		return command.PlannedChange[rewindPlan]{}, err
@@ -103,15 +108,20 @@ func (t Tools) planTemporaryCopyOfBackup(ctx context.Context, wanted wantedCopy)
 		answer.LiteralName(copyName),
 		{Text: ". The live database does not change. " + deletedAfterDayText},
 	}
+	replacement.addToPlan(&planned.View)
 	t.warnOfLaterBackup(ctx, &planned.View, wanted.wantedPoint, b)
 
 	return command.PlannedChange[rewindPlan]{
 		Plan: rewindPlan{
 			Alias: wanted.Target.Database, Point: restorepoint.Point{At: b.Started.UTC()}, RestorePlan: &planned.Plan,
-			IsOnOtherServer: planned.Plan.SystemID != b.Server.SystemID,
+			IsOnOtherServer: planned.Plan.SystemID != b.Server.SystemID, ReplacedCopy: replacement.deleted.Name,
 		},
 		View: planned.View, DatabaseIdentity: planned.DatabaseIdentity,
 	}, nil
+}
+
+func formatCopyName(id backup.ID) string {
+	return strings.NewReplacer("-", "_", ".", "_").Replace(string(id))
 }
 
 // existingCopyError has the findings and the buttons of the copy's card, as they are now.
@@ -148,6 +158,10 @@ func (t Tools) warnOfLaterBackup(ctx context.Context, view *answer.View, wanted 
 
 func (t Tools) createTemporaryCopy(ctx context.Context, request approval.Request, plan rewindPlan, progress ops.Progress) (answer.View, error) {
 	if plan.RestorePlan != nil {
+		if err := t.deleteReplacedCopy(ctx, plan, progress); err != nil {
+			return answer.View{}, err
+		}
+
 		dropAt := time.Now().Add(restorepoint.TemporaryCopyTTL).UTC().Truncate(time.Second)
 		destination := service.Destination{Name: plan.RestorePlan.DatabaseName, DropAt: dropAt, Tables: plan.RestorePlan.Tables}
 		origin, progress := service.OriginOf(request), command.WithRemainingTime(progress)
@@ -221,7 +235,7 @@ func (t Tools) FindTemporaryCopy(ctx context.Context, database, copyName string)
 // parseCopyRequest also reads the tables that the copy is limited to.
 func parseCopyRequest(v command.Values) (wantedCopy, ops.Target, error) {
 	point, target, err := parseUnambiguousPoint(v)
-	wanted := wantedCopy{wantedPoint: point}
+	wanted := wantedCopy{wantedPoint: point, replaced: v.Word(command.ReplacedCopyArg)}
 	for name := range strings.FieldsFuncSeq(v.Word(command.CopiedTablesArg), func(r rune) bool { return r == ',' }) {
 		wanted.tables = append(wanted.tables, strings.TrimSpace(strings.ReplaceAll(name, `"`, "")))
 	}
@@ -230,5 +244,6 @@ func parseCopyRequest(v command.Values) (wantedCopy, ops.Target, error) {
 
 type wantedCopy struct {
 	wantedPoint
-	tables []string
+	tables   []string
+	replaced string // a backup or its copy, as typed; may be empty
 }

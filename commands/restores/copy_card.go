@@ -35,6 +35,7 @@ type copyComparison struct {
 
 	earlierData    answer.Text // may be nil
 	earlierButtons []answer.Button
+	earlierNote    answer.Text // what the first of them does to the disk; may be nil
 
 	createDatabase []ops.Suggestion // if the live database no longer exists, and dbbot can restore it under its name
 }
@@ -58,6 +59,11 @@ func (t Tools) addEarlierData(ctx context.Context, compared *copyComparison, p r
 	if p.RestorePlan != nil {
 		older := backups.ListOlderBackups(ctx, t.BackupReader, p.Alias, p.RestorePlan.ID)
 		compared.earlierData, compared.earlierButtons = older.Describe(), older.Buttons()
+		if len(compared.earlierButtons) > 0 {
+			effect := answer.Textf("“%s” replaces this copy.", backups.TryOlderBackupButtonName)
+			room := t.describeRoomForCopy(ctx, ops.Target{Database: p.Alias}, compared.earlierButtons[0])
+			compared.earlierNote = answer.JoinTexts(" ", append([]answer.Text{effect}, room...)...)
+		}
 		return
 	}
 
@@ -271,5 +277,8 @@ func (t Tools) temporaryCopyView(view answer.View, p rewindPlan, copyName string
 	view.Short.AddParagraph(ops.NoSeverity, compared.withoutRowCounts().describeTables()...)
 	view.Short.Buttons = section.Buttons
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("%s dbbot deletes the copy %v.", access, until))
+	if compared.earlierNote != nil {
+		view.Short.Notes = append(view.Short.Notes, compared.earlierNote)
+	}
 	return view
 }

@@ -49,6 +49,7 @@ type wantedRestore struct {
 	newDatabase string // empty if the backup replaces the live database
 	isCopy      bool
 	tables      []string // of a copy, as typed
+	freedBytes  int64    // by the copy that this one replaces
 }
 
 func (t Tools) parseRestore(v command.Values) (wantedRestore, ops.Target, error) {
@@ -99,6 +100,7 @@ func (t Tools) planRestore(ctx context.Context, wanted wantedRestore) (command.P
 	destination := service.Destination{Name: wanted.newDatabase, ReplacesLive: wanted.replacesLive(), Tables: wanted.tables}
 	if wanted.isCopy {
 		destination.DropAt = time.Now().Add(restorepoint.TemporaryCopyTTL)
+		destination.FreedBytes = wanted.freedBytes
 	}
 	preview, err := t.Restores.PreviewRestore(ctx, wanted.target.Database, b.ID, destination)
 	err = t.offerToCreateMissingDatabase(ctx, wanted.target.Database, b, err)

@@ -45,7 +45,8 @@ type rewindPlan struct {
 	CanPutBack  bool               `json:"returns,omitempty"`   // for a copy: the provider could also return the live data to this moment
 	RestorePlan *RestorePlan       `json:"backup,omitempty"`    // restores a backup of dbbot; nil if the provider has the moment
 
-	IsOnOtherServer bool `json:"elsewhere,omitempty"` // for a copy of a backup: it is not on the backup's server
+	IsOnOtherServer bool   `json:"elsewhere,omitempty"` // for a copy of a backup: it is not on the backup's server
+	ReplacedCopy    string `json:"replaces,omitempty"`  // for a copy of a backup: the copy that is deleted first
 }
 
 func describeRewindDifference(was, is rewindPlan) string {

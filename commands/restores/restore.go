@@ -138,6 +138,7 @@ func (t Tools) stateBeforeLossSection(ctx context.Context, wanted wantedPoint) a
 	look := command.RewindLookInfo.Call(point, wanted.Target.Database)
 	section.Buttons = []answer.Button{{Name: command.ViewPastDataButtonName, Style: answer.Primary, Call: look}}
 	t.offerEarlierBackup(ctx, &section, stored, b)
+	section.Lines = append(section.Lines, t.describeRoomForCopy(ctx, wanted.Target, section.Buttons[0])...)
 	return section
 }
 

@@ -3,12 +3,15 @@ package restores
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/commands/answer"
 	"github.com/dbbot/dbbot/commands/command"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/backup"
 	"github.com/dbbot/dbbot/ops/backup/restore"
+	"github.com/dbbot/dbbot/ops/backup/service"
+	"github.com/dbbot/dbbot/ops/platform/restorepoint"
 )
 
 // lackOfSpaceError offers what needs less space: a copy of some tables, or the same moment at the provider.
@@ -55,3 +58,24 @@ func describeCopiedTables(tables []string) []answer.Text {
 	}
 	return []answer.Text{answer.Textf("To save space, the copy has only the rows of %v. Its other tables are empty.", answer.LiteralNames(tables))}
 }
+
+// describeRoomForCopy is for the text beside a button that makes a copy. A person who needs no approval sees no plan
+// before the run. It returns nil if the copy fits, or if its plan will refuse it.
+func (t Tools) describeRoomForCopy(ctx context.Context, target ops.Target, button answer.Button) []answer.Text {
+	point, _ := button.Call.Args[command.RewindPointArg.Name].(string)
+	if !t.meansDbbotBackup(wantedPoint{target, point}) {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
+	defer cancel()
+	id := backup.ID(point)
+	destination := service.Destination{Name: formatCopyName(id), DropAt: time.Now().Add(restorepoint.TemporaryCopyTTL)}
+	preview, err := t.Restores.PreviewRestore(ctx, target.Database, id, destination)
+	if err != nil {
+		return answer.NonEmptyLines("dbbot could not check the room for a copy.")
+	}
+	return answer.NonEmptyLines(preview.SpaceWarning)
+}
+
+const roomTimeout = 10 * time.Second

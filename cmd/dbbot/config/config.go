@@ -100,7 +100,7 @@ type Database struct {
 	Migrations  *Migrations    `yaml:"migrations"`  // its migrations
 	Backup      *Backup        `yaml:"backup"`      // its backups
 	Provider    string         `yaml:"provider"`    // the service that can restore it: neon://project/branch, rds://region/name or supabase://ref
-	DiskSize    int64          `yaml:"disk_size"`   // of its server, so that a verification may use it
+	DiskSize    int64          `yaml:"disk_size"`   // of its server, so that dbbot knows the room for another database
 	Health      []string       `yaml:"health"`      // health endpoints of the application that uses it
 	Secrets     []AppSecret    `yaml:"secrets"`     // secrets of that application, which /db check checks
 	Status      yaml.Node      `yaml:"status"`      // thresholds that replace those for all databases

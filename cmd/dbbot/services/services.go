@@ -157,7 +157,8 @@ func NewMigrations(
 			if m.Rehearse != config.RehearseNever || m.RehearsalURL != "" {
 				database.Rehearsal = &rehearse.Options{
 					Alias: d.Name, URL: database.URL, Setting: database.URLSetting, ScratchServerURL: m.RehearsalURL, SameServerURL: d.RestoreURL,
-					Environment: d.Environment, MonitorURL: d.URL, Tool: m.Tool, Table: m.Table, Room: newSpaceReader(cfg, d),
+					Environment: d.Environment, MonitorURL: d.URL, Tool: m.Tool, Table: m.Table,
+					Room: dbserver.LiveSpace{Read: newSpaceReader(cfg, d), DiskBytes: d.DiskSize},
 
 					IsSameServerCertain: isSameServer(d.RestoreURL, database.URL), AvoidsLiveServer: m.AvoidsLiveServer,
 				}

@@ -56,8 +56,10 @@ type Target struct {
 	ServerKind scratchserver.Kind
 	// RealRestoreURL is the URL that restores use, if URL is that of a temporary server. It may be empty.
 	RealRestoreURL ops.Secret
-	// LiveDiskBytes is the size of the live server's disk as the team has stated it, or 0. Only verifications set it.
+	// LiveDiskBytes is the size of the live server's disk as the team has stated it, or 0.
 	LiveDiskBytes int64
+	// FreedBytes is the size of a copy that will be deleted before the restore. Only previews set it.
+	FreedBytes int64
 
 	LockTimeout time.Duration // replaces liveLockTimeout in tests
 }

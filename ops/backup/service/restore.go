@@ -31,6 +31,7 @@ type Destination struct {
 	DropAt time.Time // when a new database is dropped again; zero: never
 	Tables []string  // see restore.Target
 
+	FreedBytes      int64 // see restore.Target
 	MaxRemovedUsers int64 // see restore.Target
 }
 
@@ -150,7 +151,8 @@ func (s *Service) restoreTarget(database string, origin Origin) restore.Target {
 	config := s.databases[database]
 	return restore.Target{
 		URL: config.RestoreURL, Sessions: config.RestoreSessions,
-		Request: origin.Request, RequestedAt: origin.RequestedAt, By: origin.By, ReadLiveSpace: config.ReadLiveSpace,
+		Request: origin.Request, RequestedAt: origin.RequestedAt, By: origin.By,
+		ReadLiveSpace: config.ReadLiveSpace, LiveDiskBytes: config.DiskBytes,
 	}
 }
 
@@ -162,6 +164,7 @@ func (s *Service) resolveRestoreTarget(ctx context.Context, database string, ori
 		target.Name = destination.Name
 		target.ReplacesLive = destination.ReplacesLive
 		target.DropAt, target.Tables = destination.DropAt, destination.Tables
+		target.FreedBytes = destination.FreedBytes
 		if target.ReplacesLive && s.isOnlyOnLiveServer(ctx, database, target.Name) {
 			target.URL = s.databases[database].ReplaceURL
 		}

@@ -76,7 +76,6 @@ func (s *Service) newVerifyNeed(ctx context.Context, database string, m backup.M
 func (s *Service) newVerifyTarget(database string, origin Origin, choice scratchserver.Choice) restore.Target {
 	config := s.databases[database]
 	target := s.restoreTarget(database, origin)
-	target.LiveDiskBytes = config.DiskBytes
 
 	if !config.IsRestoreServerNamed { // a named one may be the live server
 		target.ServerKind = choice.Kind

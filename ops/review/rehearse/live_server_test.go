@@ -26,7 +26,7 @@ func newOwnedDatabase(t *testing.T, schemaSQL string) ownedDatabase {
 	clustertest.Exec(t, superuserURL, "GRANT ALL ON SCHEMA public TO "+owner)
 	clustertest.Exec(t, url, schemaSQL)
 
-	options := Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.SpaceReader(nil)}
+	options := Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.LiveSpace{}}
 	return ownedDatabase{owner: owner, superuserURL: superuserURL, options: options}
 }
 

@@ -93,7 +93,7 @@ func sameServerOptions(tb testing.TB, url string) Options {
 	tb.Helper()
 	clustertest.Exec(tb, url, "DO $$ BEGIN CREATE ROLE keeper LOGIN CREATEDB PASSWORD 'k'; EXCEPTION WHEN duplicate_object OR unique_violation THEN END $$")
 	keeperURL := ops.Secret(clustertest.URLForRole(tb, url, "keeper", "k"))
-	return Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: keeperURL, Room: dbserver.SpaceReader(nil)}
+	return Options{Alias: "orders", URL: ops.Secret(url), SameServerURL: keeperURL, Room: dbserver.LiveSpace{}}
 }
 
 // listScratchDatabases returns the scratch databases of a server.

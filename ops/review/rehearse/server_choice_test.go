@@ -51,7 +51,7 @@ func TestOwnerWithoutCreateDBRehearsesOnTemporaryServer(t *testing.T) {
 		GRANT SELECT ON users TO web; INSERT INTO users VALUES (1, 'a'), (2, 'A')`)
 
 	url := ops.Secret(server.OwnerURL())
-	o := Options{Alias: "shop", URL: url, SameServerURL: url, CopiesSmallTables: true, Room: dbserver.SpaceReader(nil)}
+	o := Options{Alias: "shop", URL: url, SameServerURL: url, CopiesSmallTables: true, Room: dbserver.LiveSpace{}}
 
 	const passed, needsLiveServer = "passed on a temporary server without []", "may not create databases"
 	const certain = "certain failure on a temporary server"

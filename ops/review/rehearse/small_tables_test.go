@@ -69,7 +69,7 @@ func newSmallShop(t *testing.T) *smallShop {
 	clustertest.Exec(t, s.superuserURL, "GRANT ALL ON SCHEMA public TO "+owner)
 	clustertest.Exec(t, url, smallShopSQL)
 
-	s.options = Options{Alias: "shop", URL: ops.Secret(url), CopiesSmallTables: true, Room: dbserver.SpaceReader(nil)}
+	s.options = Options{Alias: "shop", URL: ops.Secret(url), CopiesSmallTables: true, Room: dbserver.LiveSpace{}}
 	s.rehearser = New(slog.New(slog.NewTextHandler(&s.log, nil)))
 	s.rehearser.maxSmallTableBytes = 1 << 20
 	t.Cleanup(s.rehearser.Close)
@@ -156,11 +156,9 @@ func TestTablesAreCopiedOnlyIfUsedSmallReadableAndThereIsRoom(t *testing.T) {
 		UPDATE users SET age = 18 + (SELECT 1 / count(*) FROM visits WHERE path = left(email, 9))`, "visits has 1.")
 	s.expect(t, "UPDATE notes SET body = body::int", "Row security or a missing right hides rows of notes")
 
-	s.options.Room = dbserver.SpaceReader(func(context.Context) (usedBytes,
-		limitBytes int64,
-	) {
+	s.options.Room = dbserver.LiveSpace{Read: func(context.Context) (usedBytes, limitBytes int64) {
 		return 490 << 20, 500 << 20
-	})
+	}}
 	s.expect(t, "UPDATE users SET age = 1", "The copy needs about")
 
 	s.options = sameServerOptions(t, s.superuserURL)

@@ -117,7 +117,7 @@ func checkSummaries(t *testing.T, o Options, cases []expectedSummary) {
 }
 
 func newOptionsWithRows(url string) Options {
-	return Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.SpaceReader(nil), CopiesSmallTables: true}
+	return Options{Alias: "shop", URL: ops.Secret(url), Room: dbserver.LiveSpace{}, CopiesSmallTables: true}
 }
 
 func TestExistingWebhooksAreRehearsedAndSendNothing(t *testing.T) {

@@ -20,8 +20,7 @@ const (
 	UnknownSpace = -1
 	// EmptyDatabaseBytes is about the size of PostgreSQL's own tables in a database.
 	EmptyDatabaseBytes = 8 << 20
-	// MaxUnseenDiskBytes is the size of a database that the live server is assumed to have room for if its free space
-	// is unknown. That holds for copies and restores, but not for verifications.
+	// MaxUnseenDiskBytes is the most that a rehearsal copies on the live server if its free space is unknown.
 	MaxUnseenDiskBytes = 1 << 30
 	// supabaseFreePlanBytes is the size of all databases at which Supabase makes a free project read-only, and
 	// minSupabasePaidDiskBytes tells paid projects from it, whose disks begin at 8 GB
@@ -41,21 +40,25 @@ const spaceSQL = `SELECT CASE WHEN pg_has_role('pg_read_all_settings', 'USAGE')
 	CASE WHEN $1 THEN ` + allDatabasesSizeSQL + ` END
 	FROM (SELECT pg_size_bytes(nullif(current_setting('neon.max_cluster_size', true), ''))) s (most)`
 
-// usedDiskSQL returns the size of all databases, and of the write-ahead log, which may grow to max_wal_size.
-const usedDiskSQL = `SELECT ` + allDatabasesSizeSQL + ` + pg_size_bytes(current_setting('max_wal_size'))`
-
-// excessLogSQL returns by how much the write-ahead log exceeds max_wal_size, for example because of a replication slot.
-const excessLogSQL = `SELECT greatest(0, sum(size) - pg_size_bytes(current_setting('max_wal_size')))::bigint
-	FROM pg_ls_waldir()`
+// usedDiskSQL returns the size of all databases, and the size to which the write-ahead log may grow.
+const usedDiskSQL = `SELECT ` + allDatabasesSizeSQL + `, pg_size_bytes(current_setting('max_wal_size'))`
 
 // Room is the space that a server has for another database. Verifications, copies and restores all judge by it.
 type Room struct {
-	FreeBytes     int64 // on the disk, and below the provider's limit; may be UnknownSpace
-	FreePlanBytes int64 // below the limit of Supabase's free plan, which the project may not have; may be UnknownSpace
+	FreeBytes     int64       // on the disk, and below the provider's limit; may be UnknownSpace
+	FreePlanBytes int64       // below the limit of Supabase's free plan, which the project may not have; may be UnknownSpace
+	StatedDisk    *StatedDisk // nil without disk_size
 	IsLiveServer  bool
 }
 
+// StatedDisk is what remains of the size that the team has stated. The disk may have grown since, or have other files.
+type StatedDisk struct {
+	FreeBytes      int64
+	LogGrowthBytes int64 // that the write-ahead log may still take of FreeBytes
+}
+
 // ReadRoom asks the server, the disk if the server runs on this machine, and the provider if it is the live server.
+// The space of a copy that the target replaces counts as free.
 func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) {
 	room := Room{FreeBytes: UnknownSpace, FreePlanBytes: UnknownSpace, IsLiveServer: isLiveServer}
 	var providerUsed, providerLimit int64
@@ -63,15 +66,15 @@ func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) 
 		providerUsed, providerLimit = s.Target.ReadLiveSpace(ctx)
 	}
 	if providerLimit > 0 {
-		room.FreeBytes = max(0, providerLimit-providerUsed)
+		room.FreeBytes = max(0, providerLimit-providerUsed+s.Target.FreedBytes)
 	}
 
 	if room.IsLiveServer && s.Target.LiveDiskBytes > 0 {
-		usedBytes, err := s.readUsedDiskBytes(ctx)
+		disk, err := s.readStatedDisk(ctx)
 		if err != nil {
 			return room, ExplainServerError(err)
 		}
-		room.FreeBytes = chooseLessSpace(room.FreeBytes, max(0, s.Target.LiveDiskBytes-usedBytes))
+		room.StatedDisk = &disk
 	}
 
 	var dir *string
@@ -83,40 +86,50 @@ func (s *Server) ReadRoom(ctx context.Context, isLiveServer bool) (Room, error) 
 	}
 
 	if belowLimit != nil {
-		room.FreeBytes = chooseLessSpace(room.FreeBytes, *belowLimit)
+		room.FreeBytes = chooseLessSpace(room.FreeBytes, *belowLimit+s.Target.FreedBytes)
 	}
 	if used != nil && *used < supabaseFreePlanBytes {
-		room.FreePlanBytes = supabaseFreePlanBytes - *used
+		room.FreePlanBytes = supabaseFreePlanBytes - *used + s.Target.FreedBytes
 	}
 	if dir != nil && s.IsLocal() {
 		if onDisk := workdir.FreeBytes(*dir); onDisk > 0 {
-			room.FreeBytes = chooseLessSpace(room.FreeBytes, onDisk)
+			room.FreeBytes = chooseLessSpace(room.FreeBytes, onDisk+s.Target.FreedBytes)
 		}
 	}
 	return room, nil
 }
 
-func (s *Server) readUsedDiskBytes(ctx context.Context) (int64, error) {
-	var usedBytes, excessBytes int64
-	if err := s.Conn.QueryRow(ctx, usedDiskSQL).Scan(&usedBytes); err != nil {
-		return 0, err
+func (s *Server) readStatedDisk(ctx context.Context) (StatedDisk, error) {
+	var databaseBytes, maxLogBytes, logBytes int64
+	if err := s.Conn.QueryRow(ctx, usedDiskSQL).Scan(&databaseBytes, &maxLogBytes); err != nil {
+		return StatedDisk{}, err
 	}
 
-	err := s.Conn.QueryRow(ctx, excessLogSQL).Scan(&excessBytes)
+	err := s.Conn.QueryRow(ctx, "SELECT coalesce(sum(size), 0)::bigint FROM pg_ls_waldir()").Scan(&logBytes)
 	if connect.SQLState(err) != "" { // only members of pg_monitor may list the files
 		err = nil
 	}
-	return usedBytes + excessBytes, err
+	return StatedDisk{
+		FreeBytes:      max(0, s.Target.LiveDiskBytes-databaseBytes-logBytes+s.Target.FreedBytes),
+		LogGrowthBytes: max(0, maxLogBytes-logBytes),
+	}, err
 }
 
-// CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for a scratch database. sr may be nil.
-func (sr SpaceReader) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error {
-	s := &Server{Conn: conn, Target: restore.Target{ReadLiveSpace: sr}}
+// LiveSpace is what the configuration knows about the storage of the live server.
+type LiveSpace struct {
+	Read      SpaceReader // nil without a provider
+	DiskBytes int64       // 0 without disk_size
+}
+
+// CheckRoomForCopy returns an *ops.Error if the server of conn may lack the room for the tables of a rehearsal.
+func (l LiveSpace) CheckRoomForCopy(ctx context.Context, conn *pgx.Conn, isLiveServer bool, bytes int64) error {
+	s := &Server{Conn: conn, Target: restore.Target{ReadLiveSpace: l.Read, LiveDiskBytes: l.DiskBytes}}
 	if err := s.checkPrimaryAndReadRights(ctx); err != nil {
 		return err
 	}
 	room, err := s.ReadRoom(ctx, isLiveServer)
-	if found, reason := room.CheckSpace("The copy", bytes); found != NoShortage {
+	found, reason := room.CheckSpace("The copy", bytes)
+	if found >= ProbableShortage || found == possibleShortage && bytes > MaxUnseenDiskBytes {
 		return &ops.Error{Message: reason}
 	}
 	return err
@@ -134,8 +147,8 @@ type shortage int
 
 const (
 	NoShortage       shortage = iota
-	possibleShortage          // the database is large, and the free space is unknown
-	ProbableShortage          // it exceeds a limit that dbbot assumes
+	possibleShortage          // dbbot does not know that it fits
+	ProbableShortage          // it exceeds a limit that dbbot assumes, or that the team has stated
 	CertainShortage
 )
 
@@ -149,8 +162,27 @@ func (r Room) CheckSpace(subject string, size int64) (shortage, string) {
 	case r.FreePlanBytes != UnknownSpace && r.FreePlanBytes < needed:
 		return ProbableShortage, beginning + ", which would exceed the 500 MB of Supabase's free plan. " +
 			"A free project then becomes read-only. On a paid plan, set provider, so that dbbot sees the disk."
-	case r.FreeBytes == UnknownSpace && r.IsLiveServer && size > MaxUnseenDiskBytes:
-		return possibleShortage, beginning + ", and dbbot cannot see the free space of its server."
+	case r.StatedDisk != nil:
+		return r.StatedDisk.checkSpace(beginning, size)
+	case r.isUnknown():
+		return possibleShortage, beginning + " on the live server, and dbbot cannot see its free space. " +
+			"A full disk stops the database. Check it first, or set disk_size."
+	}
+	return NoShortage, ""
+}
+
+func (r Room) isUnknown() bool {
+	return r.IsLiveServer && r.FreeBytes == UnknownSpace && r.FreePlanBytes == UnknownSpace && r.StatedDisk == nil
+}
+
+// checkSpace allows for the write-ahead log, to which a restore writes its data too.
+func (s StatedDisk) checkSpace(beginning string, size int64) (shortage, string) {
+	needed := addMargin(size)
+	switch left := max(0, s.FreeBytes-min(s.LogGrowthBytes, size)); {
+	case left < needed:
+		return ProbableShortage, beginning + ", and by disk_size, the server has " + ops.Bytes(left).String() + " left."
+	case s.FreeBytes-s.LogGrowthBytes < needed:
+		return possibleShortage, beginning + ". By disk_size, that fits only while the write-ahead log stays small."
 	}
 	return NoShortage, ""
 }
@@ -162,8 +194,7 @@ func addMargin(size int64) int64 { return size + size/5 }
 // for that restore, so the live server needs known room, however small the database is.
 func (r Room) DescribeShortageForVerification(size int64) string {
 	const subject = "A test restore"
-	isKnown := r.FreeBytes != UnknownSpace || r.FreePlanBytes != UnknownSpace
-	if r.IsLiveServer && !isKnown {
+	if r.isUnknown() {
 		return subject + " needs about " + ops.Bytes(addMargin(size)).String() + " on the live server, " +
 			"whose free space dbbot cannot see. " +
 			"Set disk_size to the size of its disk, or restore_url to another server."

@@ -41,3 +41,30 @@ func TestRestoreIsRefusedOrWarnedByCertaintyOfShortage(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallRestoreNamesUnknownRoomAndObeysStatedDisk(t *testing.T) {
+	const size, unknown = 100 << 20, dbserver.UnknownSpace
+	for name, tt := range map[string]struct {
+		disk                  *dbserver.StatedDisk
+		replacesLive          bool
+		isRefused, hasWarning bool
+	}{
+		"unknown":             {hasWarning: true},
+		"large":               {disk: &dbserver.StatedDisk{FreeBytes: 20 * size, LogGrowthBytes: 10 * size}},
+		"the log may fill it": {disk: &dbserver.StatedDisk{FreeBytes: 5 * size, LogGrowthBytes: 9 * size}, hasWarning: true},
+		"no room for the log": {disk: &dbserver.StatedDisk{FreeBytes: 2 * size, LogGrowthBytes: 9 * size}, isRefused: true},
+		"full, over":          {disk: &dbserver.StatedDisk{}, replacesLive: true, hasWarning: true},
+	} {
+		room := dbserver.Room{FreeBytes: unknown, FreePlanBytes: unknown, StatedDisk: tt.disk, IsLiveServer: true}
+		plan := Plan{room: room}
+		plan.Current.NeededBytes = size
+		plan.addSpaceShortage(tt.replacesLive)
+
+		if plan.LacksSpace != tt.isRefused || strings.Contains(plan.SpaceWarning, "needs about") != tt.hasWarning {
+			t.Errorf("%s: faults = %q, warning = %q", name, plan.Faults, plan.SpaceWarning)
+		}
+		if isVerified := room.DescribeShortageForVerification(size) == ""; isVerified != (name == "large") {
+			t.Errorf("%s: a test restore runs = %t", name, isVerified)
+		}
+	}
+}
