@@ -159,6 +159,7 @@ func newRowTools(s Services, t Tools) rows.Tools {
 		Losses:         s.LossRecorder,
 		FindCopy:       t.Restores.FindTemporaryCopy,
 		RecoveryPoints: t.Migrations,
+		Migrations:     t.Migrations,
 	}
 }
 

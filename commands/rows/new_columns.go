@@ -2,7 +2,6 @@ package rows
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dbbot/dbbot/commands/answer"
@@ -12,7 +11,7 @@ import (
 	"github.com/dbbot/dbbot/ops/tablerows"
 )
 
-// describeMigratedColumns says how returning rows are fitted to the migrations since the copy.
+// describeMigratedColumns says where returning rows get their values for the columns that have changed since the copy.
 func describeMigratedColumns(d tablerows.TableDifference) (lines []answer.Text) {
 	if d.MissingRows == 0 {
 		return nil
@@ -22,18 +21,16 @@ func describeMigratedColumns(d tablerows.TableDifference) (lines []answer.Text) 
 	if d.RenamedFrom != "" {
 		lines = append(lines, answer.Textf("%v was renamed to %v.", tableNameSpan(d.RenamedFrom), table))
 	}
-	for _, rename := range d.RenamedColumns {
-		lines = append(lines, answer.Textf("%v of %v was renamed to %v, and keeps its values.",
-			answer.LiteralName(rename.Old), table, answer.LiteralName(rename.New)))
+	for _, column := range d.AlteredColumns {
+		if column.IsConfirmed {
+			lines = append(lines, describeAlteredColumn(d.Table, column))
+		}
 	}
 
-	for _, column := range d.InferredColumns {
-		value := answer.PlainText("the same value")
-		if column.Source != "" {
-			value = answer.Textf("the value of %v", answer.LiteralName(column.Source))
-		}
-		lines = append(lines, answer.Textf("%v of %v is new. Returning rows get %v there as in %d of %d older rows.",
-			answer.LiteralName(column.Name), table, value, column.MatchingRows, column.ComparedRows))
+	for _, column := range d.MovedColumns {
+		const text = "%v of %v is new, and gets the copy's values of %v. They match in all %s compared rows."
+		lines = append(lines, answer.Textf(text, answer.LiteralName(column.Name), table,
+			answer.LiteralName(column.Source), answer.GroupThousands(int64(column.ComparedRows))))
 	}
 
 	if len(d.AddedColumns) > 0 {
@@ -43,10 +40,50 @@ func describeMigratedColumns(d tablerows.TableDifference) (lines []answer.Text) 
 	return lines
 }
 
-// listInferredColumns returns the entries of rowChangePlan.Inferred.
-func listInferredColumns(differences []tablerows.TableDifference) (entries []string) {
+func describeAlteredColumn(table string, column tablerows.AlteredColumn) answer.Text {
+	var changes []answer.Text
+	if column.CopiedName != column.Name {
+		changes = append(changes, answer.Textf("was renamed to %v", answer.LiteralName(column.Name)))
+	}
+	if column.NewType != "" {
+		changes = append(changes, answer.Textf("now has the type %v", answer.LiteralName(column.NewType)))
+	}
+	return answer.Textf("%v of %v %v, and gets the copy's values.",
+		answer.LiteralName(column.CopiedName), tableNameSpan(table), answer.JoinTexts(", ", changes...))
+}
+
+// unconfirmedColumnsSection has the altered columns of which dbbot does not know whether they have kept their values.
+func (r restoreCard) unconfirmedColumnsSection() *answer.Section {
+	var lines []answer.Text
+	var assignments []string
+	for _, d := range r.Differences {
+		for _, column := range d.AlteredColumns {
+			if column.IsConfirmed {
+				continue
+			}
+
+			doubt := "Too few rows remain to check that."
+			if column.DifferingRows > 0 {
+				doubt = fmt.Sprintf("The value has changed in %d of %d compared rows.",
+					column.DifferingRows, column.ComparedRows)
+			}
+			lines = append(lines, answer.Textf("%v %s", describeAlteredColumn(d.Table, column), doubt))
+			value := tablerows.FormatComputedValue(column.CopiedName)
+			assignments = append(assignments, formatAssignment(d.Table, column.Name, value))
+		}
+	}
+
+	if len(lines) > 0 {
+		lines = append(lines, answer.Textf("Has a migration changed the values? Then request this instead: %v",
+			answer.LiteralSpan(r.plan.formatLineWithAssignments(assignments))))
+	}
+	return newSentenceSection("unconfirmed_columns", "Changed columns", ops.Warning, lines)
+}
+
+// listMovedColumns returns the entries of rowChangePlan.MovedColumns.
+func listMovedColumns(differences []tablerows.TableDifference) (entries []string) {
 	for _, d := range differences {
-		for _, column := range d.InferredColumns {
+		for _, column := range d.MovedColumns {
 			entries = append(entries, d.Table+"."+column.Name+"="+column.Source)
 		}
 	}
@@ -64,8 +101,8 @@ func (r rowChangePlan) misfitError(misfits []tablerows.Misfit) error {
 
 	const hint = "Give the returning rows a value, as a constant or as SQL on the columns of the copy: %v"
 	return ops.NewError(
-		ops.Words("The rows no longer fit, so nothing was requested. "+strings.Join(sentences, " ")),
-		ops.Textf(hint, ops.Code(r.formatLineWithAssignments(slices.Compact(assignments)))), nil)
+		ops.Words("Which values should the rows get? Nothing was requested yet. "+strings.Join(sentences, " ")),
+		ops.Textf(hint, ops.Code(r.formatLineWithAssignments(assignments))), nil)
 }
 
 func formatAssignment(table, column, valueSQL string) string {

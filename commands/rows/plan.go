@@ -46,8 +46,9 @@ type rowChangePlan struct {
 	Columns   []string `json:"columns,omitempty"` // empty for whole rows
 	Condition string   `json:"where,omitempty"`
 
-	Assignments string   `json:"set,omitempty"`
-	Inferred    []string `json:"inferred,omitempty"` // the new columns whose values dbbot takes from older rows
+	Assignments  string   `json:"set,omitempty"`
+	MovedColumns []string `json:"inferred,omitempty"` // the new columns that get the values of dropped ones
+	MissedFiles  []string `json:"missed,omitempty"`   // the migrations of which the card has warned
 
 	IsUpperLimit bool `json:"at_most,omitempty"` // RowCount includes rows that only the run compares
 }
@@ -87,7 +88,9 @@ func describeRowDifference(was, is rowChangePlan) string {
 		return "This may also change rows of " + answer.JoinNames(ops.Map(newTables, formatTableName)) + ". The approved plan does not include that."
 	case !is.IsUpperLimit && is.RowCount > maxApprovedRows(was.RowCount):
 		return fmt.Sprintf("This now affects %s. At the approval it was %d.", ops.FormatCount(int(is.RowCount), "row"), was.RowCount)
-	case !slices.Equal(was.Inferred, is.Inferred):
+	case !slices.Equal(was.MissedFiles, is.MissedFiles):
+		return "The rows have now missed other migrations than the approved plan says."
+	case !slices.Equal(was.MovedColumns, is.MovedColumns):
 		return "The rows would now get other values in new columns than the approved plan says."
 	case !reflect.DeepEqual(was.Recovery, is.Recovery):
 		return "The plan now has another backup or restore point than at the approval."

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/rows"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/policy"
 	"github.com/dbbot/dbbot/ops/tablerows"
@@ -26,6 +27,12 @@ func (s schemaStatementRunner) RunReadOnly(context.Context, string, tablerows.Tx
 
 func (schemaStatementRunner) ConnectToCopy(context.Context, string, string, string) (none tablerows.CopyConnection, err error) {
 	return none, ops.ErrUnavailable
+}
+
+func (schemaStatementRunner) ReadHistoryOfCopy(
+	context.Context, string, tablerows.CopyConnection,
+) (migrate.History, error) {
+	return migrate.History{}, ops.ErrUnavailable
 }
 
 // schemaFixture has a database without a migration tool, on which /db run can change the schema.

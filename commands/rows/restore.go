@@ -54,6 +54,9 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 	}
 	defer source.Close(context.WithoutCancel(ctx))
 
+	var laterFilesErr error // it prevents no restore
+	source.LaterFiles, laterFilesErr = t.listLaterFiles(ctx, plan.Alias, source)
+
 	var preview tablerows.CopyPreview
 	server, err := t.Statements.RunReadOnly(ctx, plan.Alias, tablerows.StoreResult(&preview, source.PreviewRestore(plan.selection())))
 	if errors.Is(err, tablerows.ErrReissuedKeys) && source.backup.ID != "" {
@@ -66,7 +69,8 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		return planned, err
 	}
 
-	plan.Inferred = listInferredColumns(preview.Differences)
+	plan.MovedColumns = listMovedColumns(preview.Differences)
+	plan.MissedFiles = ops.Map(preview.MissedFiles, func(file tablerows.MissedFile) string { return file.Name })
 	plan.RowCount, plan.Triggers = preview.TotalRows(), preview.TriggerEffect
 	plan.IsUpperLimit = preview.Estimate != nil
 	plan.RelatedTables = namesOfReferencingTables(preview.ReferencingTables)
@@ -76,7 +80,10 @@ func (t Tools) planRowRestore(ctx context.Context, plan rowChangePlan) (planned 
 		}
 	}
 
-	card := restoreCard{plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf}
+	card := restoreCard{
+		plan: plan, CopyPreview: preview, partialCopyOf: source.partialCopyOf,
+		hasMigrations: t.Databases[plan.Alias].HasMigrations(), laterFilesErr: laterFilesErr,
+	}
 	if plan.RowCount == 0 {
 		if source.backup.ID != "" {
 			card.older = backups.ListOlderBackups(ctx, t.BackupReader, plan.Alias, source.backup.ID)
@@ -93,6 +100,9 @@ type restoreCard struct {
 
 	partialCopyOf backup.ID // empty if the copy has the rows of all tables
 	older         backups.OlderBackups
+
+	hasMigrations bool
+	laterFilesErr error // why MissedFiles may be incomplete
 }
 
 // countRows returns the tables for which count is not 0.
@@ -127,6 +137,8 @@ func (r restoreCard) view() answer.View {
 	}
 	view.AddSection(answer.Section{ID: "tables", Title: "Tables", Lines: r.describeDifferences()})
 
+	addSections(&view, r.missedFilesSection(), r.unconfirmedColumnsSection())
+
 	returning := r.describeReturningRows()
 	view.Lead = answer.JoinTexts(" ", append([]answer.Text{view.Lead}, returning...)...)
 	view.Short.AddParagraph(ops.NoSeverity, returning...)
@@ -152,6 +164,10 @@ func (r restoreCard) view() answer.View {
 		view.Short.AddCode("Only rows where", r.plan.Condition)
 	}
 	view.Short.Notes = append(view.Short.Notes, answer.Textf("From %v. It can be undone for a week.", copyName))
+	if !r.hasMigrations {
+		view.Notes = append(view.Notes, answer.PlainText(unknownMigrationsText))
+		view.Short.Notes = append(view.Short.Notes, answer.PlainText(unknownMigrationsText))
+	}
 	return view
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dbbot/dbbot/commands/restores"
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
 	"github.com/dbbot/dbbot/ops/migrator"
 	"github.com/dbbot/dbbot/ops/policy"
@@ -28,6 +29,7 @@ type Tools struct {
 	Requests       requests.RequestReader // nil if changes are not configured
 	Queries        *query.Service         // needed only for databases with a login for queries
 	RecoveryPoints RecoveryPointTaker
+	Migrations     MigrationReader
 
 	BackupReader backups.BackupReader
 	Losses       LossRecorder
@@ -55,6 +57,7 @@ type StatementRunner interface {
 	RunReadOnly(ctx context.Context, database string, read tablerows.TxFunc) (apply.Server, error)
 	// ConnectToCopy connects to a copy of the database that /db restore has made. host is empty if the copy is on the same server.
 	ConnectToCopy(ctx context.Context, database, name, host string) (tablerows.CopyConnection, error)
+	ReadHistoryOfCopy(ctx context.Context, database string, copied tablerows.CopyConnection) (migrate.History, error)
 	NewSession(database string) migrator.Session
 	RunSteps(
 		ctx context.Context, database string, request approval.Request, identity approval.DatabaseIdentity, steps []apply.PreparedStep,

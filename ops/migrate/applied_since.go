@@ -30,3 +30,37 @@ func (s Status) StepsSince(version string, earlier time.Time) (steps []Step, err
 	}
 	return steps, nil
 }
+
+// StepsSinceHistory is StepsSince for an earlier state whose whole history is known, such as a copy. So it also finds
+// the files that ran out of order, and those that were undone. If some files are gone, it returns the others and an
+// *ops.Error.
+func (s Status) StepsSinceHistory(earlier History) (steps []Step, _ error) {
+	then := s.set.CompareWith(earlier)
+	if then.UnknownReason != nil {
+		return nil, then.UnknownReason
+	}
+
+	for _, m := range slices.Backward(withoutMigrations(then.Applied, s.Applied)) {
+		steps = append(steps, Step{Migration: m, Down: true})
+	}
+	for _, m := range withoutMigrations(s.Applied, then.Applied) {
+		steps = append(steps, Step{Migration: m})
+	}
+	if resumed := s.findResumeStep(); resumed != nil && len(then.Failed) == 0 { // a part of it has run
+		steps = append(steps, *resumed)
+	}
+
+	isNew := func(name string) bool { return !slices.Contains(then.MissingFromFolder, name) }
+	if gone := ops.Filter(s.MissingFromFolder, isNew); len(gone) > 0 {
+		return steps, &ops.Error{Message: "The folder lacks " + ops.JoinNames(gone, len(gone)) + "."}
+	}
+	return steps, nil
+}
+
+func withoutMigrations(all, unwanted []Migration) []Migration {
+	isUnwanted := map[string]bool{}
+	for _, m := range unwanted {
+		isUnwanted[m.Name] = true
+	}
+	return ops.Filter(all, func(m Migration) bool { return !isUnwanted[m.Name] })
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/dbbot/dbbot/ops/approval"
 	"github.com/dbbot/dbbot/ops/migrate"
 	"github.com/dbbot/dbbot/ops/migrate/apply"
+	"github.com/dbbot/dbbot/ops/migrate/history"
 	"github.com/dbbot/dbbot/ops/postgres/connect"
 	"github.com/dbbot/dbbot/ops/postgres/scratchserver"
 	"github.com/dbbot/dbbot/ops/review/lint"
@@ -108,8 +109,17 @@ func (s Service) ConnectToCopy(ctx context.Context, database, copyName, copyHost
 		}
 	}
 
-	history := s.ConnectionOptions(database, approval.Request{}).HistoryTable()
-	return tablerows.CopyConnection{Conn: conn, History: history}, err
+	table := s.ConnectionOptions(database, approval.Request{}).HistoryTable()
+	return tablerows.CopyConnection{Conn: conn, History: table}, err
+}
+
+// ReadHistoryOfCopy reads which migrations the database had at the time of a copy.
+func (s Service) ReadHistoryOfCopy(
+	ctx context.Context, database string, copied tablerows.CopyConnection,
+) (migrate.History, error) {
+	d := s.databases[database]
+	reading, err := history.NewSource(d.Tool, copied.History, database, d.URL).Read(ctx, copied.Conn)
+	return reading.History, err
 }
 
 // FindLosses finds what the database lacks of a copy. ConnectToCopy explains the name and the host, and

@@ -23,6 +23,8 @@ type CopyConnection struct {
 	// History is the configured migration history. Its rows never return, because the schema stays as it is.
 	History ownership.HistoryTable
 
+	LaterFiles []LaterFile // in the order in which they ran; only a preview reads them
+
 	pageRows int // 0 for defaultPageRows
 }
 
@@ -48,6 +50,7 @@ type Selection struct {
 type CopyPreview struct {
 	WritePreview
 	Differences []TableDifference // is empty if the copy lacks the selected table
+	MissedFiles []MissedFile
 
 	// Bypassed has the tables that triggers keep in step with the restored rows. They may have changed with those rows, and a
 	// restore does not change them back.
@@ -75,9 +78,10 @@ type TableDifference struct {
 	DroppedColumns []DroppedColumn // only the copy has them
 	AddedColumns   []string        // only the live table has them, and returning rows get their default
 
-	RenamedFrom     string // the name of the table in the copy, if that is another one
-	RenamedColumns  []Rename
-	InferredColumns []InferredColumn
+	RenamedFrom    string // the name of the table in the copy, if that is another one
+	RenamedColumns []Rename
+	AlteredColumns []AlteredColumn // only in a preview
+	MovedColumns   []MovedColumn
 
 	HasLostRowSecurity bool // it is on only in the copy
 }
@@ -106,6 +110,10 @@ func (c CopyConnection) PreviewRestore(selection Selection) func(context.Context
 			return preview, err
 		}
 
+		preview.MissedFiles, err = compared.findMissedFiles(ctx, plan)
+		if err != nil {
+			return preview, err
+		}
 		if err := compared.checkRowsFit(ctx, plan); err != nil {
 			return preview, err
 		}

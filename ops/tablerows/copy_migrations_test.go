@@ -21,6 +21,7 @@ const (
 	requiredPlanSQL = "ALTER TABLE users ADD plan text NOT NULL DEFAULT 'free';" +
 		"ALTER TABLE users ALTER plan DROP DEFAULT"
 	variedPlanSQL   = requiredPlanSQL + "; UPDATE users SET plan = 'plan' || id"
+	renamedNameSQL  = "ALTER TABLE users RENAME name TO title;"
 	requirePhoneSQL = "ALTER TABLE users ALTER phone SET NOT NULL"
 )
 
@@ -32,7 +33,7 @@ var migrationsAfterLoss = []struct{ migration, set, want string }{
 	{"ALTER TABLE users ADD title text; UPDATE users SET title = name; ALTER TABLE users DROP name", "", "(1,,x,n1)"},
 	{"ALTER TABLE notes RENAME owner TO author", "", "(1,n1,,x)"},
 	{"ALTER TABLE users RENAME TO people", "", "(1,n1,,x)"},
-	{requiredPlanSQL, "", "(1,n1,,x,free)"},
+	{requiredPlanSQL, "", "plan is new and required"},
 	{requiredPlanSQL, "plan = 'pro'", "(1,n1,,x,pro)"},
 	{variedPlanSQL, "", "plan is new and required"},
 	{variedPlanSQL, "users.plan = upper(name)", "(1,n1,,x,N1)"},
@@ -50,6 +51,18 @@ var migrationsAfterLoss = []struct{ migration, set, want string }{
 	{"ALTER TABLE users ALTER code TYPE varchar(9); UPDATE users SET code = NULL WHERE id > 4", "", "(1,n1,,x)"},
 	{"ALTER TABLE users ALTER name TYPE varchar(9) USING replace(upper(name), 'N2', 'n2')", "", "name has a new type"},
 	{"ALTER TABLE users ADD age int", "age = code", "age has the type integer"},
+	{requiredPlanSQL + "; UPDATE users SET plan = name", "", "plan is new and required"},
+	{renamedNameSQL + "UPDATE users SET title = upper(title)", "", "title was renamed"},
+	{renamedNameSQL + "UPDATE users SET title = upper(title)", "title = upper(name)", "(1,N1,,x)"},
+	{renamedNameSQL + "DELETE FROM users WHERE id > 2; UPDATE users SET title = 'z'", "", "title was renamed"},
+	{renamedNameSQL + "UPDATE users SET title = 'z' WHERE id = 2", "", "(1,n1,,x)"},
+	{"DELETE FROM users; ALTER TABLE users ALTER name TYPE varchar(1) USING right(name, 1)", "", "name has a new type"},
+	{"ALTER TABLE users ALTER name TYPE int USING length(name)", "", "name has a new type"},
+	{"ALTER TABLE users ALTER name TYPE int USING length(name)", "name = length(name)", "(1,2,,x)"},
+	{
+		"ALTER TABLE users ADD title text; UPDATE users SET title = replace(name, '9', ''); ALTER TABLE users DROP name",
+		"", "title is new, and may have replaced name",
+	},
 }
 
 func TestRowsReturnAfterMigrationOrPreviewNamesTheColumn(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// Misfit is a column whose rules have changed since the copy, so that PostgreSQL would refuse returning rows.
+// Misfit is a column for which dbbot does not know the value of returning rows, or in which PostgreSQL would refuse it.
 type Misfit struct {
 	Table, Column string
 	Reason        string // half a sentence about the column: "is required, and the copy has no value for it"
@@ -36,19 +36,14 @@ func (m *MisfitError) Error() string { return "rows of the copy do not fit the l
 func (c *comparison) checkRowsFit(ctx context.Context, plan *writePlan) error {
 	var misfits []Misfit
 	for _, t := range plan.tables {
-		pair, _ := ops.Find(c.pairs, func(p *tablePair) bool { return p.live == t.table })
+		pair := c.findPairOfLiveTable(t.table)
 		if t.kinds()&inserts == 0 {
 			continue
 		}
 
-		for _, name := range pair.AddedColumns {
-			if t.table.findColumn(name).isRequired() {
-				const reason = "is new and required, and has no default"
-				misfits = append(misfits, Misfit{pair.Table, name, reason, newValueExample})
-			}
-		}
+		misfits = append(misfits, pair.listColumnsWithoutValue()...)
 
-		computed, err := c.findComputedColumns(ctx, pair)
+		computed, err := c.checkAlteredColumns(ctx, pair)
 		if err != nil {
 			return err
 		}
@@ -65,44 +60,38 @@ func (c *comparison) checkRowsFit(ctx context.Context, plan *writePlan) error {
 	}
 
 	if len(misfits) > 0 {
-		return &MisfitError{misfits}
+		return &MisfitError{keepFirstOfEachColumn(misfits)}
 	}
 	return nil
 }
 
-// findComputedColumns finds the columns with a new type whose values no cast explains, such as prices in cents.
-func (c *comparison) findComputedColumns(ctx context.Context, pair *tablePair) (misfits []Misfit, _ error) {
-	converted := ops.Filter(pair.columns, func(name string) bool {
-		return pair.copied.findColumn(name).convertTo != "" && pair.newValuesSQL[name] == ""
-	})
-	if len(converted) == 0 {
-		return nil, nil
-	}
-
-	examples, err := c.readExamples(ctx, pair, converted, converted)
-	for i, name := range converted {
-		if looksComputed(examples, i) {
-			const reason = "has a new type, and most older rows have other values than a cast gives"
-			misfits = append(misfits, Misfit{pair.Table, name, reason, computedValueExample})
+func keepFirstOfEachColumn(misfits []Misfit) (kept []Misfit) {
+	for _, misfit := range misfits {
+		isSameColumn := func(m Misfit) bool { return m.Table == misfit.Table && m.Column == misfit.Column }
+		if !slices.ContainsFunc(kept, isSameColumn) {
+			kept = append(kept, misfit)
 		}
 	}
-	return misfits, err
+	return kept
 }
 
-// looksComputed is false if several values still equal their cast, because the application may have updated the others.
-// They must be distinct, since most computations keep zero and NULL.
-func looksComputed(examples []rowExample, position int) bool {
-	differingCount, keptValues := 0, map[string]bool{}
-	for _, e := range examples {
-		if value := e.copied.at(position); value == e.live.at(position) {
-			keptValues[value] = true
-		} else {
-			differingCount++
+// listColumnsWithoutValue returns the new columns for which the default is impossible, or would lose moved values.
+func (t *tablePair) listColumnsWithoutValue() (misfits []Misfit) {
+	for _, name := range t.AddedColumns {
+		source, example := t.similarColumns[name], newValueExample
+		if source != "" {
+			example = FormatComputedValue(cmp.Or(t.copied.findColumn(source).storedName, source))
+		}
+
+		switch {
+		case t.live.findColumn(name).isRequired():
+			misfits = append(misfits, Misfit{t.Table, name, "is new and required, and has no default", example})
+		case source != "" && t.live.findColumn(source) == nil:
+			reason := "is new, and may have replaced " + ops.PrintableName(source)
+			misfits = append(misfits, Misfit{t.Table, name, reason, example})
 		}
 	}
-
-	differMostly := differingCount >= minMatchingRows && 2*differingCount > len(examples)
-	return differMostly && len(keptValues) < minMatchingRows
+	return misfits
 }
 
 // valueRule is a condition that the values of each row must meet.

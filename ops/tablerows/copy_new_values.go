@@ -13,22 +13,18 @@ import (
 	"github.com/dbbot/dbbot/ops/sql/sqltree"
 )
 
-// A migration gives values to the rows that exist. Rows that return later get theirs from a typed assignment, or as
-// the rows that have stayed got them.
+// A migration gives values to the rows that exist. Rows that return later get theirs from the copy, from the column's
+// default, or from a typed assignment. They never get the value of another row.
 
 const (
-	maxSampledRows  = 500
+	maxSampledRows  = 500 // at each end of a table
 	minMatchingRows = 3
-	// minMatchingShare allows for the rows that the application has changed since the migration.
-	minMatchingShare = 0.9
 )
 
-// InferredColumn is a new column whose values dbbot takes from the example of the rows that both tables have.
-type InferredColumn struct {
-	Name   string
-	Source string // the column of the copy that has its values; empty if those rows have one value
-
-	MatchingRows, ComparedRows int
+// MovedColumn is a new column that has the values of a dropped one, in each row that dbbot has compared.
+type MovedColumn struct {
+	Name, Source string
+	ComparedRows int
 }
 
 // assignment is a typed value for a column of returning rows.
@@ -96,7 +92,7 @@ func (c *comparison) chooseNewValues(ctx context.Context) error {
 		if pair.missing.count == 0 || len(pair.AddedColumns) == 0 {
 			continue
 		}
-		if err := c.inferNewValues(ctx, pair); err != nil {
+		if err := c.findMovedColumns(ctx, pair); err != nil {
 			return err
 		}
 	}
@@ -135,7 +131,7 @@ func (c *comparison) assignTypedValue(ctx context.Context, typed assignment) err
 
 	alias := connect.QuoteIdent(pair.copied.BareName)
 	pair.setNewValue(name, fmt.Sprintf("(SELECT (%s)::text FROM (SELECT t.*) %s)", valueSQL, alias))
-	if column := findColumnName(typed.value); column != "" {
+	for _, column := range sqltree.ReferencedColumns(typed.value) {
 		pair.markColumnUsed(column)
 	}
 	return nil
@@ -167,53 +163,54 @@ func (t *tablePair) markColumnUsed(name string) {
 
 // rowExample has the hashes of the values of a row that both tables have.
 type rowExample struct {
-	key          string
 	copied, live columnHashes
 }
 
-// inferNewValues finds the new columns that a migration has filled from another column, or with one value.
-func (c *comparison) inferNewValues(ctx context.Context, pair *tablePair) error {
+// findMovedColumns finds the new columns that a migration has filled from a dropped one.
+func (c *comparison) findMovedColumns(ctx context.Context, pair *tablePair) error {
 	sources, added := pair.copied.writableColumns(), pair.AddedColumns
 	examples, err := c.readExamples(ctx, pair, sources, added)
 	if err != nil {
 		return err
 	}
 
+	pair.similarColumns = map[string]string{}
 	for position, name := range added {
-		inferred := InferredColumn{Name: name, ComparedRows: len(examples)}
-		inferred.Source, inferred.MatchingRows = findSourceColumn(examples, sources, position)
-		isRequired := pair.live.findColumn(name).isRequired()
-		isMoved := inferred.Source != "" && pair.live.findColumn(inferred.Source) == nil
-
-		if inferred.isCertain() && (isMoved || isRequired) {
-			pair.setNewValue(name, pair.copied.rowTextSQL(inferred.Source))
-			pair.markColumnUsed(inferred.Source)
-			pair.InferredColumns = append(pair.InferredColumns, inferred)
+		source, matchingRows := findSourceColumn(examples, sources, position)
+		isDropped := source != "" && pair.live.findColumn(source) == nil
+		if !isDropped || matchingRows < max(len(examples), minMatchingRows) {
+			pair.similarColumns[name] = source
 			continue
 		}
 
-		// A common value of a foreign key could give the rows to another owner.
-		if !isRequired || slices.Contains(pair.live.constrainedColumns(), name) {
-			continue
-		}
-		if err := c.inferCommonValue(ctx, pair, name, examples, position); err != nil {
-			return err
-		}
+		pair.setNewValue(name, pair.copied.rowTextSQL(source))
+		pair.markColumnUsed(source)
+		pair.MovedColumns = append(pair.MovedColumns, MovedColumn{name, source, len(examples)})
 	}
 	return nil
 }
 
-func (i InferredColumn) isCertain() bool {
-	return i.MatchingRows >= minMatchingRows && float64(i.MatchingRows) >= minMatchingShare*float64(i.ComparedRows)
+// readSampleKeys returns the first keys of the live table and the last ones of the copy, because a migration may treat
+// old and new rows differently.
+func (c *comparison) readSampleKeys(ctx context.Context, pair *tablePair) ([]string, error) {
+	buildQuery := func(of *table, direction string) string {
+		const keysSQL = "SELECT %s::text FROM (SELECT * FROM %s ORDER BY %s LIMIT %d) t"
+		order := joinWithCommas(of.KeyColumns, func(name string) string { return connect.QuoteIdent(name) + direction })
+		return fmt.Sprintf(keysSQL, of.keySQL(), of.Name, order, maxSampledRows)
+	}
+
+	first, err := queryTexts(ctx, c.live.conn, buildQuery(pair.live, " ASC"))
+	if err != nil {
+		return nil, err
+	}
+	last, err := queryTexts(ctx, c.copied.conn, buildQuery(pair.copied, " DESC"))
+	return sortedUnique(append(first, last...)), err
 }
 
 func (c *comparison) readExamples(
 	ctx context.Context, pair *tablePair, copiedColumns, liveColumns []string,
 ) (examples []rowExample, _ error) {
-	const keysSQL = "SELECT %s::text FROM (SELECT %s FROM %s ORDER BY %[2]s LIMIT %[4]d) t"
-	keyColumns := joinWithCommas(pair.live.KeyColumns, connect.QuoteIdent)
-	sql := fmt.Sprintf(keysSQL, pair.live.keySQL(), keyColumns, pair.live.Name, maxSampledRows)
-	keys, err := queryTexts(ctx, c.live.conn, sql)
+	keys, err := c.readSampleKeys(ctx, pair)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +223,7 @@ func (c *comparison) readExamples(
 
 	for _, key := range keys {
 		if copied[key] != "" && live[key] != "" {
-			examples = append(examples, rowExample{key: key, copied: copied[key], live: live[key]})
+			examples = append(examples, rowExample{copied: copied[key], live: live[key]})
 		}
 	}
 	return examples, err
@@ -235,42 +232,23 @@ func (c *comparison) readExamples(
 // findSourceColumn returns the column of the copy that equals a live column in most rows. The most common live value
 // must not explain the matches, because two columns that are nearly always NULL or false agree by chance.
 func findSourceColumn(examples []rowExample, sources []string, position int) (source string, matchingRows int) {
-	common := listRowsWithCommonValue(examples, position)
+	commonRows := countRowsWithCommonValue(examples, position)
 	for i, name := range sources {
 		matching := len(ops.Filter(examples, func(e rowExample) bool { return e.copied.at(i) == e.live.at(position) }))
-		if matching > max(matchingRows, len(common)) {
+		if matching > max(matchingRows, commonRows) {
 			source, matchingRows = name, matching
 		}
 	}
 	return source, matchingRows
 }
 
-// listRowsWithCommonValue returns the rows with the most frequent value of a live column.
-func listRowsWithCommonValue(examples []rowExample, position int) (most []rowExample) {
-	byValue := map[string][]rowExample{}
+// countRowsWithCommonValue counts the rows with the most frequent value of a live column.
+func countRowsWithCommonValue(examples []rowExample, position int) (most int) {
+	counts := map[string]int{}
 	for _, example := range examples {
 		value := example.live.at(position)
-		byValue[value] = append(byValue[value], example)
-		if len(byValue[value]) > len(most) {
-			most = byValue[value]
-		}
+		counts[value]++
+		most = max(most, counts[value])
 	}
 	return most
-}
-
-func (c *comparison) inferCommonValue(
-	ctx context.Context, pair *tablePair, name string, examples []rowExample, position int,
-) error {
-	common := listRowsWithCommonValue(examples, position)
-	inferred := InferredColumn{Name: name, MatchingRows: len(common), ComparedRows: len(examples)}
-	if !inferred.isCertain() {
-		return nil
-	}
-
-	rows, err := pair.live.readRows(ctx, c.live.conn, []string{name}, []string{common[0].key})
-	if value := rows[common[0].key][name]; value != nil {
-		pair.setNewValue(name, ops.QuoteLiteral(*value)+"::text")
-		pair.InferredColumns = append(pair.InferredColumns, inferred)
-	}
-	return err
 }

@@ -13,7 +13,9 @@ type tablePair struct {
 	copied, live *table
 	columns      []string // that both have, and that dbbot can write
 
-	newValuesSQL map[string]string // the texts that returning rows get in place of values of the copy, by column
+	newValuesSQL   map[string]string // the texts that returning rows get in place of values of the copy, by column
+	similarColumns map[string]string // for a new column, the one of the copy that it equals in some rows
+	laterEffects   []laterEffect     // only in a preview
 
 	// These are rows of the copy.
 	missing      addressSet // that return
@@ -64,7 +66,12 @@ func (c *comparison) pairTable(ctx context.Context, oid int64) (*tablePair, erro
 		return nil, err
 	}
 	pair.matchColumns()
-	return pair, nil
+	return pair, c.skipFailingCasts(ctx, pair)
+}
+
+func (c *comparison) findPairOfLiveTable(live *table) *tablePair {
+	pair, _ := ops.Find(c.pairs, func(p *tablePair) bool { return p.live == live })
+	return pair
 }
 
 func (c *comparison) findPair(oid int64) *tablePair {

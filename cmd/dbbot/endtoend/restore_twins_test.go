@@ -1,0 +1,174 @@
+package endtoend
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dbbot/dbbot/cmd/dbbot/config"
+	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
+	"github.com/dbbot/dbbot/cmd/dbbot/services"
+	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/commands/command"
+	"github.com/dbbot/dbbot/commands/wiredtest"
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/approval"
+	"github.com/dbbot/dbbot/ops/migrate"
+	"github.com/dbbot/dbbot/ops/testkit"
+	"github.com/dbbot/dbbot/ops/testkit/clustertest"
+)
+
+const twinsSchemaSQL = `
+	DROP TABLE IF EXISTS invoices, notes, schema_migrations;
+	CREATE TABLE schema_migrations AS SELECT 1::bigint AS version, false AS dirty;
+	CREATE TABLE notes (id int PRIMARY KEY);
+	CREATE TABLE invoices (id int PRIMARY KEY, col_a numeric, col_b int, col_c int);
+	INSERT INTO invoices SELECT n, n + 0.25, n * 3, n % 2 FROM generate_series(1, 40) n`
+
+// twinMigration has {old} for a column that exists, and {new} for a free name.
+type twinMigration struct {
+	sql        string
+	removesOld bool
+	isHarmless bool // it must cause no question and no warning
+}
+
+var twinMigrations = []twinMigration{
+	{sql: "ALTER TABLE invoices RENAME {old} TO {new}", removesOld: true, isHarmless: true},
+	{sql: "ALTER TABLE invoices ALTER {old} TYPE numeric(20, 2)", isHarmless: true},
+	{sql: "ALTER TABLE invoices ADD {new} int NOT NULL DEFAULT 7", isHarmless: true},
+	{sql: "UPDATE notes SET id = id + 1; CREATE INDEX ON invoices ({old})", isHarmless: true},
+	{sql: "ALTER TABLE invoices RENAME {old} TO {new}; UPDATE invoices SET {new} = {new} * 100", removesOld: true},
+	{sql: "ALTER TABLE invoices ALTER {old} TYPE bigint USING {old} * 100"},
+	{sql: "UPDATE invoices SET {old} = {old} * 100"},
+	{sql: "UPDATE invoices SET {old} = -1 WHERE id > 35"},
+	{sql: "ALTER TABLE invoices ADD {new} int; UPDATE invoices SET {new} = {old} + 1"},
+	{sql: "ALTER TABLE invoices ADD {new} int; UPDATE invoices SET {new} = id / 36;" +
+		"ALTER TABLE invoices ALTER {new} SET NOT NULL"},
+}
+
+// The twin gets the same migrations as the live database, but never loses a row.
+func TestRestoredRowsEqualTheirTwinsOrAnswerNamesTheCause(t *testing.T) {
+	t.Parallel()
+	seeds := uint64(60)
+	if testkit.IsShortened(t) {
+		seeds = 10
+	}
+
+	liveURL, twinURL, copyURL := clustertest.NewDatabase(t), clustertest.NewDatabase(t), clustertest.NewDatabase(t)
+	for seed := range seeds {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			for _, url := range []string{liveURL, twinURL, copyURL} {
+				clustertest.Exec(t, url, twinsSchemaSQL)
+			}
+			story := &twinStory{
+				t: t, random: rand.New(rand.NewPCG(seed, 0)), liveURL: liveURL, twinURL: twinURL, dir: t.TempDir(),
+				columns: []string{"col_a", "col_b", "col_c"}, writers: map[string][]string{},
+			}
+			story.loseRowsAndMigrate()
+			story.judgeAnswer(story.restoreRows(copyURL))
+		})
+	}
+}
+
+type twinStory struct {
+	t                     *testing.T
+	random                *rand.Rand
+	liveURL, twinURL, dir string
+
+	columns       []string
+	writers       map[string][]string // the files that have given each column other values
+	harmlessFiles []string
+}
+
+func (s *twinStory) loseRowsAndMigrate() {
+	losses := []string{"id > 35", "id % 7 = 0", "id > 1", "true"}
+	loss := "DELETE FROM invoices WHERE " + losses[s.random.IntN(len(losses))]
+	s.t.Log(loss)
+	clustertest.Exec(s.t, s.liveURL, loss)
+
+	s.writeFile("1_init", "")
+	for i := range 1 + s.random.IntN(3) {
+		s.applyMigration(i+2, twinMigrations[s.random.IntN(len(twinMigrations))])
+	}
+}
+
+func (s *twinStory) writeFile(name, sql string) {
+	testkit.FailOnError(s.t, os.WriteFile(filepath.Join(s.dir, name+".up.sql"), []byte(sql), 0o600))
+}
+
+func (s *twinStory) applyMigration(version int, m twinMigration) {
+	position := s.random.IntN(len(s.columns))
+	file, old, changed := fmt.Sprint(version, "_file"), s.columns[position], s.columns[position]
+	if strings.Contains(m.sql, "{new}") {
+		changed = fmt.Sprint("col_", version)
+		s.columns = append(s.columns, changed)
+	}
+	if m.removesOld {
+		s.columns = slices.Delete(s.columns, position, position+1)
+		s.writers[changed] = s.writers[old]
+	}
+	if m.isHarmless {
+		s.harmlessFiles = append(s.harmlessFiles, file)
+	} else {
+		s.writers[changed] = append(s.writers[changed], file)
+	}
+
+	sql := strings.NewReplacer("{old}", old, "{new}", changed).Replace(m.sql)
+	s.t.Log(file, sql)
+	s.writeFile(file, sql)
+	clustertest.Exec(s.t, s.twinURL, sql)
+	clustertest.Exec(s.t, s.liveURL, sql, fmt.Sprint("UPDATE schema_migrations SET version = ", version))
+}
+
+// restoreRows returns the card or the question. It runs the plan of a card.
+func (s *twinStory) restoreRows(copyURL string) (shown string, isRestored bool) {
+	folder := migrate.Folder{Tool: migrate.GolangMigrate, Dir: s.dir}
+	d := config.Database{
+		Name: "shop", Environment: "staging", URL: ops.Secret(s.liveURL),
+		Migrations: &config.Migrations{Tool: folder.Tool, Dir: folder.Dir},
+	}
+	cfg := config.Config{Databases: []config.Database{d}}
+	migrator := services.NewMigrations(cfg, nil, nil, func(approval.Request, answer.View) {})
+
+	runner := &statementRunner{requests: map[approval.RequestID]approval.Request{}}
+	runner.commands = wiredtest.Tools{
+		Targets:   []ops.Target{d.Target()},
+		Databases: map[string]command.Database{d.Name: {Provider: fakeProvider{}, Migrations: folder}},
+		Requests:  runner, Migrator: migrator, Statements: localCopyRunner{migrator.ForStatements(), s.t, copyURL},
+	}.CommandSet()
+
+	clustertest.Exec(s.t, s.liveURL, "DROP SCHEMA IF EXISTS dbbot_migrations CASCADE")
+	shown = runner.showCardAndOutcome(s.t, "restore rows dbbot-look-7 shop invoices")
+	shown, _, _ = strings.Cut(shown, "It can be undone for a week.") // the outcome comes too late for a decision
+	return shown, len(runner.requests) > 0
+}
+
+func (s *twinStory) judgeAnswer(shown string, isRestored bool) {
+	isNamed := func(file string) bool { return strings.Contains(shown, file) }
+	if slices.ContainsFunc(s.harmlessFiles, isNamed) {
+		s.t.Errorf("got a warning of a harmless file:\n%s", shown)
+	}
+
+	if !isRestored {
+		isAskedFor := func(column string) bool {
+			return len(s.writers[column]) > 0 && strings.Contains(shown, "invoices."+column+" = <")
+		}
+		if !slices.ContainsFunc(s.columns, isAskedFor) {
+			s.t.Errorf("got no rows, and no question about a changed column:\n%s", shown)
+		}
+		return
+	}
+
+	live, twin := clustertest.Connect(s.t, s.liveURL), clustertest.Connect(s.t, s.twinURL)
+	for _, column := range s.columns {
+		sql := "SELECT array_agg(" + column + " ORDER BY id)::text FROM invoices"
+		differs := worldtest.QueryText(s.t, live, sql) != worldtest.QueryText(s.t, twin, sql)
+		if differs && !slices.ContainsFunc(s.writers[column], isNamed) {
+			s.t.Errorf("%s differs from its twin, and the card names no file that wrote it:\n%s", column, shown)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package tablerows
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgerrcode"
+
+	"github.com/dbbot/dbbot/ops"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/sqltree"
+)
+
+// A column with a new name or type may have other values too, such as cents in place of euros. The later files say
+// whether it has. If they do not explain the change, the rows that both tables have are the only evidence.
+
+// AlteredColumn has another name or type than in the copy. Returning rows get the values of the copy there.
+type AlteredColumn struct {
+	Name, CopiedName string
+	NewType          string // empty if it has not changed
+
+	IsConfirmed                 bool // the files or the other rows show that the values have stayed
+	DifferingRows, ComparedRows int  // of those that both tables have
+}
+
+// checkAlteredColumns returns the columns that may have other values now. It adds the others to AlteredColumns.
+func (c *comparison) checkAlteredColumns(ctx context.Context, pair *tablePair) (misfits []Misfit, _ error) {
+	var unexplained []AlteredColumn
+	for _, name := range pair.columns {
+		altered := pair.describeAlteration(name)
+		history := pair.traceColumn(altered.CopiedName)
+		isOtherColumn := history.name != name && history.name != altered.CopiedName
+		isAltered := altered.CopiedName != name || altered.NewType != ""
+		isExplained := history.name == name && (altered.NewType == "" || history.isCast) && !history.hasGaps
+		canBeSet := !slices.Contains(pair.live.KeyColumns, name)
+
+		switch {
+		case pair.newValuesSQL[name] != "":
+		case isOtherColumn && canBeSet:
+			misfits = append(misfits, pair.newQuestion(altered, "is another column than in the copy"))
+		case !isAltered:
+		case !canBeSet:
+			altered.IsConfirmed = true // dbbot finds the rows by these values
+			pair.AlteredColumns = append(pair.AlteredColumns, altered)
+		case history.writtenBy != "":
+			reason := altered.describe() + ", and " + ops.PrintableName(history.writtenBy) + " wrote other values"
+			misfits = append(misfits, pair.newQuestion(altered, reason))
+		case isExplained:
+			altered.IsConfirmed = true
+			pair.AlteredColumns = append(pair.AlteredColumns, altered)
+		default:
+			unexplained = append(unexplained, altered)
+		}
+	}
+
+	found, err := c.compareAlteredColumns(ctx, pair, unexplained)
+	return append(misfits, found...), err
+}
+
+func (t *tablePair) describeAlteration(name string) AlteredColumn {
+	copied, live := t.copied.findColumn(name), t.live.findColumn(name)
+	altered := AlteredColumn{Name: name, CopiedName: cmp.Or(copied.storedName, name)}
+	if live.Type != copied.Type {
+		altered.NewType = live.DeclaredType
+	}
+	return altered
+}
+
+func (a AlteredColumn) describe() string {
+	if a.NewType != "" {
+		return "has a new type"
+	}
+	return "was renamed"
+}
+
+func (t *tablePair) newQuestion(altered AlteredColumn, reason string) Misfit {
+	return Misfit{t.Table, altered.Name, reason, FormatComputedValue(altered.CopiedName)}
+}
+
+// FormatComputedValue returns the placeholder for a value that follows from a column of the copy.
+func FormatComputedValue(copiedName string) string {
+	return "<" + sqltree.QuoteIdentifier(copiedName) + ", or SQL on it>"
+}
+
+func (c *comparison) compareAlteredColumns(
+	ctx context.Context, pair *tablePair, columns []AlteredColumn,
+) (misfits []Misfit, _ error) {
+	if len(columns) == 0 {
+		return nil, nil
+	}
+	names := ops.Map(columns, func(a AlteredColumn) string { return a.Name })
+	examples, err := c.readExamples(ctx, pair, names, names)
+	if err != nil {
+		return nil, err
+	}
+
+	for position, altered := range columns {
+		values := countValues(examples, position)
+		switch {
+		case values.lookComputed():
+			reason := altered.describe() + ", and the remaining rows have other values than in the copy"
+			misfits = append(misfits, pair.newQuestion(altered, reason))
+		case len(examples) == 0 && altered.NewType != "":
+			reason := altered.describe() + ", and no remaining row shows how its values were converted"
+			misfits = append(misfits, pair.newQuestion(altered, reason))
+		default:
+			altered.DifferingRows, altered.ComparedRows = values.differingRows, len(examples)
+			altered.IsConfirmed = values.differingRows == 0 && len(examples) >= minMatchingRows
+			pair.AlteredColumns = append(pair.AlteredColumns, altered)
+		}
+	}
+	return misfits, nil
+}
+
+// valueCounts has, for each value of a column of the copy, the numbers of rows that have kept it and that have not.
+type valueCounts struct {
+	kept, changed map[string]int
+	differingRows int
+}
+
+func countValues(examples []rowExample, position int) valueCounts {
+	counts := valueCounts{kept: map[string]int{}, changed: map[string]int{}}
+	for _, e := range examples {
+		value := e.copied.at(position)
+		if value == e.live.at(position) {
+			counts.kept[value]++
+		} else {
+			counts.changed[value]++
+			counts.differingRows++
+		}
+	}
+	return counts
+}
+
+// lookComputed reports whether a value was replaced in all its rows. The application does that to rare values too, so
+// these count only if few others have stayed: most computations keep zero and NULL.
+func (v valueCounts) lookComputed() bool {
+	for value, rows := range v.changed {
+		if v.kept[value] == 0 && (rows >= minMatchingRows || len(v.kept) < minMatchingRows) {
+			return true
+		}
+	}
+	return false
+}
+
+// skipFailingCasts lets dbbot read the old values of a column that no cast converts, such as words that became numbers.
+// People can then convert them with an assignment.
+func (c *comparison) skipFailingCasts(ctx context.Context, pair *tablePair) error {
+	const savepointSQL = "SAVEPOINT dbbot_cast"
+	for i, copied := range pair.copied.Columns {
+		if copied.convertTo == "" || slices.Contains(pair.copied.KeyColumns, copied.Name) {
+			continue
+		}
+
+		sql := fmt.Sprintf("SELECT pg_catalog.count(%s) FROM %s t", pair.copied.rowTextSQL(copied.Name), pair.copied.Name)
+		err := connect.ExecScript(ctx, c.copied.conn, savepointSQL, connect.MarkOwnQuery(sql), "RELEASE "+savepointSQL)
+		if isValueError(err) || connect.SQLState(err) == pgerrcode.CannotCoerce {
+			pair.copied.Columns[i].convertTo = ""
+			err = connect.ExecScript(ctx, c.copied.conn, "ROLLBACK TO "+savepointSQL, "RELEASE "+savepointSQL)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,187 @@
+package tablerows
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/dbbot/dbbot/ops/postgres/connect"
+	"github.com/dbbot/dbbot/ops/sql/script"
+)
+
+// LaterFile is a migration file that has run on the live database since the time of a copy.
+type LaterFile struct {
+	Name   string
+	Script script.Script
+}
+
+// MissedFile is a later file that would have changed or used the restored rows, if they had been there.
+type MissedFile struct {
+	Name string
+
+	// These have the names of restored tables.
+	Written      []string
+	Read         []string // to fill another table
+	MaybeWritten []string // the text of the file does not show it
+}
+
+// laterEffect is an effect of a later file on one table.
+type laterEffect struct {
+	fileEffect
+	file string
+}
+
+// functionDefinitionsSQL selects the functions and procedures of the application that a file can call.
+const functionDefinitionsSQL = `SELECT proname::text, pg_catalog.array_agg(pg_catalog.pg_get_functiondef(p.oid))
+	FROM pg_catalog.pg_proc p
+		JOIN pg_catalog.pg_namespace n ON n.oid = pronamespace
+		JOIN pg_catalog.pg_language l ON l.oid = prolang
+	WHERE prokind IN ('f', 'p') AND lanname NOT IN ('c', 'internal') AND nspname !~ '^(pg_|information_schema$)'
+		AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend WHERE classid = p.tableoid AND objid = p.oid AND deptype = 'e')
+	GROUP BY proname`
+
+// findMissedFiles also gives each restored table its laterEffects.
+func (c *comparison) findMissedFiles(ctx context.Context, plan *writePlan) (missed []MissedFile, _ error) {
+	if len(c.source.LaterFiles) == 0 {
+		return nil, nil
+	}
+	rows, _ := c.live.conn.Query(ctx, connect.MarkOwnQuery(functionDefinitionsSQL)) // CollectMap has its error
+	definitions, err := connect.CollectMap[string, []string](rows)
+	if err != nil {
+		return nil, err
+	}
+	tables, err := c.readNamesOfRestoredTables(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+
+	reader := newEffectReader(definitions)
+	for _, later := range c.source.LaterFiles {
+		effects := reader.readFile(later.Script)
+		setsSearchPath := slices.ContainsFunc(later.Script.Statements, changesSearchPath)
+
+		file := MissedFile{Name: later.Name}
+		for _, t := range tables {
+			file.addTable(t.pair.Table, t.collectEffects(later.Name, effects, setsSearchPath))
+		}
+		if len(file.Written)+len(file.Read)+len(file.MaybeWritten) > 0 {
+			missed = append(missed, file)
+		}
+	}
+	return missed, nil
+}
+
+func changesSearchPath(s script.Statement) bool {
+	return s.Node.GetVariableSetStmt().GetName() == "search_path" || len(script.SetConfigCalls(s.Node)) > 0
+}
+
+func (m *MissedFile) addTable(name string, kinds map[effectKind]bool) {
+	switch {
+	case kinds[writesRows]:
+		m.Written = append(m.Written, name)
+	case kinds[hidesWrites]:
+		m.MaybeWritten = append(m.MaybeWritten, name)
+	case kinds[fillsOtherTable]:
+		m.Read = append(m.Read, name)
+	}
+}
+
+// namedTable is a restored table with the names under which a file can reach its rows.
+type namedTable struct {
+	pair  *tablePair
+	names []relationName
+}
+
+type relationName struct {
+	Schema, Name string
+	NeedsSchema  bool // the name alone means another table
+	IsView       bool
+}
+
+// relationNamesSQL selects a table, its partitions, and the views that read them.
+const relationNamesSQL = `WITH RECURSIVE related (oid) AS (
+		SELECT $1::bigint::oid UNION SELECT relid::oid FROM pg_catalog.pg_partition_tree($1::bigint::oid)
+		UNION SELECT ev_class FROM related
+			JOIN pg_catalog.pg_depend ON refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = related.oid
+			JOIN pg_catalog.pg_rewrite r ON classid = r.tableoid AND objid = r.oid AND ev_type = '1')
+	SELECT nspname::text, relname::text,
+		coalesce(pg_catalog.to_regclass(pg_catalog.quote_ident(relname))::oid <> c.oid, false), relkind IN ('v', 'm')
+	FROM related JOIN pg_catalog.pg_class c USING (oid) JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace`
+
+func (c *comparison) readNamesOfRestoredTables(ctx context.Context, plan *writePlan) (tables []*namedTable, _ error) {
+	var batch pgx.Batch
+	for _, written := range plan.tables {
+		pair := c.findPairOfLiveTable(written.table)
+		if written.kinds() == 0 || pair.missing.count+pair.changed.count == 0 && pair.nextPage == "" {
+			continue
+		}
+
+		t := &namedTable{pair: pair}
+		tables = append(tables, t)
+		batch.Queue(connect.MarkOwnQuery(relationNamesSQL), pair.live.OID).Query(func(rows pgx.Rows) (err error) {
+			t.names, err = pgx.CollectRows(rows, pgx.RowToStructByPos[relationName])
+			if pair.RenamedFrom != "" {
+				t.names = append(t.names, relationName{Schema: pair.copied.Schema, Name: pair.copied.BareName})
+			}
+			return err
+		})
+	}
+	return tables, c.live.conn.SendBatch(ctx, &batch).Close()
+}
+
+// collectEffects keeps the effects of a file that concern the table, and returns their kinds.
+func (n *namedTable) collectEffects(file string, effects []fileEffect, setsSearchPath bool) map[effectKind]bool {
+	kinds := map[effectKind]bool{}
+	for _, effect := range effects {
+		isMeant := func(r relationName) bool {
+			isOnSearchPath := effect.table.schema == "" && (setsSearchPath || !r.NeedsSchema)
+			isAboutRows := !r.IsView || effect.kind != renamesColumn
+			return r.Name == effect.table.name && (r.Schema == effect.table.schema || isOnSearchPath) && isAboutRows
+		}
+		if effect.table.name != "" && !slices.ContainsFunc(n.names, isMeant) {
+			continue
+		}
+
+		if effect.kind == renamesTable {
+			n.names = append(n.names, relationName{Schema: n.pair.copied.Schema, Name: effect.newName})
+		}
+		kinds[effect.kind] = true
+		n.pair.laterEffects = append(n.pair.laterEffects, laterEffect{effect, file})
+	}
+	return kinds
+}
+
+// columnHistory is what the later files have done to a column of the copy.
+type columnHistory struct {
+	name      string // after the last file
+	isCast    bool
+	writtenBy string // the last file that assigns to it; may be empty
+	hasGaps   bool   // a file may have written it
+}
+
+// traceColumn follows a column of the copy through the later files.
+func (t *tablePair) traceColumn(copiedName string) columnHistory {
+	history := columnHistory{name: copiedName}
+	writers := map[string]string{} // by the present names of all columns, because one may take the name of another
+
+	for _, effect := range t.laterEffects {
+		switch effect.kind {
+		case hidesWrites:
+			history.hasGaps = true
+		case writesRows:
+			writers[effect.column] = effect.file
+		case castsColumn:
+			history.isCast = history.isCast || effect.column == history.name
+		case renamesColumn:
+			writers[effect.newName] = writers[effect.column]
+			delete(writers, effect.column)
+			if effect.column == history.name {
+				history.name = effect.newName
+			}
+		}
+	}
+
+	history.writtenBy = writers[history.name]
+	return history
+}
