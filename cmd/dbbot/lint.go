@@ -42,7 +42,7 @@ Exit codes: 0 no severe finding, 1 severe findings, 2 unknown or wrong usage.`
 
 func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) error {
 	dir := cmp.Or(l.Folder, ".")
-	folders, err := migrate.FindFolders(dir)
+	folders, err := migrate.FindFoldersToLint(dir)
 	if err != nil {
 		return newLintError(err)
 	}
@@ -51,8 +51,7 @@ func (l lintNewMigrationsCommand) Run(ctx context.Context, p *terminal.Process) 
 		return newLintError(err)
 	}
 	if len(folders) > 1 && server != "" {
-		_, err := migrate.FindFolderAndTool(dir)
-		return newLintError(err)
+		return newLintError(migrate.NewSeveralFoldersError(dir, folders))
 	}
 	if len(folders) == 0 {
 		folders = []migrate.Folder{{Tool: migrate.GolangMigrate, Dir: dir}}

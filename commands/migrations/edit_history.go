@@ -3,6 +3,7 @@ package migrations
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -206,6 +207,10 @@ func (h historyEditChange) plan(ctx context.Context, w wantedHistoryEdit) (plann
 		read = h.tools.readMigrationsAndDrift
 	}
 	s, err := read(ctx, w.target)
+	_, hasOtherTool := errors.AsType[migrate.OtherToolError](err)
+	if hasOtherTool && !h.isDeferral && !h.readsDrift { // the team changes tools
+		s.Status, err = s.Status.IgnoreOtherTool(), nil
+	}
 	if err == nil && h.readsDrift {
 		s.releaseHolders, err = h.tools.listReleaseHolders(ctx, s, w.acceptsModels)
 	}

@@ -20,7 +20,7 @@ import (
 
 // golangMigrateDefinition describes golang-migrate, whose table has one row: the current version, and whether it is dirty.
 var golangMigrateDefinition = ToolDefinition{
-	DisplayName: "golang-migrate", HistoryTable: ownership.GolangMigrateHistory,
+	DisplayName: "golang-migrate", HistoryTable: ownership.GolangMigrateHistory, HasCommonFileNames: true,
 	StoresOnlyVersion: true,
 	missingDownReason: "has no down file. golang-migrate would mark it as undone and run nothing",
 	missingDownHint:   "Write one, or restore a backup.",

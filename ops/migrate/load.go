@@ -115,6 +115,7 @@ type folderReader struct {
 	totalBytes    int64
 	schemaFile    string // the first one that the search for tools has found
 
+	isForLinter        bool // nothing of the folder will run
 	isOnThisMachine    bool // the folder is not read from a repository
 	dropsByteOrderMark bool // the tool runs a file without its byte order mark
 }

@@ -74,6 +74,9 @@ func (s Status) PlanUp(stepCount int, lastMigration string) ([]Step, error) {
 	if resumeStep == nil {
 		return s.buildUpSteps(s.CurrentVersion, waiting)
 	}
+	if err := resumeStep.File().checkNoDownSection(); err != nil {
+		return nil, err
+	}
 	steps, err := s.buildUpSteps(resumeStep.To, waiting[1:])
 	return append([]Step{*resumeStep}, steps...), err
 }
@@ -99,6 +102,9 @@ func (s Status) buildUpSteps(from string, pending []Migration) ([]Step, error) {
 				Message: ops.PrintableName(m.Name) + " has no up file. golang-migrate would mark it as applied and run nothing.",
 				Hint:    "Add the file. It may be empty.",
 			}
+		}
+		if err := m.Up.checkNoDownSection(); err != nil {
+			return nil, err
 		}
 		step := Step{Migration: m, From: from, To: s.RecordedVersion(m)}
 		steps = append(steps, step)

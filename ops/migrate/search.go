@@ -19,7 +19,6 @@ const (
 	maxSearchedEntries = 100_000
 	maxSearchDepth     = 6 // levels below the folder, such as services/orders/internal/db/prisma/migrations
 	maxAnySQLDepth     = 2 // levels in which any SQL file may be a migration of another tool
-	maxSampledSQLFiles = 5 // of each folder, whose content may tell the tool
 )
 
 var (
@@ -27,9 +26,7 @@ var (
 	otherToolFileName = lazyregexp.New(`^(?:(?:[VUB][0-9][0-9._]*|R)__.*\.sql|up\.sql|sqitch\.plan|atlas\.sum|_journal\.json|` +
 		`(?i:.*changelog.*\.(?:xml|ya?ml|json))|` +
 		`(?:Version)?[0-9][0-9a-f]*[-_].*\.(?:exs|php|cs|go|rb|py|[cm]?[jt]s))$`)
-	// otherToolLine matches a line in files of goose, dbmate, tern and Liquibase, which may be named like Supabase's.
-	otherToolLine = lazyregexp.New(`(?m)^(?:-- \+goose |-- migrate:up|---- create above / drop below ----|--liquibase formatted sql)`)
-	datedSQLFile  = lazyregexp.New(`^[0-9]{14}_[^.]*\.sql$`)
+	datedSQLFile = lazyregexp.New(`^[0-9]{14}_[^.]*\.sql$`)
 	// schemaFileName matches the files from which Prisma and Drizzle create migrations.
 	schemaFileName = lazyregexp.New(`^(?:schema\.prisma|drizzle\.config\.(?:[mc]?[jt]s|json))$`)
 )
@@ -58,13 +55,19 @@ func (f *folderReader) explainEmptyFolder() {
 
 // FindFolders finds the migrations in a folder or, if it has none itself, in all folders below it. It leaves out folders for tests and
 // examples, and those of other kinds of databases if there are any for PostgreSQL. Errors are *ops.Error.
-func FindFolders(dir string) (folders []Folder, _ error) {
+func FindFolders(dir string) ([]Folder, error) { return findFolders(dir, false) }
+
+// FindFoldersToLint also returns the folders of other tools whose files can be read as those of a supported one.
+func FindFoldersToLint(dir string) ([]Folder, error) { return findFolders(dir, true) }
+
+func findFolders(dir string, isForLinter bool) (folders []Folder, _ error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, Folder{Dir: dir}.explainReadError(err)
 	}
 	defer root.Close()
 	r := &folderReader{files: root.FS(), configuredDir: dir, limits: readLimits{MaxFileBytes, MaxFolderBytes, MaxFiles}}
+	r.isForLinter = isForLinter
 	supported, other := r.searchForTools()
 	var ofOtherDatabases []Folder
 	for _, found := range supported {
@@ -109,8 +112,13 @@ func FindFolderAndTool(dir string) (Folder, error) {
 	case len(folders) == 1:
 		return folders[0], nil
 	}
+	return folders[0], NewSeveralFoldersError(dir, folders)
+}
+
+// NewSeveralFoldersError asks people to choose one of the folders below dir.
+func NewSeveralFoldersError(dir string, folders []Folder) error {
 	dirs := ops.Map(folders, func(folder Folder) string { return folder.Dir })
-	return folders[0], &ops.Error{
+	return &ops.Error{
 		Message: ops.PrintableName(dir) + " has several folders with migrations.", Hint: "Choose one: " + ops.JoinNames(dirs, len(dirs)) + ".",
 	}
 }
@@ -162,6 +170,9 @@ func (f *folderReader) searchLevels(maxDepth int, matchesAnySQL bool) (supported
 				supported = append(supported, found)
 				continue
 			}
+			if !other.isNamed() && found.isNamed() {
+				other = found
+			}
 			if !other.isNamed() {
 				other = cmp.Or(f.findNamedTool(dir, entries), other, found)
 			}
@@ -190,20 +201,15 @@ func (f *folderReader) detectFolder(dir string, entries []fs.DirEntry, matchesAn
 	if file := f.findDrizzleFile(dir, entries); file != "" {
 		return detectedTool{dir, file, string(Drizzle)}
 	}
-	sampled := 0
 	for _, e := range entries {
 		isSQL := !e.IsDir() && strings.EqualFold(extension(e.Name()), ".sql")
-		var sql []byte
-		if isSQL && sampled < maxSampledSQLFiles {
-			sql, _ = f.readBytes(path.Join(dir, e.Name())) // if this fails, only the name counts
-			sampled++
-		}
-		tool := f.detectTool(dir, e, sql)
+		tool := f.detectTool(dir, e)
 		if tool == "" && isSQL && matchesAnySQL {
 			tool = otherTool
 		}
 		if tool != "" {
-			return detectedTool{dir, path.Join(dir, e.Name()), tool}
+			byName := detectedTool{dir, path.Join(dir, e.Name()), tool}
+			return cmp.Or(f.findToolWithSameNames(byName, entries), byName)
 		}
 	}
 	return detectedTool{}
@@ -225,9 +231,8 @@ func (d detectedTool) configurationHint(configured Tool) string {
 	return sentence + ". " + supportedToolsSentence
 }
 
-// detectTool returns the name of the tool to which a directory entry belongs, or "" if the entry does not tell. sql is the content of an
-// SQL file.
-func (f *folderReader) detectTool(dir string, e fs.DirEntry, sql []byte) string {
+// detectTool returns the name of the tool to which a directory entry belongs, or "" if the entry does not tell.
+func (f *folderReader) detectTool(dir string, e fs.DirEntry) string {
 	name := e.Name()
 	if e.IsDir() {
 		hasMigration := f.fileExists(path.Join(dir, name, "migration.sql"))
@@ -245,7 +250,7 @@ func (f *folderReader) detectTool(dir string, e fs.DirEntry, sql []byte) string 
 	switch {
 	case name == "migration_lock.toml" && f.set.Tool != Prisma:
 		return string(Prisma)
-	case otherToolFileName.MatchString(name), otherToolLine.Match(sql):
+	case otherToolFileName.MatchString(name):
 		return otherTool
 	case datedSQLFile.MatchString(name):
 		return string(Supabase)

@@ -1,9 +1,11 @@
 package migrate
 
 import (
+	"cmp"
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 
 	"github.com/dbbot/dbbot/ops"
 	"github.com/dbbot/dbbot/ops/lazyregexp"
@@ -51,10 +53,11 @@ func newScriptSignature(name, library string) toolSignature {
 
 // otherToolSignatures are tried in this order. A tool comes before the libraries that it uses.
 var otherToolSignatures = []toolSignature{
-	newSignature("goose", `\.sql$`, `(?m)^-- \+goose `),
+	newSignature("goose", `\.sql$`, `(?m)^--\s*\+goose `),
 	newSignature("goose", `\.go$`, `goose\.Add\w*Migration`),
-	newSignature("dbmate", `\.sql$`, `(?m)^-- migrate:up`),
-	newSignature("sql-migrate", `\.sql$`, `(?m)^-- \+migrate Up`),
+	newSignature("dbmate", `\.sql$`, `(?m)^--\s*migrate:up`),
+	newSignature("sql-migrate", `\.sql$`, `(?m)^--\s*\+migrate Up`),
+	newSignature("node-pg-migrate", `\.sql$`, `(?ims)^--[ -]*up migration[ -]*\r?$.*^--[ -]*down migration[ -]*\r?$`),
 	newSignature("tern", `\.sql$`, `(?m)^---- create above / drop below ----`),
 	newSignature("Graphile Migrate", `\.sql$`, `(?m)^--! Previous: `),
 	newSignature("Liquibase", `\.sql$`, `(?m)^--liquibase formatted sql`),
@@ -115,6 +118,54 @@ func (f *folderReader) findNamedTool(dir string, entries []fs.DirEntry) detected
 	return detectedTool{}
 }
 
+// findToolWithSameNames returns the other tool that owns a folder whose names look like those of a supported one.
+func (f *folderReader) findToolWithSameNames(byName detectedTool, entries []fs.DirEntry) detectedTool {
+	tool, dir := Tool(byName.name), byName.dir
+	if !tool.IsSupported() || !tool.Definition().HasCommonFileNames {
+		return detectedTool{}
+	}
+
+	upFiles := ops.Filter(entries, func(e fs.DirEntry) bool {
+		_, isUp := tool.ParseFileVersion(e.Name())
+		return isUp
+	})
+	slices.SortFunc(upFiles, func(a, b fs.DirEntry) int { // the newest first
+		first, _ := tool.ParseFileVersion(a.Name())
+		second, _ := tool.ParseFileVersion(b.Name())
+		return cmp.Compare(second, first)
+	})
+
+	hasOnlyDates := tool == Supabase && !f.isSupabaseFolder(dir)
+	switch {
+	case hasOnlyDates && f.isForLinter:
+		return f.findNamedTool(dir, upFiles)
+	case hasOnlyDates:
+		return cmp.Or(f.findNamedTool(dir, upFiles), f.findNamedTool(dir, entries), f.findSqlx(byName))
+	case f.isForLinter || len(upFiles) == 0:
+		return detectedTool{}
+	}
+
+	// Older files may still have the markers of an earlier tool, and one file may have a marker by mistake.
+	newest, oldest := f.findNamedTool(dir, upFiles[:1]), f.findNamedTool(dir, upFiles[len(upFiles)-1:])
+	if newest.name != oldest.name {
+		return detectedTool{}
+	}
+	return newest
+}
+
+var sqlxDependency = lazyregexp.New(`(?m)^\s*(?:sqlx\s*[=.]|\[[\w.-]*dependencies\.sqlx\])`)
+
+// findSqlx asks the Rust packages around a folder, because the files of sqlx have no markers.
+func (f *folderReader) findSqlx(found detectedTool) detectedTool {
+	for dir := found.dir; dir != "."; {
+		dir = path.Dir(dir)
+		if sqlxDependency.Match(f.readBeginning(path.Join(dir, "Cargo.toml"))) {
+			return detectedTool{found.dir, found.file, "sqlx"}
+		}
+	}
+	return detectedTool{}
+}
+
 // readBeginning returns nothing for a file that cannot be read, so that only its name counts.
 func (f *folderReader) readBeginning(name string) []byte {
 	file, err := f.files.Open(name)
@@ -127,5 +178,5 @@ func (f *folderReader) readBeginning(name string) []byte {
 	if err != nil {
 		return nil
 	}
-	return beginning
+	return []byte(ops.DecodeText(beginning))
 }

@@ -97,6 +97,7 @@ func (m MigrationSet) CompareWith(h History) Status {
 	}
 	v.reportAndUseMisplacedHistory()
 	m.Tool.Definition().compareFolderWithHistory(&v)
+	v.reportOtherTool()
 	v.findRenamedMigrations()
 	v.Running = h.Running
 	if v.Running != nil { // the tools store the same for a running and a failed migration
@@ -237,6 +238,7 @@ type History struct {
 	Accepted             []AcceptedDifference
 	Running              *RunningMigration   // nil if no migration is running
 	OtherHistoryTables   []OtherHistoryTable // the tool's tables in other schemas, if its own table is missing or empty
+	OtherTool            *OtherToolHistory   // nil unless the tool's own table is missing or empty
 	MovedTableNote       string              // why the table is not where the tool looks, as a sentence
 	MisplacedRecordNote  string              // why dbbot's record is among the application's tables, and how to move it; may be empty
 	HasApplicationTables bool                // the schema has other tables: Prisma refuses to begin there (P3005)

@@ -31,7 +31,7 @@ var (
 // supabaseDefinition describes the Supabase CLI, whose table has a row with the statements of each applied migration. The CLI takes no
 // lock, and writes nothing about a failed migration.
 var supabaseDefinition = ToolDefinition{
-	DisplayName: "The Supabase CLI", HistoryTable: ownership.SupabaseHistory,
+	DisplayName: "The Supabase CLI", HistoryTable: ownership.SupabaseHistory, HasCommonFileNames: true,
 	OmitsFailures: true, AddedColumns: []string{"name", "statements"}, NeedsAppliedFiles: true,
 	missingDownReason: "cannot be undone: the Supabase CLI has no down migrations",
 	missingDownHint:   "Write a new migration that reverts it, or restore a backup.",

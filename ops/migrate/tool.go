@@ -52,6 +52,7 @@ type ToolDefinition struct {
 	OmitsFailures      bool // the table has no rows for failed migrations; dbbot's own record has them
 	ReportsOtherTables bool // the tool reports a table of dbbot among the application's tables as drift
 	IgnoresSearchPath  bool // the tool works in the schema that the URL names, or in public, whatever the search path is
+	HasCommonFileNames bool // other tools name their files alike, so a folder does not prove the tool
 	NeedsAppliedFiles  bool // the tool refuses to continue if the folder does not have all applied migrations
 
 	existingTablesRefusal string // why the tool does not begin in a database with other tables; empty if it does

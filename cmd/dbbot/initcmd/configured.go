@@ -210,7 +210,7 @@ func (s *setupRun) addMigrations(ctx context.Context) error {
 	}
 
 	err = s.extendDatabases(ctx, lacksMigrations, func(d *databaseSetup) {
-		d.newMigrations = s.chooseMigrationSettings(ctx, folder)
+		d.newMigrations = s.chooseMigrationSettings(ctx, *d, folder)
 	})
 	if err != nil {
 		return err

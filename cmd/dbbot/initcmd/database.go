@@ -128,8 +128,11 @@ func (s *setupRun) chooseMigrationsOfDatabase(
 		return nil, err
 	}
 
-	fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
-	return s.chooseMigrationSettings(ctx, folder), nil
+	settings := s.chooseMigrationSettings(ctx, d, folder)
+	if settings != nil {
+		fmt.Fprintf(s.process.Stderr, "Found migrations of %s: %s.\n", folder.Tool, ops.PrintableName(folder.Dir))
+	}
+	return settings, nil
 }
 
 func (s *setupRun) addSettingsAndCreateRoles(ctx context.Context, d databaseSetup) (err error) {

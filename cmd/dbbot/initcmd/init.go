@@ -92,6 +92,7 @@ type setupRun struct {
 	foundAddress      project.Address   // in a variable or a file
 	administrator     *connect.Address  // only if an owner could not create roles
 	isRepositoryTried bool
+	isRepositoryRead  bool
 	wantsMigrations   bool // for a new database, or from the menu
 	buildMigrations   []buildMigration
 	usesOtherTool     bool         // the last search has found a migration tool that dbbot cannot run

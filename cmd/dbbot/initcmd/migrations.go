@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dbbot/dbbot/cmd/dbbot/config"
 	"github.com/dbbot/dbbot/cmd/dbbot/project"
@@ -16,6 +17,8 @@ import (
 	"github.com/dbbot/dbbot/ops/lazyregexp"
 	"github.com/dbbot/dbbot/ops/migrate"
 	gitrepo "github.com/dbbot/dbbot/ops/migrate/git"
+	"github.com/dbbot/dbbot/ops/migrate/history"
+	"github.com/dbbot/dbbot/ops/postgres/connect"
 )
 
 const (
@@ -41,7 +44,7 @@ func (s *setupRun) findMigrations(ctx context.Context) (found migrate.Folder, er
 
 	if s.Repository != "" {
 		folders := s.searchTypedRepository(ctx, s.Repository)
-		if len(folders) == 0 && !s.usesOtherTool {
+		if len(folders) == 0 && !s.isRepositoryRead {
 			return found, terminal.NewUsageError("--repository leads to no migrations.", "Check the address. For a private repository, set GIT_TOKEN.")
 		}
 		return s.chooseMigrations(folders, nil), nil
@@ -108,6 +111,29 @@ func (s *setupRun) reportOtherTool(searchError error) (isReported bool) {
 	return s.usesOtherTool
 }
 
+// findOtherTool asks the database if only the names of files have suggested the tool. It ignores errors, because each
+// plan asks again.
+func (ds databaseSetup) findOtherTool(ctx context.Context, folder migrate.Folder) *migrate.OtherToolHistory {
+	if !folder.Tool.Definition().HasCommonFileNames || ds.owner == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	conn, err := ds.openAsOwner(ctx)
+	if err != nil {
+		return nil
+	}
+	defer connect.Close(conn)
+
+	table, _ := migrate.ConfiguredHistoryTable(folder.Tool, ds.ownerURL, folder.Table)
+	reading, _ := history.NewSource(folder.Tool, table, ds.Name, ds.ownerURL).Read(ctx, conn)
+	return reading.FindOtherTool()
+}
+
+// historyTimeout includes the login and a cold start.
+const historyTimeout = 20 * time.Second
+
 // confirmMigrations asks before a database gets the folder of another one, unless somebody has named the folder. In another
 // environment, it is probably the same application.
 func (s *setupRun) confirmMigrations(ctx context.Context, d config.Database, folder migrate.Folder) migrate.Folder {
@@ -135,8 +161,18 @@ func (s *setupRun) askForOtherMigrations(ctx context.Context) migrate.Folder {
 	return s.chooseMigrations(s.askForRepository(ctx, question), nil)
 }
 
-// chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one.
-func (s *setupRun) chooseMigrationSettings(ctx context.Context, folder migrate.Folder) *config.Migrations {
+// chooseMigrationSettings returns the settings for a folder. If its repository needs a token, it asks for one. It returns
+// nil if the database shows that the files belong to another tool.
+func (s *setupRun) chooseMigrationSettings(
+	ctx context.Context, d databaseSetup, folder migrate.Folder,
+) *config.Migrations {
+	if other := d.findOtherTool(ctx, folder); other != nil {
+		s.usesOtherTool = true
+		s.prompt.printParagraph(other.Describe() + " The setup continues without migrations. If you have changed to " +
+			string(folder.Tool) + ", set migrations in " + config.DefaultFile + ", and use /db migrate baseline.")
+		return nil
+	}
+
 	settings := &config.Migrations{Tool: folder.Tool, Dir: folder.Dir, Table: folder.Table}
 	if folder.Repository == nil {
 		return settings
@@ -218,7 +254,7 @@ func completeRepositoryAddress(typed string) string {
 // projectFilePattern matches the files from which dbbot recognises migrations and build scripts.
 var projectFilePattern = lazyregexp.New(
 	`(?i)\.(?:sql|prisma|toml|sh)$|(?:^|/)(?:drizzle\.config\.\w+|(?:package|vercel|turbo|_journal|snapshot|migration|ops)\.json)$` +
-		`|(?:migrat|build|deploy)[^/]*\.[cm]?[jt]s$` +
+		`|(?:^|/)atlas\.sum$|(?:migrat|build|deploy)[^/]*\.[cm]?[jt]s$` +
 		`|(?:^|/)(?:migrat(?:e|ions?)|versions)/[^/]*[0-9][^/]*\.(?:[cm]?[jt]s|go|py|rb|exs|php|cs)$`)
 
 // searchRepository returns the folders with migrations, and remembers the build scripts that migrate. If it finds no folder, it
@@ -234,6 +270,8 @@ func (s *setupRun) searchRepository(ctx context.Context, address string) []migra
 	if !s.copyProjectFiles(ctx, address, dir) {
 		return nil
 	}
+
+	s.isRepositoryRead = true
 
 	packages := project.ListPackages(dir)
 	reportUnreadableJSON(s.process.Stderr, dir, packages)

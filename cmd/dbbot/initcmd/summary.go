@@ -162,7 +162,7 @@ func (s *setupRun) listMigrationRows(ctx context.Context, d *databaseSetup) []su
 	changeFolder := func() error {
 		d.newMigrations = nil
 		if folder := s.askForOtherMigrations(ctx); folder.Tool != "" {
-			d.newMigrations = s.chooseMigrationSettings(ctx, folder)
+			d.newMigrations = s.chooseMigrationSettings(ctx, *d, folder)
 		}
 		return nil
 	}

@@ -195,9 +195,12 @@ func (vd variableDatabase) applyMigrations(ctx context.Context) {
 				return err
 			}
 			if folder.Tool == "" || d.Migrations != nil {
-				return &ops.Error{Message: "There are several folders with migrations.", Hint: "Choose one in " + config.DefaultFile + "."}
+				return &ops.Error{
+					Message: "The repository has several folders with migrations, or none that dbbot can run.",
+					Hint:    "Choose one in " + config.DefaultFile + ".",
+				}
 			}
-			d.newMigrations = vd.chooseMigrationSettings(ctx, folder)
+			d.newMigrations = vd.chooseMigrationSettings(ctx, d, folder)
 			return vd.addSettingsAndCreateRoles(ctx, d)
 		}),
 	})

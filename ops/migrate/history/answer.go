@@ -22,6 +22,7 @@ type answer struct {
 	Steps      []foundTable[stepRow]
 	Accepted   []foundTable[migrate.AcceptedDifference]
 	Prisma8    prisma8Answer
+	OtherTool  *migrate.OtherToolHistory
 
 	MayCreate                                 bool // the role may create the tool's table
 	HasApplicationTables, HasMigrationSession bool
@@ -66,6 +67,7 @@ func (s Source) Decode(text []byte) (Reading, error) {
 	r := Reading{
 		History: migrate.History{
 			Tool: s.Tool, TableMissing: a.Moved == nil && a.Own == nil, Rows: toHistoryRows(chosen.Rows),
+			OtherTool:            a.OtherTool,
 			HasApplicationTables: a.HasApplicationTables, Prisma8: a.Prisma8.toHistory(), MovedTableNote: s.describeMove(a),
 		},
 		Table: s.tableIn(chosen.Schema), HasMigrationSession: a.HasMigrationSession,

@@ -127,6 +127,7 @@ func (s Source) answerSQL() string {
 		'Own', (SELECT json_build_object('Schema', schema, 'Obstacle', obstacle, 'Rows', rows) FROM own),
 		'Moved', ` + movedSQL + `,
 		'Others', CASE WHEN (TABLE vacancy) AND NOT EXISTS (TABLE moved) THEN ` + othersSQL + ` END,
+		'OtherTool', CASE WHEN (TABLE vacancy) THEN ` + s.otherToolSQL() + ` END,
 		'Steps', ` + readAll(s.stepsFormat(), stepsSQL) + `,
 		'Accepted', ` + readAll(acceptedFormat, "SELECT * FROM located WHERE label = 'accepted'") + `,
 		'MayCreate', has_schema_privilege(` + chosenSchemaSQL + `, 'CREATE'),

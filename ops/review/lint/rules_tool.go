@@ -153,27 +153,23 @@ func truncateText(text string) string { return ops.Printable(text, 100) }
 // maxSearchedBytes is the size of the largest file that is searched for markers of other tools. Larger files contain data.
 const maxSearchedBytes = 1 << 20
 
-// These patterns match the lines with which other tools begin the down migration in a file with both directions: goose,
-// sql-migrate, micrate, dbmate, rambler, tern and MyBatis. Anybody may write a comment with just "down", so the plain markers
-// count only if the file has both.
+// Anybody may write a comment with just "down", so these markers count only if the file has both.
 var (
-	downMarker = lazyregexp.New(`(?im)^[ \t]*--(?:` +
-		`[ \t]*(?:\+(?:goose|migrate|micrate)[ \t]+down|migrate:down|rambler[ \t]+down|//[ \t]*@undo)\b|` +
-		`--[ \t]*create above / drop below[ \t]*----).*$`)
 	plainUpMarker   = lazyregexp.New(`(?im)^[ \t]*--[ \t=!*-]*ups?(?:[ \t]+migration)?[ \t:=*-]*\r?$`)
 	plainDownMarker = lazyregexp.New(`(?im)^[ \t]*--[ \t=!*-]*downs?(?:[ \t]+migration)?[ \t:=*-]*\r?$`)
 )
 
-// checkDownSectionOfOtherTool finds a down migration of another tool in the file. dbbot would run it, since it runs the whole file.
+// checkDownSectionOfOtherTool finds a down migration of another tool in the file. Plans refuse a tool's own marker.
+// After a plain one, dbbot would run the whole file.
 func checkDownSectionOfOtherTool(s *judgedStatement) {
 	file := s.file.Step.File()
 	if file == nil || len(file.SQL) > maxSearchedBytes {
 		return
 	}
 	text := string(file.SQL)
-	down := downMarker.FindStringIndex(text)
+	down, consequence := file.FindDownMarker(), "dbbot refuses to run this file."
 	if down == nil && plainUpMarker.MatchString(text) {
-		down = plainDownMarker.FindStringIndex(text)
+		down, consequence = plainDownMarker.FindStringIndex(text), "dbbot would run it, too."
 	}
 	if down == nil || ops.FirstSQLTokenOffset(file.SQL[down[1]:]) == len(text)-down[1] { // no statement follows the marker
 		return
@@ -184,7 +180,7 @@ func checkDownSectionOfOtherTool(s *judgedStatement) {
 	line := ops.Printable(strings.TrimSpace(text[down[0]:down[1]]), 40)
 	s.addRelevantFinding(Finding{
 		Statement: wholeFile, Line: 1 + strings.Count(text[:down[0]], "\n"), LosesData: dropsTable,
-		Message:  fmt.Sprintf("“%s” begins another tool's down migration. dbbot would run it, too.", line),
+		Message:  fmt.Sprintf("“%s” begins another tool's down migration. %s", line, consequence),
 		SaferSQL: "-- move everything after this line to the down file",
 	})
 }
