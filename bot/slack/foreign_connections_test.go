@@ -30,3 +30,16 @@ func TestSecondSlackClientIsCountedAsForeignConnectionsWhileItRuns(t *testing.T)
 	other.http.client.CloseIdleConnections()
 	waitUntil(t, "it is gone", func() bool { return w.countLiveSockets() <= 4 && w.client.ConnectionState().ForeignConnections == 0 })
 }
+
+func TestRecountOpensAnotherSocketWithoutFault(t *testing.T) {
+	t.Parallel()
+	w := newFakeSlack(t, func(*workspace.Config, *Config, *limits) {})
+	before := w.client.ConnectionState().LastHelloAt
+
+	w.client.RecountConnections()
+
+	waitUntil(t, "Slack counts again", func() bool { return w.client.ConnectionState().LastHelloAt.After(before) })
+	if state := w.client.ConnectionState(); state.Fault != "" || state.ForeignConnections != 0 {
+		t.Errorf("state = %+v, want no fault and no foreign connection", state)
+	}
+}

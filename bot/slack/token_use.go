@@ -17,7 +17,9 @@ type TokenUseMonitor struct {
 	ConnectionState func() ConnectionState
 	CountInstances  func(ctx context.Context) (int, error)                     // includes this instance
 	PostOnce        func(ctx context.Context, key string, v answer.View) error // posts only one message for all instances
+	Recount         func()                                                     // makes Slack count the connections again
 
+	recountedAt        time.Time
 	lastInstanceCount  int
 	instancesChangedAt time.Time
 	isReported         bool
@@ -71,8 +73,23 @@ func (t *TokenUseMonitor) ReportForeignConnections(ctx context.Context) error {
 		key := "second program " + s.LastHelloAt.UTC().Format(time.DateOnly)
 		err = t.PostOnce(ctx, key, secondProgramView(s.Connections, foreign))
 		t.isReported = err == nil
+	case !t.isReported && t.needsRecount():
+		t.recountedAt = time.Now()
+		t.Recount()
 	}
 	return err
+}
+
+// needsRecount is true once after the instances have settled. Slack would count again only after hours.
+func (t *TokenUseMonitor) needsRecount() bool {
+	return time.Since(t.instancesChangedAt) >= instanceSettleDelay && t.recountedAt.Before(t.instancesChangedAt)
+}
+
+// RecountConnections replaces one socket, because Slack counts the connections only when one opens.
+func (c *Client) RecountConnections() {
+	if s, exists := ops.Find(c.status.allSockets(), (*socket).isLive); exists {
+		s.handleCloseWarning("refresh_requested")
+	}
 }
 
 func secondProgramView(connections, foreign int) answer.View {
@@ -85,7 +102,9 @@ func secondProgramView(connections, foreign int) answer.View {
 		Lead: answer.PlainText(lead),
 		Parts: []answer.Part{{Section: &answer.Section{
 			Title: "What to do", Summary: answer.PlainText("stop the other program, or give it a Slack app of its own"),
-			Lines: []answer.Text{answer.PlainText("Often it is a dbbot on somebody's laptop or in staging. “/db ping” counts the connections.")},
+			Lines: answer.NonEmptyLines(
+				"Often it is a dbbot on somebody's laptop or in staging. “/db ping” counts the connections.",
+				"If it is your second instance, each has its own requests and audit log. Give both the same state.url."),
 		}}},
 	}
 }

@@ -83,3 +83,31 @@ func TestCountOfSocketsIsOutdatedByEndOfInstance(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondInstanceWithOwnStateIsReportedAfterOneRecount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		state := ConnectionState{WantedSockets: 2, Connections: 4, ForeignConnections: 2, LastHelloAt: time.Now()}
+		var recounts int
+		var notices []string
+		monitor := &TokenUseMonitor{
+			ConnectionState: func() ConnectionState { return state },
+			CountInstances:  func(context.Context) (int, error) { return 1, nil },
+			Recount: func() {
+				recounts++
+				state.LastHelloAt = time.Now()
+			},
+			PostOnce: func(_ context.Context, _ string, v answer.View) error {
+				notices = append(notices, v.FormatText())
+				return nil
+			},
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+time.Second)
+		defer cancel()
+		monitor.Run(ctx)
+
+		if recounts != 1 || len(notices) != 1 || !strings.Contains(notices[0], "state.url") {
+			t.Errorf("got %d recounts and the notices %q, want one of each, with state.url", recounts, notices)
+		}
+	})
+}

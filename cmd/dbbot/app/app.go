@@ -102,7 +102,7 @@ func NewForSlack(cfg config.Config, log *slog.Logger) (*App, error) {
 	})
 	a.Scheduler = a.newScheduler(cfg, tools)
 	a.tokenUse = &slack.TokenUseMonitor{
-		Log: log, ConnectionState: a.Slack.ConnectionState,
+		Log: log, ConnectionState: a.Slack.ConnectionState, Recount: a.Slack.RecountConnections,
 		CountInstances: a.State.CountLiveInstances, PostOnce: a.State.PostOnce,
 	}
 	if address := cfg.HTTP.AgentURL(); address != "" {

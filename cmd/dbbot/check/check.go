@@ -91,13 +91,15 @@ func (c Command) checkInstallation(ctx context.Context, p *terminal.Process) (ve
 	}
 	var stateFindings []ops.Finding
 	if cfg.ChangesDisabledError() == nil {
-		cfg = state.UseTablesOfEarlierVersion(ctx, cfg)
+		cfg, _ = state.UseTablesOfEarlierVersion(ctx, cfg) // the check of the first database reports its error
 		stateFindings = state.CheckForLostTables(ctx, cfg)
 		server, err := state.StartOrWaitForPrivateServer(ctx, cfg)
 		if err != nil {
 			checkReport{"state", &stateFindings}.addError(err)
 		} else if server != nil {
 			defer server.StopAndRemoveIfTemporary()
+		} else {
+			stateFindings = append(stateFindings, state.DescribeUseOfFirstDatabase(ctx, cfg)...)
 		}
 	}
 	machine := scratchserver.NewMachine(cfg.UsesTemporaryServer())

@@ -84,7 +84,7 @@ databases:
       # parallel: 4                        # jobs of pg_dump, with a temporary copy on disk. Default: 1, without a copy
       # pgbackrest: {stanza: main}         # also show the backups of pgBackRest
     # provider: neon://late-river-1234/main    # neon://project/branch, rds://region/name or supabase://ref
-    # disk_size: 20GB                      # of its server. Only needed if backups cannot be verified on another one
+    # disk_size: 20GB                      # of its server. Copies, restores and verifications must fit on it
     health: [https://shop.example.com/api/health]    # the application's endpoints for /db health
     # sleeps: true                         # connect only on request, so that the service can pause the database. Default: Neon only
     secrets:                               # the application's secrets. /db check finds missing, short and well-known ones
@@ -111,7 +111,7 @@ databases:
 #   rds: {key: "${RDS_KEY_ID}", secret: "${RDS_SECRET}"}    # default: Amazon's default credentials
 
 state: {url: ${DBBOT_STATE_URL}}         # dbbot's own tables, without a pooler. Default: DBBOT_STATE_URL, otherwise
-                                         # dbbot's own PostgreSQL server
+                                         # dbbot's own PostgreSQL server. If that cannot serve, the first database
 audit:
   key: ${DBBOT_AUDIT_KEY}                # signs the audit log: openssl rand -hex 32. Do not store it in the database
   file: /var/lib/dbbot/checkpoints       # optional: checkpoints, which show if the newest entries were removed

@@ -8,6 +8,9 @@ import (
 	"github.com/dbbot/dbbot/ops"
 )
 
+// LacksVolume reports whether the next deployment of a container would delete dbbot's private server.
+func (c Config) LacksVolume() bool { return len(c.findMissingVolume(ContainerMarkerFile)) > 0 }
+
 // findMissingVolume warns if dbbot's own tables are on the same file system as the marker, which is part of the image.
 // Outside a container, the marker does not exist.
 func (c Config) findMissingVolume(markerFile string) []ops.Finding {

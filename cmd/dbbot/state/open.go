@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -47,7 +46,10 @@ func StartOrWaitForPrivateServer(ctx context.Context, c config.Config) (*private
 // OpenForCommand opens dbbot's own database next to a running dbbot. The command neither runs requests nor posts messages.
 // If the private server does not run, it starts now, and stops when the store is closed.
 func OpenForCommand(ctx context.Context, c config.Config, key audit.Key) (*statedb.Store, error) {
-	c = UseTablesOfEarlierVersion(ctx, c)
+	c, err := UseTablesOfEarlierVersion(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	server, err := StartOrWaitForPrivateServer(ctx, c)
 	if err != nil {
 		return nil, err
@@ -86,51 +88,6 @@ func StartPrivateServerIfUsed(ctx context.Context, cfg config.Config) (*privates
 		}
 	}
 	return privateserver.StartOrCreatePersistent(ctx, cfg.PrivateServerDir())
-}
-
-// NeedsNewPrivateServer reports whether dbbot's own tables belong on a private server that does not exist yet. They do if
-// the configuration names no other place, the first database has none, its role may not create them, and the programs of a
-// PostgreSQL server are installed. Instances share the tables in the first database.
-func NeedsNewPrivateServer(ctx context.Context, cfg config.Config) (bool, error) {
-	if cfg.State.URL != "" || cfg.Path == "" || privateserver.HasServerData(cfg.PrivateServerDir()) {
-		return false, nil
-	}
-	if _, err := privateserver.FindNewestBinaries(ctx); err != nil {
-		return false, nil
-	}
-
-	hasTables, canCreate, err := findStateTables(ctx, cfg.Databases[0].URL, cfg.Databases[0].Name)
-	return err == nil && !hasTables && !canCreate, err
-}
-
-// findStateTables reports whether a database has dbbot's own tables, and whether the role may create them.
-func findStateTables(ctx context.Context, url ops.Secret, name string) (exist, canCreate bool, err error) {
-	conn, err := connect.Open(ctx, connect.Options{URL: url, DisplayName: name})
-	if err != nil {
-		return false, false, err
-	}
-	defer connect.Close(conn)
-	err = conn.QueryRow(ctx, "SELECT pg_catalog.to_regnamespace('dbbot') IS NOT NULL, "+
-		"pg_catalog.has_database_privilege(pg_catalog.current_database()::pg_catalog.text, 'CREATE')").Scan(&exist, &canCreate)
-	return exist, canCreate, err
-}
-
-// UseTablesOfEarlierVersion corrects the address of dbbot's own tables. The first versions did not read DBBOT_STATE_URL if there was a
-// configuration file, and kept the tables in the first database.
-func UseTablesOfEarlierVersion(ctx context.Context, cfg config.Config) config.Config {
-	if !cfg.IsStateURLFromEnvironment || cfg.Path == "" || len(cfg.Databases) == 0 {
-		return cfg
-	}
-	exist, _, err := findStateTables(ctx, cfg.State.URL, "state")
-	if err != nil || exist { // the caller reports an error when it opens the database
-		return cfg
-	}
-	first := cfg.Databases[0]
-	exist, _, err = findStateTables(ctx, first.URL, first.Name)
-	if err == nil && exist {
-		cfg.State.URL = cmp.Or(first.MigrateURL, first.URL)
-	}
-	return cfg
 }
 
 const (

@@ -167,7 +167,10 @@ func (s *Service) setUnavailable(err error) {
 
 func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error) {
 	o := &storeWithQueue{}
-	cfg := UseTablesOfEarlierVersion(ctx, s.config)
+	cfg, err := UseTablesOfEarlierVersion(ctx, s.config)
+	if err != nil {
+		return nil, err
+	}
 	key, err := audit.NewKey(cfg.Audit.Key)
 	if err != nil {
 		return nil, err
@@ -190,6 +193,9 @@ func (s *Service) OpenStoreAndQueue(ctx context.Context) (*storeWithQueue, error
 	if err := o.recordProcessStart(ctx, s.config); err != nil {
 		o.Store.Close()
 		return nil, err
+	}
+	for _, note := range DescribeUseOfFirstDatabase(ctx, cfg) {
+		s.log.Warn(note.Summary + ". " + note.Fix.Verbatim())
 	}
 	o.checkpoints = s.newCheckpointPublisher(o.Store, key)
 	o.queue = job.New(ctx, job.Options{

@@ -18,6 +18,7 @@ func newInFirstDatabase(t *testing.T) *installation {
 	t.Helper()
 	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
+	clustertest.Exec(t, a.url, "CREATE SCHEMA dbbot")
 	_, a.store = a.openState(t)
 	a.recordEvents(t, "one", "two")
 	a.store.Close()

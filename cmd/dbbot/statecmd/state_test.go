@@ -114,14 +114,14 @@ func TestExistingStateTablesStayInFirstDatabase(t *testing.T) {
 	}
 }
 
-// Instances without state.url share the tables in the first database, if its role may create them.
+// Instances with Redis and without state.url share the tables in the first database, if its role may create them.
 func TestInstancesWithoutStateURLShareFirstDatabase(t *testing.T) {
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
 	for range 2 {
 		a.dir = t.TempDir()
-		a.writeFile(t, "dbbot.yml", "databases: [{name: orders, environment: production, url: \"${DATABASE_URL}\"}]\npolicy: [{environments: ['*'], change: {allow: [everyone]}}]\n")
+		a.writeFile(t, "dbbot.yml", handWrittenConfig+"redis: {url: 'redis://127.0.0.1:1'}")
 		cfg, store := a.openState(t)
 		store.Close()
 		if privateserver.HasServerData(cfg.PrivateServerDir()) || cfg.StateURL() != ops.Secret(a.url) {
@@ -135,10 +135,58 @@ func TestStateURLVariableDoesNotHideExistingTables(t *testing.T) {
 	t.Parallel()
 	a := newWithPrivateServer(t)
 	a.vars["DATABASE_URL"] = a.url
+	clustertest.Exec(t, a.url, "CREATE SCHEMA dbbot")
 	_, store := a.openState(t)
 	a.store = store
 	a.recordEvents(t, "one", "two")
 	store.Close()
 	a.vars["DBBOT_STATE_URL"] = clustertest.NewDatabase(t)
 	a.expectRun(t, 0, "OK: entries 1 to 2", "audit", "verify")
+}
+
+const handWrittenConfig = `databases: [{name: orders, environment: production, url: "${DATABASE_URL}"}]
+policy: [{environments: ['*'], change: {allow: [everyone]}}]
+`
+
+func TestOwnerLoginGetsPrivateServer(t *testing.T) {
+	t.Parallel()
+	a := newWithPrivateServer(t)
+	a.vars["DATABASE_URL"] = a.url
+	cfg, store := a.openState(t)
+	store.Close()
+
+	if !privateserver.HasServerData(cfg.PrivateServerDir()) || state.DescribeUseOfFirstDatabase(t.Context(), cfg) != nil {
+		t.Error("the tables are in the first database, want them on the private server")
+	}
+}
+
+func TestUnusableFolderIsNamed(t *testing.T) {
+	t.Parallel()
+	a := newWithPrivateServer(t)
+	a.vars["DATABASE_URL"] = a.url
+	a.writeFile(t, "postgres", "a file in the place of the folder")
+	cfg, store := a.openState(t)
+	store.Close()
+
+	notes := state.DescribeUseOfFirstDatabase(t.Context(), cfg)
+	if len(notes) != 1 || !strings.Contains(notes[0].Summary, "in orders, because dbbot cannot create its own server") {
+		t.Errorf("notes = %+v, want the first database and the reason", notes)
+	}
+}
+
+func TestOutageBeginsNoSecondState(t *testing.T) {
+	t.Parallel()
+	a := newWithPrivateServer(t)
+	a.vars["DATABASE_URL"] = "postgres://owner@127.0.0.1:1/orders"
+
+	for _, stateURL := range []string{"", a.url} {
+		a.vars["DBBOT_STATE_URL"] = stateURL
+		cfg, err := config.Load(filepath.Join(a.dir, "dbbot.yml"), configtest.NewEnvironment(a.vars), config.Need{})
+		testkit.FailOnError(t, err)
+
+		if store, err := state.OpenIfEnabled(t.Context(), cfg); err == nil {
+			store.Close()
+			t.Errorf("DBBOT_STATE_URL is set = %t: got new tables, want an error", stateURL != "")
+		}
+	}
 }

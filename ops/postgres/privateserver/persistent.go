@@ -32,7 +32,24 @@ func PersistentURL(dir string) ops.Secret {
 // HasServerData reports whether a folder contains a server's data. It returns true if this user may not look.
 func HasServerData(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "data"))
-	return !errors.Is(err, fs.ErrNotExist)
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
+}
+
+// CanCreatePersistent reports whether StartOrCreatePersistent could use a folder. It creates nothing.
+func CanCreatePersistent(dir string) bool {
+	const maxSocketPathLength, mayWriteAndEnter = 103, 3 // see unix(4) of macOS, and access(2)
+	_, err := serverUserFor(filepath.Dir(dir))
+	if err != nil || len(filepath.Join(dir, ".s.PGSQL.5432")) > maxSocketPathLength {
+		return false
+	}
+
+	for {
+		err := syscall.Access(dir, mayWriteAndEnter)
+		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return err == nil
+		}
+		dir = filepath.Dir(dir)
+	}
 }
 
 // StartOrCreatePersistent starts the server of a folder, and creates it first if necessary. The server ends with this process, but its data stay.
