@@ -11,7 +11,8 @@ RUN go build -trimpath -ldflags "-s -w -X main.release=$VERSION" -o /dbbot ./cmd
 FROM debian:trixie-slim
 # The servers rehearse migrations and verify backups. New tables of dbbot go to the newest one, and then need that version:
 # never remove 18. The other client programs take backups that servers of their version take back.
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git locales openssh-client postgresql-common \
+RUN apt-get update && apt-get install -y --no-install-recommends \
+      ca-certificates git locales openssh-client postgresql-common tzdata tzdata-legacy \
  && echo 'en_US.UTF-8 UTF-8' >>/etc/locale.gen && locale-gen \
  && echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y \
  && apt-get install -y --no-install-recommends postgresql-client-14 postgresql-client-19 \

@@ -8,9 +8,10 @@ services:
     runtime: docker
     dockerfilePath: .package/Dockerfile
     dockerContext: .
-    plan: starter
-    disk: {name: dbbot, mountPath: /var/lib/dbbot, sizeGB: 1}
+    plan: standard # the temporary server needs 1 GB of memory, and starter has half of that
+    disk: {name: dbbot, mountPath: /var/lib/dbbot, sizeGB: 10}
     envVars:
+      - {key: TMPDIR, value: /var/lib/dbbot/tmp}  # Render replaces an instance whose /tmp exceeds 2 GB
       - {key: DATABASE_URL, sync: false}          # production, with the owner's login. dbbot creates its roles there
       - {key: SLACK_BOT_TOKEN, sync: false}       # of a Slack app from manifest.yml
       - {key: SLACK_APP_TOKEN, sync: false}

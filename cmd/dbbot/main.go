@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	_ "time/tzdata" // Debian 13 lacks names such as US/Eastern, unless tzdata-legacy is installed
 
 	"github.com/dbbot/dbbot/cmd/dbbot/app"
 	"github.com/dbbot/dbbot/cmd/dbbot/backupcmd"

@@ -27,7 +27,8 @@ func isServerProcess(pid int, dataDir string) bool {
 	return err == nil && bytes.Contains(line, []byte(dataDir))
 }
 
-// limitMemory sets limits that the children of a process inherit.
+// limitMemory sets limits that the children of a process inherit. If memory runs out anyway, the kernel ends this
+// process first. Kubernetes with cgroups v2 ends the whole container.
 func (s serverUser) limitMemory(pid int, bytes uint64) error {
 	const firstToEnd = "1000"
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte(firstToEnd), 0o600) // /proc may be read-only
