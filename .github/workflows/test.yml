@@ -1,4 +1,4 @@
-# Runs the stages of .ci/run side by side. Every night it also runs the tests that need DBBOT_TEST_ALL.
+# Runs the stages of .ci/run side by side. Every night, DBBOT_TEST_ALL makes their tests try more cases.
 name: test
 on:
   push: {branches: [main]}
@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, race, tools, versions, releases, package]
+        stage: [test, race, releases, lint, long, stories, outages, tools, versions, older, package]
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 60 }}
     container:

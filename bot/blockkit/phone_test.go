@@ -22,6 +22,7 @@ import (
 	"github.com/dbbot/dbbot/bot/chat"
 	"github.com/dbbot/dbbot/bot/workspace"
 	"github.com/dbbot/dbbot/commands/answer"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
 )
 
@@ -35,9 +36,7 @@ const (
 // The most important messages fit on a phone with all of their buttons, and look as before. A real browser draws them
 // on one page. testdata/phone.txt has their texts, the position of each line, and the colours of both themes.
 func TestKeyMessagesFitPhoneScreenAndMatchGoldenLayout(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: no message is laid out")
-	}
+	testkit.SkipIfShort(t)
 	browser := browsertest.Start(t)
 	raw, err := os.ReadFile("../../commands/testdata/screens.json") // written by the golden tests of commands
 	if err != nil {

@@ -41,8 +41,11 @@ var chromium struct {
 // sharedBrowser starts Chromium for the first test that needs it. It skips the test if there is no browser.
 func sharedBrowser(t *testing.T) context.Context {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: the page is not tried in a browser")
+	// This is the rule of testkit.SkipIfShort, which this package may not import.
+	isNamed := flag.Lookup("test.run").Value.String() != ""
+	hasVariable := os.Getenv("DBBOT_TEST_LONG") != "" || os.Getenv("DBBOT_TEST_ALL") != ""
+	if testing.Short() || !isNamed && !hasVariable {
+		t.Skip("it takes long: name it with -run, or set DBBOT_TEST_LONG=1")
 	}
 	chromium.once.Do(startBrowser)
 	if chromium.skipReason != "" {

@@ -20,9 +20,7 @@ var passCountPattern = regexp.MustCompile(`(?m)^# pass ([1-9]\d*)$`)
 // TestOfficialSlackClientsWorkWithWorkspace runs Slack's own Node clients (bolt, socket-mode, web-api) against the built program. They test
 // commands, clicks, modals, the Home tab, files, mentions, rate limits and a refresh.
 func TestOfficialSlackClientsWorkWithWorkspace(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the official clients take half a minute; -short leaves them out")
-	}
+	testkit.SkipIfShort(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("node is not installed: apt-get install nodejs")

@@ -179,7 +179,7 @@ func TestRestoreFromCopySkipsChainOfRowsAcrossPagesAndReportsProgress(t *testing
 
 // Rows that an undo removes itself do not count against the limit for rows that foreign keys change.
 func TestUndoRemovesMoreRestoredChildrenThanRowFixMayChange(t *testing.T) {
-	clustertest.SkipUnlessNightly(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	schema := fmt.Sprintf(`CREATE TABLE teams (id int PRIMARY KEY);
 		CREATE TABLE events (id int PRIMARY KEY, team int REFERENCES teams ON DELETE CASCADE);

@@ -22,20 +22,3 @@ func FailOnError(tb testing.TB, err error) {
 		tb.Fatal(err)
 	}
 }
-
-// SkipIfShort skips a test of two seconds or more under go test -short.
-func SkipIfShort(tb testing.TB) {
-	tb.Helper()
-	if testing.Short() {
-		tb.Skip("it takes long: run it without -short")
-	}
-}
-
-// IsShortened reports whether a test does less, because of -short. It logs that, so that a later stage of CI repeats the test.
-func IsShortened(tb testing.TB) bool {
-	tb.Helper()
-	if testing.Short() {
-		tb.Log("the test is shortened")
-	}
-	return testing.Short()
-}

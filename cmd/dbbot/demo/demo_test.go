@@ -81,7 +81,6 @@ func expectEmptyDir(t *testing.T, dir string) {
 }
 
 func TestDemoCleansUpAfterKilledEarlierRun(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // ops/postgres/privateserver tests the cleanup after a killed process
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	programtest.ReserveDemoSlot(t)
@@ -146,7 +145,6 @@ func TestDemoFailsBeforeStartingServersIfPortIsInUse(t *testing.T) {
 }
 
 func TestDemoExitsAndCleansUpIfStartFails(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // the test that interrupts the start also ends the running parts
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	dir := createOpenTempDir(t)

@@ -6,13 +6,11 @@ import (
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
 	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/browsertest"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
-// With -update, the test writes pictures of the manual. It runs at night, because an alarm takes a minute to open.
+// With -update, the test writes pictures of the manual. An alarm takes a minute to open.
 func TestDemoShowsRestoreAlarmAndHeldReleaseInBrowser(t *testing.T) {
 	testkit.SkipIfShort(t)
-	clustertest.SkipUnlessNightly(t)
 	t.Parallel()
 	programtest.ReserveDemoSlot(t)
 

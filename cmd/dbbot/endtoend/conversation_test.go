@@ -58,9 +58,6 @@ func TestScriptedSlackConversationsGetExpectedReplies(t *testing.T) {
 		for _, instances := range instanceCounts(filepath.Base(file)) {
 			name := fmt.Sprintf("%s/%d", strings.TrimSuffix(filepath.Base(file), ".txt"), instances)
 			t.Run(name, func(t *testing.T) {
-				if slices.Contains(nightlyConversations, name) {
-					clustertest.SkipUnlessNightly(t)
-				}
 				t.Parallel()
 				if !slices.Contains(inShortMode, filepath.Base(file)) {
 					testkit.SkipIfShort(t)
@@ -92,7 +89,7 @@ var withTwoInstances = []string{
 	"backup_schedule.txt", "expired.txt", "first_answer.txt", "inbox.txt", "migrate_up.txt", "rejected.txt", "terminate.txt", "watch.txt",
 }
 
-// inShortMode lists the conversations that also run with -short: the status and other questions, an approved
+// inShortMode lists the conversations among the quick tests: the status and other questions, an approved
 // migration, and a backup with its restore.
 var inShortMode = []string{
 	"activity.txt", "audit.txt", "backup_restore.txt", "first_answer.txt", "health.txt", "migrate_up.txt", "other_words.txt",
@@ -102,12 +99,6 @@ var inShortMode = []string{
 // withOneAndTwoInstances lists the conversations that also run with one instance, because two instances could hide each other's faults in
 // reminders, expiry and alarms.
 var withOneAndTwoInstances = []string{"expired.txt", "watch.txt"}
-
-// nightlyConversations are long, and others find the same faults.
-var nightlyConversations = []string{
-	"expired/2", "watch/2", // they always run with one instance
-	"backup_schedule/2", // ops/job runs periodic work once, and backup_quiet and backup_late test the schedule
-}
 
 func instanceCounts(file string) []int {
 	switch {

@@ -126,7 +126,7 @@ func TestPrisma8SignedDatabaseKeepsOlderFolderUntilFirstMigration(t *testing.T) 
 }
 
 func TestPrisma8FinalSignedDatabaseKeepsOlderFolderUntilFirstMigration(t *testing.T) {
-	clustertest.SkipUnlessNightly(t)
+	testkit.SkipIfShort(t)
 	expectOlderFolderUntilFirstMigration(t, "final")
 }
 

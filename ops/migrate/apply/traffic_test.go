@@ -137,13 +137,8 @@ var trafficCases = map[string]struct {
 func TestMigrationFinishesUnderSteadyTrafficWithoutDeadlock(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	mainCases := []string{"three tables", "file that is not parsed", "rows of two tables", "stronger lock"}
 	for name, test := range trafficCases {
 		t.Run(name, func(t *testing.T) {
-			if !slices.Contains(mainCases, name) {
-				clustertest.SkipUnlessNightly(t)
-			}
-
 			adminURL, ownerURL := newLockedTables(t, "")
 			if test.sql == unparsableSQLMarker {
 				test.sql = "ALTER TABLE a ADD x int;" + sqlOnlyServerParses(t, adminURL)

@@ -14,7 +14,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -44,20 +43,6 @@ const defaultParallelTests = "4"
 // WantsAllTests reports whether DBBOT_TEST_ALL is set. Call it inside a test: go test caches results by the environment variables that a
 // test has read.
 func WantsAllTests() bool { return os.Getenv("DBBOT_TEST_ALL") != "" }
-
-// SkipUnlessNightly skips a long test whose faults other tests find too. The test runs if DBBOT_TEST_ALL is set, or if a
-// developer names it with -run. For a subtest, -run must name a subtest. Call it before testkit.SkipIfShort.
-func SkipUnlessNightly(tb testing.TB) {
-	tb.Helper()
-	pattern := flag.Lookup("test.run").Value.String()
-	isSubtest := strings.Contains(tb.Name(), "/")
-	isNamed := pattern != "" && (!isSubtest || strings.Contains(pattern, "/"))
-	isChosenByDeveloper := isNamed && os.Getenv("DBBOT_TEST_BY_SCRIPT") == ""
-
-	if !WantsAllTests() && !isChosenByDeveloper {
-		tb.Skip("it runs at night: name it with -run, or set DBBOT_TEST_ALL=1") // .ci/common has the same text
-	}
-}
 
 // Run is for a package's TestMain: os.Exit(clustertest.Run(m)). It stops the servers that the tests share.
 func Run(m *testing.M) int {

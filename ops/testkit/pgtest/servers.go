@@ -68,10 +68,12 @@ func ForEachVersionOnOwnServer(t *testing.T, test func(*testing.T, *privateserve
 	}
 }
 
+func hasChosenVersions() bool { return os.Getenv(binariesVariable) != "" }
+
 // TakeServer is for tests that do not depend on the version. A test always gets the same server.
 func TakeServer(tb testing.TB) *privateserver.Cluster {
 	tb.Helper()
-	if os.Getenv(binariesVariable) != "" {
+	if hasChosenVersions() {
 		tb.Skip("it does not depend on the server's version")
 	}
 	for name := tb.Name(); name != "."; name = path.Dir(name) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dbbot/dbbot/cmd/dbbot/endtoend/worldtest"
 	"github.com/dbbot/dbbot/cmd/dbbot/programtest"
+	"github.com/dbbot/dbbot/ops/testkit"
 	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 )
 
@@ -41,7 +42,7 @@ var backupCrashes = []backupCrash{
 // Afterwards, the request shows the true result, the live database answers, nothing unfinished is left, and the next backup
 // works. The tests of ops/backup kill at every step.
 func TestCrashDuringBackupOrRestoreLeavesTrueResultAndNoLeftovers(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // ops/backup/dump and ops/backup/restore kill at each of their steps
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, r := range slices.DeleteFunc(slices.Clone(backupCrashes), func(r backupCrash) bool { return !r.always && !wantsEveryStep() }) {
 		t.Run(r.at, func(t *testing.T) {

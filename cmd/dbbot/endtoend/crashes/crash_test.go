@@ -35,7 +35,6 @@ var queueSteps = []string{"claimed", "checked", "started", "running", "ran", "fi
 // TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved kills the only instance at each step in turn, starts another one, and checks the invariants. A run
 // without a kill provides the list of steps.
 func TestCrashAtEachStepNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // ops/job and ops/statedb kill at each of their steps
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	steps := slices.DeleteFunc(recordStepsWithoutCrash(t), func(step string) bool { return !wantsEveryStep() && slices.Contains(queueSteps, step) })
@@ -99,7 +98,6 @@ func (c *crashEnvironment) crashAtStep(t *testing.T, step string) {
 // TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved kills one of two instances again and again while people make requests and approve them. Each time, it
 // starts a new instance.
 func TestCrashAtRandomTimesNeverRunsChangeTwiceOrUnapproved(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // the crash test of migrations also kills the whole program
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	const askers = 4

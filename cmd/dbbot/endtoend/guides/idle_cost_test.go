@@ -17,7 +17,7 @@ import (
 
 // The test needs real time, because the tasks have different intervals. With -v, it prints the figures of the manual.
 func TestIdleCostStaysWithinFreeTransferOfNeon(t *testing.T) {
-	clustertest.SkipUnlessNightly(t)
+	testkit.SkipIfShort(t)
 	t.Parallel()
 	const warmUp, period, periodsPerHour = 90 * time.Second, 15 * time.Minute, 4
 	const freeBytesPerHour = 5 << 30 / (31 * 24)

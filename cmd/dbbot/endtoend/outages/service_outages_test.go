@@ -12,7 +12,6 @@ import (
 	"github.com/dbbot/dbbot/ops/audit"
 	"github.com/dbbot/dbbot/ops/problem"
 	"github.com/dbbot/dbbot/ops/testkit"
-	"github.com/dbbot/dbbot/ops/testkit/clustertest"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -40,14 +39,6 @@ type outage struct {
 	duration time.Duration
 }
 
-// usualOutages have each fault and duration. All background tasks report their failures in the same way, so the other rows
-// run at night. Slack is special, because dbbot cannot post its report during the outage.
-var usualOutages = []outage{
-	{"Slack", unavailable, longOutage},
-	{"git host", refusedLogin, longOutage},
-	{"Neon", silence, briefOutage},
-}
-
 func listOutages() (all []outage) {
 	for _, f := range []fault{silence, refusedLogin, unavailable} { // the slowest first
 		for _, duration := range []time.Duration{longOutage, briefOutage} {
@@ -73,9 +64,6 @@ func TestWorkHappensOnceDespiteOutageAndOnlyLongOutageIsReported(t *testing.T) {
 	for _, o := range listOutages() {
 		rows.Go(func() error {
 			t.Run(fmt.Sprintf("%s,%s,%s", o.service, o.fault, ops.Duration(o.duration)), func(t *testing.T) {
-				if !slices.Contains(usualOutages, o) {
-					clustertest.SkipUnlessNightly(t)
-				}
 				startOutageWorld(t, databases, stores).playOutage(o)
 			})
 			return nil

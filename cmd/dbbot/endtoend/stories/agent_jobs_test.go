@@ -123,7 +123,6 @@ const (
 )
 
 func TestAgentCompletesTwelveOrdinaryJobsInDemoWithoutDatabaseURL(t *testing.T) {
-	clustertest.SkipUnlessNightly(t) // the other tests of agents read, request and change rows
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	clustertest.RequirePostgres(t)

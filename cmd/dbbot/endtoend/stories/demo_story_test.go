@@ -24,9 +24,6 @@ func TestDemoRecoversFromBadReleaseWithEachProvider(t *testing.T) {
 	clustertest.RequirePostgres(t)
 	for _, provider := range []string{"neon", "supabase", "aurora"} {
 		t.Run(provider, func(t *testing.T) {
-			if provider != "supabase" {
-				clustertest.SkipUnlessNightly(t) // the conversations rewind_neon and rewind_rds test these providers
-			}
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
@@ -47,9 +44,6 @@ func TestDemoReleasesMergedMigrationInOtherOrdersOfSteps(t *testing.T) {
 	t.Parallel()
 	for tool, files := range map[string][]string{"prisma": {"merge_first"}, "drizzle": {"late_rollback", "late_promotion"}} {
 		t.Run(files[0], func(t *testing.T) {
-			if tool == "prisma" {
-				clustertest.SkipUnlessNightly(t) // the conversation merge_release has this order
-			}
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			addresses := startDemo(t, demo.Command{Provider: "none", NoOpen: true, Tool: tool}, log).Addresses()
@@ -107,9 +101,6 @@ func TestDemoRehearsesMigrationsOnRows(t *testing.T) {
 	clustertest.RequirePostgres(t)
 	for _, provider := range []string{"none", "neon"} {
 		t.Run(provider, func(t *testing.T) {
-			if provider == "none" {
-				clustertest.SkipUnlessNightly(t) // the conversation migrate_on_rows also rehearses on a backup
-			}
 			t.Parallel()
 			log := &programtest.LockedBuffer{}
 			d := startDemo(t, demo.Command{Provider: provider, NoOpen: true, Tool: "golang-migrate"}, log)
