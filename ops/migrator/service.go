@@ -35,6 +35,8 @@ type Database struct {
 	// ReadCopyPassword returns the password of a role in a copy at the provider, or an empty one if the copy has the live one. It is nil if
 	// the provider never gives copies other passwords.
 	ReadCopyPassword func(ctx context.Context, copyName, database, role string) (ops.Secret, error)
+
+	CreatesRecordOnlyInRuns bool // see apply.Options
 }
 
 type Service struct {
@@ -61,6 +63,7 @@ func (s Service) ConnectionOptions(database string, r approval.Request) apply.Op
 	d := s.databases[database]
 	o := apply.Options{
 		Alias: database, URL: d.URL, Setting: d.URLSetting, Tool: d.Tool, Table: d.Table, Request: int64(r.ID), RequestedAt: r.RequestedAt,
+		CreatesRecordOnlyInRuns: d.CreatesRecordOnlyInRuns,
 	}
 	if s.runsOnlySQL {
 		o.HistoryOfTool = o.HistoryTable()

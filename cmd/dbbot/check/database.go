@@ -124,7 +124,8 @@ func (r roleAccess) reportReadingRoleRights(report checkReport) {
 
 // checkMigrationAccess connects in the same way as a migration, and reports what would make the migration fail.
 func (ic installationChecker) checkMigrationAccess(ctx context.Context, report checkReport, d config.Database, folder migrate.Folder) {
-	conn, err := apply.Open(ctx, services.NewMigrations(ic.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{}))
+	options := services.NewMigrations(ic.Config, nil, nil, nil).ConnectionOptions(d.Name, approval.Request{})
+	conn, err := apply.Open(ctx, options)
 	if errors.Is(err, ops.ErrUnavailable) { // checkConnection reports it
 		return
 	}
@@ -148,6 +149,12 @@ func (ic installationChecker) checkMigrationAccess(ctx context.Context, report c
 	report.addOK("can run as " + ops.PrintableName(conn.Server().Role) + ", with their history in schema " + ops.PrintableName(schema))
 	if history.MisplacedRecordNote != "" {
 		report.addWarning(history.MisplacedRecordNote, "")
+	}
+
+	if options.CreatesRecordOnlyInRuns {
+		if drift, _ := conn.ReadDrift(ctx); drift.UncomparedReason != "" { // a note is optional
+			report.addNote("dbbot cannot find changes outside migrations yet", drift.UncomparedReason)
+		}
 	}
 }
 

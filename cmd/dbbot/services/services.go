@@ -148,6 +148,7 @@ func NewMigrations(
 		}
 		if d.MigrateURL == "" {
 			database.URL, database.URLSetting = d.URL, "url"
+			database.CreatesRecordOnlyInRuns = cfg.State.URL == "" // the file names no login with which dbbot writes
 		}
 		if provider, canRead := command.FindProviderFeature[copyPasswordReader](NewProvider(cfg, d)); canRead {
 			database.ReadCopyPassword = provider.ReadCopyPassword

@@ -25,7 +25,9 @@ type Options struct {
 	URL   ops.Secret // must lead to a dedicated session, with the role that owns the schema
 	// Setting is the configuration setting with the URL; empty for migrate_url.
 	Setting string
-	Tool    migrate.Tool
+	// CreatesRecordOnlyInRuns keeps background checks from creating the table of dbbot's record.
+	CreatesRecordOnlyInRuns bool
+	Tool                    migrate.Tool
 	// Table is the tool's history table, as schema.name. If it is empty, dbbot finds the table as the tool does.
 	Table string
 	// HistoryOfTool is the configured history table for SQL that runs with migrate.NoTool.

@@ -42,6 +42,9 @@ func (c *Conn) ReadDrift(ctx context.Context) (migrate.Drift, error) {
 	switch {
 	case err != nil:
 		return migrate.Drift{}, c.ExplainReadError(err)
+	case stored.Format == 0 && c.options.CreatesRecordOnlyInRuns:
+		const reason = "It records the schema after its first migration. To begin now, set migrate_url."
+		return migrate.Drift{UncomparedReason: reason}, nil
 	case stored.Format == 0:
 		return migrate.Drift{UncomparedReason: "It has not recorded the schema yet."}, nil
 	}
@@ -95,7 +98,7 @@ func (c *Conn) prepareRecordTable(ctx context.Context, history migrate.History) 
 		return existing.olderHasAlias
 	case existing.hasTable:
 		return existing.isUsable
-	case !existing.isUsable || history.Position().Version == "":
+	case !existing.isUsable || history.Position().Version == "" || c.options.CreatesRecordOnlyInRuns:
 		return false
 	}
 

@@ -191,3 +191,26 @@ func TestChecksumsOfOlderVersionsBecomeBaseline(t *testing.T) {
 		expectAroundCheck(t, url, "ALTER TABLE extra DROP id", "-column public.extra.id", "-column public.extra.id")
 	}
 }
+
+func TestCheckThatMayCreateNoTableStillUsesExistingOne(t *testing.T) {
+	t.Parallel()
+	url := clustertest.NewDatabase(t)
+	clustertest.Exec(t, url, migratedByToolSQL)
+	track := func(c *Conn, ctx context.Context) (migrate.Drift, error) {
+		c.options.CreatesRecordOnlyInRuns = true
+		return c.TrackDrift(ctx)
+	}
+
+	for range 2 {
+		drift := checkDrift(t, url, migrate.GolangMigrate, track)
+		if !strings.Contains(drift.UncomparedReason, "migrate_url") {
+			t.Fatalf("got %+v, want no record, and the setting that begins one", drift)
+		}
+	}
+
+	checkDrift(t, url, migrate.GolangMigrate, (*Conn).TrackDrift)
+	clustertest.Exec(t, url, "ALTER TABLE orders ADD note text")
+	if got := formatDrift(checkDrift(t, url, migrate.GolangMigrate, track)); got != "+column public.orders.note" {
+		t.Errorf("got %q, want the new column", got)
+	}
+}
