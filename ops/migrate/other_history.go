@@ -35,8 +35,8 @@ func (s *Status) reportOtherTool() {
 	s.Pending = nil
 	s.UnknownReason = &ops.Error{
 		Message: other.Describe() + " dbbot cannot tell which files have run, so it runs none.",
-		Hint: "If you have changed to " + string(s.Tool) + ", name the last applied file with migrate baseline. " +
-			"Otherwise use dbbot without migrations.",
+		Hint: "Keep using that tool, and use dbbot without migrations. Only if you have left it for " +
+			string(s.Tool) + ", name the last applied file with migrate baseline.",
 		Cause: OtherToolError{IsNamed: true},
 	}
 }
