@@ -63,3 +63,26 @@ func TestApprovalOfExactRowCountCoversPlanWithUpperLimit(t *testing.T) {
 		}
 	}
 }
+
+// Version d32aee4b stored no missed files, and an empty source for a value that it had taken from other rows.
+func TestApprovalOfOlderRestoreCoversNoMissedFileAndNoGuess(t *testing.T) {
+	bound, err := AllCommands(rows.Tools{Statements: stubStatementRunner{}}).ParseLine("restore rows orders_1 orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const plan = `{"alias":"orders","system":"1","database":"orders","rows":3,"copy":"orders_1"%s}`
+	for _, tt := range []struct {
+		approved, now string
+		isCovered     bool
+	}{
+		{`,"inferred":["public.users.title=name"]`, `,"inferred":["public.users.title=name"]`, true},
+		{`,"inferred":["public.users.plan="]`, "", false},
+		{"", `,"missed":["2_cents"]`, false},
+	} {
+		got := bound.Change.ApprovalCovers(fmt.Appendf(nil, plan, tt.approved), fmt.Appendf(nil, plan, tt.now))
+		if got != tt.isCovered {
+			t.Errorf("%+v: got covered = %t", tt, got)
+		}
+	}
+}
